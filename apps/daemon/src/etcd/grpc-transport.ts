@@ -45,6 +45,9 @@ export const createGrpcTransport = (options: GrpcTransportOptions): Transport =>
   });
 };
 
+/** Ends a call or a connection in a turn of its own: the library below Node's HTTP/2 is not re-entrant (nghttp2, Programmers' Guide, "Remarks"). */
+export const destroySoon = (what: ClientHttp2Session | ClientHttp2Stream): void => void setImmediate(() => what.destroy());
+
 type EndCall = (why: Ending) => void;
 
 type Wire = {
@@ -100,7 +103,7 @@ const createWire = (options: GrpcTransportOptions): Wire => {
     close: () => {
       isClosed = true;
       for (const end of open) end(CLOSED);
-      session?.destroy();
+      if (session !== null) destroySoon(session);
     },
   };
 };
@@ -137,6 +140,7 @@ const sessionOpener = (options: GrpcTransportOptions): (() => ClientHttp2Session
 type Call = {
   readonly rpc: ClientHttp2Stream;
   readonly end: (why: Ending) => void;
+  readonly isEnded: () => boolean;
   /** What it failed with; null: it ended in good order. To be asked when it is over. */
   readonly failure: () => AppError | null;
 };
@@ -156,7 +160,9 @@ const begin = (wire: Wire, method: MethodName, call: StreamCall): Call => {
   };
   const end = (why: Ending): void => {
     cut ??= why;
-    rpc.destroy();
+    // One that waits for its connection must not leave meanwhile.
+    if (rpc.pending) rpc.destroy();
+    else destroySoon(rpc);
   };
   const onAbort = (): void => end(CANCELLED);
   const onLate = (): void => {
@@ -183,6 +189,7 @@ const begin = (wire: Wire, method: MethodName, call: StreamCall): Call => {
   return {
     rpc,
     end,
+    isEnded: () => cut !== null,
     failure: () => {
       if (signal?.aborted) return cancelError(signal);
       if (wire.isClosed()) return refusal(CLOSED);
@@ -240,12 +247,15 @@ const converse = <I extends DescMessage, T>(
   { method, decode: decodeAnswer }: Conversation<I, T>,
   call: StreamCall,
 ): MessageStream<MessageInitShape<I>, T> => {
-  const { rpc, end, failure } = begin(wire, method, call);
+  const { rpc, end, isEnded, failure } = begin(wire, method, call);
   const cancel = (): void => end(CANCELLED);
   const messages = async function* (): AsyncGenerator<T> {
     const read = createReader();
     try {
-      for await (const chunk of rpc as AsyncIterable<Buffer>) for (const message of read(chunk)) yield decodeAnswer(message);
+      for await (const chunk of rpc.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+        if (isEnded()) break;
+        for (const message of read(chunk)) yield decodeAnswer(message);
+      }
       const error = failure();
       if (error !== null) throw error;
     } catch (error) {

@@ -13,6 +13,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { AppError } from '@quorate/core/errors/app-error';
 import { cancelError, etcdError } from './errors';
 import type { RunningSum } from './footer-sum';
+import { destroySoon } from './grpc-transport';
 import type { StreamSnapshot } from './snapshot-api';
 import { serverNameOf, type TlsMember } from './tls-member';
 
@@ -175,8 +176,8 @@ const openSnapshotCall = (member: TlsMember, stalledMs = STALLED_MS): SnapshotCa
       if (call.closed || call.destroyed) throw failure(UNAVAILABLE, 'etcd has let go of the snapshot');
     },
     close: () => {
-      call.destroy();
-      session.destroy();
+      destroySoon(call);
+      destroySoon(session);
     },
   };
 };
