@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node
 import path from 'node:path';
 import { childEnv } from '../../harness/paths';
 import type { Replica } from '../../harness/replica';
-import { runCommand } from '../../harness/run-command';
+import { expectSuccess, runCommand } from '../../harness/run-command';
 import { waitFor } from '../../harness/wait-for';
 import { clusterTopic } from '../cluster-topic';
 import type { Stage } from '../stage';
@@ -23,6 +23,15 @@ const gapAtOthers = async (stage: Stage, one: Replica, act: () => Promise<void>)
   const acknowledged = outcomes.filter(({ kind }) => kind === 'acknowledged').length;
   if (acknowledged === 0) throw new Error('the others acknowledged nothing meanwhile');
   return `${acknowledged} writes acknowledged by the others meanwhile, longest gap ${longestGapMs} ms`;
+};
+
+/** Resolves to how long it took, milliseconds. */
+const shutDown = async (one: Replica): Promise<number> => {
+  const [beganMs, before] = [performance.now(), one.output().length];
+  await one.stop();
+  const said = one.output().slice(before);
+  if (/did not close cleanly|worker cannot reach the cluster/.test(said)) throw new Error(`${one.name} did not stop in order: ${said.slice(-1_500)}`);
+  return Math.round(performance.now() - beganMs);
 };
 
 export const processes = clusterTopic({
@@ -101,6 +110,26 @@ export const processes = clusterTopic({
         for (const one of replicas) one.start();
         await Promise.all(replicas.map((one) => one.waitReady({ timeoutMs: 120_000 })));
         return `all ready after ${((performance.now() - startedAt) / 1_000).toFixed(1)} s`;
+      },
+    },
+    {
+      name: 'all-shut-down',
+      injected: 'a UPS runs out: all three are shut down, once one after the other and once in the same moment',
+      promised: 'none waits for a quorum that has gone, unless it holds a job (8 s at most); started again, they have everything',
+      by: 'nobody',
+      play: async (stage) => {
+        const { replicas } = stage.cluster;
+        // Whoever has had a job of its own keeps asking for more.
+        for (const one of replicas) expectSuccess('a snapshot', await one.quorate(['backup', 'create', '--replica', one.name, '--wait']));
+        const isIdle = async () => !/queued|running/.test((await stage.cluster.replica(0).quorate(['job', 'list'])).stdout);
+        await waitFor(isIdle, { ...WAIT, everyMs: 1_000, what: 'the snapshots to be verified' });
+        const inTurn: number[] = [];
+        for (const one of replicas) inTurn.push(await shutDown(one));
+        for (const one of replicas) one.start();
+        await stage.settle();
+        const together = await Promise.all(replicas.map(shutDown));
+        for (const one of replicas) one.start();
+        return `stopped after ${inTurn.join(', ')} ms in turn, ${together.join(', ')} ms together`;
       },
     },
     {

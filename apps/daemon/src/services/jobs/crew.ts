@@ -130,5 +130,5 @@ export const assembleCrew = (deps: WorkerDeps, { options, worker, lost, mayHaveM
   followWishes(deps, { queues: heardQueues, cancel: cancels.heard, freed: limits.heardFreed }, signal);
   const tending = startTending({ etcd, self: worker.id, mayHaveMissed, dependents: deps.dependents, clock, logger, withLane }, own, signal);
   const loops = [...tending, startExternalTending(deps, { lane: lane('x9'), own, cancels, mayHaveMissed, signal })];
-  return { claimer, atOnce, forOthers, wants, settler, loops, idle: running.idle, end: running.end };
+  return { claimer, atOnce, forOthers, wants, settler, loops, held: running.count, idle: running.idle, end: running.end };
 };

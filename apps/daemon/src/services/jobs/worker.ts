@@ -19,6 +19,7 @@ export type WorkPass = OutwardPass;
 const UNREGISTER_MS = 2_000;
 /** Handlers get five seconds to end; what cannot be written down by then is left to whoever recovers it. */
 const HAND_BACK_MS = 8_000;
+const LOOK_FOR_LEADER_MS = 100;
 
 /**
  * Lives until `stop` aborts (then hands everything back and resolves), or until it is lost or `options.over` aborts (then resolves too, and whoever runs it
@@ -56,7 +57,9 @@ export const liveAsWorker = async (deps: WorkerDeps, options: WorkerOptions, sto
   const keeping = keepLease({ etcd, clock, worker, ttlMs: options.ttlSeconds * 1_000, changed }, life.signal).then(() => lost(STOP.lost));
   deps.present(crew.atOnce);
   await Promise.race([untilAborted(stop), untilAborted(life.signal)]);
-  if (!life.signal.aborted) await handBack(crew, life.signal);
+  const leaving = new AbortController();
+  if (stop.aborted) void untilStranded(deps, crew, leaving.signal).then(() => leaving.abort());
+  if (!life.signal.aborted) await handBack(crew, AbortSignal.any([life.signal, leaving.signal]));
   deps.present(null);
   crew.end(STOP.lost);
   life.abort(STOP.lost);
@@ -64,7 +67,20 @@ export const liveAsWorker = async (deps: WorkerDeps, options: WorkerOptions, sto
   await Promise.all(crew.loops.map(({ done }) => done));
   options.over.removeEventListener('abort', end);
   // What is left of it ends by itself with the lease.
-  await unregisterWorker(etcd, worker, AbortSignal.any([options.over, AbortSignal.timeout(UNREGISTER_MS)])).catch(() => undefined);
+  await unregisterWorker(etcd, worker, AbortSignal.any([options.over, leaving.signal, AbortSignal.timeout(UNREGISTER_MS)])).catch(() => undefined);
+  leaving.abort();
+};
+
+/**
+ * Resolves when the worker holds no job and its etcd knows no leader, as on the last replica of a cluster that is shut down; or with the signal. Only the end
+ * of a job is worth waiting for an election: wants and shards go with the lease.
+ */
+const untilStranded = async ({ etcd, clock }: WorkerDeps, crew: WorkerCrew, signal: AbortSignal): Promise<void> => {
+  while (!signal.aborted) {
+    const status = await etcd.status({ signal }).catch(() => null);
+    if ((status === null || status.leaderId === 0n) && crew.held() === 0) return;
+    await clock.sleep(LOOK_FOR_LEADER_MS, signal).catch(() => undefined);
+  }
 };
 
 /** Claims nothing more, tells the handlers, and writes how they ended; ends early when the worker is lost meanwhile. */
