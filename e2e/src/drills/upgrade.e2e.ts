@@ -62,6 +62,9 @@ describe('upgrading three replicas', () => {
     const begun = expectSuccess('start', await cluster.replica(1).quorate(['upgrade', 'start', '--etcd', ...named, '--yes', '--no-wait', '--json']));
     const rounds = [{ program: 'quorate', version: NEXT }, ...way.map(({ version }) => ({ program: 'etcd', version }))];
     expect(UpgradeOutputSchema.parse(JSON.parse(begun.stdout)).upgrade?.rounds).toMatchObject(rounds);
+    // Whatever else restarts replicas keeps away. The leader is asked: it restarts last.
+    const rotation = await cluster.replica(0).quorate(['ca', 'rotate', 'start', '--yes', '--no-wait']);
+    expect(rotation.stderr).toContain('an upgrade is under way');
     const startedAt = performance.now();
     let told = '';
     await waitFor(

@@ -63,14 +63,26 @@ type Given = {
 export const openRooms = (context: ReplicaContext, { host, keeper, renewEtcd, runLog, wakeObserver: onChange, wakeMembership }: Given) => {
   const { auditLog, config, keeperState, paths, signal } = context;
   const { binary, etcdChoice, etcdVersion, failedProgram, timers } = host;
+  const upgrades = openUpgrades(context, {
+    binary,
+    etcdChoice,
+    failedProgram,
+    etcdPid: () => pidOf(keeperState()),
+    mayStart: () => requireComeback(paths, systemClock.now()),
+  });
   const restore = openRestoreRoom(context, {
     binary,
     etcdVersion,
     snapshotDir: () => context.backupPolicy.now().dir,
     takeSafety: (at) => takeBeforeRestore(context, at),
     etcdTrouble: () => whyNotServing(keeperState()),
+    isUpgrading: upgrades.isMoving,
   });
-  const certs = openCertsRoom(context, { contexts: { secondFactor: sealContext, payload: payloadContext }, isRestoring: restore.isSwitching });
+  const certs = openCertsRoom(context, {
+    contexts: { secondFactor: sealContext, payload: payloadContext },
+    isRestoring: restore.isSwitching,
+    isUpgrading: upgrades.isMoving,
+  });
   const recovery = openRecoveryRoom(context, {
     peerUrl: host.urls.peer,
     neededMs: context.quorumLostMs,
@@ -84,13 +96,6 @@ export const openRooms = (context: ReplicaContext, { host, keeper, renewEtcd, ru
     appendAudit: (record, write) => auditLog.append(record, undefined, write),
     etcdProcess: keeper.process,
     renewEtcd,
-  });
-  const upgrades = openUpgrades(context, {
-    binary,
-    etcdChoice,
-    failedProgram,
-    etcdPid: () => pidOf(keeperState()),
-    mayStart: () => requireComeback(paths, systemClock.now()),
   });
   // Every other replica asks for it each second.
   const etcdData = onceForEach(() => readEtcdData(paths.etcdDataDir));

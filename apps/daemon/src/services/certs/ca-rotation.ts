@@ -40,6 +40,8 @@ export type CaRotationDeps = {
   /** Joins that are under way. */
   readonly joins: () => number;
   readonly isRestoring: () => boolean;
+  /** An upgrade restarts replicas. */
+  readonly isUpgrading: () => boolean;
   /** A new CA for this cluster. */
   readonly createCa: (clusterId: string) => Promise<ClusterCa>;
   readonly clock: Pick<Clock, 'now'>;
@@ -168,7 +170,7 @@ const resume = async ({ store, clock }: CaRotationDeps, signal: AbortSignal): Pr
 const trustedNow = ({ certPem, fingerprint }: ClusterCa, rotation: CaRotation | undefined): readonly CaRotation['to'][] =>
   rotation?.phase === 'trust-both' || rotation?.phase === 'issue' ? [rotation.from, rotation.to] : [{ certPem, fingerprint }];
 
-const requireStartable = ({ ca, members, joins, isRestoring }: CaRotationDeps, present: CaRotation | null, confirm: string): void => {
+const requireStartable = ({ ca, members, joins, isRestoring, isUpgrading }: CaRotationDeps, present: CaRotation | null, confirm: string): void => {
   if (confirm !== ca().fingerprint)
     throw new AppError('CONFIRMATION_REQUIRED', {
       message: `the CA of this cluster is ${ca().fingerprint}, not ${confirm}`,
@@ -178,6 +180,11 @@ const requireStartable = ({ ca, members, joins, isRestoring }: CaRotationDeps, p
   if (isRotating(present))
     throw new AppError('CONFLICT', { message: `the CA is being replaced already, since ${new Date(present?.startedAtMs ?? 0).toISOString()}` });
   if (isRestoring()) throw new AppError('CONFLICT', { message: 'a restore is under way' });
+  if (isUpgrading())
+    throw new AppError('CONFLICT', {
+      message: 'an upgrade is under way: with both, two replicas could restart at once',
+      hint: 'Let it end ("quorate upgrade status"), or hold it ("quorate upgrade pause"), and repeat.',
+    });
   const wrong = members().filter(({ isVoter, isReady }) => !isVoter || !isReady);
   if (joins() > 0 || wrong.length > 0 || members().length === 0)
     throw new AppError('CONFLICT', {

@@ -35,6 +35,8 @@ export type CaHere = Pick<
 type Given = {
   /** A restore of the whole cluster is under way. */
   readonly isRestoring: () => boolean;
+  /** An upgrade restarts replicas. */
+  readonly isUpgrading: () => boolean;
   /** The line of a cluster key that is here. */
   readonly keyLine: (keyId: string) => Promise<string | null>;
 };
@@ -59,11 +61,11 @@ export type CaRoom = {
   readonly follow: (renewLeaves: () => Promise<void>) => void;
 };
 
-export const openCaRotation = (here: CaHere, { isRestoring, keyLine }: Given): CaRoom => {
+export const openCaRotation = (here: CaHere, { keyLine, ...underWay }: Given): CaRoom => {
   const logger = here.logger.child({ room: 'ca-rotation' });
   const files = { certFile: here.paths.caCertFile, keyFile: here.paths.caKeyFile };
   const store = createCaRotationStore(here.etcd);
-  const room = createCaRotation({ ...leadDeps(here), isRestoring, store, logger });
+  const room = createCaRotation({ ...leadDeps(here), ...underWay, store, logger });
   const deps = (renewLeaves: () => Promise<void>): OwnCaRotationDeps => ({
     store,
     files,
@@ -133,7 +135,7 @@ export const openCaRotation = (here: CaHere, { isRestoring, keyLine }: Given): C
   };
 };
 
-const leadDeps = (here: CaHere): Omit<CaRotationDeps, 'isRestoring' | 'store' | 'logger'> => ({
+const leadDeps = (here: CaHere): Omit<CaRotationDeps, 'isRestoring' | 'isUpgrading' | 'store' | 'logger'> => ({
   certFile: here.paths.caCertFile,
   ca: here.ca,
   members: () =>

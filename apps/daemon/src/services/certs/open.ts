@@ -11,14 +11,16 @@ type CertsHere = CaHere & KeyHere & Pick<Here, 'clusterKey' | 'config' | 'genera
 type Given = Pick<KeyRotationDeps, 'contexts'> & {
   /** A restore of the whole cluster is under way. */
   readonly isRestoring: () => boolean;
+  /** An upgrade restarts replicas. */
+  readonly isUpgrading: () => boolean;
 };
 
 /** Opens the room: certificates, the replacing of CA and cluster key, recovery kits. `follow` starts what happens by itself. */
-export const openCertsRoom = (here: CertsHere, { contexts, isRestoring }: Given) => {
+export const openCertsRoom = (here: CertsHere, { contexts, ...underWay }: Given) => {
   const { ca, clock, config, paths, observer } = here;
   const members = () => observer.feed.get().members;
   const clusterKey = openKeyRotation(here, { contexts });
-  const caRotation = openCaRotation(here, { isRestoring, keyLine: clusterKey.lineOf });
+  const caRotation = openCaRotation(here, { ...underWay, keyLine: clusterKey.lineOf });
   /** On the disk of this replica. */
   const own = () => describeCertificates({ pkiDir: here.pkiDir, caCertFile: paths.caCertFile, publicCertFile: config.listeners.public.cert_file ?? null });
   return {

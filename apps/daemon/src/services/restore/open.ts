@@ -71,6 +71,8 @@ type RestoreHere = Pick<
 };
 
 type Given = Pick<RoomDeps, 'etcdTrouble' | 'takeSafety'> & {
+  /** An upgrade restarts replicas. */
+  readonly isUpgrading: () => boolean;
   /** The etcd that this host starts. */
   readonly binary: string;
   readonly etcdVersion: string;
@@ -149,7 +151,7 @@ const isThere = (file: string): Promise<boolean> =>
   );
 
 /** What this replica says of itself before a restore. */
-const describeHost = async (here: RestoreHere, { binary, etcdVersion }: Given) => ({
+const describeHost = async (here: RestoreHere, given: Given) => ({
   name: here.self().name,
   generation: here.generation,
   isLearner: here.observer.feed.get().servedBy.role !== 'voter',
@@ -158,14 +160,18 @@ const describeHost = async (here: RestoreHere, { binary, etcdVersion }: Given) =
   hasCaKey: here.ca().keyPem !== null,
   clusterKeyId: here.clusterKey()?.keyId ?? null,
   freeBytes: await freeBytes(here.paths.etcdDataDir),
-  versions: { quorate: QUORATE_VERSION, etcd: etcdVersion },
-  problem: here.isReplacingCa()
-    ? 'takes part in the replacing of the CA: let that end first ("quorate ca rotate status")'
-    : await findEtcdutl(binary, here.searchPath).then(
-        () => null,
-        () => 'has no etcdutl beside etcd or on PATH',
-      ),
+  versions: { quorate: QUORATE_VERSION, etcd: given.etcdVersion },
+  problem: await obstacleHere(here, given),
 });
+
+const obstacleHere = async (here: RestoreHere, { binary, isUpgrading }: Given): Promise<string | null> => {
+  if (here.isReplacingCa()) return 'takes part in the replacing of the CA: let that end first ("quorate ca rotate status")';
+  if (isUpgrading()) return 'takes part in an upgrade: let that end first, or hold it ("quorate upgrade pause")';
+  return findEtcdutl(binary, here.searchPath).then(
+    () => null,
+    () => 'has no etcdutl beside etcd or on PATH',
+  );
+};
 
 /** Where it stands what becomes of an operation. */
 const registerOf = ({ clock, events, stores }: Pick<Here, 'clock' | 'events' | 'stores'>) =>

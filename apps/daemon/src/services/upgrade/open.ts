@@ -73,13 +73,16 @@ export const openUpgrades = (here: UpgradeHere, given: Given) => {
     quorate: { running: QUORATE_VERSION, ...(await newestHere(here, givenPrograms, signal)), restarts: program.restarts },
     etcd: { running: here.observer.etcdStatus()?.version ?? null, file: given.binary, found: [...(await find(etcdFiles, signal))] },
   });
+  const seen: Own['seen'] = { upgrade: null };
   return {
     now,
     programs,
+    /** Whether an upgrade may restart a replica at any moment. One that is paused, or has stopped, does not. */
+    isMoving: (): boolean => isUpgrading(seen.upgrade) && seen.upgrade?.held === null,
     /** A file of the program that the cluster was given, for another replica. */
     givenProgram: givenPrograms.open,
     /** Starts the loop that follows an upgrade, and leads it where the leader is. Returns what people ask. */
-    start: (snapshots: Snapshots) => start(here, { ...given, find, givenPrograms, now, programs, snapshots }),
+    start: (snapshots: Snapshots) => start(here, { ...given, find, givenPrograms, now, programs, seen, snapshots }),
   };
 };
 export type Upgrades = ReturnType<typeof openUpgrades>;
@@ -92,6 +95,8 @@ type Own = Given & {
   readonly find: OwnUpgradeDeps['findEtcds'];
   readonly now: () => ProgramsNow;
   readonly programs: (asked: ProgramsRequest, signal: AbortSignal) => Promise<Programs>;
+  /** As it was read last. */
+  readonly seen: { upgrade: Upgrade | null };
   readonly snapshots: Snapshots;
 };
 
@@ -239,6 +244,7 @@ const follow = (here: UpgradeHere, { store, logger, lead, status, ...given }: Fo
     await program.look(signal);
     await given.givenPrograms.keep(signal);
     const upgrade = await followUpgrade(own, signal);
+    given.seen.upgrade = upgrade;
     isUnderWay = isUpgrading(upgrade);
     if (isUnderWay) given.failedProgram.now = (await readEtcdChoice(dataDir)).failed;
     if (!isUnderWay) await dropKept(dataDir);
