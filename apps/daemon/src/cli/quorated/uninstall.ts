@@ -29,7 +29,7 @@ export const uninstallCommand = (): Command =>
 
 const uninstall = async (options: UninstallOptions): Promise<void> => {
   const here = path.dirname(fileURLToPath(import.meta.url));
-  if (!isLaunched(here) || (await isPackage()))
+  if (!isLaunched(here) || (await isPackage('quorate')))
     throw new AppError('UNSUPPORTED', {
       message: `the program in ${here} was not put there by install.sh`,
       hint: 'Was it a package: "apt-get remove quorate", or "apt-get purge quorate" with its data. Else remove what was copied by hand.',
@@ -41,7 +41,9 @@ const uninstall = async (options: UninstallOptions): Promise<void> => {
     });
   const { dataDir } = resolvePaths((await loadFrom(options)).config);
   await systemctl('disable', '--now', 'quorated', 'quorate-install');
-  const gone = [...FILES, PROGRAM_DIR, UPGRADES_DIR, `${PROGRAM_DIR}-runtime`, ...(options.purge === true ? [dataDir, CONFIG_DIR] : [])];
+  // What a package brought is for the package to take away.
+  const runtime = (await isPackage('quorate-runtime')) ? [] : [`${PROGRAM_DIR}-runtime`];
+  const gone = [...FILES, PROGRAM_DIR, UPGRADES_DIR, ...runtime, ...(options.purge === true ? [dataDir, CONFIG_DIR] : [])];
   for (const file of gone) await rm(file, { recursive: true, force: true });
   await systemctl('daemon-reload');
   process.stdout.write(
@@ -51,8 +53,8 @@ const uninstall = async (options: UninstallOptions): Promise<void> => {
 
 const run = (file: string, args: readonly string[]) => exec(file, args, { timeoutMs: STOP_MS, env: { PATH: readEnvironment().PATH ?? '' } });
 
-const isPackage = async (): Promise<boolean> =>
-  run('dpkg', ['-s', 'quorate']).then(
+const isPackage = async (name: string): Promise<boolean> =>
+  run('dpkg', ['-s', name]).then(
     ({ code }) => code === 0,
     () => false,
   );
