@@ -34,7 +34,8 @@ export const etcdUpgrade = partInTurn({
       expectSuccess('upgrade start', await cluster.replica(1).quorate(['upgrade', 'start', '--etcd', ...way, '--yes', '--no-wait', '--json']));
       const end = await waitFor(async () => overAt(cluster.replica(0)), { timeoutMs: UPGRADE_WITHIN_MS, everyMs: 1_000, what: 'the upgrade to be over' });
       const durationMs = performance.now() - startedAt;
-      const { failed, longestStalls } = await writes.stop();
+      const { acknowledged, failed, longestStalls } = await writes.stop();
+      scene.say(`of ${acknowledged} writes the slowest: ${longestStalls.map(({ ms, atMs }) => `${ms} ms at ${formatMs(atMs)}`).join(', ')}`);
       if (end.state !== 'done') throw new Error(`the upgrade stopped: ${end.now}`);
       return { failed: failed.length, stall: longestStalls[0]?.ms ?? Number.NaN, round: durationMs / VERSIONS.length };
     });

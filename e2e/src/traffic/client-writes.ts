@@ -5,13 +5,13 @@ import type { AppRouter } from '@quorate/daemon/router';
 import type { Cluster } from '../harness/cluster';
 
 export type ClientWrites = {
-  /** Ends the writing. A stall is the time between two acknowledgements of one writer, milliseconds, with when it ended. */
+  /** Ends the writing. A stall is the time from sending a write to its acknowledgement, repeats at other replicas included: milliseconds, with when it ended. */
   readonly stop: () => Promise<{ readonly acknowledged: number; readonly failed: readonly string[]; readonly longestStalls: readonly Stall[] }>;
 };
 export type Stall = { readonly ms: number; readonly writer: string; readonly atMs: number };
 
-/** Often enough that every restart meets some, and the processors are left to what is tried. */
-const PAUSE_MS = 200;
+/** Between an answer and the next write of the same writer. Of an outage no more than this can go unseen. */
+const PAUSE_MS = 50;
 const SHOWN = 8;
 
 /** One writer for each replica, which begins there. */
@@ -24,12 +24,12 @@ export const startClientWrites = ({ replicas, adminToken }: Pick<Cluster, 'repli
   const writers = replicas.map(async ({ name, publicUrl }) => {
     const endpoints = [publicUrl, ...urls.filter((url) => url !== publicUrl)];
     const { api } = createQuorateClient<AppRouter>({ endpoints, credentials: adminToken() });
-    for (let lastAt = performance.now(); !ending.signal.aborted; ) {
+    while (!ending.signal.aborted) {
+      const sentAt = performance.now();
       try {
         await api.joinTokens.create.mutate({ kind: 'cluster', ttl: '1m' });
         const now = performance.now();
-        stalls.push({ ms: Math.round(now - lastAt), writer: name, atMs: Math.round(now - startedAt) });
-        lastAt = now;
+        stalls.push({ ms: Math.round(now - sentAt), writer: name, atMs: Math.round(now - startedAt) });
       } catch (error) {
         failed.push(`${name}: ${String(error)}`);
       }
