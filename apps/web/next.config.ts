@@ -12,8 +12,15 @@ const config: NextConfig = {
   typescript: { ignoreBuildErrors: true },
   // One source makes one export, byte for byte; a random id would change every page and every policy hash with each build.
   generateBuildId: () => QUORATE_VERSION,
-  // Every address loads the same shell. Few large files compress better than many small ones.
-  experimental: { turbopackChunking: { minChunkSize: 2_000_000, maxChunkCountPerGroup: 3 } },
+  experimental: {
+    // Every address loads the same shell. Few large files compress better than many small ones.
+    turbopackChunking: { minChunkSize: 2_000_000, maxChunkCountPerGroup: 3 },
+    // What is built for a server runs once, to write the pages, and is thrown away.
+    serverMinification: false,
+    turbopackSourceMaps: false,
+    // Writing it is a seventh of a first build.
+    turbopackFileSystemCacheForBuild: false,
+  },
 };
 
 export default config;

@@ -15,7 +15,7 @@ import type { BenchPart } from './part';
 import { politeStop } from './polite-stop';
 import { readyAfterStart } from './ready-after-start';
 import { residentMemory } from './resident-memory';
-import { setupTime } from './setup-time';
+import { setupTime, startTime } from './setup-time';
 import { smoothness } from './smoothness';
 import { lookIntoSnapshot, restoreOfCluster, snapshotFigures } from './snapshot-figures';
 import { threeReplicas } from './three-replicas';
@@ -42,4 +42,5 @@ export const PARTS: readonly BenchPart[] = [
   threeReplicas,
   etcdUpgrade,
   setupTime,
+  startTime,
 ];

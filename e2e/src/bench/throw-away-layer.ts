@@ -17,7 +17,7 @@ for real in /proc /sys /dev "$0/clone" "$cache"; do mount --rbind "$real" "root$
 exec chroot root "$@"`;
 
 const WITHOUT_CHROMIUM = `
-if dpkg -s chromium > /dev/null 2>&1; then DEBIAN_FRONTEND=noninteractive apt-get -q remove --yes --auto-remove chromium >&2; fi
+if dpkg -s chromium-common > /dev/null 2>&1; then DEBIAN_FRONTEND=noninteractive apt-get -q remove --yes --auto-remove chromium-common >&2; fi
 exec "$0" "$@"`;
 
 /** The command inside such a layer; as it is where there can be none: without root, when set-up cannot install anything either, and outside Linux. */
