@@ -39,11 +39,12 @@ const look = async () => {
   // Every replica draws a picture of its own, once a second, and a busy machine may see another election at first.
   const pictures = async () => {
     const seen = await Promise.all(replicas.map(statusOf));
-    return seen.map((one) =>
-      [one.leaderId, one.raftTerm, one.members.filter(({ phase, replicaUrl }) => phase === 'ready' && replicaUrl !== null).length].join(' '),
+    const drawn = seen.map((one) =>
+      [one.leaderId, one.raftTerm, ...one.members.map(({ phase, replicaUrl }) => (replicaUrl === null ? 'nowhere' : phase))].join(' '),
     );
+    return [...new Set(drawn)];
   };
-  await expect.poll(async () => new Set(await pictures()).size === 1 && (await pictures())[0]?.endsWith(` ${replicas.length}`), { timeout: 20_000 }).toBe(true);
+  await expect.poll(pictures, { timeout: 20_000 }).toEqual([expect.stringMatching(`^\\w+ \\d+( ready){${replicas.length}}$`)]);
   const status = await statusOf(any);
   const leader = replicas.find(
     ({ dataDir }, index) => dataDir !== '' && status.members.find(({ isLeader }) => isLeader)?.peerUrls[0]?.includes(`//${replicas[index]?.address}:`),
