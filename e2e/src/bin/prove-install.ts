@@ -1,18 +1,18 @@
 // `npm run prove:install`: what happens to hosts from their first package to their last, on Debian with a real systemd. Prints each step, its time, and what was seen.
-import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync } from 'node:fs';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
 import { QUORATE_VERSION } from '@quorate/core/version';
-import { childEnv, testDir } from '../harness/paths';
-import { expectSuccess, runCommand } from '../harness/run-command';
-import { createSystemdHosts, makePackages, type SystemdHost, systemdHostsObstacle } from '../harness/systemd-hosts';
+import { startContainerEngine } from '../harness/container-engine';
+import { makeOtherVersion, makePackages } from '../harness/packages';
+import { createSystemdHosts, type SystemdHost, systemdHostsObstacle } from '../harness/systemd-hosts';
 import { GaveUp, waitFor } from '../harness/wait-for';
 
-const HELP = `npm run prove:install [-- OPTIONS] [SUITE…]: installs, grows, upgrades and removes Quorate on hosts with a real systemd
+const HELP = `npm run prove:install [-- OPTIONS] [SYSTEM…]: installs, grows, upgrades and removes Quorate on hosts with a real systemd, and in containers
 
-  SUITE       of Debian (default: bookworm trixie)
-  --from DIR  packages of an earlier release: the first host begins with those
+  SYSTEM          a suite of Debian, or compose (default: bookworm trixie compose)
+  --from DIR      packages of an earlier release: the cluster begins with those, and is upgraded
   --packages DIR  made before; without it they are made anew
 `;
 
@@ -37,31 +37,16 @@ const main = async (): Promise<number> => {
     say(obstacle);
     return values.help ? 0 : 69;
   }
-  const packages = values.packages ?? (await makePackages(say));
-  await makeNext(packages, { version: NEXT });
-  await makeNext(packages, { version: BROKEN, more: FAILS });
-  await makeNext(packages, { version: QUORATE_VERSION, more: FAILS, name: 'broken' });
+  const packages = path.resolve(values.packages ?? (await makePackages(say)));
+  const archive = (name: string) => path.join(packages, `quorate-${name}.tar.gz`);
+  await makeOtherVersion(packages, { version: NEXT, to: archive(NEXT) });
+  await makeOtherVersion(packages, { version: BROKEN, to: archive(BROKEN), more: FAILS });
+  await makeOtherVersion(packages, { version: QUORATE_VERSION, to: archive('broken'), more: FAILS });
   if (values.from !== undefined) cpSync(values.from, path.join(packages, 'former'), { recursive: true });
-  for (const suite of positionals.length === 0 ? ['bookworm', 'trixie'] : positionals) await prove(suite, packages, values.from !== undefined);
+  const hasFormer = values.from !== undefined;
+  for (const system of positionals.length === 0 ? ['bookworm', 'trixie', 'compose'] : positionals)
+    await (system === 'compose' ? proveCompose(packages, hasFormer) : prove(system, packages, hasFormer));
   return 0;
-};
-
-type Next = { readonly version: string; readonly more?: string; readonly name?: string };
-
-/** The archive of this checkout under another version; `more` runs before anything else in it. */
-const makeNext = async (packages: string, { version, more = '', name: called = version }: Next): Promise<void> => {
-  const dir = testDir('prove-next');
-  rmSync(dir, { recursive: true, force: true });
-  mkdirSync(dir, { recursive: true });
-  const run = async (...args: string[]) => expectSuccess(args.join(' '), await runCommand(args, { env: childEnv(), timeoutMs: 60_000 }));
-  const archive = readdirSync(packages).find((name) => name.endsWith('.tar.gz') && name.includes(QUORATE_VERSION));
-  await run('tar', '-xzf', path.join(packages, archive ?? ''), '-C', dir);
-  for (const name of ['quorated-program.js', 'quorate.mjs']) {
-    const file = path.join(dir, 'quorate', name);
-    const text = readFileSync(file, 'latin1').replaceAll(`"${QUORATE_VERSION}"`, `"${version}"`);
-    writeFileSync(file, name === 'quorate.mjs' ? text : text.replace('moduleUrl) {', `moduleUrl) {${more}`), 'latin1');
-  }
-  await run('tar', '-czf', path.join(packages, `quorate-${called}.tar.gz`), '-C', dir, 'quorate');
 };
 
 /** What an interrupt has to remove. */
@@ -69,36 +54,62 @@ let takeAway = async (): Promise<void> => undefined;
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => void takeAway().finally(() => process.exit(130)));
 
 /** One step: what it does, and what was seen. */
-type Step = (what: string, act: () => Promise<string>) => Promise<void>;
+const step = async (what: string, act: () => Promise<string>): Promise<void> => {
+  const beganMs = performance.now();
+  const seen = await act();
+  say(`  ${((performance.now() - beganMs) / 1_000).toFixed(1).padStart(6)} s  ${what}: ${seen}`);
+};
 
-const prove = async (suite: string, packages: string, hasFormer: boolean): Promise<void> => {
-  say(`\nDebian ${suite}`);
-  const { hosts, close } = await createSystemdHosts(3, say, { suite, packages });
+const proveCompose = async (packages: string, hasFormer: boolean): Promise<void> => {
+  say('\nCompose');
+  const { must, close } = await startContainerEngine();
   takeAway = close;
-  const step: Step = async (what, act) => {
-    const beganMs = performance.now();
-    const seen = await act();
-    say(`  ${((performance.now() - beganMs) / 1_000).toFixed(1).padStart(6)} s  ${what}: ${seen}`);
+  const load = (dir: string) => must(`docker load -i '${dir}'/quorate-image-*.tar`);
+  const quorate = (command: string) => must(`compose exec -T quorate-2 quorate ${command}`);
+  const whole = async (): Promise<string> => {
+    await must('for port in 8081 8082 8083; do until curl -fsk https://127.0.0.1:$port/readyz; do sleep .3; done; done');
+    const look = async () => /.*3 of 3 voters.*/.exec(await quorate('cluster status'))?.[0] ?? null;
+    return waitFor(look, { timeoutMs: WAIT_MS, everyMs: 200, what: 'three voters' });
   };
   try {
-    await play(hosts as unknown as Hosts, step, hasFormer);
+    await load(hasFormer ? path.join(packages, 'former') : packages);
+    await step('one begins, two join', () => must('compose up -d').then(whole));
+    await step('a user, and a backup', async () => {
+      await must('compose exec -T quorate-1 quorated init --user ada');
+      return headOf(await quorate('backup create --wait'));
+    });
+    await step('all are killed, and started', () => must('compose kill; compose start').then(whole));
+    await step('all are taken down, and brought up', () => must('compose down; compose up -d').then(whole));
+    await step('the image of this checkout, one container after the other', async () => {
+      await load(packages);
+      for (const name of ['quorate-3', 'quorate-2', 'quorate-1']) await must(`compose up -d --no-deps --force-recreate ${name}`).then(whole);
+      await quorate('user list | grep ada');
+      return headOf(await quorate(`--version | grep -F ${QUORATE_VERSION}`));
+    });
+    await step('removed', () => must('compose down --volumes; [ -z "$(docker ps -aq; docker volume ls -q)" ]; printf "nothing is left"'));
   } finally {
     await close();
   }
 };
 
-const play = async (hosts: Hosts, step: Step, hasFormer: boolean): Promise<void> => {
+const prove = async (suite: string, packages: string, hasFormer: boolean): Promise<void> => {
+  say(`\nDebian ${suite}`);
+  const { hosts, close } = await createSystemdHosts(3, say, { suite, packages });
+  takeAway = close;
+  try {
+    await play(hosts as unknown as Hosts, hasFormer);
+  } finally {
+    await close();
+  }
+};
+
+const play = async (hosts: Hosts, hasFormer: boolean): Promise<void> => {
   const [first, second, third] = hosts;
   const folder = hasFormer ? '/packages/former' : '/packages';
   await step('two packages on the first host, and its start', async () => {
     await first.must(`dpkg -i ${folder}/quorate*.deb && systemctl start quorated`, { timeoutMs: WAIT_MS });
     return headOf(await first.must('quorate cluster status'));
   });
-  if (hasFormer)
-    await step('the packages of this checkout over those of the earlier release', async () => {
-      await first.must('dpkg -i /packages/quorate*.deb', { timeoutMs: WAIT_MS });
-      return upgradeTo(first, '');
-    });
   await step('systemd-analyze security', async () => {
     const exposure = Number(/level for quorated\.service: ([\d.]+)/.exec(await first.must('systemd-analyze security --no-pager quorated'))?.[1] ?? Number.NaN);
     if (!(exposure <= MOST_EXPOSURE)) throw new Error(`the service is exposed by ${exposure}, more than ${MOST_EXPOSURE}`);
@@ -131,6 +142,13 @@ const play = async (hosts: Hosts, step: Step, hasFormer: boolean): Promise<void>
     await untilVoters(first, 3);
     return 'three voters again';
   });
+  if (hasFormer)
+    await step('from the earlier release to this checkout: by packages on the first host, by one file on the others', async () => {
+      await first.must(`dpkg -i /packages/quorate*.deb && quorate upgrade give /packages/quorate-${QUORATE_VERSION}.tar.gz`, { timeoutMs: WAIT_MS });
+      const seen = await upgradeTo(first, '');
+      for (const host of hosts) await expectVersion(host, QUORATE_VERSION);
+      return seen;
+    });
   await step('a program that does not start', async () => {
     await first.must(`quorate upgrade give /packages/quorate-${BROKEN}.tar.gz`, { timeoutMs: WAIT_MS });
     await first.must('quorate upgrade start --yes --no-wait --no-snapshot');
@@ -153,7 +171,7 @@ const play = async (hosts: Hosts, step: Step, hasFormer: boolean): Promise<void>
   });
   await step('removed', async () => {
     await third.must('quorated uninstall --purge --yes', { timeoutMs: WAIT_MS });
-    await second.must('quorated uninstall --purge --yes', { timeoutMs: WAIT_MS });
+    await second.must('quorated uninstall --purge --yes && test -x /usr/lib/quorate-runtime/bin/etcd && dpkg --purge quorate-runtime', { timeoutMs: WAIT_MS });
     await first.must('dpkg --purge quorate quorate-runtime', { timeoutMs: WAIT_MS });
     const left = await Promise.all(
       hosts.map((host) => host.must('ls -d /etc/quorate /var/lib/quorate /usr/lib/quorate* /usr/bin/quorate* 2> /dev/null || true')),

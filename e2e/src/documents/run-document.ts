@@ -10,6 +10,7 @@ import type { Cluster } from '../harness/cluster';
 import { childEnv, executable } from '../harness/paths';
 import { type CommandResult, runCommand } from '../harness/run-command';
 import { commandDirOf } from '../lab/lab-command';
+import { API_REFERENCE } from './commands';
 
 /** Documents with something to run. */
 export const RUNNABLE: readonly string[] = [...readDocuments()].flatMap(([file, text]) => (blocksOf(text).some(({ note }) => note === 'run') ? [file] : []));
@@ -40,4 +41,25 @@ export const runDocument = async (cluster: Cluster, file: string, snapshots: rea
     QUORATE_TOKEN: readApiToken(home),
   });
   return runCommand(['env', '-C', dir, 'bash', script], { env, timeoutMs: 200_000 });
+};
+
+/** What stands for "…" in an example has the right form, and opens nothing. */
+const withoutGaps = (example: string): string => example.replaceAll('sha256:…', `sha256:${'0'.repeat(64)}`).replaceAll('…', 'somethingofnobody');
+
+/** Sends each example of the API's reference with curl. `body` is the beginning of a stream, or all of another answer. */
+export const sendApiExamples = async (cluster: Cluster): Promise<readonly { readonly example: string; readonly status: number; readonly body: string }[]> => {
+  const home = cluster.replica(0);
+  const env = childEnv({ QUORATE_TOKEN: readApiToken(home) });
+  const answers = [];
+  for (const { text } of blocksOf(readDocuments('docs').get(API_REFERENCE) ?? '').filter(({ language }) => language === 'sh')) {
+    const example = text.trim();
+    // Other hosts are where nobody listens.
+    const here = withoutGaps(example)
+      .replaceAll('https://10.0.0.10:8080', home.publicUrl)
+      .replaceAll(/10\.0\.0\.1\d:\d+/g, '127.0.0.1:1');
+    const command = `${here} --silent --max-time ${example.includes(' -N ') ? 2 : 40} --write-out '%{stderr}%{http_code}'`;
+    const { stdout, stderr } = await runCommand(['env', '-C', path.join(home.dataDir, 'ca'), 'sh', '-c', command], { env });
+    answers.push({ example, status: Number(stderr), body: stdout });
+  }
+  return answers;
 };

@@ -3,7 +3,7 @@
  * run ended. Then everything that the documents tell people to type there.
  */
 import { describe, expect, it } from 'vitest';
-import { RUNNABLE, runDocument } from '../documents/run-document';
+import { RUNNABLE, runDocument, sendApiExamples } from '../documents/run-document';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { waitFor } from '../harness/wait-for';
@@ -67,5 +67,13 @@ describe('the lab', () => {
     }
     expect(failed.join('\n\n')).toBe('');
     expect(RUNNABLE.length).toBeGreaterThan(8);
+  });
+
+  it('understands every example of the reference of the API', { timeout: 180_000 }, async () => {
+    const answers = await sendApiExamples(present());
+    // Their ids and secrets are nobody's, so many are refused; none for its form, but the one whose archive is cut short.
+    const malformed = answers.filter(({ status }) => [0, 400, 405, 415, 500].includes(status));
+    expect(malformed).toMatchObject([{ body: expect.stringContaining('no program of Quorate') }]);
+    expect(answers.filter(({ status }) => status < 300).length).toBeGreaterThan(50);
   });
 });

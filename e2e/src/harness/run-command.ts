@@ -15,6 +15,8 @@ export type CommandOptions = {
   readonly onStdout?: (text: string) => void;
   /** What it reads from its standard input; default: nothing. */
   readonly stdin?: string;
+  /** In place of `stdin`: hears what it prints, and says what is typed then; null: nothing. */
+  readonly answer?: (text: string) => string | null;
 };
 
 /** Runs a command to its end and returns what it said; a failing command is a result, not an error. */
@@ -25,12 +27,14 @@ export const runCommand = (command: readonly string[], options: CommandOptions):
     const child = spawn(file, args, { env: options.env, stdio: ['pipe', 'pipe', 'pipe'], timeout: options.timeoutMs ?? 60_000, killSignal: 'SIGKILL' });
     // A command that does not read its input closes it.
     child.stdin.on('error', () => undefined);
-    child.stdin.end(options.stdin ?? '');
+    if (options.answer === undefined) child.stdin.end(options.stdin ?? '');
     let stdout = '';
     let stderr = '';
     child.stdout.setEncoding('utf8').on('data', (text: string) => {
       stdout += text;
       options.onStdout?.(text);
+      const typed = options.answer?.(text) ?? null;
+      if (typed !== null) child.stdin.write(typed);
     });
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
       stderr += text;

@@ -2,18 +2,19 @@
  * Whole Debian hosts with a real systemd, as containers on one bridge of their own: for what the unit, a boot and a power cut do. Needs root, podman, runc and
  * debootstrap. Each has the packages that `npm run package` makes of this checkout in /packages.
  */
-import { randomBytes } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { childEnv, repoRoot, testDir } from './paths';
-import { type CommandResult, expectSuccess, runCommand } from './run-command';
+import { makePackages } from './packages';
+import { childEnv, testDir } from './paths';
+import { type CommandOptions, type CommandResult, expectSuccess, runCommand } from './run-command';
 import { waitFor } from './wait-for';
 
 export type SystemdHost = {
   readonly name: string;
   readonly address: string;
   /** Runs a command there as root. */
-  readonly run: (command: string, options?: { readonly timeoutMs?: number }) => Promise<CommandResult>;
+  readonly run: (command: string, options?: Pick<CommandOptions, 'answer' | 'timeoutMs'>) => Promise<CommandResult>;
   /** The same, which has to succeed; resolves to what it printed. */
   readonly must: (command: string, options?: { readonly timeoutMs?: number }) => Promise<string>;
   readonly write: (file: string, text: string) => Promise<void>;
@@ -29,9 +30,8 @@ export type SystemdHost = {
 export type SystemdHosts = { readonly hosts: readonly SystemdHost[]; readonly close: () => Promise<void> };
 
 const TOOLS = ['podman', 'runc', 'debootstrap', 'ip'];
-const PACKAGES = 'ca-certificates,curl,iproute2,libstdc++6,procps,systemd,systemd-sysv';
+const PACKAGES = 'ca-certificates,curl,iproute2,jq,libstdc++6,netcat-openbsd,openssh-server,procps,sudo,systemd,systemd-sysv';
 const BOOT_MS = 120_000;
-const PACKAGES_MS = 600_000;
 
 const command = (args: readonly string[], options: { readonly timeoutMs?: number; readonly stdin?: string } = {}) =>
   runCommand(args, { env: childEnv(), timeoutMs: 60_000, ...options });
@@ -47,16 +47,8 @@ export const systemdHostsObstacle = async (): Promise<string | null> => {
   return missing.length === 0 ? null : `it needs ${missing.join(', ')}: apt-get install podman runc debootstrap iproute2`;
 };
 
-/** The packages of this checkout, in a directory of their own. */
-export const makePackages = async (say: (line: string) => void): Promise<string> => {
-  say('making the packages');
-  const packages = testDir('systemd-packages');
-  await must([process.execPath, path.join(repoRoot(), 'scripts/package.mjs'), '--out', packages], { timeoutMs: PACKAGES_MS });
-  return packages;
-};
-
-/** `suite`: of Debian, "bookworm"; that of this machine where none is named. `packages`: what they find in /packages. */
-type HostsOptions = { readonly suite?: string; readonly packages?: string };
+/** `suite`: of Debian, "bookworm"; that of this machine where none is named. `packages`: what they find in /packages. `volumes`: more of that, "HERE:THERE". */
+type HostsOptions = { readonly suite?: string; readonly packages?: string; readonly volumes?: readonly string[] };
 
 export const createSystemdHosts = async (count: number, say: (line: string) => void, options: HostsOptions = {}): Promise<SystemdHosts> => {
   const image = await makeImage(say, options.suite);
@@ -75,7 +67,9 @@ export const createSystemdHosts = async (count: number, say: (line: string) => v
     await command(['ip', 'netns', 'del', wire]);
   };
   try {
-    const hosts = await Promise.all(names.map((name, index) => createHost({ name, wire, image, address: `10.98.0.${index + 11}`, packages, number: index })));
+    const volumes = [`${packages}:/packages:ro`, ...(options.volumes ?? [])];
+    // The addresses of the documents.
+    const hosts = await Promise.all(names.map((name, index) => createHost({ name, wire, image, address: `10.0.0.${index + 10}`, volumes, number: index })));
     return { hosts, close };
   } catch (error) {
     await close();
@@ -88,12 +82,12 @@ type Making = {
   readonly wire: string;
   readonly image: string;
   readonly address: string;
-  readonly packages: string;
+  readonly volumes: readonly string[];
   readonly number: number;
 };
 
-const createHost = async ({ name, wire, image, address, packages, number }: Making): Promise<SystemdHost> => {
-  const inside = (text: string, options = {}) => command(podman('exec', name, 'sh', '-c', text), options);
+const createHost = async ({ name, wire, image, address, volumes, number }: Making): Promise<SystemdHost> => {
+  const inside = (text: string, options = {}) => command(podman('exec', '-i', name, 'sh', '-c', text), options);
   const plugIn = async () => {
     await must(['ip', '-n', name, 'addr', 'replace', `${address}/24`, 'dev', 'eth0']);
   };
@@ -112,7 +106,7 @@ const createHost = async ({ name, wire, image, address, packages, number }: Maki
   const limits = ['--ulimit', 'nofile=20000:20000', '--ulimit', 'nproc=10000:10000'];
   await must(
     podman(
-      ...['run', '-d', '--systemd=always', ...limits, '-v', `${packages}:/packages:ro`],
+      ...['run', '-d', '--systemd=always', ...limits, '--cap-add', 'NET_ADMIN,AUDIT_WRITE', ...volumes.flatMap((one) => ['-v', one])],
       ...['--hostname', `host-${number}`, '--name', name, '--network', `ns:/run/netns/${name}`, image],
     ),
   );
@@ -152,7 +146,7 @@ export const INSTALL = 'dpkg -i /packages/quorate*.deb';
 const makeImage = async (say: (line: string) => void, wanted?: string): Promise<string> => {
   const own = /^VERSION_CODENAME=(\w+)/m.exec(readFileSync('/etc/os-release', 'utf8'))?.[1] ?? 'bookworm';
   const suite = wanted ?? own;
-  const image = `localhost/quorate-host:${suite === own ? 'latest' : suite}`;
+  const image = `localhost/quorate-host:${suite}-${createHash('sha256').update(PACKAGES).digest('hex').slice(0, 8)}`;
   if ((await command(podman('image', 'exists', image))).code === 0) return image;
   say(`making a host with Debian ${suite} and systemd (once)`);
   const mirror = /^'(http\S*?\/)dists\//m.exec(await must(['apt-get', 'update', '--print-uris']))?.[1];

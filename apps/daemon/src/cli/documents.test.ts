@@ -1,6 +1,6 @@
 /**
  * What the documents, the help texts and the remedies tell people to type is taken by the programs: commands, options, arguments, and keys of the
- * configuration. What can be run on a cluster is run by the drill `documents` of e2e.
+ * configuration. They are run by the drill `lab`, and by `npm run prove:documents`.
  */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -115,6 +115,9 @@ const listed = (schema: Schema): string => (typeof schema === 'object' && schema
 const defaultWords = (schema: Schema): string =>
   typeof schema === 'object' && schema.default !== undefined ? `no: \`${JSON.stringify(schema.default)}\`` : 'no';
 
+const SNAPSHOT = 'quorate-20260606T031500Z.db';
+const HEX_ID = '8e9e05c52164694d';
+
 const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'cluster.simulate': '{"down":["quorate-1"],"links":["quorate-0-quorate-2"]}',
   'joinTokens.create': '{"kind":"cluster","ttl":"15m"}',
@@ -143,21 +146,57 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'workers.handBack': '{"fence":"4711"}',
   'workers.progress': '{"fence":"4711","percent":50}',
   'access.tokens.create': '{"name":"backup script","role":"operator","scopes":["backups"],"ttl":"30d"}',
+  'cluster.pullIn': `{"url":"https://10.0.0.12:8080","credential":"qrt_api_…","hostCaFingerprint":"sha256:…","checkOnly":true}`,
+  'host.join': '{"cpUrls":["https://10.0.0.11:8443"],"token":"qrt_join_…","caFingerprint":"sha256:…"}',
+  'ca.start': '{"confirm":"sha256:…"}',
+  'upgrade.giveProgram': '{"archive":"H4sI…"}',
+  'upgrade.start': '{"confirm":"etcd 3.6.17"}',
+  'queues.change': '{"cluster":10,"replica":4}',
+  'backups.policy.set':
+    '{"enabled":true,"interval":"6h","retention":7,"keep_hourly":0,"keep_daily":14,"keep_weekly":0,"keep_monthly":0,"each":false,"copies":true,"target_age":"24h","compression":"gzip","encryption":"none","rate_limit":0}',
+  'browse.reveal': '{"path":"schedules/nightly"}',
+  'recordRestore.plan': '{"prefix":"schedules/"}',
+  'recordRestore.start': '{"prefix":"schedules/","revision":"4711"}',
+  'recoveryKit.create': '{"passphrase":"…","password":"…"}',
+  'restore.start': `{"name":"${SNAPSHOT}","confirm":"${SNAPSHOT}"}`,
+  'restore.undo': `{"confirm":"${HEX_ID}"}`,
+  'recovery.start': '{"confirm":"quorate-0-g2"}',
+  'recovery.undo': '{"confirm":"quorate-0-g2"}',
 };
 
-const exampleId = (procedure: string): string => {
-  if (procedure.startsWith('joinTokens') || procedure.startsWith('access.tokens')) return 'k3v9x2m4qd';
-  if (procedure.startsWith('access.users')) return 'uk3v9x2m4qd5a7bce';
-  return procedure.startsWith('access.sessions') ? 'd5a7bcek3v' : '8e9e05c52164694d';
+/** By the end of the path. */
+const EXAMPLE_QUERIES: Readonly<Record<string, string>> = {
+  'ca/successor': 'of=sha256:…',
+  'records/value': 'path=schedules/nightly',
+  'records/last-seen': 'path=schedules/nightly',
+  'diff/record': 'path=schedules/nightly',
+  'restore/plan': `name=${SNAPSHOT}`,
 };
 
+/** What stands for a parameter of a path, by the noun before it. */
+const EXAMPLE_NAMES: Readonly<Record<string, string>> = {
+  'api-tokens': 'k3v7x2m4qd',
+  backups: SNAPSHOT,
+  hosts: 'k3v7x2m4qd',
+  'join-tokens': 'k3v7x2m4qd',
+  queues: 'default',
+  'record-restores': HEX_ID.repeat(2),
+  rejoins: 'quorate-2',
+  schedules: 'nightly',
+  sessions: 'd5a7bcek3v',
+  users: 'uk3v7x2m4qd5a7bce',
+};
+
+/** The drill `lab` sends each of them to a replica. */
 const example = ({ procedure, rest, type, access }: RestOperation): string => {
-  const path = rest.path.replace('{id}', exampleId(procedure));
+  const path = rest.path.replaceAll(/([a-z-]+)\/\{\w+\}/g, (_, noun: string) => `${noun}/${EXAMPLE_NAMES[noun] ?? HEX_ID}`);
+  const query = EXAMPLE_QUERIES[path.split('/').slice(-2).join('/')];
+  const url = `https://10.0.0.10:8080${path}`;
   const flags = [type === 'subscription' ? '-N' : '', rest.method === 'GET' ? '' : `-X ${rest.method}`].filter((flag) => flag !== '').map((flag) => `${flag} `);
   const credentials = access === 'open' ? '' : ' -H "authorization: Bearer $QUORATE_TOKEN"';
   const body = EXAMPLE_BODIES[procedure];
   const sent = body === undefined ? '' : ` -H 'content-type: application/json' -d '${body}'`;
-  return `curl ${flags.join('')}--cacert cluster-ca.crt${credentials}${sent} https://10.0.0.10:8080${path}`;
+  return `curl ${flags.join('')}--cacert cluster-ca.crt${credentials}${sent} ${query === undefined ? url : `'${url}?${query}'`}`;
 };
 
 const health = (): string => {

@@ -1,0 +1,9 @@
+// `npm run prove:documents`: prepares the checkout, then types the commands of the documents on hosts with a real systemd.
+import { runProgram } from './lib/program.mjs';
+
+process.exitCode = await runProgram({
+  name: 'prove-documents',
+  args: process.argv.slice(2),
+  describe: 'The proof of the documents',
+  needs: { etcdVersions: true },
+});
