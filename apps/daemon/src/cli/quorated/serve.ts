@@ -114,8 +114,10 @@ const createUnitTeller = (notifySocket: string | undefined, stop: AbortSignal): 
   // One after the other: the last word has to stand.
   let telling: Promise<unknown> = Promise.resolve();
   let newest = '';
+  let isReady = false;
   const tell = (state: Parameters<typeof notifyUnit>[1]) => {
-    if (state.status === newest) return;
+    if (state.status === newest && (isReady || !state.ready)) return;
+    isReady ||= state.ready === true;
     newest = state.status;
     if (notifySocket) telling = telling.then(() => notifyUnit(notifySocket, state));
   };
@@ -123,9 +125,10 @@ const createUnitTeller = (notifySocket: string | undefined, stop: AbortSignal): 
     progress: (stage, step) => {
       if (stage === 'serving' || stage === 'joining') return tell({ ready: true, status: stage });
       tell({ status: step });
-      if (step === 'waiting for etcd' && notifySocket)
+      // Whatever is said meanwhile, of an address or a clock: a start that never ends is killed by systemd.
+      if (step.startsWith('waiting for') && notifySocket)
         void systemClock.sleep(QUORUM_MS, stop).then(
-          () => (newest === step ? tell({ ready: true, status: 'waiting for a quorum' }) : undefined),
+          () => tell({ ready: true, status: newest === 'waiting for etcd' ? 'waiting for a quorum' : newest }),
           () => undefined,
         );
     },
