@@ -152,7 +152,7 @@ const backups: readonly Step[] = [
   ...restoresAlone,
   ...[0, 1, 2].map((on) => type(on, ['quorated restore undo', START])),
   arrange(0, `voters 3; soon '${LOST_NIGHTLY}'`),
-  type(0, 'curl -fsS --cacert cluster-ca.crt -H "authorization: Bearer $QUORATE_TOKEN" -O', {
+  type(0, 'curl -fsS --cacert cluster-ca.crt -H "authorization: Bearer $QUORATE_TOKEN" -o', {
     before: 'cp $SNAPSHOT whole; truncate -s 99 $SNAPSHOT',
     after: 'cmp whole $SNAPSHOT',
   }),
