@@ -25,14 +25,14 @@ x-replica: &replica
 
 x-joiner: &joiner
   <<: *replica
-  depends_on:
-    quorate-1:
-      condition: service_healthy
+  # Started, not healthy: from the second start on, the first one has no quorum without these.
+  depends_on: [quorate-1]
   entrypoint: ["sh", "-ec"]
   # Once, before its first start. The first replica gives the invitation to whoever may write to its admin socket.
   command:
     - |
       if [ ! -e /etc/quorate/quorate.yaml ]; then
+        until quorate --socket /first/admin.sock cluster events 2> /dev/null | grep -q replica.started; do sleep 1; done
         invitation=$$(quorate --socket /first/admin.sock cluster join-token create --json | sed 's/.*"invitation":"\([^"]*\)".*/\1/')
         quorated join --no-restart --name "$$REPLICA" --invite "$$invitation"
       fi
