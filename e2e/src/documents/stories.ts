@@ -131,6 +131,7 @@ const NIGHTLY = `quorate schedule set nightly --cron '0 3 * * *' --kind report.m
 const HAS_NIGHTLY = 'quorate schedule list | grep nightly';
 const LOST_NIGHTLY = 'quorate schedule list --json | jq -e ".schedules == []"';
 const lastRestore = `voters 3; keep ID "$(quorate restore status | grep -oE '\\b[0-9a-f]{16}\\b' | sed -n 1p)"`;
+const OBJECT_STORE = `systemd-run ${RUNTIME}/node /checkout/node_modules/s3rver/bin/s3rver.js -a 127.0.0.1 -p 9000 -d /shared/s3 --configure-bucket acme-quorate; soon 'nc -z 127.0.0.1 9000'`;
 const fetched = 'snapshot; quorate backup download $SNAPSHOT --to $SNAPSHOT';
 const restoresAlone = [0, 1, 2].map((on) => type(on, ['quorated restore status', STOP]));
 
@@ -160,10 +161,8 @@ const backups: readonly Step[] = [
   type(0, ['PATH=', 'P=', 'etcdctl --endpoints'], { after: 'mv /root/quorate-*.db etcd.snapshot' }),
   type(0, 'quorate backup import'),
   type(0, 'curl -fsS --cacert cluster-ca.crt -H "authorization: Bearer $QUORATE_TOKEN" -H', { before: 'SNAPSHOT=quorate-20260101T000000Z.db' }),
-  arrange(
-    3,
-    `systemd-run ${RUNTIME}/node /checkout/node_modules/s3rver/bin/s3rver.js -a 0.0.0.0 -p 9000 -d /shared/s3 --configure-bucket acme-quorate; soon 'nc -z 10.0.0.13 9000'`,
-  ),
+  // Plain http is taken on loopback alone: one store on each host, all on one directory.
+  ...[0, 1, 2].map((on) => arrange(on, OBJECT_STORE)),
   type(0, `${POLICY} --s3-endpoint`, { after: 'snapshot; soon "find s3 | grep $SNAPSHOT"' }),
   type(0, [`${POLICY} --no-s3`, `${POLICY} --dir`], { after: 'soon "ls /var/backups/quorate/$SNAPSHOT"' }),
   type(0, ['df -h', `${POLICY} --retention 3`, `${POLICY} --enabled no`, 'quorate backup policy reset']),
@@ -190,10 +189,11 @@ const damage: readonly Step[] = [
   ...[0, 1, 2].map((on) => arrange(on, 'systemctl set-environment QUORATE_MAINTENANCE__HASH_INTERVAL=2s')),
   ...threeReplicas,
   type(0, 'quorate cluster reclaim', { after: 'voters 3; quorate cluster join-token create --name the-mark' }),
-  arrange(2, `${STOP}; LC_ALL=C sed s/the-mark/The-mark/g ${DATABASE} > changed; cat changed > ${DATABASE}; ${START}`),
+  arrange(2, `${STOP}; LC_ALL=C sed s/the-mark/The-mark/g ${DATABASE} > changed; cat changed > ${DATABASE}; ${START}; soon "ls /var/lib/quorate/fenced.json"`),
   type(0, 'quorate cluster member rebuild', { before: `soon '${STATUS} | grep MEMBER_CORRUPT'`, after: 'voters 3' }),
   arrange(2, `soon 'curl -fsk https://localhost:8080/readyz'; ${STOP}; echo '{' > /var/lib/quorate/identity.json; ${START}`),
   type(0, 'quorate cluster rejoin approve', { before: asksToComeBack('quorate-2'), after: 'voters 3' }),
+  arrange(2, `soon 'curl -fsk https://localhost:8080/readyz'; voters 3`),
   ...[0, 1, 2].map((on) => arrange(on, `${STOP}; ${MOVED(on)}`)),
   ...[0, 1, 2].map((on) => arrange(on, START)),
   type(0, 'quorated address set', { after: 'voters 3' }),

@@ -20,7 +20,7 @@ const NAMES: readonly (readonly [RegExp, string])[] = [
   [/\b[0-9a-f]{16}\b|(?<= )ID$/g, '$ID'],
   [/n1-g2/g, '$WORD'],
   [/https:\/\/example\.net/g, 'http://10.0.0.13:8000'],
-  [/https:\/\/s3\.\S+/g, 'http://10.0.0.13:9000'],
+  [/https:\/\/s3\.\S+/g, 'http://127.0.0.1:9000'],
   [/AKIA…/g, 'S3RVER'],
 ];
 
