@@ -154,8 +154,7 @@ describe('the connection', () => {
     const call = closing.get('x');
     closing.close();
     thaw(etcd.pid());
-    await expect(call).rejects.toMatchObject({ code: 'ETCD_UNAVAILABLE', data: { etcd: 'closed' } });
-    await expect(watch).rejects.toMatchObject({ code: 'ETCD_UNAVAILABLE', data: { etcd: 'closed' } });
+    await Promise.all([call, watch].map((ended) => expect(ended).rejects.toMatchObject({ code: 'ETCD_UNAVAILABLE', data: { etcd: 'closed' } })));
     await expect(closing.status()).rejects.toMatchObject({ code: 'ETCD_UNAVAILABLE', data: { etcd: 'closed' } });
   });
 });
