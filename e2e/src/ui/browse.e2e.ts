@@ -67,6 +67,9 @@ describe.runIf(executablePath !== null)('looking into snapshots in the page', ()
   const putSchedule = (name: string, every: string) =>
     call('PUT', `/v1/schedules/${name}`, 200, { timing: { every }, job: { kind: 'mail.send', payload: { to: `${name}@example.org` } }, isPaused: true });
   const takeOn = async (replica: Replica): Promise<string> => {
+    // Names of one second are in no order.
+    const thisSecond = () => Math.floor(Date.now() / 1_000);
+    await expect.poll(thisSecond).toBeGreaterThan(thisSecond());
     expectSuccess('taking a snapshot', await replica.quorate(['backup', 'create', '--replica', replica.name, '--wait']));
     return (
       readdirSync(dirOf(replica))
