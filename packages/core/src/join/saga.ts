@@ -29,6 +29,10 @@ export const joinTransitions = {
 /** True when `to` may follow `from`; staying in the same phase is always allowed (every step is repeatable). */
 export const canMoveJoin = (from: JoinPhase, to: JoinPhase): boolean => from === to || (joinTransitions[from] as readonly JoinPhase[]).includes(to);
 
+/** What a join has reached that went from one phase to the other, in order: between two reports it may pass several. */
+export const phasesPassed = (from: JoinPhase, to: JoinPhase): readonly JoinPhase[] =>
+  to === 'undone' ? [] : JOIN_PHASES.slice(JOIN_PHASES.indexOf(from) + 1, JOIN_PHASES.indexOf(to) + 1);
+
 /** True while the join is neither finished nor undone. */
 export const isJoinLive = (phase: JoinPhase): boolean => phase !== 'promoted' && phase !== 'undone';
 

@@ -7,7 +7,7 @@
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
 import type { JoinRecord } from '@quorate/core/join/join-record';
-import type { JoinPhase } from '@quorate/core/join/saga';
+import { type JoinPhase, phasesPassed } from '@quorate/core/join/saga';
 import type { CommitRequest, Joiner, PrepareRequest, PrepareResponse, ProgressRequest } from '@quorate/core/join/wire';
 import type { EtcdClient, EtcdMember } from '../../etcd/api';
 import type { Clock } from '../../kit/clock';
@@ -112,7 +112,7 @@ export const createClusterSide = (deps: ClusterSideDeps & { readonly runChecks: 
     if (record.phase === 'promoted' || record.phase === 'undone') return record;
     const next = withReport(record, request, { nowMs: deps.clock.now(), leaderIndex });
     if (isWorthWriting(record, next)) await deps.joins.replace(stored, next, { signal });
-    if (next.phase !== record.phase) deps.failpoint(`admit:${next.phase}`);
+    for (const passed of phasesPassed(record.phase, next.phase)) deps.failpoint(`admit:${passed}`);
     deps.wakeMembership();
     return next;
   },

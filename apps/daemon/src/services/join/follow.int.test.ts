@@ -102,6 +102,12 @@ describe('following a join', () => {
     ]);
   });
 
+  it.each(['catching-up', 'promoted'] as const)('has passed every phase before when the first answer is %s', async (first) => {
+    one.script((_asked, count) => progress(count === 1 ? first : 'promoted'));
+    await followJoin(deps(), JOIN, NEVER);
+    expect(points).toEqual(['joiner:started', 'joiner:catching-up', 'joiner:promoted']);
+  });
+
   it('tells every phase to the failpoints once and every whole percent to the operator once', async () => {
     const script = [
       progress('started'),

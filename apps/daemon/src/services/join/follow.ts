@@ -3,6 +3,7 @@
  * cleans up. Talks to any replica that answers, authenticated by its own certificate.
  */
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { type JoinPhase, phasesPassed } from '@quorate/core/join/saga';
 import { type CaKeyResponse, CaKeyResponseSchema, type ProgressRequest, type ProgressResponse, ProgressResponseSchema } from '@quorate/core/join/wire';
 import type { EtcdClient, EtcdProcess } from '../../etcd/api';
 import type { ReplicaClient } from '../../host/replica-client';
@@ -53,13 +54,10 @@ export const followJoin = async (deps: FollowDeps, joinId: string, signal: Abort
 
 /** Tells each new phase to the failpoints and each new percent to whoever watches. */
 const createProgressReport = (deps: Pick<FollowDeps, 'failpoint' | 'report'>) => {
-  let phase: ProgressResponse['phase'] | null = null;
+  let phase: JoinPhase = 'learner-added';
   let percent = -1;
-  const reach = (next: ProgressResponse['phase']): void => {
-    if (next === phase) return;
-    // Promoted between two reports: it caught up all the same.
-    if (next === 'promoted' && phase !== 'catching-up') deps.failpoint('joiner:catching-up');
-    deps.failpoint(`joiner:${next}`);
+  const reach = (next: JoinPhase): void => {
+    for (const passed of phasesPassed(phase, next)) deps.failpoint(`joiner:${passed}`);
     phase = next;
   };
   const show = (answer: ProgressResponse): void => {

@@ -8,7 +8,7 @@ import { type Change, type MembershipPolicy, type MembershipView, planMembership
 import { assertNever } from '@quorate/core/errors/assert-never';
 import type { RecordEvent } from '@quorate/core/events/event';
 import type { JoinRecord } from '@quorate/core/join/join-record';
-import type { JoinPhase } from '@quorate/core/join/saga';
+import { type JoinPhase, phasesPassed } from '@quorate/core/join/saga';
 import type { EtcdClient } from '../../etcd/api';
 import type { Failpoint } from '../../kit/failpoint';
 import type { Logger } from '../../kit/logger';
@@ -92,8 +92,7 @@ const removeIfPresent = async (deps: MembershipDeps, memberId: string, signal: A
 /** Marks a join as promoted and lets the next one in. Several voters may try; one succeeds. */
 const finishPromoted = async (deps: MembershipDeps, join: Stored<JoinRecord>, signal: AbortSignal): Promise<void> => {
   const record: JoinRecord = { ...join.value, phase: 'promoted', updatedAtMs: deps.clock.now() };
-  // Promoted between two reports of the joiner: it caught up all the same.
-  if (join.value.phase !== 'catching-up') deps.failpoint('admit:catching-up');
+  for (const passed of phasesPassed(join.value.phase, 'catching-up')) deps.failpoint(`admit:${passed}`);
   if (!(await deps.joins.finish({ join, record }, { signal }))) return;
   deps.failpoint('admit:promoted');
   deps.recordEvent({ type: 'member.promoted', subject: record.joiner.name, detail: `member ${record.memberId ?? ''} is a voter` });
