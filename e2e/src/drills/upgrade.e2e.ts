@@ -2,7 +2,7 @@
  * Three replicas go over to other programs in one upgrade, one after the other: to the files of Quorate that were put on their hosts, then from an etcd that
  * newer ones refuse to the newest, a minor version at a time. All under constant writes, of which none fails.
  */
-import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { UpgradeOutputSchema, type UpgradeStatus } from '@quorate/core/api/upgrade';
 import { QUORATE_VERSION } from '@quorate/core/version';
@@ -58,13 +58,19 @@ describe('upgrading three replicas', () => {
     const program = path.join(installed, 'dist/quorated-program.js');
     writeFileSync(program, readFileSync(program, 'latin1').replaceAll(`"${QUORATE_VERSION}"`, `"${NEXT}"`), 'latin1');
     const named = way.map(({ dir: at }) => path.join(at, 'etcd'));
+    expectSuccess('a snapshot', await cluster.replica(0).quorate(['backup', 'create', '--replica', cluster.replica(0).name, '--wait']));
+    const snapshot = readdirSync(dir, { recursive: true, encoding: 'utf8' }).find((name) => name.endsWith('.db')) ?? '';
     const writes = startClientWrites(cluster);
     const begun = expectSuccess('start', await cluster.replica(1).quorate(['upgrade', 'start', '--etcd', ...named, '--yes', '--no-wait', '--json']));
     const rounds = [{ program: 'quorate', version: NEXT }, ...way.map(({ version }) => ({ program: 'etcd', version }))];
     expect(UpgradeOutputSchema.parse(JSON.parse(begun.stdout)).upgrade?.rounds).toMatchObject(rounds);
     // Whatever else restarts replicas keeps away. The leader is asked: it restarts last.
-    const rotation = await cluster.replica(0).quorate(['ca', 'rotate', 'start', '--yes', '--no-wait']);
+    const [rotation, restore] = await Promise.all([
+      cluster.replica(0).quorate(['ca', 'rotate', 'start', '--yes', '--no-wait']),
+      cluster.replica(0).quorate(['restore', 'plan', path.basename(snapshot)]),
+    ]);
     expect(rotation.stderr).toContain('an upgrade is under way');
+    expect(`${restore.stdout}${restore.stderr}`).toContain('takes part in an upgrade');
     const startedAt = performance.now();
     let told = '';
     await waitFor(

@@ -41,7 +41,7 @@ export type CaRotationDeps = {
   readonly joins: () => number;
   readonly isRestoring: () => boolean;
   /** An upgrade restarts replicas. */
-  readonly isUpgrading: () => boolean;
+  readonly isUpgrading: (signal: AbortSignal) => Promise<boolean>;
   /** A new CA for this cluster. */
   readonly createCa: (clusterId: string) => Promise<ClusterCa>;
   readonly clock: Pick<Clock, 'now'>;
@@ -79,7 +79,7 @@ export const createCaRotation = (deps: CaRotationDeps) => {
       const { ca } = deps;
       const before = await deps.store.get({ signal });
       if (before?.value.id === id) return before.value;
-      requireStartable(deps, before?.value ?? null, confirm);
+      requireStartable(deps, before?.value ?? null, { confirm, isUpgrading: await deps.isUpgrading(signal) });
       const next = await deps.createCa(ca().clusterId);
       beginning = next.fingerprint;
       try {
@@ -170,7 +170,11 @@ const resume = async ({ store, clock }: CaRotationDeps, signal: AbortSignal): Pr
 const trustedNow = ({ certPem, fingerprint }: ClusterCa, rotation: CaRotation | undefined): readonly CaRotation['to'][] =>
   rotation?.phase === 'trust-both' || rotation?.phase === 'issue' ? [rotation.from, rotation.to] : [{ certPem, fingerprint }];
 
-const requireStartable = ({ ca, members, joins, isRestoring, isUpgrading }: CaRotationDeps, present: CaRotation | null, confirm: string): void => {
+const requireStartable = (
+  { ca, members, joins, isRestoring }: CaRotationDeps,
+  present: CaRotation | null,
+  { confirm, isUpgrading }: { readonly confirm: string; readonly isUpgrading: boolean },
+): void => {
   if (confirm !== ca().fingerprint)
     throw new AppError('CONFIRMATION_REQUIRED', {
       message: `the CA of this cluster is ${ca().fingerprint}, not ${confirm}`,
@@ -180,7 +184,7 @@ const requireStartable = ({ ca, members, joins, isRestoring, isUpgrading }: CaRo
   if (isRotating(present))
     throw new AppError('CONFLICT', { message: `the CA is being replaced already, since ${new Date(present?.startedAtMs ?? 0).toISOString()}` });
   if (isRestoring()) throw new AppError('CONFLICT', { message: 'a restore is under way' });
-  if (isUpgrading())
+  if (isUpgrading)
     throw new AppError('CONFLICT', {
       message: 'an upgrade is under way: with both, two replicas could restart at once',
       hint: 'Let it end ("quorate upgrade status"), or hold it ("quorate upgrade pause"), and repeat.',

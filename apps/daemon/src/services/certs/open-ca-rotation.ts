@@ -36,7 +36,7 @@ type Given = {
   /** A restore of the whole cluster is under way. */
   readonly isRestoring: () => boolean;
   /** An upgrade restarts replicas. */
-  readonly isUpgrading: () => boolean;
+  readonly isUpgrading: (signal: AbortSignal) => Promise<boolean>;
   /** The line of a cluster key that is here. */
   readonly keyLine: (keyId: string) => Promise<string | null>;
 };

@@ -12,7 +12,7 @@ type Given = Pick<KeyRotationDeps, 'contexts'> & {
   /** A restore of the whole cluster is under way. */
   readonly isRestoring: () => boolean;
   /** An upgrade restarts replicas. */
-  readonly isUpgrading: () => boolean;
+  readonly isUpgrading: (signal: AbortSignal) => Promise<boolean>;
 };
 
 /** Opens the room: certificates, the replacing of CA and cluster key, recovery kits. `follow` starts what happens by itself. */

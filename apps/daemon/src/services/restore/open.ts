@@ -72,7 +72,7 @@ type RestoreHere = Pick<
 
 type Given = Pick<RoomDeps, 'etcdTrouble' | 'takeSafety'> & {
   /** An upgrade restarts replicas. */
-  readonly isUpgrading: () => boolean;
+  readonly isUpgrading: (signal: AbortSignal) => Promise<boolean>;
   /** The etcd that this host starts. */
   readonly binary: string;
   readonly etcdVersion: string;
@@ -166,7 +166,7 @@ const describeHost = async (here: RestoreHere, given: Given) => ({
 
 const obstacleHere = async (here: RestoreHere, { binary, isUpgrading }: Given): Promise<string | null> => {
   if (here.isReplacingCa()) return 'takes part in the replacing of the CA: let that end first ("quorate ca rotate status")';
-  if (isUpgrading()) return 'takes part in an upgrade: let that end first, or hold it ("quorate upgrade pause")';
+  if (await isUpgrading(here.signal).catch(() => false)) return 'takes part in an upgrade: let that end first, or hold it ("quorate upgrade pause")';
   return findEtcdutl(binary, here.searchPath).then(
     () => null,
     () => 'has no etcdutl beside etcd or on PATH',

@@ -73,16 +73,19 @@ export const openUpgrades = (here: UpgradeHere, given: Given) => {
     quorate: { running: QUORATE_VERSION, ...(await newestHere(here, givenPrograms, signal)), restarts: program.restarts },
     etcd: { running: here.observer.etcdStatus()?.version ?? null, file: given.binary, found: [...(await find(etcdFiles, signal))] },
   });
-  const seen: Own['seen'] = { upgrade: null };
+  const store = createUpgradeStore(here.etcd);
   return {
     now,
     programs,
     /** Whether an upgrade may restart a replica at any moment. One that is paused, or has stopped, does not. */
-    isMoving: (): boolean => isUpgrading(seen.upgrade) && seen.upgrade?.held === null,
+    isMoving: async (signal: AbortSignal): Promise<boolean> => {
+      const upgrade = (await store.get({ serializable: true, signal }))?.value ?? null;
+      return isUpgrading(upgrade) && upgrade?.held === null;
+    },
     /** A file of the program that the cluster was given, for another replica. */
     givenProgram: givenPrograms.open,
     /** Starts the loop that follows an upgrade, and leads it where the leader is. Returns what people ask. */
-    start: (snapshots: Snapshots) => start(here, { ...given, find, givenPrograms, now, programs, seen, snapshots }),
+    start: (snapshots: Snapshots) => start(here, { ...given, find, givenPrograms, now, programs, snapshots, store }),
   };
 };
 export type Upgrades = ReturnType<typeof openUpgrades>;
@@ -95,9 +98,8 @@ type Own = Given & {
   readonly find: OwnUpgradeDeps['findEtcds'];
   readonly now: () => ProgramsNow;
   readonly programs: (asked: ProgramsRequest, signal: AbortSignal) => Promise<Programs>;
-  /** As it was read last. */
-  readonly seen: { upgrade: Upgrade | null };
   readonly snapshots: Snapshots;
+  readonly store: OwnUpgradeDeps['store'] & UpgradeDeps['store'];
 };
 
 const findHere = ({ config, paths, searchPath }: UpgradeHere): OwnUpgradeDeps['findEtcds'] => {
@@ -112,10 +114,9 @@ const findHere = ({ config, paths, searchPath }: UpgradeHere): OwnUpgradeDeps['f
 
 const start = (here: UpgradeHere, own: Own) => {
   const logger = here.logger.child({ room: 'upgrade' });
-  const store = createUpgradeStore(here.etcd);
-  const room = createUpgradeRoom({ ...leadDeps(here, own), store, logger });
+  const room = createUpgradeRoom({ ...leadDeps(here, own), store: own.store, logger });
   const status = async (signal: AbortSignal): Promise<UpgradeOutput> => ({ upgrade: await room.status(signal) });
-  follow(here, { ...own, store, logger, lead: room.lead, status });
+  follow(here, { ...own, logger, lead: room.lead, status });
   return {
     plan: room.plan,
     status,
@@ -206,10 +207,7 @@ const toUpgrading = (here: UpgradeHere, member: Member, own: Pick<Own, 'now'> & 
   return { id, name, isVoter: role === 'voter', isReady, isLeader, lagEntries, programs };
 };
 
-type Following = Own &
-  Pick<OwnUpgradeDeps, 'store'> &
-  Pick<UpgradeDeps, 'logger'> &
-  Pick<UpgradeRoom, 'lead'> & { readonly status: (signal: AbortSignal) => Promise<UpgradeOutput> };
+type Following = Own & Pick<UpgradeDeps, 'logger'> & Pick<UpgradeRoom, 'lead'> & { readonly status: (signal: AbortSignal) => Promise<UpgradeOutput> };
 
 const follow = (here: UpgradeHere, { store, logger, lead, status, ...given }: Following): void => {
   const { observer, program, self } = here;
@@ -244,7 +242,6 @@ const follow = (here: UpgradeHere, { store, logger, lead, status, ...given }: Fo
     await program.look(signal);
     await given.givenPrograms.keep(signal);
     const upgrade = await followUpgrade(own, signal);
-    given.seen.upgrade = upgrade;
     isUnderWay = isUpgrading(upgrade);
     if (isUnderWay) given.failedProgram.now = (await readEtcdChoice(dataDir)).failed;
     if (!isUnderWay) await dropKept(dataDir);

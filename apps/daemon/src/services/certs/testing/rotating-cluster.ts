@@ -145,7 +145,7 @@ export const createRotatingCluster = async (etcd: RecordsEtcd, names: readonly s
     ca: leader.ca,
     members,
     joins: () => joins.count,
-    ...{ isRestoring: () => false, isUpgrading: () => false },
+    ...{ isRestoring: () => false, isUpgrading: async () => false },
     createCa: async () => {
       const next = spare.shift();
       if (next === undefined) throw new Error('no CA is left');
