@@ -20,11 +20,11 @@ const targets = [
 const skipped = new Set(['node_modules', 'dist', 'out', '.next', '.turbo', 'next-env.d.ts', 'tsconfig.tsbuildinfo']);
 
 /**
- * @param {{ say: (line: string) => void, only?: string }} options `only`: one package, by its name
+ * @param {{ say: (line: string) => void, only?: string, except?: string }} options `only`, `except`: one package, by its name
  * @throws {SetupProblem} with the end of the build's output
  */
-export async function ensureBuilt({ say, only }) {
-  const stale = targets.filter((target) => (only === undefined || only === target.name) && isStale(target));
+export async function ensureBuilt({ say, only, except }) {
+  const stale = targets.filter((target) => (only === undefined || only === target.name) && except !== target.name && isStale(target));
   if (stale.length === 0) return;
   say(`building ${stale.map((target) => target.name).join(', ')}`);
   // Taken before the build: a file edited meanwhile makes the next run build again.

@@ -14,11 +14,11 @@ const minimumNode = [20, 19];
 /**
  * Prepares this checkout.
  *
- * @param {{ etcd?: boolean, etcdVersions?: boolean, chromium?: boolean, build?: boolean }} needs
+ * @param {{ etcd?: boolean, etcdVersions?: boolean, chromium?: boolean, build?: boolean, dashboard?: boolean }} needs `dashboard`: whether it is part of the build
  * @returns {Promise<{ env: NodeJS.ProcessEnv, etcdVersion?: string, chromiumProblem?: SetupProblem }>} `env` is for children: CHROME_PATH is set when known
  * @throws {SetupProblem} for the first thing that is missing; all of them are printed
  */
-export async function setup({ etcd = true, etcdVersions = false, chromium = false, build = true } = {}) {
+export async function setup({ etcd = true, etcdVersions = false, chromium = false, build = true, dashboard = true } = {}) {
   const startedAt = performance.now();
   checkNode();
   const say = (line) => process.stdout.write(`set-up  ${line}\n`);
@@ -28,7 +28,7 @@ export async function setup({ etcd = true, etcdVersions = false, chromium = fals
       const tools = {};
       // Everything is tried even when one thing fails, so that one run tells all that is missing.
       const outcomes = await Promise.allSettled([
-        ensureNodeModules({ say }).then(() => (build ? ensureBuilt({ say }) : undefined)),
+        ensureNodeModules({ say }).then(() => (build ? ensureBuilt({ say, except: dashboard ? undefined : '@quorate/web' }) : undefined)),
         etcd ? ensureEtcd({ say }).then((found) => Object.assign(tools, { etcd: found })) : undefined,
         etcdVersions ? ensureEtcdVersions({ say }) : undefined,
         chromium ? findChromium({ say }).then((found) => Object.assign(tools, found)) : undefined,

@@ -23,8 +23,8 @@ export const setupTime = partInTurn({
 export const startTime = partInTurn({
   name: 'npm-start',
   maxRounds: ROUNDS,
-  figures: { start: { what: '"npm start" in a fresh clone → three voters', format: formatMs, wanted: { ratio: 0.7, beside: '9d9fb8d' } } },
-  measure: async (scene) => ({ start: await timeInClone(scene, { script: 'start', until: '3 voters, all in contact' }) }),
+  figures: { start: { what: '"npm start" in a fresh clone → three voters and their page', format: formatMs, wanted: { ratio: 0.7, beside: '9d9fb8d' } } },
+  measure: async (scene) => ({ start: await timeInClone(scene, { script: 'start', until: 'Next things to try' }) }),
 });
 
 /** Milliseconds until the script ends, or says `until`: then it is stopped. */

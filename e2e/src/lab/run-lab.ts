@@ -11,6 +11,7 @@ import { type Cluster, createCluster } from '../harness/cluster';
 import { repoRoot } from '../harness/paths';
 import { describeExit } from '../harness/replica-process';
 import { bringUp } from './bring-up';
+import { buildDashboard } from './build-dashboard';
 import { DEFAULT_REPLICAS, evenAdvice, type LabOptions, MOST_REPLICAS } from './lab-options';
 import { LabRefusal } from './lab-refusal';
 import { countReplicas, type LabState, lockLab, readLabState, unlockLab, writeLabState } from './lab-state';
@@ -82,7 +83,8 @@ const live = async ({ cluster, state, dir, progress }: Life): Promise<number> =>
   progress.say(
     `Quorate lab: ${state.wanted} ${state.wanted === 1 ? 'replica' : 'replicas'} in ${path.relative(process.cwd(), dir) || dir}${advice ? `\n${advice}` : ''}\n`,
   );
-  const up = bringUp({ cluster, progress }).then(async () => {
+  const building = new AbortController();
+  const up = Promise.all([bringUp({ cluster, progress }), buildDashboard(progress, building.signal)]).then(async () => {
     const status = await cluster.status(cluster.replica(0));
     progress.say(labSummary(cluster, { status, seconds: progress.elapsedSeconds() }));
   });
@@ -96,6 +98,7 @@ const live = async ({ cluster, state, dir, progress }: Life): Promise<number> =>
     keyboard.close();
   } else {
     up.catch(() => {});
+    building.abort();
     if (!stopping.isRequested()) progress.say(describeFailure(failure, cluster));
   }
   await stopInOrder(cluster, progress);

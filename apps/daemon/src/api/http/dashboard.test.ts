@@ -115,11 +115,15 @@ describe('the dashboard', () => {
     },
   );
 
-  it('is not needed: without it the root says what this is', async () => {
-    const bare = await servePublic({ dashboardDir: path.join(directory, 'missing') });
+  it('is not needed: without it the root says what this is, until it is there', async () => {
+    const late = path.join(directory, 'late');
+    const bare = await servePublic({ dashboardDir: late });
     try {
       const response = await fetch(`${bare.url}/`);
       expect([response.status, await response.text()]).toEqual([200, 'Quorate serves its API here. This installation has no dashboard.\n']);
+      await mkdir(late);
+      await writeFile(path.join(late, 'index.html'), '<p>built meanwhile</p>');
+      expect(await (await fetch(`${bare.url}/`)).text()).toBe('<p>built meanwhile</p>');
     } finally {
       await bare.close();
     }

@@ -25,13 +25,13 @@ export type Dashboard = {
   readonly sendNotFound: (reply: FastifyReply) => boolean;
 };
 
-/** Adds a route for all files of the directory. A missing or empty directory leaves a note at "/". `isTls`: the listener speaks TLS itself. */
+/** Adds a route for all files of the directory. While it is missing or empty there is a note at "/". `isTls`: the listener speaks TLS itself. */
 export const registerDashboard = async (
   fastify: FastifyInstance,
   { directory, isTls }: { readonly directory: string | null; readonly isTls: boolean },
 ): Promise<Dashboard> => {
-  const shelf = directory === null ? null : await createShelf(directory, isTls);
-  if (directory === null || shelf === null) return withoutDashboard(fastify);
+  if (directory === null) return withoutDashboard(fastify);
+  const shelf = await createShelf(directory, isTls);
   await fastify.register(fastifyStatic, { root: directory, serve: false, preCompressed: true, cacheControl: false, dotfiles: 'deny' });
   fastify.route({
     method: ['GET', 'HEAD'],
@@ -41,7 +41,7 @@ export const registerDashboard = async (
       const { byAddress, policies } = await shelf.now(address);
       const file = byAddress.get(address);
       if (file !== undefined) return sendFile(reply, file, policies);
-      return reply.callNotFound();
+      return address === '' ? sendNote(reply) : reply.callNotFound();
     },
   });
   return {
@@ -56,13 +56,12 @@ export const registerDashboard = async (
 
 type Contents = { readonly byAddress: ReadonlyMap<string, string>; readonly policies: ReadonlyMap<string, string> };
 type Shelf = {
-  /** What there is for a request: read anew when an upgrade has put other pages in place of those that were read. */
+  /** What there is for a request: read anew when an upgrade, or a build, has put other pages in place of those that were read. */
   readonly now: (address: string) => Promise<Contents>;
   readonly last: () => Contents;
 };
 
-/** Null: there is no dashboard in the directory. */
-const createShelf = async (directory: string, isTls: boolean): Promise<Shelf | null> => {
+const createShelf = async (directory: string, isTls: boolean): Promise<Shelf> => {
   const read = async (): Promise<Contents | null> => {
     const files = await listFiles(directory);
     if (!files.includes(FIRST_PAGE)) return null;
@@ -72,9 +71,7 @@ const createShelf = async (directory: string, isTls: boolean): Promise<Shelf | n
     };
   };
   let mark = await markOf(directory);
-  const first = await read();
-  if (first === null) return null;
-  let contents = first;
+  let contents: Contents = (await read()) ?? { byAddress: new Map(), policies: new Map() };
   return {
     last: () => contents,
     now: async (address) => {
@@ -104,9 +101,11 @@ const sendFile = (reply: FastifyReply, file: string, policies: ReadonlyMap<strin
   return reply.sendFile(file);
 };
 
+const sendNote = (reply: FastifyReply): FastifyReply =>
+  reply.type('text/plain; charset=utf-8').header('cache-control', REVALIDATE).send('Quorate serves its API here. This installation has no dashboard.\n');
+
 const withoutDashboard = (fastify: FastifyInstance): Dashboard => {
-  const text = 'Quorate serves its API here. This installation has no dashboard.\n';
-  fastify.route({ method: ['GET', 'HEAD'], url: '/', handler: async (_request, reply) => reply.type('text/plain; charset=utf-8').send(text) });
+  fastify.route({ method: ['GET', 'HEAD'], url: '/', handler: async (_request, reply) => sendNote(reply) });
   return { sendNotFound: () => false };
 };
 

@@ -170,8 +170,9 @@ const tellSetupSecret = ({ secret, file, publicUrl }: SetupNotice): void => {
   );
 };
 
-/** The exported dashboard: beside the executable where it is installed, in the workspace where it is built. */
+/** The exported dashboard: beside the executable where it is installed, in the workspace where it is built, or is about to be. */
 const findDashboard = (): string | null => {
-  const candidates = ['./web', '../../web/out'].map((path) => fileURLToPath(new URL(path, import.meta.url)));
-  return candidates.find((path) => existsSync(path)) ?? null;
+  const at = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
+  if (existsSync(at('./web'))) return at('./web');
+  return existsSync(at('../../web/package.json')) ? at('../../web/out') : null;
 };
