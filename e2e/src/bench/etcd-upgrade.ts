@@ -32,18 +32,28 @@ export const etcdUpgrade = partInTurn({
       const writes = startClientWrites(cluster);
       const startedAt = performance.now();
       expectSuccess('upgrade start', await cluster.replica(1).quorate(['upgrade', 'start', '--etcd', ...way, '--yes', '--no-wait', '--json']));
-      const end = await waitFor(async () => overAt(cluster.replica(0)), { timeoutMs: UPGRADE_WITHIN_MS, everyMs: 1_000, what: 'the upgrade to be over' });
+      const steps: { readonly atMs: number; readonly now: string | null }[] = [];
+      const isOver = async () => {
+        const now = await statusAt(cluster.replicas);
+        if (now !== null) steps.push({ atMs: performance.now() - startedAt, now: now.now });
+        return now?.state === 'done' || now?.state === 'stopped' ? now : null;
+      };
+      const end = await waitFor(isOver, { timeoutMs: UPGRADE_WITHIN_MS, everyMs: 500, what: 'the upgrade to be over' });
       const durationMs = performance.now() - startedAt;
       const { acknowledged, failed, longestStalls } = await writes.stop();
-      scene.say(`of ${acknowledged} writes the slowest: ${longestStalls.map(({ ms, atMs }) => `${ms} ms at ${formatMs(atMs)}`).join(', ')}`);
+      const during = (atMs: number) => steps.findLast((step) => step.atMs <= atMs)?.now ?? 'planning';
+      scene.say(`of ${acknowledged} writes the slowest:${longestStalls.map(({ ms, atMs }) => `\n  ${ms} ms at ${formatMs(atMs)}: ${during(atMs)}`).join('')}`);
       if (end.state !== 'done') throw new Error(`the upgrade stopped: ${end.now}`);
       return { failed: failed.length, stall: longestStalls[0]?.ms ?? Number.NaN, round: durationMs / VERSIONS.length };
     });
   },
 });
 
-const overAt = async (replica: Replica): Promise<UpgradeStatus | null> => {
-  const { code, stdout } = await replica.quorate(['upgrade', 'status', '--json']);
-  const now = code === 0 ? UpgradeOutputSchema.parse(JSON.parse(stdout)).upgrade : null;
-  return now?.state === 'done' || now?.state === 'stopped' ? now : null;
+/** Over the socket: a command that is started for each look would take a third of a processor from the replicas. */
+const statusAt = async (replicas: readonly Replica[]): Promise<UpgradeStatus | null> => {
+  for (const replica of replicas) {
+    const answer = await replica.ask('upgrade.status').catch(() => null);
+    if (answer !== null) return UpgradeOutputSchema.parse(answer).upgrade;
+  }
+  return null;
 };

@@ -13,7 +13,9 @@ import type { Here } from '../../here';
 import { findEtcd } from '../../host/executable';
 import type { OwnProgram } from '../../host/own-program';
 import { systemClock } from '../../kit/clock';
+import { onceForEach } from '../../kit/file-mark';
 import { runLoop } from '../../kit/loop';
+import { createOneAtATime } from '../../kit/one-at-a-time';
 import type { AuditedChange } from '../../store/txn';
 import { createUpgradeStore, watchUpgrade } from '../../store/upgrade-store';
 import { dropKept, type EtcdChoice, endTrial, keptDir, readEtcdChoice, takeBackTrial } from './etcd-choice';
@@ -31,6 +33,9 @@ const RETRY = { baseMs: 500, maxMs: 3_000 };
 const ASK_MS = 10_000;
 /** Between the turn that decides it and the restart: what is answered meanwhile leaves. */
 const RESTART_AFTER_MS = 100;
+
+/** More than an upgrade names, keeps and finds installed. */
+const REMEMBERED_ETCDS = 16;
 
 /** A new etcd reads a large database into its index, and hears from the others, well within this time. */
 const TRIAL_MS = 180_000;
@@ -102,11 +107,14 @@ type Own = Given & {
   readonly store: OwnUpgradeDeps['store'] & UpgradeDeps['store'];
 };
 
+/** Each executable is started to ask it, which holds this process up for some milliseconds: so one at a time, and again only when the file is another. */
 const findHere = ({ config, paths, searchPath }: UpgradeHere): OwnUpgradeDeps['findEtcds'] => {
+  const inTurn = createOneAtATime();
+  const versionOf = onceForEach((file: string, signal: AbortSignal) => etcdVersion(file, { signal }), REMEMBERED_ETCDS);
   const deps = {
     configured: config.etcd.binary,
     locate: (name: string) => findEtcd(name, searchPath),
-    versionOf: async (file: string, signal: AbortSignal) => (await etcdVersion(file, { signal })).text,
+    versionOf: async (file: string, signal: AbortSignal) => (await inTurn(() => versionOf(file, signal), signal)).text,
     keptDir: keptDir(paths.dataDir),
   };
   return (named, signal) => findEtcds(deps, named, signal);
