@@ -107,8 +107,10 @@ export const bundleOptions = {
     englishOnly,
     // Makes certificates: once at the first start, then when a leaf is renewed or a replica joins.
     evaluateLate(['node-forge']),
-    // Copies in an object store: 0.6 MB of code for replicas that have one.
     packed({
+      // Alerts by mail.
+      nodemailer: ['createTransport'],
+      // Copies in an object store: 0.6 MB of code for replicas that have one.
       '@aws-sdk/client-s3': [
         'AbortMultipartUploadCommand',
         'CompleteMultipartUploadCommand',

@@ -5,6 +5,7 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { ListEventsOutput } from '@quorate/core/api/events';
 import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
+import type { Duties } from '@quorate/core/cluster/duties';
 import type { Config } from '@quorate/core/config/schema';
 import type { RunEnding } from '@quorate/core/endings/endings';
 import type { QuorateEvent, RecordEvent } from '@quorate/core/events/event';
@@ -62,6 +63,7 @@ export type Here = {
   readonly observer: {
     readonly feed: Pick<Feed<ClusterStatus>, 'get' | 'watch'>;
     readonly members: () => readonly KnownMember[];
+    readonly duties: () => Duties;
     readonly heard: (memberId: string) => { readonly status: ReplicaStatus; readonly isFresh: boolean } | null;
     /** Null while the etcd of this replica does not answer. */
     readonly etcdStatus: () => EtcdStatus | null;

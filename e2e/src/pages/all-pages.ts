@@ -26,6 +26,7 @@ export const ALL_PAGES: readonly PageRow[] = [
   { name: 'join', path: '/join', heading: /^Join$/, title: /^Join · /, change: { button: /^(Create|Make).*(token|invitation)/, role: 'admin' } },
   { name: 'join-pull', path: '/join?way=pull', heading: /^Join$/, title: /^Join · / },
   { name: 'simulator', path: '/simulator', heading: /^Simulator$/, title: /^Simulator · / },
+  { name: 'alerts', path: '/alerts', heading: /^Alerts$/, title: /^Alerts · /, change: { button: /^New channel/, role: 'admin' } },
   { name: 'jobs', path: '/jobs', heading: /^Jobs$/, title: /^Jobs · /, change: { button: /^New job/, role: 'operator' } },
   { name: 'queues', path: '/jobs?tab=queues', heading: /^Jobs$/, title: /^Jobs · / },
   { name: 'schedules', path: '/jobs?tab=schedules', heading: /^Jobs$/, title: /^Jobs · /, change: { button: /^New schedule/, role: 'operator' } },

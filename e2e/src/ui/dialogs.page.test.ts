@@ -27,6 +27,8 @@ const ROWS: readonly Row[] = [
   { name: 'member-transfer', path: '/members', button: /^Make leader quorate-1/, shows: 'hands leadership to quorate-1' },
   { name: 'member-remove', path: '/members', button: /^Remove quorate-2/, shows: '2 of 2 voters up' },
   { name: 'member-evict', path: '/members', button: /^Evict quorate-3/, shows: 'quorate-3' },
+  { name: 'member-drain', path: '/members', button: /^Drain quorate-0/, shows: 'It hands leadership over.' },
+  { name: 'alert-channel', path: '/alerts', button: 'Edit pager…', shows: 'Quiet times' },
   { name: 'job-new', path: '/jobs', button: 'New job', shows: 'Enqueue' },
   { name: 'job-running', path: '/jobs?id=01jobofphase2runn', shows: 'halfway there' },
   { name: 'job-failed', path: '/jobs?id=01jobofphase5fail', shows: 'answered 503' },

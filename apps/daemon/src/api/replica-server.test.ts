@@ -52,6 +52,8 @@ afterEach(async () => {
 const seen: unknown[] = [];
 const port = (part: Partial<ReplicaPort> = {}): ReplicaPort => ({
   givenProgram: async () => Buffer.alloc(0),
+  fitness: () => Promise.reject(new Error('unused')),
+  restart: () => Promise.reject(new Error('unused')),
   prepare: async (request, from) => {
     seen.push({ from });
     if (request.token !== 'qrt_join_good') throw new AppError('JOIN_TOKEN_INVALID', { message: 'the token is not valid' });

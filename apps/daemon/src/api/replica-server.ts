@@ -8,6 +8,8 @@ import { constants } from 'node:crypto';
 import { SnapshotNameSchema } from '@quorate/core/api/backups';
 import { CA_SUCCESSOR_PATH, CaSuccessorInputSchema, CaSuccessorOutputSchema } from '@quorate/core/api/ca-rotation';
 import { OwnCertificatesSchema } from '@quorate/core/api/certificates';
+import { RestartRequestSchema, SafetySchema } from '@quorate/core/api/duties';
+import { FitnessSchema } from '@quorate/core/cluster/safety';
 import { WhereaboutsAnswerSchema, WhereaboutsSchema } from '@quorate/core/cluster/whereabouts';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { PeerViewSchema } from '@quorate/core/join/join-record';
@@ -154,6 +156,12 @@ const addPeerRoutes = (fastify: FastifyInstance, deps: Serving): void => {
   fastify.post('/v1/replica/hand-over', FOR_VOTERS, async (request, reply) => {
     const peer = peerOf(request, deps);
     return reply.send(answerOf(HandOverResponseSchema, await portOf(deps).handOver(HandOverRequestSchema.parse(request.body), peer, requestSignal(reply))));
+  });
+  fastify.get('/v1/replica/fitness', FOR_MEMBERS, async (_request, reply) => {
+    return reply.send(answerOf(FitnessSchema, await portOf(deps).fitness(requestSignal(reply))));
+  });
+  fastify.post('/v1/replica/restart', FOR_VOTERS, async (request, reply) => {
+    return reply.send(answerOf(SafetySchema, await portOf(deps).restart(RestartRequestSchema.parse(request.body), requestSignal(reply))));
   });
   fastify.post('/v1/replica/rebuild', FOR_VOTERS, async (request, reply) => {
     const peer = peerOf(request, deps);

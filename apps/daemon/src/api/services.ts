@@ -9,6 +9,7 @@ import type { SettingsOutput } from '@quorate/core/api/settings';
 import type { AppError } from '@quorate/core/errors/app-error';
 import type { AccessRoom } from '../services/access/access';
 import type { AddressesRoom } from '../services/addresses/open';
+import type { AlertsRoom } from '../services/alerts/open';
 import type { AuditRoom } from '../services/audit/open';
 import type { PolicyEditor } from '../services/backup/edit-policy';
 import type { BackupsForPeople } from '../services/backup/open';
@@ -17,6 +18,7 @@ import type { Browse } from '../services/browse/browse';
 import type { CertsRoom } from '../services/certs/open';
 import type { RecoveryKits } from '../services/certs/recovery-kit';
 import type { CorruptionRoom } from '../services/corruption/open';
+import type { DutiesRoom } from '../services/duties/open';
 import type { EventLog } from '../services/events/event-log';
 import type { Health } from '../services/health/check-health';
 import type { ExternalWorkers } from '../services/jobs/external-workers';
@@ -42,6 +44,7 @@ import type { Upgrades, UpgradesForPeople } from '../services/upgrade/open';
 export type AccessPorts = Pick<AccessRoom, 'account' | 'apiTokens' | 'authenticate' | 'session' | 'sessions' | 'users'>;
 
 export type ApiServices = AccessPorts & {
+  readonly alerts: Omit<AlertsRoom, 'watch'>;
   readonly audit: Pick<AuditRoom, 'export' | 'list' | 'verify'>;
   readonly backupPolicy: PolicyEditor;
   readonly backups: BackupsForPeople;
@@ -51,6 +54,7 @@ export type ApiServices = AccessPorts & {
   readonly cluster: ClusterPort;
   readonly clusterKey: Pick<CertsRoom['clusterKey'], 'rotation' | 'start'>;
   readonly database: Pick<MaintenanceRoom, 'reclaim' | 'reclaimState' | 'untilRoom' | 'usage'>;
+  readonly duties: Pick<DutiesRoom, 'beginMaintenance' | 'endMaintenance' | 'failoverSafe' | 'rebootSafe' | 'restartMember' | 'setMember'>;
   readonly events: Pick<EventLog, 'list'> & {
     /** The newest events, or those behind `lastEventId`, then each further one, until the signal aborts. */
     readonly follow: (lastEventId: string | null, signal: AbortSignal) => AsyncIterable<{ readonly id: string; readonly message: EventsMessage }>;
@@ -106,12 +110,14 @@ export type MutationsPort = Pick<OnceRoom, 'run'> &
 export type ReplicaPort = JoinRoom['peers'] & {
   readonly caSuccessor: CertsRoom['ca']['successorOf'];
   readonly defragment: MaintenanceRoom['defragment'];
+  readonly fitness: DutiesRoom['fitness'];
   readonly givenProgram: Upgrades['givenProgram'];
   readonly handOver: MembershipRoom['handOver'];
   readonly hash: CorruptionRoom['peers']['hash'];
   readonly programs: Upgrades['programs'];
   readonly rebuild: CorruptionRoom['peers']['rebuild'];
   readonly rejoin: Rejoins['ask'];
+  readonly restart: DutiesRoom['restartHere'];
   readonly rotationKey: CertsRoom['ca']['keyFor'];
   /** A snapshot that lies on this replica, for one that pulls a copy. Throws NOT_FOUND. */
   readonly snapshot: (name: string) => ReturnType<typeof openForPeer>;

@@ -2,6 +2,7 @@
  * Requests to addresses that somebody else named. What is resolved is what is connected to, so that a name cannot mean one address when it is
  * looked at and another one when it is used; redirects are not followed.
  */
+import { createHmac } from 'node:crypto';
 import { lookup } from 'node:dns/promises';
 import { BlockList, isIP, type LookupFunction } from 'node:net';
 import { networkInterfaces } from 'node:os';
@@ -89,4 +90,13 @@ const exchange = async (request: OutgoingRequest, url: URL, { address, family }:
     signal.throwIfAborted();
     throw new AppError('HOST_UNREACHABLE', { message: `${url.host} did not answer`, hint: 'Check that the address of the job is right and serves.', cause });
   }
+};
+
+/** HMAC-SHA-256 of time and body: the receiver computes it anew, and refuses what is old. */
+export const signatureOf = (secret: string, seconds: number, body: string): string => createHmac('sha256', secret).update(`${seconds}.${body}`).digest('hex');
+
+/** The header that holds it; none without a secret. */
+export const signatureHeader = (secret: string | null, nowMs: number, body: string): Readonly<Record<string, string>> => {
+  const seconds = Math.floor(nowMs / 1_000);
+  return secret === null ? {} : { 'quorate-signature': `t=${seconds},v1=${signatureOf(secret, seconds, body)}` };
 };

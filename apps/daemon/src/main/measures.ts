@@ -47,5 +47,5 @@ export const openMeasured = ({ client }: Pick<PreparedMember, 'client'>, options
     takeJobs: exposition.jobs.take,
     quotaBytes: options.quotaBytes,
   });
-  return { /** What services take for now. */ clock: createClusterClock(systemClock), etcd, exposition, writeWindow, recorder };
+  return { /** What services take for now. */ clock: createClusterClock(systemClock), etcd, exposition, readMetrics: metrics.read, writeWindow, recorder };
 };

@@ -62,6 +62,7 @@ export const createReplicaContext = (options: RunOptions, given: Given) => {
       etcd,
       joins: stores.joins,
       replicas: stores.replicas,
+      duties: stores.duties,
       client: own.client,
       clock,
       dataDir: paths.dataDir,
@@ -111,6 +112,7 @@ export const createReplicaContext = (options: RunOptions, given: Given) => {
     fullInMs: recorder.fullInMs,
     jobNotes: exposition.jobs,
     keeperState: given.keeperState,
+    readMetrics: measured.readMetrics,
     recorder,
     report: given.runLog.step,
     /** Everything of the start is done. */
@@ -207,15 +209,31 @@ type Noted = {
   caRotation: ClusterFacts['caRotation'];
   address: ClusterFacts['address'];
   upgrade: ClusterFacts['upgrade'];
+  failingChannels: ClusterFacts['failingChannels'];
   versions: Pick<ClusterFacts, 'etcdUnfit' | 'etcdData'>;
 };
 
 /** What is learned of this replica while it runs. */
 const createNoted = (memberId: string) => {
-  const now: Noted = { memberId, modeIgnored: false, caRotation: null, upgrade: null, address: null, versions: { etcdUnfit: null, etcdData: null } };
+  const now: Noted = {
+    memberId,
+    modeIgnored: false,
+    caRotation: null,
+    upgrade: null,
+    address: null,
+    failingChannels: [],
+    versions: { etcdUnfit: null, etcdData: null },
+  };
   return {
     now,
-    told: () => ({ modeIgnored: now.modeIgnored, caRotation: now.caRotation, address: now.address, upgrade: now.upgrade, ...now.versions }),
+    told: () => ({
+      modeIgnored: now.modeIgnored,
+      caRotation: now.caRotation,
+      address: now.address,
+      upgrade: now.upgrade,
+      failingChannels: now.failingChannels,
+      ...now.versions,
+    }),
     change: {
       addressBook: createAddressBook(),
       setMemberId: (id: string) => {
@@ -233,6 +251,9 @@ const createNoted = (memberId: string) => {
       },
       setUpgrade: (upgrade: ClusterFacts['upgrade']) => {
         now.upgrade = upgrade;
+      },
+      setFailingChannels: (failing: Noted['failingChannels']) => {
+        now.failingChannels = failing;
       },
       setEtcdVersions: (versions: Noted['versions']) => {
         now.versions = versions;

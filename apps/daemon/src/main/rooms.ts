@@ -18,6 +18,8 @@ import { systemClock } from '../kit/clock';
 import { onceForEach } from '../kit/file-mark';
 import { sealContext } from '../services/access/second-factor-check';
 import type { AddressesRoom } from '../services/addresses/open';
+import { channelContext } from '../services/alerts/channels';
+import { openAlertsRoom } from '../services/alerts/open';
 import { openAuditRoom } from '../services/audit/open';
 import { openBackupRoom } from '../services/backup/open';
 import { createSnapshotBeforeUpgrade, takeBeforeRestore } from '../services/backup/snapshot-before';
@@ -26,6 +28,7 @@ import { openForPeer } from '../services/backup/transfers';
 import { openBrowseRoom } from '../services/browse/open';
 import { openCertsRoom } from '../services/certs/open';
 import { openCorruptionRoom } from '../services/corruption/open';
+import { openDutiesRoom } from '../services/duties/open';
 import { followEvents } from '../services/events/follow-events';
 import { checkHealth } from '../services/health/check-health';
 import { followWaits } from '../services/health/waits';
@@ -54,22 +57,18 @@ type Given = {
   readonly keeper: Pick<EtcdKeeper, 'process' | 'stop'>;
   readonly renewEtcd: (why: EtcdEnding) => void;
   readonly runLog: RunLog;
+  readonly isStopping: () => boolean;
   /** Members have changed: the picture of the cluster is taken anew. */
   readonly wakeObserver: () => void;
   readonly wakeMembership: () => void;
 };
 
 /** The rooms that work also while the etcd of this replica waits for a quorum. */
-export const openRooms = (context: ReplicaContext, { host, keeper, renewEtcd, runLog, wakeObserver: onChange, wakeMembership }: Given) => {
+export const openRooms = (context: ReplicaContext, { host, isStopping, keeper, renewEtcd, runLog, wakeObserver: onChange, wakeMembership }: Given) => {
   const { auditLog, config, keeperState, paths, signal } = context;
   const { binary, etcdChoice, etcdVersion, failedProgram, timers } = host;
-  const upgrades = openUpgrades(context, {
-    binary,
-    etcdChoice,
-    failedProgram,
-    etcdPid: () => pidOf(keeperState()),
-    mayStart: () => requireComeback(paths, systemClock.now()),
-  });
+  const mayRestart = () => requireComeback(paths, systemClock.now());
+  const upgrades = openUpgrades(context, { binary, etcdChoice, failedProgram, etcdPid: () => pidOf(keeperState()), mayStart: mayRestart });
   const restore = openRestoreRoom(context, {
     binary,
     etcdVersion,
@@ -79,7 +78,7 @@ export const openRooms = (context: ReplicaContext, { host, keeper, renewEtcd, ru
     isUpgrading: upgrades.isMoving,
   });
   const certs = openCertsRoom(context, {
-    contexts: { secondFactor: sealContext, payload: payloadContext },
+    contexts: { secondFactor: sealContext, payload: payloadContext, channel: channelContext },
     isRestoring: restore.isSwitching,
     isUpgrading: upgrades.isMoving,
   });
@@ -134,13 +133,14 @@ export const openRooms = (context: ReplicaContext, { host, keeper, renewEtcd, ru
     createToken,
   });
   const corruption = openCorruptionRoom(context, { createToken, removeMember: membership.removeMember, joinAnew: join.joinAnew });
-  return { certs, corruption, join, maintenance, membership, recovery, restore, upgrades };
+  const duties = openDutiesRoom(context, { handOver: membership.handOverHere, isStopping, mayRestart, onChange });
+  return { alerts: openAlertsRoom(context), certs, corruption, duties, join, maintenance, membership, recovery, restore, upgrades };
 };
 export type Rooms = ReturnType<typeof openRooms>;
 
 /** What other replicas and joiners are answered with. */
 export const answerReplicas = (context: ReplicaContext, rooms: Rooms, { hear }: Pick<AddressesRoom, 'hear'>): ReplicaPort => {
-  const { certs, corruption, join, maintenance, membership, upgrades } = rooms;
+  const { certs, corruption, duties, join, maintenance, membership, upgrades } = rooms;
   const { requireNone, successorOf, keyFor } = certs.ca;
   return {
     ...join.peers,
@@ -156,10 +156,12 @@ export const answerReplicas = (context: ReplicaContext, rooms: Rooms, { hear }: 
     ...corruption.peers,
     caSuccessor: successorOf,
     defragment: maintenance.defragment,
+    fitness: duties.fitness,
     givenProgram: upgrades.givenProgram,
     handOver: membership.handOver,
     programs: upgrades.programs,
     rejoin: membership.rejoins.ask,
+    restart: duties.restartHere,
     rotationKey: keyFor,
     snapshot: (name) => openForPeer(context.backupPolicy.now().dir, name),
     whereabouts: hear,
@@ -191,6 +193,7 @@ export const startRooms = (context: ReplicaContext, rooms: Rooms, { host, isStop
   const refusal = () => (restore.isSettling() ? new AppError('STARTING', { message: 'the restored data are being put in order' }) : null);
   return {
     ...accessRoom,
+    alerts: rooms.alerts,
     audit,
     backupPolicy,
     backups,
@@ -200,6 +203,7 @@ export const startRooms = (context: ReplicaContext, rooms: Rooms, { host, isStop
     cluster: { ...membership, ...viewCluster(context), rebuildMember: corruption.rebuild, takeOver: context.outward.takeOver },
     clusterKey: certs.clusterKey,
     database: maintenance,
+    duties: rooms.duties,
     events: { list: context.events.list, follow: (lastEventId, signal) => followEvents(context.stores.events, lastEventId, signal) },
     health: { check: (signal) => checkHealth(context, isStopping, signal) },
     host: join.host,

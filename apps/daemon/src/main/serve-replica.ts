@@ -1,5 +1,6 @@
 /** From a spawned etcd to a serving replica, and what runs while it serves. */
 import { METRICS_STEPS } from '@quorate/core/api/metrics';
+import { reluctanceOf } from '@quorate/core/cluster/member-actions';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import type { TcpServer } from '../api/http/tcp-server';
@@ -73,7 +74,7 @@ export const serveReplica = async (serving: Serving): Promise<void> => {
   const loops: { observer: Loop | null; membership: Loop | null } = { observer: null, membership: null };
   const wakeObserver = () => loops.observer?.wake();
   const wakeMembership = () => loops.membership?.wake();
-  const rooms = openRooms(context, { ...serving, wakeObserver, wakeMembership });
+  const rooms = openRooms(context, { ...serving, isStopping: () => signal.aborted, wakeObserver, wakeMembership });
   const { restore, recovery } = rooms;
   const start = (): void => {
     edges.services ??= startRooms(context, rooms, { host, isStopping: () => signal.aborted });
@@ -133,7 +134,7 @@ export const serveReplica = async (serving: Serving): Promise<void> => {
 };
 
 /** What a replica does from the moment that it serves, and that it does. */
-const beginServing = async (serving: Serving, { certs, corruption }: ReturnType<typeof openRooms>): Promise<void> => {
+const beginServing = async (serving: Serving, { alerts, certs, corruption, duties }: ReturnType<typeof openRooms>): Promise<void> => {
   const { context, runLog } = serving;
   const { logger, signal } = context;
   const redraw = (at: AbortSignal) => coalesce(context.observer.redraw, { everyMs: REDRAW_EVERY_MS, signal: at });
@@ -141,6 +142,8 @@ const beginServing = async (serving: Serving, { certs, corruption }: ReturnType<
   watchEtcdVersions(context, serving.host);
   corruption.watch(serving.fenceOff);
   followEnded(serving);
+  duties.steer();
+  alerts.watch();
   certs.follow(() => renewLeaves(serving));
   context.setServing();
   runLog.step('ready');
@@ -294,4 +297,4 @@ const successors = (context: ReplicaContext) =>
   context.observer.feed
     .get()
     .members.filter((member) => member.role === 'voter' && !member.isSelf && member.phase === 'ready')
-    .map((member) => ({ id: member.id, name: member.name, appliedIndex: BigInt(member.raftAppliedIndex ?? '0') }));
+    .map((member) => ({ id: member.id, name: member.name, appliedIndex: BigInt(member.raftAppliedIndex ?? '0'), reluctance: reluctanceOf(member) }));

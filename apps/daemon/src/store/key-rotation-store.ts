@@ -1,6 +1,7 @@
 import { type KeyRotation, type KeyRotationReport, KeyRotationReportSchema, KeyRotationSchema } from '@quorate/core/cluster/key-rotation';
 import { isAppError } from '@quorate/core/errors/app-error';
 import type { Compare, EtcdClient, KeyValue, Op } from '../etcd/api';
+import { CHANNELS, channelCodec } from './alerts-store';
 import { ClusterKeyRowSchema } from './cluster-key-store';
 import { keys, keysIn } from './keys';
 import { createCodec, createRecords, type ReadOptions, type RecordsEtcd, type Stored } from './records';
@@ -15,7 +16,11 @@ const PAGE = 200;
 export const watchKeyRotation = (etcd: Pick<EtcdClient, 'watch'>, signal: AbortSignal): AsyncIterable<unknown> =>
   etcd.watch({ prefix: keys.keyRotation, signal });
 
-export type Reseal = { readonly secondFactor: (sealed: string, userId: string) => string; readonly payload: (sealed: string, kind: string) => string };
+export type Reseal = {
+  readonly secondFactor: (sealed: string, userId: string) => string;
+  readonly payload: (sealed: string, kind: string) => string;
+  readonly channel: (sealed: string, name: string) => string;
+};
 
 /** Null for a record that cannot be read, or whose seal no key of this cluster opens: that holds up no rotation. */
 const readable = (read: () => Uint8Array | null): Uint8Array | null => {
@@ -79,7 +84,12 @@ export const createKeyRotationStore = (etcd: RecordsEtcd) => {
         const next = sealed === undefined ? sealed : seal.payload(sealed, kind);
         return next === sealed ? null : scheduleCodec.encode({ ...value, job: { ...value.job, sealed: next } });
       });
-      return credentials + schedules;
+      const channels = await resealBelow(CHANNELS.prefix, (kv) => {
+        const { value } = channelCodec.decode(kv);
+        const sealed = seal.channel(value.sealed, value.name);
+        return sealed === value.sealed ? null : channelCodec.encode({ ...value, sealed });
+      });
+      return credentials + schedules + channels;
 
       async function resealBelow(prefix: string, reseal: (kv: KeyValue) => Uint8Array | null): Promise<number> {
         let changed = 0;

@@ -54,9 +54,13 @@ export const keys = {
   admission: `${ROOT}/join-admission`,
   replicas: `${ROOT}/replicas/`,
   replica: (memberId: string) => `${ROOT}/replicas/${memberId}`,
+  /** Who is to lead, and who is under maintenance. */
+  duties: `${ROOT}/duties`,
   /** Removals under way, by the id of the member. */
   removals: `${ROOT}/removals/`,
   removal: (memberId: string) => `${ROOT}/removals/${memberId}`,
+  /** Everything about alerts. */
+  alerts: `${ROOT}/alerts/`,
   events: `${ROOT}/events/`,
   event: (id: string) => `${ROOT}/events/${id}`,
   /** Entries of the audit log by their number, padded so that they sort by it. */

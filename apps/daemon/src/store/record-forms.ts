@@ -3,6 +3,7 @@ import { AuditEntrySchema } from '@quorate/core/api/audit';
 import { BackupPolicyRowSchema, BackupStateSchema, CatalogueRecordSchema } from '@quorate/core/backup/catalogue';
 import { isStoredKind, kindOf, type ReadableKind, type StoredKind } from '@quorate/core/browse/kinds';
 import { CaRotationSchema } from '@quorate/core/cluster/ca-rotation';
+import { DutiesSchema } from '@quorate/core/cluster/duties';
 import { KeyRotationSchema } from '@quorate/core/cluster/key-rotation';
 import { GivenProgramSchema } from '@quorate/core/cluster/programs';
 import { UpgradeSchema } from '@quorate/core/cluster/upgrade';
@@ -13,6 +14,7 @@ import { RejoinRowSchema } from '@quorate/core/join/rejoin';
 import { OutwardRowSchema } from '@quorate/core/outward/lineage';
 import type { z } from 'zod';
 import type { KeyValue } from '../etcd/api';
+import { channelCodec } from './alerts-store';
 import { apiTokenCodec } from './api-tokens-store';
 import { DeletionSchema } from './backups-store';
 import { CaRowSchema } from './ca-store';
@@ -58,10 +60,12 @@ const FORMS: Readonly<Record<ReadableKind, Form> & Partial<Record<StoredKind, Fo
   'access/api-tokens': apiTokenCodec.decode,
   'access/account-pauses': accountPauseCodec.decode,
   replicas: formOf(ReplicaRowSchema),
+  duties: formOf(DutiesSchema),
   rejoins: formOf(RejoinRowSchema),
   'join-tokens': formOf(JoinTokenRowSchema),
   joins: formOf(JoinRecordSchema),
   'maintenance/corrupt': formOf(CorruptRowSchema),
+  'alerts/channels': channelCodec.decode,
   events: formOf(EventSchema),
   audit: formOf(AuditEntrySchema),
   schedules: formOf(ScheduleRowSchema),

@@ -3,6 +3,7 @@ import { createAuditStore } from './audit-store';
 import { createBackupsStore } from './backups-store';
 import { createCaStore } from './ca-store';
 import { createClusterKeyStore } from './cluster-key-store';
+import { createDutiesStore } from './duties-store';
 import { createEndedCertificatesStore } from './ended-certificates-store';
 import { createEventsStore } from './events-store';
 import { createJoinTokensStore } from './join-tokens-store';
@@ -25,6 +26,7 @@ export const createStores = (etcd: EtcdClient) => {
     backups: createBackupsStore(etcd),
     ca: createCaStore(etcd),
     clusterKey: createClusterKeyStore(etcd),
+    duties: createDutiesStore(etcd),
     ended: createEndedCertificatesStore(etcd),
     events,
     joins: createJoinsStore(etcd, tokens),

@@ -4,7 +4,21 @@
  * Every page: address, name, icon and code. The code of the first page comes with the shell; that of the others is fetched once the first stands, so that
  * it is there when the replica is not.
  */
-import { Archive, BadgeCheck, Gauge, History, ListTodo, type LucideIcon, Network, PlugZap, Settings, SlidersHorizontal, UserCog, Users } from 'lucide-react';
+import {
+  Archive,
+  BadgeCheck,
+  Bell,
+  Gauge,
+  History,
+  ListTodo,
+  type LucideIcon,
+  Network,
+  PlugZap,
+  Settings,
+  SlidersHorizontal,
+  UserCog,
+  Users,
+} from 'lucide-react';
 import { createLazyPart, createReadyPart, type LazyPart } from '../lib/lazy-part';
 import { OverviewRoute } from './overview-route';
 
@@ -58,6 +72,15 @@ export const routes: readonly Route[] = [
     key: 's',
     help: 'tasks/plan#how-many-replicas',
     part: createLazyPart(() => import('./simulator/simulator-route').then((file) => file.SimulatorRoute)),
+  },
+  {
+    path: '/alerts',
+    label: 'Alerts',
+    icon: Bell,
+    group: 'Cluster',
+    key: 'l',
+    help: 'tasks/alerts',
+    part: createLazyPart(() => import('./alerts/alerts-route').then((file) => file.AlertsRoute)),
   },
   {
     path: '/jobs',

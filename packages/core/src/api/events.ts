@@ -20,7 +20,7 @@ export const ListEventsInputSchema = z.object({
   type: z
     .string()
     .max(256)
-    .regex(/^[a-z]+(\.[a-z]+)?(,[a-z]+(\.[a-z]+)?)*$/, 'must be types separated by commas')
+    .regex(/^[a-z-]+(\.[a-z-]+)?(,[a-z-]+(\.[a-z-]+)?)*$/, 'must be types separated by commas')
     .optional()
     .describe('Only events of these types, separated by commas; a noun stands for all of its types: `leader,member.removed`.'),
   replica: z.string().min(1).max(128).optional().describe('Only what this replica told: its name.'),

@@ -62,6 +62,7 @@ const KINDS = {
 
   replicas: { refusal: OF_THE_CLUSTER, is: 'news', restored: 'goes' },
   removals: { refusal: OF_THE_CLUSTER, is: 'own', restored: 'goes' },
+  duties: { refusal: 'says who leads and who is under repair now: set it anew, "quorate cluster member set"' },
   rejoins: { restored: 'expires' },
   'join-tokens': { refusal: A_SECRET, secrets: ['sha256'] },
   joins: { refusal: OF_THE_CLUSTER, restored: 'goes' },
@@ -70,6 +71,9 @@ const KINDS = {
   'maintenance/defragmenting': { is: 'own', restored: 'goes' },
   'maintenance/defragment-wishes': { is: 'own', restored: 'goes' },
 
+  'alerts/channels': { refusal: 'would be sent alerts again: set it anew, "quorate alert channel set"', secrets: ['sealed'] },
+  'alerts/mutes': { is: 'own' },
+  'alerts/incidents': { is: 'own', restored: 'goes' },
   events: { refusal: HISTORY, is: 'news', restored: 'continues' },
   audit: { refusal: HISTORY, restored: 'continues' },
   'audit-head': { refusal: HISTORY, is: 'own', restored: 'continues' },

@@ -1,7 +1,7 @@
 import type { LeadershipPreview } from '../api/cluster';
 import { AppError } from '../errors/app-error';
 import type { Member } from './member';
-import { byLag, chooseSuccessor, memberActions } from './member-actions';
+import { byLag, chooseSuccessor, memberActions, reluctanceOf } from './member-actions';
 import { reportQuorum, toQuorumMember } from './quorum';
 
 /**
@@ -26,7 +26,7 @@ export const previewLeadership = (members: readonly Member[], to: string | null)
       .sort((a, b) => Number(a.reason !== null) - Number(b.reason !== null) || byLag(a.member, b.member))
       .map((candidate) => ({ ...named(candidate.member), lagEntries: candidate.member.lagEntries, reason: candidate.reason })),
     quorum,
-    consequences: successor && leader ? describe(leader, successor, quorum.words) : [],
+    consequences: successor && leader ? [...describe(leader, successor, quorum.words), ...comesBack(members, successor)] : [],
   };
 };
 
@@ -53,6 +53,13 @@ const describe = (leader: Member, successor: Member, words: string): string[] =>
   lines.push(`Votes and tolerance stay as they are: ${words}.`);
   return lines;
 };
+
+const comesBack = (members: readonly Member[], successor: Member): string[] =>
+  members.flatMap((member) =>
+    reluctanceOf(member) < 0 && member !== successor
+      ? [`${labelOf(member)} is the preferred leader: it leads again once it has been well for ten seconds, unless it is under maintenance.`]
+      : [],
+  );
 
 const named = (member: Member): { id: string; name: string } => ({ id: member.id, name: member.name });
 const labelOf = (member: Member): string => (member.name === '' ? member.id : member.name);

@@ -15,6 +15,8 @@ const shown = (id: string, part: Partial<Member> = {}): Member => ({
   phase: 'ready',
   etcdVersion: null,
   quorateVersion: null,
+  leadership: 'any',
+  maintenance: null,
   raftAppliedIndex: null,
   lagEntries: 0,
   dbSizeBytes: null,
@@ -40,14 +42,14 @@ const reasonOf = (members: readonly Member[], member: Member, action: MemberActi
 
 describe('what may be done with a member', () => {
   it.each([
-    ['the leader of three may be removed', healthy, leader, ['remove']],
-    ['a follower may lead, and may be removed', healthy, follower, ['transfer', 'remove']],
-    ['a voter that is down may be removed only', [leader, follower, down], down, ['remove']],
+    ['the leader of three may be removed', healthy, leader, ['set', 'drain', 'restart', 'remove']],
+    ['a follower may lead, and may be removed', healthy, follower, ['transfer', 'set', 'drain', 'restart', 'remove']],
+    ['a voter that is down may be marked or removed only', [leader, follower, down], down, ['set', 'drain', 'remove']],
     ['a learner that catches up may be promoted or evicted', [...healthy, learner], learner, ['promote', 'evict']],
     ['a learner that never came may be evicted only', [...healthy, dead], dead, ['evict']],
     ['without quorum nothing may be done with a voter', lost, leader, []],
     ['without quorum nothing may be done with a learner', lost, learner, []],
-    ['the only voter may not even be removed', [leader], leader, []],
+    ['the only voter may not be removed', [leader], leader, ['set', 'drain', 'restart']],
     ['during an election nobody is promoted', without([...healthy, learner]), learner, ['evict']],
   ] as const)('%s', (_title, members, member, expected) => {
     expect(allowed(members, member)).toEqual(expected);

@@ -8,9 +8,12 @@ import type { Member } from './member';
 import { inNaturalOrder } from './natural-order';
 import { previewRemoval, reportQuorum, toQuorumMember } from './quorum';
 
-export const MEMBER_ACTIONS = ['transfer', 'promote', 'evict', 'remove', 'demote'] as const;
+export const MEMBER_ACTIONS = ['transfer', 'set', 'drain', 'restart', 'promote', 'evict', 'remove', 'demote'] as const;
 /**
  * - `transfer`: make it the leader
+ * - `set`: say whether it is to lead
+ * - `drain`: put it under maintenance, or end that
+ * - `restart`: have its daemon stop etcd and begin anew
  * - `promote`: give a learner its vote now
  * - `evict`: remove a learner, and undo its join
  * - `remove`: take a voter out of the cluster
@@ -27,21 +30,33 @@ export type Permission =
 /** What may be done with this member in this cluster. The member is one of `members`. */
 export const memberActions = (members: readonly Member[], member: Member): Readonly<Record<MemberAction, Permission>> => ({
   transfer: judgeTransfer(members, member),
+  set: judgeDuty(members, member),
+  drain: judgeDuty(members, member),
+  restart: judgeRestart(members, member),
   promote: judgePromote(members, member),
   evict: member.role === 'learner' ? judgeRemoval(members, member) : no('It is a voter, and only learners are evicted.', 'Remove it.'),
   remove: member.role === 'voter' ? judgeRemoval(members, member) : no('It is a learner.', 'Evict it: the same command and call remove it and undo its join.'),
   demote: judgeDemote(member),
 });
 
-/** The voter that should lead next: in contact, least behind, then by name; null when there is none. */
+/** The voter that should lead next: in contact, least reluctant, least behind, then by name; null when there is none. Even a witness is better than an election. */
 export const chooseSuccessor = (members: readonly Member[]): Member | null => {
-  const able = members.filter((member) => whyNotLead(member) === null && !member.isLeader);
-  return [...able].sort(byLag)[0] ?? null;
+  const able = members.filter((member) => member.role === 'voter' && member.phase === 'ready' && !member.isLeader);
+  return [...able].sort((a, b) => reluctanceOf(a) - reluctanceOf(b) || byLag(a, b))[0] ?? null;
+};
+
+/** Below 0: it is to lead. Above 0: it leads only as long as nobody with less can. */
+export const reluctanceOf = ({ leadership, maintenance }: Pick<Member, 'leadership' | 'maintenance'>): number => {
+  if (leadership === 'never') return 2;
+  if (maintenance !== null) return 1;
+  return leadership === 'preferred' ? -1 : 0;
 };
 
 /** Why this member cannot lead, whoever leads now; null when it can. */
 export const whyNotLead = (member: Member): string | null => {
   if (member.role === 'learner') return 'It is a learner: only a voter can lead.';
+  if (member.leadership === 'never') return 'It is a witness: it votes, and does not lead.';
+  if (member.maintenance !== null) return 'It is under maintenance.';
   return member.phase === 'ready' ? null : 'It is not in contact, and would leave the cluster without a leader until an election.';
 };
 
@@ -53,6 +68,20 @@ const judgeTransfer = (members: readonly Member[], member: Member): Permission =
   if (member.isLeader) return no('It leads already.', 'Name another voter.');
   const why = whyNotLead(member) ?? whyNoChange(members);
   return why === null ? yes : no(why);
+};
+
+const judgeDuty = (members: readonly Member[], member: Member): Permission => {
+  const why = member.role === 'learner' ? 'It is a learner: that is for voters.' : whyNoChange(members);
+  return why === null ? yes : no(why);
+};
+
+const judgeRestart = (members: readonly Member[], member: Member): Permission => {
+  if (member.role === 'learner') return no('It is a learner: its join is under way.');
+  if (member.phase !== 'ready') return no('It is not in contact, and would not hear of it.', 'On its host: "systemctl restart quorated".');
+  const why = whyNoChange(members);
+  if (why !== null) return no(why);
+  const isNeeded = reportQuorum(members.map(toQuorumMember)).toleranceNow === 0;
+  return isNeeded ? { allowed: true, needsForce: true, reason: 'Nothing can be written until it is back.' } : yes;
 };
 
 const judgePromote = (members: readonly Member[], member: Member): Permission => {

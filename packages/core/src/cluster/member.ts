@@ -25,6 +25,25 @@ export const MEMBER_PHASES = ['unstarted', 'catching-up', 'stalled', 'ready', 'u
 export const MemberPhaseSchema = z.enum(MEMBER_PHASES);
 export type MemberPhase = z.infer<typeof MemberPhaseSchema>;
 
+/**
+ * Whether a voter is to lead.
+ * - `any`: whenever it is elected
+ * - `preferred`: whenever it is well; one member at most
+ * - `never`: a witness. It votes, and hands leadership on when it is elected
+ */
+export const LEADERSHIPS = ['any', 'preferred', 'never'] as const;
+export const LeadershipSchema = z.enum(LEADERSHIPS);
+export type Leadership = z.infer<typeof LeadershipSchema>;
+
+/** A replica that is under repair: it raises no warnings, does not lead and takes no jobs. It votes as before. */
+export const MaintenanceSchema = z.object({
+  /** When the mark ends by itself. ISO 8601, UTC. */
+  until: z.string(),
+  reason: z.string(),
+  by: z.string(),
+});
+export type Maintenance = z.infer<typeof MaintenanceSchema>;
+
 /** A member with every figure that the API, the CLI and the page show. Null means: not known to the answering replica. */
 export const MemberSchema = z.object({
   id: MemberIdSchema,
@@ -37,6 +56,8 @@ export const MemberSchema = z.object({
   publicUrl: z.string().nullable(),
   role: MemberRoleSchema,
   isLeader: z.boolean(),
+  leadership: LeadershipSchema.default('any'),
+  maintenance: MaintenanceSchema.nullable().default(null),
   /** True for the replica that answered. */
   isSelf: z.boolean(),
   phase: MemberPhaseSchema,

@@ -114,6 +114,9 @@ export const ConfigSchema = z.strictObject({
       promote_interval: duration('15s').describe('Tick of the promote loop, which also wakes on "caught up".'),
       promote_max_lag: z.number().int().min(1).max(1_000_000).default(1000).describe('A learner is promoted only within this many log entries of the leader.'),
       evict_after: duration('5m').describe('A learner without progress for this long is removed.'),
+      slow_leader: duration('100ms').describe(
+        'A leader whose writes to its disk, or whose answers, take this long three times in a row hands over to a voter that is five times as quick. "1h" keeps it from ever doing so.',
+      ),
       admitted_by: z
         .enum(['admin', 'operator'])
         .default('admin')

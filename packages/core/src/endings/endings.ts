@@ -103,6 +103,13 @@ export const endings = {
     lasts: 'seconds',
     backBy: 'itself',
   },
+  'restart-wished': {
+    ends: 'run',
+    when: 'an operator asks for it: "quorate cluster member restart", or the page',
+    decidedBy: 'an operator; unless forced, only while the others are a quorum that has every write',
+    lasts: 'seconds',
+    backBy: 'itself',
+  },
   'join-pushed': {
     ends: 'run',
     when: 'an administrator pulls this host into another cluster',

@@ -251,6 +251,12 @@ export const clusterRows = {
     exit: 75,
     remedy: 'Wait until the member is in contact and has caught up, then repeat: "quorate cluster member list" shows both.',
   },
+  NOT_SAFE: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 75,
+    remedy: 'Bring the other voters back, or let what is under way end, and ask again: "quorate cluster reboot-safe NAME --wait 5m".',
+  },
   CLUSTER_UNSETTLED: {
     http: 503,
     trpc: 'SERVICE_UNAVAILABLE',

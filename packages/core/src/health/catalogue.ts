@@ -4,6 +4,7 @@
  * A code without an entry does not compile, and neither does an entry whose facts are not declared. Deciding whether a condition holds
  * is `evaluate.ts`; a condition never decides anything itself.
  */
+import type { Maintenance } from '../cluster/member';
 import type { RestorePhase } from '../restore/operation';
 import { type AddressFacts, aboutAddresses } from './address-conditions';
 import { aboutBackups, type BackupFacts } from './backup-words';
@@ -37,6 +38,7 @@ export type ConditionFacts = AddressFacts &
       readonly lastContactAt: string | null;
       readonly told: { readonly reason: string; readonly remedy: string } | null;
     };
+    MEMBER_IN_MAINTENANCE: Maintenance & { readonly name: string; readonly isUp: boolean };
     LEARNER_STALLED: { readonly name: string; readonly reason: string };
     LEARNER_DANGLING: { readonly id: string; readonly name: string; readonly peerUrl: string };
     JOIN_UNDONE: { readonly name: string; readonly reason: string; readonly agoMs: number };
@@ -149,6 +151,14 @@ const aboutMembers = {
     remedy:
       told?.remedy ??
       `Look at the host of ${name}: is quorated running, is its replica port open? With its data whole it goes on by itself, after any absence; where they are damaged it asks to be let in again, and that is told here.`,
+    subject: name,
+  }),
+  MEMBER_IN_MAINTENANCE: ({ name, until, reason, by, isUp }) => ({
+    severity: 'info',
+    title: `${name} is under maintenance${isUp ? '' : ', and down'}.`,
+    why: 'It does not lead and takes no jobs, and nobody is warned about it.',
+    evidence: `${reason === '' ? '' : `${reason}; `}by ${by}, until ${until}`,
+    remedy: `Nothing: that ends by itself. To end it now: "quorate cluster member resume ${name}".`,
     subject: name,
   }),
   LEARNER_STALLED: ({ name, reason }) => ({

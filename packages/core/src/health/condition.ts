@@ -9,6 +9,7 @@ export const CONDITION_CODES = [
   'RECOVERED_ALONE',
   'GENERATIONS_DIVERGED',
   'MEMBER_UNREACHABLE',
+  'MEMBER_IN_MAINTENANCE',
   'ADDRESS_MOVED',
   'ADDRESS_MISSING',
   'ADDRESS_REFUSED',
@@ -50,6 +51,7 @@ export const CONDITION_CODES = [
   'RECOVERY_KIT_OUTDATED',
   'BACKUP_OFF_SITE_FAILING',
   'BACKUP_PING_FAILING',
+  'ALERTS_FAILING',
 ] as const;
 export const ConditionCodeSchema = z.enum(CONDITION_CODES);
 export type ConditionCode = z.infer<typeof ConditionCodeSchema>;

@@ -9,6 +9,7 @@ export const conditionDocuments = {
   RECOVERED_ALONE: 'tasks/lost-quorum#taking-it-back',
   GENERATIONS_DIVERGED: 'tasks/lost-quorum#an-old-replica-comes-back',
   MEMBER_UNREACHABLE: 'tasks/restart#if-it-does-not-come-back',
+  MEMBER_IN_MAINTENANCE: 'tasks/maintenance',
   ADDRESS_MOVED: 'tasks/change-addresses',
   ADDRESS_MISSING: 'tasks/change-addresses#what-happens-by-itself',
   ADDRESS_REFUSED: 'tasks/change-addresses#if-they-do-not-find-each-other',
@@ -50,4 +51,5 @@ export const conditionDocuments = {
   RECOVERY_KIT_OUTDATED: 'tasks/recovery-kit',
   BACKUP_OFF_SITE_FAILING: 'tasks/back-up#copies-in-an-object-store',
   BACKUP_PING_FAILING: 'tasks/back-up#signs-of-life',
+  ALERTS_FAILING: 'tasks/alerts#if-a-message-does-not-arrive',
 } as const satisfies Record<ConditionCode, string>;

@@ -25,6 +25,8 @@ const member = (name: string, over: Partial<Member> = {}): Member => ({
   phase: 'ready',
   etcdVersion: '3.5.30',
   quorateVersion: '0.1.0',
+  leadership: 'any',
+  maintenance: null,
   raftAppliedIndex: '10',
   lagEntries: 0,
   dbSizeBytes: 20_000,
@@ -69,6 +71,7 @@ const view = (over: Partial<HealthView> = {}): HealthView => {
     brokenSnapshots: [],
     rejoins: [],
     boundWork: [],
+    failingChannels: [],
     recovered: null,
     rivals: [],
     outward: ACTS,
@@ -109,6 +112,26 @@ describe('evaluateConditions', () => {
       'one of three down',
       { members: replace('n2', { phase: 'unreachable' }) },
       ['TOLERANCE_ZERO warning: 2 of 3 voters are up; down: n2', 'MEMBER_UNREACHABLE warning: last heard of at 2026-03-01T11:59:59Z'],
+    ],
+    [
+      'one of three down under maintenance',
+      { members: replace('n2', { phase: 'unreachable', maintenance: { until: '2026-03-01T13:00:00.000Z', reason: 'new disk', by: 'ada' } }) },
+      ['TOLERANCE_ZERO info: 2 of 3 voters are up; down: n2', 'MEMBER_IN_MAINTENANCE info: new disk; by ada, until 2026-03-01T13:00:00.000Z'],
+    ],
+    [
+      'one down beside one under maintenance that is up',
+      {
+        members: [
+          member('n0'),
+          member('n1', { maintenance: { until: 'noon', reason: '', by: 'ada' } }),
+          member('n2', { phase: 'unreachable', lastContactAt: 'ten' }),
+        ],
+      },
+      [
+        'TOLERANCE_ZERO warning: 2 of 3 voters are up; down: n2',
+        'MEMBER_UNREACHABLE warning: last heard of at ten',
+        'MEMBER_IN_MAINTENANCE info: by ada, until noon',
+      ],
     ],
     [
       'two of three down',

@@ -71,6 +71,7 @@ export type HealthView = {
   readonly outward: OutwardHealth;
   /** Replicas that ask to come back, about which nobody has decided. */
   readonly rejoins: readonly (Omit<ConditionFacts['REJOIN_WAITING'], 'agoMs'> & { readonly askedAtMs: number })[];
+  readonly failingChannels: readonly ConditionFacts['ALERTS_FAILING'][];
   readonly boundWork: readonly ConditionFacts['WORK_FOR_NOBODY'][];
   /** Null: the CA is not being replaced. */
   readonly caRotation: (Omit<ConditionFacts['CA_ROTATION_RUNNING'], 'sinceMs'> & { readonly phaseAtMs: number }) | null;
@@ -98,13 +99,14 @@ export const UNDONE_NEWS_MS = 3_600_000;
 
 /** The conditions that hold, most severe first; an empty list is a healthy cluster. */
 export const evaluateConditions = (view: HealthView): Condition[] =>
-  [
+  underMaintenance(view, [
     ...evaluateQuorum(view),
     ...evaluateMembers(view),
     ...view.rejoins.map(({ name, reason, askedAtMs }) => buildCondition('REJOIN_WAITING', { name, reason, agoMs: Math.max(0, view.nowMs - askedAtMs) })),
     ...view.boundWork.flatMap((work) =>
       work.kind === undefined && view.members.some(({ name }) => name === work.replica) ? [] : [buildCondition('WORK_FOR_NOBODY', work)],
     ),
+    ...view.failingChannels.map((failing) => buildCondition('ALERTS_FAILING', failing)),
     ...evaluateUpgrade(view),
     ...evaluateClocks(view),
     ...evaluateStorage(view),
@@ -125,7 +127,20 @@ export const evaluateConditions = (view: HealthView): Condition[] =>
       const agoMs = Math.max(0, view.nowMs - atMs);
       return agoMs <= UNDONE_NEWS_MS ? [buildCondition('JOIN_UNDONE', { name, reason, agoMs })] : [];
     }),
-  ].sort((a, b) => RANK[a.severity] - RANK[b.severity]);
+  ]).sort((a, b) => RANK[a.severity] - RANK[b.severity]);
+
+/** Whoever repairs a replica knows what is wrong with it, and that the cluster does without it meanwhile. What is critical is told all the same. */
+const underMaintenance = ({ members }: HealthView, conditions: Condition[]): Condition[] => {
+  const marks = members.flatMap(({ name, phase, maintenance }) => (maintenance === null ? [] : [{ ...maintenance, name, isUp: phase === 'ready' }]));
+  const down = members.filter(({ role, phase }) => role === 'voter' && phase !== 'ready');
+  const isForeseen = down.length > 0 && down.every(({ maintenance }) => maintenance !== null);
+  return [
+    ...conditions
+      .filter(({ severity, subject }) => severity !== 'warning' || !marks.some(({ name }) => name === subject))
+      .map((one) => (one.code === 'TOLERANCE_ZERO' && isForeseen ? { ...one, severity: 'info' as const } : one)),
+    ...marks.map((mark) => buildCondition('MEMBER_IN_MAINTENANCE', mark)),
+  ];
+};
 
 const RANK = { critical: 0, warning: 1, info: 2 } as const satisfies Record<Severity, number>;
 

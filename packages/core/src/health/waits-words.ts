@@ -7,6 +7,7 @@ import { ago, duration } from './spans';
 export type WaitsFacts = {
   REJOIN_WAITING: { readonly name: string; readonly reason: RejoinReason; readonly agoMs: number };
   WORK_FOR_NOBODY: BoundWork;
+  ALERTS_FAILING: { readonly channel: string; readonly failure: string };
   /** `now`: what it does or waits for; null: not known here. `isHeld`: somebody has to let it go on. */
   CA_ROTATION_RUNNING: { readonly phase: string; readonly now: string | null; readonly isHeld: boolean; readonly sinceMs: number };
 };
@@ -45,6 +46,14 @@ export const aboutWaits = {
           remedy: `Start the program that runs ${kind}; or cancel the jobs ("quorate job list --phase queued --kind ${kind}").`,
           subject: kind,
         }),
+  }),
+  ALERTS_FAILING: ({ channel, failure }) => ({
+    severity: 'warning',
+    title: `Alerts do not reach ${channel}.`,
+    why: 'Whoever relies on that channel hears nothing. What stands is sent again and again until it arrives.',
+    evidence: failure,
+    remedy: `Mend the receiver or the channel ("quorate alert channel set"), then try it: "quorate alert channel test ${channel}".`,
+    subject: channel,
   }),
   CA_ROTATION_RUNNING: ({ phase, now, isHeld, sinceMs }) => ({
     severity: sinceMs > (isHeld ? ROTATION_HELD_MS : ROTATION_SLOW_MS) ? 'warning' : 'info',

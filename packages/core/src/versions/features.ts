@@ -2,7 +2,9 @@
  * What works only once every replica has it. Replicas of two versions work side by side during an upgrade: what an older one cannot follow stays off until
  * the last of them has been upgraded, and then turns on by itself.
  */
+import type { Member } from '../cluster/member';
 import { inNaturalOrder } from '../cluster/natural-order';
+import { AppError } from '../errors/app-error';
 
 /** The version of Quorate that brought each. */
 export const features = {
@@ -12,9 +14,28 @@ export const features = {
   'sealed-payloads': '0.2.1',
   /** Digits of the file in the names of snapshots: an older replica takes such a file for a foreign one, and pulls it again and again. */
   'snapshot-digits': '0.2.1',
+  /** Witnesses, a preferred leader, maintenance: an older replica would lead and take jobs all the same. */
+  duties: '0.2.3',
+  /** Alerts: an older replica would be taken for the one that speaks, and say nothing. */
+  alerts: '0.2.3',
 } as const satisfies Record<string, string>;
 export type Feature = keyof typeof features;
 
 /** The replicas that keep it off; a version that is not known counts as too old. Empty: it is on. */
 export const without = <M extends { readonly version: string | null }>(feature: Feature, members: readonly M[]): readonly M[] =>
   members.filter(({ version }) => version === null || inNaturalOrder(version, features[feature]) < 0);
+
+/**
+ * For what people ask for. One that is away, and whose version nobody knows, does not count: it may be the very reason for the wish.
+ *
+ * @throws AppError CONFLICT, naming who keeps it off.
+ */
+export const requireFeature = (feature: Feature, members: readonly Pick<Member, 'name' | 'quorateVersion'>[]): void => {
+  const known = members.flatMap(({ name, quorateVersion: version }) => (version === null ? [] : [{ name, version }]));
+  const old = without(feature, known).map(({ name, version }) => `${name} runs ${version}`);
+  if (old.length === 0) return;
+  throw new AppError('CONFLICT', {
+    message: `this needs Quorate ${features[feature]} on every replica: ${old.join(', ')}`,
+    hint: 'Upgrade first: "quorate upgrade plan".',
+  });
+};

@@ -16,7 +16,9 @@ import type { RecordRestores } from '../../services/record-restore/record-restor
 import type { Schedules } from '../../services/schedules/schedules';
 import type { ApiServices, MutationsPort } from '../services';
 import { type FakeAccess, fakeAccess } from './fake-access';
+import { fakeAlerts } from './fake-alerts';
 import { fakeKeys } from './fake-ca';
+import { fakeDuties } from './fake-duties';
 import { fakeRecovery } from './fake-recovery';
 import { fakeRecoveryKit } from './fake-recovery-kit';
 import { fakeRejoins } from './fake-rejoins';
@@ -45,6 +47,8 @@ export const member = (name: string, part: Partial<Member> = {}): Member => ({
   phase: 'ready',
   etcdVersion: '3.5.16',
   quorateVersion: '0.1.0',
+  leadership: 'any',
+  maintenance: null,
   raftAppliedIndex: '1200',
   lagEntries: 0,
   dbSizeBytes: 20_480,
@@ -136,8 +140,10 @@ export type FakeServices = ApiServices &
 
 type RecordCall = <T>(name: string, args: unknown[], result: T) => T;
 
-/** What brings a cluster back, or gives it other keys. */
-const fakeSafety = (record: RecordCall): Pick<ApiServices, 'restore' | 'recovery' | 'recoveryKit' | 'ca' | 'clusterKey' | 'upgrade'> => ({
+/** What keeps a cluster well, brings it back, or gives it other keys. */
+const fakeSafety = (record: RecordCall): Pick<ApiServices, 'alerts' | 'duties' | 'restore' | 'recovery' | 'recoveryKit' | 'ca' | 'clusterKey' | 'upgrade'> => ({
+  alerts: fakeAlerts(),
+  duties: fakeDuties(clusterStatus),
   restore: fakeRestore(record),
   recovery: fakeRecovery(record),
   recoveryKit: fakeRecoveryKit(record),

@@ -22,6 +22,7 @@ import { DecideRejoinInputSchema, ListRejoinsOutputSchema, RejoinSchema } from '
 import { isAppError } from '@quorate/core/errors/app-error';
 import { type TrackedEnvelope, tracked } from '@trpc/server';
 import { z } from 'zod';
+import { dutiesProcedures } from './duties';
 import { t } from './init';
 import { adminProcedure, admissionProcedure, changeOf, operatorProcedure, viewerProcedure } from './procedures';
 import { streamUntil } from './stream';
@@ -264,6 +265,7 @@ export const clusterRouter = t.router({
   refuseRejoin,
   previewLeadership,
   transferLeadership,
+  ...dutiesProcedures,
   takeOver,
   simulate,
 });

@@ -71,6 +71,7 @@ export const restTags = {
   cluster: 'cluster',
   'join tokens': 'join-tokens',
   events: 'events',
+  alerts: 'cluster',
   audit: 'audit',
   certificates: 'certificates',
   settings: 'settings',

@@ -2,6 +2,7 @@
 
 import { accessRouter } from './access';
 import { accountRouter } from './account';
+import { alertsRouter } from './alerts';
 import { auditRouter } from './audit';
 import { backupsRouter } from './backups';
 import { browseRouter } from './browse';
@@ -50,6 +51,7 @@ export const appRouter = t.router({
   restore: restoreRouter,
   recovery: recoveryRouter,
   events: eventsRouter,
+  alerts: alertsRouter,
 });
 
 /** All that the page and the client need to know, as a type. */

@@ -3,6 +3,7 @@
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { accountCommand } from './commands/account';
+import { alertCommand } from './commands/alert';
 import { auditCommand } from './commands/audit';
 import { backupCommand } from './commands/backup';
 import { caCommand } from './commands/ca';
@@ -48,6 +49,7 @@ const COMMANDS = [
   whoamiCommand,
   configCommand,
   clusterCommand,
+  alertCommand,
   ...JOB_COMMANDS,
   ...ACCESS_COMMANDS,
   ...RESCUE_COMMANDS,

@@ -50,7 +50,7 @@ const openVoter = (name: string, index: number): Voter => {
       }
       return null;
     },
-    contexts: { secondFactor: (userId) => `totp/${userId}`, payload: (kind) => `payload/${kind}` },
+    contexts: { secondFactor: (userId) => `totp/${userId}`, payload: (kind) => `payload/${kind}`, channel: (name) => `channel/${name}` },
     clock: { now: Date.now },
     logger: silentLogger,
     failpoint: (point) => {

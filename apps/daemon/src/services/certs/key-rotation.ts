@@ -20,7 +20,7 @@ import {
   withCurrent,
   withKey,
 } from '../../pki/cluster-key';
-import type { KeyRotationStore } from '../../store/key-rotation-store';
+import type { KeyRotationStore, Reseal } from '../../store/key-rotation-store';
 import type { Stored } from '../../store/records';
 
 export type KeyRotationDeps = {
@@ -32,8 +32,8 @@ export type KeyRotationDeps = {
   readonly use: (keys: StoredClusterKey) => void;
   /** The line of the key with this id from another voter; null when none gives it now. */
   readonly fetchKey: (keyId: string, signal: AbortSignal) => Promise<string | null>;
-  /** What the sealed secret of a user, or of the payload of a kind of job, was sealed for. */
-  readonly contexts: { readonly secondFactor: (userId: string) => string; readonly payload: (kind: string) => string };
+  /** What the sealed secret of a user, of the payload of a kind of job, or of a channel of alerts was sealed for. */
+  readonly contexts: Readonly<Record<keyof Reseal, (of: string) => string>>;
   readonly clock: Pick<Clock, 'now'>;
   readonly logger: Pick<Logger, 'info'>;
   readonly failpoint: Failpoint;
@@ -67,6 +67,7 @@ export const createKeyRotation = (deps: KeyRotationDeps) => {
     const all = {
       secondFactor: (sealed: string, userId: string) => seal(sealed, contexts.secondFactor(userId)),
       payload: (sealed: string, kind: string) => seal(sealed, contexts.payload(kind)),
+      channel: (sealed: string, name: string) => seal(sealed, contexts.channel(name)),
     };
     // Until a look finds nothing more to do: what somebody changed meanwhile is met by the next one.
     if ((await store.resealAll(all, signal)) > 0) return;

@@ -16,6 +16,8 @@ const member = (name: string, id: string, part: Partial<Member> = {}): Member =>
   phase: 'ready',
   etcdVersion: null,
   quorateVersion: null,
+  leadership: 'any',
+  maintenance: null,
   raftAppliedIndex: null,
   lagEntries: 0,
   dbSizeBytes: null,

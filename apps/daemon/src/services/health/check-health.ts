@@ -1,3 +1,4 @@
+import type { Member } from '@quorate/core/cluster/member';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Here } from '../../here';
 
@@ -18,7 +19,7 @@ const READY_CHECK_MS = 1_000;
 
 /** Asks etcd, every time: a leader that was cut off must not go on calling itself one. */
 export const checkHealth = async (
-  { etcd, isServing, stores }: Pick<Here, 'etcd' | 'isServing' | 'stores'>,
+  { etcd, isServing, observer, stores }: Pick<Here, 'etcd' | 'isServing' | 'observer' | 'stores'>,
   isStopping: () => boolean,
   signal: AbortSignal,
 ): Promise<Health> => {
@@ -32,7 +33,12 @@ export const checkHealth = async (
     (error: unknown) => (error instanceof AppError ? error.message : 'the cluster does not confirm reads'),
   );
   if (read !== null) return no(read);
-  const isLeader = status.leaderId === status.memberId;
+  const isLeader = status.leaderId === status.memberId && !isHandingOn(observer.feed.get().members);
   if (!isServing()) return no('this replica is still starting', { hasQuorum: true });
   return isStopping() ? no('this replica is stopping', { hasQuorum: true }) : { live: true, ready: true, reason: null, isLeader, hasQuorum: true };
 };
+
+/** A witness that was elected leads for a moment, and no balancer is to learn of it. */
+const isHandingOn = (members: readonly Member[]): boolean =>
+  members.some(({ isSelf, leadership }) => isSelf && leadership === 'never') &&
+  members.some(({ role, leadership }) => role === 'voter' && leadership !== 'never');

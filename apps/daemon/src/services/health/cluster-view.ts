@@ -1,4 +1,5 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
+import { dutiesOf } from '@quorate/core/cluster/duties';
 import { drawLinks } from '@quorate/core/cluster/links';
 import type { Member, MemberPhase } from '@quorate/core/cluster/member';
 import { inNaturalOrder } from '@quorate/core/cluster/natural-order';
@@ -64,6 +65,7 @@ export const drawCluster = (facts: ClusterFacts): ClusterStatus => {
       brokenSnapshots: facts.brokenSnapshots,
       rejoins: facts.rejoins,
       boundWork: facts.boundWork,
+      failingChannels: facts.failingChannels,
       recovered: facts.recovered,
       rivals: facts.rivals,
       generation: facts.generation,
@@ -138,6 +140,7 @@ const describeMember = (facts: ClusterFacts, member: CachedMember, context: Memb
     ...member,
     peerUrls: [...member.peerUrls],
     isLeader: member.id === context.leaderId,
+    ...dutiesOf(facts.duties, member.name, facts.nowMs),
     isSelf,
     phase: phaseOf(facts, member, { heard, isSelf, join: context.join }),
     etcdVersion: isSelf ? (facts.etcd?.version ?? null) : (heard?.status.versions.etcd ?? null),

@@ -1,5 +1,6 @@
 import type { Role } from '@quorate/core/access/role';
 import type { ClockOffset } from '@quorate/core/cluster/clocks';
+import type { Duties } from '@quorate/core/cluster/duties';
 import type { PeerLink } from '@quorate/core/cluster/links';
 import type { Disk } from '@quorate/core/health/disk';
 import type { HealthView } from '@quorate/core/health/evaluate';
@@ -36,6 +37,7 @@ export type ClusterFacts = {
   /** Null while this replica's etcd does not answer. */
   readonly etcd: EtcdStatus | null;
   readonly members: readonly CachedMember[];
+  readonly duties: Duties;
   /** By hex member id. */
   readonly heard: ReadonlyMap<string, Heard>;
   /** Live joins in the order in which they are admitted, and those undone within the last hour. */
@@ -54,6 +56,7 @@ export type ClusterFacts = {
   readonly brokenSnapshots: HealthView['brokenSnapshots'];
   readonly rejoins: HealthView['rejoins'];
   readonly boundWork: HealthView['boundWork'];
+  readonly failingChannels: HealthView['failingChannels'];
   readonly recovered: HealthView['recovered'];
   readonly rivals: HealthView['rivals'];
   readonly etcdRestarting: HealthView['etcdRestarting'];

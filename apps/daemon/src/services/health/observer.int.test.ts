@@ -11,6 +11,7 @@ import type { TestMember } from '../../etcd/testing/test-member';
 import type { ReplicaClient } from '../../host/replica-client';
 import { createClusterClock } from '../../kit/cluster-clock';
 import { createFakeClock, type FakeClock } from '../../kit/testing/fake-clock';
+import { createDutiesStore } from '../../store/duties-store';
 import { createJoinTokensStore } from '../../store/join-tokens-store';
 import { createJoinsStore } from '../../store/joins-store';
 import { createReplicasStore } from '../../store/replicas-store';
@@ -68,6 +69,7 @@ const observe = (part: Part = {}): Observer => {
       etcd: part.etcd ?? etcd,
       joins: createJoinsStore(etcd, tokens),
       replicas: createReplicasStore(etcd),
+      duties: createDutiesStore(etcd),
       client: () => client,
       clock: createClusterClock(clock),
       dataDir,

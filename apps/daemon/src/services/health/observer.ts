@@ -6,6 +6,7 @@
  * without quorum, on a learner, and while this replica's own etcd does not answer; it then says how old its knowledge is.
  */
 import type { ClusterStatus } from '@quorate/core/api/cluster';
+import { type Duties, NO_DUTIES } from '@quorate/core/cluster/duties';
 import { addSample, type ProgressSample } from '@quorate/core/cluster/progress';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { type JoinRecord, type PeerView, PeerViewSchema } from '@quorate/core/join/join-record';
@@ -15,6 +16,7 @@ import type { EtcdClient, EtcdMember, EtcdStatus } from '../../etcd/api';
 import type { ReplicaClient } from '../../host/replica-client';
 import type { ClusterClock } from '../../kit/cluster-clock';
 import { createFeed, type Feed } from '../../kit/feed';
+import type { DutiesStore } from '../../store/duties-store';
 import type { JoinsStore } from '../../store/joins-store';
 import { formerSites, type ReplicaRow, type ReplicasStore } from '../../store/replicas-store';
 import { drawCluster, UNREACHABLE_MS } from './cluster-view';
@@ -25,6 +27,7 @@ export type ObserverDeps = {
   readonly etcd: Pick<EtcdClient, 'status' | 'memberList'>;
   readonly joins: Pick<JoinsStore, 'list'>;
   readonly replicas: Pick<ReplicasStore, 'list'>;
+  readonly duties: Pick<DutiesStore, 'known'>;
   readonly client: () => ReplicaClient;
   readonly clock: ClusterClock;
   readonly dataDir: string;
@@ -46,6 +49,7 @@ export type ObserverDeps = {
     | 'brokenSnapshots'
     | 'rejoins'
     | 'boundWork'
+    | 'failingChannels'
     | 'recovered'
     | 'rivals'
     | 'etcdRestarting'
@@ -82,6 +86,7 @@ export type Observer = {
   readonly heard: (memberId: string) => Heard | null;
   readonly etcdStatus: () => EtcdStatus | null;
   readonly members: () => readonly CachedMember[];
+  readonly duties: () => Duties;
   /** Public addresses that replicas had, whose pages may live on. */
   readonly formerUrls: () => readonly string[];
   /** For learners, which cannot read it themselves. */
@@ -104,6 +109,7 @@ export const createObserver = (deps: ObserverDeps, remembered: readonly CachedMe
   let listed = remembered;
   let members = remembered;
   let joins: readonly JoinRecord[] = [];
+  let duties = NO_DUTIES;
   let unreadableKeys: readonly string[] = [];
   let formerUrls: readonly string[] = [];
   let etcd: EtcdStatus | null = null;
@@ -111,7 +117,7 @@ export const createObserver = (deps: ObserverDeps, remembered: readonly CachedMe
   let shownAtMs = Number.NEGATIVE_INFINITY;
 
   const draw = (): ClusterStatus => {
-    const known = { etcd, members, heard, troubles, joins, history, unreadableKeys };
+    const known = { etcd, members, heard, troubles, joins, duties, history, unreadableKeys };
     return drawCluster({ ...deps.surroundings(), nowMs: deps.clock.now(), clocks: deps.clock.offsets(), ...known });
   };
   const feed = createFeed(draw());
@@ -120,12 +126,13 @@ export const createObserver = (deps: ObserverDeps, remembered: readonly CachedMe
   const readLists = async (signal: AbortSignal): Promise<void> => {
     if (etcd === null) return setMembers(listed);
     if (etcd.isLearner) return readListsFromPeer(signal);
-    const [list, rows, records] = await stored(etcd, signal);
+    const [list, rows, records, given] = await stored(etcd, signal);
+    duties = given.duties;
     joins = shownJoins(
       records.records.map(({ value, createRevision }) => ({ value, order: createRevision })),
       deps.clock.now(),
     );
-    unreadableKeys = records.unreadable;
+    unreadableKeys = [...records.unreadable, ...given.unreadable];
     formerUrls = formerSites(rows, { memberIds: list.map(({ id }) => id.toString(16)), atMs: deps.clock.now() });
     const known = { self: deps.surroundings().self, rows, joins: records.records.map(({ value }) => value) };
     await setMembers(list.map((member) => describeMember(member, known)));
@@ -160,6 +167,7 @@ export const createObserver = (deps: ObserverDeps, remembered: readonly CachedMe
     heard: (memberId) => heard.get(memberId) ?? null,
     etcdStatus: () => etcd,
     members: () => members,
+    duties: () => duties,
     formerUrls: () => formerUrls,
     view: () => ({ members: members.map((member) => ({ ...member, peerUrls: [...member.peerUrls] })), joins: [...joins] }),
     restMs: () => {
@@ -190,12 +198,17 @@ export const createObserver = (deps: ObserverDeps, remembered: readonly CachedMe
 };
 
 /**
- * What this member has of members, their rows and joins. It changes with an entry of its log, and not without: so it is read when the log has gone on, and a
+ * What this member has of members, their rows, duties and joins. It changes with an entry of its log, and not without: so it is read when the log has gone on, and a
  * quiet cluster is not asked again and again.
  */
-const createStored = ({ etcd, joins, replicas }: Pick<ObserverDeps, 'etcd' | 'joins' | 'replicas'>) => {
+const createStored = ({ duties, etcd, joins, replicas }: Pick<ObserverDeps, 'duties' | 'etcd' | 'joins' | 'replicas'>) => {
   const read = (signal: AbortSignal) =>
-    Promise.all([etcd.memberList({ linearizable: false, signal }), replicas.list({ serializable: true, signal }), joins.list({ serializable: true, signal })]);
+    Promise.all([
+      etcd.memberList({ linearizable: false, signal }),
+      replicas.list({ serializable: true, signal }),
+      joins.list({ serializable: true, signal }),
+      duties.known(signal),
+    ]);
   let last: { readonly index: bigint; readonly found: Awaited<ReturnType<typeof read>> } | null = null;
   return async ({ raftAppliedIndex: index }: EtcdStatus, signal: AbortSignal): ReturnType<typeof read> => {
     if (last?.index !== index) last = { index, found: await read(signal) };

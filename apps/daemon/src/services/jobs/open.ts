@@ -29,7 +29,10 @@ const LEASE_MIN_SECONDS = 2;
 /** Handlers get five seconds to end; then what they had is handed back. */
 const HAND_BACK_MS = 9_000;
 
-type JobsHere = Pick<Here, 'clock' | 'closer' | 'clusterKey' | 'config' | 'etcd' | 'gate' | 'logger' | 'observer' | 'paths' | 'self' | 'signal' | 'stores'> &
+type JobsHere = Pick<
+  Here,
+  'clock' | 'closer' | 'clusterKey' | 'config' | 'etcd' | 'gate' | 'logger' | 'observer' | 'paths' | 'self' | 'signal' | 'stores' | 'untilServing'
+> &
   Waiting & {
     /** Hears what happens to jobs here. */
     readonly jobNotes: JobNotes;
@@ -61,8 +64,14 @@ export const openJobsRoom = (here: JobsHere, backups: Backups) => {
       const over = AbortSignal.any([stopping.signal, signal]);
       await clock.settled(over);
       await here.outward.lineage(over);
+      // By then it knows whether it is under maintenance.
+      await here.untilServing(over);
       // Without a worker nobody claims, for workers from outside neither.
-      while (!over.aborted) await (here.gate.isOpen() ? here.gate.during(stopping.signal, engine.work) : here.gate.whileClosed(over, engine.workInward));
+      const workUntil = (drained: AbortSignal) => {
+        const until = (other: AbortSignal) => AbortSignal.any([other, drained]);
+        return here.gate.isOpen() ? here.gate.during(until(stopping.signal), engine.work) : here.gate.whileClosed(until(over), engine.workInward);
+      };
+      while (!over.aborted) await outsideMaintenance(observer, workUntil, over);
     };
     const worked = work().catch(() => undefined);
     here.closer.push(
@@ -92,6 +101,24 @@ export const openJobsRoom = (here: JobsHere, backups: Backups) => {
     maker: createJobMaker({ engine, service: jobs, etcd, clock }),
     requireReplica,
   };
+};
+
+/** Waits while this replica is under maintenance, then works; `drained` aborts when that begins. */
+const outsideMaintenance = async ({ feed }: JobsHere['observer'], work: (drained: AbortSignal) => Promise<unknown>, signal: AbortSignal): Promise<void> => {
+  const until = async (isWanted: boolean, at: AbortSignal): Promise<boolean> => {
+    for await (const { members } of feed.watch(at)) if (members.some(({ isSelf, maintenance }) => isSelf && maintenance !== null) === isWanted) return true;
+    return false;
+  };
+  if (!(await until(false, signal))) return;
+  const [drained, done] = [new AbortController(), new AbortController()];
+  void until(true, done.signal).then((isMarked) => isMarked && drained.abort(new AppError('STOPPING', { message: 'this replica is under maintenance' })));
+  try {
+    await work(drained.signal);
+  } catch (error) {
+    if (!drained.signal.aborted) throw error;
+  } finally {
+    done.abort();
+  }
 };
 
 const enqueueOneIn =

@@ -50,6 +50,8 @@ const shown = async (part: (id: string) => Partial<Member> = () => ({})): Promis
     phase: 'ready',
     etcdVersion: null,
     quorateVersion: null,
+    leadership: 'any',
+    maintenance: null,
     raftAppliedIndex: null,
     lagEntries: index,
     dbSizeBytes: null,

@@ -10,7 +10,7 @@ import type { Here } from '../../here';
 import { systemClock } from '../../kit/clock';
 import type { PeerIdentity } from '../../pki/api';
 import type { AuditedChange } from '../../store/txn';
-import { handOverForPeer, type LeadershipDeps, transferLeadership } from './leadership';
+import { handOverForPeer, handOverHere, type LeadershipDeps, transferLeadership } from './leadership';
 import { type MembershipDeps, runMembershipRound } from './membership';
 import { promoteMember } from './promote';
 import { createRejoins, type Rejoins } from './rejoins';
@@ -79,6 +79,8 @@ export const openMembershipRoom = (here: MembershipHere, given: Given) => {
       await settleRemovals(removal, signal);
       await runMembershipRound(round, signal);
     },
+    /** From this member, while it leads. */
+    handOverHere: (request: HandOverRequest, signal: AbortSignal): Promise<HandOverResponse> => handOverHere(leadership, request, signal),
     /** What other replicas may ask of this one when it leads. Throws FORBIDDEN to whom is no voter. */
     handOver: (request: HandOverRequest, peer: PeerIdentity, signal: AbortSignal): Promise<HandOverResponse> =>
       handOverForPeer(leadership, { peer, request }, signal),

@@ -28,6 +28,8 @@ const shown = (part: Partial<Member> & Pick<Member, 'id'>): Member => ({
   phase: 'ready',
   etcdVersion: null,
   quorateVersion: null,
+  leadership: 'any',
+  maintenance: null,
   raftAppliedIndex: null,
   lagEntries: null,
   dbSizeBytes: null,

@@ -17,6 +17,8 @@ const member = (part: Partial<ClusterStatus['members'][number]> = {}): ClusterSt
   phase: 'ready',
   etcdVersion: '3.5.16',
   quorateVersion: '0.1.0',
+  leadership: 'any',
+  maintenance: null,
   raftAppliedIndex: '7',
   lagEntries: 0,
   dbSizeBytes: 20_480,

@@ -11,11 +11,14 @@ describe('offersOf', () => {
     const offers = offersOf(members, second, null);
     expect(offers.map(({ action, disabledReason }) => [action, disabledReason === null])).toEqual([
       ['transfer', true],
+      ['drain', true],
+      ['restart', true],
+      ['set', true],
       ['remove', true],
       ['demote', false],
     ]);
-    expect(offers[2]?.instead).toMatch(/join again/);
-    expect(offers[1]?.warning).toMatch(/survives 1 failure now/);
+    expect(offers[5]?.instead).toMatch(/join again/);
+    expect(offers[4]?.warning).toMatch(/survives 1 failure now/);
   });
 
   it('offers a learner promotion and eviction', () => {

@@ -1,12 +1,15 @@
 /** What can be done with a member, as its buttons tell it. Pure: the rules are core's, the words are the page's. */
 import type { Member } from '@quorate/core/cluster/member';
 import { type MemberAction, memberActions } from '@quorate/core/cluster/member-actions';
-import { ArrowDownFromLine, ArrowUpFromLine, Crown, type LucideIcon, Trash2, UserX } from 'lucide-react';
+import { ArrowDownFromLine, ArrowUpFromLine, Crown, type LucideIcon, RotateCw, Scale, Trash2, UserX, Wrench } from 'lucide-react';
 
 type ActionLook = { readonly verb: string; readonly icon: LucideIcon; readonly isDestructive: boolean };
 
 export const actionLooks = {
   transfer: { verb: 'Make leader', icon: Crown, isDestructive: false },
+  set: { verb: 'Change role', icon: Scale, isDestructive: false },
+  drain: { verb: 'Drain', icon: Wrench, isDestructive: false },
+  restart: { verb: 'Restart', icon: RotateCw, isDestructive: false },
   promote: { verb: 'Promote', icon: ArrowUpFromLine, isDestructive: false },
   demote: { verb: 'Demote', icon: ArrowDownFromLine, isDestructive: false },
   evict: { verb: 'Evict', icon: UserX, isDestructive: true },
@@ -29,7 +32,7 @@ export type MemberOffer = {
 /** Every action that makes sense for the role of the member, the allowed ones with their warning, the others with their reason. */
 export const offersOf = (members: readonly Member[], member: Member, refusal: string | null): MemberOffer[] => {
   const table = memberActions(members, member);
-  const actions: readonly MemberAction[] = member.role === 'learner' ? ['promote', 'evict'] : ['transfer', 'remove', 'demote'];
+  const actions: readonly MemberAction[] = member.role === 'learner' ? ['promote', 'evict'] : ['transfer', 'drain', 'restart', 'set', 'remove', 'demote'];
   return actions.map((action) => {
     const permission = table[action];
     if (!permission.allowed) return { action, disabledReason: permission.reason, instead: permission.instead, warning: null };

@@ -6,11 +6,13 @@ import { type ActOnMember, actionLooks, type MemberOffer, offersOf } from './mem
 
 type MemberButtonsProps = { readonly members: readonly Member[]; readonly member: Member; readonly refusal: string | null; readonly onAct: ActOnMember };
 
-/** What can be done with a member, small, for its row. What never goes stands only in the details. */
+const IN_DETAILS: readonly MemberOffer['action'][] = ['demote', 'restart', 'set'];
+
+/** What can be done with a member, small, for its row. What never goes, and what is seldom wanted, stands only in the details. */
 export const MemberButtons = ({ members, member, refusal, onAct }: MemberButtonsProps) => (
   <div className="flex flex-wrap items-center gap-1">
     {offersOf(members, member, refusal)
-      .filter(({ action }) => action !== 'demote')
+      .filter(({ action }) => !IN_DETAILS.includes(action))
       .map(({ action, disabledReason }) => {
         const look = actionLooks[action];
         const isUrgent = action === 'evict' && danglingReason(member) !== null;
@@ -58,6 +60,9 @@ export const OfferList = ({ offers, label, onAct }: OfferListProps) => (
 
 const actionMeaning = {
   transfer: 'Hands leadership to it. Writes wait for some milliseconds; none fails.',
+  set: 'Makes it the preferred leader, or a witness that votes and never leads.',
+  drain: 'Puts it under maintenance, or ends that: no leadership, no jobs, no warnings.',
+  restart: 'Stops its etcd and its listeners and starts them anew, if the others can do without it.',
   promote: 'Gives it a vote now, if it has caught up.',
   evict: 'Takes it out of the cluster and undoes its join.',
   remove: 'Takes it out of the cluster. It must join anew to come back.',

@@ -6,13 +6,24 @@ import type { MemberDialogProps } from './member-dialog-props';
 const remove = createLazyDialog<MemberDialogProps>(() => import('./remove-member-dialog').then((file) => file.RemoveMemberDialog));
 const transfer = createLazyDialog<MemberDialogProps>(() => import('./transfer-dialog').then((file) => file.TransferDialog));
 const promote = createLazyDialog<MemberDialogProps>(() => import('./promote-dialog').then((file) => file.PromoteDialog));
+const set = createLazyDialog<MemberDialogProps>(() => import('./duty-dialogs').then((file) => file.RoleDialog));
+const drain = createLazyDialog<MemberDialogProps>(() => import('./duty-dialogs').then((file) => file.DrainDialog));
+const restart = createLazyDialog<MemberDialogProps>(() => import('./duty-dialogs').then((file) => file.RestartDialog));
 
 /** The dialog of each action; demoting has none, because etcd cannot do it. */
-export const memberDialogs: Readonly<Record<Exclude<MemberAction, 'demote'>, LazyPart<MemberDialogProps>>> = { transfer, promote, evict: remove, remove };
+export const memberDialogs: Readonly<Record<Exclude<MemberAction, 'demote'>, LazyPart<MemberDialogProps>>> = {
+  transfer,
+  set,
+  drain,
+  restart,
+  promote,
+  evict: remove,
+  remove,
+};
 
 /** All of them, for preloading. */
 export const allMemberDialogs = {
   preload: () => {
-    for (const part of [remove, transfer, promote]) void part.preload();
+    for (const part of [remove, transfer, set, drain, restart, promote]) void part.preload();
   },
 };

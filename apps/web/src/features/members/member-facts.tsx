@@ -17,7 +17,7 @@ const Unknown = () => (
   </span>
 );
 
-/** What is special about a member: that it leads, that it serves this page. */
+/** What is special about a member: that it leads, is under maintenance, serves this page. */
 export const MemberBadges = ({ member }: FactProps) => (
   <>
     {member.isLeader && (
@@ -26,6 +26,7 @@ export const MemberBadges = ({ member }: FactProps) => (
         Leader
       </span>
     )}
+    {member.maintenance && <span className="rounded-full bg-raised px-1.5 py-px text-xs font-medium text-soft">Maintenance</span>}
     {member.isSelf && <span className="text-xs font-normal text-faint">this page</span>}
   </>
 );
@@ -63,7 +64,9 @@ export const DanglingMark = ({ member }: FactProps) => {
   );
 };
 
-export const MemberRoleText = ({ member }: FactProps) => <>{capitalise(member.role)}</>;
+export const MemberRoleText = ({ member }: FactProps) => (
+  <>{{ any: capitalise(member.role), preferred: 'Preferred leader', never: 'Witness' }[member.leadership]}</>
+);
 
 /** Entries behind the leader. */
 export const MemberLag = ({ member }: FactProps): ReactNode => (member.lagEntries === null ? <Unknown /> : formatCount(member.lagEntries));

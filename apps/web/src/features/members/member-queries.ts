@@ -26,3 +26,12 @@ export const memberEventsQuery = (api: ApiClient, name: string) =>
     queryKey: [...queryKeys.events, 'subject', name],
     queryFn: ({ signal }) => api.events.list.query({ limit: EVENTS_SHOWN, subject: name }, { signal }),
   });
+
+/** Whether the cluster can do without this member now. */
+export const safetyQuery = (api: ApiClient, memberId: string) =>
+  queryOptions({
+    queryKey: [...queryKeys.removalPreviews, 'safety', memberId],
+    queryFn: ({ signal }) => api.cluster.rebootSafe.query({ id: memberId }, { signal }),
+    refetchInterval: 3_000,
+    gcTime: 0,
+  });

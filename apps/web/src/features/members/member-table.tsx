@@ -88,7 +88,7 @@ const MemberRow = ({ member, all, refusal, onOpen, onAct }: Omit<MemberListProps
       <MemberAddress member={member} />
     </Cell>
     <Cell isKept>
-      <div className="-my-1 -ml-2 w-max">
+      <div className="-my-1 -ml-2 w-max max-w-48">
         <MemberButtons members={all} member={member} refusal={refusal} onAct={onAct} />
       </div>
     </Cell>

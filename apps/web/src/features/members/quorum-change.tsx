@@ -23,3 +23,12 @@ const Tolerance = ({ name, report }: { readonly name: string; readonly report: Q
     </span>
   </div>
 );
+
+/** What will be true afterwards, one sentence each. */
+export const Consequences = ({ lines }: { readonly lines: readonly string[] }) => (
+  <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-4 marker:text-faint">
+    {lines.map((line) => (
+      <li key={line}>{line}</li>
+    ))}
+  </ul>
+);

@@ -15,7 +15,7 @@ import { Dialog } from '../../ui/dialog';
 import { Skeleton } from '../../ui/skeleton';
 import type { MemberDialogProps } from './member-dialog-props';
 import { leadershipPreviewQuery } from './member-queries';
-import { QuorumChange } from './quorum-change';
+import { Consequences, QuorumChange } from './quorum-change';
 
 /** Hands leadership to a member, after it told what that means. Nothing is lost by it, so no name is asked for. */
 export const TransferDialog = ({ member, refusal, onClose, onDone }: MemberDialogProps) => {
@@ -54,13 +54,7 @@ export const TransferDialog = ({ member, refusal, onClose, onDone }: MemberDialo
       {preview.isPending && <Skeleton className="h-32 w-full" />}
       {preview.isError && <FailureNotice failure={readFailure(preview.error)} what="What this would mean could not be worked out" />}
       {preview.data && <QuorumChange before={preview.data.quorum} after={preview.data.quorum} />}
-      {preview.data && (
-        <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-4 marker:text-faint">
-          {(preview.data.reason === null ? preview.data.consequences : [preview.data.reason]).map((line) => (
-            <li key={line}>{line}</li>
-          ))}
-        </ul>
-      )}
+      {preview.data && <Consequences lines={preview.data.reason === null ? preview.data.consequences : [preview.data.reason]} />}
       {transfer.failure && <FailureNotice failure={transfer.failure} what={`${label} does not lead`} />}
     </Dialog>
   );

@@ -16,6 +16,8 @@ export const memberOf = (name: string, part: Partial<Member> = {}): Member => ({
   phase: 'ready',
   etcdVersion: null,
   quorateVersion: null,
+  leadership: 'any',
+  maintenance: null,
   raftAppliedIndex: null,
   lagEntries: null,
   dbSizeBytes: null,

@@ -8,6 +8,8 @@ import type { RecordEvent } from '@quorate/core/events/event';
 import { type LogFields, type Logger, silentLogger } from '../../../kit/logger';
 import { createPublicServer } from '../../http-server';
 import type { ApiServices } from '../../services';
+import { fakeAlerts } from '../fake-alerts';
+import { fakeDuties } from '../fake-duties';
 import { fakeServices } from '../fake-services';
 import { upgradeStatus } from '../fake-upgrade';
 import { playBrowse } from './played-browse';
@@ -75,6 +77,8 @@ export const startPlayedReplica = async (wishes: PlayedWishes): Promise<PlayedRe
   const own: ApiServices = {
     ...others,
     cluster: { ...others.cluster, ...cluster.port },
+    alerts: fakeAlerts(hasPast),
+    duties: fakeDuties(status, (duties) => cluster.tell({ duties })),
     ...records.ports,
     ...people.ports,
     ...playInstallation(status),

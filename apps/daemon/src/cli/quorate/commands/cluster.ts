@@ -14,6 +14,7 @@ import { eventsCommand } from './events';
 import { joinTokenCommand } from './join-token';
 import { leaderCommand } from './leader';
 import { memberCommand } from './member';
+import { failoverSafeCommand, rebootSafeCommand } from './member-duties';
 import { rejoinCommand } from './rejoin';
 import { takeOverCommand } from './take-over';
 import { watchStatus } from './watch';
@@ -136,6 +137,8 @@ export const clusterCommand = noun('cluster', 'The cluster: its state, its membe
   leaderCommand,
   joinTokenCommand,
   simulateCommand,
+  failoverSafeCommand,
+  rebootSafeCommand,
   databaseCommand,
   reclaimCommand,
   eventsCommand,

@@ -1,5 +1,6 @@
 import { isTooDeep, tooDeep } from '@quorate/core/api/depth';
 import { decideRetry } from '@quorate/core/client/retry';
+import type { Member } from '@quorate/core/cluster/member';
 import { AppError } from '@quorate/core/errors/app-error';
 import { Command } from 'commander';
 import { z } from 'zod';
@@ -48,6 +49,18 @@ export const checkInput = <S extends z.ZodType>(schema: S, given: z.input<S>, wh
   const message = [where, option, issue?.message ?? 'not valid'].filter((part) => part !== '').join(': ');
   const known = issue?.code === 'unrecognized_keys' && schema instanceof z.ZodObject ? Object.keys(schema.shape) : [];
   throw new AppError('INVALID_INPUT', { message, ...(known.length === 0 ? {} : { hint: `Keys that are known here: ${known.join(', ')}.` }) });
+};
+
+/** The member with this id, or else with this name. Throws MEMBER_NOT_FOUND, and INVALID_INPUT when the word fits several. */
+export const findMember = (members: readonly Member[], wanted: string): Member => {
+  const fitting = members.filter((member) => member.id === wanted || (member.name === wanted && wanted !== ''));
+  const [first, ...others] = fitting;
+  if (first === undefined) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the id or name ${JSON.stringify(wanted)}`, data: { wanted } });
+  if (others.length === 0) return first;
+  throw new AppError('INVALID_INPUT', {
+    message: `${JSON.stringify(wanted)} fits several members: ${fitting.map((member) => `${member.name} (${member.id})`).join(', ')}`,
+    hint: 'Name the member by an id that is not the name of another.',
+  });
 };
 
 /** A whole number, or null for "none" where that is allowed. Throws INVALID_INPUT. */

@@ -1,8 +1,7 @@
 import { LeadershipPreviewSchema, TransferLeadershipOutputSchema } from '@quorate/core/api/cluster';
 import { AppError } from '@quorate/core/errors/app-error';
 import { leadershipView, transferView } from '../view/leadership';
-import { type AddCommand, confirm, show, verb } from './command';
-import { findMember } from './member';
+import { type AddCommand, confirm, findMember, show, verb } from './command';
 import { watchPoll } from './watch';
 
 const leaderShowCommand: AddCommand = (run) =>

@@ -9,7 +9,6 @@ import {
   RemoveMemberOutputSchema,
 } from '@quorate/core/api/cluster';
 import { type Failure, type PullInState, PullInStateSchema } from '@quorate/core/api/push-join';
-import type { Member } from '@quorate/core/cluster/member';
 import { memberActions } from '@quorate/core/cluster/member-actions';
 import { previewPromotion, toQuorumMember } from '@quorate/core/cluster/quorum';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
@@ -22,20 +21,9 @@ import { membersView } from '../view/members';
 import { checksView, pullInLine } from '../view/pull-in';
 import { promotionView, removalView } from '../view/quorum-change';
 import { oneLine } from '../view/table';
-import { type AddCommand, confirm, mayPass, noun, show, verb } from './command';
+import { type AddCommand, confirm, findMember, mayPass, noun, show, verb } from './command';
+import { memberDrainCommand, memberRestartCommand, memberResumeCommand, memberSetCommand } from './member-duties';
 import { watchStatus } from './watch';
-
-/** The member with this id, or else with this name. Throws MEMBER_NOT_FOUND, and INVALID_INPUT when the word fits several. */
-export const findMember = (members: readonly Member[], wanted: string): Member => {
-  const fitting = members.filter((member) => member.id === wanted || (member.name === wanted && wanted !== ''));
-  const [first, ...others] = fitting;
-  if (first === undefined) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the id or name ${JSON.stringify(wanted)}`, data: { wanted } });
-  if (others.length === 0) return first;
-  throw new AppError('INVALID_INPUT', {
-    message: `${JSON.stringify(wanted)} fits several members: ${fitting.map((member) => `${member.name} (${member.id})`).join(', ')}`,
-    hint: 'Name the member by an id that is not the name of another.',
-  });
-};
 
 const memberActionsCommand: AddCommand = (run) =>
   verb('actions', 'Show what may be done with a member now, and why not what may not. Changes nothing.', [
@@ -270,6 +258,10 @@ export const memberCommand = noun('member', 'The members of the cluster.', [
   memberListCommand,
   memberAddCommand,
   memberActionsCommand,
+  memberSetCommand,
+  memberDrainCommand,
+  memberResumeCommand,
+  memberRestartCommand,
   memberPromoteCommand,
   memberRemoveCommand,
   memberRebuildCommand,

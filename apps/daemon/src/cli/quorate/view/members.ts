@@ -20,7 +20,7 @@ export const quorumLine = (quorum: QuorumReport): string =>
 const columns = (nowMs: number): readonly Column<Member>[] => [
   { title: 'ID', cell: (member) => member.id, extra: 1 },
   { title: 'NAME', cell: (member) => `${member.name === '' ? '(not started)' : member.name}${member.isSelf ? ' (here)' : ''}` },
-  { title: 'ROLE', cell: (member) => (member.isLeader ? `${member.role}, leader` : member.role) },
+  { title: 'ROLE', cell: roleText },
   { title: 'PHASE', cell: phaseText, style: ({ phase }) => (phase in PHASE_STYLES ? PHASE_STYLES[phase as keyof typeof PHASE_STYLES] : null) },
   { title: 'LAG', cell: (member) => number(member.lagEntries), align: 'right' },
   { title: 'INDEX', cell: (member) => member.raftAppliedIndex ?? '-', align: 'right', extra: 5 },
@@ -31,7 +31,11 @@ const columns = (nowMs: number): readonly Column<Member>[] => [
   { title: 'PEER URL', cell: (member) => member.peerUrls.join(','), extra: 6 },
 ];
 
-const phaseText = (member: Member): string => (member.join === null ? member.phase : `${member.phase}${progressText(member.join)}`);
+const roleText = ({ role, isLeader, leadership }: Member): string =>
+  [leadership === 'never' ? 'witness' : role, ...(isLeader ? ['leader'] : []), ...(leadership === 'preferred' ? ['preferred'] : [])].join(', ');
+
+const phaseText = ({ phase, join, maintenance }: Member): string =>
+  `${phase}${join === null ? '' : progressText(join)}${maintenance === null ? '' : ', maintenance'}`;
 
 const progressText = (join: JoinProgress): string => {
   const percent = join.percent === null ? '' : ` ${join.percent} %`;

@@ -1,4 +1,5 @@
 import type { QuorumReport, RemovalPreview, SimulateOutput } from '@quorate/core/api/cluster';
+import type { Safety } from '@quorate/core/api/duties';
 import type { Member } from '@quorate/core/cluster/member';
 import { oneLine, table } from './table';
 
@@ -14,6 +15,10 @@ export const promotionView = (member: Member, { before, after }: { before: Quoru
   const title = `promote ${member.name === '' ? 'the member that never started' : member.name} (${member.id}): ${member.role}, ${member.phase}`;
   return `${oneLine(title)}\n\n${change({ now: before, then: after, thenTitle: 'AFTER' })}`;
 };
+
+/** Whether the cluster can do without a member now; why not is told as the error that it is. */
+export const safetyView = ({ isSafe, member, before, after }: Safety): string =>
+  `${isSafe ? 'safe' : 'not safe'}: ${oneLine(member === null ? 'there is no leader' : `without ${member.name}`)}\n\n${change({ now: before, then: after, thenTitle: 'THEN' })}`;
 
 /** What the loss of members and links would mean. */
 export const simulationView = (simulated: SimulateOutput): string => {
@@ -41,4 +46,5 @@ const change = ({ now, then, thenTitle }: { now: QuorumReport; then: QuorumRepor
   );
 };
 
-const consequences = (lines: readonly string[]): string => (lines.length === 0 ? '' : `\n${lines.map((line) => `- ${oneLine(line)}\n`).join('')}`);
+/** As a list, behind an empty line. */
+export const consequences = (lines: readonly string[]): string => (lines.length === 0 ? '' : `\n${lines.map((line) => `- ${oneLine(line)}\n`).join('')}`);

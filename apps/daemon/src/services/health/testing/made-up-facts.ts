@@ -1,3 +1,4 @@
+import { NO_DUTIES } from '@quorate/core/cluster/duties';
 import { NO_BACKUPS } from '@quorate/core/health/backup-health';
 import { ACTS } from '@quorate/core/health/outward-words';
 import type { JoinRecord } from '@quorate/core/join/join-record';
@@ -113,6 +114,8 @@ export const makeFacts = (part: Partial<ClusterFacts> = {}): ClusterFacts => ({
   fullInMs: null,
   corrupt: [],
   brokenSnapshots: [],
+  duties: NO_DUTIES,
+  failingChannels: [],
   rejoins: [],
   boundWork: [],
   recovered: null,

@@ -1,8 +1,7 @@
 /** `http.request`: one HTTP request, such as a webhook. Signed when the replica has a secret for it. */
-import { createHmac } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
-import { type OutgoingAnswer, type OutgoingRequest, sendOutgoing } from '../../../kit/outgoing-request';
+import { type OutgoingAnswer, type OutgoingRequest, sendOutgoing, signatureHeader } from '../../../kit/outgoing-request';
 import type { OutwardGate } from '../../../kit/outward-gate';
 import { type AnyJobKind, anyKind } from '../kind';
 
@@ -34,7 +33,6 @@ export const httpRequestKind = ({ allowLocal, secret, nowMs, pass, send = sendOu
     timeoutMs: TIMEOUT_MS,
     run: async ({ url, method, headers, body }, { id, fence, attempt, signal, log }) => {
       const text = body === undefined ? null : typeof body === 'string' ? body : JSON.stringify(body);
-      const seconds = Math.floor(nowMs() / 1_000);
       const own = {
         ...(text !== null && typeof body !== 'string' ? { 'content-type': 'application/json' } : {}),
         ...headers,
@@ -42,7 +40,7 @@ export const httpRequestKind = ({ allowLocal, secret, nowMs, pass, send = sendOu
         'quorate-job': id,
         'quorate-fence': fence,
         'quorate-attempt': String(attempt),
-        ...(secret === null ? {} : { 'quorate-signature': `t=${seconds},v1=${signatureOf(secret, seconds, text ?? '')}` }),
+        ...signatureHeader(secret, nowMs(), text ?? ''),
       };
       const startedAt = performance.now();
       const answer = await send({ url, method, headers: own, body: text, allowLocal, maxBytes: KEPT_BYTES, signal: pass(signal) });
@@ -58,6 +56,3 @@ export const httpRequestKind = ({ allowLocal, secret, nowMs, pass, send = sendOu
 
 /** Path and query may hold secrets: the log does not. */
 const hostOf = (url: string): string => new URL(url).host;
-
-/** HMAC-SHA-256 of time and body: the receiver computes it anew, and refuses what is old. */
-export const signatureOf = (secret: string, seconds: number, body: string): string => createHmac('sha256', secret).update(`${seconds}.${body}`).digest('hex');

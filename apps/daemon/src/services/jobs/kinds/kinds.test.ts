@@ -1,8 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import type { OutgoingRequest } from '../../../kit/outgoing-request';
+import { signatureOf } from '../../../kit/outgoing-request';
 import { openPass } from '../../../kit/testing/open-pass';
 import { commandRunKind } from './command-run';
-import { httpRequestKind, signatureOf } from './http-request';
+import { httpRequestKind } from './http-request';
 
 const at = { id: 'job1', fence: '41', attempt: 2, signal: new AbortController().signal, progress: () => undefined, log: () => undefined };
 const http = (status: number, sent: OutgoingRequest[] = []) =>

@@ -13,6 +13,8 @@ export const madeUpMember = (name: string, part: Partial<Member> = {}): Member =
   phase: 'ready',
   etcdVersion: '3.5.30',
   quorateVersion: '0.1.0',
+  leadership: 'any',
+  maintenance: null,
   raftAppliedIndex: '10',
   lagEntries: 0,
   dbSizeBytes: 100,

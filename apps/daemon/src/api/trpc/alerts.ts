@@ -1,0 +1,54 @@
+import {
+  AlertsOutputSchema,
+  ChannelInputSchema,
+  ChannelOutputSchema,
+  MuteInputSchema,
+  MutesOutputSchema,
+  PutChannelInputSchema,
+  PutChannelOutputSchema,
+  UnmuteInputSchema,
+} from '@quorate/core/api/alerts';
+import { t } from './init';
+import { adminProcedure, changeOf, operatorProcedure, viewerProcedure } from './procedures';
+
+const rest = { status: 200, tag: 'alerts' } as const;
+
+export const alertsRouter = t.router({
+  list: viewerProcedure
+    .meta({ rest: { ...rest, method: 'GET', path: '/v1/alerts', summary: 'List the alerts that stand or have passed, the channels, and what is muted' } })
+    .output(AlertsOutputSchema)
+    .query(({ ctx, signal }) => ctx.services.alerts.list(signal ?? ctx.closing)),
+
+  putChannel: adminProcedure
+    .meta({ rest: { ...rest, method: 'PUT', path: '/v1/alerts/channels/{name}', summary: 'Make a channel for alerts, or replace it' } })
+    .input(PutChannelInputSchema.strict())
+    .output(PutChannelOutputSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.alerts.putChannel(input, changeOf(ctx, signal))),
+
+  testChannel: operatorProcedure
+    .meta({ rest: { ...rest, method: 'POST', path: '/v1/alerts/channels/{name}/test', summary: 'Send a test to a channel, and wait until it has arrived' } })
+    .input(ChannelInputSchema.strict())
+    .output(ChannelOutputSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.alerts.testChannel(input, changeOf(ctx, signal))),
+
+  deleteChannel: adminProcedure
+    .meta({ rest: { ...rest, method: 'DELETE', path: '/v1/alerts/channels/{name}', summary: 'Delete a channel' } })
+    .input(ChannelInputSchema.strict())
+    .output(ChannelInputSchema)
+    .mutation(async ({ ctx, input, signal }) => {
+      await ctx.services.alerts.deleteChannel(input, changeOf(ctx, signal));
+      return input;
+    }),
+
+  mute: operatorProcedure
+    .meta({ rest: { ...rest, method: 'PUT', path: '/v1/alerts/mutes/{finding}', summary: 'Send no alerts for a finding for some time' } })
+    .input(MuteInputSchema.strict())
+    .output(MutesOutputSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.alerts.mute(input, changeOf(ctx, signal))),
+
+  unmute: operatorProcedure
+    .meta({ rest: { ...rest, method: 'DELETE', path: '/v1/alerts/mutes/{finding}', summary: 'Send alerts for a finding again' } })
+    .input(UnmuteInputSchema.strict())
+    .output(MutesOutputSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.alerts.unmute(input, changeOf(ctx, signal))),
+});

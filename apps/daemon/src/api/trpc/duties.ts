@@ -1,0 +1,75 @@
+/** The procedures about what members are to do: lead or not, rest, restart. They belong to the noun `cluster`. */
+import {
+  BeginMaintenanceInputSchema,
+  FailoverSafeInputSchema,
+  MemberOutputSchema,
+  NamedMemberInputSchema,
+  RebootSafeInputSchema,
+  RestartMemberInputSchema,
+  SafetySchema,
+  SetMemberInputSchema,
+} from '@quorate/core/api/duties';
+import { changeOf, operatorProcedure, viewerProcedure } from './procedures';
+
+const rest = { status: 200, tag: 'cluster' } as const;
+
+export const dutiesProcedures = {
+  setMember: operatorProcedure
+    .meta({ rest: { ...rest, method: 'PATCH', path: '/v1/cluster/members/{id}', summary: 'Make a voter the preferred leader, a witness, or neither' } })
+    .input(SetMemberInputSchema.strict())
+    .output(MemberOutputSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.duties.setMember(input, changeOf(ctx, signal))),
+
+  beginMaintenance: operatorProcedure
+    .meta({
+      rest: {
+        ...rest,
+        method: 'PUT',
+        path: '/v1/cluster/members/{id}/maintenance',
+        summary: 'Put a replica under maintenance: no warnings, no leadership, no jobs',
+      },
+    })
+    .input(BeginMaintenanceInputSchema.strict())
+    .output(MemberOutputSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.duties.beginMaintenance(input, changeOf(ctx, signal))),
+
+  endMaintenance: operatorProcedure
+    .meta({ rest: { ...rest, method: 'DELETE', path: '/v1/cluster/members/{id}/maintenance', summary: 'End the maintenance of a replica before its time' } })
+    .input(NamedMemberInputSchema.strict())
+    .output(MemberOutputSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.duties.endMaintenance(input, changeOf(ctx, signal))),
+
+  restartMember: operatorProcedure
+    .meta({
+      rest: { ...rest, status: 202, method: 'POST', path: '/v1/cluster/members/{id}/restart', summary: 'Restart a replica, if the others can do without it' },
+    })
+    .input(RestartMemberInputSchema.strict())
+    .output(SafetySchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.duties.restartMember(input, changeOf(ctx, signal))),
+
+  rebootSafe: viewerProcedure
+    .meta({
+      rest: {
+        ...rest,
+        method: 'GET',
+        path: '/v1/cluster/members/{id}/reboot-safe',
+        summary: 'Ask whether the cluster would go on without a member; changes nothing',
+      },
+    })
+    .input(RebootSafeInputSchema.strict())
+    .output(SafetySchema)
+    .query(({ ctx, input, signal }) => ctx.services.duties.rebootSafe(input, signal ?? ctx.closing)),
+
+  failoverSafe: viewerProcedure
+    .meta({
+      rest: {
+        ...rest,
+        method: 'GET',
+        path: '/v1/cluster/failover-safe',
+        summary: 'Ask whether another voter would take over from the leader; changes nothing',
+      },
+    })
+    .input(FailoverSafeInputSchema.strict())
+    .output(SafetySchema)
+    .query(({ ctx, input, signal }) => ctx.services.duties.failoverSafe(input, signal ?? ctx.closing)),
+};

@@ -1,0 +1,91 @@
+/**
+ * Opens the room: who is to lead, who is under maintenance, whether a replica may go down, and its restart. See DESIGN.md.
+ *
+ * Owns: the record of duties. Never: moves leadership itself (that is membership's), stops jobs (the queue looks at the mark), changes who votes.
+ */
+import type { BeginMaintenanceInput, MemberOutput, SetMemberInput } from '@quorate/core/api/duties';
+import { type Duties, dutiesOf, withLeadership, withMaintenance } from '@quorate/core/cluster/duties';
+import type { Leadership, Member } from '@quorate/core/cluster/member';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { EventType } from '@quorate/core/events/event';
+import { requireFeature } from '@quorate/core/versions/features';
+import type { Here } from '../../here';
+import type { AuditedChange } from '../../store/txn';
+import { createFitness, type FitnessHere } from './fitness';
+import { createSafety, findMember, type SafetyGiven, type SafetyHere } from './safety';
+import { type SteerGiven, type SteerHere, startSteering } from './steer';
+
+type DutiesHere = FitnessHere & SafetyHere & SteerHere & Pick<Here, 'events'>;
+
+type Given = Pick<SteerGiven, 'handOver'> &
+  Pick<SafetyGiven, 'mayRestart'> & {
+    readonly isStopping: () => boolean;
+    /** The picture of the cluster is taken anew. */
+    readonly onChange: () => void;
+  };
+
+const LEADERSHIP_WORDS = { any: 'leads when it is elected', preferred: 'is the preferred leader', never: 'is a witness' } as const satisfies Record<
+  Leadership,
+  string
+>;
+
+export const openDutiesRoom = (here: DutiesHere, { handOver, isStopping, mayRestart, onChange }: Given) => {
+  const { clock, events, observer, stores } = here;
+  const members = () => observer.feed.get().members;
+  const fitness = createFitness(here, isStopping);
+  const safety = createSafety(here, { fitness, mayRestart });
+
+  type Told = { readonly duties: Duties; readonly type: EventType; readonly detail: string };
+  const change = async (member: Member, decide: (duties: Duties) => Told | null, { audit, signal }: AuditedChange): Promise<MemberOutput> => {
+    const duties = await stores.duties.change(async (before) => {
+      const told = decide(before);
+      return told && { duties: told.duties, besides: [await events.toPut({ type: told.type, subject: member.name, detail: told.detail }, signal)] };
+    }, signal);
+    const after = dutiesOf(duties, member.name, clock.now());
+    audit.change({ target: member.name, before: { leadership: member.leadership, maintenance: member.maintenance }, after });
+    onChange();
+    return { member: { ...member, ...after } };
+  };
+
+  return {
+    ...safety,
+    /** For other replicas. */
+    fitness: fitness.own,
+    /** Starts what the leader does by itself. */
+    steer: (): void => startSteering(here, { fitness, handOver }),
+    /** Throws MEMBER_NOT_FOUND, MEMBER_NOT_READY, CONFLICT. */
+    setMember: async ({ id, leadership }: SetMemberInput, asked: AuditedChange): Promise<MemberOutput> => {
+      const member = requireAble(members(), id);
+      const detail = `it ${LEADERSHIP_WORDS[leadership]}; by ${asked.actor.name}`;
+      const decide = (before: Duties): Told | null =>
+        dutiesOf(before, member.name, 0).leadership === leadership
+          ? null
+          : { duties: withLeadership(before, { name: member.name, leadership, members: members() }), type: 'member.changed', detail };
+      return change(member, decide, asked);
+    },
+    /** In the place of a mark that it has. Throws MEMBER_NOT_FOUND, MEMBER_NOT_READY, CONFLICT. */
+    beginMaintenance: async ({ id, for: forMs, reason = '' }: BeginMaintenanceInput, asked: AuditedChange): Promise<MemberOutput> => {
+      const member = requireAble(members(), id);
+      const mark = { untilMs: Math.round(clock.now() + forMs), reason, by: asked.actor.name };
+      const detail = `${reason === '' ? '' : `${reason}; `}by ${mark.by}, until ${new Date(mark.untilMs).toISOString()}`;
+      return change(member, (before) => ({ duties: withMaintenance(before, member.name, mark), type: 'member.maintenance-began', detail }), asked);
+    },
+    /** That it has no mark is no error. Throws MEMBER_NOT_FOUND. */
+    endMaintenance: async ({ id }: { readonly id: string }, asked: AuditedChange): Promise<MemberOutput> => {
+      const member = findMember(members(), id);
+      const decide = (before: Duties): Told | null =>
+        before.maintenance.some(({ name }) => name === member.name)
+          ? { duties: withMaintenance(before, member.name, null), type: 'member.maintenance-ended', detail: `by ${asked.actor.name}` }
+          : null;
+      return change(member, decide, asked);
+    },
+  };
+};
+export type DutiesRoom = ReturnType<typeof openDutiesRoom>;
+
+const requireAble = (members: readonly Member[], id: string): Member => {
+  const member = findMember(members, id);
+  if (member.role === 'learner') throw new AppError('MEMBER_NOT_READY', { message: `${member.name || id} is a learner: that is for voters` });
+  requireFeature('duties', members);
+  return member;
+};

@@ -1,0 +1,24 @@
+import type { ChannelKind } from '@quorate/core/alerts/channel';
+import { queryOptions, useQueryClient } from '@tanstack/react-query';
+import type { ApiClient } from '../../lib/api-context';
+
+const KEY = ['alerts'];
+const POLL_MS = 5_000;
+
+/** Alerts, channels and mutes. */
+export const alertsQuery = ({ alerts }: ApiClient) =>
+  queryOptions({
+    queryKey: KEY,
+    queryFn: ({ signal }) => alerts.list.query(undefined, { signal }),
+    refetchInterval: POLL_MS,
+    refetchIntervalInBackground: false,
+  });
+
+/** For after a change. */
+export const useReadAlertsAgain = (): (() => Promise<void>) => {
+  const queryClient = useQueryClient();
+  return () => queryClient.invalidateQueries({ queryKey: KEY });
+};
+
+export const kindLabels = { webhook: 'Webhook', slack: 'Slack or the like', ntfy: 'ntfy', mail: 'Mail' } as const satisfies Record<ChannelKind, string>;
+export const severityLabels = { critical: 'Only what is critical', warning: 'Warnings and what is critical', info: 'Everything' } as const;

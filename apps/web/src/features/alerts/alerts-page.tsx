@@ -1,0 +1,221 @@
+'use client';
+
+import type { Channel } from '@quorate/core/alerts/channel';
+import type { AlertsOutput, Mute } from '@quorate/core/api/alerts';
+import type { ConditionCode } from '@quorate/core/health/condition';
+import { useQuery } from '@tanstack/react-query';
+import { BellOff, BellPlus, CircleCheck } from 'lucide-react';
+import { type ReactNode, useState } from 'react';
+import { FailureNotice } from '../../components/failure-notice';
+import { useFrame } from '../../components/frame';
+import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
+import { ListState } from '../../components/list-state';
+import { TimeText } from '../../components/time-text';
+import { useApi } from '../../lib/api-context';
+import { capitalise, formatList } from '../../lib/format';
+import { useChange } from '../../lib/use-change';
+import { Button } from '../../ui/button';
+import { Empty } from '../../ui/empty';
+import { Panel } from '../../ui/panel';
+import { ToneMark } from '../../ui/tone-mark';
+import { alertsQuery, kindLabels, severityLabels, useReadAlertsAgain } from './alert-queries';
+
+const channelDialog = createLazyDialog(() => import('./alert-dialogs').then((file) => file.ChannelDialog));
+const deleteDialog = createLazyDialog(() => import('./alert-dialogs').then((file) => file.DeleteChannelDialog));
+const muteDialog = createLazyDialog(() => import('./alert-dialogs').then((file) => file.MuteDialog));
+
+type Alert = AlertsOutput['alerts'][number];
+type Doing =
+  | { readonly action: 'set'; readonly channel: Channel | null }
+  | { readonly action: 'delete'; readonly channel: Channel }
+  | { readonly action: 'mute'; readonly alert: Alert };
+
+/** The channels, what they were told, and what is muted. */
+export const AlertsPage = () => {
+  const { refusalFor } = useFrame();
+  const query = useQuery(alertsQuery(useApi()));
+  const [doing, setDoing] = useState<Doing | null>(null);
+  usePreloadDialogs(channelDialog, deleteDialog, muteDialog);
+  const { alerts = [], channels = [], mutes = [] } = query.data ?? {};
+  const close = () => setDoing(null);
+  return (
+    <>
+      <Panel
+        title="Channels"
+        actions={
+          <Button size="small" look="primary" icon={BellPlus} disabledReason={refusalFor('admin')} onClick={() => setDoing({ action: 'set', channel: null })}>
+            New channel
+          </Button>
+        }
+        flush
+      >
+        <ListState
+          query={query}
+          what="The channels"
+          isEmpty={channels.length === 0}
+          empty={
+            <Empty icon={BellOff} title="Nobody is told">
+              <p className="max-w-prose">
+                Add a webhook, a chat, an ntfy topic or mail: it gets one message when a finding appears and one when it has passed, also without a quorum.
+              </p>
+            </Empty>
+          }
+        >
+          <ul aria-label="Channels" className="divide-y divide-line">
+            {channels.map((channel) => (
+              <ChannelItem key={channel.name} channel={channel} onAct={(action) => setDoing({ action, channel })} />
+            ))}
+          </ul>
+        </ListState>
+      </Panel>
+      {query.data && (
+        <Panel title="Alerts" note={`${alerts.filter(({ until }) => until === null).length} standing`} flush={alerts.length > 0}>
+          {alerts.length === 0 ? (
+            <Empty icon={CircleCheck} title="No alert has been raised" />
+          ) : (
+            <ul aria-label="Alerts" className="divide-y divide-line">
+              {alerts.map((alert) => (
+                <AlertItem key={alert.id} alert={alert} onMute={() => setDoing({ action: 'mute', alert })} />
+              ))}
+            </ul>
+          )}
+        </Panel>
+      )}
+      {mutes.length > 0 && (
+        <Panel title="Muted" flush>
+          <ul aria-label="Muted" className="divide-y divide-line">
+            {mutes.map((mute) => (
+              <MuteItem key={`${mute.finding} ${mute.subject}`} mute={mute} />
+            ))}
+          </ul>
+        </Panel>
+      )}
+      {doing?.action === 'set' && <channelDialog.Part edited={doing.channel} taken={channels.map(({ name }) => name)} onClose={close} />}
+      {doing?.action === 'delete' && <deleteDialog.Part name={doing.channel.name} onClose={close} />}
+      {doing?.action === 'mute' && <muteDialog.Part alert={doing.alert} onClose={close} />}
+    </>
+  );
+};
+
+type ItemProps = { readonly title: ReactNode; readonly buttons: ReactNode; readonly below?: ReactNode; readonly children: ReactNode };
+
+const Item = ({ title, buttons, below, children }: ItemProps) => (
+  <li className="flex flex-col gap-2 px-4 py-3">
+    <div className="flex flex-wrap items-center justify-between gap-x-4 gap-y-2">
+      <div className="flex min-w-0 flex-1 basis-64 flex-col gap-0.5">
+        <h3 className="flex flex-wrap items-center gap-x-3 font-semibold wrap-anywhere">{title}</h3>
+        <p className="wrap-anywhere text-soft">{children}</p>
+      </div>
+      <div className="flex flex-wrap items-center gap-1">{buttons}</div>
+    </div>
+    {below}
+  </li>
+);
+
+const ChannelItem = ({ channel, onAct }: { readonly channel: Channel; readonly onAct: (action: 'set' | 'delete') => void }) => {
+  const api = useApi();
+  const { refusalFor } = useFrame();
+  const { name, kind, origin, to, severity, quiet, failure } = channel;
+  const test = useChange({ run: (_input: undefined, once) => api.alerts.testChannel.mutate({ name }, once), onSettled: useReadAlertsAgain() });
+  return (
+    <Item
+      title={
+        <>
+          {name}
+          {failure !== null && <ToneMark tone="warning">Failing</ToneMark>}
+          <span role="status">{test.isSuccess && failure === null && <ToneMark tone="ok">The test has arrived</ToneMark>}</span>
+        </>
+      }
+      buttons={
+        <>
+          <Button
+            size="small"
+            aria-label={`Send a test to ${name}`}
+            disabledReason={refusalFor('operator')}
+            busy={test.isPending}
+            onClick={() => test.mutate(undefined)}
+          >
+            Send a test
+          </Button>
+          <Button size="small" look="quiet" aria-label={`Edit ${name}…`} disabledReason={refusalFor('admin')} onClick={() => onAct('set')}>
+            Edit…
+          </Button>
+          <Button size="small" look="quiet-danger" aria-label={`Delete ${name}…`} disabledReason={refusalFor('admin')} onClick={() => onAct('delete')}>
+            Delete…
+          </Button>
+        </>
+      }
+      below={
+        test.failure ? (
+          <FailureNotice failure={test.failure} what="The test did not arrive" />
+        ) : (
+          failure !== null && <p className="wrap-anywhere text-warning">{capitalise(failure)}</p>
+        )
+      }
+    >
+      {kindLabels[kind]} to {to.length === 0 ? origin : formatList(to)}. {severityLabels[severity]}
+      {quiet !== null && severity !== 'critical' && `; only what is critical from ${quiet.from} to ${quiet.to}, ${quiet.timeZone}`}.
+    </Item>
+  );
+};
+
+const AlertItem = ({ alert: { title, severity, since, until, told, isMuted }, onMute }: { readonly alert: Alert; readonly onMute: () => void }) => {
+  const { refusalFor } = useFrame();
+  return (
+    <Item
+      title={
+        <>
+          {title} <ToneMark tone={until === null ? severity : 'ok'}>{until === null ? capitalise(severity) : 'Resolved'}</ToneMark>
+        </>
+      }
+      buttons={
+        !isMuted && (
+          <Button size="small" look="quiet" aria-label={`Mute: ${title}`} disabledReason={refusalFor('operator')} onClick={onMute}>
+            Mute…
+          </Button>
+        )
+      }
+    >
+      {until === null ? 'Since' : 'From'} <TimeText at={since} />
+      {until !== null && (
+        <>
+          {' '}
+          to <TimeText at={until} />
+        </>
+      )}
+      . {told.length === 0 ? 'Nobody was told' : `Told to ${formatList(told)}`}
+      {isMuted && '; muted'}.
+    </Item>
+  );
+};
+
+const MuteItem = ({ mute: { finding, subject, until, reason, by } }: { readonly mute: Mute }) => {
+  const api = useApi();
+  const { refusalFor } = useFrame();
+  const label = subject === null ? finding : `${finding} of ${subject}`;
+  const unmute = useChange({
+    run: (_input: undefined, once) => api.alerts.unmute.mutate({ finding: finding as ConditionCode, ...(subject === null ? {} : { subject }) }, once),
+    onSettled: useReadAlertsAgain(),
+  });
+  return (
+    <Item
+      title={label}
+      buttons={
+        <Button
+          size="small"
+          look="quiet"
+          aria-label={`Unmute ${label}`}
+          disabledReason={refusalFor('operator')}
+          busy={unmute.isPending}
+          onClick={() => unmute.mutate(undefined)}
+        >
+          Unmute
+        </Button>
+      }
+      below={unmute.failure && <FailureNotice failure={unmute.failure} what="It is still muted" />}
+    >
+      Until <TimeText at={until} />, by {by}
+      {reason !== '' && `: ${reason}`}.
+    </Item>
+  );
+};

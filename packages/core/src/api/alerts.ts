@@ -1,0 +1,101 @@
+/** Alerts: where they go, what stands, what is muted. `/v1/alerts`. */
+import { z } from 'zod';
+import { DisplayNameSchema } from '../access/user-name';
+import { ChannelKindSchema, ChannelSchema, QuietSchema } from '../alerts/channel';
+import { DurationSchema } from '../config/duration';
+import { ConditionCodeSchema, ConditionSchema, SeveritySchema } from '../health/condition';
+
+export const CHANNELS_MAX = 32;
+export const MUTES_MAX = 200;
+const MUTE_MS = { min: 1_000, max: 365 * 86_400_000 } as const;
+
+export const ChannelInputSchema = z.object({
+  name: z
+    .string()
+    .regex(/^[a-z0-9][a-z0-9._-]{0,62}$/, 'a name is 1 to 63 lower-case letters, digits, ".", "_" or "-", and starts with a letter or digit')
+    .describe('Name of the channel.'),
+});
+
+/** Also without a dot: `root@localhost` is where many hosts keep their mail. */
+const MailboxSchema = z
+  .string()
+  .max(254)
+  .regex(/^[\w.+=-]+@[A-Za-z0-9.-]+$/, 'an address is name@host');
+
+export const PutChannelInputSchema = ChannelInputSchema.extend({
+  kind: ChannelKindSchema.describe('"webhook": signed JSON. "slack": also Mattermost, Rocket.Chat and the like. "ntfy": a topic. "mail": by SMTP.'),
+  url: z
+    .url({ protocol: /^(https?|smtps?)$/, error: 'a URL begins with https://, http://, smtp:// or smtps://' })
+    .max(2_048)
+    .optional()
+    .describe('Where to send; for mail smtp://USER@HOST:587 or smtps://USER@HOST. Never shown again. When absent, that of the channel stays.')
+    .meta({ secret: true }),
+  secret: z
+    .string()
+    .regex(/^[\x20-\x7e]{1,512}$/, 'a secret is 1 to 512 printable ASCII characters')
+    .optional()
+    .describe(
+      'What a webhook is signed with (made when absent), the access token of ntfy, the password of mail. When absent it stays, unless the channel goes to another host.',
+    )
+    .meta({ secret: true }),
+  from: MailboxSchema.optional().describe('Of mail: the sender.'),
+  to: z.array(MailboxSchema).max(16).default([]).describe('Of mail: who gets it.'),
+  severity: SeveritySchema.default('warning').describe('The least that it is told of.'),
+  quiet: QuietSchema.nullable().default(null).describe('Every day, when only what is critical is sent; the rest follows afterwards if it still stands.'),
+});
+export type PutChannelInput = z.output<typeof PutChannelInputSchema>;
+
+export const PutChannelOutputSchema = z.object({
+  channel: ChannelSchema,
+  /** What the webhook is signed with, where it was made just now: shown this once. */
+  secret: z.string().nullable(),
+});
+export type PutChannelOutput = z.infer<typeof PutChannelOutputSchema>;
+
+export const ChannelOutputSchema = z.object({ channel: ChannelSchema });
+
+export const UnmuteInputSchema = z.object({
+  finding: ConditionCodeSchema.describe('Code of the finding.'),
+  subject: z.string().min(1).max(128).optional().describe('What it is about, mostly a replica; when absent, whatever it is about.'),
+});
+export type UnmuteInput = z.output<typeof UnmuteInputSchema>;
+
+export const MuteInputSchema = UnmuteInputSchema.extend({
+  for: DurationSchema.refine((ms) => ms >= MUTE_MS.min && ms <= MUTE_MS.max, 'a finding is muted for between 1s and 365d').describe(
+    'For how long, "1s" to "365d".',
+  ),
+  reason: DisplayNameSchema.optional().describe('For whoever wonders.'),
+});
+export type MuteInput = z.output<typeof MuteInputSchema>;
+
+/** Times: ISO 8601, UTC. */
+export const MuteSchema = z.object({ finding: z.string(), subject: z.string().nullable(), until: z.string(), reason: z.string(), by: z.string() });
+export type Mute = z.infer<typeof MuteSchema>;
+export const MutesOutputSchema = z.object({ mutes: z.array(MuteSchema) });
+
+/** Times: ISO 8601, UTC. */
+export const AlertSchema = ConditionSchema.extend({
+  /** The same in the message that raises it and in the one that resolves it, from whichever replica and however often. */
+  id: z.string(),
+  code: z.string(),
+  since: z.string(),
+  /** Null: it stands. */
+  until: z.string().nullable(),
+});
+export type Alert = z.infer<typeof AlertSchema>;
+
+export const AlertsOutputSchema = z.object({
+  /** What stands, then the newest that have passed. `told`: the channels that have heard of it. */
+  alerts: z.array(AlertSchema.extend({ isMuted: z.boolean(), told: z.array(z.string()) })),
+  channels: z.array(ChannelSchema),
+  mutes: z.array(MuteSchema),
+});
+export type AlertsOutput = z.infer<typeof AlertsOutputSchema>;
+
+/** The body of a webhook. */
+export type AlertMessage = Alert & {
+  readonly state: 'raised' | 'resolved' | 'test';
+  /** `quorum`: in words, as the sender sees it now. */
+  readonly cluster: { readonly id: string; readonly quorum: string; readonly url: string | null };
+  readonly sentBy: string;
+};
