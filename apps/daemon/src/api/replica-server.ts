@@ -161,7 +161,8 @@ const addPeerRoutes = (fastify: FastifyInstance, deps: Serving): void => {
     return reply.send(answerOf(FitnessSchema, await portOf(deps).fitness(requestSignal(reply))));
   });
   fastify.post('/v1/replica/restart', FOR_VOTERS, async (request, reply) => {
-    return reply.send(answerOf(SafetySchema, await portOf(deps).restart(RestartRequestSchema.parse(request.body), requestSignal(reply))));
+    const peer = peerOf(request, deps);
+    return reply.send(answerOf(SafetySchema, await portOf(deps).restart(RestartRequestSchema.parse(request.body), peer, requestSignal(reply))));
   });
   fastify.post('/v1/replica/rebuild', FOR_VOTERS, async (request, reply) => {
     const peer = peerOf(request, deps);

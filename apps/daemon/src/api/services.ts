@@ -117,7 +117,7 @@ export type ReplicaPort = JoinRoom['peers'] & {
   readonly programs: Upgrades['programs'];
   readonly rebuild: CorruptionRoom['peers']['rebuild'];
   readonly rejoin: Rejoins['ask'];
-  readonly restart: DutiesRoom['restartHere'];
+  readonly restart: DutiesRoom['restartFor'];
   readonly rotationKey: CertsRoom['ca']['keyFor'];
   /** A snapshot that lies on this replica, for one that pulls a copy. Throws NOT_FOUND. */
   readonly snapshot: (name: string) => ReturnType<typeof openForPeer>;

@@ -142,6 +142,7 @@ describe('a running replica lets through whom the reference says, and nobody els
 /** What voters alone may ask has to be well-formed to be refused to others. It changes nothing on a replica that is alone. */
 const BODIES: Readonly<Record<string, object>> = {
   'POST /v1/replica/hand-over': { to: null, reason: 'a test' },
+  'POST /v1/replica/restart': { force: false, by: 'a test' },
   'POST /v1/replica/rebuild': { ticket: null },
   'POST /v1/replica/defragment': { run: '0123456789abcdef' },
   'POST /v1/replica/rotation-key': { kind: 'cluster-key', keyId: '0123456789abcdef' },

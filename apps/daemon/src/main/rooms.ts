@@ -161,7 +161,7 @@ export const answerReplicas = (context: ReplicaContext, rooms: Rooms, { hear }: 
     handOver: membership.handOver,
     programs: upgrades.programs,
     rejoin: membership.rejoins.ask,
-    restart: duties.restartHere,
+    restart: duties.restartFor,
     rotationKey: keyFor,
     snapshot: (name) => openForPeer(context.backupPolicy.now().dir, name),
     whereabouts: hear,

@@ -3,6 +3,7 @@ import { type RestartMemberInput, type RestartRequest, type Safety, SafetySchema
 import type { Member } from '@quorate/core/cluster/member';
 import { judgeSafety } from '@quorate/core/cluster/safety';
 import { AppError } from '@quorate/core/errors/app-error';
+import { requireVoter } from '../../etcd/require-voter';
 import type { Here } from '../../here';
 import { withTimeout } from '../../kit/abort';
 import type { AuditedChange } from '../../store/txn';
@@ -89,8 +90,11 @@ export const createSafety = (here: SafetyHere, { fitness, mayRestart }: SafetyGi
     /** Whether the cluster would go on if this member went now. Throws MEMBER_NOT_FOUND. */
     rebootSafe: ({ id, wait = 0 }: { readonly id: string; readonly wait?: number | undefined }, signal: AbortSignal): Promise<Safety> =>
       judge({ id, waitMs: wait }, signal),
-    /** For another replica that was asked to restart this one. Throws NOT_SAFE, CERT_INVALID. */
-    restartHere,
+    /** For another replica that was asked to restart this one. Throws FORBIDDEN unless it is a voter, NOT_SAFE, CERT_INVALID. */
+    restartFor: async (request: RestartRequest, peer: { readonly memberName: string }, signal: AbortSignal): Promise<Safety> => {
+      await requireVoter(here.etcd, peer.memberName, signal);
+      return restartHere(request, signal);
+    },
     /** Resolves when it is about to stop. Throws MEMBER_NOT_FOUND, MEMBER_NOT_READY, NOT_SAFE, CERT_INVALID, DAEMON_UNREACHABLE. */
     restartMember: async ({ id, force }: RestartMemberInput, { actor, audit, signal }: AuditedChange): Promise<Safety> => {
       const { name, isSelf, replicaUrl, role } = findMember(observer.feed.get().members, id);

@@ -1,11 +1,13 @@
 /** Opens the room: what fills the database, getting its space back on demand, before it is full, and when it is. */
+
 import type { DatabaseUsage, Defragmented, ReclaimState } from '@quorate/core/api/database';
 import type { Member } from '@quorate/core/cluster/member';
 import type { EtcdEnding } from '@quorate/core/endings/endings';
-import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { isAppError } from '@quorate/core/errors/app-error';
 import { type ErrorCode, isErrorCode } from '@quorate/core/errors/codes';
 import { quotaAtStart } from '@quorate/core/health/database-room';
 import { type DefragmentRequest, type DefragmentResponse, DefragmentResponseSchema } from '@quorate/core/join/wire';
+import { requireVoter } from '../../etcd/require-voter';
 import type { EnqueueOne, Here } from '../../here';
 import { systemClock } from '../../kit/clock';
 import { randomHex } from '../../kit/ids';
@@ -89,8 +91,7 @@ export const openMaintenanceRoom = (here: MaintenanceHere, given: Given) => {
     },
     /** Defragments this member for another voter. Throws FORBIDDEN to whom is none. */
     defragment: async ({ run }: DefragmentRequest, peer: PeerIdentity, at: AbortSignal): Promise<DefragmentResponse> => {
-      const asking = (await etcd.memberList({ linearizable: false, signal: at })).find((member) => member.name === peer.memberName);
-      if (!asking || asking.isLearner) throw new AppError('FORBIDDEN', { message: `${peer.memberName} is not a voter of this cluster` });
+      await requireVoter(etcd, peer.memberName, at);
       return { done: await own.ask(run, at) };
     },
   };

@@ -4,6 +4,7 @@
  *
  * Owns: the hand-over that somebody wants. Never: elects (that is etcd's), hands over because the replica stops (that is the supervisor's).
  */
+
 import type { TransferLeadershipOutput } from '@quorate/core/api/cluster';
 import type { Member } from '@quorate/core/cluster/member';
 import { chooseSuccessor, whyNotLead } from '@quorate/core/cluster/member-actions';
@@ -12,6 +13,7 @@ import type { ErrorCode } from '@quorate/core/errors/codes';
 import type { RecordEvent } from '@quorate/core/events/event';
 import type { HandOverRequest, HandOverResponse } from '@quorate/core/join/wire';
 import type { EtcdClient } from '../../etcd/api';
+import { requireVoter } from '../../etcd/require-voter';
 import type { Clock } from '../../kit/clock';
 import type { Logger } from '../../kit/logger';
 
@@ -57,8 +59,7 @@ export const handOverForPeer = async (
   { peer, request }: { peer: { readonly memberName: string }; request: HandOverRequest },
   signal: AbortSignal,
 ): Promise<HandOverResponse> => {
-  const asking = (await deps.etcd.memberList({ linearizable: false, signal })).find((member) => member.name === peer.memberName);
-  if (!asking || asking.isLearner) throw new AppError('FORBIDDEN', { message: `${peer.memberName} is not a voter of this cluster` });
+  await requireVoter(deps.etcd, peer.memberName, signal);
   return handOverHere(deps, request, signal);
 };
 
