@@ -2,14 +2,20 @@ import { type Cluster, type ClusterOptions, createCluster } from '../harness/clu
 import type { BenchScene } from './part';
 
 /** Third octet of the benchmark's addresses. */
-const BLOCK = 40;
+export const BLOCK = 40;
 /** Log lines of each replica in the report of a failed part. */
 const LOG_LINES = 30;
 
 /** Runs `measure` with a cluster of `voters` voters (further replicas up to `count` are not started; with no voters, none is) and closes it in every case. */
 export const withBenchCluster = async <T>(
   scene: BenchScene,
-  options: { readonly voters: number; readonly count?: number; readonly isolated?: boolean; readonly config?: ClusterOptions['config'] },
+  options: {
+    readonly voters: number;
+    readonly count?: number;
+    readonly founders?: number;
+    readonly isolated?: boolean;
+    readonly config?: ClusterOptions['config'];
+  },
   measure: (cluster: Cluster) => Promise<T>,
 ): Promise<T> => {
   const { voters, count = voters, ...rest } = options;

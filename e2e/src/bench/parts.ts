@@ -1,4 +1,5 @@
 /** All that `npm run bench` measures, in this order. */
+import { addressMoves } from './address-moves';
 import { backupsBesideUpstream } from './backups';
 import { compareSnapshots } from './compare-snapshots';
 import { etcdUpgrade } from './etcd-upgrade';
@@ -29,6 +30,7 @@ export const PARTS: readonly BenchPart[] = [
   residentMemory,
   readyAfterStart,
   healAfterPartition,
+  addressMoves,
   backupsBesideUpstream,
   compareSnapshots,
   snapshotFigures,

@@ -24,6 +24,8 @@ export type ReplicaConfig = {
   readonly timerProfile?: 'default' | 'lan' | 'fast' | 'auto';
   /** The part `workers` of the configuration. */
   readonly workers?: Tree;
+  /** The part `virtual`; with it the public listener is on every address. */
+  readonly virtual?: Tree;
   /** Takes backups by itself, as a new installation does; others do so only when `workers` says it. */
   readonly isAsShipped?: boolean;
 };
@@ -47,7 +49,7 @@ export const configText = (config: ReplicaConfig): string => {
     },
     listeners: {
       public: {
-        address: `${listensOn}:${address.publicPort}`,
+        address: `${config.virtual?.['interface'] === undefined ? listensOn : '[::]'}:${address.publicPort}`,
         tls: config.advertiseUrl === undefined ? 'off' : undefined,
         behind_proxy: config.behindProxy || config.advertiseUrl !== undefined || undefined,
         advertise_url: config.advertiseUrl,
@@ -55,6 +57,7 @@ export const configText = (config: ReplicaConfig): string => {
       replica: { address: `${listensOn}:${address.replicaPort}` },
       admin_socket: { path: config.socketPath },
     },
+    virtual: config.virtual,
     membership: {
       evict_after: config.evictAfter,
       promote_interval: config.promoteInterval,

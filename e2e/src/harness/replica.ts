@@ -38,6 +38,7 @@ export type ReplicaSpec = {
     | 'rebuildCorrupt'
     | 'hashInterval'
     | 'timerProfile'
+    | 'virtual'
     | 'workers'
     | 'isAsShipped'
   >;

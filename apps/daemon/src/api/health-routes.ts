@@ -72,6 +72,14 @@ const CHECKED_ROUTES: readonly HealthRoute[] = [
     responses: { 200: 'It is.', ...badCode, default: 'It is not; the status is the chosen one.' },
   },
   {
+    id: 'health.active',
+    path: '/v1/health/active',
+    summary: 'Is this replica the active one, which the address of the cluster leads to',
+    badStatus: 503,
+    judge: (health) => (health.isActive === true ? judgeReady(health) : { ok: false, reason: health.reason ?? 'this replica is not the active one' }),
+    responses: { 200: 'It is: at most one replica says so.', 503: 'It is not, or `virtual` is not configured.' },
+  },
+  {
     id: 'leaderCheck',
     path: '/api/leader-check',
     summary: 'Is this replica the leader',

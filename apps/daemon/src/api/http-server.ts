@@ -60,6 +60,7 @@ export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpSer
     const given = deps.services();
     const services = given?.authenticate.isKnown() === true ? given : null;
     const caller = await authenticate(request, services, failures.count);
+    if (caller.actor !== null && request.method !== 'GET') await services?.active.requireActive(request.socket.localAddress ?? '');
     if (caller.actor !== null) app.signedIn(request);
     return {
       services,

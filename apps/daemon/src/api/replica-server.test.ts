@@ -53,6 +53,7 @@ const seen: unknown[] = [];
 const port = (part: Partial<ReplicaPort> = {}): ReplicaPort => ({
   givenProgram: async () => Buffer.alloc(0),
   fitness: () => Promise.reject(new Error('unused')),
+  releaseActive: () => Promise.reject(new Error('unused')),
   restart: () => Promise.reject(new Error('unused')),
   prepare: async (request, from) => {
     seen.push({ from });

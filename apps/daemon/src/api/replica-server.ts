@@ -160,6 +160,9 @@ const addPeerRoutes = (fastify: FastifyInstance, deps: Serving): void => {
   fastify.get('/v1/replica/fitness', FOR_MEMBERS, async (_request, reply) => {
     return reply.send(answerOf(FitnessSchema, await portOf(deps).fitness(requestSignal(reply))));
   });
+  fastify.post('/v1/replica/release', FOR_MEMBERS, async (request, reply) => {
+    return reply.send(await portOf(deps).releaseActive(peerOf(request, deps), requestSignal(reply)));
+  });
   fastify.post('/v1/replica/restart', FOR_VOTERS, async (request, reply) => {
     const peer = peerOf(request, deps);
     return reply.send(answerOf(SafetySchema, await portOf(deps).restart(RestartRequestSchema.parse(request.body), peer, requestSignal(reply))));

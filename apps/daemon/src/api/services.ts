@@ -8,6 +8,7 @@ import type { MetricsOutput } from '@quorate/core/api/metrics';
 import type { SettingsOutput } from '@quorate/core/api/settings';
 import type { AppError } from '@quorate/core/errors/app-error';
 import type { AccessRoom } from '../services/access/access';
+import type { ActiveRoom } from '../services/active/open';
 import type { AddressesRoom } from '../services/addresses/open';
 import type { AlertsRoom } from '../services/alerts/open';
 import type { AuditRoom } from '../services/audit/open';
@@ -44,6 +45,7 @@ import type { Upgrades, UpgradesForPeople } from '../services/upgrade/open';
 export type AccessPorts = Pick<AccessRoom, 'account' | 'apiTokens' | 'authenticate' | 'session' | 'sessions' | 'users'>;
 
 export type ApiServices = AccessPorts & {
+  readonly active: Pick<ActiveRoom, 'requireActive'>;
   readonly alerts: Omit<AlertsRoom, 'watch'>;
   readonly audit: Pick<AuditRoom, 'export' | 'list' | 'verify'>;
   readonly backupPolicy: PolicyEditor;
@@ -118,6 +120,7 @@ export type ReplicaPort = JoinRoom['peers'] & {
   readonly rebuild: CorruptionRoom['peers']['rebuild'];
   readonly rejoin: Rejoins['ask'];
   readonly restart: DutiesRoom['restartFor'];
+  readonly releaseActive: ActiveRoom['releaseFor'];
   readonly rotationKey: CertsRoom['ca']['keyFor'];
   /** A snapshot that lies on this replica, for one that pulls a copy. Throws NOT_FOUND. */
   readonly snapshot: (name: string) => ReturnType<typeof openForPeer>;

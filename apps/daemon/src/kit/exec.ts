@@ -12,6 +12,8 @@ export type ExecOptions = {
   /** The whole environment of the command. Default: that of this process. */
   readonly env?: Readonly<Record<string, string>>;
   readonly cwd?: string;
+  /** What it reads. Default: nothing. */
+  readonly input?: string;
   /** Kept of each stream, from its beginning; the rest is read and dropped. Default 256 KiB. */
   readonly maxBytes?: number;
   /** Hears all output as it comes, also what is not kept. */
@@ -25,7 +27,7 @@ export type ExecResult = {
 };
 
 /**
- * Runs a short command to its end: no shell, no input, bounded output. Any exit status is a result, not an error.
+ * Runs a short command to its end: no shell, bounded output. Any exit status is a result, not an error.
  * Throws UNSUPPORTED when the command cannot be started, TIMEOUT when it takes too long (it is killed), and rejects with
  * `signal.reason` when cancelled (it is killed).
  */
@@ -34,11 +36,13 @@ export const exec = async (file: string, args: readonly string[], options: ExecO
   options.signal?.throwIfAborted();
   const limit = withTimeout(options.signal, timeoutMs);
   const child = spawn(file, args, {
-    stdio: ['ignore', 'pipe', 'pipe'],
+    stdio: 'pipe',
     shell: false,
     ...(options.env === undefined ? {} : { env: options.env as NodeJS.ProcessEnv }),
     ...(options.cwd === undefined ? {} : { cwd: options.cwd }),
   });
+  // One that does not read closes it.
+  child.stdin?.on('error', () => undefined).end(options.input);
   const stdout = collect(child.stdout, maxBytes);
   const stderr = collect(child.stderr, maxBytes);
   const { onOutput } = options;

@@ -210,6 +210,7 @@ type Noted = {
   address: ClusterFacts['address'];
   upgrade: ClusterFacts['upgrade'];
   failingChannels: ClusterFacts['failingChannels'];
+  virtual: ClusterFacts['virtual'];
   versions: Pick<ClusterFacts, 'etcdUnfit' | 'etcdData'>;
 };
 
@@ -222,6 +223,7 @@ const createNoted = (memberId: string) => {
     upgrade: null,
     address: null,
     failingChannels: [],
+    virtual: null,
     versions: { etcdUnfit: null, etcdData: null },
   };
   return {
@@ -232,6 +234,7 @@ const createNoted = (memberId: string) => {
       address: now.address,
       upgrade: now.upgrade,
       failingChannels: now.failingChannels,
+      virtual: now.virtual,
       ...now.versions,
     }),
     change: {
@@ -255,6 +258,9 @@ const createNoted = (memberId: string) => {
       setFailingChannels: (failing: Noted['failingChannels']) => {
         now.failingChannels = failing;
       },
+      setVirtual: (virtual: Noted['virtual']) => {
+        now.virtual = virtual;
+      },
       setEtcdVersions: (versions: Noted['versions']) => {
         now.versions = versions;
       },
@@ -276,7 +282,11 @@ const keysOf = (keyring: Pick<Keyring, 'ca' | 'certificates' | 'clusterKey'>, pu
 /** Listeners of the replicas of this cluster, as known now. */
 const knownUrls = ({ feed, formerUrls }: Observer, host: Host) => ({
   /** From where pages of this cluster may call: public addresses of its replicas, and those that they, or replicas of before, had. */
-  publicUrls: (): readonly string[] => [...feed.get().members.flatMap(({ publicUrl }) => (publicUrl === null ? [] : [publicUrl])), ...formerUrls()],
+  publicUrls: (): readonly string[] => [
+    ...feed.get().members.flatMap(({ publicUrl }) => (publicUrl === null ? [] : [publicUrl])),
+    ...host.urls.virtual,
+    ...formerUrls(),
+  ],
   replicaUrls: (): readonly string[] => feed.get().replicaUrls,
   otherReplicaUrls: (extra: readonly string[]): readonly string[] =>
     [...new Set([...feed.get().replicaUrls, ...extra])].filter((url) => url !== host.urls.replica),

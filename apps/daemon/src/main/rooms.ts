@@ -17,6 +17,7 @@ import { saysRemoved } from '../etcd/start-failure';
 import { systemClock } from '../kit/clock';
 import { onceForEach } from '../kit/file-mark';
 import { sealContext } from '../services/access/second-factor-check';
+import { openActiveRoom } from '../services/active/open';
 import type { AddressesRoom } from '../services/addresses/open';
 import { channelContext } from '../services/alerts/channels';
 import { openAlertsRoom } from '../services/alerts/open';
@@ -134,7 +135,19 @@ export const openRooms = (context: ReplicaContext, { host, isStopping, keeper, r
   });
   const corruption = openCorruptionRoom(context, { createToken, removeMember: membership.removeMember, joinAnew: join.joinAnew });
   const duties = openDutiesRoom(context, { handOver: membership.handOverHere, isStopping, mayRestart, onChange });
-  return { alerts: openAlertsRoom(context), certs, corruption, duties, join, maintenance, membership, recovery, restore, upgrades };
+  return {
+    active: openActiveRoom(context),
+    alerts: openAlertsRoom(context),
+    certs,
+    corruption,
+    duties,
+    join,
+    maintenance,
+    membership,
+    recovery,
+    restore,
+    upgrades,
+  };
 };
 export type Rooms = ReturnType<typeof openRooms>;
 
@@ -162,6 +175,7 @@ export const answerReplicas = (context: ReplicaContext, rooms: Rooms, { hear }: 
     programs: upgrades.programs,
     rejoin: membership.rejoins.ask,
     restart: duties.restartFor,
+    releaseActive: rooms.active.releaseFor,
     rotationKey: keyFor,
     snapshot: (name) => openForPeer(context.backupPolicy.now().dir, name),
     whereabouts: hear,
@@ -193,6 +207,7 @@ export const startRooms = (context: ReplicaContext, rooms: Rooms, { host, isStop
   const refusal = () => (restore.isSettling() ? new AppError('STARTING', { message: 'the restored data are being put in order' }) : null);
   return {
     ...accessRoom,
+    active: rooms.active,
     alerts: rooms.alerts,
     audit,
     backupPolicy,
@@ -205,7 +220,7 @@ export const startRooms = (context: ReplicaContext, rooms: Rooms, { host, isStop
     database: maintenance,
     duties: rooms.duties,
     events: { list: context.events.list, follow: (lastEventId, signal) => followEvents(context.stores.events, lastEventId, signal) },
-    health: { check: (signal) => checkHealth(context, isStopping, signal) },
+    health: { check: (signal) => checkHealth(context, { isStopping, isActive: rooms.active.isActive }, signal) },
     host: join.host,
     jobs: queue.jobs,
     metrics: {

@@ -134,7 +134,7 @@ export const serveReplica = async (serving: Serving): Promise<void> => {
 };
 
 /** What a replica does from the moment that it serves, and that it does. */
-const beginServing = async (serving: Serving, { alerts, certs, corruption, duties }: ReturnType<typeof openRooms>): Promise<void> => {
+const beginServing = async (serving: Serving, { active, alerts, certs, corruption, duties }: ReturnType<typeof openRooms>): Promise<void> => {
   const { context, runLog } = serving;
   const { logger, signal } = context;
   const redraw = (at: AbortSignal) => coalesce(context.observer.redraw, { everyMs: REDRAW_EVERY_MS, signal: at });
@@ -143,6 +143,7 @@ const beginServing = async (serving: Serving, { alerts, certs, corruption, dutie
   corruption.watch(serving.fenceOff);
   followEnded(serving);
   duties.steer();
+  active.start(() => renewLeaves(serving));
   alerts.watch();
   certs.follow(() => renewLeaves(serving));
   context.setServing();
@@ -262,7 +263,7 @@ const renewLeaves = async ({ prepared, context, host, servers }: Serving): Promi
   const { identity, pkiDir } = prepared;
   // Others look for this replica at the peer URL that the member list has, and compare that.
   const listed = context.observer.members().find(({ id }) => id === context.self().memberId)?.peerUrls ?? [];
-  const hosts = leafHosts([host.urls.peer, host.urls.replica, host.urls.public, ...listed]);
+  const hosts = leafHosts([host.urls.peer, host.urls.replica, host.urls.public, ...host.urls.virtual, ...listed]);
   const { issued } = await ensureLeaves({
     dir: pkiDir,
     ca: context.ca(),

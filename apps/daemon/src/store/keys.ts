@@ -54,6 +54,8 @@ export const keys = {
   admission: `${ROOT}/join-admission`,
   replicas: `${ROOT}/replicas/`,
   replica: (memberId: string) => `${ROOT}/replicas/${memberId}`,
+  /** Exists while a replica holds the address of the cluster. */
+  active: `${ROOT}/active`,
   /** Who is to lead, and who is under maintenance. */
   duties: `${ROOT}/duties`,
   /** Removals under way, by the id of the member. */

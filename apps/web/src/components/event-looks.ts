@@ -50,6 +50,7 @@ export const eventLooks: Readonly<Record<EventType, EventLook>> = {
   'leader.changed': { icon: Crown, after: 'became the leader' },
   'leader.transferred': { icon: ArrowRightLeft, before: 'Leadership was handed to', after: '' },
   'replica.started': { icon: Play, after: 'started' },
+  'replica.activated': { icon: ArrowRightLeft, after: 'took the address of the cluster' },
   'backup.taken': { icon: Archive, before: 'Backup', after: 'was taken' },
   'backup.failed': { icon: FileX, before: 'A backup on', after: 'failed' },
   'backup.verification-failed': { icon: FileX, before: 'The snapshot', after: 'is broken' },

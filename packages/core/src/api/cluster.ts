@@ -33,6 +33,8 @@ export const ClusterStatusSchema = z.object({
   members: z.array(MemberSchema),
   /** Id of the newest event that the answering replica knows of: when it changes, lists that show what happened are out of date. */
   lastEventId: z.string().nullable().default(null),
+  /** The address of the cluster, and the name of the replica that is active; absent where this one is configured with none. */
+  virtual: z.object({ addresses: z.array(z.string()), active: z.string().nullable() }).optional(),
   /** Raft links, one per pair of members. */
   links: z.array(LinkSchema).default([]),
   /** Joins that are under way, those still waiting in the queue included. */

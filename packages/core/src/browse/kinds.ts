@@ -62,6 +62,7 @@ const KINDS = {
 
   replicas: { refusal: OF_THE_CLUSTER, is: 'news', restored: 'goes' },
   removals: { refusal: OF_THE_CLUSTER, is: 'own', restored: 'goes' },
+  active: { is: 'own', restored: 'goes' },
   duties: { refusal: 'says who leads and who is under repair now: set it anew, "quorate cluster member set"' },
   rejoins: { restored: 'expires' },
   'join-tokens': { refusal: A_SECRET, secrets: ['sha256'] },

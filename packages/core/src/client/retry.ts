@@ -25,6 +25,7 @@ const passing = {
   TIMEOUT: { mayBeDone: true, next: 'elsewhere', afterMs: 0 },
   STARTING: { mayBeDone: false, next: 'elsewhere', afterMs: 0 },
   STOPPING: { mayBeDone: true, next: 'elsewhere', afterMs: 0 },
+  NOT_ACTIVE: { mayBeDone: false, next: 'elsewhere', afterMs: 0 },
   LEARNER_READ_ONLY: { mayBeDone: false, next: 'elsewhere', afterMs: 0 },
   /** A voter that is seconds old and cannot keep answers to idempotency keys yet. */
   CA_KEY_MISSING: { mayBeDone: false, next: 'elsewhere', afterMs: 0 },

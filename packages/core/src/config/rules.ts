@@ -14,12 +14,14 @@ import { checkEtcd } from './rules-etcd';
 import { checkListeners } from './rules-listeners';
 import { checkOffSite } from './rules-off-site';
 import type { Config } from './schema';
+import { checkVirtual } from './virtual';
 
 /** Every rule that the configuration breaks; empty when it may be used. */
 export const checkRules = (config: Config): RuleProblem[] => [
   ...checkEtcd(config),
   ...checkClusterJoin(config),
   ...checkListeners(config),
+  ...checkVirtual(config),
   ...checkFiles(config),
   ...checkMembership(config),
   ...checkAccess(config),

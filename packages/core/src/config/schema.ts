@@ -8,6 +8,7 @@ import { REJOIN_POLICIES } from '../join/rejoin';
 import { BackupConfigSchema } from './backup-schema';
 import { DurationSchema } from './duration';
 import { OidcConfigSchema } from './oidc-schema';
+import { VirtualSchema } from './virtual';
 
 const duration = (fallback: string) => DurationSchema.prefault(fallback);
 
@@ -109,6 +110,7 @@ export const ConfigSchema = z.strictObject({
         .prefault({}),
     })
     .prefault({}),
+  virtual: VirtualSchema.optional().describe('One address for the whole cluster, held by the replica that is active.'),
   membership: z
     .strictObject({
       promote_interval: duration('15s').describe('Tick of the promote loop, which also wakes on "caught up".'),

@@ -251,6 +251,12 @@ export const clusterRows = {
     exit: 75,
     remedy: 'Wait until the member is in contact and has caught up, then repeat: "quorate cluster member list" shows both.',
   },
+  NOT_ACTIVE: {
+    http: 503,
+    trpc: 'SERVICE_UNAVAILABLE',
+    exit: 75,
+    remedy: 'The address of the cluster is moving to another replica. Nothing was changed: repeat it over a new connection.',
+  },
   NOT_SAFE: {
     http: 409,
     trpc: 'CONFLICT',

@@ -101,6 +101,7 @@ const remedies: Readonly<Record<ErrorCode, string>> = {
   MEMBER_REMOVE_UNSAFE: '',
   MEMBER_REMOVE_REFUSED: '',
   MEMBER_NOT_READY: '',
+  NOT_ACTIVE: '',
   NOT_SAFE: '',
   CLUSTER_UNSETTLED: '',
   RECOVERY_KIT_UNREADABLE: '',

@@ -26,6 +26,7 @@ export const EVENT_TYPES = [
   'leader.changed',
   'leader.transferred',
   'replica.started',
+  'replica.activated',
   'user.created',
   'backup.taken',
   'backup.failed',

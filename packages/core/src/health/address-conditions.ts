@@ -7,9 +7,18 @@ export type AddressFacts = {
   ADDRESS_MOVED: { readonly name: string; readonly from: string; readonly to: string; readonly others: readonly string[] };
   ADDRESS_MISSING: { readonly name: string; readonly formerUrl: string | null; readonly isAlone: boolean };
   ADDRESS_REFUSED: { readonly name: string; readonly url: string; readonly why: string };
+  VIRTUAL_ADDRESS_FAILING: { readonly name: string; readonly why: string };
 };
 
 export const aboutAddresses = {
+  VIRTUAL_ADDRESS_FAILING: ({ name, why }) => ({
+    severity: 'warning',
+    title: `${name} cannot hold the address of the cluster as it should.`,
+    why: 'Clients of that address are left without an answer when no other replica can.',
+    evidence: why,
+    remedy: `Correct that on the host of ${name}; it tries again by itself.`,
+    subject: name,
+  }),
   ADDRESS_MOVED: ({ name, from, to, others }) => ({
     severity: 'critical',
     title: `${name} has another address than before, and does not find the others.`,

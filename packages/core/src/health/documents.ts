@@ -13,6 +13,7 @@ export const conditionDocuments = {
   ADDRESS_MOVED: 'tasks/change-addresses',
   ADDRESS_MISSING: 'tasks/change-addresses#what-happens-by-itself',
   ADDRESS_REFUSED: 'tasks/change-addresses#if-they-do-not-find-each-other',
+  VIRTUAL_ADDRESS_FAILING: 'tasks/one-address#if-it-does-not-move',
   LEARNER_STALLED: 'tasks/failed-join#a-learner-that-stays',
   LEARNER_DANGLING: 'tasks/failed-join#a-learner-that-stays',
   JOIN_UNDONE: 'tasks/failed-join#a-join-that-was-taken-back',

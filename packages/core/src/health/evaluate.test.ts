@@ -72,6 +72,7 @@ const view = (over: Partial<HealthView> = {}): HealthView => {
     rejoins: [],
     boundWork: [],
     failingChannels: [],
+    virtualProblem: null,
     recovered: null,
     rivals: [],
     outward: ACTS,

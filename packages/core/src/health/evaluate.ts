@@ -58,6 +58,8 @@ export type HealthView = {
   readonly certificates: readonly { readonly file: string; readonly notAfterMs: number; readonly isRenewed: boolean }[];
   /** Why the operator's own files cannot be used; null when they can, or there are none. */
   readonly tlsFilesProblem: string | null;
+  /** Why this replica cannot hold the address of the cluster; null when it can, or there is none. */
+  readonly virtualProblem: string | null;
   readonly hasCaKey: boolean;
   readonly hasClusterKey: boolean;
   /** Copies of snapshots that failed their verification. `hasOther`: another copy of the same one is good. */
@@ -294,6 +296,7 @@ const evaluateSelf = (view: HealthView): Condition[] => {
   if (view.recovered !== null && view.quorum.voters === 1)
     found.push(buildCondition('RECOVERED_ALONE', { name, at: new Date(view.recovered.atMs).toISOString(), fromGeneration: view.recovered.fromGeneration }));
   found.push(...evaluateAddress(view, name));
+  if (view.virtualProblem !== null) found.push(buildCondition('VIRTUAL_ADDRESS_FAILING', { name, why: view.virtualProblem }));
   if (view.etcdRestarting) found.push(buildCondition('ETCD_RESTARTING', { name, ...view.etcdRestarting }));
   if (view.etcdUnfit) found.push(buildCondition('ETCD_UNFIT', { name, ...view.etcdUnfit }));
   const caDates = evaluateCaDates(view);

@@ -27,6 +27,7 @@ export const exampleFacts: { readonly [Code in ConditionCode]: ConditionFacts[Co
   ADDRESS_MISSING: { name: 'quorate-0', formerUrl: null, isAlone: false },
   ADDRESS_REFUSED: { name: 'quorate-0', url: 'https://10.0.0.2:2380', why: 'n1 answers there' },
   ALERTS_FAILING: { channel: 'on-call', failure: 'hooks.example.net answered with status 404' },
+  VIRTUAL_ADDRESS_FAILING: { name: 'quorate-0', why: 'the interface eth1 is down, or has no address of its own' },
   REJOIN_WAITING: { name: 'quorate-1', reason: 'damaged', agoMs: 0 },
   WORK_FOR_NOBODY: { replica: 'quorate-1', schedules: ['nightly'], waitingJobs: 0 },
   LEARNER_STALLED: { name: 'quorate-1', reason: 'r' },

@@ -141,7 +141,10 @@ export type FakeServices = ApiServices &
 type RecordCall = <T>(name: string, args: unknown[], result: T) => T;
 
 /** What keeps a cluster well, brings it back, or gives it other keys. */
-const fakeSafety = (record: RecordCall): Pick<ApiServices, 'alerts' | 'duties' | 'restore' | 'recovery' | 'recoveryKit' | 'ca' | 'clusterKey' | 'upgrade'> => ({
+const fakeSafety = (
+  record: RecordCall,
+): Pick<ApiServices, 'active' | 'alerts' | 'duties' | 'restore' | 'recovery' | 'recoveryKit' | 'ca' | 'clusterKey' | 'upgrade'> => ({
+  active: { requireActive: async () => undefined },
   alerts: fakeAlerts(),
   duties: fakeDuties(clusterStatus),
   restore: fakeRestore(record),

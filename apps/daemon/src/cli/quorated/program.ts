@@ -6,6 +6,7 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { Command, CommanderError } from 'commander';
 import { stringify } from 'yaml';
+import { readEnvironment } from '../../config/environment';
 import { resolvePaths } from '../../config/paths';
 import { redactConfig } from '../../config/redact-config';
 import { decodeSnapshotFile } from '../../etcd/decode-snapshot';
@@ -181,7 +182,7 @@ const TIMEOUT_MS = 15_000;
 /** `quorated address`: for a cluster whose replicas have moved and do not find each other. */
 const addressCommand = (): Command => {
   const command = new Command('address').description(
-    'Where the other replicas are, over the admin socket of this host: for when all have moved and none finds another.',
+    'Where the other replicas are, for when all have moved and none finds another; and the address of the cluster.',
   );
   command.addCommand(
     withConfigOptions(
@@ -192,7 +193,28 @@ const addressCommand = (): Command => {
       .addHelpText('after', '\nExample:\n  sudo quorated address set quorate-1=10.78.0.12 quorate-2=10.78.0.13')
       .action((places: string[], options: ConfigOptions & { readonly json?: boolean }) => runCommand(() => set(places, options))),
   );
+  command.addCommand(
+    withConfigOptions(
+      new Command('release').description(
+        'After the daemon has died: take the address of the cluster from this host, and let another replica have it at once. The unit does that.',
+      ),
+    ).action((options: ConfigOptions) => runCommand(() => release(options))),
+  );
   return command;
+};
+
+const release = async (options: ConfigOptions): Promise<void> => {
+  const { config } = await loadFrom(options);
+  if (config.virtual === undefined) return;
+  const { releaseAddress } = await import('../../main/release-address');
+  const wasActive = await releaseAddress({ config, paths: resolvePaths(config), searchPath: readEnvironment().PATH ?? '' });
+  const told =
+    wasActive === null
+      ? 'no other replica could be told: one takes it within six seconds'
+      : wasActive
+        ? 'another replica takes it now'
+        : 'this replica was not the active one';
+  process.stdout.write(`the address of the cluster is not on this host; ${told}\n`);
 };
 
 const set = async (places: readonly string[], options: ConfigOptions & { readonly json?: boolean }): Promise<void> => {

@@ -12,6 +12,8 @@ export type Health = {
   readonly reason: string | null;
   readonly isLeader: boolean;
   readonly hasQuorum: boolean;
+  /** It holds the address of the cluster; absent: it does not. */
+  readonly isActive?: boolean;
 };
 
 /** A linearizable read that takes longer than this means that this replica does not serve. */
@@ -20,7 +22,7 @@ const READY_CHECK_MS = 1_000;
 /** Asks etcd, every time: a leader that was cut off must not go on calling itself one. */
 export const checkHealth = async (
   { etcd, isServing, observer, stores }: Pick<Here, 'etcd' | 'isServing' | 'observer' | 'stores'>,
-  isStopping: () => boolean,
+  { isStopping, isActive }: { readonly isStopping: () => boolean; readonly isActive: (signal: AbortSignal) => Promise<boolean> },
   signal: AbortSignal,
 ): Promise<Health> => {
   const status = await etcd.status({ signal, timeoutMs: READY_CHECK_MS }).catch(() => null);
@@ -35,7 +37,9 @@ export const checkHealth = async (
   if (read !== null) return no(read);
   const isLeader = status.leaderId === status.memberId && !isHandingOn(observer.feed.get().members);
   if (!isServing()) return no('this replica is still starting', { hasQuorum: true });
-  return isStopping() ? no('this replica is stopping', { hasQuorum: true }) : { live: true, ready: true, reason: null, isLeader, hasQuorum: true };
+  return isStopping()
+    ? no('this replica is stopping', { hasQuorum: true })
+    : { live: true, ready: true, reason: null, isLeader, hasQuorum: true, isActive: await isActive(signal) };
 };
 
 /** A witness that was elected leads for a moment, and no balancer is to learn of it. */

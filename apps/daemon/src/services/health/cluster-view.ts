@@ -44,6 +44,8 @@ export const drawCluster = (facts: ClusterFacts): ClusterStatus => {
     members,
     lastEventId: facts.lastEventId,
     admittedBy: facts.admittedBy,
+    // Without a leader nobody renews anything.
+    ...(facts.virtual && { virtual: { addresses: facts.virtual.addresses, active: leaderId === null ? null : facts.virtual.active } }),
     links: describeLinks(facts, members),
     joins,
     conditions: evaluateConditions({
@@ -66,6 +68,7 @@ export const drawCluster = (facts: ClusterFacts): ClusterStatus => {
       rejoins: facts.rejoins,
       boundWork: facts.boundWork,
       failingChannels: facts.failingChannels,
+      virtualProblem: facts.virtual?.problem ?? null,
       recovered: facts.recovered,
       rivals: facts.rivals,
       generation: facts.generation,

@@ -1,4 +1,5 @@
 import type { Role } from '@quorate/core/access/role';
+import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { ClockOffset } from '@quorate/core/cluster/clocks';
 import type { Duties } from '@quorate/core/cluster/duties';
 import type { PeerLink } from '@quorate/core/cluster/links';
@@ -57,6 +58,8 @@ export type ClusterFacts = {
   readonly rejoins: HealthView['rejoins'];
   readonly boundWork: HealthView['boundWork'];
   readonly failingChannels: HealthView['failingChannels'];
+  /** Null: this replica is configured with no address of the cluster. */
+  readonly virtual: (NonNullable<ClusterStatus['virtual']> & { readonly problem: string | null }) | null;
   readonly recovered: HealthView['recovered'];
   readonly rivals: HealthView['rivals'];
   readonly etcdRestarting: HealthView['etcdRestarting'];

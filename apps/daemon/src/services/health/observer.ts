@@ -50,6 +50,7 @@ export type ObserverDeps = {
     | 'rejoins'
     | 'boundWork'
     | 'failingChannels'
+    | 'virtual'
     | 'recovered'
     | 'rivals'
     | 'etcdRestarting'

@@ -16,6 +16,7 @@ const URLS: ReplicaUrls = {
   client: 'https://127.0.24.200:2379',
   replica: 'https://replica.example:8443',
   public: null,
+  virtual: [],
 };
 
 /** Made once, for keys take time: a host whose first start is prepared. */

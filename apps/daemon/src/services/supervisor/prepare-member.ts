@@ -75,7 +75,7 @@ export const prepareMember = async (settings: MemberSettings, plan: BootPlan, jo
     });
   const pkiDir = pkiDirOf(settings.dataDir);
   const { urls } = settings;
-  const hosts = leafHosts([urls.peer, urls.replica, urls.public, settings.listedPeerUrl ?? null]);
+  const hosts = leafHosts([urls.peer, urls.replica, urls.public, ...urls.virtual, settings.listedPeerUrl ?? null]);
   const subject = { clusterId: ca.clusterId, generation: identity.generation, memberName: settings.name, hosts };
   const leaves = await ensureLeaves({ dir: pkiDir, ca, ...subject, replaceKeys: true });
   const ended = await openRevocationList(ca, pkiDir);

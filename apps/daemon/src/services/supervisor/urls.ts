@@ -1,4 +1,5 @@
 import type { Config } from '@quorate/core/config/schema';
+import { virtualAddresses } from '@quorate/core/config/virtual';
 import { AppError } from '@quorate/core/errors/app-error';
 
 /** The addresses of a replica, resolved: what it listens on and what it tells others. */
@@ -10,6 +11,8 @@ export type ReplicaUrls = {
   readonly client: string;
   readonly replica: string;
   readonly public: string | null;
+  /** The public listener under the addresses of the whole cluster. */
+  readonly virtual: readonly string[];
 };
 
 /** Port etcd has for peers (IANA 2380). */
@@ -46,6 +49,7 @@ export const resolveUrls = (config: Config, host: HostAddresses): ReplicaUrls =>
       publicListener.advertise_url === 'auto'
         ? `${publicScheme}://${bracket(advertisedHost(publicListener.address, peerHost))}:${portOf(publicListener.address)}`
         : publicListener.advertise_url,
+    virtual: virtualAddresses(config.virtual).map((address) => `${publicScheme}://${bracket(address)}:${portOf(publicListener.address)}`),
   };
 };
 

@@ -2,6 +2,7 @@
 import type { Member } from '@quorate/core/cluster/member';
 import { ChevronRight, Crown, ExternalLink, TriangleAlert } from 'lucide-react';
 import type { ReactNode } from 'react';
+import { useFrame } from '../../components/frame';
 import { memberLabel } from '../../components/member-label';
 import { RelativeTime } from '../../components/time-text';
 import { capitalise, formatBytes, formatCount, formatRoundTrip } from '../../lib/format';
@@ -26,10 +27,18 @@ export const MemberBadges = ({ member }: FactProps) => (
         Leader
       </span>
     )}
+    <ActiveBadge member={member} />
     {member.maintenance && <span className="rounded-full bg-raised px-1.5 py-px text-xs font-medium text-soft">Maintenance</span>}
     {member.isSelf && <span className="text-xs font-normal text-faint">this page</span>}
   </>
 );
+
+const ActiveBadge = ({ member }: FactProps) => {
+  const { virtual } = useFrame().status;
+  return (
+    virtual?.active === member.name && <span className="rounded-full bg-raised px-1.5 py-px text-xs font-medium text-soft">Holds {virtual.addresses[0]}</span>
+  );
+};
 
 /** Name as the way to the details, what is special about it, and its id. */
 export const MemberIdentity = ({ member, onOpen }: FactProps & { readonly onOpen: (id: string) => void }) => (

@@ -34,6 +34,20 @@ const statusCommand: AddCommand = (run) =>
       }),
     );
 
+const activeCommand: AddCommand = (run) =>
+  verb('active', 'Show which replica holds the address of the cluster. To move it, drain that one.', [
+    'quorate cluster active',
+    'quorate cluster active --json | jq -r .active',
+  ]).action(
+    run(async (session) => {
+      const { virtual = { addresses: [], active: null } } = await (await session.connect()).status();
+      const { addresses, active } = virtual;
+      show(session, virtual, () =>
+        addresses.length === 0 ? 'The cluster has no address of its own: see virtual.address.\n' : `${active ?? 'nobody'} holds ${addresses.join(', ')}\n`,
+      );
+    }),
+  );
+
 const simulateCommand: AddCommand = (run) =>
   verb('simulate', 'Work out what the loss of members and of links between them would mean. Changes nothing.', [
     'quorate cluster simulate --down quorate-1',
@@ -135,6 +149,7 @@ export const clusterCommand = noun('cluster', 'The cluster: its state, its membe
   memberCommand,
   rejoinCommand,
   leaderCommand,
+  activeCommand,
   joinTokenCommand,
   simulateCommand,
   failoverSafeCommand,

@@ -12,6 +12,7 @@ export const statusView = (status: ClusterStatus, terminal: Reader): string => {
   const head = pairs([
     ['cluster', `${status.clusterId}, generation ${status.generation}`],
     ['leader', leader === undefined ? 'none' : `${leader.name} (${leader.id}), term ${status.raftTerm}`],
+    ...(status.virtual ? [['address', `${status.virtual.addresses.join(', ')}, held by ${status.virtual.active ?? 'nobody'}`] as const] : []),
     ['asked', `${status.servedBy.name} (${status.servedBy.role}) at ${status.observedAt}`],
     ['cluster CA', status.caFingerprint],
   ]);

@@ -116,6 +116,7 @@ export const makeFacts = (part: Partial<ClusterFacts> = {}): ClusterFacts => ({
   brokenSnapshots: [],
   duties: NO_DUTIES,
   failingChannels: [],
+  virtual: null,
   rejoins: [],
   boundWork: [],
   recovered: null,

@@ -1,0 +1,103 @@
+/**
+ * Puts an address on an interface of this host so that it goes by itself, whatever becomes of this process: it has a lifetime that the kernel enforces.
+ *
+ * `ip address replace` makes an address anew that has gone. So a renewal that comes late, from a process that was frozen after the cluster had agreed, would bring it
+ * back beside its new holder. Against that a guard is set on loopback *before* the cluster is asked, with a lifetime of its own; the renewal deletes it first, in the
+ * same batch, and a batch ends at its first failure. The kernel removes late by up to a second and never early, so the address is gone `GONE_WITHIN_SECONDS` after the guard was set.
+ */
+import { createHash, randomInt } from 'node:crypto';
+import { createSocket } from 'node:dgram';
+import { readFile } from 'node:fs/promises';
+import { networkInterfaces } from 'node:os';
+import { AppError } from '@quorate/core/errors/app-error';
+import { exec } from '../kit/exec';
+
+const GUARD_SECONDS = 1;
+export const LIFETIME_SECONDS = 3;
+export const GONE_WITHIN_SECONDS = GUARD_SECONDS + 1 + LIFETIME_SECONDS + 1;
+const IP_MS = 2_000;
+/** Each is asked for three times, a second apart. */
+const ANNOUNCED_TO = 3;
+
+/** What moves the address. All of it throws UNSUPPORTED with why this host cannot. */
+export type AddressHands = {
+  /** Before the cluster is asked. */
+  readonly arm: () => Promise<void>;
+  /** After it has agreed. `isNew`: it was not here. False: that came too late, and nothing was done. */
+  readonly hold: (isNew: boolean) => Promise<boolean>;
+  /** That it is not here is no error. */
+  readonly drop: () => Promise<void>;
+  /** What keeps clients from following it although it can be held; null: nothing. */
+  readonly doubt: () => Promise<string | null>;
+};
+
+type Place = { readonly addresses: readonly string[]; readonly device: string; readonly searchPath: string };
+
+/** `name` tells the guards of replicas on one host apart. */
+export const createKernelHands = ({ addresses, device, searchPath }: Place, name: string): AddressHands => {
+  const [high, low] = createHash('sha256').update(name).digest();
+  const guard = `127.113.${high}.${low}/32 dev lo`;
+  // Alone in its network: a wider prefix could take the address of the host along when it ends.
+  const placed = (address: string): string => `${address}/${isV6(address) ? 128 : 32} dev ${device}`;
+  const ip = (lines: readonly string[], ...options: string[]) =>
+    exec('ip', [...options, '-batch', '-'], { input: `${lines.join('\n')}\n`, env: { PATH: `${searchPath}:/usr/sbin:/sbin`, LC_ALL: 'C' }, timeoutMs: IP_MS });
+  const ownOn = () => (networkInterfaces()[device] ?? []).filter(({ address }) => !addresses.includes(address));
+  return {
+    arm: async () => {
+      if (ownOn().length === 0) throw cannot(`the interface ${device} is down, or has no address of its own`);
+      const { code, stderr } = await ip([`address replace ${guard} valid_lft ${GUARD_SECONDS} preferred_lft ${GUARD_SECONDS}`]);
+      if (code !== 0) throw refused(stderr);
+    },
+    hold: async (isNew) => {
+      // IPv6 as deprecated: else the host would make its own connections from it.
+      const renewals = addresses.map((one) => `address replace ${placed(one)} valid_lft ${LIFETIME_SECONDS} preferred_lft ${isV6(one) ? 0 : LIFETIME_SECONDS}`);
+      const v4 = addresses.find((one) => !isV6(one));
+      const targets = isNew && v4 !== undefined ? neighboursOf(ownOn().find(({ family }) => family === 'IPv4')?.cidr ?? null) : [];
+      const { code, stderr } = await ip([`address delete ${guard}`, ...renewals, ...targets.map((target) => `neighbour flush to ${target} dev ${device}`)]);
+      if (code !== 0 && /Command failed -:1$/m.test(stderr)) return false;
+      if (code !== 0) throw refused(stderr);
+      if (v4 !== undefined && targets.length > 0) announce(v4, targets);
+      return true;
+    },
+    drop: async () => {
+      const { stderr } = await ip(
+        [guard, ...addresses.map(placed)].map((one) => `address delete ${one}`),
+        '-force',
+      );
+      if (stderr.includes('not permitted')) throw refused(stderr);
+    },
+    doubt: async () => {
+      const isOn = async (setting: string) => (await readFile(`/proc/sys/net/ipv6/conf/${setting}/ndisc_notify`, 'utf8').catch(() => '1')).trim() !== '0';
+      if (!addresses.some(isV6) || (await isOn(device)) || (await isOn('all'))) return null;
+      return `nobody would be told that the IPv6 address has moved: net.ipv6.conf.${device}.ndisc_notify is 0`;
+    },
+  };
+};
+
+const isV6 = (address: string): boolean => address.includes(':');
+const cannot = (message: string): AppError => new AppError('UNSUPPORTED', { message });
+const refused = (stderr: string): AppError =>
+  cannot(`"ip address" says: ${stderr.split('\n')[0]}${stderr.includes('not permitted') ? '; the daemon needs CAP_NET_ADMIN' : ''}`);
+
+/** Some addresses of this network, other ones each time. */
+const neighboursOf = (cidr: string | null): string[] => {
+  const [address = '', prefix = '32'] = cidr?.split('/') ?? [];
+  const size = 2 ** (32 - Number(prefix));
+  if (size < 4) return [];
+  const own = address.split('.').reduce((sum, part) => sum * 256 + Number(part), 0);
+  const numbers = Array.from({ length: ANNOUNCED_TO }, () => own - (own % size) + randomInt(1, size - 1));
+  return numbers.map((number) => [24, 16, 8, 0].map((shift) => (number >>> shift) & 0xff).join('.'));
+};
+
+/**
+ * A gratuitous ARP would take CAP_NET_RAW. A datagram from the address to a neighbour that is not known does the same: the kernel asks everybody for that one in the name of the
+ * address, and whoever knows the address notes where it is now (RFC 826, "Packet Reception"). Port 9 discards.
+ */
+const announce = (from: string, targets: readonly string[]): void => {
+  const socket = createSocket('udp4').on('error', () => undefined);
+  socket.bind(0, from, () => {
+    for (const target of targets) socket.send('quorate', 9, target, () => undefined);
+  });
+  socket.unref();
+  setTimeout(() => socket.close(), 1_000 * LIFETIME_SECONDS).unref();
+};

@@ -1,0 +1,32 @@
+/** What the host does for a daemon that has died while it may have held the address of the cluster: another replica takes it at once instead of after six seconds. */
+import { join } from 'node:path';
+import { z } from 'zod';
+import { acquireLock } from '../kit/file-lock';
+import { handsFor } from '../services/active/hands';
+import { knownIdentity, openFormerPeers } from './ask-rejoin';
+import type { RunOptions } from './run-options';
+
+/** An election fits in; after twice as long the lease has ended by itself. */
+const TELL_MS = 3_000;
+
+/**
+ * Takes the address from this host, then tells the others. Resolves to whether this replica was the active one; null: nobody could be told, or there is no such address.
+ * Throws DATA_DIR_LOCKED while the daemon runs, and what keeps the address from being taken away.
+ */
+export const releaseAddress = async ({ config, paths, searchPath }: Pick<RunOptions, 'config' | 'paths' | 'searchPath'>): Promise<boolean | null> => {
+  const identity = config.virtual && (await knownIdentity(paths.dataDir));
+  if (!config.virtual || !identity) return null;
+  const lock = await acquireLock(join(paths.dataDir, 'quorated.lock'));
+  const peers = await openFormerPeers({ config, paths });
+  try {
+    await handsFor(config.virtual, { name: identity.memberName, searchPath }).drop();
+    const call = { method: 'POST', path: '/v1/replica/release', body: {}, schema: z.object({ wasActive: z.boolean() }), timeoutMs: TELL_MS } as const;
+    const told = peers?.urls.map((url) => peers.client.call({ ...call, url, signal: AbortSignal.timeout(TELL_MS) })) ?? [];
+    // All are waited for: one that arrived after the next start would end the lease of that run.
+    const answers = (await Promise.allSettled(told)).flatMap((one) => (one.status === 'fulfilled' ? [one.value.wasActive] : []));
+    return answers.length === 0 ? null : answers.includes(true);
+  } finally {
+    peers?.client.close();
+    await lock.release();
+  }
+};

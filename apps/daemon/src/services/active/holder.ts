@@ -1,0 +1,100 @@
+/**
+ * Takes the address of the cluster when nobody has it, keeps it, and lets it go. One thing at a time, in an order that is the whole proof: the guard before the cluster is
+ * asked, the address after it has agreed; and on the way out the address before the lease.
+ */
+import { isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { type AddressHands, GONE_WITHIN_SECONDS, LIFETIME_SECONDS } from '../../host/virtual-address';
+import { withTimeout } from '../../kit/abort';
+import type { Clock } from '../../kit/clock';
+import { randomHex } from '../../kit/ids';
+import type { ActiveStore } from '../../store/active-store';
+import type { Held } from '../../store/held-key';
+
+export type HolderDeps = {
+  readonly name: string;
+  readonly store: Pick<ActiveStore, 'end' | 'get' | 'take'>;
+  readonly hands: AddressHands;
+  readonly clock: Pick<Clock, 'monotonic'>;
+  /** Whether this replica is to have it. */
+  readonly isWilling: () => boolean;
+  readonly onTaken: () => void;
+};
+
+/** Within the life of the guard: a later answer is of no use. */
+const ASK_MS = 800;
+/** After this host could not hold it, so that another one does. */
+const STAND_BACK_MS = 10_000;
+
+export const createHolder = ({ name, store, hands, clock, isWilling, onTaken }: HolderDeps) => {
+  let own: { readonly held: Held; readonly claim: string } | null = null;
+  /** Until when the address is here without another renewal; null: it is not. Unknown at first: an earlier run may have left it. */
+  let hereUntilMs: number | null = 0;
+  let isTried = false;
+  let active: string | null = null;
+  let problem: { readonly why: string; readonly atMs: number } | null = null;
+
+  const drop = async (): Promise<void> => {
+    if (hereUntilMs !== null) await hands.drop();
+    hereUntilMs = null;
+  };
+  /** Where the address cannot be taken away, the lease runs out. */
+  const letGo = async (): Promise<void> => {
+    const before = own;
+    own = null;
+    await drop();
+    await before?.held.release();
+  };
+
+  const take = async (signal: AbortSignal): Promise<void> => {
+    const found = await store.get(withTimeout(signal, ASK_MS));
+    active = found?.name ?? null;
+    // Of an earlier run, or a try whose answer was lost. The address is not here.
+    if (found?.name === name) await store.end(found, withTimeout(signal, ASK_MS));
+    if (problem !== null && clock.monotonic() - problem.atMs < STAND_BACK_MS) return;
+    const isFree = (found === null || found.name === name) && isWilling();
+    // Also while another one has it: that this host could not is to be known before it matters.
+    if (isFree || problem !== null || !isTried) await hands.arm();
+    [problem, isTried] = [null, true];
+    if (!isFree) return;
+    const claim = randomHex(8);
+    const held = await store.take({ name, claim }, GONE_WITHIN_SECONDS, withTimeout(signal, ASK_MS));
+    own = held && { held, claim };
+  };
+
+  const renew = async ({ held, claim }: NonNullable<typeof own>, signal: AbortSignal): Promise<void> => {
+    await hands.arm();
+    const askedAtMs = clock.monotonic();
+    const asking = withTimeout(signal, ASK_MS);
+    // A leader that was frozen, and is deposed, may still renew a lease; it confirms no read.
+    if (!(await held.keep(asking)) || (await store.get(asking))?.claim !== claim) return letGo();
+    const isNew = hereUntilMs === null;
+    // From here on it may be there.
+    hereUntilMs ??= askedAtMs;
+    if (!(await hands.hold(isNew))) return;
+    hereUntilMs = askedAtMs + 1_000 * LIFETIME_SECONDS;
+    active = name;
+    if (isNew) onTaken();
+  };
+
+  return {
+    /** Throws what the cluster answers with; what this host cannot do becomes its problem. */
+    turn: async (signal: AbortSignal): Promise<void> => {
+      try {
+        if (own !== null && !isWilling()) await letGo();
+        // The kernel has done so by now; a script has not.
+        if (own === null || (hereUntilMs !== null && clock.monotonic() >= hereUntilMs)) await drop();
+        if (own === null) await take(signal);
+        if (own !== null) await renew(own, signal);
+      } catch (error) {
+        if (!isAppError(error, 'UNSUPPORTED')) throw error;
+        problem = { why: toAppError(error).message, atMs: clock.monotonic() };
+        await letGo().catch(() => undefined);
+      }
+    },
+    letGo,
+    /** Null while it does not hold the lease, as far as it knows. */
+    claim: (): string | null => own?.claim ?? null,
+    /** The name of who was active at the last look, and why this replica could not be when it tried last. */
+    seen: () => ({ active, problem: problem?.why ?? null }),
+  };
+};

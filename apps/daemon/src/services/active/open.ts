@@ -1,0 +1,99 @@
+/**
+ * Opens the room: one address for the cluster, held by the replica that is active. See DESIGN.md.
+ *
+ * Owns: the key that says who that is, and the address on this host. Never: holds it without the lease, or lets the lease go before the address.
+ */
+import { virtualAddresses } from '@quorate/core/config/virtual';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { Here } from '../../here';
+import { withTimeout } from '../../kit/abort';
+import { systemClock } from '../../kit/clock';
+import { runLoop } from '../../kit/loop';
+import type { PeerIdentity } from '../../pki/api';
+import { createActiveStore } from '../../store/active-store';
+import { handsFor } from './hands';
+import { createHolder } from './holder';
+
+type Told = { readonly addresses: string[]; readonly active: string | null; readonly problem: string | null };
+type ActiveHere = Pick<Here, 'clock' | 'closer' | 'config' | 'etcd' | 'events' | 'gate' | 'logger' | 'observer' | 'searchPath' | 'self' | 'signal'> & {
+  readonly setVirtual: (told: Told) => void;
+};
+
+/** `holding`: three renewals in a row may fail, which is an election. `waiting`: the watch says when it is free. */
+const TURN_MS = { holding: 700, free: 500, waiting: 2_000, retry: 150 };
+const CONFIRM_MS = 2_000;
+/** For answers that are under way: once the address has gone, their callers would wait for them in vain. */
+const LAST_ANSWERS_MS = 40;
+
+export const openActiveRoom = (here: ActiveHere) => {
+  const { virtual } = here.config;
+  const store = createActiveStore(here.etcd);
+  const addresses = [...virtualAddresses(virtual)];
+  const { name } = here.self();
+  const hands = virtual && handsFor(virtual, { name, searchPath: here.searchPath });
+  const onTaken = () => here.events.record({ type: 'replica.activated', subject: name, detail: addresses.join(', ') });
+  const holder = hands && createHolder({ name, store, hands, clock: here.clock, isWilling: () => isWilling(here), onTaken });
+
+  /** As the cluster confirms it after the question came. */
+  const isActive = async (signal: AbortSignal): Promise<boolean> => {
+    const claim = holder?.claim() ?? null;
+    return claim !== null && (await store.get(withTimeout(signal, CONFIRM_MS)).catch(() => null))?.claim === claim;
+  };
+
+  return {
+    isActive,
+    /** For a change that came in at this address of the host. Throws NOT_ACTIVE where that is the cluster's, and another replica's by now: a paused machine keeps it for some seconds. */
+    requireActive: async (localAddress: string): Promise<void> => {
+      if (!addresses.includes(localAddress.replace(/^::ffff:/, '')) || (await isActive(here.signal))) return;
+      throw new AppError('NOT_ACTIVE', { message: `${name} cannot confirm that it holds ${localAddress}`, data: { outcome: 'not-applied' } });
+    },
+    /** The host of a replica whose daemon has died says that the address is gone there. */
+    releaseFor: async ({ memberName }: Pick<PeerIdentity, 'memberName'>, signal: AbortSignal): Promise<{ wasActive: boolean }> => {
+      const found = await store.get(signal);
+      if (found?.name === memberName) await store.end(found, signal);
+      return { wasActive: found?.name === memberName };
+    },
+    /** `renewLeaves`: a replica that has only just joined has certificates without the address. */
+    start: (renewLeaves: () => Promise<void>): void => {
+      if (holder === undefined || hands === undefined) return;
+      const stopping = new AbortController();
+      const signal = AbortSignal.any([here.signal, stopping.signal]);
+      let isReady = false;
+      const run = async (): Promise<void> => {
+        if (!isReady) await renewLeaves();
+        isReady = true;
+        try {
+          await holder.turn(signal);
+        } finally {
+          const { active, problem } = holder.seen();
+          here.setVirtual({ addresses, active, problem: problem ?? (await hands.doubt()) });
+        }
+      };
+      const loop = runLoop({
+        name: 'address of the cluster',
+        everyMs: () => (holder.claim() !== null ? TURN_MS.holding : holder.seen().active === null ? TURN_MS.free : TURN_MS.waiting),
+        backoff: { baseMs: TURN_MS.retry, maxMs: TURN_MS.retry },
+        wake: store.changes(signal),
+        signal,
+        logger: here.logger.child({ room: 'active' }),
+        run,
+      });
+      here.closer.push('address of the cluster', async (deadline) => {
+        stopping.abort();
+        await loop.done;
+        if (holder.claim() !== null) await systemClock.sleep(LAST_ANSWERS_MS, deadline);
+        await holder.letGo();
+      });
+    },
+  };
+};
+export type ActiveRoom = ReturnType<typeof openActiveRoom>;
+
+/** A witness never is; one under maintenance only where no other could be; a copy must not take the address of its original. */
+const isWilling = ({ gate, observer }: ActiveHere): boolean => {
+  const able = observer.feed
+    .get()
+    .members.filter(({ role, phase, leadership, isSelf }) => role === 'voter' && (isSelf || phase === 'ready') && leadership !== 'never');
+  const rested = able.filter(({ maintenance }) => maintenance === null);
+  return gate.isOpen() && (rested.length > 0 ? rested : able).some(({ isSelf }) => isSelf);
+};

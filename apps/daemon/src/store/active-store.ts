@@ -1,0 +1,32 @@
+import { z } from 'zod';
+import type { EtcdClient, KeyValue } from '../etcd/api';
+import { type Held, type HoldingEtcd, holdKey } from './held-key';
+import { keys } from './keys';
+import { createCodec } from './records';
+
+const codec = createCodec(z.object({ v: z.literal(1), by: z.string() }));
+
+/** `claim` tells one time that a replica was active from another. */
+export type Active = { readonly name: string; readonly claim: string; readonly lease: bigint };
+
+/** Which replica is active: one key on its lease. */
+export const createActiveStore = (etcd: HoldingEtcd & Pick<EtcdClient, 'watch'>) => {
+  const activeIn = (kv: KeyValue): Active => {
+    const [name = '', claim = ''] = codec.decode(kv).value.by.split(' ');
+    return { name, claim, lease: kv.lease };
+  };
+  return {
+    /** As the cluster confirms it; null: nobody is. */
+    get: async (signal: AbortSignal): Promise<Active | null> => {
+      const kv = await etcd.get(keys.active, { signal });
+      return kv === null ? null : activeIn(kv);
+    },
+    /** Null: somebody else is. */
+    take: ({ name, claim }: Omit<Active, 'lease'>, ttlSeconds: number, signal: AbortSignal): Promise<Held | null> =>
+      holdKey(etcd, { key: keys.active, ttlSeconds, by: `${name} ${claim}` }, signal),
+    /** Only for who knows that the address is not there any more. */
+    end: ({ lease }: Active, signal: AbortSignal): Promise<void> => etcd.leaseRevoke(lease, { signal }),
+    changes: (signal: AbortSignal): AsyncIterable<unknown> => etcd.watch({ prefix: keys.active, signal }),
+  };
+};
+export type ActiveStore = ReturnType<typeof createActiveStore>;

@@ -1,0 +1,64 @@
+/** The part `virtual` of the configuration: one address for the whole cluster. */
+import { z } from 'zod';
+import { isLoopbackHost, isWildcardHost, itemsIn, parseAddress } from './address';
+import type { RuleProblem } from './rule-problem';
+
+export const VirtualSchema = z.strictObject({
+  address: z
+    .string()
+    .max(128)
+    .describe(
+      'The address of the cluster, or one of IPv4 and one of IPv6 with a comma between them. The same on all replicas. A prefix such as /24 is allowed and not used.',
+    ),
+  interface: z
+    .string()
+    .regex(/^[A-Za-z0-9_][A-Za-z0-9_.-]{0,14}$/, 'the name of an interface has up to 15 letters, digits, ".", "_" or "-"')
+    .optional()
+    .describe('Where the active replica puts it.'),
+  script: z
+    .string()
+    .startsWith('/', 'the full path of a program')
+    .optional()
+    .describe('Moves the address in the place of Quorate: called with "add" or "remove", the interface and one address.'),
+  load_balanced: z.boolean().default(false).describe('A balancer holds the address, and asks /v1/health/active where to send what comes there.'),
+});
+export type Virtual = z.infer<typeof VirtualSchema>;
+
+/** Without prefixes, IPv6 in its shortest form. Only for a configuration that keeps its rules. */
+export const virtualAddresses = (virtual: Virtual | undefined): readonly string[] => itemsIn(virtual?.address ?? '').flatMap((item) => addressIn(item) ?? []);
+
+const addressIn = (item: string): string | null => {
+  const bare = item.replace(/\/\d{1,3}$/, '');
+  if (z.ipv4().safeParse(bare).success) return bare;
+  return z.ipv6().safeParse(bare).success ? new URL(`http://[${bare}]`).hostname.slice(1, -1) : null;
+};
+
+type Around = {
+  readonly virtual?: Virtual | undefined;
+  readonly etcd: { readonly peer_url: string };
+  readonly listeners: { readonly public: { readonly address: string } };
+};
+
+export const checkVirtual = ({ virtual, etcd, listeners }: Around): RuleProblem[] => {
+  if (virtual === undefined) return [];
+  const problem = (key: keyof Virtual, rule: string, related: readonly string[] = []): RuleProblem[] => [
+    { key: `virtual.${key}`, value: virtual[key], rule, related: [...related] },
+  ];
+  const addresses = virtualAddresses(virtual);
+  const families = new Set(addresses.map((address) => address.includes(':')));
+  if (addresses.length === 0 || families.size !== itemsIn(virtual.address).length || addresses.some((one) => isLoopbackHost(one) || isWildcardHost(one)))
+    return problem('address', 'must be an IP address that other hosts can reach, or one of IPv4 and one of IPv6 with a comma between them');
+  if (addresses.some((one) => etcd.peer_url.includes(one.includes(':') ? `[${one}]` : `//${one}:`)))
+    return problem('address', 'must not be the address of etcd.peer_url: it moves from host to host', ['etcd.peer_url']);
+  if (virtual.load_balanced)
+    return virtual.interface === undefined && virtual.script === undefined
+      ? []
+      : problem('load_balanced', 'must not be given beside virtual.interface or virtual.script: the balancer holds the address', [
+          'virtual.interface',
+          'virtual.script',
+        ]);
+  if (virtual.interface === undefined) return problem('interface', 'is required, unless virtual.load_balanced is true', ['virtual.load_balanced']);
+  const listensOn = parseAddress(listeners.public.address)?.host ?? '::';
+  const isHeard = virtual.script !== undefined || listensOn === '::' || (listensOn === '0.0.0.0' && !families.has(true));
+  return isHeard ? [] : problem('address', 'would not be answered: listeners.public.address must be every address, "[::]:8080"', ['listeners.public.address']);
+};
