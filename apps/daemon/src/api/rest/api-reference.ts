@@ -154,6 +154,8 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'queues.change': '{"cluster":10,"replica":4}',
   'backups.policy.set':
     '{"enabled":true,"interval":"6h","retention":7,"keep_hourly":0,"keep_daily":14,"keep_weekly":0,"keep_monthly":0,"each":false,"copies":true,"target_age":"24h","compression":"gzip","encryption":"none","rate_limit":0}',
+  'alerts.putChannel': '{"kind":"webhook","url":"https://example.net/alerts"}',
+  'alerts.mute': '{"for":"2h","reason":"the backup disk is being replaced"}',
   'browse.reveal': '{"path":"schedules/nightly"}',
   'recordRestore.plan': '{"prefix":"schedules/"}',
   'recordRestore.start': '{"prefix":"schedules/","revision":"4711"}',
@@ -177,8 +179,10 @@ const EXAMPLE_QUERIES: Readonly<Record<string, string>> = {
 const EXAMPLE_NAMES: Readonly<Record<string, string>> = {
   'api-tokens': 'k3v7x2m4qd',
   backups: SNAPSHOT,
+  channels: 'on-call',
   hosts: 'k3v7x2m4qd',
   'join-tokens': 'k3v7x2m4qd',
+  mutes: 'BACKUP_FAILING',
   queues: 'default',
   'record-restores': HEX_ID.repeat(2),
   rejoins: 'quorate-2',
