@@ -70,6 +70,14 @@ describe('a lost replica', () => {
     expect(plan('n2', { down: ['n0'] })).toEqual([]);
   });
 
+  it('is not raised again by one that has not yet seen what another has: that it is back', () => {
+    const raised = after(plan('n0', { down: ['n2'] }));
+    const late = { down: ['n2'], incidents: after(plan('n0', { incidents: raised }), raised), unchangedMs: () => 9_000 };
+    expect(plan('n0', { ...late, nowMs: NOW + 200 })).toEqual([]);
+    expect(plan('n0', { ...late, nowMs: NOW + 5_000 })).toMatchObject([{ kind: 'raise', episode: 2, incident: { sinceMs: NOW } }]);
+    expect(plan('n0', { ...late, nowMs: NOW + 200, unchangedMs: () => 0 })).toMatchObject([{ kind: 'raise', episode: 2 }]);
+  });
+
   it('is resolved by who raised it, and by another when that one has gone, but never by itself', () => {
     const incidents = after(plan('n1', { down: ['n0'] }));
     expect(['n0', 'n1', 'n2'].map((self) => words(plan(self, { incidents })))).toEqual([[], ['resolve MEMBER_UNREACHABLE/n0 member.returned'], []]);

@@ -79,6 +79,8 @@ const ELECTION_MS = 5_000;
 export const SETTLE_MS = 15_000;
 /** A replica that an upgrade, a CA rotation or a restore restarts is back by then. */
 export const PLANNED_MS = 60_000;
+/** By then each replica has asked the others anew, also after their connections broke. */
+const LOOKED_AGAIN_MS = 5_000;
 /** The own etcd is missed at once, where others are given three seconds. */
 const OWN_ETCD_MS = 3_000;
 
@@ -116,8 +118,11 @@ const planRaise = (view: IncidentView, key: string, condition: Condition): Step[
   if (!isFollowed || (speakerOf(status) !== self && condition.subject !== self)) return [];
   if (before?.untilMs === null) return isAtLeast(before.severity, condition.severity) ? [] : [{ kind: 'worsen', key, episode: before.episode, condition }];
   if (view.unchangedMs(key) < graceOf(condition, status)) return [];
+  const endedMs = before?.untilMs ?? Number.NEGATIVE_INFINITY;
+  // Another replica has seen it pass, and this one has not looked since.
+  if (nowMs - view.unchangedMs(key) < endedMs && nowMs - endedMs < LOOKED_AGAIN_MS) return [];
   const episode = (before?.episode ?? 0) + 1;
-  const sinceMs = Math.round(beganAt(condition, status.members) ?? nowMs - view.unchangedMs(key));
+  const sinceMs = Math.round(Math.max(endedMs, beganAt(condition, status.members) ?? nowMs - view.unchangedMs(key)));
   const incident: Incident = { v: 1, ...condition, episode, by: self, sinceMs, untilMs: null, told: {} };
   return [{ kind: 'raise', key, episode, incident, ...eventOf(incident, condition.evidence, sinceMs) }];
 };
