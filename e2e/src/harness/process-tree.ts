@@ -1,8 +1,18 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 
-/** Process ids of the direct children of a process whose command is `name`. */
-export const childrenNamed = (parent: number, name: string): readonly number[] => childrenOf(parent).filter((child) => commandOf(child) === name);
+/** Process ids of the direct children of a process whose command is `name`, but for one that is only asked for its version. */
+export const childrenNamed = (parent: number, name: string): readonly number[] =>
+  childrenOf(parent).filter((child) => commandOf(child) === name && !isAskedForVersion(child));
+
+/** One that has ended meanwhile has no arguments. */
+const isAskedForVersion = (pid: number): boolean => {
+  try {
+    return /^$|--version/.test(readFileSync(`/proc/${pid}/cmdline`, 'utf8'));
+  } catch {
+    return false;
+  }
+};
 
 export const childrenOf = (parent: number): readonly number[] => {
   try {
