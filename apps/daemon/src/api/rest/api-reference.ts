@@ -120,6 +120,8 @@ const HEX_ID = '8e9e05c52164694d';
 
 const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'cluster.simulate': '{"down":["quorate-1"],"links":["quorate-0-quorate-2"]}',
+  'cluster.setMember': '{"leadership":"preferred"}',
+  'cluster.beginMaintenance': '{"for":"2h","reason":"new memory"}',
   'joinTokens.create': '{"kind":"cluster","ttl":"15m"}',
   'session.setup': '{"secret":"qrt_setup_…","userName":"ada","password":"…"}',
   'session.signIn': '{"userName":"ada","password":"…"}',
