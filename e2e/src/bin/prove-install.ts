@@ -149,6 +149,7 @@ const play = async (hosts: Hosts, hasFormer: boolean): Promise<void> => {
       for (const host of hosts) await expectVersion(host, QUORATE_VERSION);
       return seen;
     });
+  await step('one address for the cluster, and its holder is killed', () => moveAddress(hosts));
   await step('a program that does not start', async () => {
     await first.must(`quorate upgrade give /packages/quorate-${BROKEN}.tar.gz`, { timeoutMs: WAIT_MS });
     await first.must('quorate upgrade start --yes --no-wait --no-snapshot');
@@ -179,6 +180,29 @@ const play = async (hosts: Hosts, hasFormer: boolean): Promise<void> => {
     if (left.some((text) => text.trim() !== '')) throw new Error(`something is left: ${left.join(' ')}`);
     return 'nothing is left';
   });
+};
+
+/** What only the unit can show: that its sandbox lets the address be held, and that it hands it on after a death. */
+const moveAddress = async (hosts: Hosts): Promise<string> => {
+  const address = hosts[0].address.replace(/\d+$/, '100');
+  for (const host of hosts) {
+    const device = (await host.must(`ip -oneline address show to ${host.address} | cut -d ' ' -f 2`)).trim();
+    await host.must(`printf '\\nvirtual: { address: ${address}, interface: ${device} }\\n' >> /etc/quorate/quorate.yaml && systemctl restart quorated`);
+    await untilVoters(host, 3);
+  }
+  const holderOf = (some: readonly SystemdHost[]) => {
+    const look = async () => some[(await Promise.all(some.map((one) => one.must(`ip address show to ${address}`)))).findIndex((text) => text.trim() !== '')];
+    return waitFor(look, { timeoutMs: WAIT_MS, everyMs: 50, what: `a holder of ${address}` });
+  };
+  const before = await holderOf(hosts);
+  await before.must('systemctl kill --signal KILL quorated');
+  const beganMs = performance.now();
+  const next = await holderOf(hosts.filter((one) => one !== before));
+  const tookMs = performance.now() - beganMs;
+  await untilVoters(before, 3);
+  const said = await before.must('journalctl --unit quorated --output cat | grep "the address of the cluster is not on this host"');
+  await before.must(`curl -fsS --cacert /var/lib/quorate/ca/cluster-ca.crt https://${address}:8080/v1/health/active`);
+  return `${next.name} has it after ${(tookMs / 1_000).toFixed(1)} s; ${headOf(said)}`;
 };
 
 const headOf = (text: string): string => text.split('\n')[0] ?? '';
