@@ -5,8 +5,6 @@ import { basename, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import { gzipSync } from 'node:zlib';
-import { build } from 'esbuild';
-import { bundleOptions } from '../apps/daemon/bundle-options.mjs';
 import { unpackDebianPackages } from './lib/apt.mjs';
 import { etcdPrograms } from './lib/etcd.mjs';
 import { capture, which } from './lib/exec.mjs';
@@ -218,6 +216,8 @@ function environmentOfUnit() {
 
 /** For `npm install ./quorate-client-VERSION.tgz`: the client with its types, which needs nothing else. */
 async function makeClient(dir, version) {
+  // A fresh clone has them only after set-up.
+  const [{ build }, { bundleOptions }] = await Promise.all([import('esbuild'), import('../apps/daemon/bundle-options.mjs')]);
   mkdirSync(dir, { recursive: true });
   const source = join(root, 'packages/core/src/client');
   await build({
