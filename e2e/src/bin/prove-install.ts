@@ -147,6 +147,9 @@ const play = async (hosts: Hosts, hasFormer: boolean): Promise<void> => {
       await first.must(`dpkg -i /packages/quorate*.deb && quorate upgrade give /packages/quorate-${QUORATE_VERSION}.tar.gz`, { timeoutMs: WAIT_MS });
       const seen = await upgradeTo(first, '');
       for (const host of hosts) await expectVersion(host, QUORATE_VERSION);
+      // As docs/tasks/upgrade.md says.
+      for (const host of [second, third])
+        await host.must('install -m 0644 /usr/lib/quorate-upgrades/current/quorated.service /etc/systemd/system/ && systemctl daemon-reload');
       return seen;
     });
   await step('one address for the cluster, and its holder is killed', () => moveAddress(hosts));
