@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { errorTable } from '../errors/codes';
 import { blamesEndpoint, decideRetry } from './retry';
 
-const PASSING = ['DAEMON_UNREACHABLE', 'TIMEOUT', 'STARTING', 'STOPPING', 'LEARNER_READ_ONLY', 'CA_KEY_MISSING', 'ETCD_UNAVAILABLE', 'NO_LEADER'];
+const PASSING = ['NOT_ACTIVE', 'DAEMON_UNREACHABLE', 'TIMEOUT', 'STARTING', 'STOPPING', 'LEARNER_READ_ONLY', 'CA_KEY_MISSING', 'ETCD_UNAVAILABLE', 'NO_LEADER'];
 
 describe('what is tried again', () => {
   it.each(PASSING)('repeats a query elsewhere after %s', (code) => {
@@ -18,9 +18,12 @@ describe('what is tried again', () => {
     (code) => expect(decideRetry({ kind: 'mutation', hasKey: false, code }).next).toBe('give-up'),
   );
 
-  it.each(['STARTING', 'LEARNER_READ_ONLY', 'CA_KEY_MISSING'])('repeats a change without a key after %s, which is said before it is looked at', (code) => {
-    expect(decideRetry({ kind: 'mutation', hasKey: false, code }).next).toBe('elsewhere');
-  });
+  it.each(['STARTING', 'LEARNER_READ_ONLY', 'NOT_ACTIVE', 'CA_KEY_MISSING'])(
+    'repeats a change without a key after %s, which is said before it is looked at',
+    (code) => {
+      expect(decideRetry({ kind: 'mutation', hasKey: false, code }).next).toBe('elsewhere');
+    },
+  );
 
   it('looks once for a replica with quorum instead of hiding that there is none', () => {
     for (const kind of ['query', 'mutation', 'subscription'] as const)

@@ -21,6 +21,7 @@ describe('the addresses of a replica', () => {
       client: 'https://127.0.0.1:2379',
       replica: 'https://192.0.2.7:8443',
       public: 'https://192.0.2.7:8080',
+      virtual: [],
     });
   });
 
