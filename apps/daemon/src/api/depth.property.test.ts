@@ -93,6 +93,8 @@ const BOUNDARIES: Readonly<Record<string, readonly [around: number, (text: strin
   'what only this host asks': [1, (text) => toSocket('/local/addresses', `{"replicas":${text}}`)],
 };
 
+const rulesOf = (yaml: string): string[] => readYaml(yaml, 'f').problems.map(({ rule }) => rule);
+
 describe('what lies deeper than every reader can follow', () => {
   it.each(Object.entries(BOUNDARIES))('is refused in %s, and nothing else is for its depth', async (_name, [around, ask]) => {
     await fc.assert(
@@ -115,12 +117,16 @@ describe('what lies deeper than every reader can follow', () => {
         const read = () => codec.decode(kv('/k', `{"v":1,"any":${text}}`));
         if (isDeep) expect(read).toThrow(expect.objectContaining({ code: 'RECORD_UNREADABLE' }));
         else expect(read).not.toThrow();
-        expect(readYaml(`{"etcd":${text}}`, 'f').problems.map(({ rule }) => rule)).toEqual(isDeep ? [expect.stringContaining('levels deep')] : []);
+        if (levels < 3 * DEPTH_MAX) expect(rulesOf(`{"etcd":${text}}`)).toEqual(isDeep ? [expect.stringContaining('levels deep')] : []);
         const record = `{"v":1,"kind":"a","queue":"q","payload":${text.startsWith('{') ? text : `{"a":${text}}`}}`;
         const { form } = describeRecord(kv(keys.jobs.quarantined('job00000001'), record), { secrets: false });
         expect(form).toBe(isTooDeep(JSON.parse(record)) ? 'hidden' : 'json');
       }),
       { numRuns: 100 },
     );
+  });
+
+  it.each(['[', '- ', '{a: '])('is refused in a configuration before a document is made of it, whose other faults are not found then: %s', (level) => {
+    expect(rulesOf(`${level.repeat(3 * DEPTH_MAX)}"open`)).toEqual([expect.stringContaining('levels deep')]);
   });
 });

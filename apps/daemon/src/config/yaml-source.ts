@@ -1,5 +1,5 @@
 import { DEPTH_MAX, isTooDeep } from '@quorate/core/api/depth';
-import { isMap, isNode, isScalar, LineCounter, parseDocument } from 'yaml';
+import { isMap, isNode, isScalar, Lexer, LineCounter, Parser, parseDocument } from 'yaml';
 import type { ConfigProblem } from './config-problem';
 import { isTree, type Tree } from './tree';
 
@@ -25,8 +25,8 @@ export const readYaml = (text: string, file: string): YamlSource => {
     value: null,
     rule,
   });
-  const document = parseShallow(text, lineCounter);
-  if (document === null) return empty([refuse(null, TOO_DEEP)]);
+  if (isFarTooDeep(text)) return empty([refuse(null, TOO_DEEP)]);
+  const document = parseDocument(text, { lineCounter, prettyErrors: false, uniqueKeys: true });
   const complaints = [...document.errors, ...document.warnings];
   if (complaints.length > 0)
     return empty(complaints.map(({ pos: [offset], message }) => refuse(lineCounter.linePos(offset).line, `not valid YAML: ${explain(message)}`)));
@@ -48,16 +48,17 @@ export const readYaml = (text: string, file: string): YamlSource => {
 
 const TOO_DEEP = `groups and lists lie more than ${DEPTH_MAX} levels deep within each other`;
 
-/** Null: it goes deeper than the parser itself can follow. */
-const parseShallow = (text: string, lineCounter: LineCounter) => {
-  try {
-    const document = parseDocument(text, { lineCounter, prettyErrors: false, uniqueKeys: true });
-    // It tells so, or throws it: that depends on where it was.
-    return document.errors.some(({ message }) => message.includes('call stack')) ? null : document;
-  } catch (error) {
-    if (error instanceof RangeError) return null;
-    throw error;
+/**
+ * Whether it is sure to be too deep, before a document is made of it: that recurses, and the end of the stack can end the process. The parser
+ * keeps a list of what is open; the exact bound is applied to the values.
+ */
+const isFarTooDeep = (text: string): boolean => {
+  const parser = new Parser();
+  for (const lexeme of new Lexer().lex(text)) {
+    Array.from(parser.next(lexeme));
+    if (parser.stack.length > 2 * DEPTH_MAX) return true;
   }
+  return false;
 };
 
 const empty = (problems: readonly ConfigProblem[]): YamlSource => ({ values: {}, lines: new Map(), problems });
