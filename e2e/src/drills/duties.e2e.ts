@@ -102,7 +102,9 @@ describe('replicas with duties', () => {
     const writes = startClientWrites(present());
     const ids = await Promise.all([replica(1), replica(2)].map(async (one) => (await memberOf(one)).id));
     const asked = await Promise.allSettled(ids.map((id) => replica(0).tell('cluster.restartMember', { id })));
-    expect(asked.flatMap((one) => (one.status === 'rejected' ? [String(one.reason)] : []))).toContainEqual(expect.stringContaining('is starting or stopping'));
+    const refusals = asked.flatMap((one) => (one.status === 'rejected' ? [String(one.reason)] : []));
+    // By its last look the other one may have gone.
+    expect(refusals).toContainEqual(expect.stringMatching(/is not restarted.*(is starting or stopping|does not answer)/));
     expectSuccess('failover-safe', await replica(0).quorate(['cluster', 'reboot-safe', '--wait', '30s']));
     const etcdPid = replica(1).etcdPid();
     expect(await member('restart', replica(1).name, '--yes')).toContain('was restarted, and serves');
@@ -133,9 +135,9 @@ const slowness = {
   processor: async (pid: number, signal: AbortSignal) => {
     while (!signal.aborted) {
       process.kill(pid, 'SIGSTOP');
-      await sleep(350);
+      await sleep(300);
       process.kill(pid, 'SIGCONT');
-      await sleep(5);
+      await sleep(15);
     }
   },
   disk: async (pid: number, signal: AbortSignal) => {

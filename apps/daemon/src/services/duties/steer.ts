@@ -4,6 +4,7 @@ import type { Member } from '@quorate/core/cluster/member';
 import { reluctanceOf } from '@quorate/core/cluster/member-actions';
 import { restartingNow } from '@quorate/core/cluster/safety';
 import { isSlow, type Pace, planHandOver, SLOW_LOOKS, SLOW_REMEMBERED_MS } from '@quorate/core/cluster/steer-leadership';
+import { isAppError } from '@quorate/core/errors/app-error';
 import type { Here } from '../../here';
 import { runLoop } from '../../kit/loop';
 import type { FitnessMeter } from './fitness';
@@ -24,15 +25,19 @@ export const startSteering = (here: SteerHere, { fitness, handOver }: SteerGiven
   const steady = createSteadiness(here);
   const selfNow = () => observer.feed.get().members.find(({ isSelf }) => isSelf);
   const isReluctant = (self: Member | undefined): boolean => self !== undefined && reluctanceOf(self) > 0;
-  let leads = false;
+  /** What its etcd said last, while that was that it leads. */
+  let led: ReturnType<typeof observer.etcdStatus> = null;
+  /** One that is too slow to say so is taken to lead still, and to have written. */
+  const ask = (signal: AbortSignal) =>
+    here.etcd.status({ signal }).catch((error: unknown) => (led !== null && isAppError(error, 'TIMEOUT') ? { ...led, raftIndex: led.raftIndex + 1n } : null));
 
   const run = async (signal: AbortSignal): Promise<void> => {
     const self = selfNow();
     // The observer gives an etcd up that is very slow.
     const seen = isReluctant(self) ? null : observer.etcdStatus();
-    const status = seen ?? (isReluctant(self) || leads ? await here.etcd.status({ signal }).catch(() => null) : null);
-    leads = status !== null && status.leaderId === status.memberId;
-    if (self === undefined || status === null || !leads) {
+    const status = seen ?? (isReluctant(self) || led !== null ? await ask(signal) : null);
+    led = status !== null && status.leaderId === status.memberId ? status : null;
+    if (self === undefined || status === null || led === null) {
       paces.forget();
       return steady.forget();
     }
@@ -40,9 +45,9 @@ export const startSteering = (here: SteerHere, { fitness, handOver }: SteerGiven
     const measured = await paces.look({ members, raftIndex: status.raftIndex }, signal);
     const wish = planHandOver({ nowMs: clock.now(), self, members, duties: observer.duties(), preferredSteadyMs: steady.ofPreferred(members), ...measured });
     if (wish === null) return endOverdue(here, signal);
-    paces.forget();
     steady.forget();
     await handOver({ to: wish.to, reason: wish.reason }, signal);
+    paces.forget();
     if (wish.wasSlow) await here.stores.duties.change(async (duties) => ({ duties: withSlow(duties, self.name, clock.now()) }), signal);
   };
   runLoop({
@@ -72,7 +77,11 @@ const createPaces = ({ clock, config }: SteerHere, fitness: SteerGiven['fitness'
       const isDue = others.length > 0 && (raftIndex !== seenIndex || isDoubting());
       seenIndex = raftIndex;
       const startedAt = clock.monotonic();
-      const own = isDue ? await fitness.own(signal) : null;
+      const asLate = (error: unknown): Pace => {
+        if (!isAppError(error, 'TIMEOUT')) throw error;
+        return { fsyncMs: ownPaces.at(-1)?.fsyncMs ?? 0, answerMs: clock.monotonic() - startedAt };
+      };
+      const own = isDue ? await fitness.own(signal).catch(asLate) : null;
       tookMs = clock.monotonic() - startedAt;
       ownPaces = own !== null && isSlow(own, config.membership.slow_leader) ? [...ownPaces, own].slice(-SLOW_LOOKS) : [];
       const told = ownPaces.length === 0 ? [] : [...(await fitness.of(others, signal))];
