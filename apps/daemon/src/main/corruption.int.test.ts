@@ -117,7 +117,7 @@ describe('a value that changed on the disk of one member', () => {
     runs.set(victim, await victim.serve(part));
     await expect.poll(async () => (await marked())?.phase, { timeout: 20_000 }).toBe('ready');
     expect((await marked())?.id).not.toBe(before?.id);
-    expect((await status(at(0))).quorum).toMatchObject({ voters: 3, reachable: 3 });
+    await expect.poll(async () => (await status(at(0))).quorum, { timeout: 20_000 }).toMatchObject({ voters: 3, reachable: 3 });
     await expect.poll(async () => (await status(at(0))).conditions.map(({ code }) => code), { timeout: 20_000 }).not.toContain('MEMBER_CORRUPT');
   }, 120_000);
 });
