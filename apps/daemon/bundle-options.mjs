@@ -1,5 +1,6 @@
 /** How the executables are bundled, and what of their packages is left out or put off, so that an idle daemon does not hold it in memory. */
 
+import { readFile } from 'node:fs/promises';
 import { gzipSync } from 'node:zlib';
 import { build as bundle } from 'esbuild';
 
@@ -8,6 +9,31 @@ const englishOnly = {
   name: 'english-only',
   setup(build) {
     build.onLoad({ filter: /[\\/]zod[\\/]v4[\\/]locales[\\/]index\.js$/ }, () => ({ contents: "export { default as en } from './en.js';\n", loader: 'js' }));
+  },
+};
+
+/**
+ * A schema of zod takes more than a kilobyte and never changes, and half of ours are the same few: `z.string()`, `z.number().int().nullable()`. Calls
+ * without arguments give the one that was made before.
+ */
+const sharedSchemas = {
+  name: 'shared-schemas',
+  setup(build) {
+    build.onLoad({ filter: /[\\/]zod[\\/]v4[\\/]classic[\\/]external\.js$/ }, async ({ path }) => ({
+      contents: `${await readFile(path, 'utf8')}
+        import { boolean as newBoolean, number as newNumber, string as newString } from './schemas.js';
+        const once = (make) => {
+          let made;
+          return (...given) => (given.length > 0 ? make(...given) : (made ??= shared(make())));
+        };
+        const shared = (schema) => {
+          for (const name of ['int', 'positive', 'nonnegative', 'nullable', 'optional'])
+            if (name in schema) Object.defineProperty(schema, name, { value: once(schema[name].bind(schema)) });
+          return schema;
+        };
+        export const [boolean, number, string] = [newBoolean, newNumber, newString].map(once);`,
+      loader: 'js',
+    }));
   },
 };
 
@@ -105,6 +131,7 @@ export const bundleOptions = {
   ...sizes,
   plugins: [
     englishOnly,
+    sharedSchemas,
     // Makes certificates: once at the first start, then when a leaf is renewed or a replica joins.
     evaluateLate(['node-forge']),
     packed({

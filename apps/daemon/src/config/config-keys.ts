@@ -63,11 +63,13 @@ export const listConfigKeys = lazy((): { readonly keys: readonly ConfigKey[]; re
 /** Environment variable of a key: etcd.peer_url → QUORATE_ETCD__PEER_URL. */
 export const variableOf = (key: string): string => `QUORATE_${key.toUpperCase().replaceAll('.', '__')}`;
 
+const FallbackSchema = z.union([z.string(), z.number(), z.boolean()]).optional();
+
 const toConfigKey = (key: string, node: Node, isRequired: boolean): ConfigKey => ({
   key,
   type: typeOf(node),
   choices: isMap(node) ? node.additionalProperties.enum : node.enum,
-  fallback: z.union([z.string(), z.number(), z.boolean()]).optional().parse(node.default),
+  fallback: FallbackSchema.parse(node.default),
   description: node.description,
   isSecret: node.secret,
   isRequired,
