@@ -2,6 +2,7 @@ import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { SeveritySchema } from '@quorate/core/health/condition';
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client';
 import type { Clock } from '../../kit/clock';
+import { lazy } from '../../kit/lazy';
 import { type BackupFigures, registerBackupGauges } from './backup-gauges';
 import { createJobFigures, type JobFigures } from './job-figures';
 import { type QueueFigures, registerQueueGauges } from './queue-gauges';
@@ -31,7 +32,8 @@ export type ExpositionPorts = {
 /** What monitoring reads of this replica. Gauges are drawn from the picture of the cluster when they are asked for. */
 export const createExposition = (status: () => ClusterStatus, ports: ExpositionPorts): Exposition => {
   const registry = new Registry();
-  collectDefaultMetrics({ register: registry });
+  // To measure its event loop the process wakes a hundred times a second: not before somebody reads that.
+  const watchProcess = lazy(() => collectDefaultMetrics({ register: registry }));
   const writes = new Histogram({
     name: 'quorate_write_duration_seconds',
     help: 'Acknowledged transactions of this replica.',
@@ -88,7 +90,10 @@ export const createExposition = (status: () => ClusterStatus, ports: ExpositionP
     window: createWindowFigures(registry, ports.window),
     contentType: registry.contentType,
     noteWrite: (durationMs) => writes.observe(durationMs / 1_000),
-    text: () => registry.metrics(),
+    text: () => {
+      watchProcess();
+      return registry.metrics();
+    },
   };
 };
 
