@@ -1,16 +1,21 @@
+import { execFile } from 'node:child_process';
 import { access, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { ClusterStatusSchema, MemberListSchema } from '@quorate/core/api/cluster';
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { findEtcdTool } from '../etcd/testing/etcd-binary';
 import { startTcpProxy, type TcpProxy } from '../etcd/testing/tcp-proxy';
 import { requestJson } from '../kit/http-json';
 import { isProcessAlive } from '../kit/process-info';
 import { createClusterCa } from '../pki/ca';
 import { writeClusterCa } from '../pki/ca-files';
 import { createClusterKey, saveClusterKey } from '../pki/cluster-key';
+import { revocationFile } from '../pki/revocation-list';
 import { newJoinerState, writeJoinerState } from '../services/join/joiner-state';
+import { keys } from '../store/keys';
 import { createLocalReplica, type LocalReplica, type Run } from './testing/local-replica';
 
 const replicas: LocalReplica[] = [];
@@ -26,6 +31,12 @@ const members = async (replica: LocalReplica) => MemberListSchema.parse(await re
 const keyFileOf = (replica: LocalReplica): string => join(replica.dataDir, 'ca', 'cluster.key');
 const conditionsOf = async (replica: LocalReplica) => (await status(replica)).conditions.map(({ code }) => code);
 const etcdPid = async (replica: LocalReplica): Promise<number> => JSON.parse(await readFile(join(replica.dataDir, 'etcd.pid'), 'utf8')).pid as number;
+const etcdctlAt = ({ address, dataDir }: LocalReplica, ...args: readonly string[]) => {
+  const tls = Object.entries({ cacert: 'client-ca.crt', cert: 'client.crt', key: 'client.key' }).map(
+    ([flag, name]) => `--${flag}=${join(dataDir, 'pki', name)}`,
+  );
+  return promisify(execFile)(findEtcdTool('etcdctl'), [`--endpoints=https://${address}:2379`, ...tls, ...args], { env: {} });
+};
 const status = async (replica: LocalReplica) => ClusterStatusSchema.parse(await replica.call('query', 'cluster.status'));
 
 describe('a single replica', () => {
@@ -220,37 +231,64 @@ describe('a second replica', () => {
     await after.stop();
   });
 
-  it('is given its old data back when the cluster undoes the join, although its etcd ends before it has heard why', async () => {
-    // From here on the joiner is cut off, and its etcd is not.
+  /** Joins as far as a learner. From then on the joiner is cut off, and its etcd is not. */
+  const beginCutOff = async () => {
     const failpoint = (point: string) => {
       if (point === 'joiner:installed') wire.mute(true);
     };
     const run = second.start(await joinConfig(await mint()), { failpoint });
     const learner = async () => (await members(first)).find(({ role }) => role === 'learner');
     await expect.poll(async () => (await learner())?.phase, { timeout: 20_000 }).toBe('catching-up');
-    const pid = await etcdPid(second);
-    await first.call('mutation', 'cluster.removeMember', { id: (await learner())?.id });
-    // It is started once more, is told that it is no member, and ends for good.
+    return { run, id: (await learner())?.id ?? '', pid: await etcdPid(second) };
+  };
+  const etcdAfter = async (pid: number): Promise<number> => {
     let last = pid;
     const isNext = async () => {
       last = await etcdPid(second).catch(() => last);
       return last !== pid;
     };
     await expect.poll(isNext, { timeout: 20_000, interval: 5 }).toBe(true);
-    await expect.poll(() => isProcessAlive(last, null), { timeout: 20_000 }).toBe(false);
+    return last;
+  };
+  const expectOldData = async (run: Run, why: string): Promise<void> => {
     wire.cut();
     wire.mute(false);
     expect(await run.end).toBe('restart');
-    expect(run.joinFailures).toMatchObject([{ code: 'JOIN_UNDONE', message: expect.stringContaining('removed by') }]);
+    expect(run.joinFailures).toMatchObject([{ code: 'JOIN_UNDONE', message: expect.stringContaining(why) }]);
     expect(await sidecar()).toBe(false);
     const after = await second.serve();
     expect(await members(second)).toMatchObject([{ name: 'n1', role: 'voter' }]);
     await after.stop();
+    await expect.poll(async () => (await members(first)).length).toBe(1);
+  };
+
+  it('is given its old data back when its join is gone, although its etcd ends for good before it has heard of that', async () => {
+    const { run, id, pid } = await beginCutOff();
+    // Past the daemon, which would end the learner's certificates: whether its etcd is told before that is a race.
+    const etcdctl = (...args: readonly string[]) => etcdctlAt(first, ...args);
+    await etcdctl('member', 'remove', id);
+    // It is started once more, is told that it is no member, and ends for good.
+    const last = await etcdAfter(pid);
+    await expect.poll(() => isProcessAlive(last, null), { timeout: 20_000 }).toBe(false);
+    await etcdctl('del', '--prefix', keys.joins);
+    await etcdctl('del', keys.admission);
+    await expectOldData(run, 'no such join');
+  });
+
+  it('is given its old data back when the cluster undoes the join, although its etcd is refused before it can be told', async () => {
+    const { run, id, pid } = await beginCutOff();
+    const ended = () => readFile(revocationFile(join(first.dataDir, 'pki')), 'base64');
+    const before = await ended();
+    process.kill(pid, 'SIGSTOP');
+    await first.call('mutation', 'cluster.removeMember', { id });
+    await expect.poll(ended).not.toBe(before);
+    process.kill(pid, 'SIGKILL');
+    await etcdAfter(pid);
+    await expectOldData(run, 'removed by');
   });
 
   it('becomes a voter with CA key and cluster key, and keeps nothing of its token', async () => {
     const config = await joinConfig(await mint());
-    await expect.poll(async () => (await members(first)).length).toBe(1);
     const run = await second.serve(config);
     expect((await second.state())?.log).toEqual(expect.arrayContaining(['promoted to voter', 'CA key received', 'cluster key received', 'ready']));
     expect((await members(second)).map(({ name, role }) => [name, role])).toEqual([
