@@ -25,11 +25,11 @@ export type RestoreTarget = {
   /** For a database from a data directory, which carries no hash behind it, and for a snapshot whose hash the caller compares itself. */
   readonly skipHashCheck?: boolean;
 };
-export type Etcdutl = { readonly binary: string /** PATH. */; readonly path: string };
+export type Etcdutl = { readonly binary: string /** PATH. */; readonly path: string; readonly isBackground?: boolean };
 
 /** Throws SNAPSHOT_BROKEN when it refuses the file, NO_SPACE when the disk is full, ETCD_NOT_FOUND when it cannot be run, TIMEOUT, the signal's reason. */
 export const restoreSnapshot = async (etcdutl: Etcdutl, target: RestoreTarget, signal: AbortSignal): Promise<void> => {
-  const command = await endingWithUs({ file: etcdutl.binary, args: restoreArguments(target) }, { path: etcdutl.path, by: 'SIGKILL' });
+  const command = await endingWithUs({ file: etcdutl.binary, args: restoreArguments(target) }, { ...etcdutl, by: 'SIGKILL' });
   const result = await exec(command.file, command.args, { signal, timeoutMs: TIMEOUT_MS, env: { PATH: etcdutl.path } }).catch((error: unknown) => {
     if (error instanceof AppError && error.code === 'UNSUPPORTED')
       throw new AppError('ETCD_NOT_FOUND', { message: `${etcdutl.binary} cannot be run`, cause: error });

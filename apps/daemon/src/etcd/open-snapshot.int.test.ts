@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { mkdir, mkdtemp, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { getPriority, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { silentLogger } from '../kit/logger';
@@ -8,6 +8,7 @@ import { isProcessAlive } from '../kit/process-info';
 import { restoreSnapshot } from './etcdutl';
 import { createSnapshotOpener, type OpenerDeps, removeLeftOpen } from './open-snapshot';
 import { startPrivateEtcd } from './private-etcd';
+import type { OpenSnapshot } from './snapshot-api';
 import { findEtcdTool, testPath } from './testing/etcd-binary';
 import { etcdctl } from './testing/etcdctl';
 import { startTestEtcd, type TestEtcd } from './testing/start-test-etcd';
@@ -39,6 +40,19 @@ afterAll(async () => {
 });
 
 describe('opening a snapshot', () => {
+  it('gives way to whoever serves when it is done in the background, and only then', async () => {
+    const nicenessBy = async (open: OpenSnapshot): Promise<number> => {
+      const opened = await open(file, signal);
+      const [name = ''] = await leftOver();
+      const { pid } = JSON.parse(await readFile(join(directory, 'opened', name, 'etcd.pid'), 'utf8')) as { pid: number };
+      const niceness = getPriority(pid);
+      await opened.close();
+      return niceness;
+    };
+    expect(await nicenessBy(opener().openInBackground)).toBe(Math.min(19, getPriority() + 10));
+    expect(await nicenessBy(opener().openWhole)).toBe(getPriority());
+  });
+
   it('serves the data of the moment it was taken, over a socket, and leaves nothing', async () => {
     const opened = await opener().open(file, signal);
     const { kvs } = await opened.client.range({ prefix: '/k/', revision });

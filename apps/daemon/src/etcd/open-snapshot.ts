@@ -40,16 +40,19 @@ export type SnapshotOpener = {
   readonly open: OpenSnapshot;
   /** The same for a file whose footer was compared already: it is not read once more for that. */
   readonly openWhole: OpenSnapshot;
+  /** As `openWhole`, beside a replica that serves: its callers have the processor first. */
+  readonly openInBackground: OpenSnapshot;
 };
 
 export const createSnapshotOpener = (deps: OpenerDeps): SnapshotOpener => ({
   open: (file, signal) => openIn(deps, { file, skipHashCheck: false }, signal),
   openWhole: (file, signal) => openIn(deps, { file, skipHashCheck: true }, signal),
+  openInBackground: (file, signal) => openIn(deps, { file, skipHashCheck: true, isBackground: true }, signal),
 });
 
-type Opening = Pick<RestoreTarget, 'file' | 'skipHashCheck'>;
+type Opening = Pick<RestoreTarget, 'file' | 'skipHashCheck'> & { readonly isBackground?: boolean };
 
-const openIn = async (deps: OpenerDeps, { file, skipHashCheck }: Opening, signal: AbortSignal): Promise<OpenedSnapshot> => {
+const openIn = async (deps: OpenerDeps, { file, skipHashCheck, isBackground = false }: Opening, signal: AbortSignal): Promise<OpenedSnapshot> => {
   signal.throwIfAborted();
   const tools = await deps.tools();
   await mkdir(deps.directory, { recursive: true, mode: 0o700 });
@@ -59,12 +62,12 @@ const openIn = async (deps: OpenerDeps, { file, skipHashCheck }: Opening, signal
   const dataDir = join(directory, 'etcd');
   try {
     const startedAt = performance.now();
-    const etcdutl: Etcdutl = { binary: tools.etcdutl, path: deps.path };
+    const etcdutl: Etcdutl = { binary: tools.etcdutl, path: deps.path, isBackground };
     // Of its own kind: nothing ever joins it.
     const alone = { name: NAME, peerUrl: 'http://localhost:2380', clusterToken: `opened-${randomBytes(8).toString('hex')}` };
     const target = { file, dataDir, skipHashCheck, ...alone };
     await makeServable({ dataDir, file, binary: tools.etcd }, () => restoreStored({ ...deps, etcdutl }, target, signal));
-    const here = { dataDir, directory, name: NAME, isThrownAway: true };
+    const here = { dataDir, directory, name: NAME, isThrownAway: true, isBackground };
     const etcd = await startPrivateEtcd({ binary: tools.etcd, path: deps.path, ...here, logger: deps.logger }, signal);
     const restoreMs = performance.now() - startedAt;
     let closed: Promise<void> | null = null;

@@ -34,6 +34,8 @@ export type PrivateEtcdOptions = {
   readonly forceNewCluster?: boolean;
   /** Nobody goes on with the data: etcd waits for no disk. */
   readonly isThrownAway?: boolean;
+  /** Whoever serves has the processor first. */
+  readonly isBackground?: boolean;
 };
 
 export type PrivateEtcd = {
@@ -51,8 +53,8 @@ export const startPrivateEtcd = async (options: PrivateEtcdOptions, signal: Abor
     if (sockets !== options.directory) await rm(sockets, { recursive: true, force: true }).catch(() => undefined);
   };
   try {
-    const { binary, path, dataDir, logger } = options;
-    const process = await runEtcd({ binary, path, dataDir, logger, signal: ending.signal, args: privateArguments(options), cwd: sockets });
+    const { binary, path, dataDir, logger, isBackground } = options;
+    const process = await runEtcd({ binary, path, dataDir, logger, isBackground, signal: ending.signal, args: privateArguments(options), cwd: sockets });
     const stop: PrivateEtcd['stop'] = async ({ isKept } = { isKept: false }) => {
       client.close();
       await process.stop(isKept ? {} : { graceMs: 0 });

@@ -44,6 +44,7 @@ export type RunEtcdOptions = Omit<StartEtcdOptions, 'flags'> & {
   readonly args: readonly string[];
   /** Where it runs; default: where this process does. */
   readonly cwd?: string;
+  readonly isBackground?: boolean | undefined;
 };
 
 /**
@@ -61,7 +62,7 @@ export const runEtcd = async (options: RunEtcdOptions): Promise<EtcdProcess> => 
   if (orphan.kind === 'ended') logger.warn({ etcdPid: orphan.pid }, 'ended an etcd that an earlier run left behind');
   signal.throwIfAborted();
 
-  const command = await endingWithUs({ file: binary, args: options.args }, { path: options.path, by: 'SIGTERM' });
+  const command = await endingWithUs({ file: binary, args: options.args }, { path: options.path, by: 'SIGTERM', isBackground: options.isBackground });
   const proxy = options.relay ? { HTTPS_PROXY: options.relay.url, NO_PROXY: options.relay.direct.join(',') } : {};
   const env: Record<string, string | undefined> = { PATH: options.path, ...proxy };
   const child = spawn(command.file, command.args, {

@@ -150,7 +150,7 @@ const createVerify = (here: BackupHere) => {
   const cleaned = removeOpened({ paths: here.paths, logger });
   const replica = here.self().name;
   const look = runLoop({ name: 'broken snapshots', everyMs: LOOK_MS.max, signal: here.signal, logger, run: here.brokenSnapshots.look });
-  const { openWhole: open, keys } = here.snapshots;
+  const { openInBackground: open, keys } = here.snapshots;
   const deps = {
     get dir() {
       return here.backupPolicy.now().dir;

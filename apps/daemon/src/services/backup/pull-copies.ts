@@ -4,13 +4,14 @@
  */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { performance } from 'node:perf_hooks';
 import type { Snapshot } from '@quorate/core/api/backups';
 import { type CopySource, planCopies } from '@quorate/core/backup/plan-copies';
 import type { Retention } from '@quorate/core/backup/retention';
 import { manifestNameOf } from '@quorate/core/backup/snapshot-name';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import { writeFileAtomic } from '../../kit/atomic-file';
-import type { Clock } from '../../kit/clock';
+import { type Clock, systemClock } from '../../kit/clock';
 import type { Logger } from '../../kit/logger';
 import { createRateLimit } from '../../kit/rate-limit';
 import type { BackupsStore } from '../../store/backups-store';
@@ -60,8 +61,10 @@ export const pullOne = async (deps: PullDeps, source: CopySource, signal: AbortS
   await roomIn(dir, source.sizeBytes);
   const temporary = join(dir, temporaryNameOf(source.name, replica));
   const limit = createRateLimit(deps.bytesPerSecond, deps.clock);
+  const rest = createRest(signal);
   try {
-    const file = await writeSnapshotFile(temporary, deps.fetch(source.from, source.name, signal), (bytes) => limit(bytes, signal));
+    const pace = async (bytes: number): Promise<void> => void (await Promise.all([limit(bytes, signal), rest()]));
+    const file = await writeSnapshotFile(temporary, deps.fetch(source.from, source.name, signal), pace);
     if (file.sha256 !== source.sha256)
       throw new AppError('SNAPSHOT_BROKEN', {
         message: `what ${source.from} sent for ${source.name} is not the file that was taken: its SHA-256 differs`,
@@ -74,6 +77,22 @@ export const pullOne = async (deps: PullDeps, source: CopySource, signal: AbortS
     // It belongs to this replica alone, and is gone already where all went well.
     await rm(temporary, { force: true }).catch(() => undefined);
   }
+};
+
+const REST_MS = { least: 5, most: 50 };
+
+/**
+ * Over a quick network a copy would take all that this process has, and callers would wait behind it. So it rests as long as the process has been at work since
+ * its last rest: next to nothing where the network is what it waits for.
+ */
+const createRest = (signal: AbortSignal): (() => Promise<void>) => {
+  let since = performance.eventLoopUtilization();
+  return async () => {
+    const { active } = performance.eventLoopUtilization(since);
+    if (active < REST_MS.least) return;
+    await systemClock.sleep(Math.min(active, REST_MS.most), signal);
+    since = performance.eventLoopUtilization();
+  };
 };
 
 /** Gives the file its name, unless somebody has deleted the snapshot meanwhile. */

@@ -75,9 +75,12 @@ export const openForPeer = async (dir: string, name: string): Promise<{ readonly
   throw new AppError('NOT_FOUND', { message: `this replica has no copy of ${name}`, data: { name } });
 };
 
+/** Each costs a turn of this process and one of a thread. */
+const PIECE_BYTES = 512 * 1024;
+
 /** As it lies on the disk now; a later deletion does not end a stream that has begun. */
 const openHere = (dir: string, { name, sizeBytes }: SnapshotOnDisk, range: ByteRange | null): Readable =>
-  createReadStream(join(dir, name), range === null ? { end: sizeBytes - 1 } : { start: range.first, end: Math.min(range.last, sizeBytes - 1) });
+  createReadStream(join(dir, name), { start: range?.first ?? 0, end: Math.min(range?.last ?? sizeBytes, sizeBytes - 1), highWaterMark: PIECE_BYTES });
 
 type Source = { readonly sizeBytes: number; readonly manifest: Manifest | null; readonly open: (range: ByteRange | null) => Readable };
 
