@@ -30,6 +30,7 @@ export const etcdUpgrade = partInTurn({
       await fillDatabase(cluster.replica(0), MEGABYTES);
       const way = VERSIONS.map((version) => path.join(otherEtcd(version).dir, 'etcd'));
       const writes = startClientWrites(cluster);
+      await writes.warmUp();
       const startedAt = performance.now();
       expectSuccess('upgrade start', await cluster.replica(1).quorate(['upgrade', 'start', '--etcd', ...way, '--yes', '--no-wait', '--json']));
       const steps: { readonly atMs: number; readonly now: string | null }[] = [];

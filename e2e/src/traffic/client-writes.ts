@@ -3,8 +3,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { createQuorateClient } from '@quorate/core/client/quorate-client';
 import type { AppRouter } from '@quorate/daemon/router';
 import type { Cluster } from '../harness/cluster';
+import { waitFor } from '../harness/wait-for';
 
 export type ClientWrites = {
+  /** Resolves when each writer has had an answer, and forgets those: a client's first call loads its code and makes its connection. */
+  readonly warmUp: () => Promise<void>;
   /** Ends the writing. A stall is the time from sending a write to its acknowledgement, repeats at other replicas included: milliseconds, with when it ended. */
   readonly stop: () => Promise<{ readonly acknowledged: number; readonly failed: readonly string[]; readonly longestStalls: readonly Stall[] }>;
 };
@@ -19,7 +22,7 @@ export const startClientWrites = ({ replicas, adminToken }: Pick<Cluster, 'repli
   const ending = new AbortController();
   const failed: string[] = [];
   const stalls: Stall[] = [];
-  const startedAt = performance.now();
+  let startedAt = performance.now();
   const urls = replicas.map(({ publicUrl }) => publicUrl);
   const writers = replicas.map(async ({ name, publicUrl }) => {
     const endpoints = [publicUrl, ...urls.filter((url) => url !== publicUrl)];
@@ -37,6 +40,11 @@ export const startClientWrites = ({ replicas, adminToken }: Pick<Cluster, 'repli
     }
   });
   return {
+    warmUp: async () => {
+      await waitFor(() => new Set(stalls.map(({ writer }) => writer)).size === replicas.length, { timeoutMs: 30_000, what: 'an answer to each writer' });
+      stalls.length = 0;
+      startedAt = performance.now();
+    },
     stop: async () => {
       ending.abort();
       await Promise.all(writers);
