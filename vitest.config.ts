@@ -13,8 +13,14 @@ const waits = { poll: { timeout: 15_000 } };
 /** Room for young objects, in MiB. By default they are collected so often that it takes an eighth of the processor time of all tests. */
 const execArgv = ['--max-semi-space-size=64'];
 
+/** Tests reach nothing outside. Where a machine names certificates of its own, every Node.js that a test starts would read them all first: 60 ms each time. */
+const env = { NODE_EXTRA_CA_CERTS: '' };
+
 /** Their steps say themselves how long they may take. */
-const wholeClusters = { execArgv, expect: waits, testTimeout: 5 * minuteMs, hookTimeout: 5 * minuteMs, teardownTimeout: minuteMs };
+const wholeClusters = { env, execArgv, expect: waits, testTimeout: 5 * minuteMs, hookTimeout: 5 * minuteMs, teardownTimeout: minuteMs };
+
+/** Two leave a sixth of two processors unused, while they wait for elections and leases. A number of workers of its own needs a group of its own. */
+const threeAtOnce = { maxWorkers: 3, sequence: { groupOrder: 2 } };
 
 const STORY = ['e2e/src/story/*.e2e.ts'];
 
@@ -58,12 +64,13 @@ export default defineConfig({
         resolve: { alias },
         test: {
           name: 'int',
+          env,
           execArgv,
           expect: waits,
           include: ['**/*.int.test.ts'],
           exclude: never,
           isolate: false,
-          // Some wait for leases and elections as long as they work, most hardly at all. A number of workers of its own needs a group of its own.
+          // Some wait for leases and elections as long as they work, most hardly at all.
           maxWorkers: 4,
           sequence: { groupOrder: 1 },
           testTimeout: minuteMs,
@@ -87,10 +94,20 @@ export default defineConfig({
       },
       { test: { ...wholeClusters, name: 'story', include: STORY, exclude: never } },
       // What another version of etcd could break, side by side.
-      { test: { ...wholeClusters, name: 'versions', include: [...STORY, 'apps/daemon/src/etcd/**/*.int.test.ts'], exclude: never, isolate: false } },
       {
         test: {
           ...wholeClusters,
+          ...threeAtOnce,
+          name: 'versions',
+          include: [...STORY, 'apps/daemon/src/etcd/**/*.int.test.ts'],
+          exclude: never,
+          isolate: false,
+        },
+      },
+      {
+        test: {
+          ...wholeClusters,
+          ...threeAtOnce,
           name: 'drills',
           include: ['**/*.e2e.ts', '**/*.drill.test.ts'],
           exclude: [...never, 'e2e/src/story/**'],
