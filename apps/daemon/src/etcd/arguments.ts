@@ -73,6 +73,8 @@ const named = ({ version, comparesFirst = true, maxLearners = null }: EtcdFlags)
     // etcd would compare a peer's certificate with the source address of its connection, which behind NAT or on loopback is another. CA and name decide
     // who is a peer; an address proves nothing.
     `--${isOld ? 'experimental-' : ''}peer-skip-client-san-verification=true`,
+    // On both ports: nobody but other members and this daemon ever speaks to it. The flag came with 3.5.8.
+    ...(/^3\.5\.[0-7]\b/.test(version) ? [] : ['--tls-min-version=TLS1.3']),
     ...(isOld || maxLearners === null ? [] : [`--max-learners=${maxLearners}`]),
   ];
 };
