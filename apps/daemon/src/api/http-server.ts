@@ -71,6 +71,7 @@ export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpSer
       ),
       isLocal: false,
       ownAddress: ownAddressOf(request),
+      pageOrigin: request.headers.origin,
       agent: originOf(request).agent,
       requestId: request.id,
       idempotencyKey: idempotencyKeyOf(request),

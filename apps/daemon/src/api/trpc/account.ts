@@ -12,6 +12,7 @@ import {
 } from '@quorate/core/api/access';
 import { OidcFinishInputSchema, OidcStartOutputSchema } from '@quorate/core/api/session';
 import { z } from 'zod';
+import { callbackOf } from './callback';
 import { t } from './init';
 import { changeOf, selfProcedure } from './procedures';
 
@@ -76,7 +77,7 @@ const beginIdentityLink = selfProcedure
   })
   .input(IdentityLinkInputSchema.strict())
   .output(OidcStartOutputSchema)
-  .mutation(({ ctx, input, signal }) => ctx.services.account.beginIdentityLink({ ...input, callbackUrl: `${ctx.ownAddress}/sign-in` }, changeOf(ctx, signal)));
+  .mutation(({ ctx, input, signal }) => ctx.services.account.beginIdentityLink({ ...input, callbackUrl: callbackOf(ctx) }, changeOf(ctx, signal)));
 
 const confirmIdentityLink = selfProcedure
   .meta({

@@ -34,6 +34,8 @@ export type ApiContext = {
   readonly isLocal: boolean;
   /** What the caller reached this listener by: "https://n1.example:8080", or below the path of a proxy, "https://example.net/quorate". */
   readonly ownAddress: string;
+  /** Of the page that calls, as its browser says. */
+  readonly pageOrigin?: string | undefined;
   /** Its User-Agent; empty without one. */
   readonly agent: string;
   readonly requestId: string;

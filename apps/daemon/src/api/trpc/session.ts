@@ -15,6 +15,7 @@ import {
 import { z } from 'zod';
 import type { Origin } from '../../services/access/actor';
 import type { SignedIn } from '../../services/access/session-maker';
+import { callbackOf } from './callback';
 import { type ApiContext, t } from './init';
 import { openProcedure, selfProcedure } from './procedures';
 
@@ -100,9 +101,7 @@ const oidcStart = openProcedure
   })
   .input(OidcStartInputSchema.strict())
   .output(OidcStartOutputSchema)
-  .mutation(({ ctx, input, signal }) =>
-    ctx.services.session.oidcStart({ returnTo: input.returnTo, callbackUrl: `${ctx.ownAddress}/sign-in` }, signal ?? ctx.closing),
-  );
+  .mutation(({ ctx, input, signal }) => ctx.services.session.oidcStart({ returnTo: input.returnTo, callbackUrl: callbackOf(ctx) }, signal ?? ctx.closing));
 
 const oidcFinish = openProcedure
   .meta({
