@@ -40,7 +40,9 @@ describe('what the documents name', () => {
     const routes = [...(documents.get('docs/reference/access.md') ?? '').matchAll(/`[A-Z]+ \/v1\/([^`]+)`/g)].map(([, route]) => route.split('/'));
     const isThere = (address) => {
       const parts = address.split(' in ')[0].split('/');
-      return routes.some((route) => parts.every((part, index) => route[index]?.startsWith('{') || route[index] === part));
+      // A key holds slashes itself.
+      const fits = (route, part, index) => (index >= route.length ? route.at(-1) === '{key}' : route[index].startsWith('{') || route[index] === part);
+      return routes.some((route) => parts.every((part, index) => fits(route, part, index)));
     };
     expect(routes.length).toBeGreaterThan(50);
     expect(named(/\/v1\/([a-z][^\s`"'|)?,;:*…]*)/g).filter((address) => !isThere(address))).toEqual([]);

@@ -1,4 +1,4 @@
-/** What an operator does about members and alerts, on the page. */
+/** What an operator does about members, alerts, keys and hosts, on the page. */
 import type { Page } from '@playwright/test';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { takePicture } from '../harness/browser';
@@ -44,6 +44,14 @@ describe.runIf(hasBrowser)('caring for the cluster', () => {
     played.replica().setAway();
   });
 
+  it('shows who holds the address of the cluster', async () => {
+    await goAfresh(page, '/members');
+    played.replica().tell({ virtual: { addresses: ['10.0.0.100', 'fd00::100'], active: 'quorate-1', problem: null } });
+    await expectPage(page.getByRole('button', { name: 'quorate-1', exact: true }).locator('..')).toContainText('Holds 10.0.0.100');
+    await takePicture(page, 'member-active');
+    played.replica().tell({ virtual: null });
+  });
+
   it('makes a channel, shows its secret once, and tells what became of a test', async () => {
     await goAfresh(page, '/alerts');
     await press('New channel');
@@ -62,5 +70,44 @@ describe.runIf(hasBrowser)('caring for the cluster', () => {
     await expectPage(page.getByRole('list', { name: 'Muted' }).getByRole('listitem')).toHaveCount(1);
     expect(await page.locator('main').textContent()).not.toMatch(/xyzzy|made-up-secret/);
     await takePicture(page, 'alerts-tested');
+  });
+
+  it('makes a key, never over one that is there, finds it and deletes it; and still shows the others without a quorum', async () => {
+    await goAfresh(page, '/keys');
+    await press('New key');
+    await page.getByLabel('Key', { exact: true }).fill('db/main/master');
+    await page.getByLabel('Value', { exact: true }).fill('10.0.0.9');
+    await press('Save key');
+    await expectPage(page.getByText('The key was not saved')).toBeVisible();
+    await page.getByLabel('Key', { exact: true }).fill('mail/relay');
+    await press('Save key');
+    await page.getByLabel('Begins with').fill('mail');
+    await expectPage(page.getByRole('rowheader')).toHaveText(['mail/relay']);
+    await press('Delete mail/relay…');
+    await page.getByLabel(/to confirm/).fill('mail/relay');
+    await press('Delete key');
+    await expectPage(page.getByText('No key begins with mail')).toBeVisible();
+    played.replica().setAway('quorate-1', 'quorate-2');
+    await page.getByLabel('Begins with').fill('db/');
+    await expectPage(page.getByText('They may be some 40 s old.')).toBeVisible();
+    await expectPage(page.getByRole('rowheader')).toHaveCount(2);
+    await takePicture(page, 'keys-unconfirmed');
+    played.replica().setAway();
+  });
+
+  it('narrows the log of another replica, keeps its lines when it dies, and saves a bundle', async () => {
+    await goAfresh(page, '/diagnostics');
+    await page.getByLabel('Replica', { exact: true }).selectOption('quorate-1');
+    await page.getByLabel('Level').selectOption('Warnings and errors');
+    const lines = page.getByRole('list', { name: 'Log of quorate-1' }).getByRole('listitem');
+    await expectPage(lines).toHaveText([/etcd ended unexpectedly/, /could not be pulled/]);
+    played.replica().setAway('quorate-1');
+    await expectPage(page.getByRole('cell', { name: /^quorate-1 does not answer/ })).toBeVisible();
+    await expectPage(page.getByText(/On its host: journalctl/)).toBeVisible();
+    await expectPage(lines).toHaveCount(2);
+    await takePicture(page, 'diagnostics-away');
+    const [download] = await Promise.all([page.waitForEvent('download'), press('Save a debug bundle')]);
+    expect(download.suggestedFilename()).toMatch(/^quorate-debug-\d{8}T\d{6}Z\.json$/);
+    played.replica().setAway();
   });
 });

@@ -52,6 +52,8 @@ afterEach(async () => {
 const seen: unknown[] = [];
 const port = (part: Partial<ReplicaPort> = {}): ReplicaPort => ({
   givenProgram: async () => Buffer.alloc(0),
+  log: () => ({ lines: [], cursor: '', hasGap: false }),
+  vitals: () => Promise.reject(new Error('unused')),
   fitness: () => Promise.reject(new Error('unused')),
   releaseActive: () => Promise.reject(new Error('unused')),
   restart: () => Promise.reject(new Error('unused')),

@@ -4,10 +4,12 @@
  * TLS asks for a client certificate but does not insist, because a joiner has none yet. So each route says who may ask (`replica-access.ts`), which is checked
  * anew for every request. Nothing else is served.
  */
+
 import { constants } from 'node:crypto';
 import { SnapshotNameSchema } from '@quorate/core/api/backups';
 import { CA_SUCCESSOR_PATH, CaSuccessorInputSchema, CaSuccessorOutputSchema } from '@quorate/core/api/ca-rotation';
 import { OwnCertificatesSchema } from '@quorate/core/api/certificates';
+import { LogQuerySchema, ReadLogOutputSchema, VitalsSchema } from '@quorate/core/api/diagnostics';
 import { RestartRequestSchema, SafetySchema } from '@quorate/core/api/duties';
 import { FitnessSchema } from '@quorate/core/cluster/safety';
 import { WhereaboutsAnswerSchema, WhereaboutsSchema } from '@quorate/core/cluster/whereabouts';
@@ -159,6 +161,12 @@ const addPeerRoutes = (fastify: FastifyInstance, deps: Serving): void => {
   });
   fastify.get('/v1/replica/fitness', FOR_MEMBERS, async (_request, reply) => {
     return reply.send(answerOf(FitnessSchema, await portOf(deps).fitness(requestSignal(reply))));
+  });
+  fastify.post('/v1/replica/vitals', FOR_MEMBERS, async (_request, reply) => {
+    return reply.send(answerOf(VitalsSchema, await portOf(deps).vitals(requestSignal(reply))));
+  });
+  fastify.post('/v1/replica/log', FOR_MEMBERS, async (request, reply) => {
+    return reply.send(answerOf(ReadLogOutputSchema, portOf(deps).log(LogQuerySchema.parse(request.body))));
   });
   fastify.post('/v1/replica/release', FOR_MEMBERS, async (request, reply) => {
     return reply.send(await portOf(deps).releaseActive(peerOf(request, deps), requestSignal(reply)));

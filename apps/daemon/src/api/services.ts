@@ -19,6 +19,7 @@ import type { Browse } from '../services/browse/browse';
 import type { CertsRoom } from '../services/certs/open';
 import type { RecoveryKits } from '../services/certs/recovery-kit';
 import type { CorruptionRoom } from '../services/corruption/open';
+import type { DiagnosticsRoom } from '../services/diagnostics/open';
 import type { DutiesRoom } from '../services/duties/open';
 import type { EventLog } from '../services/events/event-log';
 import type { Health } from '../services/health/check-health';
@@ -29,6 +30,7 @@ import type { HostJoin } from '../services/join/host-join';
 import type { JoinRoom } from '../services/join/open';
 import type { PullIn } from '../services/join/pull-in';
 import type { JoinTokens } from '../services/join/tokens';
+import type { KvRoom } from '../services/kv/open';
 import type { MaintenanceRoom } from '../services/maintenance/open';
 import type { MembershipRoom } from '../services/membership/open';
 import type { Rejoins } from '../services/membership/rejoins';
@@ -56,6 +58,7 @@ export type ApiServices = AccessPorts & {
   readonly cluster: ClusterPort;
   readonly clusterKey: Pick<CertsRoom['clusterKey'], 'rotation' | 'start'>;
   readonly database: Pick<MaintenanceRoom, 'reclaim' | 'reclaimState' | 'untilRoom' | 'usage'>;
+  readonly diagnostics: Pick<DiagnosticsRoom, 'hosts' | 'log'>;
   readonly duties: Pick<DutiesRoom, 'beginMaintenance' | 'endMaintenance' | 'failoverSafe' | 'rebootSafe' | 'restartMember' | 'setMember'>;
   readonly events: Pick<EventLog, 'list'> & {
     /** The newest events, or those behind `lastEventId`, then each further one, until the signal aborts. */
@@ -65,6 +68,9 @@ export type ApiServices = AccessPorts & {
   /** This replica as a host that another cluster asks to join it. */
   readonly host: HostJoin;
   readonly jobs: JobsService;
+  readonly kv: KvRoom;
+  /** How old a read from this replica alone may be now; null: not known. */
+  readonly maxAgeMs: () => number | null;
   /** Figures over time, from the memory of this replica. */
   readonly metrics: {
     readonly history: (span: '30m' | '24h') => MetricsOutput;
@@ -116,6 +122,7 @@ export type ReplicaPort = JoinRoom['peers'] & {
   readonly givenProgram: Upgrades['givenProgram'];
   readonly handOver: MembershipRoom['handOver'];
   readonly hash: CorruptionRoom['peers']['hash'];
+  readonly log: DiagnosticsRoom['ownLog'];
   readonly programs: Upgrades['programs'];
   readonly rebuild: CorruptionRoom['peers']['rebuild'];
   readonly rejoin: Rejoins['ask'];
@@ -124,6 +131,7 @@ export type ReplicaPort = JoinRoom['peers'] & {
   readonly rotationKey: CertsRoom['ca']['keyFor'];
   /** A snapshot that lies on this replica, for one that pulls a copy. Throws NOT_FOUND. */
   readonly snapshot: (name: string) => ReturnType<typeof openForPeer>;
+  readonly vitals: DiagnosticsRoom['ownVitals'];
   readonly whereabouts: AddressesRoom['hear'];
 };
 /** What replicas ask of each other about a restore of the whole cluster. */

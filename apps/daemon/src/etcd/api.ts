@@ -2,6 +2,7 @@
  * What the rest of the daemon may ask of etcd. Implemented by `client.ts`; consumers take the narrow `Pick` they need.
  * Keys are strings (ours are ASCII), values bytes. Revisions and ids are bigint: they exceed 2^53.
  */
+import type { LogTail } from '../kit/log-tail';
 
 export type KeyValue = {
   readonly key: string;
@@ -189,6 +190,8 @@ export type EtcdProcess = {
   readonly stop: (options?: { readonly graceMs?: number }) => Promise<EtcdExit>;
   /** Newest log lines, oldest first, made readable (the zap JSON reduced to "level message key=value"). */
   readonly lastLines: () => readonly string[];
+  /** The end of its log, as it wrote it. */
+  readonly tail?: LogTail;
   /** Highest raft index that the log proves to be applied ("applied snapshot"), before the client port opens; null if none. */
   readonly appliedIndexSeen: () => bigint | null;
 };

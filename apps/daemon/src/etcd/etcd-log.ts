@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { createLogTail, type LogTail } from '../kit/log-tail';
 import type { Logger } from '../kit/logger';
 
 /** A member that ends writes some hundred lines while it stops; why it stops stands before them. */
@@ -11,6 +12,8 @@ export type EtcdLog = {
   /** The newest lines, oldest first, readable. */
   readonly lastLines: () => readonly string[];
   readonly appliedIndexSeen: () => bigint | null;
+  /** The newest lines as etcd wrote them. */
+  readonly tail: LogTail;
 };
 
 /** Listens to one etcd: keeps its last words, and what they prove about its progress. */
@@ -18,12 +21,15 @@ export const createEtcdLog = (deps: { readonly logger: Pick<Logger, 'debug' | 'w
   const kept: string[] = [];
   let applied: bigint | null = null;
   let inTrace = false;
+  const tail = createLogTail();
   return Object.freeze({
+    tail,
     add: (text: string) => {
       const line = parseZapLine(text);
       // The stack of a Go panic would push out the line that says what happened.
       inTrace = line.level === 'raw' && (inTrace || GO_STACK.test(text));
       if (inTrace) return deps.logger.debug({ line: text }, 'etcd prints its stack');
+      tail.add(text, line.level !== 'info' && line.level !== 'debug');
       kept.push(readableLine(line));
       if (kept.length > KEPT_LINES) kept.shift();
       applied = highest(applied, appliedIndexOf(line));

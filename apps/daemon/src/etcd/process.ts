@@ -146,5 +146,13 @@ const createHandle = (running: Running, signal: AbortSignal): EtcdProcess => {
   if (signal.aborted) onAbort();
   else signal.addEventListener('abort', onAbort, { once: true });
 
-  return Object.freeze({ pid: running.pid, dataDir: running.dataDir, exited, stop, lastLines: log.lastLines, appliedIndexSeen: log.appliedIndexSeen });
+  return Object.freeze({
+    pid: running.pid,
+    dataDir: running.dataDir,
+    exited,
+    stop,
+    lastLines: log.lastLines,
+    tail: log.tail,
+    appliedIndexSeen: log.appliedIndexSeen,
+  });
 };

@@ -1,4 +1,5 @@
 import pino from 'pino';
+import type { LogTail } from './log-tail';
 import { redact } from './redact';
 
 export type LogFields = Readonly<Record<string, unknown>>;
@@ -23,13 +24,21 @@ export type LoggerOptions = {
   readonly stream?: 'stdout' | 'stderr' | { readonly write: (line: string) => void };
   /** Puts the priority of sd-daemon(3) before each line, so that "journalctl -p err" finds errors. */
   readonly forJournal?: boolean;
+  /** Is given each line as well. */
+  readonly tail?: Pick<LogTail, 'add'>;
 };
 
 /** JSON lines: level as a word, time in ISO 8601, errors (any field, by habit `err`) with all causes, secrets redacted by name. */
 export const createLogger = (options: LoggerOptions): Logger => {
   const { stream = 'stdout' } = options;
   const plain = typeof stream === 'string' ? pino.destination({ fd: stream === 'stdout' ? 1 : 2, sync: true }) : stream;
-  const destination = options.forJournal === true ? withPriority(plain) : plain;
+  const marked = options.forJournal === true ? withPriority(plain) : plain;
+  const destination = {
+    write: (line: string): void => {
+      marked.write(line);
+      options.tail?.add(line, /^\{"level":"(?:warn|error)"/.test(line));
+    },
+  };
   const base = pino(
     {
       level: options.level,

@@ -6,6 +6,12 @@ const PRIVATE_KEY = /-----BEGIN [A-Z ]*PRIVATE KEY-----/;
 const REDACTED = '[redacted]';
 const MAX_DEPTH = 8;
 
+/** Tokens, invitations and private keys. */
+const SECRET_FORMS = /\bqr[tis]\w*[_.][A-Za-z0-9_.-]{8,}|-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*/g;
+
+/** The text without what is a secret by its form, wherever that stands in it. */
+export const withoutSecretForms = (text: string): string => text.replaceAll(SECRET_FORMS, REDACTED);
+
 /** A copy fit for the log: secrets replaced, errors spelled out with their chain of causes, bigint as text, cycles and depth bounded. */
 export const redact = (value: unknown, depth = 0): unknown => {
   if (typeof value === 'bigint') return value.toString();

@@ -11,6 +11,7 @@ import { createWriteWindow } from '../services/pressure/write-window';
 import type { PreparedMember } from '../services/supervisor/prepare-member';
 import { createCaStore } from '../store/ca-store';
 import { readQueues, sumClasses } from '../store/jobs-read-store';
+import { noteConfirmed } from '../store/local-reads';
 
 type Looks = {
   readonly status: () => ClusterStatus;
@@ -20,7 +21,8 @@ type Looks = {
 
 /** The client of this member's etcd, each write of it timed, and what comes of that. `looks` is asked later, when the observer stands. */
 export const openMeasured = ({ client }: Pick<PreparedMember, 'client'>, options: { closer: Closer; windowMax: number; quotaBytes: number }, looks: Looks) => {
-  const etcd = timeWrites(createEtcdClient(client), systemClock, (durationMs) => {
+  const { etcd: reading, maxAgeMs } = noteConfirmed(createEtcdClient(client), systemClock);
+  const etcd = timeWrites(reading, systemClock, (durationMs) => {
     recorder.noteWrite(durationMs);
     exposition.noteWrite(durationMs);
   });
@@ -47,5 +49,13 @@ export const openMeasured = ({ client }: Pick<PreparedMember, 'client'>, options
     takeJobs: exposition.jobs.take,
     quotaBytes: options.quotaBytes,
   });
-  return { /** What services take for now. */ clock: createClusterClock(systemClock), etcd, exposition, readMetrics: metrics.read, writeWindow, recorder };
+  return {
+    /** What services take for now. */ clock: createClusterClock(systemClock),
+    etcd,
+    exposition,
+    maxAgeMs,
+    readMetrics: metrics.read,
+    writeWindow,
+    recorder,
+  };
 };

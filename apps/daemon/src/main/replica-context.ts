@@ -112,7 +112,9 @@ export const createReplicaContext = (options: RunOptions, given: Given) => {
     fullInMs: recorder.fullInMs,
     jobNotes: exposition.jobs,
     keeperState: given.keeperState,
+    logTail: options.logTail ?? null,
     readMetrics: measured.readMetrics,
+    maxAgeMs: measured.maxAgeMs,
     recorder,
     report: given.runLog.step,
     /** Everything of the start is done. */

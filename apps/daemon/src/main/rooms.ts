@@ -29,6 +29,7 @@ import { openForPeer } from '../services/backup/transfers';
 import { openBrowseRoom } from '../services/browse/open';
 import { openCertsRoom } from '../services/certs/open';
 import { openCorruptionRoom } from '../services/corruption/open';
+import { openDiagnosticsRoom } from '../services/diagnostics/open';
 import { openDutiesRoom } from '../services/duties/open';
 import { followEvents } from '../services/events/follow-events';
 import { checkHealth } from '../services/health/check-health';
@@ -36,6 +37,7 @@ import { followWaits } from '../services/health/waits';
 import { openJobsRoom } from '../services/jobs/open';
 import { payloadContext } from '../services/jobs/payload-vault';
 import { openJoinRoom } from '../services/join/open';
+import { openKvRoom } from '../services/kv/open';
 import { openMaintenanceRoom } from '../services/maintenance/open';
 import { openMembershipRoom } from '../services/membership/open';
 import { openOnceRoom } from '../services/once/open';
@@ -140,6 +142,7 @@ export const openRooms = (context: ReplicaContext, { host, isStopping, keeper, r
     alerts: openAlertsRoom(context),
     certs,
     corruption,
+    diagnostics: openDiagnosticsRoom(context, { logTail: context.logTail, etcdProcess: keeper.process }),
     duties,
     join,
     maintenance,
@@ -172,12 +175,14 @@ export const answerReplicas = (context: ReplicaContext, rooms: Rooms, { hear }: 
     fitness: duties.fitness,
     givenProgram: upgrades.givenProgram,
     handOver: membership.handOver,
+    log: rooms.diagnostics.ownLog,
     programs: upgrades.programs,
     rejoin: membership.rejoins.ask,
     restart: duties.restartFor,
     releaseActive: rooms.active.releaseFor,
     rotationKey: keyFor,
     snapshot: (name) => openForPeer(context.backupPolicy.now().dir, name),
+    vitals: rooms.diagnostics.ownVitals,
     whereabouts: hear,
   };
 };
@@ -218,11 +223,14 @@ export const startRooms = (context: ReplicaContext, rooms: Rooms, { host, isStop
     cluster: { ...membership, ...viewCluster(context), rebuildMember: corruption.rebuild, takeOver: context.outward.takeOver },
     clusterKey: certs.clusterKey,
     database: maintenance,
+    diagnostics: rooms.diagnostics,
     duties: rooms.duties,
     events: { list: context.events.list, follow: (lastEventId, signal) => followEvents(context.stores.events, lastEventId, signal) },
     health: { check: (signal) => checkHealth(context, { isStopping, isActive: rooms.active.isActive }, signal) },
     host: join.host,
     jobs: queue.jobs,
+    kv: openKvRoom(context),
+    maxAgeMs: context.maxAgeMs,
     metrics: {
       exposition: async () => ({ contentType: exposition.contentType, text: await exposition.text() }),
       history: (span) => recorder.history(span, { replica: context.self().name, quotaBytes: context.config.etcd.quota_backend_bytes }),

@@ -4,6 +4,7 @@ import type { ConfigOrigin } from '../config/config-problem';
 import type { ReplicaPaths } from '../config/paths';
 import type { OwnProgram } from '../host/own-program';
 import type { Failpoint } from '../kit/failpoint';
+import type { LogTail } from '../kit/log-tail';
 import type { Logger } from '../kit/logger';
 import type { PasswordHasher } from '../services/access/password-hash';
 import type { Stage } from '../services/supervisor/run-log';
@@ -16,6 +17,8 @@ export type RunOptions = {
   readonly config: Config;
   readonly paths: ReplicaPaths;
   readonly logger: Logger;
+  /** The end of what was logged; absent: it is not kept. */
+  readonly logTail?: LogTail;
   /** The file the configuration was read from; null: there is none. */
   readonly configFile: string | null;
   /** Where each key that somebody has set was set. Absent: nobody knows. */

@@ -1,12 +1,9 @@
-import { execFile } from 'node:child_process';
 import { access, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { ClusterStatusSchema, MemberListSchema } from '@quorate/core/api/cluster';
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { findEtcdTool } from '../etcd/testing/etcd-binary';
 import { startTcpProxy, type TcpProxy } from '../etcd/testing/tcp-proxy';
 import { requestJson } from '../kit/http-json';
 import { isProcessAlive } from '../kit/process-info';
@@ -16,7 +13,7 @@ import { createClusterKey, saveClusterKey } from '../pki/cluster-key';
 import { revocationFile } from '../pki/revocation-list';
 import { newJoinerState, writeJoinerState } from '../services/join/joiner-state';
 import { keys } from '../store/keys';
-import { createLocalReplica, type LocalReplica, type Run } from './testing/local-replica';
+import { createLocalReplica, etcdctlAt, type LocalReplica, type Run } from './testing/local-replica';
 
 const replicas: LocalReplica[] = [];
 const create = async (address: string, name = 'n0'): Promise<LocalReplica> => {
@@ -31,12 +28,6 @@ const members = async (replica: LocalReplica) => MemberListSchema.parse(await re
 const keyFileOf = (replica: LocalReplica): string => join(replica.dataDir, 'ca', 'cluster.key');
 const conditionsOf = async (replica: LocalReplica) => (await status(replica)).conditions.map(({ code }) => code);
 const etcdPid = async (replica: LocalReplica): Promise<number> => JSON.parse(await readFile(join(replica.dataDir, 'etcd.pid'), 'utf8')).pid as number;
-const etcdctlAt = ({ address, dataDir }: LocalReplica, ...args: readonly string[]) => {
-  const tls = Object.entries({ cacert: 'client-ca.crt', cert: 'client.crt', key: 'client.key' }).map(
-    ([flag, name]) => `--${flag}=${join(dataDir, 'pki', name)}`,
-  );
-  return promisify(execFile)(findEtcdTool('etcdctl'), [`--endpoints=https://${address}:2379`, ...tls, ...args], { env: {} });
-};
 const status = async (replica: LocalReplica) => ClusterStatusSchema.parse(await replica.call('query', 'cluster.status'));
 
 describe('a single replica', () => {

@@ -1,10 +1,9 @@
 import { type ChannelRow, ChannelRowSchema, type MuteRow, MuteRowSchema } from '@quorate/core/alerts/channel';
 import { findingKey, type Incident, IncidentSchema } from '@quorate/core/alerts/incident';
-import { isAppError } from '@quorate/core/errors/app-error';
-import type { EtcdClient, KeyValue, Op } from '../etcd/api';
+import type { EtcdClient, Op } from '../etcd/api';
 import { confirmedRead } from './confirmed-read';
 import { keys, keysIn } from './keys';
-import { type Codec, createCodec, type RecordsEtcd } from './records';
+import { type Codec, createCodec, type RecordsEtcd, readable } from './records';
 import { type CommitOptions, commit, grantLease } from './txn';
 
 export const CHANNELS = keysIn('alerts/channels');
@@ -33,7 +32,7 @@ export const createAlertsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
   const change = async <T>({ key, codec }: { readonly key: string; readonly codec: Codec<T> }, decide: Decide<T>, write: Write): Promise<void> => {
     for (;;) {
       const kv = await confirmedRead(etcd, () => etcd.get(key, { signal: write.signal }));
-      const changed = await decide(kv === null ? undefined : readable(codec, kv)[0]);
+      const changed = await decide(kv === null ? undefined : (readable(codec, kv) ?? undefined));
       if (changed === null) return;
       const { value, besides = [], lease = 0n } = changed;
       const then: Op[] = [...besides, value === null ? { kind: 'delete', key } : { kind: 'put', key, value: codec.encode(value), lease }];
@@ -45,7 +44,7 @@ export const createAlertsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
       const { signal, serializable = false } = call;
       const { kvs, revision } = await confirmedRead(etcd, () => etcd.range({ prefix: keys.alerts, serializable }, { signal }));
       const below = <T>({ prefix }: { readonly prefix: string }, codec: Codec<T>) =>
-        kvs.flatMap((kv) => (kv.key.startsWith(prefix) ? readable(codec, kv) : []));
+        kvs.flatMap((kv) => (kv.key.startsWith(prefix) ? (readable(codec, kv) ?? []) : []));
       const incidents = new Map(below(INCIDENTS, incidentCodec).map((incident) => [findingKey(incident), incident]));
       return { revision, channels: below(CHANNELS, channelCodec), mutes: below(MUTES, muteCodec), incidents };
     },
@@ -63,12 +62,3 @@ export const createAlertsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
   };
 };
 export type AlertsStore = ReturnType<typeof createAlertsStore>;
-
-const readable = <T>(codec: Codec<T>, kv: KeyValue): T[] => {
-  try {
-    return [codec.decode(kv).value];
-  } catch (error) {
-    if (isAppError(error, 'RECORD_UNREADABLE')) return [];
-    throw error;
-  }
-};

@@ -20,6 +20,8 @@ export const keys = {
   clusterKey: `${ROOT}/cluster-key`,
   /** When the newest recovery kit was made, and what it opens; never anything of the kit. */
   recoveryKit: `${ROOT}/recovery-kit`,
+  /** How much the keys of one's own take. */
+  kvUsage: `${ROOT}/kv/usage`,
   /** The newest replacing of the cluster CA. */
   caRotation: `${ROOT}/ca-rotation`,
   /** The newest upgrade of the programs on the hosts. */

@@ -24,6 +24,7 @@ import { EndedSchema } from './ended-certificates-store';
 import { logChunkCodec } from './jobs-log-plan';
 import { claimCodec, decodeJob, decodeOver, queueCodec, wantCodec, workerCodec } from './jobs-records';
 import { JoinTokenRowSchema } from './join-tokens-store';
+import { kvCodec } from './kv-store';
 import { createCodec } from './records';
 import { RecoveryKitRowSchema } from './recovery-kit-store';
 import { ReplicaRowSchema } from './replicas-store';
@@ -68,6 +69,7 @@ const FORMS: Readonly<Record<ReadableKind, Form> & Partial<Record<StoredKind, Fo
   'alerts/channels': channelCodec.decode,
   events: formOf(EventSchema),
   audit: formOf(AuditEntrySchema),
+  'kv/keys': kvCodec.decode,
   schedules: formOf(ScheduleRowSchema),
   'backups/snapshots': formOf(CatalogueRecordSchema),
   'backups/policy': formOf(BackupPolicyRowSchema),

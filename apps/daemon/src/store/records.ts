@@ -1,5 +1,5 @@
 import { isTooDeep, tooDeep } from '@quorate/core/api/depth';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { keepUnknown, withUnknown } from '@quorate/core/versions/unknown-fields';
 import type { z } from 'zod';
 import type { EtcdClient, KeyValue, Op } from '../etcd/api';
@@ -92,6 +92,16 @@ export const createCodec = <S extends z.ZodType>(schema: S): Codec<z.output<S>> 
     return { value: parsed.data, modRevision: kv.modRevision, createRevision: kv.createRevision, lease: kv.lease };
   },
 });
+
+/** Null: it cannot be read. */
+export const readable = <T>(codec: Codec<T>, kv: KeyValue): T | null => {
+  try {
+    return codec.decode(kv).value;
+  } catch (error) {
+    if (isAppError(error, 'RECORD_UNREADABLE')) return null;
+    throw error;
+  }
+};
 
 const readJson = (kv: KeyValue): unknown => {
   try {

@@ -11,7 +11,7 @@ import { queueIdOfName } from './jobs-queues-store';
 import { queueCodec } from './jobs-records';
 import type { JudgeContext, Judged, RecordPair } from './judged-record';
 import { keys } from './keys';
-import type { Codec } from './records';
+import { readable } from './records';
 import { judgeUser } from './restorable-users';
 import { type ScheduleRow, scheduleCodec } from './schedules-store';
 import { pathOf } from './walk-records';
@@ -69,7 +69,7 @@ const saidOf = ({ timing, job, missed, overlap, isPaused }: ScheduleRow) => ({ t
 const judgeSchedule: Judge = ({ snapshot, live }, { nowMs, mark }) => {
   const { value: wanted } = scheduleCodec.decode(snapshot);
   if (keys.schedule(wanted.name) !== snapshot.key) return refused('is the record of another name');
-  const old = readable(scheduleCodec, live);
+  const old = live && readable(scheduleCodec, live);
   const fields = changedFields(live, old && saidOf(old), saidOf(wanted));
   if (fields === null) return { action: 'equal' };
   const goesOn = old !== null && !old.isPaused && compareFields(old.timing, wanted.timing).length === 0;
@@ -92,7 +92,7 @@ const judgeQueue: Judge = ({ snapshot, live }, { mark }) => {
   if (wanted.kind !== undefined || wanted.replica !== undefined) return refused('is made by the first job of its kind');
   if (keys.jobs.queue(queueIdOfName(wanted.name)) !== snapshot.key) return refused('is the record of another name');
   const rules = { isPaused: wanted.isPaused, replicaLimit: wanted.replicaLimit, clusterLimit: wanted.clusterLimit };
-  const old = readable(queueCodec, live);
+  const old = live && readable(queueCodec, live);
   const fields = changedFields(live, old && { isPaused: old.isPaused, replicaLimit: old.replicaLimit, clusterLimit: old.clusterLimit }, rules);
   if (fields === null) return { action: 'equal' };
   const value = queueCodec.encode({ v: 1, name: wanted.name, ...rules, mark: mark(pathOf(snapshot.key)).toString(16) });
@@ -114,11 +114,3 @@ const written = ({ snapshot, live }: RecordPair, { fields, value }: { readonly f
   writes: [{ key: snapshot.key, expected: live?.modRevision ?? 0n, value, before: live?.value ?? null }],
   admin: null,
 });
-
-const readable = <T>(codec: Codec<T>, kv: KeyValue | null): T | null => {
-  try {
-    return kv === null ? null : codec.decode(kv).value;
-  } catch {
-    return null;
-  }
-};

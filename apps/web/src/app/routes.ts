@@ -5,9 +5,11 @@
  * it is there when the replica is not.
  */
 import {
+  Activity,
   Archive,
   BadgeCheck,
   Bell,
+  Braces,
   Gauge,
   History,
   ListTodo,
@@ -83,6 +85,15 @@ export const routes: readonly Route[] = [
     part: createLazyPart(() => import('./alerts/alerts-route').then((file) => file.AlertsRoute)),
   },
   {
+    path: '/diagnostics',
+    label: 'Diagnostics',
+    icon: Activity,
+    group: 'Cluster',
+    key: 'd',
+    help: 'tasks/look-into-a-host',
+    part: createLazyPart(() => import('./diagnostics/diagnostics-route').then((file) => file.DiagnosticsRoute)),
+  },
+  {
     path: '/jobs',
     label: 'Jobs',
     icon: ListTodo,
@@ -90,6 +101,15 @@ export const routes: readonly Route[] = [
     key: 'w',
     help: 'tasks/run-jobs',
     part: createLazyPart(() => import('./jobs/jobs-route').then((file) => file.JobsRoute)),
+  },
+  {
+    path: '/keys',
+    label: 'Keys and values',
+    icon: Braces,
+    group: 'Work',
+    key: 'k',
+    help: 'tasks/keys',
+    part: createLazyPart(() => import('./keys/keys-route').then((file) => file.KeysRoute)),
   },
   {
     path: '/backups',

@@ -4,6 +4,7 @@ import { MemberNameSchema } from '../cluster/member';
 import { DurationSchema } from '../config/duration';
 import { JobPhaseSchema } from '../jobs/phase';
 import { RetryPolicySchema } from '../jobs/retry';
+import { ConsistencySchema, MaxAgeSchema } from './consistency';
 
 /** Bytes of JSON text. */
 export const JOB_PAYLOAD_MAX_BYTES = 256 * 1024;
@@ -108,8 +109,9 @@ export const ListJobsInputSchema = z.object({
   kind: JobKindSchema.optional(),
   limit: z.number().int().min(1).max(200).default(50),
   cursor: z.string().max(256).optional().describe('`nextCursor` of the page before.'),
+  consistency: ConsistencySchema,
 });
-export const ListJobsOutputSchema = z.object({ jobs: z.array(JobSchema), nextCursor: z.string().nullable() });
+export const ListJobsOutputSchema = z.object({ jobs: z.array(JobSchema), nextCursor: z.string().nullable(), maxAgeMs: MaxAgeSchema });
 
 /** Counts per queue and phase, kept by counting, never by scanning. */
 export const QueueSchema = z.object({

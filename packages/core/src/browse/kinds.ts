@@ -91,6 +91,9 @@ const KINDS = {
   'backups/record-restores': { is: 'own' },
   'backups/record-undos': { is: 'own' },
 
+  'kv/keys': { refusal: 'would bring back a version that was seen before: read its value here, and put it anew, "quorate kv put"' },
+  'kv/usage': { is: 'own' },
+
   schedules: { refusal: null },
   'jobs/queues': { refusal: null },
   'jobs/live': { refusal: A_JOB },

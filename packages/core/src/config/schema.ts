@@ -155,6 +155,17 @@ export const ConfigSchema = z.strictObject({
       oidc: OidcConfigSchema.optional().describe('Signing in at an identity provider (OpenID Connect), beside passwords. The same on all replicas.'),
     })
     .prefault({}),
+  kv: z
+    .strictObject({
+      quota_bytes: z
+        .number()
+        .int()
+        .min(0)
+        .max(67_108_864)
+        .default(4_194_304)
+        .describe('What keys and values of your own may take together. The same on all replicas.'),
+    })
+    .prefault({}),
   log: z.strictObject({ level: z.enum(['debug', 'info', 'warn', 'error']).default('info').describe('Least severe level that is logged.') }).prefault({}),
   workers: z
     .strictObject({

@@ -30,6 +30,7 @@ export const errorTable = {
   FORBIDDEN: { http: 403, trpc: 'FORBIDDEN', exit: 77, remedy: 'Use credentials that are allowed to do this.' },
   NOT_FOUND: { http: 404, trpc: 'NOT_FOUND', exit: 65, remedy: 'List the records first and use an id from that list.' },
   CONFLICT: { http: 409, trpc: 'CONFLICT', exit: 75, remedy: 'Somebody changed the record in between. Read it again and repeat.' },
+  QUOTA_EXCEEDED: { http: 422, trpc: 'BAD_REQUEST', exit: 64, remedy: 'Delete keys that are not needed, or raise kv.quota_bytes on every replica.' },
   PAYLOAD_TOO_LARGE: { http: 413, trpc: 'PAYLOAD_TOO_LARGE', exit: 64, remedy: 'Send a smaller body.' },
   HEADERS_TOO_LARGE: { http: 431, trpc: 'BAD_REQUEST', exit: 64, remedy: 'Send fewer or shorter headers; cookies of other sites on this host name count too.' },
   REQUEST_TOO_SLOW: { http: 408, trpc: 'TIMEOUT', exit: 75, remedy: 'Send the whole request within 20 seconds.' },

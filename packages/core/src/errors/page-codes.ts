@@ -11,6 +11,7 @@ const remedies: Readonly<Record<ErrorCode, string>> = {
   FORBIDDEN: '',
   NOT_FOUND: '',
   CONFLICT: '',
+  QUOTA_EXCEEDED: '',
   PAYLOAD_TOO_LARGE: '',
   HEADERS_TOO_LARGE: '',
   REQUEST_TOO_SLOW: '',

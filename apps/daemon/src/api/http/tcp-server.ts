@@ -35,7 +35,8 @@ export const tcpServer = async (app: App, options: { readonly isTls: boolean; re
 export const collectRoutes = (fastify: FastifyInstance): readonly Route[] => {
   const routes: Route[] = [];
   fastify.addHook('onRoute', ({ method, url, config }) => {
-    for (const one of [method].flat()) routes.push({ method: one, url, ...(config?.asks === undefined ? {} : { asks: config.asks }) });
+    for (const one of [method].flat())
+      routes.push({ method: one, url: config?.declaredAs ?? url, ...(config?.asks === undefined ? {} : { asks: config.asks }) });
   });
   return routes;
 };
@@ -65,3 +66,10 @@ const hintFor = (error: unknown): string => {
   if (code === 'EACCES') return 'Ports below 1024 need root or CAP_NET_BIND_SERVICE. Choose a higher port, or grant it.';
   return 'Free the address or choose another one in the configuration.';
 };
+
+declare module 'fastify' {
+  interface FastifyContextConfig {
+    /** Of a route that ends with "*": the same with the name of what stands there. */
+    declaredAs?: string;
+  }
+}

@@ -41,8 +41,7 @@ export const restOperations = (): readonly RestOperation[] =>
     if (rest === undefined && meta.localOnly === true) return [];
     const output = rest?.events ?? (definition as { output?: unknown }).output;
     const pathParams = rest === undefined ? [] : pathParamsOf(rest.path);
-    // Of a stream only what its path names is shown: where it goes on stands in a header.
-    const input = definition.type === 'subscription' && pathParams.length === 0 ? undefined : definition.inputs[0];
+    const input = definition.type === 'subscription' && pathParams.length === 0 ? filterOf(definition.inputs[0]) : definition.inputs[0];
     if (rest === undefined || access === undefined || !(output instanceof z.ZodType))
       throw incomplete(procedure, 'needs access, meta.rest and an output schema');
     if (input !== undefined && !(input instanceof z.ZodObject)) throw incomplete(procedure, 'needs an object as input');
@@ -61,6 +60,13 @@ export const restOperations = (): readonly RestOperation[] =>
     };
     return [operation, ...(rest.aliases ?? []).map((path) => aliased(operation, path))];
   });
+
+/** What narrows a stream, if anything does. Where it goes on stands in a header. */
+const filterOf = (input: unknown): z.ZodObject | undefined => {
+  const given = input instanceof z.ZodOptional ? input.unwrap() : input;
+  const fields = given instanceof z.ZodObject ? Object.entries(given.shape).filter(([name]) => name !== 'lastEventId') : [];
+  return fields.length === 0 ? undefined : z.strictObject(Object.fromEntries(fields));
+};
 
 /** The same call at another path. Throws INTERNAL when that path lacks what the call needs, or asks for more. */
 const aliased = (operation: RestOperation, path: `/v1/${string}`): RestOperation => {

@@ -32,9 +32,10 @@ const addRoute = (fastify: FastifyInstance, operation: RestOperation, deps: Rest
   const { rest, type } = operation;
   // Most routes are never called between two starts of a replica.
   const decoders = lazy(() => decodersOf(operation.input));
+  const url = rest.path.replaceAll(/\{(\w+)\}/g, ':$1');
   fastify.route({
     method: rest.method,
-    url: rest.path.replaceAll(/\{(\w+)\}/g, ':$1'),
+    ...(rest.endsWithPath ? { url: url.replace(/:\w+$/, '*'), config: { declaredAs: url } } : { url }),
     ...(rest.bodyLimitBytes === undefined ? {} : { bodyLimit: rest.bodyLimitBytes }),
     exposeHeadRoute: rest.method === 'GET' && type !== 'subscription',
     handler: async (request, reply) => {
@@ -54,6 +55,9 @@ const addRoute = (fastify: FastifyInstance, operation: RestOperation, deps: Rest
   });
 };
 
+const paramsOf = ({ pathParams }: RestOperation, request: FastifyRequest): Record<string, unknown> =>
+  Object.fromEntries(Object.entries(request.params as Record<string, unknown>).map(([name, text]) => [name === '*' ? pathParams.at(-1) : name, text]));
+
 /** Where what was made or taken in is found: `links.self` of the answer, in the header that HTTP has for it. */
 const locationOf = (status: number, answer: unknown): string | null => {
   if ((status !== 201 && status !== 202) || typeof answer !== 'object' || answer === null || !('links' in answer)) return null;
@@ -67,7 +71,7 @@ const inputOf = (operation: RestOperation, request: FastifyRequest, decoders: De
     // An empty object asks for nothing: many clients send one with every POST.
     return Object.keys(bodyOf(request, operation) ?? {}).length === 0 ? undefined : refuseBody();
   }
-  const inPath = decodeParams(request.params as Record<string, unknown>, decoders);
+  const inPath = decodeParams(paramsOf(operation, request), decoders);
   // A POST, PUT or PATCH says everything in its body: a second place would only hide mistakes.
   const inQuery = decodeParams(queryOf(request), isInBody(operation) ? new Map() : decoders);
   return mergeInputs(mergeInputs(mergeInputs(inPath, inQuery), bodyOf(request, operation) ?? {}), preconditionOf(operation, request));
@@ -83,20 +87,16 @@ const preconditionOf = ({ rest, input }: RestOperation, request: FastifyRequest)
   return { ifMatch };
 };
 
-/** What a stream is of, from its path, and where it goes on. */
+/** What a stream is of, from path and query, and where it goes on: from the header that browsers send when they reconnect, or from the query. */
 const streamInputOf = (operation: RestOperation, request: FastifyRequest, decoders: Decoders): Record<string, unknown> | undefined => {
-  const at = lastEventIdOf(request);
-  return operation.pathParams.length === 0 ? at : { ...decodeParams(request.params as Record<string, unknown>, decoders), ...at };
-};
-
-/** Where an event stream goes on: from the header that browsers send when they reconnect, or from the query. */
-const lastEventIdOf = (request: FastifyRequest): { readonly lastEventId: string } | undefined => {
   const header = request.headers['last-event-id'];
-  const query = decodeParams(queryOf(request), STREAM_PARAMS);
-  const id = typeof header === 'string' ? header : query['lastEventId'];
-  return typeof id === 'string' ? { lastEventId: id } : undefined;
+  const inQuery = decodeParams(queryOf(request), new Map([...decoders, ['lastEventId', (text: string) => text]]));
+  const input = {
+    ...mergeInputs(decodeParams(paramsOf(operation, request), decoders), inQuery),
+    ...(typeof header === 'string' ? { lastEventId: header } : {}),
+  };
+  return Object.keys(input).length === 0 ? undefined : input;
 };
-const STREAM_PARAMS: Decoders = new Map([['lastEventId', (text: string) => text]]);
 
 /** True when the input stands in the body alone. */
 const isInBody = ({ rest }: RestOperation): boolean => ['POST', 'PUT', 'PATCH'].includes(rest.method);

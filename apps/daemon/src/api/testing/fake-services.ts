@@ -19,6 +19,7 @@ import { type FakeAccess, fakeAccess } from './fake-access';
 import { fakeAlerts } from './fake-alerts';
 import { fakeKeys } from './fake-ca';
 import { fakeDuties } from './fake-duties';
+import { fakeDiagnostics, fakeKv } from './fake-looks';
 import { fakeRecovery } from './fake-recovery';
 import { fakeRecoveryKit } from './fake-recovery-kit';
 import { fakeRejoins } from './fake-rejoins';
@@ -143,9 +144,15 @@ type RecordCall = <T>(name: string, args: unknown[], result: T) => T;
 /** What keeps a cluster well, brings it back, or gives it other keys. */
 const fakeSafety = (
   record: RecordCall,
-): Pick<ApiServices, 'active' | 'alerts' | 'duties' | 'restore' | 'recovery' | 'recoveryKit' | 'ca' | 'clusterKey' | 'upgrade'> => ({
+): Pick<
+  ApiServices,
+  'active' | 'alerts' | 'diagnostics' | 'kv' | 'maxAgeMs' | 'duties' | 'restore' | 'recovery' | 'recoveryKit' | 'ca' | 'clusterKey' | 'upgrade'
+> => ({
   active: { requireActive: async () => undefined },
   alerts: fakeAlerts(),
+  diagnostics: fakeDiagnostics(clusterStatus),
+  kv: fakeKv(),
+  maxAgeMs: () => 42_000,
   duties: fakeDuties(clusterStatus),
   restore: fakeRestore(record),
   recovery: fakeRecovery(record),

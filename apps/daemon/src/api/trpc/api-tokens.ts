@@ -7,6 +7,7 @@ import {
   RevokeApiTokenInputSchema,
   RevokeApiTokenOutputSchema,
 } from '@quorate/core/api/access';
+import { requireFeature } from '@quorate/core/versions/features';
 import { t } from './init';
 import { changeOf, viewerProcedure } from './procedures';
 
@@ -24,6 +25,7 @@ const create = viewerProcedure
   .output(CreateApiTokenOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
     const change = changeOf(ctx, signal);
+    if (input.scopes?.includes('kv')) requireFeature('kv-scope', ctx.services.cluster.status().members);
     // A session ends; what it leaves behind for ever is the wish of the very person.
     if (input.ttl === null && ctx.actor.kind === 'session') await ctx.services.account.confirm({ password: input.password }, change);
     const made = await ctx.services.apiTokens.create(input, change);

@@ -52,6 +52,8 @@ export type RestMeta = {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
   /** OpenAPI style: /v1/cluster/members/{id}. */
   readonly path: `/v1/${string}`;
+  /** The name in braces at its end may hold slashes. */
+  readonly endsWithPath?: true;
   /** Other paths of the very same call, with the same names in braces. */
   readonly aliases?: readonly `/v1/${string}`[];
   /** Largest body of a request, over tRPC too, where 64 KiB are too few. */
@@ -79,6 +81,8 @@ export const restTags = {
   settings: 'settings',
   jobs: 'jobs',
   backups: 'backups',
+  kv: 'kv',
+  diagnostics: 'cluster',
 } as const satisfies Record<string, Scope | null>;
 type RestTag = keyof typeof restTags;
 

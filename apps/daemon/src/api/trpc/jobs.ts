@@ -19,7 +19,7 @@ import { type TrackedEnvelope, tracked } from '@trpc/server';
 import type { Actor } from '../../services/access/actor';
 import type { Asking } from '../../services/jobs/accept-jobs';
 import { t } from './init';
-import { operatorProcedure, viewerProcedure, writesOfJobs } from './procedures';
+import { ageOf, operatorProcedure, viewerProcedure, writesOfJobs } from './procedures';
 import { streamUntil } from './stream';
 
 /** A queued job is cancelled at once; one that runs is told to end, and may still run in the answer. */
@@ -133,7 +133,7 @@ const listJobs = viewerProcedure
   .meta({ rest: { method: 'GET', path: '/v1/jobs', aliases: ['/v1/tasks'], status: 200, summary: 'List jobs, by phase, queue or kind', tag: 'jobs' } })
   .input(ListJobsInputSchema.strict())
   .output(ListJobsOutputSchema)
-  .query(({ ctx, input, signal }) => ctx.services.jobs.list(input, signal ?? ctx.closing));
+  .query(async ({ ctx, input, signal }) => ({ ...ageOf(ctx, input), ...(await ctx.services.jobs.list(input, signal ?? ctx.closing)) }));
 
 const listQueues = viewerProcedure
   .meta({ rest: { method: 'GET', path: '/v1/queues', status: 200, summary: 'List queues with their counts per phase', tag: 'jobs' } })

@@ -6,6 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { type AccessRule, type Role, scopeAllows } from '@quorate/core/access/role';
 import { roleAllows } from '@quorate/core/access/role-allows';
 import type { AuditEntry } from '@quorate/core/api/audit';
+import type { Consistency } from '@quorate/core/api/consistency';
 import { isTooDeep, tooDeep } from '@quorate/core/api/depth';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { errorRow } from '@quorate/core/errors/codes';
@@ -203,6 +204,10 @@ export const changeOf = <A>({ actor, once, audit, closing }: Changer<A>, signal:
   audit,
   signal: signal ?? closing,
 });
+
+/** What a local read says of itself. To be asked before it: what is confirmed meanwhile need not be in it. */
+export const ageOf = ({ services }: { readonly services: ApiServices }, { consistency }: { readonly consistency?: Consistency }) =>
+  consistency === 'local' ? { maxAgeMs: services.maxAgeMs() } : {};
 
 /** Records that a known caller was refused a mutation by its role or its scopes; within bounds, and never instead of the refusal. */
 export const recordRefusal = async (ctx: ApiContext, refused: { path: string; rawInput: () => Promise<unknown>; error: AppError }): Promise<void> => {

@@ -10,10 +10,12 @@ import { caRouter, listCertificates } from './ca';
 import { clusterRouter } from './cluster';
 import { clusterKeyRouter } from './cluster-key';
 import { databaseRouter } from './database';
+import { diagnosticsRouter } from './diagnostics';
 import { eventsRouter } from './events';
 import { t } from './init';
 import { jobsRouter } from './jobs';
 import { joinTokensRouter } from './join-tokens';
+import { kvRouter } from './kv';
 import { queuesRouter } from './queues';
 import { recordRestoreRouter } from './record-restore';
 import { recoveryRouter } from './recovery';
@@ -52,6 +54,8 @@ export const appRouter = t.router({
   recovery: recoveryRouter,
   events: eventsRouter,
   alerts: alertsRouter,
+  kv: kvRouter,
+  diagnostics: diagnosticsRouter,
 });
 
 /** All that the page and the client need to know, as a type. */

@@ -13,7 +13,9 @@ import { clusterKeyCommand } from './commands/cluster-key';
 import type { AddCommand, Run } from './commands/command';
 import { completionCommand } from './commands/completion';
 import { configCommand } from './commands/config';
+import { debugCommand } from './commands/debug';
 import { jobCommand } from './commands/job';
+import { kvCommand } from './commands/kv';
 import { loginCommand } from './commands/login';
 import { logoutCommand } from './commands/logout';
 import { metricsCommand } from './commands/metrics';
@@ -40,7 +42,7 @@ const KEY_COMMANDS: readonly AddCommand[] = [certificateCommand, caCommand, clus
 const ACCESS_COMMANDS: readonly AddCommand[] = [userCommand, sessionCommand, tokenCommand, accountCommand];
 
 /** The nouns about work, and about what is kept of it. */
-const JOB_COMMANDS: readonly AddCommand[] = [jobCommand, queueCommand, scheduleCommand, workerCommand, backupCommand];
+const JOB_COMMANDS: readonly AddCommand[] = [jobCommand, queueCommand, scheduleCommand, workerCommand, kvCommand, backupCommand];
 
 /** In the order of the help: coming in, the cluster, its work, who may come in, what was done, what it runs with. */
 const COMMANDS = [
@@ -58,6 +60,7 @@ const COMMANDS = [
   upgradeCommand,
   settingsCommand,
   metricsCommand,
+  debugCommand,
 ];
 
 /** The program, its actions run by `run`. It prints help and errors through `write` and never ends the process. */

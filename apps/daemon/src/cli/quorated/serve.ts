@@ -10,6 +10,7 @@ import { notifyUnit } from '../../host/systemd';
 import { systemClock } from '../../kit/clock';
 import { createFailpoint } from '../../kit/failpoint';
 import { toFileDenied } from '../../kit/file-denied';
+import { createLogTail } from '../../kit/log-tail';
 import { createLogger } from '../../kit/logger';
 import { createComeback } from '../../main/comeback';
 import type { RunOptions, SetupNotice } from '../../main/run-options';
@@ -29,10 +30,12 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
   const unit = createUnitTeller(start.NOTIFY_SOCKET, stop.signal);
   stop.signal.addEventListener('abort', unit.stopping, { once: true });
   const forJournal = Boolean(start.JOURNAL_STREAM) && process.stdout.isTTY !== true;
+  // Of all runs: why the one before ended is what people look for.
+  const logTail = createLogTail();
   for (let loaded = await loadFrom(options), isFirstRun = true; ; isFirstRun = false) {
     const { config, file } = loaded;
     const paths = resolvePaths(config);
-    const logger = createLogger({ level: config.log.level, forJournal });
+    const logger = createLogger({ level: config.log.level, forJournal, tail: logTail });
     logger.info({ file, config: redactConfig(config) }, 'starting');
     const onJoinFailed = async (error: AppError): Promise<void> => {
       logger.error({ code: error.code, chain: errorChain(error), hint: error.hint }, 'the join failed; this host goes on with the data it had');
@@ -46,6 +49,7 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
         configFile: file,
         configSources: loaded.sources,
         logger,
+        logTail,
         onJoinFailed,
         onStep: unit.progress,
         stop: stop.signal,

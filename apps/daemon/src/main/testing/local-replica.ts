@@ -1,11 +1,13 @@
+import { execFile } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
 import { type Config, ConfigSchema } from '@quorate/core/config/schema';
 import { type AppError, toAppError } from '@quorate/core/errors/app-error';
 import { resolvePaths } from '../../config/paths';
-import { testPath } from '../../etcd/testing/etcd-binary';
+import { findEtcdTool, testPath } from '../../etcd/testing/etcd-binary';
 import { unchangedProgram } from '../../host/testing/unchanged-program';
 import { requestJson } from '../../kit/http-json';
 import { silentLogger } from '../../kit/logger';
@@ -21,6 +23,7 @@ type Input = {
   readonly cluster_join?: object;
   readonly maintenance?: object;
   readonly replica?: object;
+  readonly kv?: object;
 };
 export type LocalState = { readonly stage: string; readonly log: readonly string[]; readonly error: { readonly code: string } | null; readonly pid: number };
 
@@ -147,4 +150,12 @@ export const createLocalReplica = async (address: string, name: string): Promise
       await rm(dataDir, { recursive: true, force: true });
     },
   };
+};
+
+/** Runs etcdctl against its member: for what the daemon itself never does. */
+export const etcdctlAt = ({ address, dataDir }: LocalReplica, ...args: readonly string[]) => {
+  const tls = Object.entries({ cacert: 'client-ca.crt', cert: 'client.crt', key: 'client.key' }).map(
+    ([flag, name]) => `--${flag}=${join(dataDir, 'pki', name)}`,
+  );
+  return promisify(execFile)(findEtcdTool('etcdctl'), [`--endpoints=https://${address}:2379`, ...tls, ...args], { env: {} });
 };

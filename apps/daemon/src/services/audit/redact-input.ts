@@ -3,6 +3,7 @@
  * mark its schema gives it (`meta({ secret: true })`), and by its own form: a token is a token whatever it is called.
  */
 import { withShownPayload } from '@quorate/core/jobs/payload-secrets';
+import { withoutSecretForms } from '../../kit/redact';
 
 const REDACTED = '[redacted]';
 
@@ -23,8 +24,6 @@ const SECRET_ENDINGS = [
   'privatekey',
   'codes',
 ];
-/** Tokens, invitations and private keys, wherever they stand in a text. */
-const SECRET_FORMS = /\bqr[tis]\w*[_.][A-Za-z0-9_.-]{8,}|-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*/g;
 
 const MAX_DEPTH = 8;
 /** Longest text of an input or a record; what is longer is cut and says so. */
@@ -44,10 +43,10 @@ export const auditText = (value: unknown, fields: ReadonlySet<string> = new Set(
 };
 
 /** A text from outside, fit for a line of the log: without secrets by form, and of bounded length. */
-export const auditWord = (text: string, maxLength = 128): string => text.replaceAll(SECRET_FORMS, REDACTED).slice(0, maxLength);
+export const auditWord = (text: string, maxLength = 128): string => withoutSecretForms(text).slice(0, maxLength);
 
 const redact = (value: unknown, fields: ReadonlySet<string>, depth: number): unknown => {
-  if (typeof value === 'string') return value.replaceAll(SECRET_FORMS, REDACTED);
+  if (typeof value === 'string') return withoutSecretForms(value);
   if (typeof value === 'bigint') return value.toString();
   if (typeof value !== 'object' || value === null) return value;
   if (depth >= MAX_DEPTH) return '[too deep]';

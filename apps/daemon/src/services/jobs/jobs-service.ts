@@ -7,6 +7,7 @@ import type { Clock } from '../../kit/clock';
 import { createBuckets } from '../../store/jobs-buckets';
 import { readQueues, sumClasses } from '../../store/jobs-read-store';
 import type { JobsEtcd } from '../../store/jobs-worker-store';
+import { readingAs } from '../../store/local-reads';
 import { type Accepted, type Asking, createAcceptJobs } from './accept-jobs';
 import { createChangeJobs } from './change-jobs';
 import type { JobsEngine } from './engine';
@@ -61,7 +62,7 @@ export const createJobsService = ({ etcd, clock, engine, replica, requireRoom }:
     log: (input, signal) => readJobLog(etcd, input, signal),
     watchLog: (input, signal) => watchJobLog({ etcd, clock }, input, signal),
     watch: (id, signal) => watchJob({ etcd, clock }, id, signal),
-    list: (input, signal) => listJobs(etcd, input, signal),
+    list: (input, signal) => listJobs(readingAs(etcd, input.consistency), input, signal),
     cancel: (id, signal) => ending(id, change(id, 'cancel', { once: (job) => cancelOnce(job, signal), signal }), signal),
     retry: (id, signal) => change(id, 'retry', { once: (job) => retryOnce(job, signal), signal }),
     remove: (id, signal) => ending(id, change(id, 'delete', { once: (job) => removeOnce(job, signal), signal }), signal),

@@ -8,6 +8,7 @@ export const scopeWords = {
   events: 'Events',
   jobs: 'Jobs',
   backups: 'Backups',
+  kv: 'Keys and values',
   certificates: 'Certificates',
   settings: 'Settings',
   access: 'Users, API tokens, sessions',

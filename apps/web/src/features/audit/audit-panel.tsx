@@ -6,6 +6,7 @@ import { useEffect, useMemo, useRef, useState } from 'react';
 import { useApi } from '../../lib/api-context';
 import { type ApiFailure, readFailure } from '../../lib/api-failure';
 import { formatCount } from '../../lib/format';
+import { saveFile } from '../../lib/save-file';
 import { useAddressQuery } from '../../lib/use-address-query';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
@@ -99,11 +100,4 @@ const AuditExport = ({ filter, isWhole, onFailure }: AuditExportProps) => {
   );
 };
 
-const save = (blob: Blob): void => {
-  const link = document.createElement('a');
-  link.href = URL.createObjectURL(blob);
-  link.download = `audit-${new Date().toISOString().slice(0, 10)}.ndjson`;
-  link.click();
-  // The download has its own hold on it by then.
-  setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
-};
+const save = (blob: Blob): void => saveFile(`audit-${new Date().toISOString().slice(0, 10)}.ndjson`, blob);

@@ -6,6 +6,7 @@ import { useId, useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
 import { useApi } from '../../lib/api-context';
+import { saveFile } from '../../lib/save-file';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { CopyBlock } from '../../ui/copy-block';
@@ -126,11 +127,4 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
   );
 };
 
-const save = (name: string, text: string): void => {
-  const link = document.createElement('a');
-  link.href = URL.createObjectURL(new Blob([text], { type: 'application/json' }));
-  link.download = name;
-  link.click();
-  // The download has its own hold on it by then.
-  setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
-};
+const save = (name: string, text: string): void => saveFile(name, new Blob([text], { type: 'application/json' }));

@@ -10,6 +10,7 @@ import { createPublicServer } from '../../http-server';
 import type { ApiServices } from '../../services';
 import { fakeAlerts } from '../fake-alerts';
 import { fakeDuties } from '../fake-duties';
+import { fakeDiagnostics, fakeKv } from '../fake-looks';
 import { fakeServices } from '../fake-services';
 import { upgradeStatus } from '../fake-upgrade';
 import { playBrowse } from './played-browse';
@@ -78,6 +79,8 @@ export const startPlayedReplica = async (wishes: PlayedWishes): Promise<PlayedRe
     ...others,
     cluster: { ...others.cluster, ...cluster.port },
     alerts: fakeAlerts(hasPast),
+    diagnostics: fakeDiagnostics(status),
+    kv: fakeKv(hasPast, cluster.mustWrite),
     duties: fakeDuties(status, (duties) => cluster.tell({ duties })),
     ...records.ports,
     ...people.ports,

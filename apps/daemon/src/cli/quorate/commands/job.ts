@@ -16,6 +16,7 @@ import { count } from '../view/words';
 import { type AddCommand, confirm, noun, show, verb, wholeNumber } from './command';
 import { jobEnqueueCommand } from './job-enqueue';
 import { awaitJobs, followJob } from './job-outcome';
+import { consistencyOf, LOCAL, type LocalOption } from './local';
 import { type ListOptions, showPages, withPaging } from './paging';
 import { CLEAR, tellLost } from './watch';
 
@@ -91,14 +92,15 @@ Examples:
   quorate job list --queue mail --kind http.request --limit 20
   quorate job list --phase failed --all --json | jq -r '.jobs[].id' | xargs quorate job retry`,
     )
+    .option(...LOCAL)
     .action(
-      run(async (session, { phase, queue, kind, ...options }: JobListOptions) => {
+      run(async (session, { phase, queue, kind, ...options }: JobListOptions & LocalOption) => {
         const client = await session.connect();
         const filter = Object.entries({ phase, queue, kind }).flatMap(([name, value]) => (value === undefined ? [] : [`--${name} ${value}`]));
         return showPages(session, options, {
           read: async (page: Page) => {
             const ask = (cursor: string | undefined) =>
-              client.ask(ListJobsOutputSchema, (api, at) => api.jobs.list.query({ ...page, cursor, phase, queue, kind }, at));
+              client.ask(ListJobsOutputSchema, (api, at) => api.jobs.list.query({ ...page, cursor, phase, queue, kind, ...consistencyOf(options) }, at));
             let found = await ask(page.cursor);
             // A replica looks through so many jobs a call: that none of these fits does not say that none does.
             while (found.jobs.length === 0 && found.nextCursor !== null) found = await ask(found.nextCursor);

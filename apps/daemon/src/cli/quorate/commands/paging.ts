@@ -2,12 +2,13 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { Command } from 'commander';
 import type { Session } from '../session';
 import { show } from './command';
+import { tellAge } from './local';
 import { watchPoll } from './watch';
 
 /** The options of every list that comes in pages. */
 export type ListOptions = { readonly limit: string; readonly cursor?: string; readonly all?: boolean; readonly watch?: boolean };
 type PageInput = { readonly limit: number; readonly cursor?: string };
-type Page = { readonly nextCursor: string | null };
+type Page = { readonly nextCursor: string | null; readonly maxAgeMs?: number | null | undefined };
 
 /** The largest page that the API gives. */
 const MAX_PAGE = 200;
@@ -35,6 +36,7 @@ export const showPages = async <P extends Page>(
   };
   if (options.watch === true) return watchPoll(session, read, list.view);
   const page = await read();
+  tellAge(session, page);
   return show(session, page, () => list.view(page));
 };
 

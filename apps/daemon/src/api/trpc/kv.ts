@@ -1,0 +1,57 @@
+import {
+  DeleteKvInputSchema,
+  DeleteKvOutputSchema,
+  GetKvInputSchema,
+  GetKvOutputSchema,
+  KV_VALUE_MAX_BYTES,
+  type KvMessage,
+  KvMessageSchema,
+  ListKvInputSchema,
+  ListKvOutputSchema,
+  PutKvInputSchema,
+  PutKvOutputSchema,
+  WatchKvInputSchema,
+} from '@quorate/core/api/kv';
+import { type TrackedEnvelope, tracked } from '@trpc/server';
+import { t } from './init';
+import { ageOf, changeOf, operatorProcedure, viewerProcedure } from './procedures';
+import { streamUntil } from './stream';
+
+const rest = { status: 200, tag: 'kv' } as const;
+const ofKey = { ...rest, path: '/v1/kv/keys/{key}', endsWithPath: true } as const;
+/** JSON writes a byte as six at most. */
+const BODY_MAX_BYTES = 7 * KV_VALUE_MAX_BYTES;
+
+export const kvRouter = t.router({
+  list: viewerProcedure
+    .meta({ rest: { ...rest, method: 'GET', path: '/v1/kv/keys', summary: 'List keys of your own with their values' } })
+    .input(ListKvInputSchema.strict())
+    .output(ListKvOutputSchema)
+    .query(async ({ ctx, input, signal }) => ({ ...ageOf(ctx, input), ...(await ctx.services.kv.list(input, signal ?? ctx.closing)) })),
+
+  get: viewerProcedure
+    .meta({ rest: { ...ofKey, method: 'GET', summary: 'Show the value of a key, and its version' } })
+    .input(GetKvInputSchema.strict())
+    .output(GetKvOutputSchema)
+    .query(async ({ ctx, input, signal }) => ({ ...ageOf(ctx, input), ...(await ctx.services.kv.get(input, signal ?? ctx.closing)) })),
+
+  put: operatorProcedure
+    .meta({ rest: { ...ofKey, method: 'PUT', bodyLimitBytes: BODY_MAX_BYTES, summary: 'Set a key, at will only while it has a certain version' } })
+    .input(PutKvInputSchema.strict())
+    .output(PutKvOutputSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.kv.put(input, changeOf(ctx, signal))),
+
+  delete: operatorProcedure
+    .meta({ rest: { ...ofKey, method: 'DELETE', summary: 'Delete a key, at will only while it has a certain version' } })
+    .input(DeleteKvInputSchema.strict())
+    .output(DeleteKvOutputSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.kv.remove(input, changeOf(ctx, signal))),
+
+  watch: viewerProcedure
+    .meta({ rest: { ...rest, method: 'GET', path: '/v1/kv/watch', summary: 'Follow keys: what there is, then each change', events: KvMessageSchema } })
+    .input(WatchKvInputSchema.strict().optional())
+    .subscription(async function* ({ ctx, input = {}, signal }): AsyncGenerator<TrackedEnvelope<KvMessage>, void, unknown> {
+      for await (const { id, message } of streamUntil({ closing: ctx.closing, signal }, (until) => ctx.services.kv.watch(input, until)))
+        yield tracked(id, message);
+    }),
+});

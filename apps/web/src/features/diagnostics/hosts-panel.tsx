@@ -1,0 +1,120 @@
+'use client';
+
+import type { HostsOutput, Vitals } from '@quorate/core/api/diagnostics';
+import { bundleFileName } from '@quorate/core/health/bundle-name';
+import { useMutation, useQuery } from '@tanstack/react-query';
+import { Download } from 'lucide-react';
+import { ReadFailure } from '../../components/failure-notice';
+import { useFrame } from '../../components/frame';
+import { ListState } from '../../components/list-state';
+import { useApi } from '../../lib/api-context';
+import { formatBytes, formatRoundTrip, formatSpan } from '../../lib/format';
+import { saveFile } from '../../lib/save-file';
+import { Button } from '../../ui/button';
+import { Panel } from '../../ui/panel';
+import { Cell, Head, RowHead, Table } from '../../ui/table';
+
+const POLL_MS = 3_000;
+const COLUMNS = ['Processor', 'Memory free', 'Disk free', 'quorated', 'etcd', 'Clock', 'Round trips'];
+
+/** The figures of every host, and all that a report needs in one file. */
+export const HostsPanel = () => {
+  const { diagnostics } = useApi();
+  const query = useQuery({
+    queryKey: ['diagnostics', 'hosts'],
+    queryFn: ({ signal }) => diagnostics.hosts.query(undefined, { signal }),
+    refetchInterval: POLL_MS,
+    refetchIntervalInBackground: false,
+  });
+  const bundle = useMutation({
+    mutationFn: () => diagnostics.bundle.query(),
+    onSuccess: (all) => saveFile(bundleFileName(all), new Blob([JSON.stringify(all, null, 1)], { type: 'application/json' })),
+    gcTime: 0,
+  });
+  // It changes nothing, so it is to be had also when nothing can be changed.
+  const refusal = useFrame().reader.role === 'admin' ? null : 'That takes the role admin.';
+  const hosts = query.data?.hosts ?? [];
+  return (
+    <Panel
+      title="Hosts"
+      actions={
+        <Button size="small" icon={Download} disabledReason={refusal} busy={bundle.isPending} onClick={() => bundle.mutate()}>
+          Save a debug bundle
+        </Button>
+      }
+      flush
+    >
+      {bundle.error !== null && (
+        <div className="p-4">
+          <ReadFailure error={bundle.error} what="The bundle" />
+        </div>
+      )}
+      <ListState query={query} what="The hosts" isEmpty={hosts.length === 0}>
+        <Table label="Hosts" head={['Replica', ...COLUMNS].map((title) => <Head key={title}>{title}</Head>)}>
+          {hosts.map((host) => (
+            <HostRow key={host.replica} host={host} />
+          ))}
+        </Table>
+      </ListState>
+    </Panel>
+  );
+};
+
+const Two = ({ first, second }: { readonly first: string; readonly second: string }) => (
+  <span className="flex flex-col whitespace-nowrap tabular-nums">
+    {first}
+    <span className="text-xs font-normal text-faint">{second}</span>
+  </span>
+);
+
+const HostRow = ({ host: { replica, vitals, problem } }: { readonly host: HostsOutput['hosts'][number] }) => (
+  <tr>
+    <RowHead>
+      <span className="font-semibold" title={vitals?.system}>
+        <Two first={replica} second={vitals === null ? '' : `${vitals.hostName}, up ${formatSpan(vitals.uptimeSeconds * 1_000)}`} />
+      </span>
+    </RowHead>
+    {vitals === null ? (
+      <td colSpan={COLUMNS.length} className="px-3 py-2 text-warning 2xl:px-4">
+        {problem}
+      </td>
+    ) : (
+      <VitalCells vitals={vitals} />
+    )}
+  </tr>
+);
+
+const ProcessCell = ({ used }: { readonly used: Vitals['etcd'] }) => (
+  <Cell>{used === null ? <span className="text-faint">not seen</span> : <Two first={`${used.cpuPercent} %`} second={formatBytes(used.residentBytes)} />}</Cell>
+);
+
+const VitalCells = ({ vitals: { cpu, memory, disks, daemon, etcd, clockOffsetMs, roundTrips } }: { readonly vitals: Vitals }) => (
+  <>
+    <Cell>
+      <Two first={`${cpu.busyPercent} % of ${cpu.count}`} second={`load ${cpu.load.toFixed(2)}`} />
+    </Cell>
+    <Cell>
+      <Two first={formatBytes(memory.availableBytes)} second={`of ${formatBytes(memory.totalBytes)}`} />
+    </Cell>
+    <Cell>
+      {disks.map(({ path, use, freeBytes, totalBytes }) => (
+        <Two key={path} first={formatBytes(freeBytes)} second={`of ${formatBytes(totalBytes)}, ${use}`} />
+      ))}
+    </Cell>
+    <ProcessCell used={daemon} />
+    <ProcessCell used={etcd} />
+    <Cell>
+      <Two
+        first={clockOffsetMs === 0 ? 'right' : formatRoundTrip(Math.abs(clockOffsetMs))}
+        second={clockOffsetMs === 0 ? '' : clockOffsetMs > 0 ? 'ahead' : 'behind'}
+      />
+    </Cell>
+    <Cell>
+      {roundTrips.map(({ to, ms }) => (
+        <span key={to} className={`block text-xs leading-5 whitespace-nowrap ${ms === null ? 'text-warning' : ''}`}>
+          {to}: {ms === null ? 'no answer' : formatRoundTrip(ms)}
+        </span>
+      ))}
+    </Cell>
+  </>
+);

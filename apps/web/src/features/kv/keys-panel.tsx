@@ -1,0 +1,121 @@
+'use client';
+
+import type { KvEntry } from '@quorate/core/api/kv';
+import { useInfiniteQuery } from '@tanstack/react-query';
+import { Braces, Plus } from 'lucide-react';
+import { useState } from 'react';
+import { useFrame } from '../../components/frame';
+import { ListState } from '../../components/list-state';
+import { RelativeTime } from '../../components/time-text';
+import { useApi } from '../../lib/api-context';
+import { formatBytes, formatPlural, formatSpan } from '../../lib/format';
+import { useAddressQuery } from '../../lib/use-address-query';
+import { Button } from '../../ui/button';
+import { Empty } from '../../ui/empty';
+import { FilterField } from '../../ui/filter-field';
+import { Notice } from '../../ui/notice';
+import { Panel } from '../../ui/panel';
+import { Cell, Head, RowHead, Table } from '../../ui/table';
+import { DeleteKeyDialog, KeyDialog } from './key-dialogs';
+import { keyPagesQuery } from './kv-queries';
+
+type Doing = { readonly action: 'set'; readonly entry: KvEntry | null } | { readonly action: 'delete'; readonly entry: KvEntry };
+
+/** The keys, narrowed by their beginning. Without a quorum as the serving replica has them, and it says so. */
+export const KeysPanel = () => {
+  const { refusalFor, status } = useFrame();
+  const [address, changeAddress] = useAddressQuery();
+  const prefix = address.get('prefix') ?? '';
+  const query = useInfiniteQuery(keyPagesQuery(useApi(), { prefix, isLocal: !status.quorum.hasQuorum }));
+  const [doing, setDoing] = useState<Doing | null>(null);
+  const close = () => setDoing(null);
+  const first = query.data?.pages[0];
+  const entries = query.data?.pages.flatMap((page) => page.entries) ?? [];
+  const refusal = refusalFor('operator');
+  return (
+    <Panel
+      title="Keys"
+      note={first && `${formatPlural(first.count, 'key')}; all take ${formatBytes(first.usedBytes)} of ${formatBytes(first.quotaBytes)}`}
+      actions={
+        <Button size="small" look="primary" icon={Plus} disabledReason={refusal} onClick={() => setDoing({ action: 'set', entry: null })}>
+          New key
+        </Button>
+      }
+      flush
+    >
+      <div className="flex flex-col gap-3 border-b border-line px-4 py-3">
+        {first?.maxAgeMs !== undefined && (
+          <Notice tone="warning" title={`Not confirmed: as ${status.servedBy.name} has them`}>
+            {first.maxAgeMs === null ? 'Nobody knows how old they are.' : `They may be some ${formatSpan(first.maxAgeMs)} old.`}
+          </Notice>
+        )}
+        <FilterField label="Begins with" placeholder="db/" value={prefix} onValue={(value) => changeAddress({ prefix: value })} />
+      </div>
+      <ListState
+        query={query}
+        what="The keys"
+        isEmpty={entries.length === 0}
+        more="Show more keys"
+        empty={
+          <Empty icon={Braces} title={prefix === '' ? 'There is no key' : `No key begins with ${prefix}`}>
+            <p className="max-w-prose">
+              Make one here, or with <code className="font-mono text-xs">quorate kv put</code>. Programs read it at any replica, and are told when it changes.
+            </p>
+          </Empty>
+        }
+      >
+        <Table
+          label="Keys"
+          head={
+            <>
+              <Head>Key</Head>
+              <Head>Value</Head>
+              <Head align="right">Version</Head>
+              <Head>Changed</Head>
+              <Head isKept>
+                <span className="sr-only">Actions</span>
+              </Head>
+            </>
+          }
+        >
+          {entries.map((entry) => (
+            <KeyRow key={entry.key} entry={entry} refusal={refusal} onAct={(action) => setDoing({ action, entry })} />
+          ))}
+        </Table>
+      </ListState>
+      {doing?.action === 'set' && <KeyDialog edited={doing.entry} onClose={close} />}
+      {doing?.action === 'delete' && <DeleteKeyDialog entry={doing.entry} onClose={close} />}
+    </Panel>
+  );
+};
+
+type RowProps = { readonly entry: KvEntry; readonly refusal: string | null; readonly onAct: (action: Doing['action']) => void };
+
+const KeyRow = ({ entry: { key, value, version, updatedAt, updatedBy }, refusal, onAct }: RowProps) => (
+  <tr>
+    <RowHead>
+      <span className="block min-w-32 font-mono text-xs leading-5 font-semibold wrap-anywhere">{key}</span>
+    </RowHead>
+    <Cell>
+      <span className="line-clamp-2 max-w-xl min-w-32 font-mono text-xs leading-5 wrap-anywhere">
+        {value === '' ? <i className="text-faint">empty</i> : value}
+      </span>
+    </Cell>
+    <Cell align="right">{version}</Cell>
+    <Cell>
+      <span className="whitespace-nowrap">
+        <RelativeTime at={updatedAt} /> <span className="text-soft">by {updatedBy}</span>
+      </span>
+    </Cell>
+    <Cell align="right" isKept>
+      <span className="-my-1 inline-flex gap-1">
+        <Button size="small" look="quiet" aria-label={`Open ${key}…`} onClick={() => onAct('set')}>
+          Open…
+        </Button>
+        <Button size="small" look="quiet-danger" aria-label={`Delete ${key}…`} disabledReason={refusal} onClick={() => onAct('delete')}>
+          Delete…
+        </Button>
+      </span>
+    </Cell>
+  </tr>
+);
