@@ -9,7 +9,7 @@ import { quorateEndpoints } from './quorate-endpoints';
 import { formatMs, median } from './stats';
 
 /** Leaders killed on each cluster. */
-const KILLS = 7;
+const KILLS = 15;
 const IDLE_MS = 15_000;
 
 export const threeReplicas = partInTurn({
