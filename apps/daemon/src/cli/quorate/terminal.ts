@@ -50,7 +50,8 @@ const MAX_INPUT_CHARS = 64 * 1024;
 
 const readInput = async (maxChars = MAX_INPUT_CHARS): Promise<string> => {
   let text = '';
-  for await (const chunk of process.stdin) {
+  // A character may be cut between two pieces.
+  for await (const chunk of process.stdin.setEncoding('utf8')) {
     text += String(chunk);
     if (text.length > maxChars)
       throw new AppError('INVALID_INPUT', { message: `standard input holds more than the ${maxChars} characters that are taken here` });
