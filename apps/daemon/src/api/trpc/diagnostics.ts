@@ -1,12 +1,16 @@
 import { setMaxListeners } from 'node:events';
+import { scopeAllows } from '@quorate/core/access/role';
 import { type DebugBundle, DebugBundleSchema, HostsOutputSchema, LOG_LINES_MAX, ReadLogInputSchema, ReadLogOutputSchema } from '@quorate/core/api/diagnostics';
-import { toAppError } from '@quorate/core/errors/app-error';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { withoutSecretForms } from '../../kit/redact';
 import type { ApiServices } from '../services';
 import { t } from './init';
 import { adminProcedure, operatorProcedure, viewerProcedure } from './procedures';
 
 const rest = { method: 'GET', status: 200, tag: 'diagnostics' } as const;
+
+/** Of what is in a bundle, beside that of the call itself. */
+const BUNDLE_SCOPES = ['settings', 'certificates', 'events', 'jobs', 'backups'] as const;
 
 export const diagnosticsRouter = t.router({
   hosts: viewerProcedure
@@ -23,7 +27,11 @@ export const diagnosticsRouter = t.router({
   bundle: adminProcedure
     .meta({ rest: { ...rest, path: '/v1/diagnostics/bundle', summary: 'Gather state, settings, events and the logs of all replicas, without secrets' } })
     .output(DebugBundleSchema)
-    .query(({ ctx, signal }) => gatherBundle(ctx.services, signal ?? ctx.closing)),
+    .query(({ ctx, signal }) => {
+      const lacking = BUNDLE_SCOPES.filter((scope) => !scopeAllows(ctx.actor.scopes, scope));
+      if (lacking.length > 0) throw new AppError('FORBIDDEN', { message: `the API token ${ctx.actor.name} is not scoped for ${lacking.join(', ')}` });
+      return gatherBundle(ctx.services, signal ?? ctx.closing);
+    }),
 });
 
 /** Only what the API shows anyway, and nothing that people have stored: no values, payloads, users. What cannot be had is named, and keeps nothing else out. */
