@@ -42,7 +42,7 @@ const watch = async (query: string, count: number, headers: object = {}) => {
   const over = new AbortController();
   const { body } = await send('GET', `watch${query}`, { headers, signal: over.signal });
   let text = '';
-  const messages = () => [...text.matchAll(/^id: (\d+)\ndata: (.*)\n/gm)].map(([, id = '', data = '']) => ({ id, ...(JSON.parse(data) as object) }));
+  const messages = () => [...text.matchAll(/^id: (\S+)\ndata: (.*)\n/gm)].map(([, id = '', data = '']) => ({ id, ...(JSON.parse(data) as object) }));
   for await (const chunk of body ?? []) {
     text += Buffer.from(chunk).toString();
     if (messages().length >= count) break;
@@ -84,15 +84,15 @@ describe('keys of one’s own', () => {
     const [reset] = await watch('?key=db/a', 1);
     expect(reset).toMatchObject({ kind: 'reset', entries: [{ key: 'db/a' }] });
     await put('db/ab', 'another key');
-    const version = await put('db/a', 'one');
+    await put('db/a', 'one');
     await ask('DELETE', 'keys/db/a');
     const since = { 'last-event-id': reset?.id };
     expect(await watch('?key=db/a', 2, since)).toMatchObject([
       { kind: 'put', entry: { value: 'one' } },
       { kind: 'delete', key: 'db/a' },
     ]);
-    await etcdctlAt(replica, 'compact', String(version));
-    for (const headers of [since, { 'last-event-id': '999999999' }])
+    await etcdctlAt(replica, 'compact', String(Number(reset?.id.split('-')[1]) + 3));
+    for (const headers of [since, { 'last-event-id': '1-999999999' }])
       expect(await watch('?prefix=db/a', 1, headers)).toMatchObject([{ kind: 'reset', entries: [{ key: 'db/ab' }] }]);
   });
 
@@ -118,6 +118,13 @@ describe('keys of one’s own', () => {
     });
     expect((await ask('GET', 'keys', { headers: { authorization: `Bearer ${await tokenFor('jobs')}` } })).status).toBe(403);
   });
+});
+
+it('a debug bundle is not for a token that may not read its parts', async () => {
+  const made = await replica.call('mutation', 'access.tokens.create', { name: 'narrow', role: 'admin', scopes: ['cluster'] });
+  const headers = { authorization: `Bearer ${CreateApiTokenOutputSchema.parse(made).plaintext}` };
+  const statusOf = async (what: string) => (await fetch(`http://${ADDRESS}:8080/v1/diagnostics/${what}`, { headers })).status;
+  expect([await statusOf('hosts'), await statusOf('bundle')]).toEqual([200, 403]);
 });
 
 it.each([2379, 2380, 8443])('port %i speaks nothing older than TLS 1.3', async (port) => {

@@ -1,21 +1,24 @@
 /**
- * Keys and values of one's own. One more record holds how much they take, and every change compares and writes it: so the quota is exact, and changes have one
- * order, in which their versions rise.
+ * Keys and values of one's own. One more record holds how much they take and the newest version, and every change compares and writes it: so the quota is exact, and
+ * changes have one order. Each leaves a receipt, by which it is known as made whatever was written over it: when its answer was lost, and to its repeat.
  */
-import type { KvEntry, KvMessage } from '@quorate/core/api/kv';
+import type { KvEntry, KvMessage, WatchKvInput } from '@quorate/core/api/kv';
 import { z } from 'zod';
 import type { EtcdClient, KeyValue, Op } from '../etcd/api';
 import { confirmedRead } from './confirmed-read';
 import { keys, keysIn } from './keys';
-import { createCodec, type RecordsEtcd, readAll, readable } from './records';
+import { createCodec, createSharedLease, type RecordsEtcd, readAll, readable } from './records';
 import { type CommitOptions, commit } from './txn';
 
 const ENTRIES = keysIn('kv/keys');
-/** `edit`: of the call that wrote it, so that its repeat knows it. */
-const RowSchema = z.object({ v: z.literal(1), value: z.string(), version: z.number().int(), atMs: z.number(), by: z.string(), edit: z.string() });
+const RECEIPTS = keysIn('kv/receipts');
+/** As long as an idempotency key is good. */
+const RECEIPT_SECONDS = 25 * 3_600;
+const RowSchema = z.object({ v: z.literal(1), value: z.string(), version: z.number().int(), atMs: z.number(), by: z.string() });
 export type KvRow = z.infer<typeof RowSchema>;
 export const kvCodec = createCodec(RowSchema);
-const usageCodec = createCodec(z.object({ v: z.literal(1), bytes: z.number().int(), edit: z.string() }));
+const usageCodec = createCodec(z.object({ v: z.literal(1), bytes: z.number().int(), version: z.number().int() }));
+const receiptCodec = createCodec(z.object({ v: z.literal(1), version: z.number().int() }));
 
 /** Up to 6 MiB an answer, where every byte of every value is written as an escape. */
 const PAGE = 32;
@@ -25,24 +28,27 @@ export type KvLook = {
   /** Null: there is none, or none that can be read. */
   readonly row: KvRow | null;
   readonly isThere: boolean;
-  /** Above that of every write before: the store's revision is, also after a restore. */
+  /** The version that this very change was given, if it was made already. */
+  readonly madeAs: number | null;
+  /** Above that of every change before; and no lower than the time in milliseconds, so above those too that a restore has forgotten. */
   readonly nextVersion: number;
   /** What all keys would take with this row in its place. */
   readonly bytesWith: (row: KvRow) => number;
   /** Null deletes. False: some key was changed since the look, nothing was written. */
-  readonly write: (row: KvRow | null, write: CommitOptions & { readonly edit: string }) => Promise<boolean>;
+  readonly write: (row: KvRow | null, write: CommitOptions) => Promise<boolean>;
 };
 
-export const createKvStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'watch'>) => {
+export const createKvStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' | 'watch'>) => {
+  const receiptLease = createSharedLease(etcd, RECEIPT_SECONDS);
   const range = (options: Parameters<EtcdClient['range']>[0], signal: AbortSignal) => confirmedRead(etcd, () => etcd.range(options, { signal }));
   const get = (key: string, signal: AbortSignal) => confirmedRead(etcd, () => etcd.get(key, { signal }));
 
   /** Counted anew where the record is not there, or damaged. */
   const usage = async (signal: AbortSignal) => {
-    const { kvs, revision } = await range({ prefix: keys.kvUsage, limit: 1 }, signal);
-    const noted = kvs[0] && readable(usageCodec, kvs[0]);
+    const found = await get(keys.kvUsage, signal);
+    const noted = found && readable(usageCodec, found);
     const bytes = noted?.bytes ?? (await readAll(etcd, { prefix: ENTRIES.prefix, pageSize: PAGE, signal })).reduce((sum, kv) => sum + sizeOf(kv), 0);
-    return { bytes, revision, modRevision: kvs[0]?.modRevision ?? 0n };
+    return { bytes, version: noted?.version ?? 0, modRevision: found?.modRevision ?? 0n };
   };
 
   return {
@@ -60,9 +66,13 @@ export const createKvStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'watch'>) => 
       return { entries: kvs.flatMap(entriesOf), nextCursor: more && last ? nameOf(last) : null, count: Number(count) };
     },
     revision: async (signal: AbortSignal): Promise<bigint> => (await range({ prefix: keys.kvUsage, limit: 1, keysOnly: true }, signal)).revision,
-    /** All that begin so, as of one revision. */
-    all: async (prefix: string, signal: AbortSignal): Promise<{ readonly entries: KvEntry[]; readonly revision: bigint }> => {
-      const { kvs, revision } = await range({ prefix: ENTRIES.keyOf(prefix) }, signal);
+    /** One key, or all that begin so, as of one revision. */
+    all: async (
+      { key, prefix = '' }: Pick<WatchKvInput, 'key' | 'prefix'>,
+      signal: AbortSignal,
+    ): Promise<{ readonly entries: KvEntry[]; readonly revision: bigint }> => {
+      const wanted = key === undefined ? { prefix: ENTRIES.keyOf(prefix) } : { prefix: ENTRIES.keyOf(key), before: `${ENTRIES.keyOf(key)}\0` };
+      const { kvs, revision } = await range(wanted, signal);
       return { entries: kvs.flatMap(entriesOf), revision };
     },
     /** Each change behind that revision, until the signal aborts. Throws as `EtcdClient.watch` does. */
@@ -74,23 +84,34 @@ export const createKvStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'watch'>) => 
           yield { key: nameOf(kv), revision: kv.modRevision, message };
         }
     },
-    look: async (name: string, signal: AbortSignal): Promise<KvLook> => {
-      const key = ENTRIES.keyOf(name);
+    /** `edit`: the same for every try of one change. */
+    look: async (asked: { readonly key: string; readonly edit: string; readonly nowMs: number }, signal: AbortSignal): Promise<KvLook> => {
+      const [key, receiptKey] = [ENTRIES.keyOf(asked.key), RECEIPTS.keyOf(asked.edit)];
       const [used, kv] = await Promise.all([usage(signal), get(key, signal)]);
+      // Behind the others: a change that they show has its receipt.
+      const receipt = await get(receiptKey, signal);
       const others = Math.max(0, used.bytes - (kv === null ? 0 : sizeOf(kv)));
       const bytesWith = (row: KvRow | null): number => others + (row === null ? 0 : sizeOf({ key, value: kvCodec.encode(row) }));
+      const version = Math.max(used.version + 1, Math.round(asked.nowMs));
+      const unchanged = (one: string, equals: bigint) => ({ kind: 'mod-revision', key: one, equals }) as const;
+      const compares = [unchanged(receiptKey, 0n), unchanged(keys.kvUsage, used.modRevision), unchanged(key, kv?.modRevision ?? 0n)];
       return {
         row: kv && readable(kvCodec, kv),
         isThere: kv !== null,
-        nextVersion: Number(used.revision) + 1,
+        madeAs: receipt && receiptCodec.decode(receipt).value.version,
+        nextVersion: version,
         bytesWith,
-        write: async (row, { edit, ...write }) => {
-          const noted: Op = { kind: 'put', key: keys.kvUsage, value: usageCodec.encode({ v: 1, bytes: bytesWith(row), edit }) };
-          // The first write tells a lost answer from a lost race: that a key is gone could be anybody's doing.
-          const then: Op[] = row === null ? [noted, { kind: 'delete', key }] : [{ kind: 'put', key, value: kvCodec.encode(row) }, noted];
-          const unchanged = (one: string, equals: bigint) => ({ kind: 'mod-revision', key: one, equals }) as const;
-          const compares = [unchanged(keys.kvUsage, used.modRevision), unchanged(key, kv?.modRevision ?? 0n)];
-          return (await commit({ etcd }, { compares, then }, write)).ok;
+        write: async (row, write) => {
+          const then: Op[] = [
+            { kind: 'put', key: receiptKey, value: receiptCodec.encode({ v: 1, version }), lease: await receiptLease.now(write) },
+            row === null ? { kind: 'delete', key } : { kind: 'put', key, value: kvCodec.encode(row) },
+            { kind: 'put', key: keys.kvUsage, value: usageCodec.encode({ v: 1, bytes: bytesWith(row), version }) },
+          ];
+          const { ok } = await commit({ etcd }, { compares, then }, write).catch((error: unknown) => {
+            receiptLease.forget();
+            throw error;
+          });
+          return ok;
         },
       };
     },

@@ -9,7 +9,10 @@ const KEY_MAX = 256;
 const KeySchema = z
   .string()
   .max(KEY_MAX)
-  .regex(/^\w[\w.:@-]*(?:\/\w[\w.:@-]*)*$/, 'must be words of letters, digits and _ . : @ - between slashes, as db/main/master')
+  .regex(
+    /^\w[\w.:@-]*(?:\/\w[\w.:@-]*)*$/,
+    'must be words between slashes, as db/main/master: each begins with a letter, a digit or _, and goes on with those or . : @ -',
+  )
   .describe('Words between slashes, as `db/main/master`.');
 const PrefixSchema = z
   .string()
@@ -70,7 +73,7 @@ export const WatchKvInputSchema = z.object({
   prefix: PrefixSchema.optional().describe('Only keys that begin so.'),
   lastEventId: z
     .string()
-    .regex(/^\d{1,19}$/, 'must be the id of an earlier message')
+    .regex(/^\d{1,9}-\d{1,19}$/, 'must be the id of an earlier message')
     .nullish(),
 });
 export type WatchKvInput = z.output<typeof WatchKvInputSchema>;

@@ -92,6 +92,7 @@ const KINDS = {
   'backups/record-undos': { is: 'own' },
 
   'kv/keys': { refusal: 'would bring back a version that was seen before: read its value here, and put it anew, "quorate kv put"' },
+  'kv/receipts': { is: 'own' },
   'kv/usage': { is: 'own' },
 
   schedules: { refusal: null },

@@ -18,8 +18,8 @@ export const features = {
   duties: '0.2.3',
   /** Alerts: an older replica would be taken for the one that speaks, and say nothing. */
   alerts: '0.2.3',
-  /** API tokens for keys and values: an older replica cannot read one that has this scope. */
-  'kv-scope': '0.2.4',
+  /** Keys and values: an older replica would say of each that it is not found, and cannot read an API token with their scope. */
+  kv: '0.2.4',
 } as const satisfies Record<string, string>;
 export type Feature = keyof typeof features;
 

@@ -55,7 +55,7 @@ const getCommand: AddCommand = (run) =>
 const putCommand: AddCommand = (run) =>
   verb('put', 'Set a key. Exit status 75: it has another version than was expected, and stays as it is.', [
     'quorate kv put db/main/master 10.0.0.5',
-    'quorate kv put db/main/master 10.0.0.6 --if-version 4711',
+    'quorate kv put db/main/master 10.0.0.6 --if-version 1780715700000',
     'quorate kv put app/settings - < settings.json',
   ])
     .argument(...KEY)

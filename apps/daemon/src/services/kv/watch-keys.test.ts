@@ -1,0 +1,40 @@
+import { once } from 'node:events';
+import { describe, expect, it } from 'vitest';
+import { systemClock } from '../../kit/clock';
+import { createWatchKeys } from './watch-keys';
+
+const watchOf = (value: string, maxAgeMs: () => number) =>
+  createWatchKeys({
+    store: {
+      all: async () => ({ entries: [{ key: 'a', value, version: 1, updatedAt: '', updatedBy: '' }], revision: 7n }),
+      revision: async () => 7n,
+      changes: async function* (_at, signal) {
+        if (!signal.aborted) await once(signal, 'abort');
+        yield* [];
+      },
+    },
+    generation: 2,
+    hasQuorum: () => true,
+    maxAgeMs,
+    clock: { sleep: (_ms, signal) => systemClock.sleep(1, signal) },
+  });
+
+describe('a watch of keys', () => {
+  it('begins anew for a reader of another generation, and ends when nothing is confirmed any more although the other replicas are heard', async () => {
+    let ageMs = 0;
+    const stream = watchOf('', () => ageMs)({ lastEventId: '1-7' }, new AbortController().signal);
+    expect((await stream.next()).value).toMatchObject({ id: '2-7', message: { kind: 'reset' } });
+    ageMs = 9_000;
+    await expect(stream.next()).rejects.toMatchObject({ code: 'NO_QUORUM' });
+  });
+
+  it('is refused while others hold too much, and taken again when one of them has gone', async () => {
+    const watch = watchOf('x'.repeat(30 * 1024 * 1024), () => 0);
+    const [first, others] = [new AbortController(), new AbortController()];
+    for (const { signal } of [first, others]) await watch({}, signal).next();
+    await expect(watch({}, others.signal).next()).rejects.toMatchObject({ code: 'RATE_LIMITED' });
+    first.abort();
+    expect((await watch({}, others.signal).next()).done).toBe(false);
+    others.abort();
+  });
+});

@@ -1,0 +1,95 @@
+/** Streams of keys. Whoever watches is never left with old news in silence, and watchers together hold a bounded amount of memory. */
+import type { KvMessage, WatchKvInput } from '@quorate/core/api/kv';
+import { AppError } from '@quorate/core/errors/app-error';
+import { isEtcdFailure } from '../../etcd/errors';
+import type { Clock } from '../../kit/clock';
+import { createOneAtATime } from '../../kit/one-at-a-time';
+import type { KvStore } from '../../store/kv-store';
+
+type WatchDeps = {
+  readonly store: Pick<KvStore, 'all' | 'changes' | 'revision'>;
+  /** Revisions of one say nothing of another: a restore may bring the same again. */
+  readonly generation: number;
+  readonly hasQuorum: () => boolean;
+  /** Since the newest read that the cluster confirmed here. */
+  readonly maxAgeMs: () => number | null;
+  readonly clock: Pick<Clock, 'sleep'>;
+};
+type Update = { readonly id: string; readonly message: KvMessage };
+
+const LOOK_MS = 500;
+/** One is confirmed every five seconds at least, and an election may come between. For a replica that hears the others while its etcd does not. */
+const UNCONFIRMED_MS = 8_000;
+/** A first message stays in memory for as long as its reader does not read it. Characters: of all that are not small together. */
+const FIRST_MESSAGES = { small: 16 * 1024, together: 64 * 1024 * 1024 };
+
+/** What there is, or what followed `lastEventId`, then each change, until the signal aborts. Throws NO_QUORUM, also later; RATE_LIMITED, INVALID_INPUT. */
+export const createWatchKeys = ({ store, generation, hasQuorum, maxAgeMs, clock }: WatchDeps) => {
+  const inTurn = createOneAtATime();
+  const held = new Map<AbortSignal, number>();
+  const idOf = (revision: bigint): string => `${generation}-${revision}`;
+
+  const readAll = (wanted: Pick<WatchKvInput, 'key' | 'prefix'>, signal: AbortSignal) =>
+    inTurn(async () => {
+      const all = await store.all(wanted, signal);
+      const chars = all.entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+      held.delete(signal);
+      if (chars <= FIRST_MESSAGES.small) return all;
+      if ([...held.values()].reduce((sum, one) => sum + one, chars) > FIRST_MESSAGES.together)
+        throw new AppError('RATE_LIMITED', { message: 'too many watch very many keys at this replica', hint: 'Watch a longer prefix, or at another replica.' });
+      held.set(signal, chars);
+      return all;
+    }, signal);
+
+  /** Null: it is of another history. */
+  const revisionIn = async (id: string | null | undefined, signal: AbortSignal): Promise<bigint | null> => {
+    const [of, revision] = id?.split('-') ?? [];
+    return of === String(generation) && revision !== undefined && BigInt(revision) <= (await store.revision(signal)) ? BigInt(revision) : null;
+  };
+
+  async function* follow({ key, prefix, lastEventId }: WatchKvInput, signal: AbortSignal): AsyncGenerator<Update> {
+    for (let seen = await revisionIn(lastEventId, signal); !signal.aborted; ) {
+      if (seen === null) {
+        const { entries, revision } = await readAll({ key, prefix }, signal);
+        seen = revision;
+        yield { id: idOf(revision), message: { kind: 'reset', entries } };
+      }
+      try {
+        for await (const change of store.changes({ prefix: key ?? prefix ?? '', after: seen }, signal)) {
+          seen = change.revision;
+          if (key === undefined || change.key === key) yield { id: idOf(seen), message: change.message };
+        }
+      } catch (error) {
+        if (!isEtcdFailure(error, 'compacted')) throw error;
+        seen = null;
+      }
+    }
+  }
+
+  const untilCutOff = async (signal: AbortSignal): Promise<void> => {
+    do await clock.sleep(LOOK_MS, signal);
+    while (hasQuorum() && (maxAgeMs() ?? 0) <= UNCONFIRMED_MS);
+  };
+
+  return async function* (input: WatchKvInput, signal: AbortSignal): AsyncGenerator<Update> {
+    if (input.key !== undefined && input.prefix !== undefined)
+      throw new AppError('INVALID_INPUT', { message: 'either a key or a prefix is watched, not both' });
+    const over = new AbortController();
+    const end = (): void => over.abort(signal.reason);
+    signal.addEventListener('abort', end, { once: true });
+    if (signal.aborted) end();
+    // Also where the reader is never heard of again, and this function does not go on.
+    over.signal.addEventListener('abort', () => held.delete(over.signal), { once: true });
+    untilCutOff(over.signal).then(
+      () => over.abort(new AppError('NO_QUORUM', { message: 'this replica is without a majority: it would not hear of changes' })),
+      () => undefined,
+    );
+    try {
+      yield* follow(input, over.signal);
+      if (!signal.aborted) throw over.signal.reason;
+    } finally {
+      signal.removeEventListener('abort', end);
+      over.abort();
+    }
+  };
+};
