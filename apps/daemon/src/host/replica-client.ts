@@ -113,8 +113,8 @@ const open = (href: string, options: TlsOptions & { readonly agent: Agent; reado
 /** A problem document is small; whatever else it is, it is none. */
 const readProblem = async (answer: IncomingMessage): Promise<unknown> => {
   let text = '';
-  for await (const chunk of answer as AsyncIterable<Buffer>) {
-    text += chunk.toString('utf8');
+  for await (const chunk of answer.setEncoding('utf8')) {
+    text += String(chunk);
     if (text.length > PROBLEM_CHARS) break;
   }
   try {

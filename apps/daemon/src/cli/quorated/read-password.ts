@@ -8,7 +8,7 @@ const MAX_BYTES = 4_096;
 /** The first line of standard input. Throws INVALID_INPUT when there is none. */
 export const readPasswordFromInput = async (): Promise<string> => {
   let text = '';
-  for await (const chunk of process.stdin) {
+  for await (const chunk of process.stdin.setEncoding('utf8')) {
     text += String(chunk);
     if (text.length > MAX_BYTES) break;
   }
