@@ -3,13 +3,12 @@
  * when it comes back. Records of a replica are written by that replica alone, but by several of its parts: each change compares what it has read.
  */
 import { type BackupState, BackupStateSchema, type CatalogueRecord, CatalogueRecordSchema } from '@quorate/core/backup/catalogue';
-import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import type { Compare, EtcdClient, KeyValue } from '../etcd/api';
 import { confirmedRead } from './confirmed-read';
 import { type Held, type HoldingEtcd, holdKey } from './held-key';
 import { keys } from './keys';
-import { type Codec, createCodec, readAll } from './records';
+import { createCodec, readAll, readable } from './records';
 import { type CommitOptions, commit } from './txn';
 
 export const DeletionSchema = z.object({ v: z.literal(1), by: z.string(), atMs: z.number() });
@@ -145,13 +144,4 @@ const foundSnapshot = (kv: KeyValue): FoundSnapshot => {
   const record = readable(records, kv);
   // Under another name it would be another file.
   return { ...place, modRevision: kv.modRevision, record: record?.manifest.name === place.name ? record : null };
-};
-
-const readable = <T>(codec: Codec<T>, kv: KeyValue): T | null => {
-  try {
-    return codec.decode(kv).value;
-  } catch (error) {
-    if (error instanceof AppError) return null;
-    throw error;
-  }
 };

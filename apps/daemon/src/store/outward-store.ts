@@ -1,11 +1,10 @@
 /** Whether this cluster acts outside of itself (`core/outward`), and what it knows itself by. */
-import { AppError } from '@quorate/core/errors/app-error';
 import { ORIGINAL, type OutwardRow, OutwardRowSchema } from '@quorate/core/outward/lineage';
 import { z } from 'zod';
 import type { EtcdClient, KeyValue, Op } from '../etcd/api';
 import { confirmedRead } from './confirmed-read';
 import { keys } from './keys';
-import { type Codec, createCodec } from './records';
+import { createCodec, readable } from './records';
 import { type CommitOptions, commit } from './txn';
 
 const MovedSchema = z.object({ v: z.literal(1), name: z.string(), atMs: z.number() });
@@ -103,12 +102,3 @@ const outwardOf = (found: ReadonlyMap<string, KeyValue>): Outward => ({
     return [{ memberId: kv.key.slice(keys.movedReplicas.length), name, atMs, createRevision: kv.createRevision }];
   }),
 });
-
-const readable = <T>(codec: Codec<T>, kv: KeyValue): T | null => {
-  try {
-    return codec.decode(kv).value;
-  } catch (error) {
-    if (error instanceof AppError) return null;
-    throw error;
-  }
-};
