@@ -44,13 +44,13 @@ describe('the bundle of the daemon', () => {
     expect(locales.sort()).toEqual(['en.js', 'index.js']);
   });
 
-  it('makes the plain schemas of zod once, and they judge as any other', { timeout: TIMEOUT_MS }, async () => {
+  it('makes the plain schemas of zod once, and they accept and refuse what a new one would', { timeout: TIMEOUT_MS }, async () => {
     const contents = `
       import { z } from 'zod';
       const [count, named] = [() => z.number().int().nonnegative().nullable(), z.string().max(1).describe('one letter')];
-      const judged = [null, 1, -1, 0.5, ''].map((value) => count().safeParse(value).success);
+      const accepted = [null, 1, -1, 0.5, ''].map((value) => count().safeParse(value).success);
       const kept = [z.string().safeParse('two').success, z.string().description ?? null, z.number().safeParse(0.5).success, named.safeParse('two').success];
-      console.log(JSON.stringify([count() === count(), judged, kept, z.string('no text').safeParse(1).error.issues[0].message]));`;
+      console.log(JSON.stringify([count() === count(), accepted, kept, z.string('no text').safeParse(1).error.issues[0].message]));`;
     const program = join(bundled.directory, 'schemas.mjs');
     await build({ ...bundleOptions, stdin: { contents, resolveDir: import.meta.dirname }, outfile: program });
     expect(JSON.parse((await run(program)).stdout)).toEqual([true, [true, true, false, false, false], [true, null, true, false], 'no text']);
