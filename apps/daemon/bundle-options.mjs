@@ -13,28 +13,35 @@ const englishOnly = {
 };
 
 /**
- * A schema of zod takes more than a kilobyte and never changes, and half of ours are the same few: `z.string()`, `z.number().int().nullable()`. Calls
- * without arguments give the one that was made before.
+ * A schema of zod takes more than a kilobyte and never changes, and half of ours are the same few: `z.string()`, `z.number().int().min(1).nullable()`. While
+ * modules are evaluated, the same call gives the schema that was made before. Nor does a schema keep a bound copy of each method that made another of it.
  */
 const sharedSchemas = {
   name: 'shared-schemas',
   setup(build) {
-    build.onLoad({ filter: /[\\/]zod[\\/]v4[\\/]classic[\\/]external\.js$/ }, async ({ path }) => ({
-      contents: `${await readFile(path, 'utf8')}
-        import { boolean as newBoolean, number as newNumber, string as newString } from './schemas.js';
-        const once = (make) => {
-          let made;
-          return (...given) => (given.length > 0 ? make(...given) : (made ??= shared(make())));
-        };
-        const shared = (schema) => {
-          for (const name of ['int', 'positive', 'nonnegative', 'nullable', 'optional'])
-            if (name in schema) Object.defineProperty(schema, name, { value: once(schema[name].bind(schema)) });
-          return schema;
-        };
-        export const [boolean, number, string] = [newBoolean, newNumber, newString].map(once);`,
-      loader: 'js',
-    }));
+    const rewrite = (filter, change) => build.onLoad({ filter }, async ({ path }) => ({ contents: change(await readFile(path, 'utf8')), loader: 'js' }));
+    rewrite(/[\\/]zod[\\/]v4[\\/]core[\\/]util\.js$/, (text) =>
+      replaceIn(text, 'own(this, key, fn.bind(this))', `/parse/i.test(key) ? $& : MAKERS.includes(key) ? sameAgain(fn, this) : fn.bind(this)`).concat(`
+        const MAKERS = ['int', 'positive', 'nonnegative', 'min', 'max', 'regex', 'nullable', 'optional', 'default'];
+        let made = null;
+        export const sameAgain = (make, self) => (...given) => {
+          if (made === null) setImmediate(() => { made = null; }).unref();
+          const calls = [make, self, ...given].reduce((known, step) => known.get(step) ?? known.set(step, new Map()).get(step), (made ??= new Map()));
+          return (calls.schema ??= make.apply(self, given));
+        };`),
+    );
+    rewrite(/[\\/]zod[\\/]v4[\\/]classic[\\/]schemas\.js$/, (text) =>
+      ['array', 'boolean', 'literal', 'never', 'number', 'string', 'unknown'].reduce(
+        (before, name) => replaceIn(before, `export function ${name}(`, `export const ${name} = util.sameAgain(${name}Anew);\nfunction ${name}Anew(`),
+        text,
+      ),
+    );
   },
+};
+
+const replaceIn = (text, old, instead) => {
+  if (!text.includes(old)) throw new Error(`this version of zod has no "${old}": see bundle-options.mjs`);
+  return text.replace(old, instead);
 };
 
 /**
