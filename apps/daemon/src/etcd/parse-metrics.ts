@@ -34,7 +34,8 @@ export const parseEtcdMetrics = (text: string): EtcdMetrics => {
   return { fsync, peers };
 };
 
-const labelOf = (labels: string, name: string): string => new RegExp(`(?:^|,)${name}="([^"]*)"`).exec(labels)?.[1] ?? '';
+/** A copy: a part of a text keeps all of the text in memory. */
+const labelOf = (labels: string, name: string): string => structuredClone(new RegExp(`(?:^|,)${name}="([^"]*)"`).exec(labels)?.[1] ?? '');
 
 /** The links of this member now; the round trip is the mean since `before`, or the last known one while nothing new was measured. */
 export const linksOf = (now: EtcdMetrics, before: EtcdMetrics | null, known: readonly PeerLink[]): PeerLink[] =>

@@ -32,6 +32,11 @@ describe('createFit', () => {
     expect(answers(0.9, 0.9, 0.3, 0.9, 0.9)).toEqual([null, null, null, null, null]);
   });
 
+  it('is steady after six seconds in a row that were not idle, once', () => {
+    expect(answers(...seconds(8, 0.2))).toEqual([null, null, null, null, null, 'steady', null, null]);
+    expect(answers(...seconds(5, 0.2), 0.01, ...seconds(5, 0.2))).not.toContain('steady');
+  });
+
   it('is small after ten idle seconds in a row, and again after ten more', () => {
     expect(answers(...seconds(9, 0.01))).not.toContain('small');
     expect(answers(...seconds(20, 0.01)).flatMap((answer, at) => (answer === null ? [] : [at, answer]))).toEqual([9, 'small', 19, 'small']);

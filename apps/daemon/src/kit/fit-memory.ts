@@ -16,19 +16,23 @@ const BUSY_UTILIZATION = 0.5;
 const IDLE_UTILIZATION = 0.1;
 /** Seconds in a row: a start or a join is no busy time. */
 const BUSY_LOOKS = 3;
+const STEADY_LOOKS = 6;
 const IDLE_LOOKS = 10;
 /** Less than this is not worth a collection, which takes as long as a second of an idle replica's work. */
 const WORTH_BYTES = 5 * 1024 * 1024;
 
-export type Fit = 'small' | 'quick';
+/** `steady`: as small, but what is hot is optimized. */
+export type Fit = 'small' | 'steady' | 'quick';
 
 /** Gets the utilization of each second; says when to change, and to what: `small` also again and again while nothing happens. */
 export const createFit = (): ((utilization: number) => Fit | null) => {
-  let [busy, idle] = [0, 0];
+  let [busy, working, idle] = [0, 0, 0];
   return (utilization) => {
     busy = utilization > BUSY_UTILIZATION ? busy + 1 : 0;
     idle = utilization < IDLE_UTILIZATION ? idle + 1 : 0;
+    working = idle === 0 ? working + 1 : 0;
     if (busy === BUSY_LOOKS) return 'quick';
+    if (working === STEADY_LOOKS) return 'steady';
     if (idle < IDLE_LOOKS) return null;
     idle = 0;
     return 'small';
@@ -48,6 +52,7 @@ export const fitMemory = (options: { readonly signal: AbortSignal; readonly logg
     logger: options.logger,
     run: async () => {
       const now = judge(look());
+      if (now === 'steady' || now === 'quick') setFlags('--turbofan');
       if (now === 'quick') {
         setFlags('--no-optimize-for-size', `--heap-growing-percent=${GROWING_PERCENT}`, `--interrupt-budget=${DEFAULT_BUDGET}`);
         await growYoung(options.signal);

@@ -9,5 +9,6 @@ it('sets no flag that the running Node.js would complain of', () => {
       '--semi-space-growth-factor',
       '--no-parallel-scavenge',
       '--no-sparkplug',
+      '--no-turbofan',
     ]);
 });

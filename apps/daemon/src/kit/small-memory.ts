@@ -19,6 +19,8 @@ export const SMALL_MEMORY_FLAGS: readonly string[] = [
   '--no-parallel-scavenge',
   // No second, larger form of code that is only warm.
   '--no-sparkplug',
+  // The optimizing compiler is 1.4 MB of Node's own code, of no use to an idle daemon. Turned on by work: see fit-memory.ts.
+  '--no-turbofan',
   // What is hot is optimized, some ten times later than by default: a start runs much code a few times, and an idle daemon none often.
   `--interrupt-budget=${10 * DEFAULT_BUDGET}`,
 ];

@@ -92,6 +92,7 @@ const presentedChain = (request: PinRequest): Promise<{ chain: X509Certificate[]
       minVersion: 'TLSv1.3',
       // Not trust: the CA is not known yet. The chain is judged by its fingerprint once it has been seen.
       rejectUnauthorized: false,
+      ca: [],
       ...(isIP(request.host) === 0 ? { servername: request.host } : {}),
     });
     const settle = (act: () => void) => {
@@ -162,7 +163,7 @@ const assertValidNow = async (chain: readonly X509Certificate[], request: PinReq
 const askTime = ({ host, port, signal }: PinRequest): Promise<number | null> =>
   new Promise((resolve) => {
     // Its chain was proven by the fingerprint; only the dates do not hold.
-    const options = { host, port, method: 'HEAD', path: '/', agent: false, rejectUnauthorized: false, minVersion: 'TLSv1.3' as const };
+    const options = { host, port, method: 'HEAD', path: '/', agent: false, rejectUnauthorized: false, ca: [], minVersion: 'TLSv1.3' as const };
     const asked = https.request({ ...options, signal: withTimeout(signal, ASK_TIME_MS) }, (answer) => {
       answer.resume();
       const dateMs = Date.parse(answer.headers.date ?? '');

@@ -14,7 +14,7 @@ export const readTlsFiles = async ({ certFile, keyFile }: TlsFiles): Promise<Tls
   const leaf = attempt(`${certFile} holds no certificate in PEM form`, () => new X509Certificate(certPem));
   const key = attempt(`${keyFile} holds no private key in PEM form, or one with a passphrase`, () => createPrivateKey(keyPem));
   if (!leaf.checkPrivateKey(key)) throw broken(`${keyFile} is not the key of the first certificate in ${certFile}`);
-  attempt(`${certFile} and ${keyFile} cannot be used for TLS`, () => createSecureContext({ cert: certPem, key: keyPem }));
+  attempt(`${certFile} and ${keyFile} cannot be used for TLS`, () => createSecureContext({ cert: certPem, key: keyPem, ca: [] }));
   return { certPem, keyPem, notAfter: new Date(leaf.validTo) };
 };
 

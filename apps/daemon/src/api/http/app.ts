@@ -152,7 +152,8 @@ const createTlsServer = (tls: AppTls, limits: http.ServerOptions, handler: http.
 
 const secureContextOf = (tls: AppTls): TlsOptions => {
   const { certPem, keyPem, caPem } = tls.certificate();
-  return { ...tls.options, cert: certPem, key: keyPem, minVersion: tls.minVersion, ...(caPem === undefined ? {} : { ca: caPem }) };
+  // Without any `ca` Node reads the roots of the web, which no listener asks for: 1.4 MB.
+  return { ...tls.options, cert: certPem, key: keyPem, minVersion: tls.minVersion, ca: caPem ?? [] };
 };
 
 const requestIdOf = (header: string | string[] | undefined): string =>

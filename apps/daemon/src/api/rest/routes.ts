@@ -34,10 +34,9 @@ const addRoute = (fastify: FastifyInstance, operation: RestOperation, deps: Rest
   const decoders = lazy(() => decodersOf(operation.input));
   const url = rest.path.replaceAll(/\{(\w+)\}/g, ':$1');
   fastify.route({
-    method: rest.method,
+    method: rest.method === 'GET' && type !== 'subscription' ? ['GET', 'HEAD'] : rest.method,
     ...(rest.endsWithPath ? { url: url.replace(/:\w+$/, '*'), config: { declaredAs: url } } : { url }),
     ...(rest.bodyLimitBytes === undefined ? {} : { bodyLimit: rest.bodyLimitBytes }),
-    exposeHeadRoute: rest.method === 'GET' && type !== 'subscription',
     handler: async (request, reply) => {
       const ctx = await deps.context(request);
       const signal = requestSignal(reply);
