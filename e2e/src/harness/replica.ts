@@ -13,7 +13,7 @@ import { lastLines } from './log-lines';
 import type { ProcessGroup } from './processes';
 import { OWN_PROGRAMS, type Programs } from './programs';
 import { createReplicaProcess, type ReplicaProcess, type StartOptions } from './replica-process';
-import { type CommandResult, runCommand } from './run-command';
+import { type CommandOptions, type CommandResult, runCommand } from './run-command';
 
 export type ReplicaSpec = {
   readonly name: string;
@@ -44,7 +44,7 @@ export type ReplicaSpec = {
   >;
 };
 
-export type RunOptions = StartOptions & { readonly timeoutMs?: number; readonly onStdout?: (text: string) => void; readonly stdin?: string };
+export type RunOptions = StartOptions & Pick<CommandOptions, 'interrupt' | 'onStdout' | 'stdin' | 'timeoutMs'>;
 
 export type Replica = ReplicaProcess & {
   readonly name: string;

@@ -13,6 +13,8 @@ export type CommandOptions = {
   /** Default 60,000 ms; then SIGKILL. */
   readonly timeoutMs?: number;
   readonly onStdout?: (text: string) => void;
+  /** Ctrl-C. */
+  readonly interrupt?: AbortSignal;
   /** What it reads from its standard input; default: nothing. */
   readonly stdin?: string;
   /** In place of `stdin`: hears what it prints, and says what is typed then; null: nothing. */
@@ -28,6 +30,7 @@ export const runCommand = (command: readonly string[], options: CommandOptions):
     // A command that does not read its input closes it.
     child.stdin.on('error', () => undefined);
     if (options.answer === undefined) child.stdin.end(options.stdin ?? '');
+    options.interrupt?.addEventListener('abort', () => child.kill('SIGINT'));
     let stdout = '';
     let stderr = '';
     child.stdout.setEncoding('utf8').on('data', (text: string) => {
