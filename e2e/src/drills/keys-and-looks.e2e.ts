@@ -1,11 +1,11 @@
 /** Keys of one's own, reads without a quorum, and the look into hosts, on three replicas of which first one dies and then another. */
 import { readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
-import { DebugBundleSchema, HostsOutputSchema } from '@quorate/core/api/diagnostics';
+import { DebugBundleSchema, HostsOutputSchema, TrendsOutputSchema } from '@quorate/core/api/diagnostics';
 import { GetKvOutputSchema, type KvMessage, PutKvOutputSchema } from '@quorate/core/api/kv';
 import { createQuorateClient } from '@quorate/core/client/quorate-client';
 import type { AppRouter } from '@quorate/daemon/router';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { readPassword } from '../harness/administrator';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
@@ -41,6 +41,40 @@ describe('keys of one’s own, and a look into the hosts', () => {
     );
     expect(await said(0, 'debug log quorate-2 --text name=quorate-2')).toMatch(/Z {2}info {3}ready /);
     expect(await said(1, 'debug log quorate-2 --etcd --text leader')).toContain('elected leader');
+  });
+
+  it('are followed by commands across the restart of a replica, which keeps its figures', async () => {
+    const interrupt = new AbortController();
+    onTestFinished(() => interrupt.abort());
+    const follow = (index: number, args: string) => {
+      const printed: string[] = [];
+      const onStdout = (more: string) => void printed.push(more);
+      const ended = present().replica(index).quorate(args.split(' '), { onStdout, interrupt: interrupt.signal });
+      return { ended, says: (wanted: RegExp) => expect.poll(() => printed.join(''), { timeout: 20_000 }).toMatch(wanted) };
+    };
+    const log = follow(0, 'debug log quorate-2 --text name=quorate-2 --follow');
+    const hosts = follow(0, 'debug hosts --watch');
+    const keys = follow(2, 'kv watch seen/ --prefix');
+    await said(0, 'kv put seen/a 1');
+    await Promise.all([log.says(/ ready /), hosts.says(/quorate-2 +\d+ %/), keys.says(/^put seen\/a \d+ 1\n$/)]);
+    const trends = async (index: number) => TrendsOutputSchema.parse(await present().replica(index).ask('diagnostics.trends', { span: '30d' })).replicas;
+    const isMeasured = async () =>
+      (await trends(1)).map(({ figures }) => ['cpuPercent', 'memoryFreeBytes', 'diskFreeBytes'].every((id) => figures?.[id]?.some(Boolean)));
+    await expect.poll(isMeasured, { timeout: 20_000 }).toEqual([true, true, true]);
+
+    await present().replica(2).stop();
+    expect(statSync(path.join(present().replica(2).dataDir, 'trends')).size).toBeGreaterThan(0);
+    await Promise.all([said(0, 'kv put seen/b 2'), said(1, 'kv delete seen/a --yes'), hosts.says(/quorate-2 does not answer/)]);
+    expect(await said(0, 'metrics --span 30d')).toMatch(/60 steps of 12h[\s\S]*Memory free +quorate-0 .*·[▁-█]+\n +quorate-1 [\s\S]*quorate-2 does not answer/);
+    present().replica(2).start();
+    await Promise.all([log.says(/ ready [\s\S]* ready /), hosts.says(/does not answer[\s\S]*quorate-2 +\d+ %/), keys.says(/^(?:.+\n){3}$/)]);
+    await present().replica(2).waitReady();
+
+    interrupt.abort();
+    const ends = await Promise.all([log.ended, hosts.ended, keys.ended]);
+    expect(ends.map(({ code }) => code)).toEqual([130, 130, 130]);
+    expect(ends[0].stderr).toContain('lines may be missing here');
+    expect(ends[2].stdout.replace(/ \d+ /g, ' ').trim().split('\n').sort()).toEqual(['delete seen/a', 'put seen/a 1', 'put seen/b 2']);
   });
 
   it('count right under writers that race at all replicas while one dies; who watches there misses nothing', async () => {

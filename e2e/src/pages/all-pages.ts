@@ -28,6 +28,7 @@ export const ALL_PAGES: readonly PageRow[] = [
   { name: 'simulator', path: '/simulator', heading: /^Simulator$/, title: /^Simulator · / },
   { name: 'alerts', path: '/alerts', heading: /^Alerts$/, title: /^Alerts · /, change: { button: /^New channel/, role: 'admin' } },
   { name: 'diagnostics', path: '/diagnostics', heading: /^Diagnostics$/, title: /^Diagnostics · / },
+  { name: 'trends', path: '/diagnostics?tab=trends', heading: /^Diagnostics$/, title: /^Diagnostics · / },
   { name: 'keys', path: '/keys', heading: /^Keys and values$/, title: /^Keys and values · /, change: { button: /^New key/, role: 'operator' } },
   { name: 'jobs', path: '/jobs', heading: /^Jobs$/, title: /^Jobs · /, change: { button: /^New job/, role: 'operator' } },
   { name: 'queues', path: '/jobs?tab=queues', heading: /^Jobs$/, title: /^Jobs · / },

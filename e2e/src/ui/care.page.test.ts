@@ -95,6 +95,28 @@ describe.runIf(hasBrowser)('caring for the cluster', () => {
     played.replica().setAway();
   });
 
+  it('draws all replicas over weeks, zooms by mouse and by keyboard, and names the one that is away', async () => {
+    await goAfresh(page, '/diagnostics?tab=trends');
+    await page.getByRole('radio', { name: '30 d' }).click();
+    await expectPage(page.getByText(/^steps of 120 min/)).toBeVisible();
+    const chart = page.getByRole('figure', { name: 'Memory free' });
+    await expectPage(chart.getByRole('listitem')).toHaveText([/quorate-0.*GiB/, /quorate-1.*GiB/, /quorate-2.*GiB/, /quorate-3/]);
+    await expectPage(chart.getByText(/at least .* at \d{4}-/)).toBeVisible();
+    await takePicture(page, 'trends');
+    const drawing = chart.locator('.u-over');
+    await drawing.dragTo(drawing, { sourcePosition: { x: 100, y: 40 }, targetPosition: { x: 140, y: 40 } });
+    await expectPage(page.getByText(/^steps of \d\d? min/)).toBeVisible();
+    expect(page.url()).toMatch(/minutes=\d{4}&until=/);
+    played.replica().setAway('quorate-1');
+    await page.getByLabel(/^From/).fill('2026-01-05T10:00');
+    await page.getByLabel(/^Until/).fill('2026-01-05T22:00');
+    await page.keyboard.press('Enter');
+    await expectPage(page.getByText(/^steps of 2 min/)).toBeVisible();
+    await expectPage(page.getByText('Without quorate-1')).toBeVisible();
+    await takePicture(page, 'trends-away');
+    played.replica().setAway();
+  });
+
   it('narrows the log of another replica, keeps its lines when it dies, and saves a bundle', async () => {
     await goAfresh(page, '/diagnostics');
     await page.getByLabel('Replica', { exact: true }).selectOption('quorate-1');

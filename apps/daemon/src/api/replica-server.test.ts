@@ -53,6 +53,7 @@ const seen: unknown[] = [];
 const port = (part: Partial<ReplicaPort> = {}): ReplicaPort => ({
   givenProgram: async () => Buffer.alloc(0),
   log: () => ({ lines: [], cursor: '', hasGap: false }),
+  trends: async () => ({}),
   vitals: () => Promise.reject(new Error('unused')),
   fitness: () => Promise.reject(new Error('unused')),
   releaseActive: () => Promise.reject(new Error('unused')),

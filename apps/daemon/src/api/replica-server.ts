@@ -9,7 +9,7 @@ import { constants } from 'node:crypto';
 import { SnapshotNameSchema } from '@quorate/core/api/backups';
 import { CA_SUCCESSOR_PATH, CaSuccessorInputSchema, CaSuccessorOutputSchema } from '@quorate/core/api/ca-rotation';
 import { OwnCertificatesSchema } from '@quorate/core/api/certificates';
-import { LogQuerySchema, ReadLogOutputSchema, VitalsSchema } from '@quorate/core/api/diagnostics';
+import { LogQuerySchema, ReadLogOutputSchema, TrendGridSchema, VitalsSchema } from '@quorate/core/api/diagnostics';
 import { RestartRequestSchema, SafetySchema } from '@quorate/core/api/duties';
 import { FitnessSchema } from '@quorate/core/cluster/safety';
 import { WhereaboutsAnswerSchema, WhereaboutsSchema } from '@quorate/core/cluster/whereabouts';
@@ -164,6 +164,9 @@ const addPeerRoutes = (fastify: FastifyInstance, deps: Serving): void => {
   });
   fastify.post('/v1/replica/vitals', FOR_MEMBERS, async (_request, reply) => {
     return reply.send(answerOf(VitalsSchema, await portOf(deps).vitals(requestSignal(reply))));
+  });
+  fastify.post('/v1/replica/trends', FOR_MEMBERS, async (request, reply) => {
+    return reply.send(await portOf(deps).trends(TrendGridSchema.parse(request.body), requestSignal(reply)));
   });
   fastify.post('/v1/replica/log', FOR_MEMBERS, async (request, reply) => {
     return reply.send(answerOf(ReadLogOutputSchema, portOf(deps).log(LogQuerySchema.parse(request.body))));

@@ -58,7 +58,7 @@ export type ApiServices = AccessPorts & {
   readonly cluster: ClusterPort;
   readonly clusterKey: Pick<CertsRoom['clusterKey'], 'rotation' | 'start'>;
   readonly database: Pick<MaintenanceRoom, 'reclaim' | 'reclaimState' | 'untilRoom' | 'usage'>;
-  readonly diagnostics: Pick<DiagnosticsRoom, 'hosts' | 'log'>;
+  readonly diagnostics: Pick<DiagnosticsRoom, 'hosts' | 'log' | 'trends'>;
   readonly duties: Pick<DutiesRoom, 'beginMaintenance' | 'endMaintenance' | 'failoverSafe' | 'rebootSafe' | 'restartMember' | 'setMember'>;
   readonly events: Pick<EventLog, 'list'> & {
     /** The newest events, or those behind `lastEventId`, then each further one, until the signal aborts. */
@@ -131,6 +131,7 @@ export type ReplicaPort = JoinRoom['peers'] & {
   readonly rotationKey: CertsRoom['ca']['keyFor'];
   /** A snapshot that lies on this replica, for one that pulls a copy. Throws NOT_FOUND. */
   readonly snapshot: (name: string) => ReturnType<typeof openForPeer>;
+  readonly trends: DiagnosticsRoom['ownTrends'];
   readonly vitals: DiagnosticsRoom['ownVitals'];
   readonly whereabouts: AddressesRoom['hear'];
 };

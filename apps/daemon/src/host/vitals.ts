@@ -1,4 +1,4 @@
-/** How busy this machine is, and two processes on it. Nothing is measured while nobody asks. */
+/** How busy this machine is, and two processes on it. */
 import { readFile } from 'node:fs/promises';
 import os from 'node:os';
 import type { Vitals } from '@quorate/core/api/diagnostics';
@@ -11,14 +11,26 @@ const SPAN_MS = { least: 250, most: 30_000 };
 /** Of /proc/<pid>/stat: USER_HZ is 100 on every architecture that Node.js runs on (proc(5), times(2)). */
 const TICK_MS = 10;
 
+/** Times are of all processors together, since the host started. */
+export type HostUse = { readonly idleMs: number; readonly allMs: number; readonly availableBytes: number; readonly residentBytes: number };
+
+/** Of this machine and this process, now. */
+export const readHostUse = (): HostUse => {
+  const times = os.cpus().map((cpu) => cpu.times);
+  return {
+    idleMs: times.reduce((sum, { idle }) => sum + idle, 0),
+    allMs: times.reduce((sum, one) => sum + one.user + one.nice + one.sys + one.idle + one.irq, 0),
+    availableBytes: os.freemem(),
+    residentBytes: process.memoryUsage.rss(),
+  };
+};
+
 export const createVitalsMeter = (clock: Pick<Clock, 'monotonic' | 'sleep'>, etcdPid: () => number | null) => {
   const take = async () => {
-    const times = os.cpus().map((cpu) => cpu.times);
     const { user, system } = process.cpuUsage();
     return {
       atMs: clock.monotonic(),
-      idleMs: times.reduce((sum, { idle }) => sum + idle, 0),
-      allMs: times.reduce((sum, one) => sum + one.user + one.nice + one.sys + one.idle + one.irq, 0),
+      ...readHostUse(),
       daemonMs: (user + system) / 1_000,
       etcd: await readProcess(etcdPid()),
     };
@@ -41,8 +53,8 @@ export const createVitalsMeter = (clock: Pick<Clock, 'monotonic' | 'sleep'>, etc
         busyPercent: percent(now.allMs - before.allMs - (now.idleMs - before.idleMs), now.allMs - before.allMs),
         load: os.loadavg()[0] ?? 0,
       },
-      memory: { totalBytes: os.totalmem(), availableBytes: os.freemem() },
-      daemon: { cpuPercent: percent(now.daemonMs - before.daemonMs, spanMs), residentBytes: process.memoryUsage.rss() },
+      memory: { totalBytes: os.totalmem(), availableBytes: now.availableBytes },
+      daemon: { cpuPercent: percent(now.daemonMs - before.daemonMs, spanMs), residentBytes: now.residentBytes },
       etcd: etcd && { cpuPercent: percent(etcd.usedMs - (before.etcd?.pid === etcd.pid ? before.etcd.usedMs : 0), spanMs), residentBytes: etcd.residentBytes },
     };
   };

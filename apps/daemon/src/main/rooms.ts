@@ -182,6 +182,7 @@ export const answerReplicas = (context: ReplicaContext, rooms: Rooms, { hear }: 
     releaseActive: rooms.active.releaseFor,
     rotationKey: keyFor,
     snapshot: (name) => openForPeer(context.backupPolicy.now().dir, name),
+    trends: rooms.diagnostics.ownTrends,
     vitals: rooms.diagnostics.ownVitals,
     whereabouts: hear,
   };

@@ -1,7 +1,9 @@
-/** A look into the hosts of a cluster through any of its replicas: how they are now, and the end of their logs. */
+/** A look into the hosts of a cluster through any of its replicas: how they are now and were over weeks, and the end of their logs. */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
+import { DurationSchema } from '../config/duration';
 import { DiskSchema } from '../health/disk';
+import { TREND_DAYS } from '../health/trend-figures';
 
 /** Percent of one processor. */
 const ProcessSchema = z.object({ cpuPercent: z.number(), residentBytes: z.number() });
@@ -30,6 +32,43 @@ export const HostsOutputSchema = z.object({
   hosts: z.array(z.object({ replica: z.string(), vitals: VitalsSchema.nullable(), problem: z.string().nullable() })),
 });
 export type HostsOutput = z.infer<typeof HostsOutputSchema>;
+
+const TREND_POINTS_MAX = 720;
+
+export const TrendsInputSchema = z.object({
+  span: DurationSchema.refine((ms) => ms >= 60_000 && ms <= TREND_DAYS * 86_400_000, `between 1m and ${TREND_DAYS}d`)
+    .prefault('24h')
+    .describe('How far back from `until`: "90m", "24h", "30d".'),
+  until: z
+    .string()
+    .max(40)
+    .regex(/^\d{4}-\d\d-\d\dT.+(?:Z|[+-]\d\d:\d\d)$/, 'a time with its zone, as 2026-11-21T14:00Z')
+    .refine((text) => Date.parse(text) > 0, 'no such time')
+    .optional()
+    .describe('ISO 8601; now when absent.'),
+  points: z.number().int().min(10).max(TREND_POINTS_MAX).default(360).describe('So many steps at most; a step is a whole number of minutes.'),
+});
+export type TrendsInput = z.output<typeof TrendsInputSchema>;
+
+/** What one replica asks of another: `count` steps, from a minute since 1970 on. */
+export const TrendGridSchema = z
+  .object({ firstMinute: z.number().int().min(0), stepMinutes: z.number().int().min(1), count: z.number().int().min(1).max(TREND_POINTS_MAX) })
+  .refine(({ stepMinutes, count }) => stepMinutes * count <= 2 * TREND_DAYS * 1_440, 'longer than anything is kept');
+export type TrendGrid = z.infer<typeof TrendGridSchema>;
+
+/** By figure, one value a step, oldest first; null: nothing was measured then. */
+export const TrendValuesSchema = z.record(z.string(), z.array(z.number().nullable()));
+export type TrendValues = z.infer<typeof TrendValuesSchema>;
+
+/** Of each replica either `figures`, or why there are none. */
+export const TrendsOutputSchema = z.object({
+  /** Start of the first step, ISO 8601, UTC. */
+  from: z.string(),
+  stepSeconds: z.number().int(),
+  count: z.number().int(),
+  replicas: z.array(z.object({ replica: z.string(), figures: TrendValuesSchema.nullable(), problem: z.string().nullable() })),
+});
+export type TrendsOutput = z.infer<typeof TrendsOutputSchema>;
 
 export const SHOWN_LEVELS = ['debug', 'info', 'warn', 'error'] as const;
 export const LOG_LINES_MAX = 1_000;

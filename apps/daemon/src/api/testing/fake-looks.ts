@@ -4,6 +4,7 @@ import type { KvEntry } from '@quorate/core/api/kv';
 import { AppError } from '@quorate/core/errors/app-error';
 import { createLogTail } from '../../kit/log-tail';
 import { readLog } from '../../services/diagnostics/read-log';
+import { planGrid } from '../../services/diagnostics/trends';
 import type { ApiServices } from '../services';
 
 const PAST = { 'app/settings': '{\n  "theme": "plain",\n  "retries": 3\n}', 'db/main/master': '10.0.0.5', 'db/reports/master': '10.0.0.7' };
@@ -52,6 +53,11 @@ const LINES = [
   { level: 'error', msg: 'etcd ended unexpectedly; restarting', room: 'supervisor', restarts: 1, chain: ['etcd was ended by SIGKILL'] },
 ];
 
+const USUAL = {
+  ...{ cpuPercent: 12, memoryFreeBytes: 5 * GIB, diskFreeBytes: 31 * GIB, daemonBytes: 0.08 * GIB, writesPerSecond: 4 },
+  ...{ writeP99Ms: 9, confirmedReadMs: 1.5, fsyncMs: 2, lagEntries: 1, dbSizeBytes: 0.02 * GIB },
+};
+
 /** Hosts that are all alike; one that is unreachable does not answer. */
 export const fakeDiagnostics = (status: () => ClusterStatus): ApiServices['diagnostics'] => {
   const tail = createLogTail();
@@ -77,6 +83,17 @@ export const fakeDiagnostics = (status: () => ClusterStatus): ApiServices['diagn
           : { replica, vitals: vitalsOf(replica), problem: null },
       ),
     }),
+    trends: async (input) => {
+      const { firstMinute, stepMinutes, count } = planGrid(input, Date.now());
+      const wave = (usual: number, place: number) =>
+        Array.from({ length: count }, (_, step) => usual * (1 + place / 4 + Math.sin(place + (firstMinute + step * stepMinutes) / 900) / 8));
+      const replicas = status().members.map(({ name: replica }, place) =>
+        isAway(replica)
+          ? { replica, figures: null, problem: `${replica} does not answer: the connection was refused` }
+          : { replica, figures: Object.fromEntries(Object.entries(USUAL).map(([id, usual]) => [id, wave(usual, place)])), problem: null },
+      );
+      return { from: new Date(firstMinute * 60_000).toISOString(), stepSeconds: stepMinutes * 60, count, replicas };
+    },
     log: async ({ replica, ...query }) => {
       if (isAway(replica)) throw new AppError('HOST_UNREACHABLE', { message: `${replica} does not answer`, hint: 'On its host: journalctl -u quorated.' });
       return readLog(query.source === 'daemon' ? tail : null, query);

@@ -1,6 +1,15 @@
 import { setMaxListeners } from 'node:events';
 import { scopeAllows } from '@quorate/core/access/role';
-import { type DebugBundle, DebugBundleSchema, HostsOutputSchema, LOG_LINES_MAX, ReadLogInputSchema, ReadLogOutputSchema } from '@quorate/core/api/diagnostics';
+import {
+  type DebugBundle,
+  DebugBundleSchema,
+  HostsOutputSchema,
+  LOG_LINES_MAX,
+  ReadLogInputSchema,
+  ReadLogOutputSchema,
+  TrendsInputSchema,
+  TrendsOutputSchema,
+} from '@quorate/core/api/diagnostics';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { withoutSecretForms } from '../../kit/redact';
 import type { ApiServices } from '../services';
@@ -17,6 +26,12 @@ export const diagnosticsRouter = t.router({
     .meta({ rest: { ...rest, path: '/v1/diagnostics/hosts', summary: 'Show processor, memory, disks, round trips and clock of the host of each replica' } })
     .output(HostsOutputSchema)
     .query(({ ctx, signal }) => ctx.services.diagnostics.hosts(signal ?? ctx.closing)),
+
+  trends: viewerProcedure
+    .meta({ rest: { ...rest, path: '/v1/diagnostics/trends', summary: 'Show the figures of all replicas and their hosts over hours or weeks' } })
+    .input(TrendsInputSchema.strict())
+    .output(TrendsOutputSchema)
+    .query(({ ctx, input, signal }) => ctx.services.diagnostics.trends(input, signal ?? ctx.closing)),
 
   log: operatorProcedure
     .meta({ rest: { ...rest, path: '/v1/diagnostics/logs/{replica}', summary: 'Show the end of the log of a replica, or of its etcd' } })
@@ -56,6 +71,7 @@ const gatherBundle = async (services: ApiServices, signal: AbortSignal): Promise
     backups: () => backups.list({ limit: 20 }, signal),
     upgrade: () => upgrade.status(signal),
     metrics: () => metrics.history('30m'),
+    trends: () => diagnostics.trends({ span: 7 * 86_400_000, points: 168 }, signal),
     ...Object.fromEntries(logs),
   };
   const gather = async ([name, read]: [string, () => unknown]) => {

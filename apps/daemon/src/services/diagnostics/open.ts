@@ -1,27 +1,45 @@
 /**
  * Opens the room: a look into each host of the cluster through any replica. It needs neither a quorum nor an etcd that runs there.
  *
- * Owns: what a host tells of itself, and asking the others. Never: keeps anything, judges anything (findings are health's).
+ * Owns: what a host tells of itself, its figures over weeks, and asking the others. Never: judges anything (findings are health's).
  */
-import { type HostsOutput, type LogQuery, type ReadLogOutput, ReadLogOutputSchema, type Vitals, VitalsSchema } from '@quorate/core/api/diagnostics';
+import { join } from 'node:path';
+import {
+  type HostsOutput,
+  type LogQuery,
+  type ReadLogOutput,
+  ReadLogOutputSchema,
+  type TrendsInput,
+  type TrendsOutput,
+  TrendValuesSchema,
+  type Vitals,
+  VitalsSchema,
+} from '@quorate/core/api/diagnostics';
+import type { MetricsPoint } from '@quorate/core/api/metrics';
 import type { Member } from '@quorate/core/cluster/member';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { Disk } from '@quorate/core/health/disk';
 import type { z } from 'zod';
 import type { EtcdProcess } from '../../etcd/api';
 import type { Here } from '../../here';
-import { createVitalsMeter } from '../../host/vitals';
+import { createVitalsMeter, readHostUse } from '../../host/vitals';
 import { systemClock } from '../../kit/clock';
 import type { LogTail } from '../../kit/log-tail';
 import { readLog } from './read-log';
+import { createTrends, planGrid } from './trends';
 
-type DiagnosticsHere = Pick<Here, 'client' | 'clock' | 'observer'> & { readonly disks: { readonly now: () => readonly Disk[] } };
+type DiagnosticsHere = Pick<Here, 'client' | 'clock' | 'closer' | 'logger' | 'observer' | 'paths' | 'self'> & {
+  readonly disks: { readonly now: () => readonly Disk[] };
+  readonly recorder: { readonly onPoint: (listener: (point: MetricsPoint) => void) => void };
+};
 type Given = { readonly logTail: LogTail | null; readonly etcdProcess: () => EtcdProcess | null };
 
 /** A host that is in trouble is slow, and is the one that is wanted. */
 const ASK_MS = 2_500;
 
-export const openDiagnosticsRoom = ({ client, clock, disks, observer }: DiagnosticsHere, { logTail, etcdProcess }: Given) => {
+export const openDiagnosticsRoom = (here: DiagnosticsHere, { logTail, etcdProcess }: Given) => {
+  const { client, clock, disks, observer } = here;
+  const trends = openTrends(here);
   const members = () => observer.feed.get().members;
   const measure = createVitalsMeter(systemClock, () => etcdProcess()?.pid ?? null);
 
@@ -40,29 +58,46 @@ export const openDiagnosticsRoom = ({ client, clock, disks, observer }: Diagnost
     } catch (error) {
       call.signal.throwIfAborted();
       const hint = 'On its host: journalctl -u quorated.';
-      if (isAppError(error, 'NOT_FOUND'))
-        throw new AppError('UNSUPPORTED', { message: `${name} runs a version that cannot be looked into`, hint, cause: error });
+      if (isAppError(error, 'NOT_FOUND')) throw new AppError('UNSUPPORTED', { message: `${name} runs a version that does not tell this`, hint, cause: error });
       // Not the code of a replica that was asked itself: clients would leave the one that tells them.
       throw new AppError('HOST_UNREACHABLE', { message: `${name} does not answer: ${toAppError(error).message}`, hint, cause: error });
     }
   };
 
+  /** Of every member its answer, or why there is none. */
+  const askAll = <T>(look: (member: Member) => Promise<T>, signal: AbortSignal) =>
+    Promise.all(
+      members().map(async (member) => {
+        const replica = member.name || member.id;
+        try {
+          return { replica, answer: await look(member), problem: null };
+        } catch (error) {
+          signal.throwIfAborted();
+          return { replica, answer: null, problem: toAppError(error).message };
+        }
+      }),
+    );
+
   return {
     /** For other replicas. */
     ownVitals,
     ownLog,
+    ownTrends: trends.read,
     hosts: async (signal: AbortSignal): Promise<HostsOutput> => {
-      const look = async (member: Member) => {
-        const replica = member.name || member.id;
-        try {
-          const vitals = await (member.isSelf ? ownVitals(signal) : ask(member, { path: '/v1/replica/vitals', body: {}, schema: VitalsSchema, signal }));
-          return { replica, vitals, problem: null };
-        } catch (error) {
-          signal.throwIfAborted();
-          return { replica, vitals: null, problem: toAppError(error).message };
-        }
+      const call = { path: '/v1/replica/vitals', body: {}, schema: VitalsSchema, signal };
+      const all = await askAll((member) => (member.isSelf ? ownVitals(signal) : ask(member, call)), signal);
+      return { hosts: all.map(({ replica, answer, problem }) => ({ replica, vitals: answer, problem })) };
+    },
+    trends: async (input: TrendsInput, signal: AbortSignal): Promise<TrendsOutput> => {
+      const grid = planGrid(input, clock.now());
+      const call = { path: '/v1/replica/trends', body: grid, schema: TrendValuesSchema, signal };
+      const all = await askAll((member) => (member.isSelf ? trends.read(grid, signal) : ask(member, call)), signal);
+      return {
+        from: new Date(grid.firstMinute * 60_000).toISOString(),
+        stepSeconds: grid.stepMinutes * 60,
+        count: grid.count,
+        replicas: all.map(({ replica, answer, problem }) => ({ replica, figures: answer, problem })),
       };
-      return { hosts: await Promise.all(members().map(look)) };
     },
     /** Throws MEMBER_NOT_FOUND, HOST_UNREACHABLE, UNSUPPORTED. */
     log: async ({ replica, ...query }: LogQuery & { readonly replica: string }, signal: AbortSignal): Promise<ReadLogOutput> => {
@@ -73,3 +108,17 @@ export const openDiagnosticsRoom = ({ client, clock, disks, observer }: Diagnost
   };
 };
 export type DiagnosticsRoom = ReturnType<typeof openDiagnosticsRoom>;
+
+const openTrends = ({ clock, closer, disks, logger, paths, recorder, self }: DiagnosticsHere) => {
+  const trends = createTrends({
+    file: join(paths.dataDir, 'trends'),
+    clock,
+    logger: logger.child({ room: 'diagnostics' }),
+    memberId: () => self().memberId,
+    hostUse: readHostUse,
+    diskFreeBytes: () => disks.now().find(({ use }) => use === 'data')?.freeBytes ?? null,
+  });
+  closer.push('trends', trends.close);
+  recorder.onPoint(trends.note);
+  return trends;
+};

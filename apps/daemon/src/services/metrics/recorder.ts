@@ -30,6 +30,8 @@ export type RecorderDeps = {
 export type Recorder = {
   /** One turn; the loop around it is main's. */
   readonly measure: (signal: AbortSignal) => Promise<void>;
+  /** The one who is told of each fine point from now on. */
+  readonly onPoint: (listener: (point: MetricsPoint) => void) => void;
   readonly links: () => readonly PeerLink[];
   readonly noteWrite: (durationMs: number) => void;
   /** Until the database is full, as it grew in the last day; null: not known, or it does not grow. Reckoned anew with each measure. */
@@ -44,9 +46,13 @@ export const createRecorder = (deps: RecorderDeps): Recorder => {
   let writesMs: number[] = [];
   let writeCount = 0;
   let fullInMs: number | null = null;
+  let tell: (point: MetricsPoint) => void = () => undefined;
 
   return {
     fullInMs: () => fullInMs,
+    onPoint: (listener) => {
+      tell = listener;
+    },
     links: () => links,
     noteWrite: (durationMs) => {
       writeCount += 1;
@@ -81,6 +87,7 @@ export const createRecorder = (deps: RecorderDeps): Recorder => {
         leaderId: deps.status().leaderId,
         jobs: deps.takeJobs(),
       });
+      series.fine().slice(-1).forEach(tell);
       fullInMs = forecastFull(sizesOf(series.coarse()), deps.quotaBytes);
     },
     history: (span, about) => {

@@ -1,17 +1,43 @@
 'use client';
 
+import { useSearchParams } from 'next/navigation';
+import { Suspense } from 'react';
+import { PageTabs } from '../../components/page-tabs';
 import { HostsPanel } from '../../features/diagnostics/hosts-panel';
 import { LogPanel } from '../../features/diagnostics/log-panel';
+import { createLazyPart, usePreload } from '../../lib/lazy-part';
+import { Skeleton } from '../../ui/skeleton';
 import { AppFrame } from '../app-frame';
+
+const trends = createLazyPart(async () => (await import('../../features/metrics/trends-panel')).TrendsPanel);
 
 /** A look into the host of each replica. */
 export const DiagnosticsRoute = () => (
-  <AppFrame title="Diagnostics" description="How the host of each replica is now, and what it writes to its log.">
-    {() => (
-      <>
-        <HostsPanel />
-        <LogPanel />
-      </>
-    )}
+  <AppFrame title="Diagnostics" description="How the host of each replica is now and was over weeks, and what it writes to its log.">
+    {() => <DiagnosticsPage />}
   </AppFrame>
 );
+
+const DiagnosticsPage = () => {
+  const isTrends = useSearchParams().get('tab') === 'trends';
+  usePreload(trends);
+  const tabs = [
+    { href: '/diagnostics', label: 'Now', isCurrent: !isTrends },
+    { href: '/diagnostics?tab=trends', label: 'Over time', isCurrent: isTrends },
+  ];
+  return (
+    <>
+      <PageTabs label="Diagnostics" tabs={tabs} />
+      {isTrends ? (
+        <Suspense fallback={<Skeleton className="h-64" />}>
+          <trends.Part />
+        </Suspense>
+      ) : (
+        <>
+          <HostsPanel />
+          <LogPanel />
+        </>
+      )}
+    </>
+  );
+};

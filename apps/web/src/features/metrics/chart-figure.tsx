@@ -1,7 +1,7 @@
 'use client';
 
 import { type ReactNode, useId, useState } from 'react';
-import { formatClock } from '../../lib/format';
+import { formatClock, formatDate } from '../../lib/format';
 import { usePreference } from '../../lib/preference';
 import { timeZonePreference } from '../../lib/time-zone';
 import { Cell, Head, RowHead, Table } from '../../ui/table';
@@ -14,16 +14,19 @@ const TABLE_ROWS = 30;
 type ChartFigureProps = {
   readonly chart: Chart;
   readonly range: readonly [number, number];
+  /** For charts of any time in the past: told what somebody has dragged over. Their times are written with the day. */
+  readonly onZoom?: (range: readonly [number, number]) => void;
   /** More about the present value, below the lines. */
   readonly children?: ReactNode;
 };
 
 /** A chart with everything that it says: values under the crosshair, a summary in words, and the same as a table. */
-export const ChartFigure = ({ chart, range, children }: ChartFigureProps) => {
+export const ChartFigure = ({ chart, range, onZoom, children }: ChartFigureProps) => {
   const zone = usePreference(timeZonePreference);
   const [index, setIndex] = useState<number | null>(null);
   const headingId = useId();
-  const when = (seconds: number): string => formatClock(seconds * 1000, zone);
+  const when = (seconds: number): string =>
+    onZoom ? `${formatDate(seconds * 1000, zone)} ${formatClock(seconds * 1000, zone).slice(0, 5)}` : formatClock(seconds * 1000, zone);
   const at = index === null ? undefined : chart.times[index];
   return (
     <figure aria-labelledby={headingId} className="flex min-w-0 flex-col gap-2 bg-surface p-4">
@@ -47,7 +50,7 @@ export const ChartFigure = ({ chart, range, children }: ChartFigureProps) => {
           );
         })}
       </ul>
-      <LineChart chart={chart} range={range} zone={zone} onPoint={setIndex} />
+      <LineChart chart={chart} range={range} zone={zone} onPoint={setIndex} onZoom={onZoom} />
       {children}
       <figcaption className="text-xs text-soft">
         <span className="block">{summarise(chart, when)}</span>
@@ -101,7 +104,9 @@ const ChartTable = ({ chart, when, zoneName }: ChartTableProps) => {
               </tr>
             ))}
           </Table>
-          <p className="px-4 py-2 text-xs text-faint">Newest first. A row that stands for several intervals holds the highest value.</p>
+          <p className="px-4 py-2 text-xs text-faint">
+            Newest first. A row that stands for several intervals holds the {chart.isLowWorse ? 'lowest' : 'highest'} value.
+          </p>
         </div>
       )}
     </details>

@@ -23,6 +23,10 @@ export type Chart = {
   readonly leastTop: number;
   /** Between values that are written at the axis; absent: whatever is round in tens. */
   readonly steps?: readonly number[];
+  /** Of what is free: words and table tell the lowest values. */
+  readonly isLowWorse?: boolean;
+  /** Its last value is not the present one. */
+  readonly isPast?: boolean;
 };
 
 /** The four charts of a history. `members` are the lines of the lag, in their order; the leader's own lag is always 0 and says nothing. */
@@ -45,7 +49,7 @@ export const buildCharts = (history: MetricsOutput, members: readonly { readonly
 };
 
 export const WHOLE_STEPS = Array.from({ length: 10 }, (_, power) => [1, 2, 5].map((digit) => digit * 10 ** power)).flat();
-const BINARY_STEPS = Array.from({ length: 45 }, (_, power) => 2 ** power);
+export const BINARY_STEPS = Array.from({ length: 45 }, (_, power) => 2 ** power);
 
 const looks = {
   write: {
@@ -82,10 +86,10 @@ export const summarise = (chart: Chart, when: (seconds: number) => string): stri
   const measured = chart.lines.filter((line) => line.values.some((value) => value !== null));
   if (measured.length === 0) return 'Nothing has been measured yet.';
   const parts = measured.map((line) => {
-    const peak = peakOf(line);
+    const peak = peakOf(line, chart.isLowWorse ? -1 : 1);
     const now = lastOf(line);
-    const most = peak === null ? '' : `, at most ${chart.format(peak.value)} at ${when(chart.times[peak.index] ?? 0)}`;
-    return `${line.label} ${now === null ? 'not measured last' : `now ${chart.format(now)}`}${most}`;
+    const most = peak === null ? '' : `, at ${chart.isLowWorse ? 'least' : 'most'} ${chart.format(peak.value)} at ${when(chart.times[peak.index] ?? 0)}`;
+    return `${line.label} ${now === null ? 'not measured last' : `${chart.isPast ? 'last' : 'now'} ${chart.format(now)}`}${most}`;
   });
   const gaps = gapsOf(chart);
   return `${parts.join('; ')}.${gaps === 0 ? '' : ` ${formatPlural(gaps, 'gap')} where nothing was measured.`}`;
@@ -101,7 +105,7 @@ export const tabulate = (chart: Chart, rows: number): TableRow[] => {
     const start = Math.max(0, end - size);
     const values = chart.lines.map((line) => {
       const part = line.values.slice(start, end).filter((value) => value !== null);
-      return part.length === 0 ? null : Math.max(...part);
+      return part.length === 0 ? null : (chart.isLowWorse ? Math.min : Math.max)(...part);
     });
     result.push({ fromSeconds: chart.times[start] ?? 0, values });
   }
@@ -112,9 +116,9 @@ export const tabulate = (chart: Chart, rows: number): TableRow[] => {
 export const lonelyIndexes = (values: readonly (number | null | undefined)[]): number[] =>
   values.flatMap((value, index) => (value != null && values[index - 1] == null && values[index + 1] == null ? [index] : []));
 
-const peakOf = (line: ChartLine): { readonly value: number; readonly index: number } | null =>
+const peakOf = (line: ChartLine, sign: 1 | -1): { readonly value: number; readonly index: number } | null =>
   line.values.reduce<{ value: number; index: number } | null>(
-    (peak, value, index) => (value !== null && (peak === null || value > peak.value) ? { value, index } : peak),
+    (peak, value, index) => (value !== null && (peak === null || sign * value > sign * peak.value) ? { value, index } : peak),
     null,
   );
 

@@ -3,7 +3,7 @@
 import { useEffect, useRef } from 'react';
 import uPlot from 'uplot';
 import 'uplot/dist/uPlot.min.css';
-import { formatClock } from '../../lib/format';
+import { formatClock, formatDate } from '../../lib/format';
 import { useTheme } from '../../lib/theme';
 import type { TimeZone } from '../../lib/time-zone';
 import { useElementSize } from '../../lib/use-element-size';
@@ -22,16 +22,18 @@ type LineChartProps = {
   readonly zone: TimeZone;
   /** Told which point lies under the crosshair; null when none does. */
   readonly onPoint: (index: number | null) => void;
+  /** Told the times that somebody has dragged over; absent: dragging does nothing. */
+  readonly onZoom?: ((range: readonly [number, number]) => void) | undefined;
 };
 
 /** The drawing of a chart. Its words, figures and table stand around it: the canvas itself is hidden from screen readers. */
-export const LineChart = ({ chart, range, zone, onPoint }: LineChartProps) => {
+export const LineChart = ({ chart, range, zone, onPoint, onZoom }: LineChartProps) => {
   const [ref, size] = useElementSize();
   const host = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot | null>(null);
   // What the callbacks of the plot read; they outlive a render.
-  const latest = useRef({ range, onPoint });
-  latest.current = { range, onPoint };
+  const latest = useRef({ range, onPoint, onZoom });
+  latest.current = { range, onPoint, onZoom };
   const theme = useTheme();
   const isDark = useMediaQuery('(prefers-color-scheme: dark)');
   const shape = `${chart.lines.map((line) => line.key).join(' ')} ${zone} ${theme} ${isDark}`;
@@ -53,7 +55,7 @@ export const LineChart = ({ chart, range, zone, onPoint }: LineChartProps) => {
   }, [width]);
 
   return (
-    <div ref={ref} aria-hidden className="h-[168px] min-w-0 overflow-hidden">
+    <div ref={ref} aria-hidden className="h-[168px] min-w-0 overflow-hidden [&_.u-select]:bg-accent/20!">
       <div ref={host} />
     </div>
   );
@@ -66,7 +68,7 @@ type OptionsInput = {
   readonly zone: TimeZone;
   readonly width: number;
   readonly host: HTMLElement;
-  readonly latest: { readonly current: Pick<LineChartProps, 'range' | 'onPoint'> };
+  readonly latest: { readonly current: Pick<LineChartProps, 'range' | 'onPoint' | 'onZoom'> };
 };
 
 const optionsOf = ({ chart, zone, width, host, latest }: OptionsInput): uPlot.Options => {
@@ -77,14 +79,19 @@ const optionsOf = ({ chart, zone, width, host, latest }: OptionsInput): uPlot.Op
     height: HEIGHT,
     padding: [8, 10, 0, 0],
     legend: { show: false },
-    cursor: { y: false, drag: { x: false, y: false }, sync: { key: SYNC_KEY }, points: { size: 7 } },
+    cursor: {
+      y: false,
+      drag: { x: latest.current.onZoom !== undefined, y: false, setScale: false },
+      sync: { key: SYNC_KEY, filters: { pub: (type) => type === 'mousemove' } },
+      points: { size: 7 },
+    },
     tzDate: (seconds) => (zone === 'utc' ? uPlot.tzDate(new Date(seconds * 1000), 'Etc/UTC') : new Date(seconds * 1000)),
     scales: {
       x: { time: true, range: () => [latest.current.range[0], latest.current.range[1]] },
       y: { range: (_, __, max) => [0, niceMax(max, chart.leastTop)] },
     },
     axes: [
-      { ...axis, grid: { show: false }, space: 80, size: 26, values: (_, times) => times.map((time) => formatClock(time * 1000, zone).slice(0, 5)) },
+      { ...axis, grid: { show: false }, space: 80, size: 26, values: (_, times) => times.map((time) => tickOf(time * 1000, zone)) },
       {
         ...axis,
         grid,
@@ -109,8 +116,23 @@ const optionsOf = ({ chart, zone, width, host, latest }: OptionsInput): uPlot.Op
         };
       }),
     ],
-    hooks: { setCursor: [(plot) => latest.current.onPoint(plot.cursor.idx ?? null)] },
+    hooks: { setCursor: [(plot) => latest.current.onPoint(plot.cursor.idx ?? null)], setSelect: [(plot) => zoom(plot, latest.current.onZoom)] },
   };
+};
+
+/** Fewer pixels than this were a click. */
+const LEAST_DRAG = 6;
+
+const zoom = (plot: uPlot, onZoom: LineChartProps['onZoom']): void => {
+  const { left, width } = plot.select;
+  plot.setSelect({ left: 0, top: 0, width: 0, height: 0 }, false);
+  if (width >= LEAST_DRAG) onZoom?.([plot.posToVal(left, 'x'), plot.posToVal(left + width, 'x')]);
+};
+
+/** The time of day; at midnight the day. */
+const tickOf = (atMs: number, zone: TimeZone): string => {
+  const time = formatClock(atMs, zone).slice(0, 5);
+  return time === '00:00' ? formatDate(atMs, zone).slice(5) : time;
 };
 
 /** Headroom above the highest value, and never an axis without height. */

@@ -1,17 +1,25 @@
+import { TrendsInputSchema, TrendsOutputSchema } from '@quorate/core/api/diagnostics';
 import { MetricsOutputSchema } from '@quorate/core/api/metrics';
-import { Command, Option } from 'commander';
-import { metricsView } from '../view/metrics';
-import { type AddCommand, show } from './command';
+import { TREND_DAYS } from '@quorate/core/health/trend-figures';
+import { Command } from 'commander';
+import type { Session } from '../session';
+import { metricsView, trendsView } from '../view/metrics';
+import { type AddCommand, checkInput, show } from './command';
 import { parseLimit } from './paging';
 import { watchPoll } from './watch';
 
-type MetricsOptions = { readonly span: '30m' | '24h'; readonly last: string; readonly watch?: boolean };
+type MetricsOptions = { readonly span: string; readonly all?: boolean; readonly until?: string; readonly last: string; readonly watch?: boolean };
+
+/** Fewer steps than this are not given. */
+const LEAST_STEPS = 10;
 
 export const metricsCommand: AddCommand = (run) =>
   new Command('metrics')
-    .description('Show figures over time, as the replica that answers measured them: writes, reads, disk, lag, database size.')
-    .addOption(new Option('--span <span>', 'how far back: half an hour in steps of 5 s, or a day in steps of a minute').choices(['30m', '24h']).default('30m'))
-    .option('--last <n>', 'how many of the newest points to draw, 1 to 200', '60')
+    .description('Show figures over time: of the replica that answers, or of all replicas and their hosts over weeks.')
+    .option('--span <span>', `how far back: 30m in steps of 5 s, 24h in steps of a minute; any other, up to ${TREND_DAYS}d, means --all`, '30m')
+    .option('--all', 'of all replicas, with processor, memory and free disk of their hosts')
+    .option('--until <time>', 'where the span ends, as 2026-11-21T14:00Z; means --all')
+    .option('--last <n>', 'how many of the newest points to draw, 1 to 200; with --all, into how many steps the span is cut', '60')
     .option('--watch', 'go on showing them until interrupted')
     .addHelpText(
       'after',
@@ -21,16 +29,24 @@ With --json all points of the span are printed, oldest first.
 Examples:
   quorate metrics
   quorate metrics --span 24h --last 120
+  quorate metrics --all --span 30d
   quorate metrics --json | jq '.points[-1]'`,
     )
     .action(
-      run(async (session, { span, last, watch }: MetricsOptions) => {
+      run(async (session, { span, all, until, last, watch }: MetricsOptions) => {
         const client = await session.connect();
         const points = parseLimit(last, '--last');
-        const read = () => client.ask(MetricsOutputSchema, (api, at) => api.metrics.history.query({ span }, at));
-        const view = (metrics: Awaited<ReturnType<typeof read>>) => metricsView(metrics, points);
-        if (watch === true) return watchPoll(session, read, view);
-        const metrics = await read();
-        return show(session, metrics, () => view(metrics));
+        const tell = watch === true ? watchPoll : showOnce;
+        if (all !== true && until === undefined && (span === '30m' || span === '24h')) {
+          const read = () => client.ask(MetricsOutputSchema, (api, at) => api.metrics.history.query({ span }, at));
+          return tell(session, read, (metrics) => metricsView(metrics, points));
+        }
+        const input = checkInput(TrendsInputSchema, { span, until, points: Math.max(LEAST_STEPS, points) });
+        return tell(session, () => client.ask(TrendsOutputSchema, (api, at) => api.diagnostics.trends.query(input, at)), trendsView);
       }),
     );
+
+const showOnce = async <T>(session: Session, read: () => Promise<T>, view: (answer: T) => string): Promise<void> => {
+  const answer = await read();
+  show(session, answer, () => view(answer));
+};

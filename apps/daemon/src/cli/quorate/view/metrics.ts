@@ -1,4 +1,7 @@
+import type { TrendsOutput } from '@quorate/core/api/diagnostics';
 import type { MetricsOutput, MetricsPoint } from '@quorate/core/api/metrics';
+import { formatDuration } from '@quorate/core/config/duration';
+import { TREND_FIGURES } from '@quorate/core/health/trend-figures';
 import { oneLine, table } from './table';
 import { bytes, seconds } from './words';
 
@@ -26,10 +29,33 @@ export const metricsView = ({ replica, stepSeconds, quotaBytes, points }: Metric
   return `${head}\n${list}`;
 };
 
-/** One bar per value between the smallest and the largest; a blank where nothing was measured. */
-export const sparkline = (values: readonly (number | null)[]): string => {
-  const low = extreme(values, Math.min) ?? 0;
-  const span = (extreme(values, Math.max) ?? 0) - low;
+/** For each figure a line a replica, all on one scale; then who did not tell. */
+export const trendsView = ({ from, stepSeconds, count, replicas }: TrendsOutput): string => {
+  const formats = { percent: (value: number) => `${Math.round(value)} %`, count: (value: number) => value.toFixed(1), bytes, ms };
+  const rows = TREND_FIGURES.flatMap(({ id, title, unit }) => {
+    const lines = replicas.flatMap(({ replica, figures }) => (figures === null ? [] : [{ replica, values: figures[id] ?? [] }]));
+    const scale = lines.flatMap(({ values }) => values);
+    return lines.map((line, place) => ({ ...line, title: place === 0 ? title : '', format: formats[unit], scale }));
+  });
+  const list = table<(typeof rows)[number]>(
+    [
+      { title: 'FIGURE', cell: ({ title }) => title },
+      { title: 'REPLICA', cell: ({ replica }) => replica },
+      { title: 'LAST', cell: (row) => valueText(row.values.at(-1) ?? null, row), align: 'right' },
+      { title: 'MIN', cell: (row) => valueText(extreme(row.values, Math.min), row), align: 'right' },
+      { title: 'MAX', cell: (row) => valueText(extreme(row.values, Math.max), row), align: 'right' },
+      { title: 'OVER TIME', cell: ({ values, scale }) => sparkline(values, scale).replaceAll(' ', '·') },
+    ],
+    rows,
+  );
+  const problems = replicas.flatMap(({ problem }) => (problem === null ? [] : [`${oneLine(problem)}\n`]));
+  return [`${count} steps of ${formatDuration(stepSeconds * 1_000)} from ${from}; a dot: not measured\n\n`, list, ...problems].join('');
+};
+
+/** One bar per value between the smallest and the largest of `scale`; a blank where nothing was measured. */
+export const sparkline = (values: readonly (number | null)[], scale = values): string => {
+  const low = extreme(scale, Math.min) ?? 0;
+  const span = (extreme(scale, Math.max) ?? 0) - low;
   const bar = (value: number): string => BARS[span === 0 ? 0 : Math.round(((value - low) / span) * (BARS.length - 1))] ?? '';
   return values.map((value) => (value === null ? ' ' : bar(value))).join('');
 };
@@ -52,4 +78,4 @@ const extreme = (values: readonly (number | null)[], choose: (...numbers: number
   return measured.length === 0 ? null : choose(...measured);
 };
 
-const valueText = (value: number | null, { format }: Figure): string => (value === null ? '-' : format(value));
+const valueText = (value: number | null, { format }: Pick<Figure, 'format'>): string => (value === null ? '-' : format(value));

@@ -1,0 +1,132 @@
+'use client';
+
+import { TREND_DAYS } from '@quorate/core/health/trend-figures';
+import { keepPreviousData, useQuery } from '@tanstack/react-query';
+import { ChartNoAxesCombined, ZoomOut } from 'lucide-react';
+import { type FormEvent, useMemo, useState } from 'react';
+import { ListState } from '../../components/list-state';
+import { useApi } from '../../lib/api-context';
+import { formatClock, formatDate, formatList } from '../../lib/format';
+import { usePreference } from '../../lib/preference';
+import { timeZonePreference } from '../../lib/time-zone';
+import { useAddressQuery } from '../../lib/use-address-query';
+import { Button } from '../../ui/button';
+import { Empty } from '../../ui/empty';
+import { Notice } from '../../ui/notice';
+import { Panel } from '../../ui/panel';
+import { Segmented } from '../../ui/segmented';
+import { TextField } from '../../ui/text-field';
+import { ChartFigure } from './chart-figure';
+import { buildTrendCharts, MOST_MINUTES, spanBetween, spanOf, type TrendSpan, USUAL_MINUTES } from './trend-series';
+
+const POLL_MS = 30_000;
+const SPANS = [
+  { value: '60', label: '1 h' },
+  { value: '1440', label: '24 h' },
+  { value: '10080', label: '7 d' },
+  { value: '43200', label: '30 d' },
+];
+
+/** The figures of all replicas and their hosts, over any span of the last weeks. */
+export const TrendsPanel = () => {
+  const { diagnostics } = useApi();
+  const [address, changeAddress] = useAddressQuery();
+  const span = spanOf(address.get('minutes'), address.get('until'));
+  const show = ({ minutes, untilMs }: TrendSpan) =>
+    changeAddress({ minutes: minutes === USUAL_MINUTES ? null : String(minutes), until: untilMs === null ? null : new Date(untilMs).toISOString() });
+  const input = { span: `${span.minutes}m`, ...(span.untilMs === null ? {} : { until: new Date(span.untilMs).toISOString() }) };
+  const query = useQuery({
+    queryKey: ['diagnostics', 'trends', input],
+    queryFn: ({ signal }) => diagnostics.trends.query(input, { signal }),
+    refetchInterval: POLL_MS,
+    refetchIntervalInBackground: false,
+    placeholderData: keepPreviousData,
+  });
+  const trends = query.data;
+  const isPast = span.untilMs !== null;
+  const charts = useMemo(() => (trends ? buildTrendCharts(trends, isPast) : []), [trends, isPast]);
+  const first = trends ? Date.parse(trends.from) / 1000 : 0;
+  const range = [first, first + (trends ? (trends.count - 1) * trends.stepSeconds : 0)] as const;
+  const away = trends?.replicas.filter(({ problem }) => problem !== null) ?? [];
+  const isEmpty = !charts.some(({ lines }) => lines.some(({ values }) => values.some((value) => value !== null)));
+  return (
+    <Panel
+      title="All replicas over time"
+      note={trends && `steps of ${trends.stepSeconds / 60} min; drag over a chart to look closer`}
+      actions={
+        <Segmented
+          label="Time span"
+          segments={SPANS}
+          value={isPast ? '' : String(span.minutes)}
+          onChange={(minutes) => show({ minutes: Number(minutes), untilMs: null })}
+        />
+      }
+      flush
+    >
+      <SpanForm span={span} onSpan={show} />
+      {away.length > 0 && (
+        <div className="border-b border-line p-4">
+          <Notice tone="warning" title={`Without ${formatList(away.map(({ replica }) => replica))}`}>
+            {away.map(({ replica, problem }) => (
+              <p key={replica}>{problem}</p>
+            ))}
+            <p className="text-soft">Each replica keeps its own figures.</p>
+          </Notice>
+        </div>
+      )}
+      <ListState
+        query={query}
+        what="The figures"
+        isEmpty={isEmpty}
+        empty={
+          <Empty icon={ChartNoAxesCombined} title="Nothing was measured then">
+            <p>A replica keeps the figures of {TREND_DAYS} days, for the time that it ran.</p>
+          </Empty>
+        }
+      >
+        <div className="grid grid-cols-1 gap-px overflow-hidden rounded-b-xl bg-line lg:grid-cols-2">
+          {charts.map((chart) => (
+            <ChartFigure key={chart.id} chart={chart} range={range} onZoom={([from, until]) => show(spanBetween(from * 1000, until * 1000, Date.now()))} />
+          ))}
+        </div>
+      </ListState>
+    </Panel>
+  );
+};
+
+/** Any span, also without a mouse. What was typed holds for the span that it was typed at. */
+const SpanForm = ({ span, onSpan }: { readonly span: TrendSpan; readonly onSpan: (span: TrendSpan) => void }) => {
+  const zone = usePreference(timeZonePreference);
+  const shown = `${span.minutes} ${span.untilMs} ${zone}`;
+  const [typed, setTyped] = useState<{ readonly at: string; readonly from: string; readonly until: string } | null>(null);
+  const endMs = span.untilMs ?? Date.now();
+  const spanMs = span.minutes * 60_000;
+  const textOf = (atMs: number) => `${formatDate(atMs, zone)}T${formatClock(atMs, zone).slice(0, 5)}`;
+  const msOf = (text: string) => Date.parse(zone === 'utc' ? `${text}Z` : text);
+  const draft = typed?.at === shown ? typed : { at: shown, from: textOf(endMs - spanMs), until: textOf(endMs) };
+  const wantedMs = msOf(draft.until) - msOf(draft.from);
+  const problem = wantedMs > 0 && wantedMs <= MOST_MINUTES * 60_000 ? null : `Two times, the earlier first, at most ${TREND_DAYS} days apart.`;
+  const submit = (event: FormEvent) => {
+    event.preventDefault();
+    if (problem !== null) return;
+    setTyped(null);
+    onSpan(spanBetween(msOf(draft.from), msOf(draft.until), Date.now() - 60_000));
+  };
+  const suffix = zone === 'utc' ? ', UTC' : '';
+  return (
+    <form onSubmit={submit} className="flex flex-wrap items-end gap-3 border-b border-line px-4 py-3">
+      <TextField type="datetime-local" label={`From${suffix}`} value={draft.from} onValue={(from) => setTyped({ ...draft, from })} />
+      <TextField type="datetime-local" label={`Until${suffix}`} value={draft.until} onValue={(until) => setTyped({ ...draft, until })} />
+      <Button type="submit" disabledReason={problem}>
+        Show
+      </Button>
+      <Button
+        icon={ZoomOut}
+        disabledReason={span.minutes < MOST_MINUTES ? null : 'That is all that is kept.'}
+        onClick={() => onSpan(spanBetween(endMs - 2 * spanMs, endMs + spanMs, Date.now()))}
+      >
+        Zoom out
+      </Button>
+    </form>
+  );
+};
