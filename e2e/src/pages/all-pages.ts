@@ -30,6 +30,7 @@ export const ALL_PAGES: readonly PageRow[] = [
   { name: 'diagnostics', path: '/diagnostics', heading: /^Diagnostics$/, title: /^Diagnostics · / },
   { name: 'trends', path: '/diagnostics?tab=trends', heading: /^Diagnostics$/, title: /^Diagnostics · / },
   { name: 'keys', path: '/keys', heading: /^Keys and values$/, title: /^Keys and values · /, change: { button: /^New key/, role: 'operator' } },
+  { name: 'files', path: '/files', heading: /^Files$/, title: /^Files · /, change: { button: /^Upload a file/, role: 'operator' } },
   { name: 'jobs', path: '/jobs', heading: /^Jobs$/, title: /^Jobs · /, change: { button: /^New job/, role: 'operator' } },
   { name: 'queues', path: '/jobs?tab=queues', heading: /^Jobs$/, title: /^Jobs · / },
   { name: 'schedules', path: '/jobs?tab=schedules', heading: /^Jobs$/, title: /^Jobs · /, change: { button: /^New schedule/, role: 'operator' } },

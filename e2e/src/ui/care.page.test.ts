@@ -117,6 +117,32 @@ describe.runIf(hasBrowser)('caring for the cluster', () => {
     played.replica().setAway();
   });
 
+  it('uploads a file, cancels another, downloads and deletes', async () => {
+    const choose = async (name: string) => {
+      await press('Upload a file');
+      await page.getByLabel('File', { exact: true }).setInputFiles({ name, mimeType: 'text/plain', buffer: Buffer.alloc(5_000_000, name) });
+      await press('Upload');
+    };
+    await goAfresh(page, '/files');
+    await choose('stuck.bin');
+    await expectPage(page.getByText('Other replicas copy it')).toBeVisible();
+    await takePicture(page, 'files-busy');
+    await press('Cancel');
+    await expectPage(page.getByRole('row', { name: /stuck.bin/ })).toContainText('upload not finished');
+    await choose('debian-13.iso');
+    await expectPage(page.getByText('The file is not stored')).toBeVisible();
+    await press('Cancel');
+    await choose('my notes.txt');
+    await expectPage(page.getByRole('row', { name: /my-notes.txt/ })).toContainText('3 of 3, stored');
+    await page.getByLabel('Name or SHA-256').fill('notes');
+    const [download] = await Promise.all([page.waitForEvent('download'), press('Download my-notes.txt')]);
+    expect([download.suggestedFilename(), await download.failure()]).toEqual(['my-notes.txt', null]);
+    await press('Delete my-notes.txt…');
+    await page.getByLabel(/to confirm/).fill('my-notes.txt');
+    await press('Delete file');
+    await expectPage(page.getByText('No file fits notes')).toBeVisible();
+  });
+
   it('narrows the log of another replica, keeps its lines when it dies, and saves a bundle', async () => {
     await goAfresh(page, '/diagnostics');
     await page.getByLabel('Replica', { exact: true }).selectOption('quorate-1');

@@ -30,6 +30,7 @@ const ROWS: readonly Row[] = [
   { name: 'member-drain', path: '/members', button: /^Drain quorate-0/, shows: 'It hands leadership over.' },
   { name: 'alert-channel', path: '/alerts', button: 'Edit pager…', shows: 'Quiet times' },
   { name: 'key', path: '/keys', button: 'Open app/settings…', shows: 'No secrets' },
+  { name: 'file-upload', path: '/files', button: 'Upload a file', shows: 'No secrets' },
   { name: 'job-new', path: '/jobs', button: 'New job', shows: 'Enqueue' },
   { name: 'job-running', path: '/jobs?id=01jobofphase2runn', shows: 'halfway there' },
   { name: 'job-failed', path: '/jobs?id=01jobofphase5fail', shows: 'answered 503' },

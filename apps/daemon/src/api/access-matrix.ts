@@ -7,6 +7,7 @@ import { HEALTH_ROUTES } from './health-routes';
 import type { Route } from './http/tcp-server';
 import { REPLICA_RULES, type ReplicaRule } from './replica-access';
 import { AUDIT_EXPORT_PATH } from './rest/audit-export';
+import { FILE_CONTENT_PATH } from './rest/file-contents';
 import { METRICS_PATH } from './rest/metrics-exposition';
 import { OPENAPI_PATH } from './rest/openapi';
 import { declaredProcedures, type RestOperation, restOperations } from './rest/operations';
@@ -19,6 +20,8 @@ const ASKS_FIRST: Readonly<Record<string, string>> = {
   [`GET ${SNAPSHOT_FILE_PATH}`]: 'backups.download',
   [`GET ${SNAPSHOT_MANIFEST_PATH}`]: 'backups.download',
   [`PUT ${SNAPSHOT_FILE_PATH}`]: 'backups.upload',
+  [`GET ${FILE_CONTENT_PATH}`]: 'files.get',
+  [`PUT ${FILE_CONTENT_PATH}`]: 'files.upload',
 };
 /** For everybody: what a browser and a load balancer need, and nothing of the cluster. */
 const OPEN: readonly string[] = ['GET /', `GET ${OPENAPI_PATH}`, ...HEALTH_ROUTES.map(({ path }) => `GET ${path}`)];

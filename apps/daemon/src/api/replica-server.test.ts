@@ -54,6 +54,8 @@ const port = (part: Partial<ReplicaPort> = {}): ReplicaPort => ({
   givenProgram: async () => Buffer.alloc(0),
   log: () => ({ lines: [], cursor: '', hasGap: false }),
   trends: async () => ({}),
+  fileBytes: () => Promise.reject(new Error('unused')),
+  fileHoldings: () => Promise.reject(new Error('unused')),
   vitals: () => Promise.reject(new Error('unused')),
   fitness: () => Promise.reject(new Error('unused')),
   releaseActive: () => Promise.reject(new Error('unused')),

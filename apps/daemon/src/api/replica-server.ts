@@ -11,6 +11,7 @@ import { CA_SUCCESSOR_PATH, CaSuccessorInputSchema, CaSuccessorOutputSchema } fr
 import { OwnCertificatesSchema } from '@quorate/core/api/certificates';
 import { LogQuerySchema, ReadLogOutputSchema, TrendGridSchema, VitalsSchema } from '@quorate/core/api/diagnostics';
 import { RestartRequestSchema, SafetySchema } from '@quorate/core/api/duties';
+import { HoldingsSchema, Sha256Schema } from '@quorate/core/api/files';
 import { FitnessSchema } from '@quorate/core/cluster/safety';
 import { WhereaboutsAnswerSchema, WhereaboutsSchema } from '@quorate/core/cluster/whereabouts';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
@@ -91,6 +92,7 @@ export const createReplicaServer = async (given: ReplicaServerDeps): Promise<Tcp
   addInstallRoutes(app.fastify, deps.install);
   addTokenRoutes(app.fastify, deps, failures);
   addPeerRoutes(app.fastify, deps);
+  addFileRoutes(app.fastify, deps);
   addCareRoutes(app.fastify, {
     ...deps,
     restore: () => startedOf(deps.restore()),
@@ -199,6 +201,23 @@ const addPeerRoutes = (fastify: FastifyInstance, deps: Serving): void => {
   fastify.post('/v1/replica/ca-key', FOR_VOTERS, async (request, reply) => {
     const peer = peerOf(request, deps);
     return reply.send(answerOf(CaKeyResponseSchema, await portOf(deps).caKey(peer, requestSignal(reply))));
+  });
+};
+
+/** Which bytes of files this replica has, and a part of them. */
+const addFileRoutes = (fastify: FastifyInstance, deps: Serving): void => {
+  fastify.get('/v1/replica/files', FOR_MEMBERS, async (_request, reply) => {
+    return reply.send(answerOf(HoldingsSchema, await portOf(deps).fileHoldings(requestSignal(reply))));
+  });
+  fastify.get('/v1/replica/files/:sha256', FOR_MEMBERS, async (request, reply) => {
+    const offset = z.coerce.number().int().min(0);
+    const { sha256 } = z.object({ sha256: Sha256Schema }).parse(request.params);
+    const { from, to } = z.object({ from: offset, to: offset }).parse(request.query);
+    const stream = await portOf(deps).fileBytes({ sha256, from, to });
+    return reply
+      .type('application/octet-stream')
+      .header('content-length', Math.max(0, to - from))
+      .send(stream);
   });
 };
 

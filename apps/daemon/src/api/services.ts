@@ -22,6 +22,8 @@ import type { CorruptionRoom } from '../services/corruption/open';
 import type { DiagnosticsRoom } from '../services/diagnostics/open';
 import type { DutiesRoom } from '../services/duties/open';
 import type { EventLog } from '../services/events/event-log';
+import type { Files } from '../services/files/files';
+import type { FilesRoom } from '../services/files/open';
 import type { Health } from '../services/health/check-health';
 import type { ExternalWorkers } from '../services/jobs/external-workers';
 import type { JobsService } from '../services/jobs/jobs-service';
@@ -64,6 +66,7 @@ export type ApiServices = AccessPorts & {
     /** The newest events, or those behind `lastEventId`, then each further one, until the signal aborts. */
     readonly follow: (lastEventId: string | null, signal: AbortSignal) => AsyncIterable<{ readonly id: string; readonly message: EventsMessage }>;
   };
+  readonly files: Files;
   readonly health: { readonly check: (signal: AbortSignal) => Promise<Health> };
   /** This replica as a host that another cluster asks to join it. */
   readonly host: HostJoin;
@@ -118,6 +121,8 @@ export type MutationsPort = Pick<OnceRoom, 'run'> &
 export type ReplicaPort = JoinRoom['peers'] & {
   readonly caSuccessor: CertsRoom['ca']['successorOf'];
   readonly defragment: MaintenanceRoom['defragment'];
+  readonly fileBytes: FilesRoom['peers']['fileBytes'];
+  readonly fileHoldings: FilesRoom['peers']['fileHoldings'];
   readonly fitness: DutiesRoom['fitness'];
   readonly givenProgram: Upgrades['givenProgram'];
   readonly handOver: MembershipRoom['handOver'];

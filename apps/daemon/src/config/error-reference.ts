@@ -39,6 +39,7 @@ const MORE: readonly { readonly task: string; readonly codes: readonly ErrorCode
   { task: 'lost-quorum.md#an-old-replica-comes-back', codes: ['GENERATION_FENCED', 'MEMBER_REMOVED', 'CERTIFICATE_ENDED'] },
   { task: 'maintenance.md#is-it-safe', codes: ['NOT_SAFE'] },
   { task: 'keys.md#limits', codes: ['QUOTA_EXCEEDED'] },
+  { task: 'files.md#when-something-goes-wrong', codes: ['FILE_DAMAGED', 'FILE_UNAVAILABLE'] },
   { task: 'replace-a-host.md', codes: ['MEMBER_REMOVE_UNSAFE', 'MEMBER_REMOVE_REFUSED'] },
   { task: 'full-database.md#it-is-full', codes: ['NO_SPACE'] },
   { task: 'full-database.md#a-member-holds-other-data-than-the-rest', codes: ['ETCD_CORRUPT'] },

@@ -49,6 +49,8 @@ export const createReplicaClient = (given: TlsOptions): ReplicaClient => {
   // Read once: keys and certificates take longer than the rest of a connection, of which there are many while replicas are away.
   const tls = { ...given, secureContext: createSecureContext(given) };
   const agent = new Agent({ keepAlive: true, maxSockets: 4, ...tls });
+  // Long answers must not take the few connections by which replicas know of each other.
+  const bulk = new Agent(tls);
   return {
     call: async (call) => {
       const response = await requestJson({
@@ -80,8 +82,11 @@ export const createReplicaClient = (given: TlsOptions): ReplicaClient => {
         return null;
       }
     },
-    stream: (file) => streamFrom(file, { ...tls, agent }),
-    close: () => agent.destroy(),
+    stream: (file) => streamFrom(file, { ...tls, agent: bulk }),
+    close: () => {
+      agent.destroy();
+      bulk.destroy();
+    },
   };
 };
 

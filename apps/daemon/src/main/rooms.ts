@@ -32,6 +32,7 @@ import { openCorruptionRoom } from '../services/corruption/open';
 import { openDiagnosticsRoom } from '../services/diagnostics/open';
 import { openDutiesRoom } from '../services/duties/open';
 import { followEvents } from '../services/events/follow-events';
+import { openFilesRoom } from '../services/files/open';
 import { checkHealth } from '../services/health/check-health';
 import { followWaits } from '../services/health/waits';
 import { openJobsRoom } from '../services/jobs/open';
@@ -144,6 +145,7 @@ export const openRooms = (context: ReplicaContext, { host, isStopping, keeper, r
     corruption,
     diagnostics: openDiagnosticsRoom(context, { logTail: context.logTail, etcdProcess: keeper.process }),
     duties,
+    files: openFilesRoom(context, { isRestoring: restore.isUnderWay }),
     join,
     maintenance,
     membership,
@@ -170,6 +172,7 @@ export const answerReplicas = (context: ReplicaContext, rooms: Rooms, { hear }: 
       return join.peers.commit(...asked);
     },
     ...corruption.peers,
+    ...rooms.files.peers,
     caSuccessor: successorOf,
     defragment: maintenance.defragment,
     fitness: duties.fitness,
@@ -227,6 +230,7 @@ export const startRooms = (context: ReplicaContext, rooms: Rooms, { host, isStop
     diagnostics: rooms.diagnostics,
     duties: rooms.duties,
     events: { list: context.events.list, follow: (lastEventId, signal) => followEvents(context.stores.events, lastEventId, signal) },
+    files: rooms.files.files,
     health: { check: (signal) => checkHealth(context, { isStopping, isActive: rooms.active.isActive }, signal) },
     host: join.host,
     jobs: queue.jobs,

@@ -22,6 +22,8 @@ export const keys = {
   recoveryKit: `${ROOT}/recovery-kit`,
   /** How much the keys of one's own take. */
   kvUsage: `${ROOT}/kv/usage`,
+  /** Everything about files; their bytes lie on the replicas. */
+  files: `${ROOT}/files/`,
   /** The newest replacing of the cluster CA. */
   caRotation: `${ROOT}/ca-rotation`,
   /** The newest upgrade of the programs on the hosts. */

@@ -21,6 +21,7 @@ import { CaRowSchema } from './ca-store';
 import { ClusterKeyRowSchema } from './cluster-key-store';
 import { CorruptRowSchema } from './corrupt-store';
 import { EndedSchema } from './ended-certificates-store';
+import { fileCodec } from './files-store';
 import { logChunkCodec } from './jobs-log-plan';
 import { claimCodec, decodeJob, decodeOver, queueCodec, wantCodec, workerCodec } from './jobs-records';
 import { JoinTokenRowSchema } from './join-tokens-store';
@@ -69,6 +70,7 @@ const FORMS: Readonly<Record<ReadableKind, Form> & Partial<Record<StoredKind, Fo
   'alerts/channels': channelCodec.decode,
   events: formOf(EventSchema),
   audit: formOf(AuditEntrySchema),
+  'files/names': fileCodec.decode,
   'kv/keys': kvCodec.decode,
   schedules: formOf(ScheduleRowSchema),
   'backups/snapshots': formOf(CatalogueRecordSchema),

@@ -10,6 +10,7 @@ import {
   BadgeCheck,
   Bell,
   Braces,
+  File,
   Gauge,
   History,
   ListTodo,
@@ -110,6 +111,15 @@ export const routes: readonly Route[] = [
     key: 'k',
     help: 'tasks/keys',
     part: createLazyPart(() => import('./keys/keys-route').then((file) => file.KeysRoute)),
+  },
+  {
+    path: '/files',
+    label: 'Files',
+    icon: File,
+    group: 'Work',
+    key: 'f',
+    help: 'tasks/files',
+    part: createLazyPart(() => import('./files/files-route').then((file) => file.FilesRoute)),
   },
   {
     path: '/backups',

@@ -10,13 +10,13 @@ type SendFile = {
   readonly onPercent: (percent: number) => void;
 };
 
-/** Resolves once the replica has taken it in whole; rejects with what it was refused with, or the signal's reason. */
+/** Resolves once the replica has taken it in; rejects with what it was refused with, or the signal's reason. */
 export const sendFile = ({ origin, path, file, signal, onPercent }: SendFile): Promise<void> =>
   new Promise((resolve, reject) => {
     const request = new XMLHttpRequest();
     const onEnd = (): void => {
       const text = request.responseText;
-      if (request.status === 201) resolve();
+      if (request.status === 201 || request.status === 202) resolve();
       else reject(refusalOf(new Response(text, { status: request.status }), readJson(text), origin));
     };
     request.upload.onprogress = ({ loaded, total }) => onPercent(total === 0 ? 0 : (loaded / total) * 100);

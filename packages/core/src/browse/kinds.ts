@@ -95,6 +95,10 @@ const KINDS = {
   'kv/receipts': { is: 'own' },
   'kv/usage': { is: 'own' },
 
+  'files/names': { refusal: 'leads to bytes that are in no snapshot: put the file anew, "quorate file put"' },
+  // The same bytes may have been put again since.
+  'files/deleted': { is: 'own', restored: 'ends' },
+
   schedules: { refusal: null },
   'jobs/queues': { refusal: null },
   'jobs/live': { refusal: A_JOB },

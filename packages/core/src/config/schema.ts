@@ -166,6 +166,12 @@ export const ConfigSchema = z.strictObject({
         .describe('What keys and values of your own may take together. The same on all replicas.'),
     })
     .prefault({}),
+  files: z
+    .strictObject({
+      quota_bytes: z.number().int().min(0).default(34_359_738_368).describe('What files may take together on each replica. The same on all replicas.'),
+      max_bytes: z.number().int().min(0).default(17_179_869_184).describe('How large one file may be. The same on all replicas.'),
+    })
+    .prefault({}),
   log: z.strictObject({ level: z.enum(['debug', 'info', 'warn', 'error']).default('info').describe('Least severe level that is logged.') }).prefault({}),
   workers: z
     .strictObject({

@@ -12,6 +12,8 @@ const remedies: Readonly<Record<ErrorCode, string>> = {
   NOT_FOUND: '',
   CONFLICT: '',
   QUOTA_EXCEEDED: '',
+  FILE_DAMAGED: '',
+  FILE_UNAVAILABLE: '',
   PAYLOAD_TOO_LARGE: '',
   HEADERS_TOO_LARGE: '',
   REQUEST_TOO_SLOW: '',

@@ -20,6 +20,8 @@ export const features = {
   alerts: '0.2.3',
   /** Keys and values: an older replica would say of each that it is not found, and cannot read an API token with their scope. */
   kv: '0.2.4',
+  /** Files: an older replica would keep no copy, and cannot read an API token with their scope. */
+  files: '0.2.5',
 } as const satisfies Record<string, string>;
 export type Feature = keyof typeof features;
 

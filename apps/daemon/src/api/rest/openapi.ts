@@ -9,7 +9,7 @@ import { restTags } from '../trpc/init';
 import { AUDIT_EXPORT_PATH } from './audit-export';
 import { METRICS_PATH } from './metrics-exposition';
 import { accessWords, type RestOperation, restOperations } from './operations';
-import { SNAPSHOT_FILE_OPERATIONS } from './snapshot-file-operations';
+import { wholeFileOperations } from './snapshot-file-operations';
 
 type Json = { readonly [key: string]: unknown };
 
@@ -72,7 +72,7 @@ const paths = (): Json => {
       default: { $ref: '#/components/responses/Problem' },
     },
   });
-  for (const { path, method, ...operation } of SNAPSHOT_FILE_OPERATIONS) add(path, method, operation);
+  for (const { path, method, ...operation } of wholeFileOperations()) add(path, method, operation);
   add(OPENAPI_PATH, 'get', {
     operationId: 'openapi',
     summary: 'This document',

@@ -19,6 +19,7 @@ import { type FakeAccess, fakeAccess } from './fake-access';
 import { fakeAlerts } from './fake-alerts';
 import { fakeKeys } from './fake-ca';
 import { fakeDuties } from './fake-duties';
+import { fakeFiles } from './fake-files';
 import { fakeDiagnostics, fakeKv } from './fake-looks';
 import { fakeRecovery } from './fake-recovery';
 import { fakeRecoveryKit } from './fake-recovery-kit';
@@ -146,12 +147,13 @@ const fakeSafety = (
   record: RecordCall,
 ): Pick<
   ApiServices,
-  'active' | 'alerts' | 'diagnostics' | 'kv' | 'maxAgeMs' | 'duties' | 'restore' | 'recovery' | 'recoveryKit' | 'ca' | 'clusterKey' | 'upgrade'
+  'active' | 'alerts' | 'diagnostics' | 'kv' | 'files' | 'maxAgeMs' | 'duties' | 'restore' | 'recovery' | 'recoveryKit' | 'ca' | 'clusterKey' | 'upgrade'
 > => ({
   active: { requireActive: async () => undefined },
   alerts: fakeAlerts(),
   diagnostics: fakeDiagnostics(clusterStatus),
   kv: fakeKv(),
+  files: fakeFiles(),
   maxAgeMs: () => 42_000,
   duties: fakeDuties(clusterStatus),
   restore: fakeRestore(record),

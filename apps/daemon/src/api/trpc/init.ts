@@ -82,6 +82,7 @@ export const restTags = {
   jobs: 'jobs',
   backups: 'backups',
   kv: 'kv',
+  files: 'files',
   diagnostics: 'cluster',
 } as const satisfies Record<string, Scope | null>;
 type RestTag = keyof typeof restTags;

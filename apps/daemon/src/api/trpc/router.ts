@@ -12,6 +12,7 @@ import { clusterKeyRouter } from './cluster-key';
 import { databaseRouter } from './database';
 import { diagnosticsRouter } from './diagnostics';
 import { eventsRouter } from './events';
+import { filesRouter } from './files';
 import { t } from './init';
 import { jobsRouter } from './jobs';
 import { joinTokensRouter } from './join-tokens';
@@ -55,6 +56,7 @@ export const appRouter = t.router({
   events: eventsRouter,
   alerts: alertsRouter,
   kv: kvRouter,
+  files: filesRouter,
   diagnostics: diagnosticsRouter,
 });
 

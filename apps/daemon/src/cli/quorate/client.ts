@@ -1,7 +1,6 @@
 /** What the commands ask of a cluster, over the shared client. Every method throws AppError only, and answers of a form that this version knows. */
 import type { Readable } from 'node:stream';
 import { type ListAuditOutput, ListAuditOutputSchema } from '@quorate/core/api/audit';
-import { type ImportedSnapshot, ImportedSnapshotSchema } from '@quorate/core/api/backups';
 import { type ClusterStatus, ClusterStatusSchema, type MemberList, MemberListSchema } from '@quorate/core/api/cluster';
 import { toClientError } from '@quorate/core/client/client-error';
 import { createQuorateClient, type QuorateClient as SharedClient } from '@quorate/core/client/quorate-client';
@@ -32,10 +31,13 @@ export type QuorateClient = {
   ) => AsyncIterable<z.output<S>>;
   /** The whole audit log as text, one entry a line. */
   readonly exportAudit: () => AsyncIterable<Buffer>;
-  /** A file from the replica that answered last, piece by piece. */
-  readonly getFile: (path: string) => AsyncIterable<Buffer>;
-  /** Sends a snapshot to the replica that answered last. */
-  readonly putFile: (file: { readonly path: string; readonly body: Readable; readonly sizeBytes: number }) => Promise<ImportedSnapshot>;
+  /** A file from the replica that answered last, piece by piece; from that byte on. */
+  readonly getFile: (path: string, from?: number) => AsyncIterable<Buffer>;
+  /** Sends a file to the replica that answered last. */
+  readonly putFile: <S extends z.ZodType>(
+    schema: S,
+    file: { readonly path: string; readonly body: Readable; readonly sizeBytes: number },
+  ) => Promise<z.output<S>>;
   /** Addresses of the replicas that were named or learnt. */
   readonly knownUrls: () => readonly string[];
 };
@@ -86,8 +88,8 @@ export const createClient = ({ targets, known, trust, token, signal }: ClientOpt
       await listAudit();
       yield* download(fetch, { url: serving.state().url, path: '/v1/audit/export', token: tokenNow(), signal });
     },
-    getFile: (path) => download(fetch, { url: serving.state().url, path, token: tokenNow(), signal }),
-    putFile: async (file) => parseAnswer(ImportedSnapshotSchema, await upload(fetch, { url: serving.state().url, ...file, token: tokenNow(), signal })),
+    getFile: (path, first = 0) => download(fetch, { url: serving.state().url, path, first, token: tokenNow(), signal }),
+    putFile: async (schema, file) => parseAnswer(schema, await upload(fetch, { url: serving.state().url, ...file, token: tokenNow(), signal })),
     knownUrls: () => (socket === undefined ? serving.state().endpoints.map(({ url }) => url) : []),
   });
 };

@@ -14,6 +14,7 @@ import type { AddCommand, Run } from './commands/command';
 import { completionCommand } from './commands/completion';
 import { configCommand } from './commands/config';
 import { debugCommand } from './commands/debug';
+import { fileCommand } from './commands/file';
 import { jobCommand } from './commands/job';
 import { kvCommand } from './commands/kv';
 import { loginCommand } from './commands/login';
@@ -42,7 +43,7 @@ const KEY_COMMANDS: readonly AddCommand[] = [certificateCommand, caCommand, clus
 const ACCESS_COMMANDS: readonly AddCommand[] = [userCommand, sessionCommand, tokenCommand, accountCommand];
 
 /** The nouns about work, and about what is kept of it. */
-const JOB_COMMANDS: readonly AddCommand[] = [jobCommand, queueCommand, scheduleCommand, workerCommand, kvCommand, backupCommand];
+const JOB_COMMANDS: readonly AddCommand[] = [jobCommand, queueCommand, scheduleCommand, workerCommand, kvCommand, fileCommand, backupCommand];
 
 /** In the order of the help: coming in, the cluster, its work, who may come in, what was done, what it runs with. */
 const COMMANDS = [

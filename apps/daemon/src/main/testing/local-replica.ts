@@ -24,6 +24,7 @@ type Input = {
   readonly maintenance?: object;
   readonly replica?: object;
   readonly kv?: object;
+  readonly files?: object;
 };
 export type LocalState = { readonly stage: string; readonly log: readonly string[]; readonly error: { readonly code: string } | null; readonly pid: number };
 

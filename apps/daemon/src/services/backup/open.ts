@@ -14,6 +14,7 @@ import type { EnqueueOne } from '../../here';
 import { isSameFileSystem } from '../../host/disk';
 import { systemClock } from '../../kit/clock';
 import { type Loop, runLoop } from '../../kit/loop';
+import { createTransferTickets } from '../../kit/transfer-tickets';
 import { type BackupPolicyStore, createBackupPolicyStore } from '../../store/backup-policy-store';
 import { createBackups, snapshotsNow, statesNow } from './backups';
 import { forgetGone } from './catalogue';
@@ -25,7 +26,6 @@ import { createOwnState, type OwnState } from './own-state';
 import { createPeriodicTurn, createStillness } from './periodic';
 import { inEachPlace, type PlaceNow } from './place';
 import { createBackupTaker, type TakeWish, takingHere } from './take-snapshot';
-import { createTransferTickets } from './transfer-tickets';
 import { createTransfers } from './transfers';
 import { verifyHeld } from './verify-snapshot';
 

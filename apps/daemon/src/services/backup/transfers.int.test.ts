@@ -11,11 +11,11 @@ import { startTestEtcd, type TestEtcd } from '../../etcd/testing/start-test-etcd
 import { encoded, fileKey, keys, WAYS } from '../../etcd/testing/stored';
 import { systemClock } from '../../kit/clock';
 import { silentLogger } from '../../kit/logger';
+import { createTransferTickets } from '../../kit/transfer-tickets';
 import { createBackupsStore } from '../../store/backups-store';
 import { makeCatalogueRecord, makeManifest } from '../../store/testing/backup-fixtures';
 import { snapshotsNow } from './backups';
 import { type PullDeps, pullCopies } from './pull-copies';
-import { createTransferTickets } from './transfer-tickets';
 import { createTransfers, openForPeer } from './transfers';
 
 let server: TestEtcd;

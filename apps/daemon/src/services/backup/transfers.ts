@@ -9,11 +9,11 @@ import { isOffSite } from '@quorate/core/backup/off-site-place';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { StoredSnapshot } from '../../etcd/stored-snapshot';
 import type { Logger } from '../../kit/logger';
+import type { ByteRange, TransferTickets } from '../../kit/transfer-tickets';
 import type { BackupsStore } from '../../store/backups-store';
 import { foreignManifest } from './catalogue';
 import { onlyOffSite, type ReplicaNow } from './choose-replica';
 import { readSnapshot, roomIn, type SnapshotOnDisk, temporaryNameOf, toDirFailure } from './snapshot-dir';
-import type { TransferTickets } from './transfer-tickets';
 import { placeSnapshot, writeSnapshotFile } from './write-snapshot';
 
 type TransferDeps = {
@@ -31,8 +31,6 @@ type TransferDeps = {
   readonly onImported: (name: string, signal: AbortSignal) => Promise<unknown>;
   readonly logger: Logger;
 };
-/** From one byte up to and with another. */
-export type ByteRange = { readonly first: number; readonly last: number };
 
 export const createTransfers = (deps: TransferDeps) => ({
   download: async (name: string, signal: AbortSignal): Promise<SnapshotDownload> => {

@@ -9,6 +9,7 @@ export const scopeWords = {
   jobs: 'Jobs',
   backups: 'Backups',
   kv: 'Keys and values',
+  files: 'Files',
   certificates: 'Certificates',
   settings: 'Settings',
   access: 'Users, API tokens, sessions',

@@ -10,6 +10,7 @@ import { useFrame } from '../../components/frame';
 import { PageLink } from '../../components/page-link';
 import { useApi, useServing } from '../../lib/api-context';
 import { navigate } from '../../lib/navigate';
+import { saveAddress } from '../../lib/save-file';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { CopyBlock } from '../../ui/copy-block';
@@ -163,7 +164,7 @@ const DownloadSnapshot = ({ snapshot, refusal }: { readonly snapshot: Snapshot; 
   const serving = useServing();
   const change = useChange({
     run: (input: { readonly name: string }, once) => backups.download.mutate(input, once),
-    onSuccess: ({ file }) => save(serving.url + file, snapshot.name),
+    onSuccess: ({ file }) => saveAddress(snapshot.name, serving.url + file),
   });
   return (
     <>
@@ -182,11 +183,4 @@ const DownloadSnapshot = ({ snapshot, refusal }: { readonly snapshot: Snapshot; 
       )}
     </>
   );
-};
-
-const save = (url: string, name: string): void => {
-  const link = document.createElement('a');
-  link.href = url;
-  link.download = name;
-  link.click();
 };

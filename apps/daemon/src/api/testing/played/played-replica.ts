@@ -10,6 +10,7 @@ import { createPublicServer } from '../../http-server';
 import type { ApiServices } from '../../services';
 import { fakeAlerts } from '../fake-alerts';
 import { fakeDuties } from '../fake-duties';
+import { fakeFiles } from '../fake-files';
 import { fakeDiagnostics, fakeKv } from '../fake-looks';
 import { fakeServices } from '../fake-services';
 import { upgradeStatus } from '../fake-upgrade';
@@ -81,6 +82,7 @@ export const startPlayedReplica = async (wishes: PlayedWishes): Promise<PlayedRe
     alerts: fakeAlerts(hasPast),
     diagnostics: fakeDiagnostics(status),
     kv: fakeKv(hasPast, cluster.mustWrite),
+    files: fakeFiles(hasPast),
     duties: fakeDuties(status, (duties) => cluster.tell({ duties })),
     ...records.ports,
     ...people.ports,

@@ -5,6 +5,7 @@ import path from 'node:path';
 import {
   BackupStatusOutputSchema,
   DeleteSnapshotOutputSchema,
+  ImportedSnapshotSchema,
   ListSnapshotsOutputSchema,
   type Snapshot,
   SnapshotDownloadSchema,
@@ -144,7 +145,7 @@ const save = async (chunks: AsyncIterable<Buffer>, { file, snapshot, session }: 
 const STEP = 0.25;
 
 /** Tells people at each quarter of a large file. */
-const createProgress = ({ terminal, isJson }: Session, ofBytes: number): ((sizeBytes: number) => void) => {
+export const createProgress = ({ terminal, isJson }: Session, ofBytes: number): ((sizeBytes: number) => void) => {
   let next = STEP;
   return (sizeBytes) => {
     if (isJson || ofBytes < 64 * 1024 * 1024 || sizeBytes / ofBytes < next) return;
@@ -188,7 +189,7 @@ const backupImportCommand: AddCommand = (run) =>
         const as = name ?? (snapshotTimeOf(own) === null ? snapshotNameAt(found.mtimeMs) : own);
         const client = await session.connect();
         const upload = await client.ask(SnapshotUploadSchema, (api, at) => api.backups.upload.mutate({ name: as }, at));
-        const imported = await client.putFile({ path: upload.file, body: createReadStream(file), sizeBytes: found.size });
+        const imported = await client.putFile(ImportedSnapshotSchema, { path: upload.file, body: createReadStream(file), sizeBytes: found.size });
         show(session, imported, () => `Imported on ${imported.replica} as ${imported.name}: ${bytes(imported.sizeBytes)}. A job verifies it.\n`);
       }),
     );

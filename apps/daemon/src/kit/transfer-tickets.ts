@@ -1,14 +1,24 @@
 /** Tickets: who has one may fetch or send one file, for a while. They are signed, not kept; where all replicas sign alike, any of them takes what another gave. */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { Clock } from '../../kit/clock';
+import type { Clock } from './clock';
 
 export type Transfer = 'download' | 'upload';
 /** Long enough to begin, and to go on with a download that broke off; a transfer that has begun is not cut off. */
 const TICKET_MS = 15 * 60_000;
 
-/** `secret`: asked for each time. */
-export const createTransferTickets = ({ clock, secret }: { readonly clock: Pick<Clock, 'now'>; readonly secret: () => Uint8Array }) => {
+/** From one byte up to and with another. */
+export type ByteRange = { readonly first: number; readonly last: number };
+
+type TicketDeps = {
+  readonly clock: Pick<Clock, 'now'>;
+  /** Asked for each time. */
+  readonly secret: () => Uint8Array;
+  /** The call that gives a new one; default: that of a snapshot. */
+  readonly askAt?: (what: Transfer, name: string) => string;
+};
+
+export const createTransferTickets = ({ clock, secret, askAt = (what, name) => `POST /v1/backups/${name}/${what}` }: TicketDeps) => {
   const macOf = (what: Transfer, name: string, expiresAtMs: number): Buffer =>
     createHmac('sha256', secret())
       .update(JSON.stringify([what, name, expiresAtMs]))
@@ -26,7 +36,7 @@ export const createTransferTickets = ({ clock, secret }: { readonly clock: Pick<
       if (given.length === expected.length && timingSafeEqual(given, expected) && Number(expires) > clock.now()) return;
       throw new AppError('FORBIDDEN', {
         message: `this address is no longer good for the ${what} of ${name}`,
-        hint: `Ask for a new one: POST /v1/backups/${name}/${what}.`,
+        hint: `Ask for a new one: ${askAt(what, name)}.`,
       });
     },
   };

@@ -1,0 +1,46 @@
+import {
+  DeleteFileInputSchema,
+  FileUploadSchema,
+  GetFileOutputSchema,
+  ListFilesOutputSchema,
+  NamedFileSchema,
+  UploadFileInputSchema,
+} from '@quorate/core/api/files';
+import { t } from './init';
+import { changeOf, operatorProcedure, viewerProcedure } from './procedures';
+
+const rest = { status: 200, tag: 'files', path: '/v1/files/{name}' } as const;
+
+export const filesRouter = t.router({
+  list: viewerProcedure
+    .meta({ rest: { ...rest, method: 'GET', path: '/v1/files', summary: 'List files, and which replicas have them' } })
+    .output(ListFilesOutputSchema)
+    .query(({ ctx, signal }) => ctx.services.files.list(signal ?? ctx.closing)),
+
+  get: viewerProcedure
+    .meta({ rest: { ...rest, method: 'GET', summary: 'Show a file, with the address that its bytes are fetched from' } })
+    .input(NamedFileSchema.strict())
+    .output(GetFileOutputSchema)
+    .query(({ ctx, input, signal }) => ctx.services.files.get(input.name, signal ?? ctx.closing)),
+
+  upload: operatorProcedure
+    .meta({
+      rest: {
+        ...rest,
+        method: 'POST',
+        path: '/v1/files/{name}/upload',
+        summary: 'Begin to upload a file, or go on: tells where to PUT it, and from which byte on',
+      },
+      // Its answer holds a ticket, and is another one each time.
+      record: 'audit-only',
+    })
+    .input(UploadFileInputSchema.strict())
+    .output(FileUploadSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.files.upload(input, changeOf(ctx, signal))),
+
+  delete: operatorProcedure
+    .meta({ rest: { ...rest, method: 'DELETE', summary: 'Delete a file on every replica, or give up its upload' } })
+    .input(DeleteFileInputSchema.strict())
+    .output(NamedFileSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.files.remove(input, changeOf(ctx, signal))),
+});

@@ -1,0 +1,187 @@
+/** What people do with files. One is acknowledged (`isSafe`) only when its record says so and a majority of the voters has the bytes on disk. */
+import { Readable } from 'node:stream';
+import type { DeleteFileInput, FileContent, FileUpload, GetFileOutput, ListFilesOutput, StoredFile } from '@quorate/core/api/files';
+import { AppError } from '@quorate/core/errors/app-error';
+import { requireFeature } from '@quorate/core/versions/features';
+import type { Here } from '../../here';
+import { raceAbort } from '../../kit/abort';
+import type { ByteRange, Transfer, TransferTickets } from '../../kit/transfer-tickets';
+import type { FileRecord, FilesNow, FilesStore } from '../../store/files-store';
+import type { AuditedChange } from '../../store/txn';
+import { type Answer, bytesAt, describeFile, hasWhole, isMajority, nobodyHas, type Peers } from './peers';
+import type { Shelf } from './shelf';
+
+type FilesDeps = Pick<Here, 'clock' | 'config' | 'observer'> & {
+  readonly store: FilesStore;
+  readonly shelf: Shelf;
+  readonly peers: Peers;
+  readonly tickets: TransferTickets;
+  /** The disk has changed. */
+  readonly wake: () => void;
+};
+type Leave = { readonly name: string; readonly sha256: string; readonly ticket: string };
+type Body = { readonly offset: number; readonly content: AsyncIterator<Uint8Array> };
+
+/** All are read and listed at once. */
+const FILES_MAX = 1_000;
+/** How long an upload waits for the copies before it answers that they are under way: less than balancers wait. */
+const COPIES = { waitMs: 30_000, lookMs: 250 };
+
+export const createFiles = (deps: FilesDeps) => {
+  const { store, peers } = deps;
+  return {
+    list: async (signal: AbortSignal): Promise<ListFilesOutput> => {
+      const { files } = await store.read(signal);
+      const answers = files.length === 0 ? [] : await peers.answers(signal);
+      return { files: files.map((file) => describeFile(file, answers)), usedBytes: bytesOf(files), quotaBytes: deps.config.files.quota_bytes };
+    },
+    /** Throws NOT_FOUND. */
+    get: async (name: string, signal: AbortSignal): Promise<GetFileOutput> => {
+      const file = await find(deps, { name }, signal);
+      return { file: describeFile(file, await peers.answers(signal)), content: addressOf(deps, 'download', file) };
+    },
+    /** Takes the name and the room, or finds them taken for the same bytes. Throws CONFLICT, PAYLOAD_TOO_LARGE, QUOTA_EXCEEDED, DISK_FULL. */
+    upload: (wanted: FileContent, change: AuditedChange): Promise<FileUpload> => beginUpload(deps, wanted, change),
+    /** Takes in bytes from an offset on. Throws FORBIDDEN, NOT_FOUND, FILE_DAMAGED, FILE_UNAVAILABLE, DISK_FULL. */
+    receive: (leave: Leave, body: Body, signal: AbortSignal): Promise<StoredFile> => receive(deps, { leave, ...body }, signal),
+    /** From this disk, or from another replica through this one. Throws FORBIDDEN, NOT_FOUND, FILE_UNAVAILABLE. */
+    open: async (leave: Leave, range: ByteRange | null, signal: AbortSignal) => {
+      const file = await admit(deps, { what: 'download', leave }, signal);
+      const { sha256, sizeBytes } = file;
+      if (range !== null && range.first >= sizeBytes)
+        throw new AppError('INVALID_INPUT', { message: `the range begins at ${range.first}, ${file.name} has ${sizeBytes} bytes` });
+      const part = { sha256, from: range?.first ?? 0, to: Math.min((range?.last ?? sizeBytes) + 1, sizeBytes) };
+      const held = await deps.shelf.heldOf(sha256);
+      const isHere = held?.state === 'whole' && held.bytes === sizeBytes;
+      const peer = isHere ? null : (await peers.answers(signal)).find((one) => !one.isSelf && hasWhole(one, file));
+      if (peer === undefined) throw nobodyHas(file);
+      return { stream: await streamOf(peer === null ? deps.shelf.read(sha256, part) : peers.fetch(peer, part, signal)), sizeBytes, sha256 };
+    },
+    /** Ends an upload as well. Throws NOT_FOUND, STALE_EDIT. */
+    remove: async ({ name, sha256 }: DeleteFileInput, { audit, once, signal }: AuditedChange): Promise<{ name: string }> => {
+      for (;;) {
+        const { files, unreadable } = await store.read(signal);
+        const file = files.find((one) => one.name === name);
+        const modRevision = file?.modRevision ?? unreadable.get(name);
+        if (modRevision === undefined && once.isRepeat) return { name };
+        if (modRevision === undefined) throw unknown(name);
+        if (sha256 !== undefined && file?.sha256 !== sha256) throw new AppError('STALE_EDIT', { message: `${name} has another content by now` });
+        audit.change({ target: name, before: file?.row });
+        if (await store.remove(file ?? { name, modRevision }, { signal })) return { name };
+      }
+    },
+  };
+};
+export type Files = ReturnType<typeof createFiles>;
+
+/** What fails at once is answered as an error; later the connection can only be cut. */
+export const streamOf = async (content: AsyncIterable<Uint8Array>): Promise<Readable> => {
+  const pieces = content[Symbol.asyncIterator]();
+  const first = await pieces.next();
+  const all = async function* () {
+    for (let next = first; next.done !== true; next = await pieces.next()) yield next.value;
+  };
+  return Readable.from(all(), { objectMode: false }).once('close', () => void pieces.return?.().catch(() => undefined));
+};
+
+/** The same bytes under two names lie there once. */
+const bytesOf = (files: readonly FileContent[]): number =>
+  [...new Map(files.map(({ sha256, sizeBytes }) => [sha256, sizeBytes])).values()].reduce((sum, one) => sum + one, 0);
+
+const unknown = (name: string): AppError =>
+  new AppError('NOT_FOUND', { message: `there is no file ${name}`, hint: '"quorate file list" shows those that there are.', data: { name } });
+
+const find = async ({ store }: FilesDeps, { name, sha256 }: DeleteFileInput, signal: AbortSignal): Promise<FileRecord> => {
+  const file = (await store.read(signal)).files.find((one) => one.name === name && (sha256 ?? one.sha256) === one.sha256);
+  if (file === undefined) throw unknown(name);
+  return file;
+};
+
+const addressOf = ({ tickets }: FilesDeps, what: Transfer, { name, sha256 }: FileContent): string =>
+  `/v1/files/${name}/content?sha256=${sha256}&ticket=${tickets.give(what, `${name} ${sha256}`).ticket}`;
+
+const admit = (deps: FilesDeps, { what, leave }: { readonly what: Transfer; readonly leave: Leave }, signal: AbortSignal): Promise<FileRecord> => {
+  deps.tickets.require(what, `${leave.name} ${leave.sha256}`, leave.ticket);
+  return find(deps, leave, signal);
+};
+
+const beginUpload = async (deps: FilesDeps, wanted: FileContent, { actor, audit, signal }: AuditedChange): Promise<FileUpload> => {
+  const { store, peers, clock } = deps;
+  const { name, sha256, sizeBytes } = wanted;
+  requireFeature('files', deps.observer.feed.get().members);
+  audit.change({ target: name });
+  for (;;) {
+    const seen = await store.read(signal);
+    const answers = await peers.answers(signal);
+    const file = seen.files.find((one) => one.name === name);
+    if (file?.sha256 === sha256 && file.sizeBytes === sizeBytes) {
+      const offset = Math.min(sizeBytes, Math.max(0, ...answers.map((one) => bytesAt(one, file))));
+      return { file: describeFile(file, answers), content: addressOf(deps, 'upload', file), offset };
+    }
+    if (file !== undefined || seen.unreadable.has(name))
+      throw new AppError('CONFLICT', {
+        message: `there is a file ${name} with another content${file?.row.phase === 'uploading' ? ', whose upload is not finished' : ''}`,
+        hint: 'Delete it first, or put this one under another name.',
+        data: { name },
+      });
+    requireLimits(deps, wanted, seen);
+    requireDisks(wanted, answers);
+    const row = { v: 1, sha256, sizeBytes, phase: 'uploading', atMs: Math.round(clock.now()), by: actor.name } as const;
+    await store.create({ name, row, seen }, { signal });
+  }
+};
+
+const requireLimits = ({ config }: FilesDeps, wanted: FileContent, { files }: FilesNow): void => {
+  const { max_bytes: maxBytes, quota_bytes: quotaBytes } = config.files;
+  const { name, sha256, sizeBytes } = wanted;
+  if (sizeBytes > maxBytes)
+    throw new AppError('PAYLOAD_TOO_LARGE', {
+      message: `${name} has ${sizeBytes} bytes, and a file may have ${maxBytes}`,
+      hint: 'Raise files.max_bytes on every replica.',
+    });
+  const same = files.find((one) => one.sha256 === sha256 && one.sizeBytes !== sizeBytes);
+  if (same !== undefined) throw new AppError('CONFLICT', { message: `${same.name} has this SHA-256, and another size`, hint: 'One of the two is wrong.' });
+  if (files.length >= FILES_MAX) throw new AppError('QUOTA_EXCEEDED', { message: `there are ${FILES_MAX} files, and may be no more`, hint: 'Delete some.' });
+  const neededBytes = bytesOf([...files, wanted]);
+  if (neededBytes > quotaBytes)
+    throw new AppError('QUOTA_EXCEEDED', { message: `files would take ${neededBytes} bytes, and may take ${quotaBytes}`, data: { neededBytes, quotaBytes } });
+};
+
+/** Who does not answer may have room: it shows when the file is copied. */
+const requireDisks = (wanted: FileContent, answers: readonly Answer[]): void => {
+  const fits = (one: Answer): boolean => one.holdings === null || one.holdings.roomBytes >= wanted.sizeBytes - bytesAt(one, wanted);
+  if (isMajority(answers, fits)) return;
+  const full = answers.flatMap((one) => (fits(one) ? [] : [`${one.name} has room for ${one.holdings?.roomBytes}`]));
+  throw new AppError('DISK_FULL', {
+    message: `${wanted.name} needs ${wanted.sizeBytes} bytes on a majority of the voters: ${full.join(', ')}`,
+    hint: 'Delete files, or make room on their disks.',
+  });
+};
+
+const receive = async (deps: FilesDeps, { leave, offset, content }: Body & { readonly leave: Leave }, signal: AbortSignal): Promise<StoredFile> => {
+  const { store, shelf, peers, clock } = deps;
+  const file = await admit(deps, { what: 'upload', leave }, signal);
+  if (offset > file.sizeBytes) throw new AppError('INVALID_INPUT', { message: `the offset is ${offset}, ${file.name} has ${file.sizeBytes} bytes` });
+  const source = async function* (from: number, at: AbortSignal): AsyncGenerator<Uint8Array> {
+    // Behind a balancer the beginning may have gone to another replica.
+    if (from < offset) {
+      const peer = (await peers.answers(at)).find((one) => !one.isSelf && bytesAt(one, file) >= offset);
+      if (peer === undefined) throw nobodyHas(file, `its first ${offset} bytes`);
+      yield* peers.fetch(peer, { sha256: file.sha256, from, to: offset }, at);
+    }
+    for (let next = await raceAbort(content.next(), at); next.done !== true; next = await raceAbort(content.next(), at)) yield next.value;
+  };
+  const isWhole = await shelf.fill(file, { keepBytes: offset, source }, signal).finally(() => {
+    void content.return?.().catch(() => undefined);
+    deps.wake();
+  });
+  // Also one that is stored is written again: whoever lacks it hears that it can be had now.
+  for (let isTold = !isWhole; !isTold; ) {
+    const now = await find(deps, file, signal);
+    isTold = await store.setPhase(now, now.row.phase === 'stored' ? 'stored' : 'copying', { signal });
+  }
+  for (const until = clock.monotonic() + COPIES.waitMs; ; await clock.sleep(COPIES.lookMs, signal)) {
+    const shown = describeFile(await find(deps, file, signal), await peers.answers(signal));
+    if (shown.isSafe || !isWhole || clock.monotonic() > until) return shown;
+  }
+};

@@ -1,0 +1,172 @@
+'use client';
+
+import type { StoredFile } from '@quorate/core/api/files';
+import { describeCopies, type FileState } from '@quorate/core/files/describe-copies';
+import { useQuery } from '@tanstack/react-query';
+import { File, Trash2, Upload } from 'lucide-react';
+import { useState } from 'react';
+import { ConfirmDialog } from '../../components/confirm-dialog';
+import { FailureNotice } from '../../components/failure-notice';
+import { useFrame } from '../../components/frame';
+import { ListState } from '../../components/list-state';
+import { RelativeTime } from '../../components/time-text';
+import { useApi, useServing } from '../../lib/api-context';
+import { formatBytes, formatPlural } from '../../lib/format';
+import { saveAddress } from '../../lib/save-file';
+import { useAddressQuery } from '../../lib/use-address-query';
+import { useChange } from '../../lib/use-change';
+import { Button } from '../../ui/button';
+import { CopyButton } from '../../ui/copy-button';
+import { Empty } from '../../ui/empty';
+import { FilterField } from '../../ui/filter-field';
+import { Panel } from '../../ui/panel';
+import { Cell, Head, RowHead, Table } from '../../ui/table';
+import type { Tone } from '../../ui/tone';
+import { ToneMark } from '../../ui/tone-mark';
+import { UploadDialog } from './upload-dialog';
+
+const POLL_MS = 3_000;
+const TONES = { stored: 'ok', 'too few copies': 'warning', 'no copy': 'critical', 'being copied': 'info', 'upload not finished': 'neutral' } satisfies Record<
+  FileState,
+  Tone
+>;
+
+/** The files, and who has each. */
+export const FilesPanel = () => {
+  const api = useApi();
+  const serving = useServing();
+  const refusal = useFrame().refusalFor('operator');
+  const [address, changeAddress] = useAddressQuery();
+  const search = address.get('search') ?? '';
+  const query = useQuery({ queryKey: ['files'], queryFn: ({ signal }) => api.files.list.query(undefined, { signal }), refetchInterval: POLL_MS });
+  const [doing, setDoing] = useState<StoredFile | 'upload' | null>(null);
+  const dialog = { onClose: () => setDoing(null), onChange: () => query.refetch() };
+  const download = useChange({
+    run: (name: string) => api.files.get.query({ name }),
+    onSuccess: ({ file, content }) => saveAddress(file.name, serving.url + content),
+  });
+  const { data } = query;
+  const files = data?.files.filter(({ name, sha256 }) => `${name} ${sha256}`.toLowerCase().includes(search.toLowerCase())) ?? [];
+  return (
+    <Panel
+      title="On every replica"
+      note={data && `${formatPlural(data.files.length, 'file')}; all take ${formatBytes(data.usedBytes)} of ${formatBytes(data.quotaBytes)}`}
+      actions={
+        <Button size="small" look="primary" icon={Upload} disabledReason={refusal} onClick={() => setDoing('upload')}>
+          Upload a file
+        </Button>
+      }
+      flush
+    >
+      <div className="flex flex-col gap-3 border-b border-line px-4 py-3">
+        <FilterField label="Name or SHA-256" placeholder="debian" value={search} onValue={(value) => changeAddress({ search: value })} />
+        {download.failure && <FailureNotice failure={download.failure} what="The file was not downloaded" />}
+      </div>
+      <ListState
+        query={query}
+        what="The files"
+        isEmpty={files.length === 0}
+        empty={
+          <Empty icon={File} title={search === '' ? 'There is no file' : `No file fits ${search}`}>
+            <p className="max-w-prose">
+              Upload one here, or with <code className="font-mono text-xs">quorate file put</code>. Every replica keeps a copy, and gives it out.
+            </p>
+          </Empty>
+        }
+      >
+        <Table
+          label="Files"
+          head={
+            <>
+              <Head>Name</Head>
+              <Head align="right">Size</Head>
+              <Head>Copies</Head>
+              <Head>SHA-256</Head>
+              <Head>Put</Head>
+              <Head isKept>
+                <span className="sr-only">Actions</span>
+              </Head>
+            </>
+          }
+        >
+          {files.map((file) => (
+            <FileRow key={file.name} file={file} refusal={refusal} onDownload={() => download.mutate(file.name)} onDelete={() => setDoing(file)} />
+          ))}
+        </Table>
+      </ListState>
+      {doing === 'upload' ? <UploadDialog {...dialog} /> : doing && <DeleteFileDialog file={doing} {...dialog} />}
+    </Panel>
+  );
+};
+
+type RowProps = { readonly file: StoredFile; readonly refusal: string | null; readonly onDownload: () => void; readonly onDelete: () => void };
+
+const FileRow = ({ file, refusal, onDownload, onDelete }: RowProps) => {
+  const { name, sha256, copies } = file;
+  const { state, detail } = describeCopies(file);
+  return (
+    <tr>
+      <RowHead>
+        <span className="block min-w-32 font-mono text-xs leading-5 font-semibold wrap-anywhere">{name}</span>
+      </RowHead>
+      <Cell align="right">
+        <span className="whitespace-nowrap">{formatBytes(file.sizeBytes)}</span>
+      </Cell>
+      <Cell>
+        <ToneMark tone={TONES[state]}>
+          {copies} of {file.replicas.length}, {state}
+        </ToneMark>
+        <span className="block text-xs text-soft">{detail}</span>
+      </Cell>
+      <Cell>
+        <span className="-my-1 inline-flex items-center gap-1 font-mono text-xs">
+          {sha256.slice(0, 12)}… <CopyButton text={sha256} what={`the SHA-256 of ${name}`} />
+        </span>
+      </Cell>
+      <Cell>
+        <span className="whitespace-nowrap">
+          <RelativeTime at={file.createdAt} /> <span className="text-soft">({file.createdBy})</span>
+        </span>
+      </Cell>
+      <Cell align="right" isKept>
+        <span className="-my-1 inline-flex gap-1">
+          <Button
+            size="small"
+            look="quiet"
+            aria-label={`Download ${name}`}
+            disabledReason={copies === 0 ? 'No replica that answers has it whole.' : null}
+            onClick={onDownload}
+          >
+            Download
+          </Button>
+          <Button size="small" look="quiet-danger" aria-label={`Delete ${name}…`} disabledReason={refusal} onClick={onDelete}>
+            Delete…
+          </Button>
+        </span>
+      </Cell>
+    </tr>
+  );
+};
+
+type DeleteProps = { readonly file: StoredFile; readonly onClose: () => void; readonly onChange: () => unknown };
+
+const DeleteFileDialog = ({ file: { name, sha256 }, onClose, onChange }: DeleteProps) => {
+  const api = useApi();
+  const remove = useChange({ run: (_input: undefined, once) => api.files.delete.mutate({ name, sha256 }, once), onSuccess: onClose, onSettled: onChange });
+  return (
+    <ConfirmDialog
+      title={`Delete ${name}?`}
+      name={name}
+      verb="Delete file"
+      icon={Trash2}
+      refusal={useFrame().refusalFor('operator')}
+      busy={remove.isPending}
+      failure={remove.failure}
+      what="The file was not deleted"
+      onConfirm={() => remove.mutate(undefined)}
+      onClose={onClose}
+    >
+      <p>Every replica removes its copy. No snapshot holds the bytes of files, so no restore brings it back.</p>
+    </ConfirmDialog>
+  );
+};
