@@ -81,7 +81,7 @@ const members: readonly Step[] = [
   type(0, ['q -X POST $url/v1/cluster/leader', 'quorate cluster leader transfer']),
   stalledLearner,
   // One that has caught up is promoted before anybody could type this.
-  type(0, 'quorate cluster member promote', { before: 'soon "member quorate-3; [ -n \\$ID ]"', ends: 'refused', sees: /MEMBER_NOT_READY/ }),
+  type(0, 'quorate cluster member promote quorate-3', { before: 'soon "member quorate-3; [ -n \\$ID ]"', ends: 'refused', sees: /MEMBER_NOT_READY/ }),
   type(0, `q -X POST ${MEMBER_URL}`, { ends: 'refused', sees: /MEMBER_NOT_READY/ }),
   type(0, 'quorate cluster member remove e23', { after: 'voters 3; member quorate-2' }),
   type(0, 'quorate cluster member remove quorate-2', { ends: 'refused', sees: /MEMBER_REMOVE_UNSAFE/ }),
@@ -244,6 +244,8 @@ const upgrades: readonly Step[] = [
   type(0, 'quorate upgrade start --etcd', {
     after: `${upgraded}; quorate cluster member list --json | jq -e 'all(.members[]; .etcdVersion | startswith("3.7"))'`,
   }),
+  type(0, ['quorate cluster join-token create --standby', 'quorate cluster member demote'], { sees: /is a standby/ }),
+  type(0, ['quorate cluster member set quorate-2 --replaces-after', 'quorate cluster member promote quorate-2 --yes'], { after: 'voters 3' }),
 ];
 
 export const STORIES: readonly Story[] = Object.entries({

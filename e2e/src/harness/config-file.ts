@@ -21,6 +21,8 @@ export type ReplicaConfig = {
   readonly rejoin?: 'automatic' | 'approval';
   readonly rebuildCorrupt?: 'automatic';
   readonly hashInterval?: string;
+  /** Of the issuing CA. */
+  readonly rotateEvery?: string;
   readonly timerProfile?: 'default' | 'lan' | 'fast' | 'auto';
   /** The part `workers` of the configuration. */
   readonly workers?: Tree;
@@ -58,6 +60,7 @@ export const configText = (config: ReplicaConfig): string => {
       admin_socket: { path: config.socketPath },
     },
     virtual: config.virtual,
+    cluster_ca: config.rotateEvery === undefined ? undefined : { rotate_every: config.rotateEvery },
     membership: {
       evict_after: config.evictAfter,
       promote_interval: config.promoteInterval,

@@ -33,6 +33,7 @@ export type ReplicaSpec = {
     | 'advertiseUrl'
     | 'clusterToken'
     | 'evictAfter'
+    | 'rotateEvery'
     | 'promoteInterval'
     | 'rejoin'
     | 'rebuildCorrupt'

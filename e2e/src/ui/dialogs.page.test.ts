@@ -23,7 +23,7 @@ const MOST_STREAMS = 5;
 
 const ROWS: readonly Row[] = [
   { name: 'token-new', path: '/', button: /^Add a replica/, shows: 'Create token' },
-  { name: 'member', path: '/members', button: 'quorate-2', shows: 'etcd cannot take the vote of a voter' },
+  { name: 'member', path: '/members', button: 'quorate-2', shows: 'Standbys need etcd 3.6 or newer' },
   { name: 'member-transfer', path: '/members', button: /^Make leader quorate-1/, shows: 'hands leadership to quorate-1' },
   { name: 'member-remove', path: '/members', button: /^Remove quorate-2/, shows: '2 of 2 voters up' },
   { name: 'member-evict', path: '/members', button: /^Evict quorate-3/, shows: 'quorate-3' },

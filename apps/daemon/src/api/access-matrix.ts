@@ -72,8 +72,8 @@ export const renderAccessMatrix = (routes: { readonly public: readonly Route[]; 
     ),
     '',
     REPLICAS,
-    '| Route | Without | Join token | Former member | Older generation | Learner | Voter |',
-    '|---|---|---|---|---|---|---|',
+    '| Route | Without | Join token | Former member | Older generation | Learner | Standby | Voter |',
+    '|---|---|---|---|---|---|---|---|',
     ...replicaRows(routes.replica).map(({ route, rule }) => `| \`${route}\` | ${replicaMarksOf(rule).join(' | ')} |`),
     '',
     socket(),
@@ -94,8 +94,9 @@ const replicaMarksOf = (rule: ReplicaRule): readonly string[] => {
     mark(rule === 'anyone' || rule === 'join token' || rule === 'joiner'),
     isOwnJoin ? 'own join' : mark(rule === 'anyone' || certificate?.evenEnded === true),
     mark(rule === 'anyone' || certificate?.anyGeneration === true),
-    isOwnJoin ? 'own join' : mark(rule !== 'join token' && rule !== 'voter'),
+    isOwnJoin ? 'own join' : mark(rule !== 'join token' && rule !== 'voter' && rule !== 'standby'),
     isOwnJoin ? 'own join' : mark(rule !== 'join token'),
+    isOwnJoin ? 'own join' : mark(rule !== 'join token' && rule !== 'standby'),
   ];
 };
 

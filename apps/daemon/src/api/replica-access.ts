@@ -6,6 +6,7 @@ import type { X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
+import { shownChain } from '../kit/shown-chain';
 import type { PeerIdentity } from '../pki/api';
 
 /** Which certificate a rule asks for; null: none, and what else proves the caller is the route's own business. */
@@ -25,8 +26,9 @@ export const REPLICA_RULES = {
   'former too': { anyGeneration: true, evenEnded: true },
   'any generation': { anyGeneration: true, evenEnded: false },
   member: { anyGeneration: false, evenEnded: false },
-  /** That the member is a voter is looked at by the service behind: it takes etcd. */
+  /** Or a standby. What the member is, is looked at by the service behind: it takes etcd. */
   voter: { anyGeneration: false, evenEnded: false },
+  standby: { anyGeneration: false, evenEnded: false },
 } as const satisfies Record<string, Rule>;
 export type ReplicaRule = keyof typeof REPLICA_RULES;
 
@@ -39,7 +41,7 @@ declare module 'fastify' {
 
 export type PeerCheck = {
   /** Who a certificate is for, if it is valid now and of our CA; `identifyPeer` of the pki room. */
-  readonly identify: (certificate: X509Certificate) => PeerIdentity | null;
+  readonly identify: (chain: readonly X509Certificate[]) => PeerIdentity | null;
   /** When a certificate ended before its time, milliseconds since the epoch; null: it holds. */
   readonly endedAt: (certificate: X509Certificate) => number | null;
   /** What a peer's certificate must agree with. */
@@ -60,8 +62,9 @@ export const createShown = (identify: PeerCheck['identify']): Shown => {
     const known = judged.get(socket);
     const nowMs = Date.now();
     if (known !== undefined && nowMs >= known.fromMs && nowMs <= known.toMs) return known;
-    const certificate = socket.getPeerX509Certificate() ?? null;
-    const identity = certificate === null ? null : identify(certificate);
+    const chain = shownChain(socket);
+    const [certificate = null] = chain;
+    const identity = certificate === null ? null : identify(chain);
     if (certificate !== null && identity !== null)
       judged.set(socket, { certificate, identity, fromMs: Date.parse(certificate.validFrom), toMs: Date.parse(certificate.validTo) });
     return { certificate, identity };

@@ -56,6 +56,7 @@ const port = (part: Partial<ReplicaPort> = {}): ReplicaPort => ({
   trends: async () => ({}),
   fileBytes: () => Promise.reject(new Error('unused')),
   fileHoldings: () => Promise.reject(new Error('unused')),
+  tunnel: () => Promise.reject(new Error('unused')),
   vitals: () => Promise.reject(new Error('unused')),
   fitness: () => Promise.reject(new Error('unused')),
   releaseActive: () => Promise.reject(new Error('unused')),

@@ -49,6 +49,7 @@ import { collectRoutes, type TcpServer, tcpServer } from './http/tcp-server';
 import { addInstallRoutes, type InstallDeps } from './install-routes';
 import { checkReplicas, createShown, type PeerCheck, peerOf, type Shown } from './replica-access';
 import { addCareRoutes, type CarePorts } from './replica-care-routes';
+import { addTunnelRoute } from './replica-tunnel';
 import type { ReplicaPort } from './services';
 
 const DEFAULT_LIMITS: RateLimits = { requestsPerMinute: 6_000, failuresPerMinute: 10 };
@@ -101,6 +102,7 @@ export const createReplicaServer = async (given: ReplicaServerDeps): Promise<Tcp
     peerOf: (request) => peerOf(request, deps),
   });
   addUndoRoute(app.fastify, deps, failures);
+  addTunnelRoute(app.fastify, (request, signal) => portOf(deps).tunnel(peerOf(request, deps), signal));
   return tcpServer(app, { isTls: true, routes });
 };
 

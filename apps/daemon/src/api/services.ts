@@ -98,7 +98,10 @@ export type ApiServices = AccessPorts & {
   readonly writes: Pick<WriteWindow, 'enter'>;
 };
 
-export type ClusterPort = Pick<MembershipRoom, 'previewLeadership' | 'previewRemoval' | 'promoteMember' | 'removeMember' | 'transferLeadership'> & {
+export type ClusterPort = Pick<
+  MembershipRoom,
+  'demoteMember' | 'previewLeadership' | 'previewRemoval' | 'promoteMember' | 'removeMember' | 'transferLeadership'
+> & {
   /** Present view of this replica; from memory, no etcd call, also without quorum. */
   readonly status: () => ClusterStatus;
   /** The present view at once, then each changed one, until the signal aborts. */
@@ -137,6 +140,7 @@ export type ReplicaPort = JoinRoom['peers'] & {
   /** A snapshot that lies on this replica, for one that pulls a copy. Throws NOT_FOUND. */
   readonly snapshot: (name: string) => ReturnType<typeof openForPeer>;
   readonly trends: DiagnosticsRoom['ownTrends'];
+  readonly tunnel: MembershipRoom['tunnelFor'];
   readonly vitals: DiagnosticsRoom['ownVitals'];
   readonly whereabouts: AddressesRoom['hear'];
 };

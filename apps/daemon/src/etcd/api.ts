@@ -58,6 +58,8 @@ export type EtcdMember = {
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
   readonly isLearner: boolean;
+  /** A learner that is kept. etcd does not know: see store/member-names.ts. */
+  readonly isStandby?: boolean;
 };
 
 export type EtcdStatus = {
@@ -164,8 +166,8 @@ export type EtcdFlags = {
   readonly quotaBackendBytes: number;
   /** False: serves without having compared its data with the others'. */
   readonly comparesFirst?: boolean;
-  /** It starts although its data call so many members learners; null: one, as a join needs. For etcd 3.6, which corrects them while it starts. */
-  readonly maxLearners?: number | null;
+  /** It gives free space back before it serves: a learner does that at no other time. */
+  readonly defragmentsFirst?: boolean;
   /** Carries the connections to members that have moved; `direct` are the hosts that are reached without it. */
   readonly relay?: { readonly url: string; readonly direct: readonly string[] } | null;
   readonly peer: {

@@ -1,4 +1,5 @@
 import { minorOf } from '@quorate/core/cluster/etcd-change';
+import { MAX_LEARNERS } from '@quorate/core/cluster/standby';
 import type { EtcdFlags } from './api';
 
 /** Of one transaction, of a kind. */
@@ -60,7 +61,7 @@ export const etcdArguments = (flags: EtcdFlags): string[] => [
 ];
 
 /** What is named after the version: etcd 3.7 ends at the names of 3.5, which knows no others. */
-const named = ({ version, comparesFirst = true, maxLearners = null }: EtcdFlags): string[] => {
+const named = ({ version, comparesFirst = true, defragmentsFirst = false }: EtcdFlags): string[] => {
   const isOld = minorOf(version) === '3.5';
   return [
     // Before a member with data serves, it compares its hash with the others' and refuses to start when it is the odd one out. It waits seven seconds for
@@ -75,6 +76,8 @@ const named = ({ version, comparesFirst = true, maxLearners = null }: EtcdFlags)
     `--${isOld ? 'experimental-' : ''}peer-skip-client-san-verification=true`,
     // On both ports: nobody but other members and this daemon ever speaks to it. The flag came with 3.5.8.
     ...(/^3\.5\.[0-7]\b/.test(version) ? [] : ['--tls-min-version=TLS1.3']),
-    ...(isOld || maxLearners === null ? [] : [`--max-learners=${maxLearners}`]),
+    // For standbys, and for voters that the data of an old etcd call learners: 3.6 corrects that while it starts.
+    ...(isOld ? [] : [`--max-learners=${MAX_LEARNERS}`]),
+    ...(defragmentsFirst && !isOld ? ['--bootstrap-defrag-threshold-megabytes=1'] : []),
   ];
 };

@@ -2,7 +2,7 @@
  * The hands of the daemon on its own etcd member: one connection, to one member, over mutual TLS.
  *
  * Owns deadlines, the meaning of failures, and the resumption of watches. Never retries a write, never decides anything,
- * never talks to another member: a replica speaks for its own etcd alone.
+ * never talks to another member: a replica speaks for its own etcd alone. A standby cannot: see through-leader.ts.
  */
 
 import { create, type MessageInitShape, toBinary } from '@bufbuild/protobuf';
@@ -19,9 +19,10 @@ import { decodeRangeResult, decodeTxnResult, encodeTxn } from './txn-wire';
 import { createWatch } from './watch';
 
 /** Connects at the first call. `close` ends every open call and watch with AppError ETCD_UNAVAILABLE. */
-export const createEtcdClient = (options: GrpcTransportOptions): EtcdClient => {
-  const transport = createGrpcTransport(options);
-  return Object.freeze({
+export const createEtcdClient = (options: GrpcTransportOptions): EtcdClient => clientOver(createGrpcTransport(options));
+
+export const clientOver = (transport: Transport): EtcdClient =>
+  Object.freeze({
     ...createKv({ transport }),
     ...createLeases({ transport }),
     ...createMembers({ transport }),
@@ -29,7 +30,6 @@ export const createEtcdClient = (options: GrpcTransportOptions): EtcdClient => {
     watch: createWatch({ transport }),
     close: transport.close,
   });
-};
 
 /** Leases: etcd's own clocks. Keeping one alive is a loop of the caller's. */
 const createLeases = (deps: { readonly transport: Transport }): Pick<EtcdClient, 'leaseGrant' | 'leaseKeepAliveOnce' | 'leaseRevoke'> => ({

@@ -15,7 +15,8 @@ import {
   type OutgoingHttpHeaders,
 } from 'node:http2';
 import { connect as connectTo } from 'node:net';
-import { createSecureContext } from 'node:tls';
+import type { Duplex } from 'node:stream';
+import { connect as connectTls, createSecureContext } from 'node:tls';
 import { create, type DescMessage, fromBinary, type MessageInitShape, type MessageShape, toBinary } from '@bufbuild/protobuf';
 import type { AppError } from '@quorate/core/errors/app-error';
 import { lazy } from '../kit/lazy';
@@ -23,8 +24,8 @@ import { cancelError, etcdError } from './errors';
 import { serverNameOf, type TlsMember } from './tls-member';
 import type { MessageStream, MethodName, StreamCall, Transport, UnaryCall } from './transport';
 
-/** `socketPath`: a Unix socket in a directory that nobody else may enter; the directory is the whole check. */
-export type GrpcTransportOptions = TlsMember | { readonly socketPath: string };
+/** `socketPath`: a Unix socket in a directory that nobody else may enter; the directory is the whole check. `connect`: somebody else has checked. */
+export type GrpcTransportOptions = TlsMember | { readonly socketPath: string } | { readonly connect: () => Duplex };
 
 /** How a call ended: a status of the gRPC specification, and its text. */
 type Ending = { readonly status: number; readonly details: string };
@@ -43,6 +44,14 @@ export const createGrpcTransport = (options: GrpcTransportOptions): Transport =>
     streamOf: (method, call, decodeAnswer) => converse(wire, { method, decode: decodeAnswer }, call),
     close: wire.close,
   });
+};
+
+/** A connection to a member over which somebody else speaks HTTP/2. */
+export const connectFor = (member: TlsMember): Duplex => {
+  const { hostname, port } = new URL(member.url);
+  const { caPem: ca, certPem: cert, keyPem: key } = member;
+  const where = { host: hostname.replace(/^\[|\]$/g, ''), port: Number(port), servername: serverNameOf(member) };
+  return connectTls({ ...where, ca, cert, key, ALPNProtocols: ['h2'] }).setNoDelay();
 };
 
 /** Ends a call or a connection in a turn of its own: the library below Node's HTTP/2 is not re-entrant (nghttp2, Programmers' Guide, "Remarks"). */
@@ -119,12 +128,11 @@ const MEMORY_MB = 4_096;
 const sessionOpener = (options: GrpcTransportOptions): (() => ClientHttp2Session) => {
   const common: ClientSessionOptions = { settings: { initialWindowSize: WINDOW_BYTES, enablePush: false }, maxSessionMemory: MEMORY_MB };
   const open = (): ClientHttp2Session => {
+    if ('connect' in options) return connect('http://localhost', { ...common, createConnection: options.connect });
     if ('socketPath' in options) return connect('http://localhost', { ...common, createConnection: () => connectTo(options.socketPath) });
     return connect(new URL(options.url).origin, { ...common, secureContext: secureContext(), servername: serverNameOf(options) });
   };
-  const secureContext = lazy(() =>
-    'socketPath' in options ? undefined : createSecureContext({ ca: options.caPem, cert: options.certPem, key: options.keyPem }),
-  );
+  const secureContext = lazy(() => ('url' in options ? createSecureContext({ ca: options.caPem, cert: options.certPem, key: options.keyPem }) : undefined));
   return () => {
     const session = open();
     session.once('connect', () => {

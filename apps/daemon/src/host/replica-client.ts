@@ -4,14 +4,17 @@
  */
 import { X509Certificate } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
-import { Agent } from 'node:https';
+import { Agent, request } from 'node:https';
+import type { Duplex } from 'node:stream';
 import { createSecureContext, TLSSocket } from 'node:tls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { ProblemSchema } from '@quorate/core/errors/problem';
+import { TUNNEL_PATH, TUNNEL_PROTOCOL } from '@quorate/core/join/wire';
 import type { z } from 'zod';
 import { type JsonResponse, requestJson, type TlsOptions } from '../kit/http-json';
 import { sendHttp } from '../kit/http-send';
+import { shownChain } from '../kit/shown-chain';
 import { socketFailure } from '../kit/socket-failure';
 
 export type ReplicaCall<S extends z.ZodType> = {
@@ -36,12 +39,15 @@ export type ReplicaClient = {
    * replica of this cluster answers.
    */
   readonly clockOf: (url: string, signal: AbortSignal) => Promise<number | null>;
+  /** A connection to the etcd behind this replica listener, for a standby. Throws as `call` does. */
+  readonly tunnel: (url: string) => Promise<Duplex>;
   readonly close: () => void;
 };
 
 /** Nothing came for so long: the other side is gone. */
 const SILENCE_MS = 20_000;
 const CLOCK_MS = 900;
+const TUNNEL_MS = 3_000;
 const PROBLEM_CHARS = 64 * 1024;
 
 /** One keep-alive pool per set of certificates; make a new client when they are renewed. */
@@ -74,8 +80,9 @@ export const createReplicaClient = (given: TlsOptions): ReplicaClient => {
         const limit = AbortSignal.any([signal, AbortSignal.timeout(CLOCK_MS)]);
         const answer = await open(url, { ...tls, rejectUnauthorized: false, agent: once, signal: limit });
         answer.resume();
-        const certificate = answer.socket instanceof TLSSocket ? answer.socket.getPeerX509Certificate() : undefined;
-        const isOurs = certificate?.verify(new X509Certificate(tls.ca ?? '').publicKey) ?? false;
+        const [leaf, issuer] = answer.socket instanceof TLSSocket ? shownChain(answer.socket) : [];
+        const { publicKey } = new X509Certificate(tls.ca ?? '');
+        const isOurs = leaf?.verify(issuer?.ca && issuer.verify(publicKey) ? issuer.publicKey : publicKey) ?? false;
         const saidMs = Date.parse(answer.headers.date ?? '');
         return isOurs && !Number.isNaN(saidMs) ? saidMs : null;
       } catch {
@@ -87,8 +94,26 @@ export const createReplicaClient = (given: TlsOptions): ReplicaClient => {
       agent.destroy();
       bulk.destroy();
     },
+    tunnel: (url) => openTunnel(url, tls),
   };
 };
+
+const openTunnel = (url: string, tls: TlsOptions): Promise<Duplex> =>
+  new Promise((resolve, reject) => {
+    const headers = { connection: 'upgrade', upgrade: TUNNEL_PROTOCOL };
+    const asked = request(new URL(TUNNEL_PATH, url), { ...tls, headers, agent: new Agent(), timeout: TUNNEL_MS });
+    asked.on('upgrade', (_answer, socket, head) => {
+      socket.setTimeout(0).setNoDelay().setKeepAlive(true, SILENCE_MS).unshift(head);
+      resolve(socket);
+    });
+    asked.on(
+      'response',
+      (answer) => void readProblem(answer).then((json) => reject(refusal(url, { status: answer.statusCode ?? 0, json, headers: {} })), reject),
+    );
+    asked.on('timeout', () => asked.destroy());
+    asked.on('error', (cause) => reject(new AppError('DAEMON_UNREACHABLE', { message: `no answer from ${url} (${socketFailure(cause)})`, cause })));
+    asked.end();
+  });
 
 type StreamFile = Parameters<ReplicaClient['stream']>[0];
 

@@ -18,7 +18,7 @@ export type ClusterClock = Clock & {
   readonly tell: () => ToldTime;
   readonly hear: (memberId: string, answer: HeardTime) => void;
   /** Judges anew, and finds out whether the clock of this host was set. */
-  readonly judge: (selfId: string, members: readonly { readonly id: string; readonly role: 'voter' | 'learner' }[]) => void;
+  readonly judge: (selfId: string, members: readonly { readonly id: string; readonly role: string }[]) => void;
   /** Calls back whenever the clock of this host was set, with the milliseconds by which it was. */
   readonly whenSet: (act: (byMs: number) => void) => void;
   /** Every clock that was read, this host's too. */

@@ -34,7 +34,7 @@ export const openRejoinAsker = async (seeker: Seeker, failure: AppError): Promis
   if (seeker.config.membership.rejoin === 'never') return null;
   const peers = await openFormerPeers(seeker, typeof failure.data.url === 'string' ? [failure.data.url] : []);
   if (peers === null) return null;
-  const { client, urls } = peers;
+  const { client, urls, standby } = peers;
   return {
     ask: async (reason, stop) => {
       for (const url of urls) {
@@ -42,7 +42,7 @@ export const openRejoinAsker = async (seeker: Seeker, failure: AppError): Promis
           url,
           method: 'POST',
           path: '/v1/replica/rejoin',
-          body: { reason },
+          body: { reason, standby },
           schema: RejoinAnswerSchema,
           signal: stop,
           timeoutMs: ASK_MS,
@@ -56,17 +56,23 @@ export const openRejoinAsker = async (seeker: Seeker, failure: AppError): Promis
   };
 };
 
-export type FormerPeers = { readonly client: ReplicaClient; readonly urls: readonly string[]; readonly clusterId: string };
+export type FormerPeers = {
+  readonly client: ReplicaClient;
+  readonly urls: readonly string[];
+  readonly clusterId: string /** This host stood by. */;
+  readonly standby: boolean;
+};
 
 /** The other replicas that this host remembers, and a client that shows the certificate it has. Null: there is nobody, or nothing to show. */
 export const openFormerPeers = async ({ config, paths }: Pick<Seeker, 'config' | 'paths'>, first: readonly string[] = []): Promise<FormerPeers | null> => {
   const [identity, ca] = [await knownIdentity(paths.dataDir), await readClusterCa({ certFile: paths.caCertFile, keyFile: paths.caKeyFile }).catch(() => null)];
   const self = identity?.memberName ?? config.etcd.name;
-  const remembered = (await readMemberCache(paths.dataDir)).flatMap(({ name, replicaUrl }) => (name === self || replicaUrl === null ? [] : [replicaUrl]));
+  const members = await readMemberCache(paths.dataDir);
+  const remembered = members.flatMap(({ name, replicaUrl }) => (name === self || replicaUrl === null ? [] : [replicaUrl]));
   const urls = [...new Set([...first, ...remembered])];
   if (ca === null || urls.length === 0) return null;
   const client = openReplicaClient(toInstallPaths(paths).pkiDir, { certPem: (await readTrust(paths.caCertFile, ca)).pem });
-  return { client, urls, clusterId: ca.clusterId };
+  return { client, urls, clusterId: ca.clusterId, standby: members.some(({ name, role }) => name === self && role === 'standby') };
 };
 
 /** Null: there is none, or it is damaged itself. */

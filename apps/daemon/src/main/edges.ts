@@ -78,7 +78,7 @@ export const openReplicaListener = async (
     logger: options.logger.child({ room: 'replica-listener' }),
     stopping: signal,
     certificate: () => readServerCertificate(identity.pkiDir),
-    identify: (certificate) => identifyByAny(certificate, identity.trustPem),
+    identify: (chain) => identifyByAny(chain, identity.trustPem),
     endedAt: identity.endedAt,
     caCertPem: () => identity.trustPem,
     install: { programDir: options.programDir, caPem: () => identity.ca().certPem },

@@ -27,14 +27,14 @@ const judgeInstalled = async ({ config, paths, searchPath, versionOf = etcdVersi
   const { binary } = await findOwnEtcd({ config, paths, searchPath });
   // Of damaged data etcd itself says what is wrong.
   const [{ text: version }, data] = await Promise.all([versionOf(binary), readEtcdData(paths.etcdDataDir).catch(() => null)]);
-  if (data === null) return { binary, version, data, verdict: { kind: 'serves', maxLearners: null } };
+  if (data === null) return { binary, version, data, verdict: { kind: 'serves' } };
   return { binary, version, data, verdict: judgeEtcdChange({ servedBy: (await knownIdentity(paths.dataDir))?.servedBy ?? null, next: version, data }) };
 };
 
 /** For each start of etcd. Throws ETCD_CHANGE_REFUSED, before anything is touched. */
-export const flagsOfInstalled = async (here: Here): Promise<Pick<EtcdFlags, 'binary' | 'version' | 'maxLearners'>> => {
+export const flagsOfInstalled = async (here: Here): Promise<Pick<EtcdFlags, 'binary' | 'version'>> => {
   const { binary, version, verdict } = await judgeInstalled(here);
-  if (verdict.kind === 'serves') return { binary, version, maxLearners: verdict.maxLearners };
+  if (verdict.kind === 'serves') return { binary, version };
   throw new AppError('ETCD_CHANGE_REFUSED', { message: verdict.why, hint: verdict.fix, data: { reason: verdict.reason, version } });
 };
 

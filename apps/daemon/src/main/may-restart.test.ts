@@ -25,12 +25,12 @@ describe('a restart', () => {
     await expect(requireComeback(paths, Date.now())).resolves.toBeUndefined();
     await expect(requireComeback(paths, Date.now() + 400 * DAY)).resolves.toBeUndefined();
     await rm(paths.caKeyFile);
-    await expect(requireComeback(paths, Date.now() + 300 * DAY)).resolves.toBeUndefined();
+    await expect(requireComeback(paths, Date.now() + 80 * DAY)).resolves.toBeUndefined();
   });
 
   it('with a certificate that has expired, or does so any moment, is refused where nobody can renew it', async () => {
     await rm(paths.caKeyFile);
-    for (const days of [400, 365])
+    for (const days of [400, 92])
       await expect(requireComeback(paths, Date.now() + days * DAY)).rejects.toMatchObject({
         code: 'CERT_INVALID',
         message: expect.stringContaining('would not come back'),

@@ -1,7 +1,9 @@
 /** What this replica measures of itself: what time it is, its series for the page, its metrics for monitoring, and the window of writes it lets in. */
 import type { ClusterStatus } from '@quorate/core/api/cluster';
-import { createEtcdClient } from '../etcd/client';
+import { clientOver } from '../etcd/client';
+import { createGrpcTransport } from '../etcd/grpc-transport';
 import { createMetricsReader } from '../etcd/metrics';
+import { throughLeader } from '../etcd/through-leader';
 import { systemClock } from '../kit/clock';
 import type { Closer } from '../kit/closer';
 import { createClusterClock } from '../kit/cluster-clock';
@@ -21,7 +23,8 @@ type Looks = {
 
 /** The client of this member's etcd, each write of it timed, and what comes of that. `looks` is asked later, when the observer stands. */
 export const openMeasured = ({ client }: Pick<PreparedMember, 'client'>, options: { closer: Closer; windowMax: number; quotaBytes: number }, looks: Looks) => {
-  const { etcd: reading, maxAgeMs } = noteConfirmed(createEtcdClient(client), systemClock);
+  const { transport, ...longWay } = throughLeader(createGrpcTransport(client));
+  const { etcd: reading, maxAgeMs } = noteConfirmed(clientOver(transport), systemClock);
   const etcd = timeWrites(reading, systemClock, (durationMs) => {
     recorder.noteWrite(durationMs);
     exposition.noteWrite(durationMs);
@@ -53,6 +56,8 @@ export const openMeasured = ({ client }: Pick<PreparedMember, 'client'>, options
     /** What services take for now. */ clock: createClusterClock(systemClock),
     etcd,
     exposition,
+    /** What a standby takes to the cluster. */
+    longWay,
     maxAgeMs,
     readMetrics: metrics.read,
     writeWindow,

@@ -1,6 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import type { EtcdClient } from '../etcd/api';
+import { connectFor } from '../etcd/grpc-transport';
 import { createSnapshotGate } from '../etcd/snapshot-gate';
 import { createSnapshotStream, type SnapshotSource } from '../etcd/snapshot-stream';
 import type { Here } from '../here';
@@ -63,6 +64,7 @@ export const createReplicaContext = (options: RunOptions, given: Given) => {
       joins: stores.joins,
       replicas: stores.replicas,
       duties: stores.duties,
+      isStandby: measured.longWay.isOn,
       client: own.client,
       clock,
       dataDir: paths.dataDir,
@@ -115,6 +117,8 @@ export const createReplicaContext = (options: RunOptions, given: Given) => {
     logTail: options.logTail ?? null,
     readMetrics: measured.readMetrics,
     maxAgeMs: measured.maxAgeMs,
+    longWay: measured.longWay,
+    connectEtcd: () => connectFor(given.prepared.client),
     recorder,
     report: given.runLog.step,
     /** Everything of the start is done. */

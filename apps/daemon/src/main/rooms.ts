@@ -186,6 +186,7 @@ export const answerReplicas = (context: ReplicaContext, rooms: Rooms, { hear }: 
     rotationKey: keyFor,
     snapshot: (name) => openForPeer(context.backupPolicy.now().dir, name),
     trends: rooms.diagnostics.ownTrends,
+    tunnel: membership.tunnelFor,
     vitals: rooms.diagnostics.ownVitals,
     whereabouts: hear,
   };
@@ -209,7 +210,7 @@ export const startRooms = (context: ReplicaContext, rooms: Rooms, { host, isStop
   const { browse, withSnapshot } = openBrowseRoom({ ...context, counted: countedKinds, snapshotDir: () => context.backupPolicy.now().dir });
   const recordRestore = openRecordRestoreRoom(context, { withSnapshot, limits: { schedules: SCHEDULES_MAX } });
   maintenance.follow(queue.enqueueOwn);
-  const mayWrite = () => observer.feed.get().servedBy.role === 'voter' && !restore.isSettling();
+  const mayWrite = () => observer.feed.get().servedBy.role !== 'learner' && !restore.isSettling();
   const audit = openAuditRoom(context, { log: context.auditLog, mayWrite, secrets: secretFieldsByProcedure() });
   const once = openOnceRoom(context, audit);
   audit.keep(once.sweep);

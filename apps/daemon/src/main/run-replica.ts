@@ -146,7 +146,7 @@ const startAndServe = async (given: RunOptions, run: Run): Promise<void> => {
     restart: run.restart,
     stopEtcd: async () => opened.keeper?.stop('run-over'),
   });
-  const opened: Opened = { host, edges, journal, asked, failedJoin, keeper: null, fence: null, relay: null };
+  const opened: Opened = { host, edges, journal, asked, failedJoin, keeper: null, fence: null, relay: null, defragments: false };
   try {
     await joinAndServe(options, run, opened);
   } catch (error) {
@@ -165,6 +165,7 @@ type Opened = {
   keeper: EtcdKeeper | null;
   fence: Fence | null;
   relay: EtcdFlags['relay'];
+  defragments: boolean;
 };
 
 /** Joins if that is the plan, spawns etcd, and serves. */
@@ -235,7 +236,7 @@ const joinAndServe = async (options: RunOptions, run: Run, opened: Opened): Prom
       others = null;
       // After a restore all have the same data, and all start at once. Else each of the others would hash its whole database, and take no write meanwhile.
       const isKnown = restoreUnderWay(opened.journal.current()) !== null || (await isAsClosed(paths));
-      return { comparesFirst: asked?.areRunning === true && !isKnown, relay: opened.relay ?? null };
+      return { comparesFirst: asked?.areRunning === true && !isKnown, relay: opened.relay ?? null, defragmentsFirst: opened.defragments };
     },
   });
   opened.keeper = keeper;
@@ -263,6 +264,7 @@ const joinAndServe = async (options: RunOptions, run: Run, opened: Opened): Prom
     resumesJoin,
     renewEtcd: (why, relay) => {
       opened.relay = relay ?? opened.relay;
+      opened.defragments = why === 'standby-defragments';
       keeper.renew(why);
     },
   });
@@ -372,7 +374,7 @@ type Keeping = {
   readonly host: Pick<Host, 'versionOf'>;
   readonly etcd: Parameters<typeof waitReady>[0]['client'];
   /** Before each start: resolves when etcd may run, and to how it is to start. */
-  readonly wait: () => Promise<Pick<EtcdFlags, 'comparesFirst' | 'relay'>>;
+  readonly wait: () => Promise<Pick<EtcdFlags, 'comparesFirst' | 'defragmentsFirst' | 'relay'>>;
 };
 
 const startKeeper = (options: RunOptions, { prepared, host, etcd, wait }: Keeping): EtcdKeeper => {

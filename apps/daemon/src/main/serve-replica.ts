@@ -14,6 +14,7 @@ import { saveCaKey } from '../pki/ca-files';
 import { ensureLeaves } from '../pki/leaf-files';
 import { leafHosts } from '../pki/leaf-hosts';
 import { openAddresses } from '../services/addresses/open';
+import { tellOfIssuer } from '../services/certs/certificates';
 import type { Fence } from '../services/corruption/fence';
 import { type FailedJoin, isLocalFailure } from '../services/join/failed-join';
 import { type FollowDeps, fetchCaKey, fetchClusterKey, followJoin } from '../services/join/follow';
@@ -66,6 +67,7 @@ const RENEW_EVERY_MS = 3_600_000;
 const LOOK_AT_ENDED_MS = 5_000;
 /** Longer than one call to a replica that does not answer, and the next one to another. */
 const LAST_WORD_MS = 8_000;
+const KEPT_LOOK_MS = 50;
 
 /** Serves until the signal aborts (then hands leadership over) or etcd can never run again (AppError). */
 export const serveReplica = async (serving: Serving): Promise<void> => {
@@ -89,7 +91,13 @@ export const serveReplica = async (serving: Serving): Promise<void> => {
   runLoop({ name: 'metrics', everyMs: MEASURE_EVERY_MS, jitter: 0, signal: life, logger, run: context.recorder.measure });
   loops.observer = runLoop({ name: 'observer', everyMs: context.observer.restMs, signal: life, logger, run: look });
   // Before etcd is waited for: with certificates of another time it finds nobody.
-  const certificates = runLoop({ name: 'certificates', everyMs: RENEW_EVERY_MS, signal: life, logger, run: () => renewLeaves(serving) });
+  const certificates = runLoop({
+    name: 'certificates',
+    everyMs: Math.min(RENEW_EVERY_MS, config.cluster_ca.rotate_every / 4),
+    signal: life,
+    logger,
+    run: () => renewLeaves(serving),
+  });
   context.clock.whenSet((byMs) => {
     logger.warn({ byMs }, 'the clock of this host was set');
     certificates.wake();
@@ -193,8 +201,7 @@ const bringUp = async (serving: Serving): Promise<void> => {
   const status = await until('a question', () => context.etcd.status({ signal }));
   context.setMemberId(status.memberId.toString(16));
   await writeIdentity(paths.dataDir, { ...prepared.identity, hasServed: true, servedBy: status.version });
-  if (status.isLearner)
-    throw new AppError('PARTIAL_JOIN', { message: 'this replica is a learner, but there is no record of its join', hint: 'Run "quorated join …" again.' });
+  if (status.isLearner) await standBy(context, signal);
   if (context.ca().keyPem === null) await until('a question for its key', () => takeCaKey(serving));
   const isNewCluster = await untilOrLater('its CA', () => settleCa(context, signal));
   if (isNewCluster === true) context.events.record({ type: 'cluster.created', subject: context.ca().clusterId, detail: `by ${context.self().name}` });
@@ -211,6 +218,27 @@ const bringUp = async (serving: Serving): Promise<void> => {
   await tellOfRecovery(context, (entry) => context.auditLog.append(entry, undefined, { signal: context.signal }));
 };
 
+/** A learner that has no join to follow is a standby: from now on it goes through the leader. Throws PARTIAL_JOIN for any other. */
+const standBy = async ({ client, etcd, longWay, observer, self, stores }: ReplicaContext, signal: AbortSignal): Promise<void> => {
+  const isKept = async () => (await stores.duties.known(signal)).duties.standbys?.some(({ memberId }) => memberId === self().memberId) ?? false;
+  // It has heard of the end of its join from another replica, perhaps before its own member has.
+  for (const untilMs = systemClock.monotonic() + LAST_WORD_MS; !(await isKept()); await systemClock.sleep(KEPT_LOOK_MS, signal)) {
+    if (!(await etcd.status({ signal })).isLearner) return;
+    if (systemClock.monotonic() > untilMs)
+      throw new AppError('PARTIAL_JOIN', { message: 'this replica is a learner, but there is no record of its join', hint: 'Run "quorated join …" again.' });
+  }
+  longWay.begin(async (leaderId) => {
+    const url = observer.members().find(({ id }) => id === leaderId)?.replicaUrl ?? (await askWhere(leaderId));
+    return client().tunnel(url);
+  });
+  /** Of a leader that has joined while this standby was away. */
+  const askWhere = async (id: string): Promise<string> => {
+    const row = (await stores.replicas.list({ serializable: true })).find(({ memberId }) => memberId === id);
+    if (row === undefined) throw new AppError('NO_LEADER', { message: 'it is not known where the leader listens' });
+    return row.replicaUrl;
+  };
+};
+
 /** Follows a join from a spawned etcd to a voter that holds CA key and cluster key; takes everything back when the cluster undid it. */
 const finishJoin = async (serving: Serving, joinId: string): Promise<void> => {
   const { context, runLog, signal } = serving;
@@ -223,12 +251,11 @@ const finishJoin = async (serving: Serving, joinId: string): Promise<void> => {
   const state = await readJoinerState(dataDir);
   if (state && state.phase !== 'started') await writeJoinerState(dataDir, { ...state, phase: 'started' });
   try {
-    await followJoin(deps, joinId, signal);
+    runLog.step((await followJoin(deps, joinId, signal)) === 'voter' ? 'promoted to voter' : 'kept as a standby');
   } catch (error) {
     if (isAppError(error, 'JOIN_UNDONE')) await serving.failedJoin.takeBack({ error, isFromEarlierRun: serving.resumesJoin });
     throw error;
   }
-  runLog.step('promoted to voter');
   failpoint('joiner:promoted');
   await takeCaKey(serving);
   failpoint('joiner:ca-key');
@@ -271,12 +298,14 @@ const renewLeaves = async ({ prepared, context, host, servers }: Serving): Promi
     generation: identity.generation,
     memberName: identity.memberName,
     hosts,
+    rotateEveryMs: context.config.cluster_ca.rotate_every,
     now: context.clock.now,
   });
   if (issued.length > 0) {
     await context.reloadPki(context.ca());
     for (const server of servers) server.reloadTls();
     context.logger.info({ issued }, 'certificates renewed');
+    if (context.isServing()) await tellOfIssuer(context);
   }
   if (context.isServing()) await tellCertificates(context, context.signal);
 };

@@ -38,7 +38,8 @@ export type PeerIdentity = {
 };
 
 export type CertificateUse =
-  | { readonly kind: 'ca' }
+  /** `isRoot`: it may sign CAs, which sign leaves; else leaves alone. */
+  | { readonly kind: 'ca'; readonly isRoot?: boolean }
   | { readonly kind: 'leaf'; readonly client: boolean; readonly server: boolean; readonly hosts: readonly string[] };
 
 /** What stands in a certificate, worked out to the last value: a library only has to write it down. */

@@ -10,7 +10,7 @@ import { readFileIfExists, removeFile, writeFileAtomic } from '../kit/atomic-fil
 import type { ClusterCa, PeerIdentity } from './api';
 import { parseClusterCa } from './ca';
 import type { CaFiles } from './ca-files';
-import { identifyPeer } from './chain';
+import { type Chain, certificatesIn, identifyPeer } from './chain';
 
 /** Certificates of CAs, one behind the other. */
 export type CaTrust = {
@@ -62,16 +62,13 @@ export const addFormerCas = async (certFile: string, fingerprints: readonly stri
 };
 
 /** As `identifyPeer`, for any of several CAs. */
-export const identifyByAny = (certificate: X509Certificate, trustPem: string): PeerIdentity | null => {
+export const identifyByAny = (certificate: X509Certificate | Chain, trustPem: string): PeerIdentity | null => {
   for (const caCertPem of certificatesIn(trustPem)) {
     const peer = identifyPeer(certificate, caCertPem);
     if (peer !== null) return peer;
   }
   return null;
 };
-
-/** The certificates in a PEM text, each by itself. */
-export const certificatesIn = (text: string): readonly string[] => text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n?/g) ?? [];
 
 const parsed = (certPem: string): ClusterCa | null => {
   try {

@@ -14,11 +14,11 @@ beforeAll(async () => {
 });
 
 describe('createClusterCa', () => {
-  it('makes a P-256 CA for ten years that may sign leaves and nothing else', async () => {
+  it('makes a P-256 CA for ten years that may have one CA below it', async () => {
     const text = await openssl(['x509', '-noout', '-text', '-in', '@ca'], { ca: ca.certPem });
     expect(text).toContain('ASN1 OID: prime256v1');
     expect(text).toContain('ecdsa-with-SHA256');
-    expect(text).toMatch(/Basic Constraints: critical\s+CA:TRUE, pathlen:0/);
+    expect(text).toMatch(/Basic Constraints: critical\s+CA:TRUE, pathlen:1/);
     expect(text).toMatch(/Key Usage: critical\s+Certificate Sign, CRL Sign/);
     expect(text).toContain('Subject Key Identifier');
     expect(text).toContain(`CN = Quorate cluster CA, O = quorate-${ca.clusterId}`);

@@ -4,23 +4,26 @@ import type { ClusterCa } from './api';
 import { buildCertificate } from './certificate-builder';
 import { fingerprintOfDer } from './fingerprint';
 import { generateKey, type KeyPair, keyTypeOf } from './keys';
-import { CA_COMMON_NAME, clusterIdOf, organizationOf } from './names';
+import { CA_COMMON_NAME, clusterIdOf, organizationOf, ROOT_UNIT } from './names';
 
 const TEN_YEARS_MS = 3_652 * 24 * 3_600_000;
 
 /**
- * A new cluster: P-256, ten years, may sign leaves and nothing else. `now` is the wall clock in milliseconds. With `clusterId`: another CA for
+ * A new cluster: P-256, ten years, the root of issuing CAs. `now` is the wall clock in milliseconds. With `clusterId`: another CA for
  * a cluster that exists.
  */
 export const createClusterCa = async (deps: { readonly now: () => number; readonly clusterId?: string }): Promise<ClusterCa> =>
-  certifyCa({ clusterId: deps.clusterId ?? randomBytes(8).toString('hex'), key: await generateKey('ec'), nowMs: deps.now() });
+  certifyCa({ clusterId: deps.clusterId ?? randomBytes(8).toString('hex'), key: await generateKey('ec'), nowMs: deps.now(), isRoot: true });
+
+type Certified = { readonly clusterId: string; readonly key: KeyPair; readonly nowMs: number; readonly isRoot?: boolean };
 
 /** The CA of a cluster whose key this is. */
-export const certifyCa = async ({ clusterId, key, nowMs }: { clusterId: string; key: KeyPair; nowMs: number }): Promise<ClusterCa> => {
+export const certifyCa = async ({ clusterId, key, nowMs, isRoot = false }: Certified): Promise<ClusterCa> => {
   const certPem = await buildCertificate({
     subject: [
       { name: 'commonName', value: CA_COMMON_NAME },
       { name: 'organizationName', value: organizationOf(clusterId) },
+      ...(isRoot ? [{ name: 'organizationalUnitName' as const, value: ROOT_UNIT }] : []),
     ],
     publicKeyPem: key.publicKeyPem,
     issuerCertPem: null,
@@ -29,7 +32,7 @@ export const certifyCa = async ({ clusterId, key, nowMs }: { clusterId: string; 
     validForMs: TEN_YEARS_MS,
     // Whoever founds a cluster may have a clock that is ahead by any time, and nobody else could join until then.
     backdateMs: TEN_YEARS_MS,
-    use: { kind: 'ca' },
+    use: { kind: 'ca', isRoot },
   });
   return parseClusterCa({ certPem, keyPem: key.keyPem });
 };

@@ -90,7 +90,7 @@ const writeRsaCertificate = (content: CertificateContent): string => {
 const useExtensions = (use: CertificateContent['use']): Record<string, unknown>[] => {
   if (use.kind === 'ca')
     return [
-      { name: 'basicConstraints', critical: true, cA: true, pathLenConstraint: 0 },
+      { name: 'basicConstraints', critical: true, cA: true, pathLenConstraint: use.isRoot ? 1 : 0 },
       { name: 'keyUsage', critical: true, keyCertSign: true, cRLSign: true },
     ];
   return [

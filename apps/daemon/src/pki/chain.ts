@@ -1,16 +1,20 @@
 import { createHash, createPublicKey, X509Certificate } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { PeerIdentity } from './api';
-import { clusterIdOf, subjectOf, unitIn } from './names';
+import { clusterIdOf, isRoot, subjectOf, unitIn } from './names';
+
+/** The leaf first. */
+export type Chain = readonly X509Certificate[];
 
 /**
- * Who a certificate is for, if our CA signed it, it is valid at `nowMs` (wall clock, default now) and it has the form of a leaf;
- * null otherwise. `certificate` may be DER.
+ * Who a certificate is for, if our CA signed it or its issuer, they are valid at `nowMs` (wall clock, default now) and it has the form of a leaf;
+ * null otherwise. `shown`: the leaf, which may be DER, or the leaf and what came behind it.
  */
-export const identifyPeer = (certificate: X509Certificate | Uint8Array, caCertPem: string, nowMs = Date.now()): PeerIdentity | null => {
-  const leaf = toCertificate(certificate);
+export const identifyPeer = (shown: X509Certificate | Uint8Array | Chain, caCertPem: string, nowMs = Date.now()): PeerIdentity | null => {
+  const chain = shown instanceof X509Certificate || shown instanceof Uint8Array ? [toCertificate(shown) ?? []].flat() : shown;
+  const [leaf = null] = chain;
   const ca = new X509Certificate(caCertPem);
-  if (leaf === null || leaf.ca || !isSignedBy(leaf, ca) || validityAt(leaf, nowMs) !== 'valid') return null;
+  if (leaf === null || leaf.ca || !pathTo(ca, chain)?.every((one) => validityAt(one, nowMs) === 'valid')) return null;
   const subject = subjectOf(leaf);
   const unit = unitIn(subject.OU);
   const clusterId = clusterIdOf(leaf);
@@ -18,6 +22,25 @@ export const identifyPeer = (certificate: X509Certificate | Uint8Array, caCertPe
   const memberName = unit.kind === 'peer' ? subject.UID : subject.CN;
   if (memberName === undefined) return null;
   return { ...unit, clusterId, memberName, publicKeySha256: hashPublicKey(leaf.publicKey) };
+};
+
+/** The certificates below the CA that lead from the leaf to it: the leaf, or the leaf and its issuing CA. Null: the CA is not above it. Dates are not looked at. */
+export const pathTo = (ca: X509Certificate, [leaf, issuer]: Chain): Chain | null => {
+  if (leaf === undefined) return null;
+  if (isSignedBy(leaf, ca)) return [leaf];
+  return issuer?.ca === true && isRoot(ca) && isSignedBy(issuer, ca) && isSignedBy(leaf, issuer) ? [leaf, issuer] : null;
+};
+
+/** The certificates in a PEM text, each by itself. */
+export const certificatesIn = (text: string): readonly string[] => text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n?/g) ?? [];
+
+/** The same, read; none when one of them cannot be. */
+export const chainIn = (text: string): Chain => {
+  try {
+    return certificatesIn(text).map((pem) => new X509Certificate(pem));
+  } catch {
+    return [];
+  }
 };
 
 /** True when `ca` is named as the issuer and its key made the signature. */

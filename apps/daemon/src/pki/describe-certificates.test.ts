@@ -22,9 +22,9 @@ it('tells use, names, addresses and dates of what is there, and leaves out what 
 
   const found = await describeCertificates({ pkiDir, caCertFile, publicCertFile: join(dir, 'missing.pem') });
 
-  expect(found.map(({ use }) => use)).toEqual(['cluster-ca', 'peer', 'replica', 'server']);
+  expect(found.map(({ use }) => use)).toEqual(['cluster-ca', 'issuing-ca', 'peer', 'replica', 'server']);
   expect(found[0]).toMatchObject({ subject: 'Quorate cluster CA', fingerprint: ca.fingerprint, isRenewed: false });
-  expect(found[3]).toMatchObject({ subject: 'n1', issuer: 'Quorate cluster CA', isRenewed: true });
-  expect(found[3]?.hosts).toEqual(expect.arrayContaining(['10.0.0.1', 'n1.example']));
-  expect(Date.parse(found[3]?.notAfter ?? '') - Date.parse(found[3]?.notBefore ?? '')).toBeGreaterThan(360 * 86_400_000);
+  expect(found[4]).toMatchObject({ subject: 'n1', issuer: 'Quorate issuing CA', isRenewed: true });
+  expect(found[4]?.hosts).toEqual(expect.arrayContaining(['10.0.0.1', 'n1.example']));
+  expect(Date.parse(found[4]?.notAfter ?? '') - Date.parse(found[4]?.notBefore ?? '')).toBeGreaterThan(120 * 86_400_000);
 });

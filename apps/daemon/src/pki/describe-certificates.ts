@@ -2,6 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
 import type { Certificate } from '@quorate/core/api/certificates';
 import { readFileIfExists } from '../kit/atomic-file';
+import { certificatesIn } from './chain';
 import { fingerprintOfDer } from './fingerprint';
 
 export type CertificatePlaces = {
@@ -24,7 +25,9 @@ export const describeCertificates = async ({ pkiDir, caCertFile, publicCertFile 
     ...(publicCertFile === null ? [] : [{ use: 'public' as const, file: publicCertFile, isRenewed: false }]),
   ];
   const found = await Promise.all(files.map(async ({ file, ...rest }) => describe(await readFileIfExists(file), rest)));
-  return found.filter((certificate) => certificate !== null);
+  const [, issuerPem = null] = certificatesIn((await readFileIfExists(join(pkiDir, 'peer.crt'))) ?? '');
+  const [ca = null, ...others] = found;
+  return [ca, describe(issuerPem, { use: 'issuing-ca', isRenewed: true }), ...others].filter((certificate) => certificate !== null);
 };
 
 const describe = (pem: string | null, rest: Pick<Certificate, 'use' | 'isRenewed'>): Certificate | null => {

@@ -42,7 +42,7 @@ const useExtensions = (asn1: Asn1, use: CertificateContent['use']): Extension[] 
   const { KeyUsageFlags } = asn1;
   if (use.kind === 'ca')
     return [
-      critical(extension(asn1, asn1.id_ce_basicConstraints, new asn1.BasicConstraints({ cA: true, pathLenConstraint: 0 }))),
+      critical(extension(asn1, asn1.id_ce_basicConstraints, new asn1.BasicConstraints({ cA: true, pathLenConstraint: use.isRoot ? 1 : 0 }))),
       critical(extension(asn1, asn1.id_ce_keyUsage, new asn1.KeyUsage(KeyUsageFlags.keyCertSign | KeyUsageFlags.cRLSign))),
     ];
   const uses = [...(use.server ? [asn1.id_kp_serverAuth] : []), ...(use.client ? [asn1.id_kp_clientAuth] : [])];

@@ -1,11 +1,11 @@
-import { createPublicKey, X509Certificate } from 'node:crypto';
+import { createPublicKey } from 'node:crypto';
 import { mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { ClusterCa } from './api';
 import { createClusterCa } from './ca';
-import { identifyPeer } from './chain';
+import { chainIn, identifyPeer } from './chain';
 import { keyTypeOf } from './keys';
 import { issueLeaf } from './leaf';
 import { type EnsureLeaves, ensureLeaves, leafExpiry, leafFiles } from './leaf-files';
@@ -31,7 +31,7 @@ describe('ensureLeaves', () => {
     const files = await ensure();
     expect(files.issued).toEqual(['peer', 'replica', 'server']);
     for (const kind of ['peer', 'replica', 'server'] as const) {
-      expect(identifyPeer(new X509Certificate(await readFile(files[kind].certFile)), ca.certPem)).toMatchObject({ kind, memberName: 'n1', generation: 1 });
+      expect(identifyPeer(chainIn(await readFile(files[kind].certFile, 'utf8')), ca.certPem)).toMatchObject({ kind, memberName: 'n1', generation: 1 });
       expect((await stat(files[kind].keyFile)).mode & 0o777).toBe(0o600);
     }
     expect((await stat(dir)).mode & 0o777).toBe(0o700);
@@ -41,7 +41,7 @@ describe('ensureLeaves', () => {
   it('puts the CA behind the leaves that others see first, and not behind the one for etcd', async () => {
     const files = await ensure();
     const count = async (file: string) => (await readFile(file, 'utf8')).split('BEGIN CERTIFICATE').length - 1;
-    expect([await count(files.peer.certFile), await count(files.replica.certFile), await count(files.server.certFile)]).toEqual([1, 2, 2]);
+    expect([await count(files.peer.certFile), await count(files.replica.certFile), await count(files.server.certFile)]).toEqual([2, 3, 3]);
     expect(await readFile(files.server.certFile, 'utf8')).toContain(ca.certPem.trim());
   });
 
@@ -50,7 +50,7 @@ describe('ensureLeaves', () => {
     ['the name changed', () => ({ memberName: 'n2' })],
     ['an address was added', () => ({ hosts: ['127.0.22.1', '127.0.22.9'] })],
     ['the CA changed', () => ({ ca: other, clusterId: other.clusterId })],
-    ['less than a third of their life is left', () => ({ now: () => Date.now() + 245 * DAY })],
+    ['a month has passed', () => ({ now: () => Date.now() + 31 * DAY })],
     ['they have expired', () => ({ now: () => Date.now() + 400 * DAY })],
   ])('issues them anew when %s, with the same keys', async (_, extra) => {
     const files = await ensure();
@@ -58,11 +58,6 @@ describe('ensureLeaves', () => {
     expect((await ensure(extra())).issued).toEqual(['peer', 'replica', 'server']);
     expect(await readFile(files.peer.keyFile, 'utf8')).toBe(key);
     expect((await ensure(extra())).issued).toEqual([]);
-  });
-
-  it('leaves them alone for two thirds of their life', async () => {
-    await ensure();
-    expect((await ensure({ now: () => Date.now() + 242 * DAY })).issued).toEqual([]);
   });
 
   it('renews a short-lived one by its own life, and keeps its key', async () => {
@@ -117,7 +112,7 @@ describe('ensureLeaves', () => {
   it('makes do, without the CA key, with leaves that still work', async () => {
     await ensure();
     expect((await ensure({ ca: learner(), hosts: ['127.0.22.9'] })).issued).toEqual([]);
-    expect((await ensure({ ca: learner(), now: () => Date.now() + 350 * DAY })).issued).toEqual([]);
+    expect((await ensure({ ca: learner(), now: () => Date.now() + 90 * DAY })).issued).toEqual([]);
   });
 
   it('refuses, without the CA key, what cannot be used, and names the file', async () => {
@@ -136,6 +131,6 @@ describe('leafExpiry', () => {
     const files = await ensure();
     const expiry = await leafExpiry(dir);
     expect(expiry.map((entry) => entry.file)).toEqual([files.peer.certFile, files.replica.certFile, files.server.certFile]);
-    for (const { notAfter } of expiry) expect(Math.abs(notAfter.getTime() - Date.now() - 365 * DAY)).toBeLessThan(DAY);
+    for (const { notAfter } of expiry) expect(Math.abs(notAfter.getTime() - Date.now() - 92 * DAY)).toBeLessThan(DAY);
   });
 });

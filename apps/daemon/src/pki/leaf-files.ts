@@ -1,7 +1,7 @@
 /**
  * The leaves of a replica on disk: peer (etcd), replica (client of other replicas) and server (replica listener).
  *
- * `replica.crt` and `server.crt` carry the CA behind the leaf, so that whoever knows only its fingerprint can see it. etcd and
+ * Each carries its issuing CA behind the leaf; `replica.crt` and `server.crt` the CA of the cluster too, so that whoever knows only its fingerprint can see it. etcd and
  * Node read leaf files anew at each handshake, so a renewed certificate keeps its key: a pair that changes in two steps would
  * refuse connections in between. Keys are replaced only where nobody reads them yet: before etcd and the listeners start.
  */
@@ -15,9 +15,9 @@ import { readFileIfExists, writeFileAtomic } from '../kit/atomic-file';
 import type { CertKind, ClusterCa, LeafSubject } from './api';
 import { ownsKey } from './ca';
 import { canonicalHost } from './certificate-builder';
-import { identifyPeer } from './chain';
+import { chainIn, identifyPeer } from './chain';
 import { generateKey, isFitForLeaf, type KeyPair, keyTypeOf, publicKeyOf } from './keys';
-import { hostsOf, issueLeaf, leafKeyType } from './leaf';
+import { createIssuer, hostsOf, type Issuer, leafKeyType } from './leaf';
 
 const KINDS = ['peer', 'replica', 'server'] as const satisfies readonly CertKind[];
 
@@ -34,6 +34,8 @@ export type EnsureLeaves = {
   readonly hosts: readonly string[];
   /** Nobody reads the files yet: keys of another type than the CA's are replaced, as after a CA of RSA gave way to one of P-256. Default false. */
   readonly replaceKeys?: boolean;
+  /** After how long those of an issuing CA get another one. Default a month. */
+  readonly rotateEveryMs?: number;
   /** Wall clock in milliseconds; default the system's. */
   readonly now?: () => number;
 };
@@ -49,13 +51,14 @@ export const leafFiles = (dir: string): LeafFiles => {
 
 /**
  * Makes sure that all three leaves are there and good. With the CA key, those that are missing, of another CA, generation or name,
- * without one of the hosts, or with less than a third of their life left are issued anew; without it, usable ones are left alone.
+ * without one of the hosts, or due (`renewsAtMs`) are issued anew; without it, usable ones are left alone.
  * Throws CERT_INVALID (data.file) for an unusable one that cannot be replaced here.
  */
 export const ensureLeaves = async (wanted: EnsureLeaves): Promise<LeafFiles & { readonly issued: readonly CertKind[] }> => {
   const files = leafFiles(wanted.dir);
   const nowMs = (wanted.now ?? Date.now)();
   const issued: CertKind[] = [];
+  let issue: Issuer | null = null;
   await mkdir(wanted.dir, { recursive: true, mode: 0o700 });
   for (const kind of KINDS) {
     const found = await readPair(files[kind]);
@@ -63,7 +66,8 @@ export const ensureLeaves = async (wanted: EnsureLeaves): Promise<LeafFiles & { 
     if (verdict.state === 'fresh' || (verdict.state === 'stale' && wanted.ca.keyPem === null)) continue;
     if (wanted.ca.keyPem === null) throw unusable(files[kind].certFile, verdict.why);
     const key = reusableKey(found.keyPem, wanted) ?? (await generateKey(leafKeyType(wanted.ca.certPem)));
-    const certPem = await issueLeaf(wanted.ca, { ...wanted, kind, nowMs }, key.publicKeyPem);
+    issue ??= await createIssuer(wanted.ca, { memberName: wanted.memberName, nowMs });
+    const certPem = await issue({ ...wanted, kind, nowMs }, key.publicKeyPem);
     await writePair(files[kind], { kind, certPem, keyPem: key.keyPem, caCertPem: wanted.ca.certPem });
     issued.push(kind);
   }
@@ -85,22 +89,22 @@ type Pair = { readonly certPem: string | null; readonly keyPem: string | null };
 const readPair = async (file: LeafFile): Promise<Pair> => ({ certPem: await readFileIfExists(file.certFile), keyPem: await readFileIfExists(file.keyFile) });
 
 const writePair = async (file: LeafFile, leaf: { kind: CertKind; certPem: string; keyPem: string; caCertPem: string }): Promise<void> => {
-  const leafPem = new X509Certificate(leaf.certPem).toString();
   await writeFileAtomic(file.keyFile, leaf.keyPem);
-  await writeFileAtomic(file.certFile, leaf.kind === 'peer' ? leafPem : leafPem + new X509Certificate(leaf.caCertPem).toString());
+  await writeFileAtomic(file.certFile, leaf.kind === 'peer' ? leaf.certPem : leaf.certPem + new X509Certificate(leaf.caCertPem).toString());
 };
 
-const judge = (pair: Pair, wanted: LeafSubject & Pick<EnsureLeaves, 'ca' | 'replaceKeys'>, nowMs: number): Verdict => {
-  const certificate = toCertificate(pair.certPem);
+const judge = (pair: Pair, wanted: LeafSubject & Pick<EnsureLeaves, 'ca' | 'replaceKeys' | 'rotateEveryMs'>, nowMs: number): Verdict => {
+  const chain = chainIn(pair.certPem ?? '');
+  const [certificate = null] = chain;
   if (certificate === null || pair.keyPem === null) return { state: 'unusable', why: 'is missing or unreadable' };
   if (!ownsKey(certificate, pair.keyPem)) return { state: 'unusable', why: 'does not match its key' };
-  const identity = identifyPeer(certificate, wanted.ca.certPem, nowMs);
+  const identity = identifyPeer(chain, wanted.ca.certPem, nowMs);
   if (identity === null) return { state: 'unusable', why: 'is not a valid certificate of the cluster CA, has expired, or begins later' };
   if (identity.kind !== wanted.kind || identity.generation !== wanted.generation || identity.memberName !== wanted.memberName)
     return { state: 'unusable', why: `is for ${identity.kind} ${identity.memberName} of generation ${identity.generation}` };
   if (!hostsOf(wanted).every((host) => covers(certificate, host))) return { state: 'stale', why: 'lacks an address of this replica' };
   if (reusableKey(pair.keyPem, wanted) === null) return { state: 'stale', why: 'has a key of another type than the CA' };
-  if (nowMs > renewsAtMs({ from: certificate.validFrom, to: certificate.validTo })) return { state: 'stale', why: 'ends soon' };
+  if (nowMs > renewsAtMs({ from: certificate.validFrom, to: certificate.validTo }, wanted.rotateEveryMs)) return { state: 'stale', why: 'ends soon' };
   return { state: 'fresh' };
 };
 

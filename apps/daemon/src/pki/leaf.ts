@@ -1,8 +1,10 @@
+import { X509Certificate } from 'node:crypto';
+import { ISSUER_LIFE_MS } from '@quorate/core/cluster/certificate-life';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ClusterCa, KeyAndCert, LeafSubject } from './api';
 import { buildCertificate, type CertificateSpec } from './certificate-builder';
 import { generateKey, type KeyType, keyTypeOf } from './keys';
-import { organizationOf, peerCommonName, unitOf } from './names';
+import { ISSUER_COMMON_NAME, isRoot, organizationOf, peerCommonName, unitOf } from './names';
 
 const ONE_YEAR_MS = 365 * 24 * 3_600_000;
 /** etcd compares a peer's certificate with the source address of its connection, which on one host is loopback whatever it listens on. */
@@ -25,6 +27,32 @@ export const issueLeaf = async (ca: ClusterCa, request: LeafRequest, publicKeyPe
     validForMs: request.validForMs ?? ONE_YEAR_MS,
     use: useOf(request),
   });
+};
+
+/** Signs a leaf, as `issueLeaf`, and gives it with what stands between it and the CA of the cluster. */
+export type Issuer = (request: LeafRequest, publicKeyPem: string) => Promise<string>;
+
+/**
+ * What signs the certificates of one replica, once: a new issuing CA for three months, whose key is never written down; the CA of the cluster itself where that
+ * is no root. Why: docs/decisions/0012. Throws CA_KEY_MISSING.
+ */
+export const createIssuer = async (ca: ClusterCa, { memberName, nowMs }: { readonly memberName: string; readonly nowMs: number }): Promise<Issuer> => {
+  if (ca.keyPem === null || !isRoot(new X509Certificate(ca.certPem))) return (request, publicKeyPem) => issueLeaf(ca, request, publicKeyPem);
+  const { keyPem, publicKeyPem } = await generateKey('ec');
+  const certPem = await buildCertificate({
+    subject: [
+      { name: 'commonName', value: ISSUER_COMMON_NAME },
+      { name: 'organizationName', value: organizationOf(ca.clusterId) },
+      { name: 'organizationalUnitName', value: memberName },
+    ],
+    publicKeyPem,
+    issuerCertPem: ca.certPem,
+    issuerKeyPem: ca.keyPem,
+    nowMs,
+    validForMs: ISSUER_LIFE_MS,
+    use: { kind: 'ca' },
+  });
+  return async (request, leafKeyPem) => `${await issueLeaf({ ...ca, certPem, keyPem }, { ...request, nowMs }, leafKeyPem)}${certPem}`;
 };
 
 /** The type of key that the leaves of a CA get: its own. So a cluster that began with RSA stays one, also for its replicas of before. */

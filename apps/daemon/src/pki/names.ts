@@ -1,7 +1,8 @@
 /**
  * How certificates name things.
  *
- *   CA      CN=Quorate cluster CA   O=quorate-<clusterId>
+ *   CA      CN=Quorate cluster CA   O=quorate-<clusterId>   OU=root, where it has issuing CAs below it
+ *   issuer  CN=Quorate issuing CA   O=…   OU=<memberName>
  *   peer    CN=quorate-<clusterId>-g<generation>   O=…   OU=peer-g<generation>      UID=<memberName>
  *   replica CN=<memberName>                        O=…   OU=replica-g<generation>
  *   server  CN=<memberName>                        O=…   OU=server-g<generation>
@@ -13,6 +14,8 @@ import type { X509Certificate } from 'node:crypto';
 import type { CertKind } from './api';
 
 export const CA_COMMON_NAME = 'Quorate cluster CA';
+export const ISSUER_COMMON_NAME = 'Quorate issuing CA';
+export const ROOT_UNIT = 'root';
 const ORGANIZATION = /^quorate-([0-9a-f]{16})$/;
 const UNIT = /^(peer|replica|server)-g([1-9]\d{0,8})$/;
 
@@ -24,6 +27,9 @@ export const peerCommonName = (clusterId: string, generation: number): string =>
 
 /** The id of the cluster that a certificate (the CA or a leaf) belongs to; null when it is not ours. */
 export const clusterIdOf = (certificate: X509Certificate): string | null => ORGANIZATION.exec(subjectOf(certificate).O ?? '')?.[1] ?? null;
+
+/** Whether issuing CAs stand below this CA. One of before 0.2.5 may sign none, and signs leaves itself. */
+export const isRoot = (ca: X509Certificate): boolean => subjectOf(ca).OU === ROOT_UNIT;
 
 /** Kind and generation of a leaf; null when it is not ours. */
 export const unitIn = (organizationalUnit: string | undefined): { kind: CertKind; generation: number } | null => {

@@ -4,7 +4,7 @@
  * `fetchPinnedCa` does a TLS handshake and looks at what the other side presents; it sends nothing but, to a host with another CA, the pin, so nothing
  * secret can reach a wrong host. Everything after that goes through `pinnedTlsOptions`, which trusts that one CA.
  */
-import { X509Certificate } from 'node:crypto';
+import type { X509Certificate } from 'node:crypto';
 import https from 'node:https';
 import { isIP } from 'node:net';
 import tls from 'node:tls';
@@ -14,15 +14,14 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { CLOCK_FAIL_MS } from '@quorate/core/join/checks';
 import { withTimeout } from '../kit/abort';
 import { requestJson, type TlsOptions } from '../kit/http-json';
+import { shownChain } from '../kit/shown-chain';
 import { type SocketFailure, socketFailure } from '../kit/socket-failure';
-import { identifyPeer, isSignedBy, validityAt } from './chain';
+import { identifyPeer, isSignedBy, pathTo, validityAt } from './chain';
 import { fingerprintOfDer, fingerprintsEqual, normalizeFingerprint } from './fingerprint';
 import { unitIn } from './names';
 
 const DEFAULT_TIMEOUT_MS = 5_000;
 const ASK_TIME_MS = 2_000;
-/** Leaf, CA, and room for a second CA while one replaces the other. */
-const MAX_CHAIN = 8;
 
 export type PinRequest = {
   readonly host: string;
@@ -53,10 +52,10 @@ export const fetchPinnedCa = async (request: PinRequest): Promise<PinnedCa> => {
   const ca = seen.chain.find((certificate) => fingerprintsEqual(fingerprintOfDer(certificate.raw), expected));
   const leaf = seen.chain[0];
   if (ca === undefined || leaf === undefined) throw await otherCa(request, expected, seen.chain);
-  if (!ca.ca || !isSignedBy(ca, ca) || !isSignedBy(leaf, ca)) throw notSigned(request, expected, leaf);
+  if (!ca.ca || !isSignedBy(ca, ca) || pathTo(ca, seen.chain) === null) throw notSigned(request, expected, leaf);
   // The CA first: what it signed ends with it.
   await assertValidNow([ca, leaf], request);
-  const identity = identifyPeer(leaf, ca.toString(), (request.now ?? Date.now)());
+  const identity = identifyPeer(seen.chain, ca.toString(), (request.now ?? Date.now)());
   if (identity === null) throw notSigned(request, expected, leaf);
   // A member's etcd (2380) holds a certificate of the same CA, and is no replica listener.
   if (identity.kind !== 'server') throw unreachable(request, 'wrong-port', undefined);
@@ -109,24 +108,13 @@ const presentedChain = (request: PinRequest): Promise<{ chain: X509Certificate[]
       rttMs = performance.now() - startedAt;
     });
     socket.once('secureConnect', () => {
-      const chain = readChain(socket);
+      const chain = shownChain(socket);
       settle(() => resolve({ chain, rttMs }));
     });
     // `on`: a destroyed socket may fail once more.
     socket.on('error', (error) => settle(() => reject(unreachable(request, socketFailure(error), error))));
     socket.once('close', () => settle(() => reject(unreachable(request, 'reset', undefined))));
   });
-};
-
-const readChain = (socket: tls.TLSSocket): X509Certificate[] => {
-  const chain: X509Certificate[] = [];
-  let at: tls.DetailedPeerCertificate | undefined = socket.getPeerCertificate(true);
-  // An empty object stands for "none presented"; the root points to itself.
-  while (at?.raw !== undefined && chain.length < MAX_CHAIN) {
-    chain.push(new X509Certificate(at.raw));
-    at = at.issuerCertificate === at ? undefined : at.issuerCertificate;
-  }
-  return chain;
 };
 
 /**

@@ -10,7 +10,7 @@ import { z } from 'zod';
 import { readBytesIfExists, readFileIfExists, writeFileAtomic } from '../kit/atomic-file';
 import type { ClusterCa, KeyAndCert } from './api';
 import { type Asn1, algorithmOf, isSignature, loadAsn1, signContent, toArrayBuffer } from './asn1';
-import { certificatesIn } from './ca-trust';
+import { certificatesIn } from './chain';
 import { leafFiles } from './leaf-files';
 
 export type EndedCertificate = {

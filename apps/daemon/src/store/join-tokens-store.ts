@@ -13,6 +13,7 @@ export const JoinTokenRowSchema = z.object({
   createdBy: z.string(),
   expiresAtMs: z.number().int(),
   maxUses: z.number().int().positive(),
+  standby: z.boolean().optional(),
   revokedAtMs: z.number().int().nullable(),
   uses: z.array(z.object({ joinId: z.string(), memberName: z.string(), atMs: z.number().int(), from: z.string() })),
 });

@@ -37,6 +37,8 @@ export const eventLooks: Readonly<Record<EventType, EventLook>> = {
   'token.revoked': { icon: Ban, before: 'Join token', after: 'was revoked' },
   'join.admitted': { icon: UserPlus, after: 'was admitted' },
   'join.undone': { icon: Undo2, before: 'The join of', after: 'was undone' },
+  'member.stood-by': { icon: ArrowUpFromLine, after: 'became a standby' },
+  'certificates.rotated': { icon: KeyRound, after: 'has a new issuing CA' },
   'member.promoted': { icon: ArrowUpFromLine, after: 'became a voter' },
   'member.removed': { icon: UserMinus, after: 'was removed' },
   'member.lost': { icon: UserX, after: 'stopped answering' },

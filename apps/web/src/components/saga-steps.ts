@@ -16,19 +16,19 @@ const steps = [
   { label: 'Voter', note: 'it votes, and counts for the quorum', until: 'promoted' },
 ] as const satisfies readonly { readonly label: string; readonly note: string; readonly until: JoinPhase }[];
 
-export type SagaFacts = Pick<JoinProgress, 'phase' | 'checks'> & {
+export type SagaFacts = Pick<JoinProgress, 'phase' | 'checks' | 'standby'> & {
   /** It has ended before its goal: the step it stood at is where it failed. */
   readonly isOver?: boolean;
 };
 
 /** A join as the steps that a person follows. */
-export const sagaSteps = ({ phase, checks, isOver = false }: SagaFacts): SagaStep[] => {
+export const sagaSteps = ({ phase, checks, standby, isOver = false }: SagaFacts): SagaStep[] => {
   const reached = Math.max(0, order.indexOf(phase));
   const hasFailed = isOver || phase === 'undone' || hasFailedChecks({ phase, checks });
   const firstOpen = steps.findIndex(({ until }) => order.indexOf(until) > reached);
   return steps.map(({ label, note }, index) => {
     const isOpen = firstOpen !== -1 && index >= firstOpen;
     const state = !isOpen ? 'done' : index > firstOpen ? 'waiting' : hasFailed ? 'failed' : 'active';
-    return { label, note, state };
+    return standby && label === 'Voter' ? { label: 'Standby', note: 'it serves, and has no vote', state } : { label, note, state };
   });
 };

@@ -146,11 +146,11 @@ const planResolve = (view: IncidentView, key: string, incident: Incident): Step[
   const { status, hasLeader } = view;
   const member = status.members.find(({ name }) => name === incident.subject);
   // Of one that is away, or under maintenance, nothing is known to have passed.
-  if (!isOwn(incident, status) || (member?.role === 'voter' && member.phase !== 'ready')) return [];
+  if (!isOwn(incident, status) || (member !== undefined && member.role !== 'learner' && member.phase !== 'ready')) return [];
   if (incident.code !== 'MEMBER_UNREACHABLE' && (!hasLeader || member?.maintenance)) return [];
   if (!isOutage(incident.code) && view.unchangedMs(key) < SETTLE_MS) return [];
   const untilMs = Math.round(view.nowMs - (isOutage(incident.code) ? 0 : view.unchangedMs(key)));
-  const isRemoved = incident.subject !== null && member?.role !== 'voter';
+  const isRemoved = incident.subject !== null && (member === undefined || member.role === 'learner');
   const event = isRemoved ? {} : eventOf({ ...incident, untilMs }, `after ${Math.max(1, Math.round((untilMs - incident.sinceMs) / 1_000))} s`, untilMs);
   return [{ kind: 'resolve', key, episode: incident.episode, untilMs, by: status.servedBy.name, ...event }];
 };

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { RoleSchema } from '../access/role';
 import { LinkSchema } from '../cluster/links';
-import { MemberIdSchema, MemberSchema } from '../cluster/member';
+import { MemberIdSchema, MemberRoleSchema, MemberSchema } from '../cluster/member';
 import { ConditionSchema } from '../health/condition';
 import { JoinProgressSchema } from '../join/saga';
 
@@ -26,7 +26,7 @@ export const ClusterStatusSchema = z.object({
   caFingerprint: z.string(),
   generation: z.number().int().positive(),
   /** The replica that answered. */
-  servedBy: z.object({ memberId: MemberIdSchema, name: z.string(), role: z.enum(['voter', 'learner']) }),
+  servedBy: z.object({ memberId: MemberIdSchema, name: z.string(), role: MemberRoleSchema }),
   leaderId: MemberIdSchema.nullable(),
   raftTerm: z.string(),
   quorum: QuorumReportSchema,

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { DisplayNameSchema } from '../access/user-name';
 import { LeadershipSchema, MemberIdSchema, MemberSchema } from '../cluster/member';
+import { REPLACES_AFTER_MS } from '../cluster/standby';
 import { DurationSchema } from '../config/duration';
 import { QuorumReportSchema } from './cluster';
 
@@ -12,7 +13,13 @@ export const SAFETY_WAIT_MAX_MS = 5_000;
 export const NamedMemberInputSchema = z.object({ id: MemberIdSchema.describe('Id of the member, as the list of members shows it.') });
 
 export const SetMemberInputSchema = NamedMemberInputSchema.extend({
-  leadership: LeadershipSchema.describe('"preferred": it leads whenever it is well. "never": a witness, which votes and does not lead. "any": neither.'),
+  leadership: LeadershipSchema.optional().describe(
+    'Of a voter. "preferred": it leads whenever it is well. "never": a witness, which votes and does not lead. "any": neither.',
+  ),
+  replacesAfter: DurationSchema.refine((ms) => ms >= REPLACES_AFTER_MS.min && ms <= REPLACES_AFTER_MS.max, 'a standby waits between 10s and 7d')
+    .nullable()
+    .optional()
+    .describe('Of a standby: it takes the place of a voter that has been away for so long, "10s" to "7d". Null: it takes none.'),
 });
 export type SetMemberInput = z.output<typeof SetMemberInputSchema>;
 
@@ -50,6 +57,15 @@ export const RestartMemberInputSchema = NamedMemberInputSchema.extend({
   force: z.boolean().default(false).describe('Restarts it although nothing can be written meanwhile.'),
 });
 export type RestartMemberInput = z.output<typeof RestartMemberInputSchema>;
+
+export const DemoteMemberInputSchema = NamedMemberInputSchema.extend({
+  force: z.boolean().default(false).describe('Takes its vote although the cluster then survives fewer failures than is safe.'),
+});
+export type DemoteMemberInput = z.output<typeof DemoteMemberInputSchema>;
+/** Its member is gone then; it comes back as a standby under its name, with another id. */
+export const DemotedSchema = z.object({ name: z.string(), before: QuorumReportSchema, after: QuorumReportSchema });
+export type Demoted = z.infer<typeof DemotedSchema>;
+
 /** `POST /v1/replica/restart`, at the replica that is to restart. */
 export const RestartRequestSchema = z.object({ force: z.boolean(), by: z.string().max(200) });
 export type RestartRequest = z.infer<typeof RestartRequestSchema>;

@@ -15,6 +15,7 @@ export const CreateJoinTokenInputSchema = z.object({
     .optional()
     .describe('How long it is good for, "1m" to "24h"; "1h" when absent.'),
   maxUses: z.number().int().min(1).max(JOIN_TOKEN_MAX_USES).optional().describe('How many hosts may use it; 1 when absent.'),
+  standby: z.boolean().optional().describe('Who joins with it stands by: it gets all data and no vote. Needs etcd 3.6 or newer.'),
 });
 export type CreateJoinTokenInput = z.output<typeof CreateJoinTokenInputSchema>;
 
@@ -37,6 +38,8 @@ export const JoinTokenSchema = z.object({
   createdBy: z.string(),
   expiresAt: z.string(),
   maxUses: z.number().int(),
+  /** Who joins with it gets no vote. */
+  standby: z.boolean().optional(),
   uses: z.array(JoinTokenUseSchema),
 });
 export type JoinToken = z.infer<typeof JoinTokenSchema>;

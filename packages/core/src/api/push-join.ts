@@ -70,6 +70,7 @@ export const PullInInputSchema = z.object({
   ),
   name: MemberNameSchema.optional().describe('Name in this cluster; when absent etcd.name of the host, or the next free one where a member has that.'),
   force: z.boolean().default(false).describe('Sets data aside that the host holds as a member of a cluster of several.'),
+  standby: z.boolean().optional().describe('It stands by: it gets all data and no vote. Needs etcd 3.6 or newer.'),
   checkOnly: z.boolean().default(false).describe('Runs the checks of both sides and changes nothing.'),
 });
 export type PullInInput = z.output<typeof PullInInputSchema>;

@@ -1,11 +1,21 @@
 /**
- * What replicas are to do beyond voting: who is preferred as leader, who is a witness, who is under maintenance, who was too slow to lead. One record for the
- * whole cluster, by the names of members, so that it outlasts a rejoin and its rules hold over all of them at once. Pure.
+ * What replicas are to do beyond voting: who is preferred as leader, who is a witness, who is under maintenance, who was too slow to lead, who stands by.
+ * One record for the whole cluster, by the names of members, so that it outlasts a rejoin and its rules hold over all of them at once. Pure.
  */
 import { z } from 'zod';
 import { AppError } from '../errors/app-error';
 import type { Leadership, Member } from './member';
 import { votesNeeded } from './quorum';
+
+const StandbySchema = z.object({
+  name: z.string(),
+  /** The learner that is kept; null: it has not joined as one yet. */
+  memberId: z.string().nullable(),
+  replacesAfterMs: z.number().int().nullable(),
+  /** When its vote was taken: it is let in again without anybody being asked. Null once it is back. */
+  demotedAtMs: z.number().int().nullable(),
+});
+export type Standby = z.infer<typeof StandbySchema>;
 
 export const DutiesSchema = z.object({
   v: z.literal(1),
@@ -14,6 +24,7 @@ export const DutiesSchema = z.object({
   maintenance: z.array(z.object({ name: z.string(), untilMs: z.number().int(), reason: z.string(), by: z.string() })),
   /** Leaders that handed over because they were slow. */
   slow: z.array(z.object({ name: z.string(), atMs: z.number().int() })),
+  standbys: z.array(StandbySchema).optional(),
 });
 export type Duties = z.infer<typeof DutiesSchema>;
 export type MaintenanceMark = Duties['maintenance'][number];
@@ -21,11 +32,13 @@ export type MaintenanceMark = Duties['maintenance'][number];
 export const NO_DUTIES: Duties = { v: 1, preferred: null, witnesses: [], maintenance: [], slow: [] };
 
 /** What holds for the member of this name at this time. */
-export const dutiesOf = (duties: Duties, name: string, nowMs: number): Pick<Member, 'leadership' | 'maintenance'> => {
+export const dutiesOf = (duties: Duties, name: string, nowMs: number): Pick<Member, 'leadership' | 'maintenance' | 'replacesAfterMs'> => {
+  const replacesAfterMs = duties.standbys?.find((one) => one.name === name)?.replacesAfterMs ?? null;
   const mark = duties.maintenance.find((one) => one.name === name && one.untilMs > nowMs);
   return {
     leadership: duties.witnesses.includes(name) ? 'never' : duties.preferred === name ? 'preferred' : 'any',
     maintenance: mark === undefined ? null : { until: new Date(mark.untilMs).toISOString(), reason: mark.reason, by: mark.by },
+    ...(replacesAfterMs === null ? {} : { replacesAfterMs }),
   };
 };
 

@@ -6,14 +6,14 @@ const newer = (minor: string): Partial<EtcdData> => ({ clusterVersion: minor, st
 const learners: EtcdData['flaws'] = ['1a', '1b'].map((id) => ({ id, flaw: 'learner' }));
 const removed: EtcdData['flaws'] = [{ id: '1c', flaw: 'removed' }];
 
-const outcome = (verdict: EtcdVerdict) => (verdict.kind === 'refused' ? verdict.reason : verdict.maxLearners);
+const outcome = (verdict: EtcdVerdict) => (verdict.kind === 'refused' ? verdict.reason : null);
 
 describe('another etcd on the data of the one before', () => {
   const cases: readonly [string, string, EtcdData, ReturnType<typeof outcome>][] = [
     ['the same version serves', '3.5.36', data(), null],
     ['a newer patch serves, whatever the records say', '3.5.36', data({ flaws: [...learners, ...removed] }), null],
     ['the next minor version serves', '3.6.17', data(), null],
-    ['3.6 after 3.5 mends voters that are still called learners, when it is let', '3.6.17', data({ flaws: learners }), 3],
+    ['3.6 after 3.5 mends voters that are still called learners', '3.6.17', data({ flaws: learners }), null],
     ['3.7 after 3.5 would believe them', '3.7.4', data({ flaws: learners }), 'records'],
     ['3.6 would believe in a member that was removed', '3.6.17', data({ flaws: removed }), 'records'],
     ['a name that is missing is no obstacle', '3.7.4', data({ flaws: [{ id: '1a', flaw: 'nameless' }] }), null],

@@ -32,12 +32,11 @@ export type EtcdData = z.infer<typeof EtcdDataSchema>;
 type EtcdChange = { readonly servedBy: string | null; readonly next: string; readonly data: EtcdData };
 
 export type EtcdVerdict =
-  /** `maxLearners`: it mends the records while it starts, if it is told to put up with so many members that they call learners. */
-  | { readonly kind: 'serves'; readonly maxLearners: number | null }
+  | { readonly kind: 'serves' }
   /** It would end at its start, or serve a cluster that it does not know. `fix`: the way that works. */
   | { readonly kind: 'refused'; readonly reason: 'older' | 'records'; readonly why: string; readonly fix: string };
 
-const SERVES: EtcdVerdict = { kind: 'serves', maxLearners: null };
+const SERVES: EtcdVerdict = { kind: 'serves' };
 
 /** Judges one replica's etcd, before the one that serves is stopped or another one is started. */
 export const judgeEtcdChange = ({ servedBy, next, data }: EtcdChange): EtcdVerdict => {
@@ -50,7 +49,7 @@ export const judgeEtcdChange = ({ servedBy, next, data }: EtcdChange): EtcdVerdi
   const [learners, removed] = [wrong('learner'), wrong('removed')];
   if (removed.length === 0 && learners.length === 0) return SERVES;
   // 3.6 replays every promotion and corrects the records by it, once it is let so far; 3.7 does not, and neither forgets who was removed.
-  if (removed.length === 0 && to === '3.6') return { kind: 'serves', maxLearners: learners.length + 1 };
+  if (removed.length === 0 && to === '3.6') return SERVES;
   const what = [
     ...(learners.length === 0 ? [] : [`voters ${learners.join(', ')} as learners`]),
     ...(removed.length === 0 ? [] : [`${removed.join(', ')}, which ${removed.length === 1 ? 'was' : 'were'} removed`]),

@@ -41,10 +41,12 @@ const allowed = (members: readonly Member[], member: Member): MemberAction[] => 
 const reasonOf = (members: readonly Member[], member: Member, action: MemberAction) => memberActions(members, member)[action].reason;
 
 describe('what may be done with a member', () => {
+  const standby: Member = { ...learner, role: 'standby', phase: 'ready' };
   it.each([
-    ['the leader of three may be removed', healthy, leader, ['set', 'drain', 'restart', 'remove']],
-    ['a follower may lead, and may be removed', healthy, follower, ['transfer', 'set', 'drain', 'restart', 'remove']],
-    ['a voter that is down may be marked or removed only', [leader, follower, down], down, ['set', 'drain', 'remove']],
+    ['the leader of three may be removed', healthy, leader, ['set', 'drain', 'restart', 'remove', 'demote']],
+    ['a follower may lead, and may be removed', healthy, follower, ['transfer', 'set', 'drain', 'restart', 'remove', 'demote']],
+    ['a voter that is down may be marked, removed or demoted only', [leader, follower, down], down, ['set', 'drain', 'remove', 'demote']],
+    ['a standby may get a vote, and never leads', [...healthy, standby], standby, ['set', 'drain', 'restart', 'promote', 'remove']],
     ['a learner that catches up may be promoted or evicted', [...healthy, learner], learner, ['promote', 'evict']],
     ['a learner that never came may be evicted only', [...healthy, dead], dead, ['evict']],
     ['without quorum nothing may be done with a voter', lost, leader, []],
@@ -56,11 +58,8 @@ describe('what may be done with a member', () => {
   });
 
   it('says with every refusal why, and where something else leads to the same end, what', () => {
-    expect(memberActions(healthy, follower).demote).toEqual({
-      allowed: false,
-      reason: 'etcd cannot take the vote of a voter and keep it as a learner.',
-      instead: 'Remove it and let it join again: it comes back as a learner.',
-    });
+    expect(memberActions(healthy, follower).evict).toEqual({ allowed: false, reason: 'It is a voter, and only learners are evicted.', instead: 'Remove it.' });
+    expect(reasonOf([{ ...leader, etcdVersion: '3.5.30' }, follower], follower, 'demote')).toContain('etcd 3.6 or newer');
     expect(reasonOf([...healthy, learner], learner, 'demote')).toContain('learner already');
     expect(reasonOf(healthy, leader, 'transfer')).toBe('It leads already.');
     expect(reasonOf([leader, follower, down], down, 'transfer')).toContain('not in contact');

@@ -7,17 +7,18 @@
 import type { Member } from './member';
 import { inNaturalOrder } from './natural-order';
 import { previewRemoval, reportQuorum, toQuorumMember } from './quorum';
+import { whyNoStandby } from './standby';
 
 export const MEMBER_ACTIONS = ['transfer', 'set', 'drain', 'restart', 'promote', 'evict', 'remove', 'demote'] as const;
 /**
  * - `transfer`: make it the leader
- * - `set`: say whether it is to lead
+ * - `set`: say whether it is to lead, or whether a standby takes the place of a voter
  * - `drain`: put it under maintenance, or end that
  * - `restart`: have its daemon stop etcd and begin anew
- * - `promote`: give a learner its vote now
+ * - `promote`: give a learner or a standby its vote now
  * - `evict`: remove a learner, and undo its join
- * - `remove`: take a voter out of the cluster
- * - `demote`: take the vote of a voter, and keep it
+ * - `remove`: take a voter or a standby out of the cluster
+ * - `demote`: take the vote of a voter, and keep it as a standby
  */
 export type MemberAction = (typeof MEMBER_ACTIONS)[number];
 
@@ -34,9 +35,10 @@ export const memberActions = (members: readonly Member[], member: Member): Reado
   drain: judgeDuty(members, member),
   restart: judgeRestart(members, member),
   promote: judgePromote(members, member),
-  evict: member.role === 'learner' ? judgeRemoval(members, member) : no('It is a voter, and only learners are evicted.', 'Remove it.'),
-  remove: member.role === 'voter' ? judgeRemoval(members, member) : no('It is a learner.', 'Evict it: the same command and call remove it and undo its join.'),
-  demote: judgeDemote(member),
+  evict: member.role === 'learner' ? judgeRemoval(members, member) : no(`It is a ${member.role}, and only learners are evicted.`, 'Remove it.'),
+  remove:
+    member.role !== 'learner' ? judgeRemoval(members, member) : no('It is a learner.', 'Evict it: the same command and call remove it and undo its join.'),
+  demote: judgeDemote(members, member),
 });
 
 /** The voter that should lead next: in contact, least reluctant, least behind, then by name; null when there is none. Even a witness is better than an election. */
@@ -54,7 +56,7 @@ export const reluctanceOf = ({ leadership, maintenance }: Pick<Member, 'leadersh
 
 /** Why this member cannot lead, whoever leads now; null when it can. */
 export const whyNotLead = (member: Member): string | null => {
-  if (member.role === 'learner') return 'It is a learner: only a voter can lead.';
+  if (member.role !== 'voter') return `It is a ${member.role}: only a voter can lead.`;
   if (member.leadership === 'never') return 'It is a witness: it votes, and does not lead.';
   if (member.maintenance !== null) return 'It is under maintenance.';
   return member.phase === 'ready' ? null : 'It is not in contact, and would leave the cluster without a leader until an election.';
@@ -80,7 +82,7 @@ const judgeRestart = (members: readonly Member[], member: Member): Permission =>
   if (member.phase !== 'ready') return no('It is not in contact, and would not hear of it.', 'On its host: "systemctl restart quorated".');
   const why = whyNoChange(members);
   if (why !== null) return no(why);
-  const isNeeded = reportQuorum(members.map(toQuorumMember)).toleranceNow === 0;
+  const isNeeded = member.role === 'voter' && reportQuorum(members.map(toQuorumMember)).toleranceNow === 0;
   return isNeeded ? { allowed: true, needsForce: true, reason: 'Nothing can be written until it is back.' } : yes;
 };
 
@@ -88,8 +90,11 @@ const judgePromote = (members: readonly Member[], member: Member): Permission =>
   if (member.role === 'voter') return no('It has a vote already.');
   const why = whyNoChange(members);
   if (why !== null) return no(why);
-  if (member.phase === 'catching-up') return yes;
-  return no('It is not in contact: as a voter it would be needed for quorum and could not answer.', 'Start it, or evict it.');
+  if (member.phase === 'catching-up' || member.phase === 'ready') return yes;
+  return no(
+    'It is not in contact: as a voter it would be needed for quorum and could not answer.',
+    `Start it, or ${member.role === 'learner' ? 'evict' : 'remove'} it.`,
+  );
 };
 
 const judgeRemoval = (members: readonly Member[], member: Member): Permission => {
@@ -99,9 +104,10 @@ const judgeRemoval = (members: readonly Member[], member: Member): Permission =>
   return { allowed: true, needsForce: verdict === 'unsafe', reason: verdict === 'unsafe' ? why : null };
 };
 
-const judgeDemote = (member: Member): Permission => {
-  if (member.role === 'learner') return no('It is a learner already and has no vote.');
-  return no('etcd cannot take the vote of a voter and keep it as a learner.', 'Remove it and let it join again: it comes back as a learner.');
+const judgeDemote = (members: readonly Member[], member: Member): Permission => {
+  if (member.role !== 'voter') return no(`It is a ${member.role} already and has no vote.`);
+  const why = whyNoStandby(members);
+  return why === null ? judgeRemoval(members, member) : no(why);
 };
 
 /** Why the cluster can commit no change now; null when it can. */

@@ -9,7 +9,8 @@ export const MemberNameSchema = z
   .string()
   .regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/, 'a name is 1 to 63 letters, digits, ".", "_" or "-", and starts with a letter or digit');
 
-export const MEMBER_ROLES = ['voter', 'learner'] as const;
+/** A `learner` is on its way; a `standby` is one that was kept on purpose: it has all data, serves, and never votes. */
+export const MEMBER_ROLES = ['voter', 'learner', 'standby'] as const;
 export const MemberRoleSchema = z.enum(MEMBER_ROLES);
 export type MemberRole = z.infer<typeof MemberRoleSchema>;
 
@@ -18,8 +19,8 @@ export type MemberRole = z.infer<typeof MemberRoleSchema>;
  * - `unstarted`: added to the cluster, its etcd has never been seen
  * - `catching-up`: a learner that copies the log
  * - `stalled`: a learner without progress (it is evicted when that lasts)
- * - `ready`: a voter in contact
- * - `unreachable`: a voter nobody has heard of for a while
+ * - `ready`: a voter or a standby in contact
+ * - `unreachable`: one of those that nobody has heard of for a while
  */
 export const MEMBER_PHASES = ['unstarted', 'catching-up', 'stalled', 'ready', 'unreachable'] as const;
 export const MemberPhaseSchema = z.enum(MEMBER_PHASES);
@@ -58,6 +59,8 @@ export const MemberSchema = z.object({
   isLeader: z.boolean(),
   leadership: LeadershipSchema.default('any'),
   maintenance: MaintenanceSchema.nullable().default(null),
+  /** Of a standby: it takes the place of a voter that has been away for so many milliseconds. Absent: it takes none. */
+  replacesAfterMs: z.number().int().optional(),
   /** True for the replica that answered. */
   isSelf: z.boolean(),
   phase: MemberPhaseSchema,

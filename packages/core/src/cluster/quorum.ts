@@ -17,7 +17,10 @@ export type QuorumMember = {
   readonly isLeader: boolean;
 };
 
-export type RemovalVerdict = Pick<RemovalPreview, 'before' | 'after' | 'verdict' | 'consequences'>;
+export type RemovalVerdict = Pick<RemovalPreview, 'before' | 'after' | 'verdict' | 'consequences'> & {
+  /** For the verdict: the first of the consequences. */
+  readonly reasons: string[];
+};
 
 /** A member of the API as quorum arithmetic sees it. */
 export const toQuorumMember = (member: Member): QuorumMember => ({
@@ -62,7 +65,7 @@ export const previewRemoval = (members: readonly QuorumMember[], id: string): Re
   const before = reportQuorum(members);
   const after = reportQuorum(members.filter((candidate) => candidate.id !== id));
   const { verdict, why } = judgeRemoval(member, before, after);
-  return { before, after, verdict, consequences: [...why, ...describeAftermath(member, { before, after, verdict })] };
+  return { before, after, verdict, reasons: [...why], consequences: [...why, ...describeAftermath(member, { before, after, verdict })] };
 };
 
 /**
@@ -93,7 +96,7 @@ const judgeRemoval = (member: QuorumMember, before: QuorumReport, after: QuorumR
     const why = `etcd cannot commit any change of membership now: it ${before.words.replace('cannot write: ', 'has no quorum, ')}. Bring voters back first.`;
     return { verdict: 'refused', why: [why] };
   }
-  if (member.role === 'learner') return { verdict: 'safe', why: ['It is a learner and has no vote: quorum and tolerance stay as they are.'] };
+  if (member.role !== 'voter') return { verdict: 'safe', why: [`It is a ${member.role} and has no vote: quorum and tolerance stay as they are.`] };
   const why: string[] = [];
   if (!after.hasQuorum)
     why.push(

@@ -39,7 +39,7 @@ export const judgeSafety = (view: SafetyView, going: Member | null): Safety => {
   const before = upIf((id) => (id === going?.id ? view.fitness.has(id) : flaws.get(id) === null));
   const after = upIf((id) => id !== going?.id && flaws.get(id) === null);
   const reasons = (): string[] => {
-    if (going?.role === 'learner') return [];
+    if (going !== null && going.role !== 'voter') return [];
     if (going === null || view.committedIndex === null)
       return ['The cluster confirms nothing at the moment: it has no leader, or this replica does not reach it.'];
     const busy = restartingNow(view.conditions).map(({ title }) => title);

@@ -148,5 +148,5 @@ const outlookOf = (net: Net, member: QuorumMember, { leaders, near }: Leaders): 
   if (leaders.length === 1 && leaders[0] === member) return 'leads';
   if (near.length === 0) return 'alone';
   if (near.length < leaders.length) return 'undecided';
-  return member.role === 'learner' ? 'copies' : 'follows';
+  return member.role === 'voter' ? 'follows' : 'copies';
 };

@@ -21,7 +21,7 @@ export const describeAbility = ({ member, outlook, near }: Facts): string => {
     case 'copies':
       return 'Goes on copying the data; it has no vote.';
     case 'alone':
-      return member.role === 'learner'
+      return member.role !== 'voter'
         ? 'Keeps its copy, which grows old; it hears of no leader.'
         : 'Hears of no leader: refuses writes and confirmed reads, and shows what it knew last.';
     case 'down':
@@ -38,7 +38,9 @@ export const describeClient = ({ member, outlook }: Facts): string => {
     case 'undecided':
       return 'Everything works, or writes are refused: the election decides.';
     case 'copies':
-      return 'It can look; writes are refused, because a learner passes none on.';
+      return member.role === 'standby'
+        ? 'Everything works: it passes writes on to the leader.'
+        : 'It can look; writes are refused, because a learner passes none on.';
     case 'alone':
       return member.role === 'learner'
         ? 'It can look at what the replica knew last; nothing can be changed.'

@@ -52,6 +52,8 @@ export type UpgradingMember = {
   readonly id: string;
   readonly name: string;
   readonly isVoter: boolean;
+  /** It has its turn like a voter, and counts for no tolerance. */
+  readonly isStandby?: boolean;
   readonly isReady: boolean;
   readonly isLeader: boolean;
   /** Entries behind the leader; null: not known. */
@@ -93,23 +95,11 @@ export const MAX_LAG_ENTRIES = 10_000;
 /** Looked at before each restart. All hold, or nobody restarts. */
 export const judgeGates = ({ members, alarms, operations }: GateView): readonly Gate[] => {
   const voters = members.filter(({ isVoter }) => isVoter);
-  const learners = members.filter(({ isVoter }) => !isVoter);
-  const silent = members.filter(({ isReady }) => !isReady);
   const behind = members.filter(({ lagEntries }) => (lagEntries ?? 0) > MAX_LAG_ENTRIES);
-  const tolerance = voters.length - silent.length - (Math.floor(voters.length / 2) + 1);
+  const tolerance = voters.filter(({ isReady }) => isReady).length - (Math.floor(voters.length / 2) + 1);
   const gate = (name: Gate['gate'], red: string | null, ok: string): Gate => ({ gate: name, outcome: red === null ? 'ok' : 'red', detail: red ?? ok });
   return [
-    gate(
-      'members',
-      members.length === 0
-        ? 'the members are not known yet'
-        : silent.length > 0
-          ? `${namesOf(silent)} ${silent.length === 1 ? 'does' : 'do'} not answer`
-          : learners.length > 0
-            ? `${namesOf(learners)} ${learners.length === 1 ? 'is' : 'are'} joining`
-            : null,
-      `all ${voters.length} are voters that answer`,
-    ),
+    gate('members', whoIsMissing(members), voters.length === members.length ? `all ${voters.length} are voters that answer` : `all ${members.length} answer`),
     voters.length < 3
       ? {
           gate: 'tolerance',
@@ -121,6 +111,14 @@ export const judgeGates = ({ members, alarms, operations }: GateView): readonly 
     gate('alarms', alarms.length > 0 ? alarms.join(' ') : null, 'there is no alarm'),
     gate('operations', operations.length > 0 ? operations.join('; ') : null, 'nothing else is under way'),
   ];
+};
+
+const whoIsMissing = (members: readonly UpgradingMember[]): string | null => {
+  const learners = members.filter(({ isVoter, isStandby }) => !isVoter && !isStandby);
+  const silent = members.filter(({ isReady }) => !isReady);
+  if (members.length === 0) return 'the members are not known yet';
+  if (silent.length > 0) return `${namesOf(silent)} ${silent.length === 1 ? 'does' : 'do'} not answer`;
+  return learners.length > 0 ? `${namesOf(learners)} ${learners.length === 1 ? 'is' : 'are'} joining` : null;
 };
 
 export const redOf = (gates: readonly Gate[]): string | null => gates.find(({ outcome }) => outcome === 'red')?.detail ?? null;

@@ -3,6 +3,7 @@
  * Shape and single-key rules are here; rules over several keys are in `rules.ts`.
  */
 import { z } from 'zod';
+import { ROTATE_EVERY_MS } from '../cluster/certificate-life';
 import { MemberNameSchema } from '../cluster/member';
 import { REJOIN_POLICIES } from '../join/rejoin';
 import { BackupConfigSchema } from './backup-schema';
@@ -66,6 +67,9 @@ export const ConfigSchema = z.strictObject({
     .strictObject({
       cert_file: z.string().min(1).optional().describe('Cluster CA certificate. Default: <data_dir>/ca/cluster-ca.crt.'),
       key_file: z.string().min(1).optional().describe('Cluster CA key. Default: <data_dir>/ca/cluster-ca.key.'),
+      rotate_every: duration('30d')
+        .refine((ms) => ms >= 10_000 && ms <= ROTATE_EVERY_MS, 'is between 10s and 30d: an issuing CA holds for three months')
+        .describe('After how long this replica replaces the CA that issues its certificates, and those with it. Nothing restarts, and no pin changes.'),
     })
     .prefault({}),
   listeners: z

@@ -210,6 +210,13 @@ export const endings = {
     lasts: 'a second',
     backBy: 'the supervisor, at once',
   },
+  'standby-defragments': {
+    ends: 'etcd',
+    when: 'a standby is to give the free space of its database back: a learner does that only when it starts',
+    decidedBy: 'whoever reclaims the space; one member after the other',
+    lasts: 'seconds for a gigabyte',
+    backBy: 'the supervisor, at once',
+  },
   'former-member-connected': {
     ends: 'etcd',
     when: 'the host of a removed member still holds connections to it ten seconds later: certificates are looked at when a connection begins',

@@ -34,6 +34,7 @@ export type ConditionFacts = AddressFacts &
     GENERATIONS_DIVERGED: { readonly generation: number; readonly other: string; readonly otherGeneration: number };
     /** `told`: its quorated answers, and says why its etcd does not serve; null: it does not answer. */
     MEMBER_UNREACHABLE: {
+      readonly isStandby?: boolean;
       readonly name: string;
       readonly lastContactAt: string | null;
       readonly told: { readonly reason: string; readonly remedy: string } | null;
@@ -143,10 +144,10 @@ const aboutQuorum = {
 } satisfies Partial<{ [Code in ConditionCode]: Entry<Code> }>;
 
 const aboutMembers = {
-  MEMBER_UNREACHABLE: ({ name, lastContactAt, told }) => ({
+  MEMBER_UNREACHABLE: ({ name, lastContactAt, told, isStandby }) => ({
     severity: 'warning',
     title: told === null ? `${name} does not answer.` : `etcd on ${name} does not serve.`,
-    why: `${told === null ? 'It may be down, or the network in between' : 'Its quorated runs, and says why'}. Until it is back the cluster survives one failure less.`,
+    why: `${told === null ? 'It may be down, or the network in between' : 'Its quorated runs, and says why'}. ${isStandby ? 'It is a standby: the quorum does not need it' : 'Until it is back the cluster survives one failure less'}.`,
     evidence: told?.reason ?? (lastContactAt === null ? 'never heard of since this replica started' : `last heard of at ${lastContactAt}`),
     remedy:
       told?.remedy ??

@@ -173,10 +173,8 @@ const asksBack = (rejoins: HealthView['rejoins'], name: string) =>
 const evaluateMembers = ({ members, troubles, rejoins }: HealthView): Condition[] =>
   members.flatMap((member) => {
     const name = labelOf(member);
-    if (member.role === 'voter')
-      return member.phase === 'unreachable'
-        ? [buildCondition('MEMBER_UNREACHABLE', { name, lastContactAt: member.lastContactAt, told: troubles.get(member.id) ?? asksBack(rejoins, name) })]
-        : [];
+    const away = { name, lastContactAt: member.lastContactAt, told: troubles.get(member.id) ?? asksBack(rejoins, name), isStandby: member.role === 'standby' };
+    if (member.role !== 'learner') return member.phase === 'unreachable' ? [buildCondition('MEMBER_UNREACHABLE', away)] : [];
     if (member.join === null) return [buildCondition('LEARNER_DANGLING', { id: member.id, name: member.name, peerUrl: member.peerUrls.join(', ') })];
     if (member.phase !== 'stalled') return [];
     return [buildCondition('LEARNER_STALLED', { name, reason: member.join.stallReason ?? 'no progress' })];
@@ -211,7 +209,7 @@ const evaluateClocks = ({ members, clocks }: HealthView): Condition[] => {
     const member = members.find(({ id }) => id === memberId);
     if (member === undefined || Math.abs(offsetMs) - errorMs <= CLOCK_WARN_MS) return [];
     const others = members.filter((other) => other !== member && clocks.some((clock) => clock.memberId === other.id)).map(labelOf);
-    return [buildCondition('CLOCK_SKEW', { name: labelOf(member), offsetMs, others, isOutvoted: voters > 2 || member.role === 'learner' })];
+    return [buildCondition('CLOCK_SKEW', { name: labelOf(member), offsetMs, others, isOutvoted: voters > 2 || member.role !== 'voter' })];
   });
 };
 

@@ -24,6 +24,8 @@ export const JoinRecordSchema = z.object({
   /** When `appliedIndex` last grew. */
   progressedAtMs: z.number().int(),
   undoneReason: z.string().nullable(),
+  /** Its learner is kept, not promoted; the phase `promoted` is the end of such a join too. */
+  standby: z.boolean().optional(),
   /** Serials of the certificates that the joiner was given: what ends when the join is undone. */
   certificates: z.array(z.string()).optional(),
   /** What the cluster's checks found when it last prepared; absent in records of older replicas. */

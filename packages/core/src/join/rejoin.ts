@@ -18,7 +18,11 @@ export const REJOIN_REASONS = ['removed', 'fenced', 'damaged'] as const;
 export type RejoinReason = (typeof REJOIN_REASONS)[number];
 
 /** `POST /v1/replica/rejoin`, with the replica certificate that it had, of whatever generation. */
-export const RejoinRequestSchema = z.object({ reason: z.enum(REJOIN_REASONS) });
+export const RejoinRequestSchema = z.object({
+  reason: z.enum(REJOIN_REASONS),
+  /** It stood by, and wants no vote: restored data may not know that. */
+  standby: z.boolean().optional(),
+});
 export type RejoinRequest = z.infer<typeof RejoinRequestSchema>;
 
 const TicketSchema = z.object({
@@ -60,6 +64,8 @@ export type RejoinFacts = {
   readonly leftAtMs: number | null;
   /** A member of that name is in the cluster: `away` when nobody hears of it, `learner` when it is one as well: it holds no vote, and nothing of its own. */
   readonly member: 'none' | 'learner' | 'away' | 'in-contact';
+  /** When its vote was taken so that it would come back as a standby; absent: it was not. */
+  readonly demotedAtMs?: number | null;
   /** What is written down about it; null: nothing. */
   readonly row: Pick<RejoinRow, 'state' | 'by' | 'publicKeySha256'> | null;
   readonly publicKeySha256: string;
@@ -67,7 +73,7 @@ export type RejoinFacts = {
 export type RejoinDecision = { readonly kind: 'admit' } | { readonly kind: 'wait' } | { readonly kind: 'refuse'; readonly why: string };
 
 /** What somebody decided goes before the policy; what was decided about another host of the same name counts for nothing. */
-export const decideRejoin = ({ policy, reason, nowMs, leftAtMs, member, row, publicKeySha256 }: RejoinFacts): RejoinDecision => {
+export const decideRejoin = ({ policy, reason, nowMs, leftAtMs, demotedAtMs = null, member, row, publicKeySha256 }: RejoinFacts): RejoinDecision => {
   // One with damaged data gives its place up for a new one.
   if ((member === 'away' || member === 'in-contact') && reason !== 'damaged')
     return { kind: 'refuse', why: 'a member of this name is in the cluster: remove it first' };
@@ -77,6 +83,6 @@ export const decideRejoin = ({ policy, reason, nowMs, leftAtMs, member, row, pub
   const decided = row?.publicKeySha256 === publicKeySha256 ? row : null;
   if (decided?.state === 'refused') return { kind: 'refuse', why: `refused by ${decided.by ?? 'somebody'}` };
   if (decided?.state === 'approved') return { kind: 'admit' };
-  const isRecent = leftAtMs !== null && nowMs - leftAtMs <= AUTOMATIC_WITHIN_MS;
-  return policy === 'automatic' && isRecent ? { kind: 'admit' } : { kind: 'wait' };
+  const isRecent = (atMs: number | null): boolean => atMs !== null && nowMs - atMs <= AUTOMATIC_WITHIN_MS;
+  return isRecent(demotedAtMs) || (policy === 'automatic' && isRecent(leftAtMs)) ? { kind: 'admit' } : { kind: 'wait' };
 };

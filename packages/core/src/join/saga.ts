@@ -83,6 +83,8 @@ export const JoinProgressSchema = z.object({
   name: z.string(),
   peerUrl: z.string(),
   phase: JoinPhaseSchema,
+  /** It gets no vote. */
+  standby: z.boolean().optional(),
   /** Hex member id once the learner is added. */
   memberId: z.string().nullable(),
   /** 1 = next to be admitted; null when it is not waiting. */

@@ -125,6 +125,8 @@ export const ProgressResponseSchema = z.object({
   stallReason: z.string().nullable(),
   /** Why it was undone; null otherwise. */
   undoneReason: z.string().nullable(),
+  /** It gets no vote. */
+  standby: z.boolean().optional(),
 });
 export type ProgressResponse = z.infer<typeof ProgressResponseSchema>;
 
@@ -208,3 +210,7 @@ export type RotationKeyResponse = z.infer<typeof RotationKeyResponseSchema>;
 /** `clusterKey` is the text of cluster.key; null when the replica that answers does not hold it (yet), or is of a version without one. */
 export const CaKeyResponseSchema = z.object({ keyPem: PemSchema, clusterKey: z.string().min(1).max(16_384).nullable().default(null) });
 export type CaKeyResponse = z.infer<typeof CaKeyResponseSchema>;
+
+/** Where a standby asks for a connection to the leader's etcd, and what it is upgraded to (RFC 9110, 7.8). */
+export const TUNNEL_PATH = '/v1/replica/etcd';
+export const TUNNEL_PROTOCOL = 'quorate-etcd';

@@ -124,8 +124,8 @@ const ownBlockers = (own: SurvivorReport): RecoveryBlocker[] => {
       canAccept: true,
     });
   const self = own.members.find(({ id, name }) => id === own.memberId || name === own.memberName);
-  if (self?.role === 'learner')
-    blockers.push({ text: `${own.memberName} is a learner`, fix: 'Recover on a voter; this host joins again afterwards.', canAccept: false });
+  if (self !== undefined && self.role !== 'voter')
+    blockers.push({ text: `${own.memberName} is a ${self.role}`, fix: 'Recover on a voter; this host joins again afterwards.', canAccept: false });
   return blockers;
 };
 

@@ -8,8 +8,6 @@ import { AppError } from '../errors/app-error';
 
 /** The version of Quorate that brought each. */
 export const features = {
-  /** CA and certificates on elliptic curves: an older replica cannot sign with such a CA. */
-  'ca-on-curves': '0.1.1',
   /** Secrets in payloads of jobs are sealed: an older replica would run the job without them. */
   'sealed-payloads': '0.2.1',
   /** Digits of the file in the names of snapshots: an older replica takes such a file for a foreign one, and pulls it again and again. */
@@ -22,6 +20,10 @@ export const features = {
   kv: '0.2.4',
   /** Files: an older replica would keep no copy, and cannot read an API token with their scope. */
   files: '0.2.5',
+  /** Standbys: an older replica would promote them, and its etcd takes one learner only. */
+  standbys: '0.2.5',
+  /** A root with issuing CAs below it: an older replica knows nobody whose certificate the root did not sign itself. */
+  'issuing-cas': '0.2.5',
 } as const satisfies Record<string, string>;
 export type Feature = keyof typeof features;
 

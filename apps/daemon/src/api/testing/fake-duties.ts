@@ -1,6 +1,7 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { type Duties, dutiesOf, NO_DUTIES, withLeadership, withMaintenance } from '@quorate/core/cluster/duties';
 import { judgeSafety } from '@quorate/core/cluster/safety';
+import { withStandby } from '@quorate/core/cluster/standby';
 import { findMember } from '../../services/duties/safety';
 import type { ApiServices } from '../services';
 
@@ -20,7 +21,10 @@ export const fakeDuties = (status: () => ClusterStatus, onChange: (duties: Dutie
     return judgeSafety({ members, conditions, committedIndex: 1n, fitness }, findMember(members, id));
   };
   return {
-    setMember: ({ id, leadership }) => change(id, (name) => withLeadership(duties, { name, leadership, members: status().members })),
+    setMember: ({ id, leadership, replacesAfter: replacesAfterMs = null }) =>
+      change(id, (name) =>
+        leadership ? withLeadership(duties, { name, leadership, members: status().members }) : withStandby(duties, name, { replacesAfterMs }),
+      ),
     beginMaintenance: ({ id, for: forMs, reason = '' }, { actor }) =>
       change(id, (name) => withMaintenance(duties, name, { untilMs: Date.now() + forMs, reason, by: actor.name })),
     endMaintenance: ({ id }) => change(id, (name) => withMaintenance(duties, name, null)),

@@ -197,6 +197,7 @@ export const fakeServices = (part: Partial<ApiServices> = {}): FakeServices => {
       transferLeadership: async (input, actor) =>
         record('transferLeadership', [input, actor], { leaderId: input.to ?? member('n2').id, name: 'n2', tookMs: 12 }),
       rebuildMember: async (input, { actor }) => record('rebuildMember', [input, actor], { name: 'n2', removedId: input.id, tokenId: 'tokenaaaaa' }),
+      demoteMember: async (input, actor) => record('demoteMember', [input, actor], { name: 'n2', before: quorum, after: { ...quorum, voters: 2 } }),
       promoteMember: async (input, actor) =>
         record('promoteMember', [input, actor], { promotedId: input.id, name: 'n4', wasVoter: false, before: quorum, after: { ...quorum, voters: 4 } }),
       simulate: (input) =>

@@ -66,7 +66,13 @@ const previewRemoval = viewerProcedure
 /** Gives a learner its vote now, if it passes the gates; MEMBER_NOT_READY says which one it does not pass. */
 const promoteMember = operatorProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/cluster/members/{id}/promote', status: 200, summary: 'Give a learner its vote now, if it is ready', tag: 'cluster' },
+    rest: {
+      method: 'POST',
+      path: '/v1/cluster/members/{id}/promote',
+      status: 200,
+      summary: 'Give a learner or a standby its vote, if it is ready',
+      tag: 'cluster',
+    },
   })
   .input(PromoteMemberInputSchema.strict())
   .output(PromoteMemberOutputSchema)

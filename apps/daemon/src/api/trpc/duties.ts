@@ -1,6 +1,8 @@
 /** The procedures about what members are to do: lead or not, rest, restart. They belong to the noun `cluster`. */
 import {
   BeginMaintenanceInputSchema,
+  DemotedSchema,
+  DemoteMemberInputSchema,
   FailoverSafeInputSchema,
   MemberOutputSchema,
   NamedMemberInputSchema,
@@ -15,10 +17,29 @@ const rest = { status: 200, tag: 'cluster' } as const;
 
 export const dutiesProcedures = {
   setMember: operatorProcedure
-    .meta({ rest: { ...rest, method: 'PATCH', path: '/v1/cluster/members/{id}', summary: 'Make a voter the preferred leader, a witness, or neither' } })
+    .meta({
+      rest: { ...rest, method: 'PATCH', path: '/v1/cluster/members/{id}', summary: 'Say whether a voter leads, or when a standby takes the place of one' },
+    })
     .input(SetMemberInputSchema.strict())
     .output(MemberOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.duties.setMember(input, changeOf(ctx, signal))),
+
+  demoteMember: operatorProcedure
+    .meta({
+      rest: { ...rest, status: 202, method: 'POST', path: '/v1/cluster/members/{id}/demote', summary: 'Take the vote of a voter: it comes back as a standby' },
+    })
+    .input(DemoteMemberInputSchema.strict())
+    .output(DemotedSchema)
+    .mutation(async ({ ctx, input, signal }) => {
+      const { members, quorum } = ctx.services.cluster.members();
+      const member = members.find(({ id }) => id === input.id);
+      // An earlier try of the same request removed it: the wish is fulfilled.
+      if (member === undefined && ctx.once.isRepeat) return { name: '', before: quorum, after: quorum };
+      ctx.audit.change({ target: member?.name ?? input.id, before: { role: member?.role }, after: { role: 'standby' } });
+      // Its etcd is gone once it has removed itself: the others write down what it did.
+      if (member?.isSelf === true) ctx.audit.endsStore();
+      return ctx.services.cluster.demoteMember(input, ctx.actor, signal ?? ctx.closing);
+    }),
 
   beginMaintenance: operatorProcedure
     .meta({

@@ -338,7 +338,7 @@ describe('quorate cluster member actions', () => {
     expect(out).toMatch(/^n1 \(6e31\): voter, leader, ready\n/);
     expect(out).toMatch(/transfer +no +It leads already\. Name another voter\./);
     expect(out).toMatch(/remove +with --force +The cluster survives 1 failure now and would survive none afterwards\./);
-    expect(out).toMatch(/demote +no +etcd cannot take the vote of a voter.*Remove it and let it join again/);
+    expect(out).toMatch(/demote +no +Standbys need etcd 3.6 or newer/);
     const json = await quorate(['cluster', 'member', 'actions', 'n2', '--json']);
     expect(JSON.parse(json.out)).toMatchObject({ id: n2, actions: { transfer: { allowed: true }, promote: { allowed: false } } });
   });

@@ -76,6 +76,7 @@ const follow = async (plan: JoinPlan, say: (line: string) => void): Promise<void
       for (const line of state.log.slice(shown)) say(`  ${line}`);
       shown = state.log.length;
       hasJoined ||= state.stage === 'joining';
+      if (state.stage === 'serving' && state.log.includes('kept as a standby')) return say('this host is a standby of the cluster');
       if (state.stage === 'serving' && (hasJoined || state.log.includes('promoted to voter'))) return say('this host is a voter of the cluster');
     }
     const failure = await readLastError(plan.paths.dataDir);

@@ -16,8 +16,8 @@ export type TestMember = {
   readonly client: EtcdClient;
   /** Another client, of this member or of a proxy before it. The caller closes it. */
   readonly connect: (url?: string) => EtcdClient;
-  /** From the next start on it runs the etcd of this directory; `maxLearners`: see EtcdFlags. */
-  readonly use: (directory: string, options?: Pick<EtcdFlags, 'maxLearners'>) => Promise<void>;
+  /** From the next start on it runs the etcd of this directory. */
+  readonly use: (directory: string) => Promise<void>;
   /** Of the etcd that the next start runs. */
   readonly version: () => string;
   /** Starts etcd without waiting for it to serve. */
@@ -65,9 +65,9 @@ export const createTestMember = async (options: TestMemberOptions): Promise<Test
     flags,
     client,
     connect,
-    use: async (directory, options = {}) => {
+    use: async (directory) => {
       const binary = join(directory, 'etcd');
-      other = { binary, version: await versionOf(binary), maxLearners: options.maxLearners ?? null };
+      other = { binary, version: await versionOf(binary) };
     },
     version: () => other.version ?? flags.version,
     spawn,

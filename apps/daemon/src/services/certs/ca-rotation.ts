@@ -26,6 +26,7 @@ import type { CaRotationStore } from '../../store/ca-rotation-store';
 import type { Stored } from '../../store/records';
 
 export type LeadMember = RotatingMember & {
+  /** Or a standby: it holds the keys. */
   readonly isVoter: boolean;
   readonly isSelf: boolean;
   /** Of Quorate; null while it is not known. */
@@ -195,11 +196,11 @@ const requireStartable = (
       message: `the CA can be replaced only while every member is a voter that answers, and nobody joins${wrong.length > 0 ? `: see ${wrong.map(({ name, id }) => name || id).join(', ')}` : ''}`,
       hint: 'Bring every replica up, let joins end, and repeat.',
     });
-  const old = without('ca-on-curves', members());
+  const old = without('issuing-cas', members());
   if (old.length > 0)
     throw new AppError('CONFLICT', {
       message: `the CA cannot be replaced yet: ${old.map(({ name, id, version }) => `${name || id} runs Quorate ${version ?? 'of a version that is not known'}`).join(', ')}`,
-      hint: 'Upgrade every replica first: an older one cannot sign with the key of the new CA.',
+      hint: 'Upgrade every replica first: an older one would know nobody by a certificate of the new CA.',
     });
 };
 

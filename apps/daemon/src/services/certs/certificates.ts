@@ -1,6 +1,8 @@
 import { type Certificate, type ListCertificatesOutput, OwnCertificatesSchema } from '@quorate/core/api/certificates';
+import type { Here } from '../../here';
 import type { ReplicaClient } from '../../host/replica-client';
 import type { Clock } from '../../kit/clock';
+import { describeCertificates } from '../../pki/describe-certificates';
 
 /** A replica that takes longer is shown as one that did not answer. */
 const ASK_MS = 1_500;
@@ -35,4 +37,10 @@ const ask = async (deps: CertificatesDeps, replicaUrl: string | null, signal: Ab
       (answer) => answer.certificates,
       () => null,
     );
+};
+
+/** After certificates were renewed: an event, where they are of an issuing CA. */
+export const tellOfIssuer = async ({ events, paths, pkiDir, self }: Pick<Here, 'events' | 'paths' | 'self'> & { readonly pkiDir: string }): Promise<void> => {
+  const issuer = (await describeCertificates({ pkiDir, caCertFile: paths.caCertFile, publicCertFile: null })).find(({ use }) => use === 'issuing-ca');
+  if (issuer) events.record({ type: 'certificates.rotated', subject: self().name, detail: `${issuer.fingerprint}, until ${issuer.notAfter}` });
 };

@@ -1,10 +1,10 @@
 /** Replacing the CA: the loop of this replica, what leads it, what people ask, and what other hosts do. */
 import type { CaRotationOutput, TrustedCasSchema } from '@quorate/core/api/ca-rotation';
 import { isRotating } from '@quorate/core/cluster/ca-rotation';
-import { AppError } from '@quorate/core/errors/app-error';
 import type { HealthView } from '@quorate/core/health/evaluate';
 import { type RotationKeyRequest, type RotationKeyResponse, RotationKeyResponseSchema } from '@quorate/core/join/wire';
 import type { z } from 'zod';
+import { requireVoter } from '../../etcd/require-voter';
 import type { Here } from '../../here';
 import { runLoop } from '../../kit/loop';
 import type { ClusterCa, PeerIdentity } from '../../pki/api';
@@ -127,7 +127,7 @@ export const openCaRotation = (here: CaHere, { keyLine, ...underWay }: Given): C
     },
     requireNone: room.requireNone,
     keyFor: async (request, peer, signal) => {
-      await requireVoter(here, peer.memberName, signal);
+      await requireVoter(here.etcd, peer.memberName, signal);
       const key = request.kind === 'ca' ? await readCaKey({ files, ca: here.ca }, request.fingerprint) : await keyLine(request.keyId);
       if (key !== null) logger.info({ to: peer.memberName, kind: request.kind }, 'key given to a voter');
       return { key };
@@ -145,7 +145,7 @@ const leadDeps = (here: CaHere): Omit<CaRotationDeps, 'isRestoring' | 'isUpgradi
       isReady: phase === 'ready',
       isLeader,
       isSelf,
-      isVoter: role === 'voter',
+      isVoter: role !== 'learner',
       version: quorateVersion,
     })),
   joins: () => here.observer.feed.get().joins.length,
@@ -170,9 +170,4 @@ export const fetchRotationKey = async (
     if (answer !== null && answer.key !== null) return answer.key;
   }
   return null;
-};
-
-const requireVoter = async ({ etcd }: Pick<Here, 'etcd'>, name: string, signal: AbortSignal): Promise<void> => {
-  const member = (await etcd.memberList({ signal })).find((one) => one.name === name);
-  if (member === undefined || member.isLearner) throw new AppError('FORBIDDEN', { message: `${name} is not a voter of this cluster` });
 };

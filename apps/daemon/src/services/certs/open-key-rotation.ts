@@ -34,7 +34,7 @@ export const openKeyRotation = (here: KeyHere, { contexts }: Pick<KeyRotationDep
     store: createKeyRotationStore(here.etcd),
     file: here.paths.clusterKeyFile,
     self: () => ({ memberId: here.self().memberId, name: here.self().name }),
-    members: () => here.observer.feed.get().members.map(({ id, name, role }) => ({ id, name, isVoter: role === 'voter' })),
+    members: () => here.observer.feed.get().members.map(({ id, name, role }) => ({ id, name, isVoter: role !== 'learner' })),
     use: here.setClusterKey,
     fetchKey: (keyId, signal) => fetchRotationKey(here, { kind: 'cluster-key', keyId }, signal),
     contexts,

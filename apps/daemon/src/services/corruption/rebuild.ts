@@ -40,7 +40,7 @@ export const createPeerRebuild =
   async ({ ticket }: RebuildRequest, peer: PeerIdentity): Promise<RebuildResponse> => {
     const { name } = self();
     const asking = observer.members().find((member) => member.name === peer.memberName);
-    if (asking?.role !== 'voter') throw new AppError('FORBIDDEN', { message: `${peer.memberName} is not a voter of this cluster` });
+    if (asking === undefined || asking.role === 'learner') throw new AppError('FORBIDDEN', { message: `${peer.memberName} is not a voter of this cluster` });
     if (corrupt.fence() === null)
       throw new AppError('CONFLICT', {
         message: `${name} is not fenced: its data are not touched`,

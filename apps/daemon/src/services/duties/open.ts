@@ -3,9 +3,11 @@
  *
  * Owns: the record of duties. Never: moves leadership itself (that is membership's), stops jobs (the queue looks at the mark), changes who votes.
  */
+import { isDeepStrictEqual } from 'node:util';
 import type { BeginMaintenanceInput, MemberOutput, SetMemberInput } from '@quorate/core/api/duties';
 import { type Duties, dutiesOf, withLeadership, withMaintenance } from '@quorate/core/cluster/duties';
 import type { Leadership, Member } from '@quorate/core/cluster/member';
+import { describeReplacing, withStandby } from '@quorate/core/cluster/standby';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EventType } from '@quorate/core/events/event';
 import { requireFeature } from '@quorate/core/versions/features';
@@ -42,9 +44,14 @@ export const openDutiesRoom = (here: DutiesHere, { handOver, isStopping, mayRest
       return told && { duties: told.duties, besides: [await events.toPut({ type: told.type, subject: member.name, detail: told.detail }, signal)] };
     }, signal);
     const after = dutiesOf(duties, member.name, clock.now());
-    audit.change({ target: member.name, before: { leadership: member.leadership, maintenance: member.maintenance }, after });
+    audit.change({
+      target: member.name,
+      before: { leadership: member.leadership, maintenance: member.maintenance, replacesAfterMs: member.replacesAfterMs },
+      after,
+    });
     onChange();
-    return { member: { ...member, ...after } };
+    const { replacesAfterMs: _before, ...rest } = member;
+    return { member: { ...rest, ...after } };
   };
 
   return {
@@ -54,13 +61,13 @@ export const openDutiesRoom = (here: DutiesHere, { handOver, isStopping, mayRest
     /** Starts what the leader does by itself. */
     steer: (): void => startSteering(here, { fitness, handOver }),
     /** Throws MEMBER_NOT_FOUND, MEMBER_NOT_READY, CONFLICT. */
-    setMember: async ({ id, leadership }: SetMemberInput, asked: AuditedChange): Promise<MemberOutput> => {
-      const member = requireAble(members(), id);
-      const detail = `it ${LEADERSHIP_WORDS[leadership]}; by ${asked.actor.name}`;
-      const decide = (before: Duties): Told | null =>
-        dutiesOf(before, member.name, 0).leadership === leadership
-          ? null
-          : { duties: withLeadership(before, { name: member.name, leadership, members: members() }), type: 'member.changed', detail };
+    setMember: async (input: SetMemberInput, asked: AuditedChange): Promise<MemberOutput> => {
+      const member = requireAble(members(), input.id);
+      const decide = (before: Duties): Told | null => {
+        const { duties, words } = withWish(before, input, { member, members: members() });
+        const isSame = isDeepStrictEqual(dutiesOf(before, member.name, 0), dutiesOf(duties, member.name, 0));
+        return isSame ? null : { duties, type: 'member.changed', detail: `it ${words}; by ${asked.actor.name}` };
+      };
       return change(member, decide, asked);
     },
     /** In the place of a mark that it has. Throws MEMBER_NOT_FOUND, MEMBER_NOT_READY, CONFLICT. */
@@ -88,4 +95,16 @@ const requireAble = (members: readonly Member[], id: string): Member => {
   if (member.role === 'learner') throw new AppError('MEMBER_NOT_READY', { message: `${member.name || id} is a learner: that is for voters` });
   requireFeature('duties', members);
   return member;
+};
+
+/** Throws INVALID_INPUT for what is not said of such a member, CONFLICT. */
+const withWish = (duties: Duties, { leadership, replacesAfter }: SetMemberInput, { member, members }: { member: Member; members: readonly Member[] }) => {
+  const { name, role } = member;
+  if (role === 'voter' && leadership !== undefined && replacesAfter === undefined)
+    return { duties: withLeadership(duties, { name, leadership, members }), words: LEADERSHIP_WORDS[leadership] };
+  if (role === 'standby' && replacesAfter !== undefined && leadership === undefined)
+    return { duties: withStandby(duties, name, { replacesAfterMs: replacesAfter }), words: describeReplacing(replacesAfter) };
+  throw new AppError('INVALID_INPUT', {
+    message: `${name} is a ${role}: say ${role === 'voter' ? 'whether it leads ("leadership")' : 'when it takes the place of a voter ("replacesAfter")'}, and nothing else`,
+  });
 };

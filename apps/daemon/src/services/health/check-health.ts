@@ -28,7 +28,8 @@ export const checkHealth = async (
   const status = await etcd.status({ signal, timeoutMs: READY_CHECK_MS }).catch(() => null);
   const no = (reason: string, part: Partial<Health> = {}): Health => ({ live: true, ready: false, reason, isLeader: false, hasQuorum: false, ...part });
   if (status === null) return no("this replica's etcd does not answer");
-  if (status.isLearner) return no('this replica is a learner: it still catches up', { hasQuorum: status.leaderId !== 0n });
+  if (status.isLearner && observer.feed.get().servedBy.role !== 'standby')
+    return no('this replica is a learner: it still catches up', { hasQuorum: status.leaderId !== 0n });
   if (status.leaderId === 0n) return no('there is no leader');
   const read = await stores.ca.get({ signal: AbortSignal.any([signal, AbortSignal.timeout(READY_CHECK_MS)]) }).then(
     () => null,

@@ -74,7 +74,7 @@ export const drawCluster = (facts: ClusterFacts): ClusterStatus => {
       generation: facts.generation,
       undoneJoins: facts.joins
         .filter(
-          (join) => join.phase === 'undone' && join.admittedAtMs !== null && !members.some(({ name, role }) => name === join.joiner.name && role === 'voter'),
+          (join) => join.phase === 'undone' && join.admittedAtMs !== null && !members.some(({ name, role }) => name === join.joiner.name && role !== 'learner'),
         )
         .map((join) => ({ name: join.joiner.name, reason: join.undoneReason ?? '', atMs: join.updatedAtMs })),
       etcdRestarting: facts.etcdRestarting,
@@ -160,7 +160,7 @@ const describeMember = (facts: ClusterFacts, member: CachedMember, context: Memb
 const phaseOf = (facts: ClusterFacts, member: CachedMember, context: { heard: Heard | null; isSelf: boolean; join: JoinProgress | null }): MemberPhase => {
   const { heard, isSelf, join } = context;
   const inContact = isSelf ? facts.etcd !== null : heard !== null && (heard.isFresh || facts.nowMs - heard.atMs < UNREACHABLE_MS);
-  if (member.role === 'voter') return inContact ? 'ready' : 'unreachable';
+  if (member.role !== 'learner') return inContact ? 'ready' : 'unreachable';
   if (join?.stallReason) return 'stalled';
   if (inContact) return 'catching-up';
   return heard === null ? 'unstarted' : 'stalled';
@@ -191,6 +191,7 @@ const describeJoin = (facts: ClusterFacts, join: JoinRecord, context: { leaderIn
       evictAfterMs: facts.evictAfterMs,
     }),
     tokenId: join.tokenId,
+    ...(join.standby ? { standby: true } : {}),
     ...(join.checks === undefined ? {} : { checks: join.checks }),
     startedAt: new Date(join.startedAtMs).toISOString(),
     updatedAt: new Date(join.updatedAtMs).toISOString(),

@@ -28,6 +28,8 @@ export type ObserverDeps = {
   readonly joins: Pick<JoinsStore, 'list'>;
   readonly replicas: Pick<ReplicasStore, 'list'>;
   readonly duties: Pick<DutiesStore, 'known'>;
+  /** Its member is a learner, and it reads as a voter does all the same. */
+  readonly isStandby?: () => boolean;
   readonly client: () => ReplicaClient;
   readonly clock: ClusterClock;
   readonly dataDir: string;
@@ -126,7 +128,7 @@ export const createObserver = (deps: ObserverDeps, remembered: readonly CachedMe
   const stored = createStored(deps);
   const readLists = async (signal: AbortSignal): Promise<void> => {
     if (etcd === null) return setMembers(listed);
-    if (etcd.isLearner) return readListsFromPeer(signal);
+    if (etcd.isLearner && !deps.isStandby?.()) return readListsFromPeer(signal);
     const [list, rows, records, given] = await stored(etcd, signal);
     duties = given.duties;
     joins = shownJoins(
@@ -275,7 +277,7 @@ const describeMember = (member: EtcdMember, { self, rows, joins }: KnownRows): C
     id,
     name: member.name || join?.name || '',
     peerUrls: [...member.peerUrls],
-    role: member.isLearner ? 'learner' : 'voter',
+    role: member.isStandby ? 'standby' : member.isLearner ? 'learner' : 'voter',
     replicaUrl: own?.replicaUrl ?? row?.replicaUrl ?? join?.replicaUrl ?? null,
     publicUrl: own?.publicUrl ?? row?.publicUrl ?? join?.publicUrl ?? null,
   };

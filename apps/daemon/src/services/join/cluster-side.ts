@@ -4,6 +4,8 @@
  * Owns: the join records and the token uses. Never: spends a token before every check passed, adds a learner without a record that says
  * so, holds a private key of a joiner. Every step may be repeated with the same join id; every replica can answer every step.
  */
+import type { Member } from '@quorate/core/cluster/member';
+import { whyNoStandby, whyNoStandbyWith } from '@quorate/core/cluster/standby';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
 import type { JoinRecord } from '@quorate/core/join/join-record';
@@ -30,6 +32,8 @@ export type ClusterSideDeps = {
   readonly failpoint: Failpoint;
   /** Says that a learner may have caught up, or that a join is done. */
   readonly wakeMembership: () => void;
+  /** As they were last seen, with their versions. */
+  readonly members?: () => readonly Member[];
 };
 
 /** What `undoJoin` needs: the membership loop calls it too. */
@@ -60,6 +64,7 @@ export const createClusterSide = (deps: ClusterSideDeps & { readonly runChecks: 
     const token = await proveToken({ store: deps.tokens, clock: deps.clock }, { plaintext: request.token, joinId: request.joiner.joinId }, signal);
     const stored = await ownRecord(deps, request.joiner, signal);
     await requireFreeUse(deps, { token: token.value, joiner: request.joiner }, signal);
+    if (!stored?.value.admittedAtMs) requireFitForStandbys(deps, token.value, request.joiner);
     const members = await deps.etcd.memberList({ signal });
     const queuePosition = await positionInQueue(deps, request.joiner, signal);
     const checks = await deps.runChecks(request, { members, queuePosition }, signal);
@@ -182,9 +187,18 @@ const spend = async (deps: ClusterSideDeps, input: SpendInput, signal: AbortSign
   const { stored, token, joiner, from } = input;
   const nowMs = deps.clock.now();
   await requireFreeUse(deps, { token: token.value, joiner }, signal);
+  requireFitForStandbys(deps, token.value, joiner);
   await requireUnique(deps, joiner, signal);
   await requireTurn(deps, stored, signal);
-  const record: JoinRecord = { ...stored.value, joiner, phase: 'checked', admittedAtMs: nowMs, progressedAtMs: nowMs, updatedAtMs: nowMs };
+  const record: JoinRecord = {
+    ...stored.value,
+    joiner,
+    phase: 'checked',
+    admittedAtMs: nowMs,
+    progressedAtMs: nowMs,
+    updatedAtMs: nowMs,
+    ...(token.value.standby ? { standby: true } : {}),
+  };
   const use = { joinId: joiner.joinId, memberName: joiner.name, atMs: nowMs, from };
   const admitted = await deps.joins.admit({ join: stored, record, token, tokenRow: { ...token.value, uses: [...token.value.uses, use] } }, { signal });
   if (!admitted) throw new AppError('JOIN_QUEUED', { message: 'another join was admitted in the same moment', data: { position: 2 } });
@@ -193,6 +207,14 @@ const spend = async (deps: ClusterSideDeps, input: SpendInput, signal: AbortSign
   const fresh = await deps.joins.get(joiner.joinId, { signal });
   if (!fresh) throw new AppError('JOIN_GONE', { message: 'the join was undone in the same moment' });
   return fresh;
+};
+
+/** Where there is a standby, or is to be one, all have to put up with more than one learner: the joiner too. */
+const requireFitForStandbys = (deps: ClusterSideDeps, { standby }: JoinTokenRow, { name, versions }: Joiner): void => {
+  const members = deps.members?.() ?? [];
+  if (!standby && !members.some(({ role }) => role === 'standby')) return;
+  const why = whyNoStandbyWith([{ name, etcdVersion: versions.etcd, quorateVersion: versions.quorate }]) ?? (standby ? whyNoStandby(members) : null);
+  if (why !== null) throw new AppError('JOIN_VERSION_INCOMPATIBLE', { message: why });
 };
 
 const requireUnique = async (deps: ClusterSideDeps, joiner: Joiner, signal: AbortSignal): Promise<void> => {
@@ -235,6 +257,9 @@ const addLearner = async (
   const present = members.find((member) => isMemberOf(record, member));
   if (record.memberId !== null && present) return { record, members };
   if (record.memberId !== null) throw await takeBackRemoved(deps, record, signal);
+  // etcd 3.5 refuses that itself. Of newer ones each would judge by its own limit, and during an upgrade they would disagree.
+  if (!present && members.some(({ isLearner, isStandby }) => isLearner && !isStandby))
+    throw new AppError('JOIN_QUEUED', { message: 'another learner is in the cluster' });
   const member = present ?? (await addMember(deps, record.joiner.peerUrl, signal));
   const added: JoinRecord = {
     ...record,

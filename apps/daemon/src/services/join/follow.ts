@@ -28,15 +28,18 @@ const CALL_TIMEOUT_MS = 3_000;
 const STATUS_TIMEOUT_MS = 300;
 
 /**
- * Reports until this replica is a voter. Throws JOIN_UNDONE when the cluster undid the join (evicted, removed by an operator), with the
+ * Reports until this replica is a voter or a standby, and resolves to which. Throws JOIN_UNDONE when the cluster undid the join (evicted, removed by an operator), with the
  * reason. Rejects with `signal.reason`.
  */
-export const followJoin = async (deps: FollowDeps, joinId: string, signal: AbortSignal): Promise<void> => {
+export const followJoin = async (deps: FollowDeps, joinId: string, signal: AbortSignal): Promise<'voter' | 'standby'> => {
   const { reach, show } = createProgressReport(deps);
   for (;;) {
     const own = await deps.etcd.status({ signal, timeoutMs: STATUS_TIMEOUT_MS }).catch(() => null);
     // Promoted while nobody could tell: its own etcd knows.
-    if (own !== null && !own.isLearner && own.leaderId !== 0n) return reach('promoted');
+    if (own !== null && !own.isLearner && own.leaderId !== 0n) {
+      reach('promoted');
+      return 'voter';
+    }
     const appliedIndex = own?.raftAppliedIndex ?? deps.process()?.appliedIndexSeen() ?? null;
     const report: ProgressRequest = {
       phase: appliedIndex === null ? 'started' : 'catching-up',
@@ -47,7 +50,7 @@ export const followJoin = async (deps: FollowDeps, joinId: string, signal: Abort
     if (answer?.phase === 'undone')
       throw new AppError('JOIN_UNDONE', { message: `the cluster undid this join: ${answer.undoneReason ?? 'no reason recorded'}` });
     if (answer !== null) show(answer);
-    if (answer?.phase === 'promoted') return;
+    if (answer?.phase === 'promoted') return answer.standby ? 'standby' : 'voter';
     await deps.clock.sleep(REPORT_EVERY_MS, signal);
   }
 };

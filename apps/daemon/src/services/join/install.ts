@@ -63,7 +63,7 @@ export const installAnswer = async (deps: InstallDeps, state: JoinerState): Prom
   const files = leafFiles(deps.paths.pkiDir);
   const leaves = { peer: answer.certificates.peerPem, replica: answer.certificates.replicaPem, server: answer.certificates.serverPem };
   for (const kind of ['peer', 'replica', 'server'] as const) {
-    // Behind the leaf the CA, so that whoever knows only its fingerprint can see it; etcd wants the leaf alone.
+    // Behind the leaf the CA, so that whoever knows only its fingerprint can see it; etcd needs no more than the issuer.
     const chain = kind === 'peer' ? leaves[kind] : `${leaves[kind].trimEnd()}\n${answer.caCertPem}`;
     await writeFileAtomic(await inDirectory(files[kind].certFile), chain);
     await writeFileAtomic(files[kind].keyFile, keyPem);

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { whyNoStandby } from '@quorate/core/cluster/standby';
 import type { RejoinTicket } from '@quorate/core/join/rejoin';
 import type { JoinPhase } from '@quorate/core/join/saga';
 import { QUORATE_VERSION } from '@quorate/core/version';
@@ -61,6 +62,7 @@ export const openJoinRoom = (here: JoinHere, given: Given) => {
     recordEvent: here.events.record,
     failpoint: here.failpoint,
     wakeMembership: given.wakeMembership,
+    members: () => observer.feed.get().members,
   };
   const joins = async (signal: AbortSignal) => (await stores.joins.list({ signal })).records.map(({ value }) => value);
   const versions = () => ({ quorate: QUORATE_VERSION, etcd: observer.etcdStatus()?.version ?? given.etcdVersion });
@@ -76,6 +78,7 @@ export const openJoinRoom = (here: JoinHere, given: Given) => {
     },
     clusterToken,
     replicaUrls,
+    whyNoStandby: () => whyNoStandby(observer.feed.get().members),
     handsOn: () => (given.canHandOn() ? createHash('sha256').update(ca().certPem).digest('hex') : null),
   });
   const reports: JoinReports = new Map();

@@ -86,7 +86,7 @@ export const createPullIn = (deps: PullInDeps): PullIn => {
       refuseOwnHost(deps, input);
       const host = await openRemoteHost({ url: input.url, credential: input.credential, caFingerprint: input.hostCaFingerprint }, signal);
       const note = `push to ${new URL(host.url).host}`.slice(0, NOTE_LENGTH);
-      const minted = await deps.tokens.create({ kind: 'cluster', ttl: TOKEN_TTL_MS, maxUses: 1, name: note }, change);
+      const minted = await deps.tokens.create({ kind: 'cluster', ttl: TOKEN_TTL_MS, maxUses: 1, name: note, standby: input.standby }, change);
       const tokenId = minted.token.id;
       change.audit.change({ target: host.url });
       const record = once.isRepeat ? await recordOf(deps, tokenId, signal) : null;

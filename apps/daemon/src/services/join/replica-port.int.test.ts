@@ -6,7 +6,7 @@ import { createClusterClock } from '../../kit/cluster-clock';
 import { silentLogger } from '../../kit/logger';
 import type { ClusterCa, PeerIdentity } from '../../pki/api';
 import { createClusterCa } from '../../pki/ca';
-import { identifyPeer, publicKeySha256 } from '../../pki/chain';
+import { chainIn, identifyPeer, publicKeySha256 } from '../../pki/chain';
 import { createCsr } from '../../pki/csr';
 import { generateKey } from '../../pki/keys';
 import { makeJoiner } from '../../store/testing/join-fixtures';
@@ -119,7 +119,7 @@ describe('the answer to commit', () => {
       ['replica', replicaPem],
       ['server', serverPem],
     ] as const)
-      expect(identifyPeer(new X509Certificate(pem), answer.caCertPem)).toEqual(peer({ kind }));
+      expect(identifyPeer(chainIn(pem), answer.caCertPem)).toEqual(peer({ kind }));
     expect(answer).toMatchObject({ clusterId: fullCa.clusterId, generation: 3, generationSinceMs: 1_000, caCertPem: fullCa.certPem, replicaUrls: URLS });
     expect(answer.memberId).toBe((await replica.record(joiner)).value.memberId);
     expect(answer.initialCluster).toBe(`test=${replica.server.flags.peerUrl},n1=${joiner.peerUrl}`);

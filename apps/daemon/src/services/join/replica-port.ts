@@ -27,7 +27,7 @@ import type { EtcdClient, EtcdMember } from '../../etcd/api';
 import type { ClusterClock } from '../../kit/cluster-clock';
 import type { ClusterCa, PeerIdentity } from '../../pki/api';
 import { readCsr } from '../../pki/csr';
-import { issueLeaf } from '../../pki/leaf';
+import { createIssuer } from '../../pki/leaf';
 import { leafHosts } from '../../pki/leaf-hosts';
 import { serialOf } from '../../pki/revocation-list';
 import { type ClusterChecksDeps, createClusterChecks } from './cluster-checks';
@@ -113,6 +113,7 @@ export const createReplicaPort = (deps: ReplicaPortDeps, checks: ClusterChecksDe
         etaSeconds: estimateEtaSeconds(report.samples, status.raftIndex),
         stallReason: null,
         undoneReason: record.undoneReason,
+        ...(record.standby ? { standby: true } : {}),
       };
     },
 
@@ -128,7 +129,8 @@ export const createReplicaPort = (deps: ReplicaPortDeps, checks: ClusterChecksDe
       if (keyPem === null) throw new AppError('CA_KEY_MISSING', { message: `${deps.self().name} does not hold the CA key itself` });
       const member = (await deps.etcd.memberList({ signal })).find((candidate) => candidate.name === peer.memberName);
       if (!member) throw new AppError('FORBIDDEN', { message: `${peer.memberName} is not a member of this cluster` });
-      if (member.isLearner) throw new AppError('CONFLICT', { message: `${peer.memberName} is not a voter yet; only voters hold CA key and cluster key` });
+      if (member.isLearner && !member.isStandby)
+        throw new AppError('CONFLICT', { message: `${peer.memberName} is not a voter yet; only voters hold CA key and cluster key` });
       deps.logger.info({ to: peer.memberName }, 'CA key and cluster key given to a voter');
       return { keyPem, clusterKey: deps.clusterKeyText() };
     },
@@ -202,10 +204,11 @@ const answerJoiner = async (
     ...others.flatMap((member) => member.peerUrls.map((url) => `${member.name || member.id.toString(16)}=${url}`)),
     `${joiner.name}=${joiner.peerUrl}`,
   ].join(',');
+  const issue = await createIssuer(ca, { memberName: joiner.name, nowMs: Date.now() });
   const certificates = {
-    peerPem: await issueLeaf(ca, { ...subject, kind: 'peer' }, publicKeyPem),
-    replicaPem: await issueLeaf(ca, { ...subject, kind: 'replica' }, publicKeyPem),
-    serverPem: await issueLeaf(ca, { ...subject, kind: 'server' }, publicKeyPem),
+    peerPem: await issue({ ...subject, kind: 'peer' }, publicKeyPem),
+    replicaPem: await issue({ ...subject, kind: 'replica' }, publicKeyPem),
+    serverPem: await issue({ ...subject, kind: 'server' }, publicKeyPem),
   };
   const answer = {
     clusterId: ca.clusterId,

@@ -24,12 +24,16 @@ type TokensDeps = {
   readonly replicaUrls: () => readonly string[];
   /** SHA-256, in hex, of the CA as this replica hands it out to hosts that install from it; null: they cannot. */
   readonly handsOn: () => string | null;
+  /** Why the cluster can have no further standby; null: it can. */
+  readonly whyNoStandby?: () => string | null;
 };
 
 const DEFAULT_CLUSTER_TOKEN = ConfigSchema.parse({}).etcd.cluster_token;
 
 export const createJoinTokens = (deps: TokensDeps) => ({
   create: async (input: CreateJoinTokenInput, { actor, once, audit, signal }: AuditedChange): Promise<CreateJoinTokenOutput> => {
+    const why = input.standby ? (deps.whyNoStandby?.() ?? null) : null;
+    if (why !== null) throw new AppError('CONFLICT', { message: why, hint: 'See "quorate cluster member list" and "quorate upgrade plan".' });
     const id = formatTokenId(once.seed('join token id').subarray(0, TOKEN_ID_BYTES));
     const plaintext = formatJoinToken({ id, secret: once.seed('join token secret').subarray(0, TOKEN_SECRET_BYTES) });
     const nowMs = deps.clock.now();
@@ -43,6 +47,7 @@ export const createJoinTokens = (deps: TokensDeps) => ({
       createdBy: actor.name,
       expiresAtMs: nowMs + (input.ttl ?? JOIN_TOKEN_TTL_MS.default),
       maxUses: input.maxUses ?? 1,
+      ...(input.standby ? { standby: true } : {}),
       revokedAtMs: null,
       uses: [],
     };
@@ -133,6 +138,7 @@ export const describeToken = (row: JoinTokenRow, nowMs: number): JoinToken => ({
   createdBy: row.createdBy,
   expiresAt: new Date(row.expiresAtMs).toISOString(),
   maxUses: row.maxUses,
+  ...(row.standby ? { standby: true } : {}),
   uses: row.uses.map((use) => ({ joinId: use.joinId, memberName: use.memberName, at: new Date(use.atMs).toISOString(), from: use.from })),
 });
 

@@ -31,7 +31,7 @@ export const decideAutoReclaim = (members: readonly Member[], quotaBytes: number
   if (!leads || !isNearlyFull) return null;
   const { voters, toleranceNow } = reportQuorum(members.map(toQuorumMember));
   if (voters > 1 && toleranceNow < 1) return null;
-  return members.filter(({ role, phase, name }) => role === 'voter' && phase === 'ready' && name !== '').map(({ name }) => name);
+  return members.filter(({ role, phase, name }) => role !== 'learner' && phase === 'ready' && name !== '').map(({ name }) => name);
 };
 
 /** One turn; the loop around it is main's. */

@@ -7,6 +7,7 @@ import { isAppError } from '@quorate/core/errors/app-error';
 import { type ErrorCode, isErrorCode } from '@quorate/core/errors/codes';
 import { quotaAtStart } from '@quorate/core/health/database-room';
 import { type DefragmentRequest, type DefragmentResponse, DefragmentResponseSchema } from '@quorate/core/join/wire';
+import type { CallOptions } from '../../etcd/api';
 import { requireVoter } from '../../etcd/require-voter';
 import type { EnqueueOne, Here } from '../../here';
 import { systemClock } from '../../kit/clock';
@@ -56,7 +57,11 @@ export const openMaintenanceRoom = (here: MaintenanceHere, given: Given) => {
   const { quota_backend_bytes: quotaBytes } = config.etcd;
   const logger = here.logger.child({ room: 'maintenance' });
   const members = () => observer.feed.get().members;
-  const own = createOwnDefragment({ etcd, clock, makeRoom: (bytes) => makeRoom(here, given, bytes) });
+  const own = createOwnDefragment({
+    etcd: { ...etcd, defragment: (call) => defragmentOwn(here, given, call) },
+    clock,
+    makeRoom: (bytes) => makeRoom(here, given, bytes),
+  });
   const defragment = (member: Member, at: AbortSignal): Promise<Defragmented> => {
     const run = randomHex(8);
     return untilDone(() => (member.isSelf ? own.ask(run, at) : askPeer(here, { member, run }, at)), at);
@@ -99,11 +104,20 @@ export const openMaintenanceRoom = (here: MaintenanceHere, given: Given) => {
 export type MaintenanceRoom = ReturnType<typeof openMaintenanceRoom>;
 
 /** What is in use is as large as the quota, and nothing is taken: etcd begins anew, with the room that it gets at a start (`quotaAtStart`). */
-const makeRoom = async ({ config, etcd, signal }: MaintenanceHere, { etcdProcess, renewEtcd }: Given, databaseBytes: number): Promise<void> => {
+const makeRoom = async (here: MaintenanceHere, given: Given, databaseBytes: number): Promise<void> => {
+  const { config, etcd, signal } = here;
   const { quota_backend_bytes: quotaBytes } = config.etcd;
   if (quotaAtStart(quotaBytes, databaseBytes) === quotaBytes || !(await etcd.alarms({ signal })).some(({ kind }) => kind === 'NOSPACE')) return;
+  await renewed(here, given, 'database-full');
+};
+
+/** The etcd of a standby refuses that while it serves, and does it when it starts. */
+const defragmentOwn = (here: MaintenanceHere, given: Given, call: CallOptions | undefined): Promise<void> =>
+  here.observer.feed.get().servedBy.role === 'standby' ? renewed(here, given, 'standby-defragments') : here.etcd.defragment(call);
+
+const renewed = async ({ etcd, signal }: MaintenanceHere, { etcdProcess, renewEtcd }: Given, why: EtcdEnding): Promise<void> => {
   const before = etcdProcess();
-  renewEtcd('database-full');
+  renewEtcd(why);
   const serves = async () => etcdProcess() !== before && (await etcd.status({ signal, timeoutMs: SERVES_MS }).catch(() => null)) !== null;
   while (!(await serves())) await systemClock.sleep(SERVES_EVERY_MS, signal);
 };

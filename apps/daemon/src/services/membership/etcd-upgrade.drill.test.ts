@@ -50,7 +50,7 @@ const exchange = async (member: TestMember, directory: string): Promise<void> =>
   await member.use(directory);
   const verdict = judgeEtcdChange({ servedBy: null, next: member.version(), data: await dataOf(member) });
   if (verdict.kind === 'refused') throw new Error(verdict.why);
-  await member.use(directory, verdict);
+  await member.use(directory);
   await member.start();
 };
 

@@ -98,7 +98,8 @@ const REPEATABLE: ReadonlySet<ErrorCode> = new Set<ErrorCode>(['NO_LEADER', 'TIM
 /** As this replica's own member knows it. */
 const presentLeader = async (deps: LeadershipDeps, signal: AbortSignal): Promise<{ leaderId: string; isSelf: boolean }> => {
   const status = await deps.etcd.status({ signal });
-  if (status.isLearner) throw new AppError('LEARNER_READ_ONLY', { message: 'a learner may not ask for another leader' });
+  if (status.isLearner && !deps.members().some(({ isSelf, role }) => isSelf && role === 'standby'))
+    throw new AppError('LEARNER_READ_ONLY', { message: 'a learner may not ask for another leader' });
   if (status.leaderId === 0n) throw new AppError('NO_LEADER', { message: 'there is no leader that could hand over' });
   return { leaderId: hex(status.leaderId), isSelf: status.leaderId === status.memberId };
 };

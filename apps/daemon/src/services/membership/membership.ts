@@ -8,7 +8,7 @@ import { type Change, type MembershipPolicy, type MembershipView, planMembership
 import { assertNever } from '@quorate/core/errors/assert-never';
 import type { RecordEvent } from '@quorate/core/events/event';
 import type { JoinRecord } from '@quorate/core/join/join-record';
-import { type JoinPhase, phasesPassed } from '@quorate/core/join/saga';
+import { isJoinLive, type JoinPhase, phasesPassed } from '@quorate/core/join/saga';
 import type { EtcdClient } from '../../etcd/api';
 import type { Failpoint } from '../../kit/failpoint';
 import type { Logger } from '../../kit/logger';
@@ -25,6 +25,8 @@ export type MembershipDeps = ObserveDeps & {
   readonly policy: MembershipPolicy;
   /** From the join room: removes the learner, gives the token use back. */
   readonly undoJoin: (join: { joinId: string; reason: string }, signal: AbortSignal) => Promise<JoinPhase>;
+  /** Notes that this learner is kept, and tells of it. */
+  readonly keep?: (standby: { readonly name: string; readonly memberId: string }, signal: AbortSignal) => Promise<void>;
   /** Says that members changed, so that the picture of the cluster is taken anew. */
   readonly onChange: () => void;
 };
@@ -72,8 +74,16 @@ const applyChange = async (deps: MembershipDeps, change: Change, signal: AbortSi
   }
 };
 
-/** Promotes, and finishes the join. False when etcd says that the learner is not in sync. */
+/** Promotes, or keeps one that is to stand by, and finishes the join. False when etcd says that the learner is not in sync. */
 export const applyPromotion = async (deps: MembershipDeps, change: Extract<Change, { kind: 'promote' }>, signal: AbortSignal): Promise<boolean> => {
+  const wish = change.joinId === null ? null : await deps.joins.get(change.joinId, { signal });
+  if (wish?.value.standby) {
+    // Only its own report shows that it has the data: etcd is not asked.
+    if (change.lag === null || wish.value.phase === 'undone') return false;
+    await deps.keep?.({ name: wish.value.joiner.name, memberId: change.memberId }, signal);
+    if (isJoinLive(wish.value.phase)) await finishPromoted(deps, wish, signal);
+    return true;
+  }
   const promoted = await deps.etcd.memberPromote(BigInt(`0x${change.memberId}`), { signal, timeoutMs: PROMOTE_TIMEOUT_MS });
   if (!promoted) return false;
   deps.failpoint('admit:promote-sent');
@@ -95,6 +105,6 @@ const finishPromoted = async (deps: MembershipDeps, join: Stored<JoinRecord>, si
   for (const passed of phasesPassed(join.value.phase, 'catching-up')) deps.failpoint(`admit:${passed}`);
   if (!(await deps.joins.finish({ join, record }, { signal }))) return;
   deps.failpoint('admit:promoted');
-  deps.recordEvent({ type: 'member.promoted', subject: record.joiner.name, detail: `member ${record.memberId ?? ''} is a voter` });
+  if (!record.standby) deps.recordEvent({ type: 'member.promoted', subject: record.joiner.name, detail: `member ${record.memberId ?? ''} is a voter` });
   deps.onChange();
 };

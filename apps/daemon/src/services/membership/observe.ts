@@ -24,13 +24,15 @@ export type ObserveDeps = {
 export type Observation = {
   readonly view: MembershipView;
   readonly joins: readonly Stored<JoinRecord>[];
-  /** Live joins whose member is a voter already: only their record has to be finished. */
+  /** Live joins whose member is a voter or a standby already: only their record has to be finished. */
   readonly settled: readonly Stored<JoinRecord>[];
 };
 
 /** Reads the cluster as it is: members, joins, indexes. Changes nothing. Linearizable: throws without quorum. */
 export const observeMembership = async (deps: ObserveDeps, signal: AbortSignal): Promise<Observation> => {
-  const [members, { records }, status] = await Promise.all([deps.etcd.memberList({ signal }), deps.joins.list({ signal }), deps.etcd.status({ signal })]);
+  const [members, status] = await Promise.all([deps.etcd.memberList({ signal }), deps.etcd.status({ signal })]);
+  // Afterwards: a learner whose join is not seen would be promoted, also one that is to stand by.
+  const { records } = await deps.joins.list({ signal });
   const idOf = (member: EtcdMember) => member.id.toString(16);
   const admitted = records.filter(({ value }) => value.admittedAtMs !== null && isJoinLive(value.phase));
   const memberOf = (record: JoinRecord) => members.find((member) => idOf(member) === record.memberId);
@@ -42,15 +44,15 @@ export const observeMembership = async (deps: ObserveDeps, signal: AbortSignal):
     members: members.map((member) => ({
       id: idOf(member),
       name: member.name,
-      role: member.isLearner ? 'learner' : 'voter',
+      role: member.isStandby ? 'standby' : member.isLearner ? 'learner' : 'voter',
       up: member.id === status.memberId || (deps.contactOf(idOf(member))?.isUp ?? false),
     })),
-    learners: members.filter((member) => member.isLearner).map((member) => describeLearner(deps, member, { records })),
+    learners: members.filter((member) => member.isLearner && !member.isStandby).map((member) => describeLearner(deps, member, { records })),
     orphanedJoins: admitted
       .filter(({ value }) => !memberOf(value))
       .map(({ value }) => ({ joinId: value.id, admittedAtMs: value.admittedAtMs ?? nowMs, memberId: value.memberId })),
   };
-  return { view, joins: records, settled: admitted.filter(({ value }) => memberOf(value)?.isLearner === false) };
+  return { view, joins: records, settled: admitted.filter(({ value }) => memberOf(value)?.isLearner === false || memberOf(value)?.isStandby) };
 };
 
 /** The leader's applied index: read from the leader where it is this member, else what it last told; this member's own is a lower bound. */

@@ -16,11 +16,13 @@ import { promoteMember } from './promote';
 import { createRejoins, type Rejoins } from './rejoins';
 import { previewMemberRemoval, removeMember } from './removal';
 import { settleRemovals } from './settle-removals';
+import { createStandbys, keepStandby, type StandbysHere } from './standbys';
 
 /** The successor copies what it lacks and wins the vote within milliseconds; the leader itself gives up after three seconds. */
 const HAND_OVER_MS = 5_000;
 
-type MembershipHere = Pick<Here, 'client' | 'clock' | 'config' | 'etcd' | 'events' | 'failpoint' | 'logger' | 'observer' | 'replicaUrls' | 'signal' | 'stores'>;
+type MembershipHere = StandbysHere &
+  Pick<Here, 'client' | 'clock' | 'config' | 'etcd' | 'events' | 'failpoint' | 'logger' | 'observer' | 'replicaUrls' | 'signal' | 'stores'>;
 
 type Given = Pick<MembershipDeps, 'onChange' | 'reportOf' | 'undoJoin'> & {
   /** Work that only one replica may do, as known now. */
@@ -63,21 +65,28 @@ export const openMembershipRoom = (here: MembershipHere, given: Given) => {
   /** A learner's join is undone with it; a leader hands over first. Throws as `removeMember` in `removal.ts` does. */
   const remove = (input: { readonly id: string; readonly force: boolean }, by: By, signal: AbortSignal) =>
     removeMember(removal, { ...input, by: by.name }, signal);
+  const standbys = createStandbys(here, { remove, onChange });
   return {
+    demoteMember: standbys.demote,
+    tunnelFor: standbys.tunnelFor,
     previewRemoval: (id: string): RemovalPreview => previewMemberRemoval(members(), id, given.boundWork()),
     removeMember: remove,
     /** Who leads and who could; `to` null: the best successor. */
     previewLeadership: (to: string | null): LeadershipPreview => previewLeadership(members(), to),
     transferLeadership: ({ to }: { readonly to?: string | undefined }, by: By, signal: AbortSignal): Promise<TransferLeadershipOutput> =>
       transferLeadership(leadership, { to: to ?? null, reason: `by ${by.name}` }, signal),
-    promoteMember: (input: { readonly id: string }, _by: By, signal: AbortSignal): Promise<PromoteMemberOutput> =>
-      promoteMember({ ...round, members }, input, signal),
+    promoteMember: (input: { readonly id: string }, by: By, signal: AbortSignal): Promise<PromoteMemberOutput> => {
+      const standby = members().find(({ id, role }) => id === input.id && role === 'standby');
+      return standby ? standbys.promote(standby, by, signal) : promoteMember({ ...round, members }, input, signal);
+    },
     /** Replicas that ask to come back. */
     rejoins: openRejoins(here, { createToken: given.createToken, removeMember: (id, signal) => remove({ id, force: true }, POLICY, signal) }),
-    /** One turn of the loop; a learner leaves it to the voters. */
+    /** One turn of the loop; a standby leaves it to the voters. */
     turn: async (signal: AbortSignal): Promise<void> => {
+      if (observer.etcdStatus()?.isLearner) return;
       await settleRemovals(removal, signal);
       await runMembershipRound(round, signal);
+      await standbys.turn(signal);
     },
     /** From this member, while it leads. */
     handOverHere: (request: HandOverRequest, signal: AbortSignal): Promise<HandOverResponse> => handOverHere(leadership, request, signal),
@@ -124,6 +133,7 @@ const roundDeps = (here: MembershipHere, { onChange, reportOf, undoJoin }: Given
     failpoint: here.failpoint,
     policy: { maxLagEntries: config.membership.promote_max_lag, evictAfterMs: config.membership.evict_after },
     undoJoin,
+    keep: (standby, signal) => keepStandby(here, standby, signal),
     onChange,
     contactOf: (memberId) => {
       const heard = observer.heard(memberId);
@@ -157,10 +167,11 @@ const openRejoins = (here: MembershipHere, { createToken, removeMember }: Rejoin
     events: async (subject, signal) => (await here.events.list({ limit: EVENTS, ...(subject === null ? {} : { subject }) }, signal)).events,
     isInContact: (memberId) => here.observer.heard(memberId)?.isFresh ?? false,
     removeMember: async (id, signal) => void (await removeMember(id, signal)),
-    makeTicket: async (name, signal): Promise<RejoinTicket> => {
+    standbyOf: async (name, signal) => (await here.stores.duties.known(signal)).duties.standbys?.find((one) => one.name === name) ?? null,
+    makeTicket: async ({ name, standby }, signal): Promise<RejoinTicket> => {
       const once = { seed: () => randomBytes(32), isRepeat: false };
       const change = { actor: POLICY, once, audit: { change: () => undefined }, signal };
-      const made = await createToken({ kind: 'cluster', name: `${name} rejoins`.slice(0, 63), ttl: TOKEN_TTL_MS }, change);
+      const made = await createToken({ kind: 'cluster', name: `${name} rejoins`.slice(0, 63), ttl: TOKEN_TTL_MS, standby }, change);
       return { token: made.plaintext, tokenId: made.token.id, cpUrls: [...here.replicaUrls()], caFingerprint: made.caFingerprint };
     },
   });

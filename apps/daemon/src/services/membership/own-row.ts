@@ -5,8 +5,12 @@ import { ownSerials } from '../../pki/revocation-list';
 
 type RowHere = Pick<Here, 'clock' | 'generation' | 'self' | 'stores'> & { readonly pkiDir: string };
 
+/** Those of the months before still hold, for the same keys. */
+const KEPT_SERIALS = 24;
+
 export const writeOwnRow = async (here: RowHere, etcdVersion: string, signal: AbortSignal): Promise<void> => {
   const { memberId, name, replicaUrl, publicUrl } = here.self();
+  const before = (await here.stores.replicas.list({ serializable: true, signal })).find((one) => one.memberId === memberId)?.certificates ?? [];
   const row = {
     v: 1 as const,
     memberId,
@@ -15,7 +19,7 @@ export const writeOwnRow = async (here: RowHere, etcdVersion: string, signal: Ab
     publicUrl,
     quorateVersion: QUORATE_VERSION,
     etcdVersion,
-    certificates: await ownSerials(here.pkiDir),
+    certificates: [...new Set([...(await ownSerials(here.pkiDir)), ...before])].slice(0, KEPT_SERIALS),
   };
   await here.stores.replicas.save({ ...row, generation: here.generation, updatedAtMs: here.clock.now() }, { signal });
 };

@@ -15,7 +15,7 @@ export const promoteMember = async (
   input: { readonly id: string },
   signal: AbortSignal,
 ): Promise<PromoteMemberOutput> => {
-  const { view } = await observeMembership(deps, signal);
+  const { view, joins } = await observeMembership(deps, signal);
   const member = view.members.find((candidate) => candidate.id === input.id);
   if (!member) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the id ${input.id}`, data: { id: input.id } });
   const shown = deps.members().map(toQuorumMember);
@@ -26,6 +26,8 @@ export const promoteMember = async (
   if (member.role === 'voter') return { promotedId: input.id, name, wasVoter: true, before, after };
   const gate = planPromotion(view, deps.policy, input.id);
   if (!gate.ok) throw notReady(input.id, name, gate.reason);
+  if (joins.some(({ value }) => value.id === gate.change.joinId && value.standby))
+    throw notReady(input.id, name, 'it joins as a standby: promote it when it is one');
   if (!(await applyPromotion(deps, gate.change, signal))) throw notReady(input.id, name, 'etcd says it is not in sync with the leader yet');
   return { promotedId: input.id, name, wasVoter: false, before, after };
 };

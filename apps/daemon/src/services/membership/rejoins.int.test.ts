@@ -40,7 +40,7 @@ const rejoins = (part: Partial<RejoinsDeps> = {}) =>
     events: async (subject) => events.filter((event) => subject === null || event.subject === subject),
     isInContact: () => false,
     removeMember: async () => undefined,
-    makeTicket: async (who) => {
+    makeTicket: async ({ name: who }) => {
       tickets.push(who);
       return ticket;
     },

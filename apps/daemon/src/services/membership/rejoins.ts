@@ -3,6 +3,7 @@
  * gets a join token, nothing else: the join itself, with its checks and as a learner, is that of any host.
  */
 import type { Rejoin } from '@quorate/core/api/rejoins';
+import type { Standby } from '@quorate/core/cluster/duties';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { decideRejoin, type RejoinAnswer, type RejoinPolicy, type RejoinRequest, type RejoinRow, type RejoinTicket } from '@quorate/core/join/rejoin';
@@ -20,7 +21,9 @@ export type RejoinsDeps = {
   readonly policy: RejoinPolicy;
   /** The newest events, about one subject or all. */
   readonly events: (subject: string | null, signal: AbortSignal) => Promise<readonly QuorateEvent[]>;
-  readonly makeTicket: (name: string, signal: AbortSignal) => Promise<RejoinTicket>;
+  /** What the duties say of one that stands by, or is to; null: nothing. */
+  readonly standbyOf?: (name: string, signal: AbortSignal) => Promise<Standby | null>;
+  readonly makeTicket: (wish: { readonly name: string; readonly standby: boolean }, signal: AbortSignal) => Promise<RejoinTicket>;
   readonly isInContact: (memberId: string) => boolean;
   readonly removeMember: (memberId: string, signal: AbortSignal) => Promise<void>;
 };
@@ -32,14 +35,15 @@ export const createRejoins = (deps: RejoinsDeps) => {
   const { store, clock, logger } = deps;
   return {
     /** Asked by the replica itself, again and again while it waits. Throws what etcd refuses with. */
-    ask: async ({ reason }: RejoinRequest, peer: PeerIdentity, signal: AbortSignal): Promise<RejoinAnswer> => {
+    ask: async ({ reason, standby }: RejoinRequest, peer: PeerIdentity, signal: AbortSignal): Promise<RejoinAnswer> => {
       const { memberName: name, generation, publicKeySha256 } = peer;
       const row = await store.get(name, { signal });
       const found = (await deps.etcd.memberList({ signal })).find((member) => member.name === name);
       const memberId = found?.id.toString(16) ?? null;
       const leftAtMs = reason === 'damaged' && memberId !== null ? clock.now() : await leftAt(deps, { name, reason }, signal);
       const member = memberId === null ? 'none' : deps.isInContact(memberId) ? 'in-contact' : found?.isLearner ? 'learner' : 'away';
-      const decision = decideRejoin({ policy: deps.policy, reason, nowMs: clock.now(), leftAtMs, member, row, publicKeySha256 });
+      const { demotedAtMs, standsBy } = await standingOf(deps, { name, reason, standby }, signal);
+      const decision = decideRejoin({ policy: deps.policy, reason, nowMs: clock.now(), leftAtMs, demotedAtMs, member, row, publicKeySha256 });
       if (decision.kind === 'refuse') return { verdict: 'refused', why: decision.why };
       if (decision.kind === 'wait') {
         const asked: RejoinRow = { v: 1, name, reason, generation, publicKeySha256, state: 'waiting', askedAtMs: clock.now(), by: null };
@@ -51,7 +55,7 @@ export const createRejoins = (deps: RejoinsDeps) => {
         return { verdict: 'waiting' };
       }
       if (memberId !== null) await deps.removeMember(memberId, signal);
-      const ticket = await deps.makeTicket(name, signal);
+      const ticket = await deps.makeTicket({ name, standby: standsBy }, signal);
       logger.info({ name, reason, by: row?.by ?? 'membership.rejoin' }, 'replica may join again');
       return { verdict: 'admitted', ticket };
     },
@@ -72,6 +76,11 @@ export const createRejoins = (deps: RejoinsDeps) => {
   };
 };
 export type Rejoins = ReturnType<typeof createRejoins>;
+
+const standingOf = async ({ standbyOf }: RejoinsDeps, { name, reason, standby }: RejoinRequest & { readonly name: string }, signal: AbortSignal) => {
+  const noted = (await standbyOf?.(name, signal)) ?? null;
+  return { demotedAtMs: reason === 'removed' ? (noted?.demotedAtMs ?? null) : null, standsBy: standby === true || noted !== null };
+};
 
 const describe = ({ name, reason, generation, state, askedAtMs, by }: RejoinRow): Rejoin => ({
   name,

@@ -34,7 +34,7 @@ const CHANGE_TIMEOUT_MS = 2_000;
 
 /** What removing the member would leave, work that only it may do among it; nothing is changed. Throws MEMBER_NOT_FOUND. */
 export const previewMemberRemoval = (members: readonly Member[], id: string, boundWork: readonly BoundWork[] = []): RemovalPreview => {
-  const preview = previewRemoval(members.map(toQuorumMember), id);
+  const { reasons: _, ...preview } = previewRemoval(members.map(toQuorumMember), id);
   const member = members.find((candidate) => candidate.id === id);
   if (!member) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the id ${id}`, data: { id } });
   const work = boundWork.find(({ replica }) => replica === member.name);

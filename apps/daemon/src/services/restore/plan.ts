@@ -173,6 +173,8 @@ type One = { readonly member: Member; readonly own: RestoreReadiness; readonly s
 
 const checkMember = async (deps: PlanDeps, { member, own, sizeBytes }: One, signal: AbortSignal): Promise<RestoreCheck[]> => {
   const { name, role, replicaUrl } = member;
+  // It takes no part: it finds the cluster in a later generation, and asks to be let in again.
+  if (role === 'standby') return name === deps.selfName ? [wrong(name, 'is a standby', 'Ask a voter for the restore.')] : [];
   if (role !== 'voter') return [wrong(name, 'is a learner', 'Wait until it is a voter, or remove it.')];
   if (name === deps.selfName) return judgeReplica(own, { own, sizeBytes });
   if (replicaUrl === null) return [wrong(name, 'its replica listener is not known', `Start ${name}: every voter has to take part.`)];

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createClusterCa } from '../../pki/ca';
 import { writeClusterCa } from '../../pki/ca-files';
-import { identifyPeer } from '../../pki/chain';
+import { chainIn, identifyPeer } from '../../pki/chain';
 import { readIdentity, writeIdentity } from './identity';
 import { type MemberSettings, type PreparedMember, prepareMember } from './prepare-member';
 import type { ReplicaUrls } from './urls';
@@ -52,13 +52,13 @@ const settings = (part: Partial<MemberSettings> = {}): MemberSettings => ({
 });
 const first = (part: Partial<MemberSettings> = {}) => prepareMember(settings(part), { kind: 'new-single' }, null);
 const again = (part: Partial<MemberSettings> = {}) => prepareMember(settings(part), { kind: 'resume', modeIgnored: false }, null);
+const chain = async ({ pkiDir }: { readonly pkiDir: string }) => chainIn(await readFile(join(pkiDir, 'peer.crt'), 'utf8'));
 const certificate = async (prepared: PreparedMember, name: string) => new X509Certificate(await readFile(join(prepared.pkiDir, name)));
 
 describe('a new cluster of one', () => {
   it('gets a CA, certificates for every address, and an identity, all on disk before etcd runs', async () => {
     const prepared = await first();
-    const peer = await certificate(prepared, 'peer.crt');
-    expect(identifyPeer(peer, prepared.ca.certPem)).toMatchObject({ kind: 'peer', memberName: 'n1', generation: 1 });
+    expect(identifyPeer(await chain(prepared), prepared.ca.certPem)).toMatchObject({ kind: 'peer', memberName: 'n1', generation: 1 });
     expect((await certificate(prepared, 'server.crt')).checkHost('replica.example')).toBeDefined();
     expect(await readIdentity(dataDir)).toEqual({
       v: 1,
@@ -108,7 +108,7 @@ describe('a member with data', () => {
     const prepared = await again();
     expect(prepared.identity).toMatchObject({ generation: 4, joinId: 'a'.repeat(32), hasServed: true });
     expect(prepared.flags.peer.allowedCn).toBe(`quorate-${prepared.ca.clusterId}-g4`);
-    expect(identifyPeer(await certificate(prepared, 'peer.crt'), prepared.ca.certPem)).toMatchObject({ generation: 4 });
+    expect(identifyPeer(await chain(prepared), prepared.ca.certPem)).toMatchObject({ generation: 4 });
   });
 
   it('never makes another CA: without the old one it does not start', async () => {

@@ -212,7 +212,7 @@ const toUpgrading = (here: UpgradeHere, member: Member, own: Pick<Own, 'now'> & 
           restarts: now?.restarts ?? 'person',
           failed: now?.failed ?? null,
         };
-  return { id, name, isVoter: role === 'voter', isReady, isLeader, lagEntries, programs };
+  return { id, name, isVoter: role === 'voter', isStandby: role === 'standby', isReady, isLeader, lagEntries, programs };
 };
 
 type Following = Own & Pick<UpgradeDeps, 'logger'> & Pick<UpgradeRoom, 'lead'> & { readonly status: (signal: AbortSignal) => Promise<UpgradeOutput> };

@@ -1,6 +1,7 @@
 /** What an upgrade would do, and what stands against it: everything that can be known before anything changes. */
 import type { UpgradePlan, UpgradeWish } from '@quorate/core/api/upgrade';
 import type { Programs } from '@quorate/core/cluster/programs';
+import { whyNoStandbyWith } from '@quorate/core/cluster/standby';
 import { type Gate, goalOf, inOrder, judgeGates, redOf, type UpgradeRound, type UpgradeView } from '@quorate/core/cluster/upgrade';
 import { planRounds } from '@quorate/core/cluster/upgrade-rounds';
 import type { Clock } from '../../kit/clock';
@@ -28,7 +29,11 @@ export const planForUpgrade = async (deps: PlanDeps, wish: UpgradeWish, signal: 
     etcd: { running: etcd.running, found: etcd.found.flatMap(({ version }) => version ?? []) },
   }));
   const { rounds, missing } = planRounds(offers, { isDowngrade: wish.downgrade });
-  const gates = [...judgeGates(view), tellGate(told), ...(wish.snapshot ? [await snapshotGate(deps, signal)] : [])];
+  const gates = [
+    ...judgeGates(view).map((gate) => (gate.gate === 'members' && standbyGate(view, rounds)) || gate),
+    tellGate(told),
+    ...(wish.snapshot ? [await snapshotGate(deps, signal)] : []),
+  ];
   return {
     replicas: told.map(({ member: { id, name, isLeader }, programs }) => ({ memberId: id, name, isLeader, programs: programs && withoutName(programs) })),
     rounds: [...rounds],
@@ -71,4 +76,16 @@ const notesOn = (programs: readonly Programs[], rounds: readonly UpgradeRound[])
     etcd.found.flatMap(({ from, file, problem }) => (from === 'named' && problem !== null ? [`${name}: ${file} is left aside: ${problem}.`] : [])),
   );
   return [...byHand.map(({ name }) => `${name}: nobody starts quorated again when it ends. When it is its turn, restart it there.`), ...refused];
+};
+
+/** Null: no standby is in the way of these rounds. */
+const standbyGate = ({ members }: Pick<UpgradeView, 'members'>, rounds: readonly UpgradeRound[]): Gate | null => {
+  const name = 'the cluster afterwards';
+  const goals = rounds.map(({ program, version }) => ({
+    name,
+    etcdVersion: program === 'etcd' ? version : null,
+    quorateVersion: program === 'etcd' ? null : version,
+  }));
+  const why = members.some(({ isStandby }) => isStandby) ? whyNoStandbyWith(goals) : null;
+  return why === null ? null : { gate: 'members', outcome: 'red', detail: `${why} Promote or remove them first` };
 };

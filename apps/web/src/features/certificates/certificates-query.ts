@@ -1,7 +1,7 @@
 import { queryOptions } from '@tanstack/react-query';
 import type { ApiClient } from '../../lib/api-context';
 
-/** Certificates change once a year; a replica that did not answer may be back. */
+/** Certificates change once a month; a replica that did not answer may be back. */
 const POLL_MS = 60_000;
 
 export const certificatesQuery = (api: ApiClient) =>

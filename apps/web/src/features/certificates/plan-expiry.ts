@@ -13,13 +13,14 @@ const HOUR_MS = 60 * MINUTE_MS;
 const DAY_MS = 24 * HOUR_MS;
 /** To give every replica another CA is a planned piece of work. */
 const CA_WARN_MS = 365 * DAY_MS;
-/** A certificate lives for a year; a little more is drawn. */
+/** A certificate lives for a year at most; a little more is drawn. */
 const HORIZON_MS = 400 * DAY_MS;
 
 export type UseWords = { readonly name: string; readonly purpose: string };
 
 export const useWords = {
-  'cluster-ca': { name: 'Cluster CA', purpose: 'Signs the certificates of all replicas; clients pin its fingerprint.' },
+  'cluster-ca': { name: 'Cluster CA', purpose: 'Stands above the certificates of all replicas; clients pin its fingerprint.' },
+  'issuing-ca': { name: 'Issuing CA', purpose: 'Has signed the certificates of this replica. Replaced each month; nobody needs to know it.' },
   peer: { name: 'Peer', purpose: 'Raft: etcd of this replica to etcd of the others.' },
   replica: { name: 'Replica', purpose: 'This replica as a caller of the others.' },
   server: { name: 'Server', purpose: 'The replica listener, and the public one unless it has its own.' },

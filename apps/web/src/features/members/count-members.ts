@@ -3,9 +3,8 @@ import { formatPlural } from '../../lib/format';
 
 /** "3 voters, 1 learner". */
 export const countMembers = (members: readonly Member[]): string => {
-  const learners = members.filter((member) => member.role === 'learner').length;
-  const voters = formatPlural(members.length - learners, 'voter');
-  return learners === 0 ? voters : `${voters}, ${formatPlural(learners, 'learner')}`;
+  const counted = (['voter', 'standby', 'learner'] as const).map((role) => ({ role, count: members.filter((member) => member.role === role).length }));
+  return counted.flatMap(({ role, count }) => (count === 0 && role !== 'voter' ? [] : [formatPlural(count, role)])).join(', ');
 };
 
 /**

@@ -23,6 +23,7 @@ import { TextField } from '../../ui/text-field';
 import type { MemberDialogProps } from './member-dialog-props';
 import { safetyQuery } from './member-queries';
 import { Consequences, QuorumChange } from './quorum-change';
+import { ReplacingDialog } from './standby-dialogs';
 
 const roles = {
   any: { label: 'Voter', is: 'leads when it is elected' },
@@ -30,7 +31,9 @@ const roles = {
   never: { label: 'Witness', is: 'votes, and hands leadership on within a second when it is elected' },
 } as const satisfies Record<Leadership, { readonly label: string; readonly is: string }>;
 
-export const RoleDialog = ({ member: { id, name, leadership: before }, refusal, onClose, onDone }: MemberDialogProps) => {
+export const RoleDialog = (props: MemberDialogProps) => (props.member.role === 'standby' ? <ReplacingDialog {...props} /> : <LeadingDialog {...props} />);
+
+const LeadingDialog = ({ member: { id, name, leadership: before }, refusal, onClose, onDone }: MemberDialogProps) => {
   const api = useApi();
   const { members } = useFrame().status;
   const [leadership, setLeadership] = useState(before);

@@ -7,7 +7,7 @@ const learner = memberOf('r4', { role: 'learner', phase: 'catching-up' });
 const members = [leader, second, third, learner];
 
 describe('offersOf', () => {
-  it('offers a voter leadership and removal, and says why it cannot be demoted and what to do instead', () => {
+  it('offers a voter leadership, and warns of its removal and its demotion', () => {
     const offers = offersOf(members, second, null);
     expect(offers.map(({ action, disabledReason }) => [action, disabledReason === null])).toEqual([
       ['transfer', true],
@@ -15,9 +15,9 @@ describe('offersOf', () => {
       ['restart', true],
       ['set', true],
       ['remove', true],
-      ['demote', false],
+      ['demote', true],
     ]);
-    expect(offers[5]?.instead).toMatch(/join again/);
+    expect(offers[5]?.warning).toMatch(/survive none/);
     expect(offers[4]?.warning).toMatch(/survives 1 failure now/);
   });
 

@@ -29,11 +29,16 @@ export type MemberOffer = {
   readonly warning: string | null;
 };
 
+const OFFERED: Record<Member['role'], readonly MemberAction[]> = {
+  voter: ['transfer', 'drain', 'restart', 'set', 'remove', 'demote'],
+  standby: ['promote', 'drain', 'restart', 'set', 'remove'],
+  learner: ['promote', 'evict'],
+};
+
 /** Every action that makes sense for the role of the member, the allowed ones with their warning, the others with their reason. */
 export const offersOf = (members: readonly Member[], member: Member, refusal: string | null): MemberOffer[] => {
   const table = memberActions(members, member);
-  const actions: readonly MemberAction[] = member.role === 'learner' ? ['promote', 'evict'] : ['transfer', 'drain', 'restart', 'set', 'remove', 'demote'];
-  return actions.map((action) => {
+  return OFFERED[member.role].map((action) => {
     const permission = table[action];
     if (!permission.allowed) return { action, disabledReason: permission.reason, instead: permission.instead, warning: null };
     return { action, disabledReason: refusal, instead: null, warning: permission.needsForce ? permission.reason : null };

@@ -60,11 +60,11 @@ export const OfferList = ({ offers, label, onAct }: OfferListProps) => (
 
 const actionMeaning = {
   transfer: 'Hands leadership to it. Writes wait for some milliseconds; none fails.',
-  set: 'Makes it the preferred leader, or a witness that votes and never leads.',
+  set: 'Makes it the preferred leader, or a witness that votes and never leads; of a standby: says whether it replaces a lost voter.',
   drain: 'Puts it under maintenance, or ends that: no leadership, no jobs, no warnings.',
   restart: 'Stops its etcd and its listeners and starts them anew, if the others can do without it.',
   promote: 'Gives it a vote now, if it has caught up.',
   evict: 'Takes it out of the cluster and undoes its join.',
   remove: 'Takes it out of the cluster. It must join anew to come back.',
-  demote: '',
+  demote: 'Takes its vote. It comes back by itself as a standby, with all data.',
 } as const satisfies Record<MemberOffer['action'], string>;

@@ -9,14 +9,16 @@ const promote = createLazyDialog<MemberDialogProps>(() => import('./promote-dial
 const set = createLazyDialog<MemberDialogProps>(() => import('./duty-dialogs').then((file) => file.RoleDialog));
 const drain = createLazyDialog<MemberDialogProps>(() => import('./duty-dialogs').then((file) => file.DrainDialog));
 const restart = createLazyDialog<MemberDialogProps>(() => import('./duty-dialogs').then((file) => file.RestartDialog));
+const demote = createLazyDialog<MemberDialogProps>(() => import('./standby-dialogs').then((file) => file.DemoteDialog));
 
-/** The dialog of each action; demoting has none, because etcd cannot do it. */
-export const memberDialogs: Readonly<Record<Exclude<MemberAction, 'demote'>, LazyPart<MemberDialogProps>>> = {
+/** The dialog of each action. */
+export const memberDialogs: Readonly<Record<MemberAction, LazyPart<MemberDialogProps>>> = {
   transfer,
   set,
   drain,
   restart,
   promote,
+  demote,
   evict: remove,
   remove,
 };
@@ -24,6 +26,6 @@ export const memberDialogs: Readonly<Record<Exclude<MemberAction, 'demote'>, Laz
 /** All of them, for preloading. */
 export const allMemberDialogs = {
   preload: () => {
-    for (const part of [remove, transfer, set, drain, restart, promote]) void part.preload();
+    for (const part of [remove, transfer, set, drain, restart, promote, demote]) void part.preload();
   },
 };

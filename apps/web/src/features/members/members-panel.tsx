@@ -31,7 +31,7 @@ type MembersPanelProps = {
 
 /** Every member with every figure and what can be done with it. `?id=` in the address opens one. */
 export const MembersPanel = ({ status, refusal, historyOf }: MembersPanelProps) => {
-  const [doing, setDoing] = useState<{ readonly action: Exclude<MemberAction, 'demote'>; readonly member: Member } | null>(null);
+  const [doing, setDoing] = useState<{ readonly action: MemberAction; readonly member: Member } | null>(null);
   const [news, setNews] = useState<string | null>(null);
   usePreload(allMemberDialogs);
   const openId = useSearchParams().get('id');
@@ -40,7 +40,7 @@ export const MembersPanel = ({ status, refusal, historyOf }: MembersPanelProps) 
   const List = useMediaQuery(NO_TABLE) ? MemberCards : MemberTable;
   const act = (action: MemberAction, member: Member): void => {
     setNews(null);
-    if (action !== 'demote') setDoing({ action, member });
+    setDoing({ action, member });
   };
   const Dialog = doing && memberDialogs[doing.action].Part;
   return (

@@ -29,13 +29,15 @@ export const PromoteDialog = ({ member, refusal, onClose, onDone }: MemberDialog
     run: (input: { readonly id: string }, once) => api.cluster.promoteMember.mutate(input, once),
     onSettled: () => queryClient.invalidateQueries({ queryKey: queryKeys.clusterStatus }),
   });
-  const reason = refusal ?? (present?.role === 'learner' ? null : present ? 'It has a vote already.' : 'It is no longer a member.');
+  const reason = refusal ?? (present === undefined ? 'It is no longer a member.' : present.role === 'voter' ? 'It has a vote already.' : null);
   return (
     <Dialog
       open
       onClose={onClose}
       title={`Promote ${label}?`}
-      description="Learners become voters by themselves once they have caught up; this asks for it now."
+      description={
+        member.role === 'standby' ? 'It stands by no more, and votes.' : 'Learners become voters by themselves once they have caught up; this asks for it now.'
+      }
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
@@ -62,7 +64,7 @@ export const PromoteDialog = ({ member, refusal, onClose, onDone }: MemberDialog
         <li>
           It counts from then on: {formatPlural(after.needed, 'vote')} of {after.voters} will be needed to write.
         </li>
-        <li>It is refused while the learner is too far behind: as a voter it would hold writes up.</li>
+        <li>It is refused while the {member.role} is too far behind: as a voter it would hold writes up.</li>
         {after.voters % 2 === 0 && (
           <li>
             {after.voters} voters survive no more failures than {after.voters - 1}: one more replica makes an odd number.

@@ -61,7 +61,7 @@ const lookOf = (member: Member): DrawnNode['look'] => {
   if (member.phase === 'unreachable' || member.phase === 'unstarted') return 'down';
   if (member.phase === 'stalled') return 'stalled';
   if (member.isLeader) return 'leader';
-  return member.role;
+  return member.role === 'learner' ? 'learner' : 'voter';
 };
 
 const captionOf = (member: Member): string => {

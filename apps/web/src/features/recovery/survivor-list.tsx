@@ -27,7 +27,7 @@ const SurvivorItem = ({ survivor, plan }: { readonly survivor: Survivor; readonl
       <div className="flex items-start justify-between gap-3">
         <span className="min-w-0 font-semibold wrap-anywhere">
           {memberLabel(survivor)}
-          {role === 'learner' && <span className="font-normal text-soft"> (learner)</span>}
+          {role !== 'voter' && <span className="font-normal text-soft"> ({role})</span>}
         </span>
         <ToneMark tone={look.tone} pill>
           {look.words}

@@ -20,7 +20,7 @@ export const SimulatorSwitches = ({ simulated, scenario, onChange }: SimulatorSw
               onChange={() => onChange((now) => toggleDown(now, member.id))}
             >
               {member.name}
-              {member.role === 'learner' && <span className="text-xs text-faint"> learner</span>}
+              {member.role !== 'voter' && <span className="text-xs text-faint"> {member.role}</span>}
             </Switch>
           ))}
         </div>

@@ -48,7 +48,7 @@ const ArrivalBody = ({ arrival: { name, outcome, join, error } }: { readonly arr
     case 'joining':
       return join && <JoinUnderWay join={join} />;
     case 'member':
-      return <JoinOver name={name} saga={{ phase: 'promoted' }} />;
+      return <JoinOver name={name} saga={{ phase: 'promoted', standby: join?.standby }} />;
     case 'left':
       return (
         <p className="text-soft">

@@ -39,6 +39,7 @@ export const TokenUses = ({ token }: FactProps) => (
   <div className="flex flex-col">
     <span className="tabular-nums">
       {token.uses.length} of {token.maxUses}
+      {token.standby && ', as standby'}
     </span>
     {token.uses.map((use) => (
       <span key={use.joinId} className="text-xs text-soft">

@@ -2,6 +2,7 @@
 
 import type { FormEvent } from 'react';
 import { useState } from 'react';
+import { Checkbox } from '../../ui/checkbox';
 import { type Segment, Segmented } from '../../ui/segmented';
 import { TextField } from '../../ui/text-field';
 import type { NewJoinToken } from './token-queries';
@@ -26,10 +27,11 @@ export const TokenForm = ({ id, defaultUses, onSubmit }: TokenFormProps) => {
   const [note, setNote] = useState('');
   const [ttl, setTtl] = useState<(typeof lifetimes)[number]['value']>('1h');
   const [usesText, setUsesText] = useState(String(defaultUses));
+  const [standby, setStandby] = useState(false);
   const maxUses = parseUses(usesText);
   const submit = (event: FormEvent): void => {
     event.preventDefault();
-    if (maxUses !== null) onSubmit({ name: note.trim() === '' ? undefined : note.trim(), ttl, maxUses });
+    if (maxUses !== null) onSubmit({ name: note.trim() === '' ? undefined : note.trim(), ttl, maxUses, ...(standby ? { standby } : {}) });
   };
   return (
     <form id={id} onSubmit={submit} className="flex flex-col gap-4">
@@ -62,6 +64,9 @@ export const TokenForm = ({ id, defaultUses, onSubmit }: TokenFormProps) => {
           onValue={setUsesText}
         />
       </div>
+      <Checkbox checked={standby} onChange={setStandby}>
+        <span className="font-medium">As a standby</span> <span className="text-soft">It gets all data and no vote. Needs etcd 3.6 or newer.</span>
+      </Checkbox>
     </form>
   );
 };

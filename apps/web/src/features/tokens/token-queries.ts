@@ -36,7 +36,7 @@ export const lastJoinQuery = (api: ApiClient, tokenId: string) =>
     refetchIntervalInBackground: false,
   });
 
-export type NewJoinToken = { readonly name?: string; readonly ttl: string; readonly maxUses: number };
+export type NewJoinToken = { readonly name?: string; readonly ttl: string; readonly maxUses: number; readonly standby?: boolean };
 
 /** Mints a token, once. The answer holds its plaintext and is dropped with whatever shows it. */
 export const useCreateJoinToken = (): Change<NewJoinToken, CreateJoinTokenOutput> => {

@@ -5,7 +5,7 @@ import { createdTokenView, tokensView } from '../view/tokens';
 import { type AddCommand, noun, show, verb } from './command';
 import { type ListOptions, showPages, withPaging } from './paging';
 
-type CreateOptions = { readonly ttl?: string; readonly maxUses?: string; readonly name?: string };
+type CreateOptions = { readonly ttl?: string; readonly maxUses?: string; readonly name?: string; readonly standby?: boolean };
 
 const joinTokenCreateCommand: AddCommand = (run) =>
   verb('create', 'Make a token that lets a host join. It is shown only this once, with the command for the new host.', [
@@ -16,12 +16,13 @@ const joinTokenCreateCommand: AddCommand = (run) =>
     .option('--ttl <duration>', 'how long it is good for, 1m to 24h (default 1h)')
     .option('--max-uses <n>', 'how many hosts may use it (default 1)')
     .option('--name <name>', 'a note for people: what it is for')
+    .option('--standby', 'who joins with it gets all data and no vote; needs etcd 3.6 or newer')
     .action(
       run(async (session, options: CreateOptions) => {
-        const { ttl, name } = options;
+        const { ttl, name, standby } = options;
         const maxUses = options.maxUses === undefined ? undefined : parseCount(options.maxUses);
         const created = await (await session.connect()).ask(CreateJoinTokenOutputSchema, (api, at) =>
-          api.joinTokens.create.mutate({ kind: 'cluster', ttl, maxUses, name }, at),
+          api.joinTokens.create.mutate({ kind: 'cluster', ttl, maxUses, name, standby }, at),
         );
         show(session, created, () => createdTokenView(created, session.terminal.now()));
       }),

@@ -1,15 +1,17 @@
 /** What members are to do: lead or not, rest, restart; and whether the cluster can do without one. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { BeginMaintenanceInputSchema, MemberOutputSchema, type Safety, SafetySchema, SetMemberInputSchema } from '@quorate/core/api/duties';
+import { BeginMaintenanceInputSchema, DemotedSchema, MemberOutputSchema, type Safety, SafetySchema, SetMemberInputSchema } from '@quorate/core/api/duties';
 import { ListEventsOutputSchema } from '@quorate/core/api/events';
 import { describeMaintenance } from '@quorate/core/cluster/duties';
 import { LEADERSHIPS, type Leadership, type Member } from '@quorate/core/cluster/member';
+import { memberActions } from '@quorate/core/cluster/member-actions';
+import { describeReplacing, previewDemotion } from '@quorate/core/cluster/standby';
 import { parseDurationMs } from '@quorate/core/config/duration';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { Option } from 'commander';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
-import { consequences, safetyView } from '../view/quorum-change';
+import { consequences, demotionView, safetyView } from '../view/quorum-change';
 import { oneLine } from '../view/table';
 import { type AddCommand, checkInput, confirm, findMember, mayPass, show, verb } from './command';
 
@@ -32,19 +34,52 @@ const LEADERSHIP_WORDS = {
 } as const satisfies Record<Leadership, string>;
 
 export const memberSetCommand: AddCommand = (run) =>
-  verb('set', 'Say whether a voter is to lead. Votes and tolerance stay as they are.', [
+  verb('set', 'Say whether a voter is to lead, or when a standby takes the place of a voter. Votes and tolerance stay as they are.', [
     'quorate cluster member set quorate-0 --leadership preferred',
     'quorate cluster member set quorate-2 --leadership never      a witness, in a small or far place',
     'quorate cluster member set quorate-2 --leadership any',
+    'quorate cluster member set quorate-3 --replaces-after 10m    of a standby',
   ])
     .argument('<member>', MEMBER)
-    .addOption(new Option('--leadership <when>', 'when it leads').choices(LEADERSHIPS).makeOptionMandatory())
+    .addOption(new Option('--leadership <when>', 'when a voter leads').choices(LEADERSHIPS))
+    .option('--replaces-after <duration>', 'a standby takes the place of a voter that has been away for so long; "never": of none')
     .action(
-      run(async (session, { leadership }: { leadership: Leadership }, [wanted]) => {
+      run(async (session, { leadership, replacesAfter }: { leadership?: Leadership; replacesAfter?: string }, [wanted]) => {
+        if ((leadership === undefined) === (replacesAfter === undefined))
+          throw new AppError('INVALID_INPUT', { message: 'give either --leadership, for a voter, or --replaces-after, for a standby' });
         const { client, member } = await connectTo(session, wanted);
-        const input = checkInput(SetMemberInputSchema, { id: member.id, leadership });
+        const input = checkInput(SetMemberInputSchema, { id: member.id, leadership, replacesAfter: replacesAfter === 'never' ? null : replacesAfter });
         const set = await client.ask(MemberOutputSchema, (api, at) => api.cluster.setMember.mutate(input, at));
-        show(session, set, () => `${member.name} ${LEADERSHIP_WORDS[set.member.leadership]}\n`);
+        const words = leadership === undefined ? describeReplacing(set.member.replacesAfterMs ?? null) : LEADERSHIP_WORDS[set.member.leadership];
+        show(session, set, () => `${member.name} ${words}\n`);
+      }),
+    );
+
+export const memberDemoteCommand: AddCommand = (run) =>
+  verb('demote', 'Take the vote of a voter, and wait until it is back as a standby. Its daemon goes on running. Asks for its name first.', [
+    'quorate cluster member demote quorate-3         shows what will be left, asks for the name',
+    'quorate cluster member demote quorate-3 --yes --no-wait',
+  ])
+    .argument('<member>', MEMBER)
+    .option('--force', 'take it although the cluster then survives fewer failures than is safe')
+    .option('--no-wait', 'return when it has no vote any more')
+    .option('--yes', 'do not ask')
+    .action(
+      run(async (session, { force = false, wait, yes }: { force?: boolean; wait: boolean; yes?: boolean }, [wanted]) => {
+        const { client, members, member } = await connectTo(session, wanted);
+        const { id, name } = member;
+        const permission = memberActions(members, member).demote;
+        if (!yes && permission.allowed && (force || !permission.needsForce)) {
+          session.terminal[session.isJson ? 'err' : 'out'](demotionView(member, previewDemotion(members, member)));
+          await confirm(session, { word: name, doing: `demoting ${name}`, act: 'take its vote', done: 'changed' });
+        } else if (!yes)
+          throw new AppError(permission.allowed ? 'MEMBER_REMOVE_UNSAFE' : 'CONFLICT', { message: `${name} is not demoted: ${permission.reason}` });
+        const demoted = await client.ask(DemotedSchema, (api, at) => api.cluster.demoteMember.mutate({ id, force }, at));
+        const isBack = async () => (await client.members()).members.some((one) => one.name === name && one.role === 'standby' && one.phase === 'ready');
+        const waits = wait && member.phase === 'ready';
+        if (waits && !(await keepAsking(session, { ask: isBack, isGood: Boolean, forMs: BACK_WITHIN_MS })))
+          throw new AppError('TIMEOUT', { message: `${name} has no vote, and is no standby yet`, hint: 'It may still become one: "quorate cluster status".' });
+        show(session, demoted, () => `${name} ${waits ? 'is a standby' : 'has no vote, and comes back as a standby'}: ${demoted.after.words}\n`);
       }),
     );
 

@@ -22,7 +22,7 @@ import { checksView, pullInLine } from '../view/pull-in';
 import { promotionView, removalView } from '../view/quorum-change';
 import { oneLine } from '../view/table';
 import { type AddCommand, confirm, findMember, mayPass, noun, show, verb } from './command';
-import { memberDrainCommand, memberRestartCommand, memberResumeCommand, memberSetCommand } from './member-duties';
+import { memberDemoteCommand, memberDrainCommand, memberRestartCommand, memberResumeCommand, memberSetCommand } from './member-duties';
 import { watchStatus } from './watch';
 
 const memberActionsCommand: AddCommand = (run) =>
@@ -45,6 +45,7 @@ type AddOptions = {
   readonly credentialFile: string;
   readonly hostCaFingerprint?: string;
   readonly name?: string;
+  readonly standby?: boolean;
   readonly checkOnly?: boolean;
   readonly force?: boolean;
   readonly yes?: boolean;
@@ -63,6 +64,7 @@ const memberAddCommand: AddCommand = (run) =>
     .requiredOption('--credential-file <file>', "file with an administrator's bearer secret of that host, not of this cluster")
     .option('--host-ca-fingerprint <sha256:…>', 'fingerprint of the CA of that host ("quorated ca fingerprint" prints it there); needed for https')
     .option('--name <name>', 'its name in this cluster (default: its own)')
+    .option('--standby', 'it gets all data and no vote')
     .option('--check-only', 'run the checks of both sides and change nothing')
     .option('--force', 'set its data aside although it belongs to a cluster of several members')
     .option('--yes', 'do not ask')
@@ -86,6 +88,7 @@ const addMember = async (session: Session, options: AddOptions): Promise<void> =
     url,
     credential: await readCredential(options.credentialFile),
     force: options.force === true,
+    ...(options.standby ? { standby: true } : {}),
     ...(hostCaFingerprint === undefined ? {} : { hostCaFingerprint }),
     ...(name === undefined ? {} : { name }),
   };
@@ -98,24 +101,27 @@ const addMember = async (session: Session, options: AddOptions): Promise<void> =
     await confirm(session, { word, doing: `adding ${word}`, act: `add ${url} to this cluster; what it holds is set aside`, done: 'added' });
   }
   const asked = await client.ask(PullInStateSchema, (api, at) => api.cluster.pullIn.mutate({ ...ask, checkOnly: false }, at));
-  const end = await follow(session, { client, asked });
+  const end = await follow(session, { client, asked, role: options.standby ? 'standby' : 'voter' });
   if (isJson) terminal.out(`${JSON.stringify(end)}\n`);
 };
 
 /** Prints each change until the host is a voter. Throws what the join failed with. */
-const follow = async (session: Session, { client, asked }: { client: QuorateClient; asked: PullInState }): Promise<PullInState> => {
+const follow = async (
+  session: Session,
+  { client, asked, role }: { client: QuorateClient; asked: PullInState; role: 'voter' | 'standby' },
+): Promise<PullInState> => {
   const { terminal, isJson, signal } = session;
   const deadline = performance.now() + FOLLOW_MS;
   let heardAt = performance.now();
   let shown = '';
   for (let state = asked; ; ) {
-    const line = pullInLine(state);
+    const line = pullInLine(state, role);
     if (line !== shown && !isJson) terminal.out(`${line}\n`);
     shown = line;
     if (state.phase === 'promoted') return state;
     if (state.error !== null) throw toError(state.error);
     if (performance.now() > deadline)
-      throw new AppError('JOIN_TIMEOUT', { message: `${line}, and is not a voter yet`, hint: 'It may still become one: "quorate cluster status".' });
+      throw new AppError('JOIN_TIMEOUT', { message: `${line}, and is not a ${role} yet`, hint: 'It may still become one: "quorate cluster status".' });
     await sleep(LOOK_EVERY_MS, undefined, { signal });
     try {
       state = await client.ask(PullInStateSchema, (api, at) => api.cluster.pullInState.query({ tokenId: asked.tokenId }, at));
@@ -158,7 +164,7 @@ const memberListCommand: AddCommand = (run) =>
 const listOf = ({ members, quorum }: ClusterStatus) => ({ members, quorum });
 
 const memberPromoteCommand: AddCommand = (run) =>
-  verb('promote', 'Give a learner its vote now instead of at the next round, if it is ready. Asks for its name first.', [
+  verb('promote', 'Give a standby a vote, or a learner now instead of at the next round, if it is ready. Asks for its name first.', [
     'quorate cluster member promote quorate-2         shows what the vote changes, asks for the name',
     'quorate cluster member promote 8e9e05c52164694d --yes --json',
   ])
@@ -171,7 +177,7 @@ const memberPromoteCommand: AddCommand = (run) =>
         const member = findMember(members, wanted);
         const permission = memberActions(members, member).promote;
         // A voter is no mistake: the replica answers that it has its vote.
-        if (!permission.allowed && member.role === 'learner')
+        if (!permission.allowed && member.role !== 'voter')
           throw new AppError('MEMBER_NOT_READY', { message: `${member.name || member.id} cannot be a voter yet: ${permission.reason}` });
         const view = promotionView(member, previewPromotion(members.map(toQuorumMember), member.id));
         if (session.isJson) session.terminal.err(options.yes ? '' : view);
@@ -263,6 +269,7 @@ export const memberCommand = noun('member', 'The members of the cluster.', [
   memberResumeCommand,
   memberRestartCommand,
   memberPromoteCommand,
+  memberDemoteCommand,
   memberRemoveCommand,
   memberRebuildCommand,
 ]);

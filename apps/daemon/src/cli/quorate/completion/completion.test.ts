@@ -49,7 +49,19 @@ const offers = async (...words: readonly string[]): Promise<readonly string[]> =
 describe('completion in bash', () => {
   it('offers the nouns, then the verbs, and what begins as typed', async () => {
     expect(await offers('')).toEqual(expect.arrayContaining(['login', 'cluster', 'user', 'completion']));
-    expect(await offers('cluster', 'member', '')).toEqual(['list', 'add', 'actions', 'set', 'drain', 'resume', 'restart', 'promote', 'remove', 'rebuild']);
+    expect(await offers('cluster', 'member', '')).toEqual([
+      'list',
+      'add',
+      'actions',
+      'set',
+      'drain',
+      'resume',
+      'restart',
+      'promote',
+      'demote',
+      'remove',
+      'rebuild',
+    ]);
     expect(await offers('cluster', 'member', 're')).toEqual(['resume', 'restart', 'remove', 'rebuild']);
     expect(await offers('user', 'show', 'x', 'y')).toEqual([]);
   });
@@ -149,7 +161,19 @@ describe.skipIf(zsh === null)('completion in zsh (skipped where zsh is not insta
         ask() { emulate -L ksh; setopt sh_word_split; local -a COMPREPLY; COMP_WORDS=(${quoted}); COMP_CWORD=${words.length}; _quorate; print -rl -- "\${COMPREPLY[@]}"; }; ask`;
       return (await inZsh(script)).split('\n').filter((line) => line !== '');
     };
-    expect(await offered('cluster', 'member', '')).toEqual(['list', 'add', 'actions', 'set', 'drain', 'resume', 'restart', 'promote', 'remove', 'rebuild']);
+    expect(await offered('cluster', 'member', '')).toEqual([
+      'list',
+      'add',
+      'actions',
+      'set',
+      'drain',
+      'resume',
+      'restart',
+      'promote',
+      'demote',
+      'remove',
+      'rebuild',
+    ]);
     expect(await offered('job', 'list', '--phase', 'qu')).toEqual(expect.arrayContaining(['queued', 'quarantined']));
     // Unlike that of bash, its compgen leaves it to zsh to drop what does not begin as typed.
     expect(await offered('cluster', 'member', 'remove', 'quo')).toEqual(['asked:__complete_members', 'quorate-1', 'quorate-2']);

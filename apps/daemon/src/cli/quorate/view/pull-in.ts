@@ -13,7 +13,7 @@ export const checksView = (checks: readonly JoinCheck[]): string =>
     .join('');
 
 /** Where a host is on its way: one line. */
-export const pullInLine = (state: PullInState): string => {
+export const pullInLine = (state: PullInState, role: 'voter' | 'standby' = 'voter'): string => {
   const name = state.name ?? 'the host';
   switch (state.phase) {
     case 'checked':
@@ -23,7 +23,7 @@ export const pullInLine = (state: PullInState): string => {
     case 'joining':
       return state.join === null ? `${name} is joining` : joinLine(state.join);
     case 'promoted':
-      return `${name} is a voter of this cluster`;
+      return `${name} is a ${role} of this cluster`;
     case 'failed':
       return `${name} did not join: ${oneLine(state.error?.message ?? 'no reason is known')}`;
   }

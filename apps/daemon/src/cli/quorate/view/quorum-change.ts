@@ -10,6 +10,10 @@ export const removalView = (preview: RemovalPreview): string => {
   return `${oneLine(title)}\n\n${change({ now: preview.before, then: preview.after, thenTitle: 'AFTER' })}${consequences(preview.consequences)}`;
 };
 
+/** What taking a vote leaves. */
+export const demotionView = ({ name, id }: Member, preview: Pick<RemovalPreview, 'before' | 'after' | 'consequences'>): string =>
+  `${oneLine(`demote ${name} (${id})`)}\n\n${change({ now: preview.before, then: preview.after, thenTitle: 'AFTER' })}${consequences(preview.consequences)}`;
+
 /** What the vote of a learner changes. */
 export const promotionView = (member: Member, { before, after }: { before: QuorumReport; after: QuorumReport }): string => {
   const title = `promote ${member.name === '' ? 'the member that never started' : member.name} (${member.id}): ${member.role}, ${member.phase}`;

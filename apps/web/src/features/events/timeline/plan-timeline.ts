@@ -23,6 +23,7 @@ const roleChanges: Partial<Record<EventType, { readonly to: Role; readonly befor
   'join.undone': { to: 'absent', before: 'learner' },
   'learner.evicted': { to: 'absent', before: 'learner' },
   'member.promoted': { to: 'voter', before: 'learner' },
+  'member.stood-by': { to: 'learner', before: 'learner' },
   'member.removed': { to: 'absent', before: 'voter' },
 };
 
@@ -40,7 +41,7 @@ const aboutReplicas = (events: readonly QuorateEvent[]): readonly QuorateEvent[]
   const joining = new Set<string>();
   return events.filter(({ type, subject }) => {
     if (type === 'join.admitted') joining.add(subject);
-    if (type === 'member.promoted') joining.delete(subject);
+    if (type === 'member.promoted' || type === 'member.stood-by') joining.delete(subject);
     return type === 'cluster.created' || (type === 'join.undone' ? joining.delete(subject) : ABOUT_REPLICAS.has(type));
   });
 };

@@ -98,7 +98,7 @@ const useTimeline = () => {
   const fromMs = Math.max(toMs - SPANS[span], query.data?.knownFromMs ?? 0, birthOf(events, toMs));
   const range = { fromMs, toMs };
   const present = {
-    members: status.members.filter(({ name }) => name !== '').map(({ name, role }) => ({ name, role })),
+    members: status.members.filter(({ name }) => name !== '').map(({ name, role }) => ({ name, role: role === 'voter' ? role : ('learner' as const) })),
     leader: status.members.find(({ id }) => id === status.leaderId)?.name ?? null,
   };
   const lanes = planTimeline(events, present, range);

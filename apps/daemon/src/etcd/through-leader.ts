@@ -1,0 +1,129 @@
+/**
+ * How a standby reaches the cluster. Its own member is a learner, which tells its state and reads for itself and refuses all else. So all else goes to the
+ * leader's, over a connection that the leader's replica passes on. Records are still read here: the leader is only asked how far the cluster is, as Raft's
+ * ReadIndex does it (Ongaro, "Consensus: Bridging Theory and Practice", 6.4).
+ *
+ * Whoever has the transport notices nothing: it goes the long way from `begin` on, until its member says that it votes.
+ */
+import { type Duplex, duplexPair } from 'node:stream';
+import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
+import { AppError } from '@quorate/core/errors/app-error';
+import { systemClock } from '../kit/clock';
+import { Cluster, KV, Maintenance, RangeRequestSchema, ResponseHeaderSchema, type StatusResponse } from './gen/rpc_pb';
+import { createGrpcTransport } from './grpc-transport';
+import type { MethodName, Transport, UnaryCall } from './transport';
+
+/** A connection that speaks HTTP/2 with the etcd of this member. */
+export type OpenTunnel = (leaderId: string) => Promise<Duplex>;
+
+export type ThroughLeader = {
+  readonly transport: Transport;
+  readonly begin: (open: OpenTunnel) => void;
+  readonly isOn: () => boolean;
+};
+
+/** What is the affair of one member. */
+const OWN: readonly MethodName[] = [Maintenance.method.status, Maintenance.method.hashKV, Maintenance.method.defragment];
+/** So long a read that may be old waits for what this replica has already heard of. */
+const OWN_WRITES_MS = 500;
+const LOOK_EVERY_MS = 5;
+/** Field 7 of a range, `serializable`: behind a message it takes the place of what that says. */
+const SERIALIZABLE = Uint8Array.of(7 << 3, 1);
+
+export const throughLeader = (own: Transport): ThroughLeader => {
+  let open: OpenTunnel | null = null;
+  let tunnel: { leaderId: bigint | null; readonly end: Duplex } | null = null;
+  /** Revisions: the newest that the leader told of, and the newest that this member is known to have. */
+  let [heard, have] = [0n, 0n];
+  let lastMembers: unknown = null;
+
+  const hearOwn = (status: StatusResponse): StatusResponse => {
+    have = status.header?.revision ?? 0n;
+    if (!status.isLearner) open = null;
+    if (open === null || (status.leader !== 0n && status.leader !== (tunnel?.leaderId ?? status.leader)))
+      tunnel?.end.destroy(new Error('another member leads'));
+    return status;
+  };
+  const ownStatus = async (call: Pick<UnaryCall, 'signal' | 'timeoutMs'>) =>
+    hearOwn(await own.unary(Maintenance.method.status, {}, { ...call, effect: 'read', requireLeader: false }));
+  const far = createGrpcTransport({
+    connect: () => {
+      const [end, inner] = duplexPair();
+      const made: NonNullable<typeof tunnel> = { leaderId: null, end };
+      tunnel = made;
+      const reach = async (): Promise<Duplex> => {
+        made.leaderId = (await ownStatus({ signal: undefined, timeoutMs: OWN_WRITES_MS })).leader;
+        if (open === null || made.leaderId === 0n) throw new Error('there is no leader');
+        return open(made.leaderId.toString(16));
+      };
+      end.on('error', () => undefined);
+      reach().then(
+        (socket) => join({ socket, inner, end }),
+        (error: Error) => end.destroy(error),
+      );
+      return end;
+    },
+  });
+  const hear = (answer: Uint8Array): Uint8Array => {
+    const revision = revisionOf(answer);
+    if (revision > heard) heard = revision;
+    return answer;
+  };
+  const hasWithin = async (revision: bigint, call: UnaryCall): Promise<boolean> => {
+    const untilMs = systemClock.monotonic() + call.timeoutMs;
+    while (have < revision && (await ownStatus(call)) && have < revision) {
+      if (systemClock.monotonic() >= untilMs) return false;
+      await systemClock.sleep(LOOK_EVERY_MS, call.signal ?? new AbortController().signal).catch(() => undefined);
+    }
+    return true;
+  };
+  const range = async (request: Uint8Array, call: UnaryCall): Promise<Uint8Array> => {
+    if (!call.requireLeader && !(await hasWithin(heard, { ...call, timeoutMs: OWN_WRITES_MS }))) heard = have;
+    if (call.requireLeader && !(await hasWithin(revisionOf(await far.bytes(KV.method.range, nothing(), call)), call)))
+      throw new AppError('TIMEOUT', { message: 'this standby is behind the cluster', data: { outcome: 'not-applied' } });
+    return own.bytes(KV.method.range, Buffer.concat([request, SERIALIZABLE]), { ...call, requireLeader: false });
+  };
+  const unary: Transport['unary'] = async (method, input, call) => {
+    if ((method as MethodName) === Maintenance.method.status) return ownStatus(call) as never;
+    if (OWN.includes(method)) return own.unary(method, input, call);
+    if ((method as MethodName) !== Cluster.method.memberList || call.requireLeader) return far.unary(method, input, call);
+    // A learner does not even list the members: without a leader the last list is all that there is.
+    lastMembers = await far.unary(method, input, call).catch((error: unknown) => lastMembers ?? Promise.reject(error));
+    return lastMembers as never;
+  };
+  return {
+    begin: (given) => {
+      open = given;
+    },
+    isOn: () => open !== null,
+    transport: {
+      unary: (method, input, call) => (open === null ? own.unary : unary)(method, input, call),
+      bytes: (method, request, call) => {
+        if (open === null) return own.bytes(method, request, call);
+        return method === KV.method.range ? range(request, call) : far.bytes(method, request, call).then(hear);
+      },
+      stream: (method, call) => (open === null ? own : far).stream(method, call),
+      streamOf: (method, call, decode) => (open === null ? own.streamOf(method, call, decode) : far.streamOf(method, call, (bytes) => decode(hear(bytes)))),
+      close: () => {
+        own.close();
+        far.close();
+        tunnel?.end.destroy();
+      },
+    },
+  };
+};
+
+/** Each ends with the other. */
+const join = ({ socket, inner, end }: { readonly socket: Duplex; readonly inner: Duplex; readonly end: Duplex }): void => {
+  socket.on('error', () => undefined).once('close', () => end.destroy(new Error('the connection to the leader was closed')));
+  end.once('close', () => socket.destroy());
+  if (end.destroyed) socket.destroy();
+  else socket.pipe(inner).pipe(socket);
+};
+
+/** A range that the cluster confirms and in which nothing lies. */
+const nothing = (): Uint8Array => toBinary(RangeRequestSchema, create(RangeRequestSchema, { key: Uint8Array.of(0) }));
+
+/** Every answer begins with its header: field 1, of less than 128 bytes. */
+const revisionOf = (answer: Uint8Array): bigint =>
+  answer[0] === 0x0a ? fromBinary(ResponseHeaderSchema, answer.subarray(2, 2 + (answer[1] ?? 0))).revision : 0n;

@@ -1,0 +1,75 @@
+/** A replica without a vote, through its life. Meanwhile every replica replaces its issuing CA each ten seconds, which nobody is to notice. */
+import { describe, expect, it } from 'vitest';
+import { otherEtcd } from '../harness/other-etcd';
+import { OWN_PROGRAMS, withEtcd } from '../harness/programs';
+import type { Replica } from '../harness/replica';
+import { expectSuccess } from '../harness/run-command';
+import { useCluster } from '../harness/test-cluster';
+import { waitFor } from '../harness/wait-for';
+import { startClientWrites } from '../traffic/client-writes';
+
+const WAIT = { timeoutMs: 60_000 };
+
+describe('a standby', () => {
+  const programs = withEtcd(OWN_PROGRAMS, otherEtcd('3.7').dir);
+  const config = { rotateEvery: '10s', promoteInterval: '1s', rejoin: 'approval' } as const;
+  const present = useCluster('standbys', { count: 4, founders: 3, block: 134, story: true, programs, config });
+  const run = async (via: Replica, ...args: string[]) => expectSuccess(args.join(' '), await via.quorate(args, WAIT)).stdout;
+  const roles = async (via: Replica) =>
+    (await present().members(via)).members.map(({ role, phase }) => `${role}${phase === 'ready' ? '' : ` ${phase}`}`).join();
+  const untilRoles = (via: Replica, wanted: string) =>
+    waitFor(async () => expect(await roles(via)).toBe(wanted) ?? true, { ...WAIT, what: `${via.name} to list ${wanted}` });
+
+  it('is what a voter becomes without a restart, and lets another one join', async () => {
+    const { found, join, replica, replicas, waitVoters, status, adminToken } = present();
+    const [first, far, spare] = [await found(), replica(2), replica(3)];
+    await waitVoters(first, ['quorate-0', 'quorate-1', 'quorate-2']);
+    expect((await first.quorate(['cluster', 'member', 'demote', far.name, '--yes'])).stderr).toContain('MEMBER_REMOVE_UNSAFE');
+    const [pid, writes] = [far.pid(), startClientWrites({ replicas: replicas.slice(0, 2), adminToken })];
+    expect(await run(first, 'cluster', 'member', 'demote', far.name, '--yes', '--force')).toContain('is a standby');
+    await far.waitReady(WAIT);
+    expect(far.pid()).toBe(pid);
+    const { invitation } = JSON.parse(await run(far, 'cluster', 'join-token', 'create', '--standby', '--json'));
+    expectSuccess('join', await join(spare, { invitation }));
+    spare.start();
+    await spare.waitReady(WAIT);
+    await untilRoles(spare, 'voter,voter,standby,standby');
+    expect((await status(first)).conditions.filter(({ code }) => code.startsWith('LEARNER'))).toEqual([]);
+    await run(spare, 'cluster', 'member', 'promote', far.name, '--yes');
+    await untilRoles(far, 'voter,voter,voter,standby');
+    expect((await writes.stop()).failed).toEqual([]);
+  });
+
+  it('reads what was acknowledged elsewhere, writes, and gives space back', async () => {
+    const [voter, standby] = [present().replica(0), present().replica(3)];
+    for (let round = 0; round < 20; round += 1) {
+      const [writer, reader] = round % 2 === 0 ? [voter, standby] : [standby, voter];
+      await writer.tell('kv.put', { key: 'master', value: String(round) });
+      expect(await reader.ask('kv.get', { key: 'master' })).toMatchObject({ value: String(round) });
+    }
+    expect(await run(standby, 'kv', 'get', 'master', '--local')).toContain('19');
+    expect((await standby.call({ method: 'POST', path: '/v1/cluster/database/reclaim', token: present().adminToken() })).status).toBe(202);
+    const state = () => standby.ask('database.reclaimState');
+    await waitFor(async () => expect(await state()).toMatchObject({ phase: 'done' }) ?? true, { ...WAIT, what: 'the space to be given back' });
+  });
+
+  it('comes back as one, and takes the place of a leader that died, which stands by when it is back', async () => {
+    const { replica, replicas, leader, events } = present();
+    const standby = replica(3);
+    await run(standby, 'cluster', 'member', 'set', standby.name, '--replaces-after', '10s');
+    await standby.kill();
+    standby.start();
+    await standby.waitReady(WAIT);
+    const dead = await leader(replicas);
+    await dead.killAll();
+    await waitFor(() => standby.tell('kv.put', { key: 'master', value: 'later' }), { ...WAIT, what: 'a write through the next leader' });
+    await untilRoles(standby, 'voter,voter,voter');
+    dead.start();
+    await dead.waitReady(WAIT);
+    await untilRoles(standby, replicas.map((one) => (one === dead ? 'standby' : 'voter')).join());
+    expect(await dead.ask('kv.get', { key: 'master' })).toMatchObject({ value: 'later' });
+    const told = async (name: string) => (await events(standby, name)).map(({ type }) => type).reverse();
+    expect((await told(standby.name)).filter((type) => ['member.stood-by', 'member.promoted'].includes(type))).toEqual(['member.stood-by', 'member.promoted']);
+    expect(await told(standby.name)).toContain('certificates.rotated');
+  });
+});

@@ -1,0 +1,120 @@
+/**
+ * Standbys: learners that are kept. Whether a cluster can have one, what it costs a voter to become one, and when one takes the place of a voter. Pure.
+ *
+ * etcd has no way from voter to learner: a voter that is demoted is removed, and joins again.
+ */
+import { formatDuration } from '../config/duration';
+import { features, without } from '../versions/features';
+import type { Duties, Standby } from './duties';
+import type { Member } from './member';
+import { inNaturalOrder } from './natural-order';
+import { previewRemoval, type RemovalVerdict, toQuorumMember } from './quorum';
+
+/** The leader sends each of them every write. */
+export const MAX_STANDBYS = 8;
+/** What every etcd is told. The same on all of them: each judges for itself whether one more learner is added. */
+export const MAX_LEARNERS = 16;
+/** A restart, an upgrade or a slow disk is no death. */
+export const REPLACES_AFTER_MS = { min: 10_000, max: 7 * 86_400_000 } as const;
+
+type Versions = Pick<Member, 'name' | 'etcdVersion' | 'quorateVersion'>;
+
+/** Why these replicas cannot be in one cluster with a standby; null: they can. Versions that are not known do not count. */
+export const whyNoStandbyWith = (replicas: readonly Versions[]): string | null => {
+  const oneLearner = replicas.find(({ etcdVersion }) => etcdVersion !== null && inNaturalOrder(etcdVersion, '3.6') < 0);
+  if (oneLearner !== undefined)
+    return `Standbys need etcd 3.6 or newer: ${oneLearner.name} runs ${oneLearner.etcdVersion}, which takes one learner only, so that nobody else could join.`;
+  const known = replicas.flatMap(({ name, quorateVersion: version }) => (version === null ? [] : [{ name, version }]));
+  const [old] = without('standbys', known);
+  return old === undefined ? null : `Standbys need Quorate ${features.standbys} on every replica: ${old.name} runs ${old.version}.`;
+};
+
+/** Why this cluster cannot have one more standby; null: it can. */
+export const whyNoStandby = (members: readonly Member[]): string | null =>
+  members.filter(({ role }) => role === 'standby').length >= MAX_STANDBYS ? `A cluster has ${MAX_STANDBYS} standbys at most.` : whyNoStandbyWith(members);
+
+/**
+ * What taking the vote of this member would leave; the verdict is that of its removal.
+ *
+ * @throws AppError MEMBER_NOT_FOUND
+ */
+export const previewDemotion = (members: readonly Member[], member: Member): RemovalVerdict => {
+  const { before, after, verdict, reasons } = previewRemoval(members.map(toQuorumMember), member.id);
+  const what = [
+    ...(member.isLeader ? ['It hands leadership over first.'] : []),
+    `Its member is removed, and it joins again by itself as a standby${member.phase === 'ready' ? ', within a minute' : ', when it is back within a day'}: it copies all data anew.`,
+    ...(after.voters % 2 === 0 ? [`${after.voters} voters survive no more failures than ${after.voters - 1}.`] : []),
+  ];
+  return { before, after, verdict, reasons, consequences: verdict === 'refused' ? reasons : [...reasons, ...what] };
+};
+
+/** The duties with this standby as it is said, and else as it was; null: without it. A standby is neither preferred nor a witness. */
+export const withStandby = (duties: Duties, name: string, change: Partial<Omit<Standby, 'name'>> | null): Duties => {
+  const { standbys = [] } = duties;
+  const others = standbys.filter((one) => one.name !== name);
+  if (change === null) return { ...duties, standbys: others };
+  const before = standbys.find((one) => one.name === name) ?? { name, memberId: null, replacesAfterMs: null, demotedAtMs: null };
+  const leading = typeof change.memberId === 'string' && {
+    preferred: duties.preferred === name ? null : duties.preferred,
+    witnesses: duties.witnesses.filter((one) => one !== name),
+  };
+  return { ...duties, ...leading, standbys: [...others, { ...before, ...change }] };
+};
+
+/** What a standby does about dead voters, to follow "it". */
+export const describeReplacing = (afterMs: number | null): string =>
+  afterMs === null ? 'takes the place of no voter' : `takes the place of a voter that has been away for ${formatDuration(afterMs)}`;
+
+export type StandbyView = {
+  /** With the roles that the cluster has just confirmed. */
+  readonly members: readonly Member[];
+  readonly standbys: readonly Standby[];
+  readonly nowMs: number;
+  /** Since when this replica looks: of the time before it knows nothing. */
+  readonly sinceMs: number;
+  readonly maxLagEntries: number;
+};
+
+export type StandbyStep =
+  /** It gets a vote, since this voter is away. */
+  | { readonly kind: 'promote'; readonly standby: Member; readonly away: Member }
+  /** It has got its vote: the voter that is away loses its own. */
+  | { readonly kind: 'replace'; readonly standby: Member; readonly away: Member }
+  /** It votes, and stands by no more. `hasStoodBy` false: its demotion came to nothing, or it has joined anew as a voter. */
+  | { readonly kind: 'forget'; readonly name: string; readonly hasStoodBy: boolean };
+
+/** Between the note of a demotion and the removal, with all its tries. */
+const DEMOTION_MS = 120_000;
+
+/** What the leader does next about standbys; null: nothing. The vote is given before one is taken: whoever dies in between leaves one voter too many, never too few. */
+export const planStandbys = (view: StandbyView): StandbyStep | null => {
+  const { members, standbys, nowMs } = view;
+  const present = standbys.flatMap((entry) => members.flatMap((member) => (member.name === entry.name ? [{ entry, member }] : [])));
+  const voting = present.find(({ entry, member }) => member.role === 'voter' && nowMs - (entry.demotedAtMs ?? Number.NEGATIVE_INFINITY) > DEMOTION_MS);
+  if (voting !== undefined) {
+    const hasStoodBy = voting.entry.memberId === voting.member.id;
+    const away = hasStoodBy ? awayFor(view, voting.entry) : undefined;
+    return away === undefined || away === voting.member
+      ? { kind: 'forget', name: voting.entry.name, hasStoodBy }
+      : { kind: 'replace', standby: voting.member, away };
+  }
+  const fit = present.filter(({ member }) => member.role === 'standby' && whyNoVote(member, view.maxLagEntries) === null);
+  for (const { entry, member } of fit.sort((a, b) => (a.entry.replacesAfterMs ?? 0) - (b.entry.replacesAfterMs ?? 0))) {
+    const away = awayFor(view, entry);
+    if (away !== undefined) return { kind: 'promote', standby: member, away };
+  }
+  return null;
+};
+
+/** Why this standby cannot have a vote now; null: it can. */
+export const whyNoVote = ({ phase, lagEntries }: Member, maxLagEntries: number): string | null => {
+  if (phase !== 'ready' || lagEntries === null) return 'it is not in contact: as a voter it would be needed for quorum and could not answer';
+  return lagEntries > maxLagEntries ? `it is ${lagEntries} entries behind; at most ${maxLagEntries} are allowed` : null;
+};
+
+/** Whoever is under maintenance is expected back. */
+const awayFor = ({ members, nowMs, sinceMs }: StandbyView, { replacesAfterMs }: Standby): Member | undefined =>
+  members.find(({ role, phase, maintenance, lastContactAt }) => {
+    const heardAtMs = Math.max(sinceMs, lastContactAt === null ? 0 : Date.parse(lastContactAt));
+    return replacesAfterMs !== null && role === 'voter' && phase === 'unreachable' && maintenance === null && nowMs - heardAtMs >= replacesAfterMs;
+  });
