@@ -165,6 +165,13 @@ export const bundleOptions = {
       '@fastify/fast-json-stringify-compiler',
       // Lists files for routes made of patterns; the dashboard serves the files that it listed itself.
       'glob',
+      // Who built an authenticator: no passkey is asked that, and one that shows certificates all the same is refused.
+      '@peculiar/x509',
+      '@peculiar/asn1-x509-post-quantum',
+      'reflect-metadata',
+      '.*/defaultRootCerts/.*',
+      '.*/(?:verifyAttestation(?:Android\\w+|Apple|FIDOU2F|TPM|WithMetadata)|verifyMDSBlob|metadataService)\\.js',
+      '.*/(?:convertX509PublicKeyToCOSE|getCertificateInfo|validateCertificatePath|validateExtFIDOGenCEAAGUID)\\.js',
     ]),
   ],
   banner: { js: banner },

@@ -36,9 +36,9 @@ export const CHROMIUM_FLAGS = [
 export const chromiumPath = (): string | null => [process.env['CHROME_PATH'], ...CANDIDATES].find((file) => file !== undefined && existsSync(file)) ?? null;
 
 /** Launches Chromium without a window. */
-export const launchBrowser = async (executablePath: string): Promise<Browser> => {
+export const launchBrowser = async (executablePath: string, flags: readonly string[] = []): Promise<Browser> => {
   const home = makeHome();
-  const browser = await chromium.launch(optionsOf(executablePath, home));
+  const browser = await chromium.launch({ ...optionsOf(executablePath, home), args: [...CHROMIUM_FLAGS, ...flags] });
   return withPages(browser, () => removeHome(home));
 };
 

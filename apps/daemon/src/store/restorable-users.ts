@@ -51,7 +51,7 @@ const comeBack = async (wanted: UserRow, { inSnapshot, inLive }: JudgeContext): 
   };
 };
 
-/** The old password lets its owner in once, to choose another; no session of then, no recovery code that may have been used since. */
+/** The old password lets its owner in once, to choose another; no session of then, no recovery code that may have been used since, no passkey that may have been lost. */
 const fresh = (row: CredentialsRow): CredentialsRow => ({
   ...row,
   mustChangePassword: row.password !== null,
@@ -59,6 +59,7 @@ const fresh = (row: CredentialsRow): CredentialsRow => ({
   secondFactor: row.secondFactor && { ...row.secondFactor, recovery: [] },
   pending: null,
   resetTag: null,
+  passkeys: undefined,
 });
 
 const isAdmin = ({ role, isDisabled }: UserRow): boolean => role === 'admin' && !isDisabled;

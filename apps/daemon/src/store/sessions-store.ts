@@ -19,7 +19,7 @@ export const SessionRowSchema = z.object({
   expiresAtMs: z.number().int(),
   from: z.string(),
   agent: z.string(),
-  method: z.enum(['password', 'password+second-factor', 'oidc', 'setup']),
+  method: z.enum(['password', 'password+second-factor', 'passkey', 'oidc', 'setup']),
   /** What the identity provider said when the session began there, sealed: it tells the provider who signs out. Absent for all others. */
   idToken: z.string().optional(),
 });

@@ -36,6 +36,23 @@ const SecondFactorSchema = z.object({
   recovery: z.array(z.string()),
 });
 
+/** Nothing of it is secret. Bytes as base64url. */
+const PasskeyRowSchema = z.object({
+  credentialId: z.string(),
+  /** COSE. */
+  publicKey: z.string(),
+  /** Of its last use; 0 for those that do not count. */
+  counter: z.number().int(),
+  rpId: z.string(),
+  /** Of the page where it was made. */
+  origin: z.string(),
+  isVerifying: z.boolean(),
+  name: z.string(),
+  createdAtMs: z.number().int(),
+  lastUsedAtMs: z.number().int().nullable(),
+});
+export type PasskeyRow = z.infer<typeof PasskeyRowSchema>;
+
 export const CredentialsRowSchema = z.object({
   v: z.literal(1),
   id: z.string(),
@@ -50,6 +67,7 @@ export const CredentialsRowSchema = z.object({
   pending: z.object({ sealed: z.string(), atMs: z.number().int() }).nullable(),
   /** Which reset gave the present password, so that a repeated request finds it done; null after any other change. */
   resetTag: z.string().nullable(),
+  passkeys: z.array(PasskeyRowSchema).optional(),
 });
 export type CredentialsRow = z.infer<typeof CredentialsRowSchema>;
 

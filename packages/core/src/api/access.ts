@@ -91,7 +91,7 @@ export const SessionSchema = z.object({
   from: z.string(),
   /** Browser in a few words, from its User-Agent; "unknown". */
   agent: z.string(),
-  method: z.enum(['password', 'password+second-factor', 'oidc', 'setup']),
+  method: z.enum(['password', 'password+second-factor', 'passkey', 'oidc', 'setup']),
 });
 export type Session = z.infer<typeof SessionSchema>;
 export const ListSessionsInputSchema = PageInputSchema.extend({

@@ -5,6 +5,7 @@
 import { z } from 'zod';
 import { RoleSchema } from '../access/role';
 import { DisplayNameSchema, UserNameSchema } from '../access/user-name';
+import { PasskeyProofSchema } from './passkeys';
 
 /** `GET /v1/session/start`, open to everybody: what the sign-in page must know before anybody is known. */
 export const SignInOptionsSchema = z.object({
@@ -27,11 +28,12 @@ export const SetupInputSchema = z.object({
 });
 export type SetupInput = z.output<typeof SetupInputSchema>;
 
-/** `POST /v1/session`. A user with a second factor gets SECOND_FACTOR_REQUIRED until `code` is there. */
+/** `POST /v1/session`. A user with a second factor gets SECOND_FACTOR_REQUIRED until `code` or `proof` is there; `data.passkeys` names the credentials that would do. */
 export const SignInInputSchema = z.object({
   userName: z.string().min(1).max(64),
   password: PasswordInput,
   code: z.string().trim().min(6).max(32).optional().describe('Six digits of the authenticator app, or a recovery code.'),
+  proof: PasskeyProofSchema.optional(),
 });
 export type SignInInput = z.output<typeof SignInInputSchema>;
 

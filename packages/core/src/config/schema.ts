@@ -157,6 +157,14 @@ export const ConfigSchema = z.strictObject({
   access: z
     .strictObject({
       oidc: OidcConfigSchema.optional().describe('Signing in at an identity provider (OpenID Connect), beside passwords. The same on all replicas.'),
+      passkey_domain: z
+        .string()
+        .max(253)
+        .regex(/^(?:[a-z0-9-]+\.)+[a-z][a-z0-9-]*$/, 'a domain in lower case, as quorate.example.net')
+        .optional()
+        .describe(
+          'A domain that the names of all replicas end with: a passkey made at one then works at all. Without it, only at the name where it was made. The same on all replicas.',
+        ),
     })
     .prefault({}),
   kv: z

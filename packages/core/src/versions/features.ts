@@ -24,6 +24,8 @@ export const features = {
   standbys: '0.2.5',
   /** A root with issuing CAs below it: an older replica knows nobody whose certificate the root did not sign itself. */
   'issuing-cas': '0.2.5',
+  /** Passkeys: an older replica cannot read a session that began with one, and would leave them in place when it resets a password. */
+  passkeys: '0.2.5',
 } as const satisfies Record<string, string>;
 export type Feature = keyof typeof features;
 

@@ -55,6 +55,8 @@ describe('the OpenAPI document', () => {
       'post /v1/session/hand-over',
       'post /v1/session/oidc/finish',
       'post /v1/session/oidc/start',
+      'post /v1/session/passkey/finish',
+      'post /v1/session/passkey/start',
       'post /v1/session/setup',
     ]);
   });

@@ -7,6 +7,9 @@ import type { Actor } from '../../services/access/actor';
 import type { SignedIn } from '../../services/access/session-maker';
 import type { AccessPorts } from '../services';
 
+const CHALLENGE = { ticket: 'qs1.ticket', challenge: 'AQID', rpId: 'quorate.example.net' };
+const PASSKEY = { id: '5f1c09a2b7d4', name: 'laptop', rpId: CHALLENGE.rpId, isVerifying: true, createdAt: '2026-06-01T08:00:00.000Z', lastUsedAt: null };
+
 export const actor = (part: Partial<Actor> = {}): Actor => ({
   kind: 'api-token',
   name: 'ci',
@@ -160,6 +163,8 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
       }),
       oidcStart: async (input) => record('oidcStart', [input], { url: 'https://id.example/authorize', ticket: 'qs1.ticket' }),
       oidcFinish: async (input, origin) => record('oidcFinish', [input, origin], { ...signedIn, returnTo: '/members', change: null }),
+      passkeyStart: () => CHALLENGE,
+      passkeyFinish: async (proof, origin) => record('passkeyFinish', [proof, origin], signedIn),
     },
     account: {
       confirm: async (input) => {
@@ -169,6 +174,11 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
       beginSecondFactor: async () => ({ uri: 'otpauth://totp/x', secret: 'abcd efgh' }),
       confirmSecondFactor: async () => ({ recoveryCodes: ['aaaa-bbbb'] }),
       removeSecondFactor: async () => undefined,
+      listPasskeys: async () => ({ passkeys: [PASSKEY] }),
+      beginPasskey: async () => ({ ...CHALLENGE, userHandle: 'dTE', algorithms: [-7], known: [] }),
+      addPasskey: async ({ name }) => ({ ...PASSKEY, name }),
+      renamePasskey: async (input) => record('renamePasskey', [input], { ...PASSKEY, name: input.name }),
+      removePasskey: async (id) => record('removePasskey', [id], PASSKEY),
       newRecoveryCodes: async () => ({ recoveryCodes: ['aaaa-bbbb'] }),
       beginIdentityLink: async (input) => record('beginIdentityLink', [input], { url: 'https://id.example/authorize', ticket: 'qs1.ticket' }),
       confirmIdentityLink: async (input) => record('confirmIdentityLink', [input], { revoked: 1, change: null }),

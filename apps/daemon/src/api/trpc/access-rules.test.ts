@@ -5,7 +5,17 @@ import { restTags } from './init';
 import { refusalOf } from './procedures';
 
 /** What strangers may call: they sign in with it, and each asks for a secret of its own; or they learn that the CA they pin is gone. */
-const OPEN = ['session.start', 'session.setup', 'session.signIn', 'session.handOver', 'session.oidcStart', 'session.oidcFinish', 'ca.successor'];
+const OPEN = [
+  'session.start',
+  'session.setup',
+  'session.signIn',
+  'session.handOver',
+  'session.oidcStart',
+  'session.passkeyStart',
+  'session.passkeyFinish',
+  'session.oidcFinish',
+  'ca.successor',
+];
 /** Changes that a viewer may ask for: the service narrows them to what is the caller's own, and the audit check changes nothing. */
 const BY_VIEWERS = ['access.tokens.create', 'access.tokens.revoke', 'audit.verify'];
 const OWN = /^(session|account|access\.sessions)\./;

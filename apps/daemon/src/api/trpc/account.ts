@@ -1,4 +1,4 @@
-/** The caller's own account: password, second factor, link to the identity provider. What is repeated with its idempotency key, because the answer was lost,
+/** The caller's own account: password, second factor, passkeys, link to the identity provider. What is repeated with its idempotency key, because the answer was lost,
  * gets the first answer; it is kept sealed, as every answer that holds a secret. */
 import {
   BeginSecondFactorInputSchema,
@@ -10,7 +10,16 @@ import {
   RemoveSecondFactorInputSchema,
   RevokedSessionsSchema,
 } from '@quorate/core/api/access';
+import {
+  AddPasskeyInputSchema,
+  BeginPasskeyOutputSchema,
+  ListPasskeysOutputSchema,
+  PasskeyOutputSchema,
+  RemovePasskeyInputSchema,
+  RenamePasskeyInputSchema,
+} from '@quorate/core/api/passkeys';
 import { OidcFinishInputSchema, OidcStartOutputSchema } from '@quorate/core/api/session';
+import { requireFeature } from '@quorate/core/versions/features';
 import { z } from 'zod';
 import { callbackOf } from './callback';
 import { t } from './init';
@@ -115,7 +124,54 @@ const removeIdentityLink = selfProcedure
     return { revoked };
   });
 
+const PASSKEYS = '/v1/account/passkeys';
+
+const passkeys = t.router({
+  list: selfProcedure
+    .meta({ rest: { method: 'GET', path: PASSKEYS, status: 200, summary: 'List the own passkeys', tag: 'account' } })
+    .output(ListPasskeysOutputSchema)
+    .query(({ ctx, signal }) => ctx.services.account.listPasskeys({ actor: ctx.actor, signal: signal ?? ctx.closing })),
+
+  begin: selfProcedure
+    .meta({
+      rest: { method: 'POST', path: `${PASSKEYS}/begin`, status: 200, summary: 'Begin to add a passkey, for the origin of the request', tag: 'account' },
+    })
+    .input(BeginSecondFactorInputSchema.strict())
+    .output(BeginPasskeyOutputSchema)
+    .mutation(({ ctx, input, signal }) => {
+      requireFeature('passkeys', ctx.services.cluster.status().members);
+      return ctx.services.account.beginPasskey({ ...input, pageOrigin: ctx.pageOrigin }, changeOf(ctx, signal));
+    }),
+
+  add: selfProcedure
+    .meta({ rest: { method: 'POST', path: PASSKEYS, status: 201, summary: 'Add the passkey that the browser has made', tag: 'account' } })
+    .input(AddPasskeyInputSchema.strict())
+    .output(PasskeyOutputSchema)
+    .mutation(async ({ ctx, input, signal }) => {
+      const passkey = await ctx.services.account.addPasskey(input, changeOf(ctx, signal));
+      ctx.audit.change({ after: passkey });
+      return { passkey };
+    }),
+
+  rename: selfProcedure
+    .meta({ rest: { method: 'PATCH', path: `${PASSKEYS}/{id}`, status: 200, summary: 'Give an own passkey another name', tag: 'account' } })
+    .input(RenamePasskeyInputSchema.strict())
+    .output(PasskeyOutputSchema)
+    .mutation(async ({ ctx, input, signal }) => ({ passkey: await ctx.services.account.renamePasskey(input, changeOf(ctx, signal)) })),
+
+  remove: selfProcedure
+    .meta({ rest: { method: 'DELETE', path: `${PASSKEYS}/{id}`, status: 200, summary: 'Remove an own passkey', tag: 'account' } })
+    .input(RemovePasskeyInputSchema.strict())
+    .output(z.object({}))
+    .mutation(async ({ ctx, input, signal }) => {
+      const before = await ctx.services.account.removePasskey(input.id, changeOf(ctx, signal));
+      if (before !== null) ctx.audit.change({ target: before.name, before });
+      return {};
+    }),
+});
+
 export const accountRouter = t.router({
+  passkeys,
   changePassword,
   beginSecondFactor,
   confirmSecondFactor,

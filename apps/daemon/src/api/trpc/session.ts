@@ -1,4 +1,6 @@
 /** Signing in, staying signed in on any replica, signing out. Answers carry an access token; the cookie is set for the own origin only. */
+
+import { PasskeyChallengeSchema, PasskeyProofSchema } from '@quorate/core/api/passkeys';
 import {
   EndSessionInputSchema,
   EndSessionOutputSchema,
@@ -116,4 +118,27 @@ const oidcFinish = openProcedure
     return { ...answerOf(ctx, signedIn), returnTo: signedIn.returnTo };
   });
 
-export const sessionRouter = t.router({ start, setup, signIn, refresh, handOver, end, whoAmI, oidcStart, oidcFinish });
+const passkeyStart = openProcedure
+  .meta({
+    rest: {
+      method: 'POST',
+      path: '/v1/session/passkey/start',
+      status: 200,
+      summary: 'Get a challenge for a passkey, for the origin of the request',
+      tag: 'session',
+    },
+    record: 'never',
+  })
+  .output(PasskeyChallengeSchema)
+  .mutation(({ ctx }) => ctx.services.session.passkeyStart(ctx.pageOrigin));
+
+const passkeyFinish = openProcedure
+  .meta({
+    rest: { method: 'POST', path: '/v1/session/passkey/finish', status: 201, summary: 'Sign in with a passkey alone', tag: 'session' },
+    record: 'audit-only',
+  })
+  .input(z.strictObject({ proof: PasskeyProofSchema }))
+  .output(SessionAnswerSchema)
+  .mutation(async ({ ctx, input, signal }) => answerOf(ctx, await ctx.services.session.passkeyFinish(input.proof, originOf(ctx), signal ?? ctx.closing)));
+
+export const sessionRouter = t.router({ start, setup, signIn, refresh, handOver, end, whoAmI, oidcStart, oidcFinish, passkeyStart, passkeyFinish });

@@ -15,7 +15,7 @@ export const userCommand = (): Command => {
   command.addCommand(
     verb(
       'reset-password',
-      'Give a user a new password, printed once; ends all sessions of the user and a link to the identity provider, opens a locked account.',
+      'Give a user a new password, printed once; ends all sessions of the user and a link to the identity provider, removes passkeys, opens a locked account.',
     )
       .argument('<name>', 'name of the user')
       .option('--remove-second-factor', 'for somebody who lost the authenticator and the recovery codes')

@@ -1,5 +1,5 @@
 /**
- * The room `access`: users, passwords, second factors, sessions, API tokens, set-up. It says who a caller is and lets people in; what a caller
+ * The room `access`: users, passwords, second factors, passkeys, sessions, API tokens, set-up. It says who a caller is and lets people in; what a caller
  * may do is declared by each procedure and checked at the edge, and what was done is written down by the room `audit`. It never stores or logs
  * a secret that opens anything. How it holds under attack, crash and partition: DESIGN.md.
  */
@@ -39,6 +39,8 @@ export type AccessDeps = {
   readonly replicas: () => SessionAnswer['replicas'];
   /** The identity provider; undefined: passwords alone. */
   readonly oidc?: OidcConfig | undefined;
+  /** Below it a passkey works at every name; undefined: only at the one where it was made. */
+  readonly passkeyDomain?: string | undefined;
   readonly recordEvent?: RecordEvent;
   /** Shown to whoever started the replica at a terminal. */
   readonly announceSetup: (notice: { readonly secret: string; readonly file: string }) => void;
@@ -82,7 +84,8 @@ export const createAccessRoom = (deps: AccessDeps) => {
   };
 };
 
-const signInDeps = ({ hasher, accessTokenMs, oidc, replicas, recordEvent = () => undefined }: AccessDeps) => ({
+const signInDeps = ({ hasher, accessTokenMs, oidc, passkeyDomain, replicas, recordEvent = () => undefined }: AccessDeps) => ({
+  passkeyDomain,
   hasher,
   accessTokenMs,
   oidc: { config: oidc, recordEvent, publicUrls: () => replicas().flatMap(({ publicUrl }) => (publicUrl === null ? [] : [publicUrl])) },

@@ -128,7 +128,7 @@ const isTheSame = (credentials: CredentialsRow, recovery: readonly string[]): bo
   credentials.secondFactor !== null && recovery.every((digest, at) => credentials.secondFactor?.recovery[at] === digest);
 
 /** Throws FORBIDDEN for callers that are no people. */
-export const ownOf = async (deps: Pick<AccountDeps, 'users'>, { actor, signal }: ActorChange): Promise<StoredUser> => {
+export const ownOf = async (deps: Pick<AccountDeps, 'users'>, { actor, signal }: Pick<ActorChange, 'actor' | 'signal'>): Promise<StoredUser> => {
   const stored = actor.kind === 'session' && actor.id !== null ? await deps.users.get(actor.id, signal) : null;
   if (!stored) throw new AppError('FORBIDDEN', { message: 'only a signed-in user has an account' });
   return stored;
@@ -154,7 +154,11 @@ const requireRecentSignIn = async ({ store, clock }: AccountDeps, { actor, signa
 };
 
 /** Changes the own credentials until nobody was faster; null: there is nothing to change. */
-const changeOwn = async (deps: AccountDeps, change: ActorChange, decide: (credentials: CredentialsRow) => CredentialsRow | null): Promise<void> => {
+export const changeOwn = async (
+  deps: Pick<AccountDeps, 'users' | 'view'>,
+  change: ActorChange,
+  decide: (credentials: CredentialsRow) => CredentialsRow | null,
+): Promise<void> => {
   for (;;) {
     const stored = await ownOf(deps, change);
     const credentials = decide(stored.credentials.value);

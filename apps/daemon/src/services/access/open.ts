@@ -14,6 +14,7 @@ export const openAccessRoom = (
     memberName: here.self().name,
     recordEvent: here.events.record,
     oidc: here.config.access.oidc,
+    passkeyDomain: here.config.access.passkey_domain,
     clusterId: here.observer.feed.get().clusterId,
     clock: here.clock,
     logger: here.logger.child({ room: 'access' }),

@@ -16,6 +16,7 @@ import { describeSession, newestFirst, pageOf } from './describe';
 import { endSessions } from './end-sessions';
 import type { LastUsed } from './last-used';
 import { createIdentities, type OidcGiven } from './oidc/identities';
+import { createOwnPasskeys } from './passkeys/own-passkeys';
 import { createPasswordHasher, type PasswordHasher } from './password-hash';
 import { createSessionMaker, type SignedIn } from './session-maker';
 import { createSetup } from './setup';
@@ -35,6 +36,7 @@ type PeopleDeps = {
   readonly hasher?: PasswordHasher | undefined;
   readonly accessTokenMs?: number | undefined;
   readonly oidc: OidcGiven;
+  readonly passkeyDomain: string | undefined;
 };
 
 export const createPeople = (deps: PeopleDeps) => {
@@ -48,16 +50,17 @@ export const createPeople = (deps: PeopleDeps) => {
   const { end, list, revoke } = createSessions({ view, store: stores.sessions, users, lastUsed, clock });
   const own = { ...common, store: stores.sessions, isAtHome: (userName: string, from: string) => isAtHome({ view, clock, lastUsed }, userName, from) };
   const identities = createIdentities({ ...own, ...deps.oidc, maker, logger, end });
+  const withPasskeys = { ...own, domain: deps.passkeyDomain, publicUrls: deps.oidc.publicUrls };
   return {
     session: {
       /** Open to everybody. */
       options: () => ({ needsSetup: !view.hasAdmin(), oidc: identities.offer }),
       setup: setup.setup,
-      ...createSignIn({ ...common, maker, lastUsed, logger }),
+      ...createSignIn({ ...withPasskeys, maker, lastUsed, logger }),
       ...createContinueSession({ view, sessions: stores.sessions, maker, lastUsed, key, clock, replicas: deps.replicas }),
       ...identities.session,
     },
-    account: { ...createAccount(own), ...identities.account },
+    account: { ...createAccount(own), ...identities.account, ...createOwnPasskeys(withPasskeys) },
     users: createUsers({ ...common, store: stores.sessions, apiTokens: stores.apiTokens, setup }),
     sessions: { list, revoke },
   };

@@ -32,7 +32,7 @@ export const createUsers = (deps: UsersDeps) => {
     update: (input: UpdateUserInput, change: ActorChange) => updateUser(deps, input, change),
     remove: (input: { id: string; ifMatch?: string | undefined }, change: ActorChange) => removeUser(deps, input, change),
 
-    /** Also opens a paused account, and ends a link to the identity provider. Throws NOT_FOUND. A repeated request shows the password it gave. */
+    /** Also opens a paused account, removes passkeys and ends a link to the identity provider. Throws NOT_FOUND. A repeated request shows the password it gave. */
     resetPassword: async (
       input: { id: string; removeSecondFactor: boolean },
       { actor, once, signal }: ActorChange,
@@ -47,8 +47,8 @@ export const createUsers = (deps: UsersDeps) => {
         const before = stored.credentials.value;
         if (before.resetTag === resetTag) return { user: showUser(deps, input.id, stored.user), password };
         const second = input.removeSecondFactor ? { secondFactor: null, pending: null } : {};
-        const credentials = { ...before, ...second, password: hash, mustChangePassword: true, resetTag };
-        // Whoever had the old password may have linked an identity of their own with it.
+        const credentials = { ...before, ...second, password: hash, mustChangePassword: true, resetTag, passkeys: undefined };
+        // Whoever had the old password may have added a passkey, or linked an identity of their own, with it.
         const row = stored.user.value;
         const user = row.linkedAtMs === undefined ? undefined : { stored: stored.user, row: unlinked(row) };
         if ((await saveWithNewEpoch(deps, { stored: stored.credentials, credentials, keep: null, user }, signal)) === null) continue;

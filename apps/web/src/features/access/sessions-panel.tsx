@@ -22,6 +22,7 @@ import { EndSessionsDialog } from './user-dialogs';
 const methodWords = {
   password: 'password',
   'password+second-factor': 'password and second factor',
+  passkey: 'passkey',
   oidc: 'identity provider',
   setup: 'set-up',
 } as const satisfies Record<Session['method'], string>;

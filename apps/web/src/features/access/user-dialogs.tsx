@@ -50,7 +50,10 @@ export const ResetPasswordDialog = ({ user, refusal, isSelf, onClose }: UserDial
       onConfirm={() => reset.mutate({ id: user.id, removeSecondFactor })}
       onClose={onClose}
     >
-      <p>The present password stops working, and all their sessions end at once. A new password is shown once; it must be changed at the next sign-in.</p>
+      <p>
+        The present password and all their passkeys stop working, and all their sessions end at once. A new password is shown once; it must be changed at the
+        next sign-in.
+      </p>
       {user.oidcSubject !== null && <p>If they linked the account to the identity provider themselves, that link ends too; they can make it again.</p>}
       <SelfWarning isSelf={isSelf} text="You will be signed out, and need the new password that is shown then. To change your own, use “Sign-in security”." />
       {user.hasSecondFactor && (

@@ -10,6 +10,7 @@ import { ToneMark } from '../../ui/tone-mark';
 import { IdentityPanel } from './identity-panel';
 import { keepAnswer, readOidcReturn } from './oidc-address';
 import { OwnSessionsPanel } from './own-sessions-panel';
+import { PasskeysPanel } from './passkeys-panel';
 import { PasswordPanel } from './password-panel';
 import { type SecondFactorAim, SecondFactorDialog } from './second-factor-dialog';
 
@@ -36,6 +37,7 @@ const AccountPanels = ({ user, refusal }: { readonly user: SessionUser; readonly
         <PasswordPanel user={user} refusal={refusal} />
         <div className="flex min-w-0 flex-col gap-4">
           <SecondFactorPanel user={user} refusal={refusal} />
+          <PasskeysPanel user={user} refusal={refusal} />
           <IdentityPanel user={user} refusal={refusal} />
         </div>
       </>

@@ -16,6 +16,7 @@ const ownSessionsKey = ['sessions', 'own'] as const;
 const methodWords = {
   password: 'password',
   'password+second-factor': 'password and second factor',
+  passkey: 'passkey',
   oidc: 'identity provider',
   setup: 'set-up',
 } as const satisfies Record<Session['method'], string>;

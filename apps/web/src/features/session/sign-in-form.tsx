@@ -1,6 +1,7 @@
 'use client';
 
 import type { EndSessionOutput, SignInOptions } from '@quorate/core/api/session';
+import { toClientError } from '@quorate/core/client/client-error';
 import { ExternalLink } from 'lucide-react';
 import { useEffect, useState } from 'react';
 import { DocumentLink } from '../../components/document-link';
@@ -8,11 +9,13 @@ import { FailureNotice } from '../../components/failure-notice';
 import { type ApiFailure, isOutcomeUnknown, readFailure } from '../../lib/api-failure';
 import { pagePath } from '../../lib/navigate';
 import { restoreMemory } from '../../lib/restore-memory';
+import type { Session } from '../../lib/session/session';
 import { useSession, useSessionState } from '../../lib/session/session-context';
 import { useSubmit } from '../../lib/use-submit';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { TextField } from '../../ui/text-field';
+import { provePasskey, whyNotHere } from './authenticator';
 import { GateForm, GateScreen } from './gate-screen';
 import { keepTicket } from './oidc-address';
 import { RestoreNotice } from './restore-notice';
@@ -49,6 +52,7 @@ export const SignInForm = ({ options, refusal, onUseToken }: SignInFormProps) =>
   const [password, setPassword] = useState('');
   const [code, setCode] = useState('');
   const [step, setStep] = useState<'password' | 'code'>('password');
+  const [passkeys, setPasskeys] = useState<readonly string[]>([]);
   const [mark] = useState(restoreMemory.read);
   const form = useSubmit();
   const oidc = useSubmit();
@@ -61,9 +65,11 @@ export const SignInForm = ({ options, refusal, onUseToken }: SignInFormProps) =>
         session.accept(await (mark === null ? ask() : throughRestore(ask)));
       } catch (error) {
         if (step === 'code' || readFailure(error).code !== 'SECOND_FACTOR_REQUIRED') throw error;
+        setPasskeys([toClientError(error).data['passkeys'] ?? []].flat().map(String));
         setStep('code');
       }
     });
+  const byPasskey = (): void => form.submit(() => signInByPasskey(session, step === 'code' ? { userName: userName.trim(), password, passkeys } : null));
   const goToProvider = (): void =>
     oidc.submit(async () => {
       const { url, ticket } = await session.api.session.oidcStart.mutate({ returnTo: pagePath(location.pathname) + location.search });
@@ -75,15 +81,7 @@ export const SignInForm = ({ options, refusal, onUseToken }: SignInFormProps) =>
     <GateScreen
       title="Sign in to Quorate"
       description={step === 'code' ? `A second factor protects ${userName.trim()}.` : 'This replica shows its cluster to those who are known to it.'}
-      footnote={
-        <p>
-          <button type="button" onClick={onUseToken} className="font-medium text-accent underline underline-offset-4">
-            Use an API token
-          </button>{' '}
-          instead. Lost your password? An administrator can reset it, and so can root on a replica:{' '}
-          <code className="font-mono">quorated user reset-password</code>. <DocumentLink to="tasks/sign-in#somebody-cannot-sign-in">More</DocumentLink>
-        </p>
-      }
+      footnote={<OtherWays onUseToken={onUseToken} />}
     >
       {form.failure && <SignInFailure failure={form.failure} />}
       {!form.failure && <ProviderSignOut />}
@@ -124,6 +122,11 @@ export const SignInForm = ({ options, refusal, onUseToken }: SignInFormProps) =>
         <Button type="submit" look="primary" busy={form.isBusy}>
           {step === 'code' ? 'Confirm' : 'Sign in'}
         </Button>
+        {(step === 'password' || passkeys.length > 0) && (
+          <Button disabledReason={whyNotHere()} onClick={byPasskey}>
+            Use a passkey
+          </Button>
+        )}
         {step === 'code' && (
           <Button look="quiet" onClick={() => setStep('password')}>
             Back
@@ -138,6 +141,26 @@ export const SignInForm = ({ options, refusal, onUseToken }: SignInFormProps) =>
     </GateScreen>
   );
 };
+
+/** `first`: the password that it is the second factor to, and the passkeys of that user; null: it stands alone. */
+const signInByPasskey = async ({ api, accept }: Session, first: { userName: string; password: string; passkeys: readonly string[] } | null): Promise<void> => {
+  const proof = await provePasskey(await api.session.passkeyStart.mutate(), first?.passkeys ?? []);
+  accept(
+    await (first === null
+      ? api.session.passkeyFinish.mutate({ proof })
+      : api.session.signIn.mutate({ userName: first.userName, password: first.password, proof })),
+  );
+};
+
+const OtherWays = ({ onUseToken }: Pick<SignInFormProps, 'onUseToken'>) => (
+  <p>
+    <button type="button" onClick={onUseToken} className="font-medium text-accent underline underline-offset-4">
+      Use an API token
+    </button>{' '}
+    instead. Lost your password? An administrator can reset it, and so can root on a replica: <code className="font-mono">quorated user reset-password</code>.{' '}
+    <DocumentLink to="tasks/sign-in#somebody-cannot-sign-in">More</DocumentLink>
+  </p>
+);
 
 const SignInFailure = ({ failure }: { readonly failure: ApiFailure }) => (
   <FailureNotice

@@ -1,10 +1,12 @@
 import { BeginSecondFactorOutputSchema, RecoveryCodesOutputSchema, RevokedSessionsSchema } from '@quorate/core/api/access';
+import { ListPasskeysOutputSchema, type Passkey, PasskeyOutputSchema } from '@quorate/core/api/passkeys';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import { type PersonOptions, readPerson, withPerson } from '../context/person';
 import { signInTo } from '../context/sign-in';
 import { recoveryCodesView } from '../view/access';
-import { type AddCommand, askNewPassword, confirm, show, verb } from './command';
+import { table } from '../view/table';
+import { type AddCommand, askNewPassword, confirm, noun, show, verb } from './command';
 
 const accountPasswordCommand: AddCommand = (run) =>
   withPerson(verb('password', 'Change your password, also one that was reset. Ends all your other sessions.'))
@@ -115,12 +117,65 @@ Examples:
       }),
     );
 
+const PASSKEY_ID = ['<id>', 'as "quorate account passkey list" shows it'] as const;
+
+const passkeyListCommand: AddCommand = (run) =>
+  withPerson(verb('list', 'List your passkeys.', ['quorate account passkey list --user ada'])).action(
+    run(async (session, options: PersonOptions) => {
+      const { person } = await readPerson(session, options);
+      const all = await signInTo(session, person, ({ client }) =>
+        client.ask(ListPasskeysOutputSchema, (api, at) => api.account.passkeys.list.query(undefined, at)),
+      );
+      const columns = [
+        { title: 'ID', cell: ({ id }: Passkey) => id },
+        { title: 'NAME', cell: ({ name }: Passkey) => name },
+        { title: 'WORKS AT', cell: ({ rpId }: Passkey) => rpId },
+        { title: 'LAST USED', cell: ({ lastUsedAt }: Passkey) => lastUsedAt ?? 'never' },
+      ];
+      show(session, all, () => (all.passkeys.length === 0 ? `${person.userName} has no passkeys\n` : table(columns, all.passkeys, session.terminal)));
+    }),
+  );
+
+const passkeyRenameCommand: AddCommand = (run) =>
+  withPerson(verb('rename', 'Give a passkey of yours another name.', ['quorate account passkey rename 5f1c09a2b7d4 "old laptop" --user ada']))
+    .argument(...PASSKEY_ID)
+    .argument('<name>', 'what you know it by')
+    .action(
+      run(async (session, options: PersonOptions, [id = '', name = '']) => {
+        const { person } = await readPerson(session, options);
+        const renamed = await signInTo(session, person, ({ client }) =>
+          client.ask(PasskeyOutputSchema, (api, at) => api.account.passkeys.rename.mutate({ id, name }, at)),
+        );
+        show(session, renamed, () => `the passkey ${id} is called ${renamed.passkey.name}\n`);
+      }),
+    );
+
+const passkeyRemoveCommand: AddCommand = (run) =>
+  withPerson(verb('remove', 'Remove a passkey of yours. Asks for its id first.', ['quorate account passkey remove 5f1c09a2b7d4 --user ada']))
+    .argument(...PASSKEY_ID)
+    .option('--yes', 'do not ask')
+    .action(
+      run(async (session, options: PersonOptions & { readonly yes?: boolean }, [id = '']) => {
+        const { person } = await readPerson(session, options);
+        if (!options.yes) await confirm(session, { word: id, doing: 'removing a passkey', act: 'remove this passkey', done: 'removed' });
+        await signInTo(session, person, ({ client }) => client.ask(z.unknown(), (api, at) => api.account.passkeys.remove.mutate({ id }, at)));
+        show(session, { removed: true }, () => `the passkey ${id} opens nothing any more; sessions that began with it go on until they are ended\n`);
+      }),
+    );
+
+const passkeyCommand = noun('passkey', 'Your passkeys. One is added in a browser, on the page "Sign-in security".', [
+  passkeyListCommand,
+  passkeyRenameCommand,
+  passkeyRemoveCommand,
+]);
+
 /** `quorate account …`: each command signs in with the password for as long as it runs; an API token may not do these things. */
 export const accountCommand: AddCommand = (run) => {
   const secondFactor = verb('second-factor', 'The second factor of your account: codes of an authenticator app.');
   for (const add of [accountSecondFactorEnableCommand, accountSecondFactorDisableCommand, accountSecondFactorCodesCommand]) secondFactor.addCommand(add(run));
-  return verb('account', 'Your own account: password, second factor, link to the identity provider.')
+  return verb('account', 'Your own account: password, second factor, passkeys, link to the identity provider.')
     .addCommand(accountPasswordCommand(run))
     .addCommand(secondFactor)
+    .addCommand(passkeyCommand(run))
     .addCommand(accountUnlinkCommand(run));
 };

@@ -88,7 +88,7 @@ type ResetOptions = { readonly removeSecondFactor?: boolean; readonly yes?: bool
 const userResetPasswordCommand: AddCommand = (run) =>
   verb(
     'reset-password',
-    'Give a user a new password, shown once; ends all its sessions and a link to the identity provider, opens a locked account. Asks for the name first.',
+    'Give a user a new password, shown once; ends all its sessions and a link to the identity provider, removes its passkeys, opens a locked account. Asks for the name first.',
     ['quorate user reset-password grace', 'quorate user reset-password grace --remove-second-factor --yes --json | jq -r .password'],
   )
     .argument('<user>', 'name or id, as "quorate user list" shows them')

@@ -1,0 +1,104 @@
+/** What people do with their own passkeys. They lie in the record of the credentials, so a reset takes them along in its one transaction. */
+import { createHash } from 'node:crypto';
+import type { AddPasskeyInput, BeginPasskeyOutput, Passkey } from '@quorate/core/api/passkeys';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { CredentialsRow, PasskeyRow, UsersStore } from '../../../store/users-store';
+import type { AccessView } from '../access-view';
+import { changeOwn, ownOf, type ProofDeps, proveIdentity } from '../account';
+import type { ActorChange } from '../actor';
+import { type ChallengeDeps, makeChallenge, openChallenge, spendChallenge } from './challenges';
+
+type OwnDeps = ChallengeDeps & ProofDeps & { readonly users: UsersStore; readonly view: AccessView };
+
+export const PASSKEYS_MAX = 16;
+/** ES256, EdDSA, RS256. */
+const ALGORITHMS = [-7, -8, -257];
+
+/** All throw FORBIDDEN for callers that are no people. */
+export const createOwnPasskeys = (deps: OwnDeps) => ({
+  listPasskeys: async (asking: Pick<ActorChange, 'actor' | 'signal'>): Promise<{ passkeys: Passkey[] }> => ({
+    passkeys: ((await ownOf(deps, asking)).credentials.value.passkeys ?? []).map(describePasskey),
+  }),
+
+  /** Takes a password of one's own: who comes from the identity provider must not outlast it here. Throws SIGN_IN_REFUSED, PASSWORD_CHANGE_REQUIRED, CONFLICT, INVALID_INPUT. */
+  beginPasskey: async (input: { password: string; pageOrigin: string | undefined }, change: ActorChange): Promise<BeginPasskeyOutput> => {
+    const stored = await ownOf(deps, change);
+    const credentials = stored.credentials.value;
+    if (credentials.mustChangePassword) throw new AppError('PASSWORD_CHANGE_REQUIRED', { message: 'a passkey takes a password of your own' });
+    const challenge = makeChallenge(deps, purposeOf(change, credentials), input.pageOrigin);
+    await proveIdentity(deps, { stored, password: input.password }, change);
+    const known = requireRoom(credentials).map(({ credentialId }) => credentialId);
+    return { ...challenge, userHandle: Buffer.from(credentials.id).toString('base64url'), algorithms: ALGORITHMS, known };
+  },
+
+  /** Throws INVALID_INPUT for what is no answer to a challenge of this session, CONFLICT. */
+  addPasskey: async ({ name, made }: AddPasskeyInput, change: ActorChange): Promise<Passkey> => {
+    const before = (await ownOf(deps, change)).credentials.value;
+    const ticket = openChallenge(deps, purposeOf(change, before), made.ticket);
+    if (ticket === null) throw beginAgain('this was not begun in this session, or more than five minutes ago');
+    const key = await (await import('./webauthn')).verifyMade(made, ticket, ALGORITHMS);
+    if (key === null) throw beginAgain('the answer of the authenticator does not fit what it was asked');
+    const by = change.once.seed('passkey').toString('hex');
+    if (!(await spendChallenge(deps, ticket, { by, signal: change.signal }))) throw beginAgain('this challenge was used before');
+    const { credentialId } = made;
+    const row: PasskeyRow = { ...key, credentialId, rpId: ticket.rpId, origin: ticket.origin, name, createdAtMs: deps.clock.now(), lastUsedAtMs: null };
+    await changeOwn(deps, change, (credentials) => {
+      if (credentials.epoch !== before.epoch) throw beginAgain('the password was changed meanwhile');
+      const twin = credentials.passkeys?.find((one) => one.credentialId === credentialId);
+      if (twin === undefined) return { ...credentials, passkeys: [...requireRoom(credentials), row] };
+      if (change.once.isRepeat && twin.publicKey === row.publicKey) return null;
+      throw new AppError('CONFLICT', { message: `that is the passkey ${twin.name} already` });
+    });
+    return describePasskey(row);
+  },
+
+  /** Throws NOT_FOUND. */
+  renamePasskey: async ({ id, name }: { id: string; name: string }, change: ActorChange): Promise<Passkey> => {
+    const found = await replace(deps, change, { id, by: (row) => [{ ...row, name }] });
+    if (found === undefined) throw unknownPasskey(id);
+    return describePasskey({ ...found, name });
+  },
+
+  /** As it was; null for a repeated request that finds it gone. Throws NOT_FOUND. */
+  removePasskey: async (id: string, change: ActorChange): Promise<Passkey | null> => {
+    const found = await replace(deps, change, { id, by: () => [] });
+    if (found === undefined && !change.once.isRepeat) throw unknownPasskey(id);
+    return found === undefined ? null : describePasskey(found);
+  },
+});
+
+/** Resolves to what was replaced. */
+const replace = async (
+  deps: OwnDeps,
+  change: ActorChange,
+  { id, by }: { id: string; by: (row: PasskeyRow) => PasskeyRow[] },
+): Promise<PasskeyRow | undefined> => {
+  let found: PasskeyRow | undefined;
+  await changeOwn(deps, change, (credentials) => {
+    found = credentials.passkeys?.find((row) => idOf(row) === id);
+    return found === undefined ? null : { ...credentials, passkeys: credentials.passkeys?.flatMap((row) => (row === found ? by(row) : [row])) };
+  });
+  return found;
+};
+
+/** Another session cannot finish it, nor this one once the password is another. */
+const purposeOf = ({ actor }: ActorChange, { epoch }: CredentialsRow): string => `add/${actor.sessionId}/${epoch}`;
+
+const requireRoom = ({ passkeys = [] }: CredentialsRow): PasskeyRow[] => {
+  if (passkeys.length < PASSKEYS_MAX) return passkeys;
+  throw new AppError('CONFLICT', { message: `an account has ${PASSKEYS_MAX} passkeys at most`, hint: 'Remove one first.' });
+};
+
+const idOf = ({ credentialId }: PasskeyRow): string => createHash('sha256').update(credentialId).digest('hex').slice(0, 12);
+
+const describePasskey = (row: PasskeyRow): Passkey => ({
+  id: idOf(row),
+  name: row.name,
+  rpId: row.rpId,
+  isVerifying: row.isVerifying,
+  createdAt: new Date(row.createdAtMs).toISOString(),
+  lastUsedAt: row.lastUsedAtMs === null ? null : new Date(row.lastUsedAtMs).toISOString(),
+});
+
+const beginAgain = (message: string): AppError => new AppError('INVALID_INPUT', { message, hint: 'Begin again.' });
+const unknownPasskey = (id: string): AppError => new AppError('NOT_FOUND', { message: `you have no passkey ${id}`, data: { id } });

@@ -1,0 +1,177 @@
+'use client';
+
+import { isBelow } from '@quorate/core/access/passkey-site';
+import type { Passkey } from '@quorate/core/api/passkeys';
+import { useQuery, useQueryClient } from '@tanstack/react-query';
+import { Trash2 } from 'lucide-react';
+import { useId, useRef, useState } from 'react';
+import { ConfirmDialog } from '../../components/confirm-dialog';
+import { DocumentLink } from '../../components/document-link';
+import { FailureNotice } from '../../components/failure-notice';
+import { ListState } from '../../components/list-state';
+import { TimeText } from '../../components/time-text';
+import { useApi } from '../../lib/api-context';
+import type { SessionUser } from '../../lib/session/session';
+import { useChange } from '../../lib/use-change';
+import { Button } from '../../ui/button';
+import { Dialog } from '../../ui/dialog';
+import { Panel } from '../../ui/panel';
+import { TextField } from '../../ui/text-field';
+import { makePasskey, whyNotHere } from './authenticator';
+
+type Aim = { readonly kind: 'name'; readonly passkey: Passkey | null } | { readonly kind: 'remove'; readonly passkey: Passkey };
+
+const queryKey = ['account', 'passkeys'];
+
+/** The reader's passkeys: listed, renamed and removed anywhere, added where a browser allows it. */
+export const PasskeysPanel = ({ user, refusal }: { readonly user: SessionUser; readonly refusal: string | null }) => {
+  const { account } = useApi();
+  const query = useQuery({ queryKey, queryFn: ({ signal }) => account.passkeys.list.query(undefined, { signal }) });
+  const [aim, setAim] = useState<Aim | null>(null);
+  const passkeys = query.data?.passkeys ?? [];
+  const notHere = whyNotHere();
+  const onClose = () => setAim(null);
+  return (
+    <Panel
+      title="Passkeys"
+      actions={
+        <Button size="small" disabledReason={refusal ?? notHere} onClick={() => setAim({ kind: 'name', passkey: null })}>
+          Add a passkey…
+        </Button>
+      }
+      flush
+    >
+      <div className="flex max-w-prose flex-col gap-2 p-4 text-soft">
+        <p>A passkey signs you in without the password. While the second factor is on, it also does in the place of the six digits.</p>
+        <p className={notHere === null ? undefined : 'text-warning'}>
+          {notHere ?? 'It is bound to a name, and takes a certificate that the browser trusts.'}{' '}
+          <DocumentLink to="tasks/sign-in#passkeys">Where passkeys work</DocumentLink>
+        </p>
+      </div>
+      <ListState query={query} what="The passkeys" isEmpty={passkeys.length === 0} empty={<p className="-mt-4 text-faint">You have none.</p>}>
+        <ul aria-label="Your passkeys">
+          {passkeys.map((passkey) => (
+            <li key={passkey.id} className="flex flex-wrap items-center gap-2 border-t border-line px-4 py-2.5">
+              <PasskeyFacts passkey={passkey} />
+              <Button size="small" disabledReason={refusal} aria-label={`Rename ${passkey.name}`} onClick={() => setAim({ kind: 'name', passkey })}>
+                Rename…
+              </Button>
+              <Button
+                size="small"
+                look="quiet-danger"
+                disabledReason={refusal}
+                aria-label={`Remove ${passkey.name}`}
+                onClick={() => setAim({ kind: 'remove', passkey })}
+              >
+                Remove…
+              </Button>
+            </li>
+          ))}
+        </ul>
+      </ListState>
+      {aim?.kind === 'name' && <NameDialog passkey={aim.passkey} user={user} onClose={onClose} />}
+      {aim?.kind === 'remove' && <RemoveDialog passkey={aim.passkey} refusal={refusal} onClose={onClose} />}
+    </Panel>
+  );
+};
+
+const PasskeyFacts = ({ passkey: { name, rpId, isVerifying, lastUsedAt } }: { readonly passkey: Passkey }) => (
+  <div className="min-w-0 grow basis-48 wrap-anywhere">
+    <p className="font-medium">{name}</p>
+    <p className="text-xs text-soft">
+      Works at {rpId}
+      {isBelow(location.hostname, rpId) ? '' : ', not at this address'}
+      {isVerifying ? '' : '; has no PIN, so only as the second factor'};{' '}
+      {lastUsedAt === null ? (
+        'never used'
+      ) : (
+        <>
+          last used <TimeText at={lastUsedAt} />
+        </>
+      )}
+    </p>
+  </div>
+);
+
+const useRefresh = () => {
+  const queryClient = useQueryClient();
+  return () => queryClient.invalidateQueries({ queryKey });
+};
+
+/** `passkey` null: a new one, which takes the password too. */
+const NameDialog = ({ passkey, user, onClose }: { readonly passkey: Passkey | null; readonly user: SessionUser; readonly onClose: () => void }) => {
+  const { passkeys } = useApi().account;
+  const formId = useId();
+  const [name, setName] = useState(passkey?.name ?? '');
+  const [password, setPassword] = useState('');
+  const asking = useRef(new AbortController());
+  const change = useChange({
+    run: async (input: { name: string }, once) => {
+      if (passkey !== null) return passkeys.rename.mutate({ id: passkey.id, ...input }, once);
+      // Each try makes another key pair, so none is the repeat of the one before.
+      const made = await makePasskey(await passkeys.begin.mutate({ password }), user, asking.current.signal);
+      return passkeys.add.mutate({ ...input, made });
+    },
+    onSuccess: onClose,
+    onSettled: useRefresh(),
+  });
+  const cancel = () => {
+    asking.current.abort();
+    onClose();
+  };
+  return (
+    <Dialog
+      open
+      onClose={cancel}
+      title={passkey === null ? 'Add a passkey' : `Rename ${passkey.name}`}
+      footer={
+        <>
+          <Button onClick={cancel}>Cancel</Button>
+          <Button type="submit" form={formId} look="primary" busy={change.isPending}>
+            {passkey === null ? 'Continue' : 'Rename'}
+          </Button>
+        </>
+      }
+    >
+      {change.failure && <FailureNotice failure={change.failure} what={passkey === null ? 'No passkey was added' : 'It was not renamed'} />}
+      <form
+        id={formId}
+        className="flex flex-col gap-4"
+        onSubmit={(event) => {
+          event.preventDefault();
+          if (!change.isPending) change.mutate({ name: name.trim() });
+        }}
+      >
+        <TextField label="Name" hint="What you know it by: “laptop”, “key on the ring”." autoComplete="off" required autoFocus value={name} onValue={setName} />
+        {passkey === null && (
+          <>
+            <input type="text" name="username" autoComplete="username" value={user.userName} readOnly hidden />
+            <TextField label="Password" type="password" name="password" autoComplete="current-password" required value={password} onValue={setPassword} />
+            <p className="text-xs text-faint">Your browser asks next where to keep it.</p>
+          </>
+        )}
+      </form>
+    </Dialog>
+  );
+};
+
+const RemoveDialog = ({ passkey, refusal, onClose }: { readonly passkey: Passkey; readonly refusal: string | null; readonly onClose: () => void }) => {
+  const { passkeys } = useApi().account;
+  const remove = useChange({ run: (id: string, once) => passkeys.remove.mutate({ id }, once), onSuccess: onClose, onSettled: useRefresh() });
+  return (
+    <ConfirmDialog
+      title={`Remove the passkey ${passkey.name}?`}
+      name={null}
+      verb="Remove passkey"
+      icon={Trash2}
+      refusal={refusal}
+      busy={remove.isPending}
+      failure={remove.failure}
+      what="The passkey was not removed"
+      onConfirm={() => remove.mutate(passkey.id)}
+      onClose={onClose}
+    >
+      <p>It opens nothing any more, on any replica. Sessions that began with it go on: if it was lost, end them below.</p>
+    </ConfirmDialog>
+  );
+};

@@ -1,0 +1,51 @@
+/** Passkeys (WebAuthn). Bytes travel as base64url; what begins is answered with a ticket, which any replica takes back once, within five minutes. */
+import { z } from 'zod';
+import { DisplayNameSchema } from '../access/user-name';
+
+const bytes = (most: number) =>
+  z
+    .string()
+    .min(1)
+    .max(most)
+    .regex(/^[\w-]+$/, 'base64url');
+const [short, long] = [bytes(1_400), bytes(8_192)];
+const passkeyId = z.string().min(1).max(64).describe('As the list of passkeys shows it.');
+
+export const PasskeySchema = z.object({
+  id: z.string(),
+  name: z.string(),
+  /** The relying party: browsers offer it at this name and below. */
+  rpId: z.string(),
+  /** It asked for a PIN or a finger when it was made, and so does without the password. */
+  isVerifying: z.boolean(),
+  createdAt: z.string(),
+  lastUsedAt: z.string().nullable(),
+});
+export type Passkey = z.infer<typeof PasskeySchema>;
+export const ListPasskeysOutputSchema = z.object({ passkeys: z.array(PasskeySchema) });
+export const PasskeyOutputSchema = z.object({ passkey: PasskeySchema });
+export const RemovePasskeyInputSchema = z.object({ id: passkeyId });
+export const RenamePasskeyInputSchema = z.object({ id: passkeyId, name: DisplayNameSchema });
+
+export const PasskeyChallengeSchema = z.object({ ticket: z.string(), challenge: z.string(), rpId: z.string() });
+export type PasskeyChallenge = z.infer<typeof PasskeyChallengeSchema>;
+/** `algorithms`: COSE numbers, the preferred one first. `known`: credentials that the user has already. */
+export const BeginPasskeyOutputSchema = PasskeyChallengeSchema.extend({ userHandle: z.string(), algorithms: z.array(z.number()), known: z.array(z.string()) });
+export type BeginPasskeyOutput = z.infer<typeof BeginPasskeyOutputSchema>;
+
+const answered = { ticket: z.string().min(1).max(2_048), credentialId: short, clientData: long };
+
+export const AddPasskeyInputSchema = z.object({
+  name: DisplayNameSchema.describe('What its owner knows it by.'),
+  made: z
+    .strictObject({ ...answered, attestation: long })
+    .describe('The ticket, and what `navigator.credentials.create` answered: `credentialId`, `clientData`, `attestation`.')
+    .meta({ secret: true }),
+});
+export type AddPasskeyInput = z.output<typeof AddPasskeyInputSchema>;
+
+export const PasskeyProofSchema = z
+  .strictObject({ ...answered, authenticatorData: long, signature: short, userHandle: short.optional() })
+  .describe('The ticket, and what `navigator.credentials.get` answered: `credentialId`, `clientData`, `authenticatorData`, `signature`, `userHandle`.')
+  .meta({ secret: true });
+export type PasskeyProof = z.output<typeof PasskeyProofSchema>;
