@@ -15,6 +15,12 @@ import { waitFor } from '../harness/wait-for';
 /** Where the replicas of a drill look for snapshots. */
 export const backupDirOf = (drill: string): string => testDir(`${drill}-backups`);
 
+/** The newest that its member has. */
+export const revisionAt = async (replica: Replica): Promise<bigint> => {
+  const asked = await runCommand(['etcdctl', ...etcdctlFlags(replica), 'endpoint', 'status', '-w', 'json'], { env: childEnv({ ETCDCTL_API: '3' }) });
+  return BigInt(/"revision":(\d+)/.exec(expectSuccess('status', asked).stdout)?.[1] ?? '0');
+};
+
 /** A snapshot as upstream's tool takes it, with what the daemon says of its own beside it. Its name. */
 export const saveSnapshot = async (cluster: Cluster, dir: string): Promise<string> => {
   mkdirSync(dir, { recursive: true });
@@ -23,8 +29,7 @@ export const saveSnapshot = async (cluster: Cluster, dir: string): Promise<strin
   const file = path.join(dir, name);
   const env = childEnv({ ETCDCTL_API: '3' });
   expectSuccess('snapshot', await runCommand(['etcdctl', ...etcdctlFlags(replica), 'snapshot', 'save', file], { env }));
-  const asked = expectSuccess('status', await runCommand(['etcdctl', ...etcdctlFlags(replica), 'endpoint', 'status', '-w', 'json'], { env }));
-  const revision = String(/"revision":(\d+)/.exec(asked.stdout)?.[1] ?? '0');
+  const revision = String(await revisionAt(replica));
   const { clusterId, generation, caFingerprint, servedBy } = await cluster.status(replica);
   const manifest = {
     v: 1,

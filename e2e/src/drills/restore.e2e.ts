@@ -13,7 +13,7 @@ import type { Replica } from '../harness/replica';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { createWriteLog, keepWriting, type WriteLog } from '../traffic/token-writes';
-import { backupDirOf, restoreStatus, saveSnapshot, servedByNewer, waitOver } from './restore-story';
+import { backupDirOf, restoreStatus, revisionAt, saveSnapshot, servedByNewer, waitOver } from './restore-story';
 
 const dir = backupDirOf('restore');
 const three = ['quorate-0', 'quorate-1', 'quorate-2'];
@@ -53,6 +53,8 @@ describe('a restore of three replicas', () => {
   let after: WriteLog;
   let snapshot: string;
   let id = '';
+  /** The highest revision so far, in any generation. */
+  let reached = 0n;
 
   it('begins with a snapshot, and writes after it', { timeout: 120_000 }, async () => {
     const cluster = present();
@@ -107,6 +109,7 @@ describe('a restore of three replicas', () => {
       const [etcd] = childrenNamed(replica.pid() ?? -1, 'etcd');
       expect(argumentsOf(etcd ?? -1)).toMatch(/initial-corrupt-check=false|InitialCorruptCheck=false/);
     }
+    reached = await revisionAt(cluster.replica(0));
     expect((await cluster.events(cluster.replica(0), id)).some(({ type }) => type === 'cluster.restored')).toBe(true);
   });
 
@@ -138,6 +141,18 @@ describe('a restore of three replicas', () => {
     await expectAllThere();
     for (const replica of cluster.replicas) expect((await cluster.status(replica)).generation).toBe(generation);
     expectSuccess('verifying the audit log', await cluster.replica(0).quorate(['audit', 'verify']));
+  });
+
+  it('gives out no revision twice when the same snapshot is restored again, after it was taken back and after it was not', { timeout: 180_000 }, async () => {
+    const cluster = present();
+    for (const replica of cluster.replicas) rmSync(path.join(replica.dir, SERVED_ONLY), { force: true });
+    for (const _ of ['taken back', 'not']) {
+      expectSuccess('apply', await cluster.replica(1).quorate(['restore', 'apply', snapshot, '--yes']));
+      await waitOver(cluster.replicas, (await restoreStatus(cluster.replica(1)))?.id ?? '');
+      const all = await Promise.all(cluster.replicas.map(revisionAt));
+      expect(all.filter((one) => one < reached + 900_000_000n)).toEqual([]);
+      reached = await revisionAt(cluster.replica(0));
+    }
   });
 
   const expectAllThere = async () => {

@@ -48,6 +48,8 @@ describe('a standby', () => {
       expect(await reader.ask('kv.get', { key: 'master' })).toMatchObject({ value: String(round) });
     }
     expect(await run(standby, 'kv', 'get', 'master', '--local')).toContain('19');
+    await run(standby, 'file', 'put', standby.configFile);
+    await expect.poll(() => run(voter, 'file', 'list'), { timeout: 30_000 }).toContain('4 of 4');
     expect((await standby.call({ method: 'POST', path: '/v1/cluster/database/reclaim', token: present().adminToken() })).status).toBe(202);
     const state = () => standby.ask('database.reclaimState');
     await waitFor(async () => expect(await state()).toMatchObject({ phase: 'done' }) ?? true, { ...WAIT, what: 'the space to be given back' });

@@ -12,6 +12,8 @@ export type ObjectStore = {
   readonly config: Readonly<Record<string, string | boolean>>;
   /** Keys that lie in the bucket, sorted; without the marks of whose they are. */
   readonly keys: () => readonly string[];
+  /** Where the bytes of one lie. */
+  readonly fileOf: (key: string) => string;
   readonly close: () => Promise<void>;
 };
 
@@ -37,6 +39,7 @@ export const startObjectStore = async (bucket: string): Promise<ObjectStore> => 
         .map((file) => file.slice(0, -SUFFIX.length))
         .filter((key) => path.basename(key) !== 'owner.json')
         .sort(),
+    fileOf: (key) => path.join(dir, bucket, key + SUFFIX),
     close: async () => {
       server.closeAllConnections();
       await new Promise((done) => server.close(done));

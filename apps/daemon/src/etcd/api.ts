@@ -109,7 +109,10 @@ export type EtcdClient = {
    * compacted: the caller lists again.
    */
   readonly watch: (options: { readonly prefix: string; readonly fromRevision?: bigint; readonly signal: AbortSignal }) => AsyncIterable<WatchBatch>;
-  readonly leaseGrant: (ttlSeconds: number, call?: CallOptions) => Promise<bigint>;
+  /** `id`: of a lease that records name and these data do not have. */
+  readonly leaseGrant: (ttlSeconds: number, call?: CallOptions & { readonly id?: bigint }) => Promise<bigint>;
+  /** Seconds that it has left; null: it has ended. */
+  readonly leaseLeft: (lease: bigint, call?: CallOptions) => Promise<number | null>;
   /** 0 seconds: the lease has ended. */
   readonly leaseKeepAliveOnce: (lease: bigint, call?: CallOptions) => Promise<{ readonly ttlSeconds: number }>;
   readonly leaseRevoke: (lease: bigint, call?: CallOptions) => Promise<void>;

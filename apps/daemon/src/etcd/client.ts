@@ -32,8 +32,14 @@ export const clientOver = (transport: Transport): EtcdClient =>
   });
 
 /** Leases: etcd's own clocks. Keeping one alive is a loop of the caller's. */
-const createLeases = (deps: { readonly transport: Transport }): Pick<EtcdClient, 'leaseGrant' | 'leaseKeepAliveOnce' | 'leaseRevoke'> => ({
-  leaseGrant: async (ttlSeconds, call) => (await deps.transport.unary(Lease.method.leaseGrant, { TTL: BigInt(ttlSeconds) }, writeCall(call))).ID,
+const createLeases = (deps: { readonly transport: Transport }): Pick<EtcdClient, 'leaseGrant' | 'leaseLeft' | 'leaseKeepAliveOnce' | 'leaseRevoke'> => ({
+  leaseGrant: async (ttlSeconds, call) =>
+    (await deps.transport.unary(Lease.method.leaseGrant, { TTL: BigInt(ttlSeconds), ID: call?.id ?? 0n }, writeCall(call))).ID,
+
+  leaseLeft: async (lease, call) => {
+    const { TTL } = await deps.transport.unary(Lease.method.leaseTimeToLive, { ID: lease }, readCall({ ...call, requireLeader: true }));
+    return TTL < 0n ? null : Number(TTL);
+  },
 
   leaseKeepAliveOnce: async (lease, call) => {
     const stream = deps.transport.stream(Lease.method.leaseKeepAlive, writeCall(call));

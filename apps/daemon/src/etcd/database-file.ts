@@ -76,6 +76,20 @@ export async function* readNewestFirst(file: string, isWanted: (key: string) => 
   }
 }
 
+/** The newest revision that it holds, exactly: an etcd that serves it may write by itself. Throws as `readBuckets` does. */
+export const readRevision = async (file: string): Promise<bigint> => {
+  const handle = await open(file, 'r');
+  const read = pagesOf(handle);
+  try {
+    const head = await readHead(read, file);
+    const root = await findBucket(read, head, HISTORY);
+    if (root !== null) for await (const { key } of walk(read, { head, page: root, isReversed: true })) return key.readBigUInt64BE(0);
+    return 0n;
+  } finally {
+    await handle.close();
+  }
+};
+
 /** The first field of a stored record: the key, behind its length. */
 const keyIn = (record: Buffer): string => {
   let [at, length] = [1, 0];

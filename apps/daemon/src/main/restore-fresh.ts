@@ -13,6 +13,7 @@ import { snapshotsHere } from '../services/backup/here';
 import { readManifestBeside } from '../services/backup/snapshot-dir';
 import { type CheckResult, verifySnapshot } from '../services/backup/verify-snapshot';
 import {
+  type FreshRestore,
   type FreshRestoreDeps,
   finishRestore,
   hasData,
@@ -37,6 +38,8 @@ export type RestoreOptions = Pick<RunOptions, 'config' | 'paths' | 'searchPath' 
   readonly dropsSealed?: boolean;
   /** Who said that this cluster takes the place of the one that the snapshot is from; null: it is held as a copy until somebody does. */
   readonly takesOverBy: string | null;
+  /** What is known beyond the snapshot: the highest generation and revision of its cluster, and the changes that followed it. */
+  readonly later?: Pick<FreshRestore, 'generation' | 'reached' | 'replay'>;
   readonly report: (line: string) => void;
   readonly onCheck?: (result: CheckResult) => void;
 };
@@ -65,11 +68,12 @@ export const restoreHere = async (options: RestoreOptions, signal: AbortSignal):
   const takenAtMs = beside.kind === 'found' ? beside.manifest.takenAtMs : snapshotTimeOf(basename(file));
   const takenAt = takenAtMs === null ? null : new Date(takenAtMs).toISOString();
   const wanted = {
+    ...options.later,
     file,
     name: config.etcd.name,
     peerUrl: host.urls.peer,
     clusterToken: config.etcd.cluster_token,
-    generation: Math.max(beside.kind === 'found' ? (beside.manifest.cluster?.generation ?? 0) : 0, kit?.generation ?? 0),
+    generation: Math.max(beside.kind === 'found' ? (beside.manifest.cluster?.generation ?? 0) : 0, kit?.generation ?? 0, options.later?.generation ?? 0),
     replacesData: options.force,
     keys: kit,
     dropsSealed: options.dropsSealed === true,
@@ -81,8 +85,9 @@ export const restoreHere = async (options: RestoreOptions, signal: AbortSignal):
   await finishRestore(deps);
   await requireRoom(deps.places, wanted);
   await requireKeyOf(options, takenAt);
-  requireProven(await prove(options, signal), file);
-  return restoreFresh(deps, wanted, signal);
+  const verification = await prove(options, signal);
+  requireProven(verification, file);
+  return restoreFresh(deps, { ...wanted, revision: verification.found?.revision ?? null }, signal);
 };
 
 /** Ends a restore that was decided and interrupted; on a host without data, restores the snapshot that the configuration names. */

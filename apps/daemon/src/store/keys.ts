@@ -106,6 +106,10 @@ export const keys = {
   backupState: (replica: string) => `${ROOT}/backups/states/${replica}`,
   /** Exists while a replica takes the one snapshot for the cluster. */
   backupTurn: `${ROOT}/backups/turn`,
+  /** How far the continuous copy is. */
+  continuous: `${ROOT}/backups/continuous`,
+  /** Exists while a replica brings it. */
+  continuousTurn: `${ROOT}/backups/continuous-turn`,
   /** Files that shall be deleted by the replica that has them, while it was not there. */
   snapshotDeletions: `${ROOT}/backups/deletions/`,
   snapshotDeletion: (replica: string, name: string) => `${ROOT}/backups/deletions/${replica}/${name}`,

@@ -125,6 +125,8 @@ export const createRestoreStore = (etcd: Etcd) => {
       };
       return carryTraces(etcd, { read, unused }, write);
     },
+    /** The newest that this member has. */
+    revision: async (signal: AbortSignal): Promise<bigint> => (await etcd.status({ signal })).revision,
     /** By kind, as this member has it now, without reading the records. */
     count: async (signal: AbortSignal): Promise<Readonly<Record<string, number>>> => (await countFamilies(etcd, { signal })).keys,
     /** Of one kind, those that were there at a revision; what was made since is left out. Reads their keys. */

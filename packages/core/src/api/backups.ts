@@ -1,5 +1,6 @@
 /** Snapshots of the whole state: taken, verified by restoring them, copied to other replicas. `/v1/backups`. */
 import { z } from 'zod';
+import { ContinuousStatusSchema } from '../backup/continuous';
 import { SnapshotEncodingSchema } from '../backup/encoding';
 import { SnapshotOriginSchema } from '../backup/manifest';
 import { snapshotTimeOf } from '../backup/snapshot-name';
@@ -96,6 +97,8 @@ export const BackupStatusSchema = z.object({
   targetAgeMs: z.number().nullable(),
   /** The newest measured time to restore; null: never verified. */
   restoreMs: z.number().nullable(),
+  /** The continuous copy: who brings it where, and how much the loss of all replicas would cost. Absent: it is off, or has not begun. */
+  continuous: ContinuousStatusSchema.optional(),
 });
 export type BackupStatus = z.infer<typeof BackupStatusSchema>;
 export const BackupStatusOutputSchema = z.object({ status: BackupStatusSchema });

@@ -88,6 +88,8 @@ const KINDS = {
   'backups/deletions': { refusal: ON_DISKS, is: 'news' },
   'backups/states': { refusal: ON_DISKS, is: 'own' },
   'backups/turn': { is: 'own', restored: 'goes' },
+  'backups/continuous': { is: 'own', restored: 'goes' },
+  'backups/continuous-turn': { is: 'own', restored: 'goes' },
   'backups/record-restores': { is: 'own' },
   'backups/record-undos': { is: 'own' },
 

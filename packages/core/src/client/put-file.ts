@@ -41,6 +41,8 @@ export const putFile = async (ports: PutFilePorts): Promise<StoredFile> => {
     if (file?.isSafe) return file;
     if (file !== null && tries >= TRIES) throw notSafe(file);
     await ports.sleep(PAUSE_MS * tries);
+    // Throws where somebody has deleted it, which may be why it broke off: it is not begun again then.
+    await ports.look();
   }
 };
 

@@ -27,6 +27,10 @@ export const S3ConfigSchema = z.strictObject({
     .boolean()
     .default(true)
     .describe('Whether the bucket stands in the path of the URL, as nearly every server takes it; false: in the name of the host.'),
+  continuous: z
+    .boolean()
+    .optional()
+    .describe('Whether every change is brought there too, each second: then the loss of all replicas costs seconds, not hours.'),
   ca_file: z
     .string()
     .min(1)

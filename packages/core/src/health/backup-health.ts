@@ -1,5 +1,6 @@
 /** What one replica knows of the backups of its cluster, for conditions. Pure. */
 
+import type { ContinuousStatus } from '../backup/continuous';
 import type { Retention } from '../backup/retention';
 import type { KitProblem } from '../recovery/kit';
 
@@ -36,6 +37,8 @@ export type BackupHealth = {
   readonly heldRetention: { readonly kept: Retention; readonly wanted: Retention } | null;
   /** What is wrong with the newest recovery kit; null: nothing, or it is not known. */
   readonly kit: KitProblem | null;
+  /** Absent: it is off. */
+  readonly continuous?: ContinuousStatus | undefined;
   /** Since when this replica looks: for a while after a start, or in a new cluster, none need be there yet. */
   readonly sinceMs: number;
 };

@@ -21,6 +21,7 @@ export type BackupFacts = {
   RECOVERY_KIT_OUTDATED: { readonly problem: Exclude<KitProblem, 'never'> };
   BACKUP_OFF_SITE_FAILING: Failing & { readonly place: string };
   BACKUP_PING_FAILING: Failing;
+  BACKUP_COPY_BEHIND: { readonly place: string; readonly lagMs: number; readonly problem: string | null };
 };
 
 export const aboutBackups = {
@@ -98,6 +99,14 @@ export const aboutBackups = {
     evidence: `${message}; ${timesFailed(failuresInRow)}, last ${ago(agoMs)}`,
     remedy: `See that ping_url is right ("quorate backup policy show" says where it is from), and that its host can be reached from ${name}. It is tried again by itself.`,
     subject: name,
+  }),
+  BACKUP_COPY_BEHIND: ({ place, lagMs, problem }) => ({
+    severity: 'warning',
+    title: `The continuous copy in ${place} is behind.`,
+    why: 'If all replicas were lost now, more than the last seconds would be lost with them. It catches up by itself as soon as it can.',
+    evidence: `it lacks the last ${formatDuration(Math.round(lagMs / 1_000) * 1_000)}: ${problem ?? 'the changes get there more slowly than they are made'}`,
+    remedy: 'Put right what is named; "quorate backup status" says how it goes with the object store and with snapshots.',
+    subject: null,
   }),
 } satisfies { [Code in keyof BackupFacts]: (facts: BackupFacts[Code]) => Omit<Condition, 'code'> };
 

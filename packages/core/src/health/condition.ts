@@ -52,6 +52,7 @@ export const CONDITION_CODES = [
   'RECOVERY_KIT_OUTDATED',
   'BACKUP_OFF_SITE_FAILING',
   'BACKUP_PING_FAILING',
+  'BACKUP_COPY_BEHIND',
   'ALERTS_FAILING',
 ] as const;
 export const ConditionCodeSchema = z.enum(CONDITION_CODES);

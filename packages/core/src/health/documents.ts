@@ -51,6 +51,7 @@ export const conditionDocuments = {
   RECOVERY_KIT_MISSING: 'tasks/recovery-kit',
   RECOVERY_KIT_OUTDATED: 'tasks/recovery-kit',
   BACKUP_OFF_SITE_FAILING: 'tasks/back-up#copies-in-an-object-store',
+  BACKUP_COPY_BEHIND: 'tasks/continuous-copy#when-it-is-behind',
   BACKUP_PING_FAILING: 'tasks/back-up#signs-of-life',
   ALERTS_FAILING: 'tasks/alerts#if-a-message-does-not-arrive',
 } as const satisfies Record<ConditionCode, string>;

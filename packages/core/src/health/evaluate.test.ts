@@ -233,6 +233,16 @@ describe('evaluateConditions', () => {
       { backups: { ...NO_BACKUPS, following: [{ ...following('ping', ''), failuresInRow: 4 }] } },
       ['BACKUP_PING_FAILING warning: no answer; failed 4 times in a row, last less than a minute ago'],
     ],
+    [
+      'a continuous copy that keeps up',
+      { backups: { ...NO_BACKUPS, continuous: { replica: 'n0', place: 's3:b', base: 's', lagMs: 900, problem: null, isBehind: false } } },
+      [],
+    ],
+    [
+      'a continuous copy that is behind',
+      { backups: { ...NO_BACKUPS, continuous: { replica: 'n0', place: 's3:b', base: 's', lagMs: 45_000, problem: 'no answer', isBehind: true } } },
+      ['BACKUP_COPY_BEHIND warning: it lacks the last 45s: no answer'],
+    ],
     ['an election', { hasLeader: false }, ['NO_LEADER critical: 3 of 3 voters are up, none leads']],
     ['four voters', { members: [...three, member('n3')] }, ['EVEN_VOTERS info: 4 voters, tolerance 1']],
     ['a learner that catches up', { members: [...three, member('n3', { role: 'learner', phase: 'catching-up', join })] }, []],

@@ -262,6 +262,7 @@ const evaluateBackups = ({ backups, members, nowMs }: HealthView): Condition[] =
     ...(backups.gone.length === 0 ? [] : [buildCondition('BACKUP_ON_GONE_HOSTS', { names: backups.gone })]),
     ...(backups.heldRetention === null ? [] : [buildCondition('BACKUP_RETENTION_HELD', backups.heldRetention)]),
     ...(backups.targetAgeMs === null ? [] : aboutKit(backups.kit)),
+    ...(backups.continuous?.isBehind ? [buildCondition('BACKUP_COPY_BEHIND', backups.continuous)] : []),
     ...backups.following.map(({ what, place, atMs, ...rest }) => {
       const facts = { ...rest, agoMs: Math.max(0, nowMs - atMs) };
       return what === 'ping' ? buildCondition('BACKUP_PING_FAILING', facts) : buildCondition('BACKUP_OFF_SITE_FAILING', { ...facts, place });

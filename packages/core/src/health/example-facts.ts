@@ -49,6 +49,7 @@ export const exampleFacts: { readonly [Code in ConditionCode]: ConditionFacts[Co
   OUTWARD_HELD: { why: 'restored', what: 'from s.db', agoMs: 1, schedules: 1, jobs: 2 },
   BACKUP_PLACE_CONTESTED: { what: 'n0 of another cluster writes there', agoMs: 1 },
   BACKUP_OFF_SITE_FAILING: { name: 'quorate-1', place: 's3:b', message: 'm', failuresInRow: 1, agoMs: 1 },
+  BACKUP_COPY_BEHIND: { place: 's3:b', lagMs: 60_000, problem: 'm' },
   BACKUP_PING_FAILING: { name: 'quorate-1', message: 'm', failuresInRow: 2, agoMs: 1 },
   MEMBER_CORRUPT: { name: 'quorate-1', revision: '9', hash: '00000001', majorityHash: '00000002', majority: ['quorate-0', 'quorate-2'] },
   SNAPSHOT_BROKEN_FOUND: { replica: 'quorate-1', name: 'quorate-20260606T031500Z.db', check: 'footer', detail: 'd', hasOther: true },

@@ -46,6 +46,11 @@ export const RestoreOperationSchema = z.object({
   clusterToken: z.string().max(255),
   fromGeneration: z.number().int().positive(),
   toGeneration: z.number().int().positive(),
+  /** The highest revision that the cluster is known to have had: the restored data begin far beyond it. Absent: a replica is too old for that. */
+  reachedRevision: z
+    .string()
+    .regex(/^\d{1,19}$/)
+    .optional(),
 });
 export type RestoreOperation = z.output<typeof RestoreOperationSchema>;
 

@@ -26,6 +26,10 @@ export const features = {
   'issuing-cas': '0.2.5',
   /** Passkeys: an older replica cannot read a session that began with one, and would leave them in place when it resets a password. */
   passkeys: '0.2.5',
+  /** The continuous copy: an older replica would never take it over, and would turn it off with its next change of the policy. */
+  'continuous-copy': '0.2.5',
+  /** A restore raises revisions beyond those that were reached: an older replica would make other data of the same snapshot. */
+  'rising-revisions': '0.2.5',
 } as const satisfies Record<string, string>;
 export type Feature = keyof typeof features;
 

@@ -13,7 +13,9 @@ import { acquireLock } from '../../kit/file-lock';
 import { silentLogger } from '../../kit/logger';
 import { resolveHost } from '../../main/host';
 import { refuseBesideLiving } from '../../main/refuse-beside-living';
-import { restoreHere } from '../../main/restore-fresh';
+import { type RestoreOptions as Restoring, restoreHere } from '../../main/restore-fresh';
+import { type RestoredFromBucket, restoreFromBucket } from '../../main/restore-from-bucket';
+import type { Restored } from '../../services/supervisor/fresh-restore';
 import { untilInterrupted } from './interrupt';
 import { openKitFile, type PassphraseOptions, withPassphrase } from './kit-passphrase';
 import { type ConfigOptions, configPathOf, loadFrom, withConfigOptions } from './options';
@@ -23,6 +25,7 @@ import { askYesOrNo } from './read-password';
 type RestoreOptions = ConfigOptions &
   PassphraseOptions & {
     readonly from?: string;
+    readonly fromBucket?: boolean;
     readonly kit?: string;
     readonly force?: boolean;
     readonly dropSealed?: boolean;
@@ -41,6 +44,7 @@ export const restoreCommand = (): Command =>
     ),
   )
     .option('--from <file>', 'the snapshot')
+    .option('--from-bucket', 'the newest snapshot in the object store of workers.backup.s3, or the one that --from names, and the continuous copy behind it')
     .option('--kit <file>', 'recovery kit of the cluster: brings its CA and cluster key')
     .option('--force', 'set aside the data that are here, below set-aside/ in the data directory; the newest three are kept')
     .option('--drop-sealed', 'go on without what only a lost cluster key opens: second factors are gone then; for a snapshot that is not encrypted')
@@ -68,10 +72,10 @@ Examples:
 
 const restore = async (options: RestoreOptions): Promise<void> => {
   const { from } = options;
-  if (from === undefined)
+  if (from === undefined && options.fromBucket !== true)
     throw new AppError('INVALID_INPUT', {
       message: 'which snapshot is to be restored is not said',
-      hint: 'Name it: --from FILE. To take a restore of the whole cluster back: "quorated restore undo".',
+      hint: 'Name it: --from FILE, or --from-bucket. To take a restore of the whole cluster back: "quorated restore undo".',
     });
   const { config } = await loadFrom(options);
   const opened = options.kit === undefined ? null : await openKitFile(resolve(options.kit), options);
@@ -89,26 +93,24 @@ const restore = async (options: RestoreOptions): Promise<void> => {
     const takesOver = options.takeOver ?? (options.drill !== true && options.json !== true && (await askWhetherItTakesOver()));
     await reapOrphan(paths.etcdDataDir);
     await mkdir(paths.etcdDataDir, { recursive: true, mode: 0o700 });
-    const restored = await untilInterrupted(async (signal) =>
-      restoreHere(
-        {
-          config,
-          paths,
-          searchPath,
-          logger: silentLogger,
-          failpoint: createFailpoint(env.QUORATE_FAILPOINT ?? null),
-          host: await resolveHost(config, { paths, searchPath, peers: [] }, signal),
-          file: resolve(from),
-          force: options.force === true,
-          dropsSealed: options.dropSealed === true,
-          kit,
-          takesOverBy: takesOver ? `${userInfo().username} with quorated restore` : null,
-          report: say,
-          onCheck: ({ check, outcome, detail }) => say(`  ${check.padEnd(10)} ${outcome.padEnd(8)} ${detail}`),
-        },
-        signal,
-      ),
-    );
+    const restored = await untilInterrupted(async (signal): Promise<Restored | RestoredFromBucket> => {
+      const wish: Omit<Restoring, 'file'> = {
+        config,
+        paths,
+        searchPath,
+        logger: silentLogger,
+        failpoint: createFailpoint(env.QUORATE_FAILPOINT ?? null),
+        host: await resolveHost(config, { paths, searchPath, peers: [] }, signal),
+        force: options.force === true,
+        dropsSealed: options.dropSealed === true,
+        kit,
+        takesOverBy: takesOver ? `${userInfo().username} with quorated restore` : null,
+        report: say,
+        onCheck: ({ check, outcome, detail }) => say(`  ${check.padEnd(10)} ${outcome.padEnd(8)} ${detail}`),
+      };
+      return options.fromBucket ? restoreFromBucket({ ...wish, name: from ?? null }, signal) : restoreHere({ ...wish, file: resolve(from ?? '') }, signal);
+    });
+    if ('changes' in restored) say(replayWords(restored));
     if (options.json) process.stdout.write(`${JSON.stringify(restored)}\n`);
     if (!takesOver) say('held as a copy: it does nothing outwards until "quorate cluster take-over"');
     say(
@@ -118,6 +120,10 @@ const restore = async (options: RestoreOptions): Promise<void> => {
     await lock.release();
   }
 };
+
+const replayWords = ({ snapshot, changes: { segments, upToRevision, completeAt, stopped } }: RestoredFromBucket): string =>
+  `${snapshot} and ${segments} segments, up to revision ${upToRevision}: everything that was acknowledged before ${completeAt} is there` +
+  (stopped === null ? '' : `\nwarning: the copy goes further, and that could not be used: ${stopped}`);
 
 /** Nobody at the terminal: then it is a copy until somebody says otherwise. */
 const askWhetherItTakesOver = (): Promise<boolean> =>

@@ -8,7 +8,7 @@ import type { KitProblem } from '@quorate/core/recovery/kit';
 import type { Clock } from '../../kit/clock';
 import type { BackupsStore, FoundSnapshot } from '../../store/backups-store';
 
-type Looked = {
+type Looked = Pick<BackupHealth, 'continuous'> & {
   readonly states: readonly BackupState[];
   readonly status: Pick<BackupStatus, 'newestVerifiedAgeMs' | 'newestOffHostAgeMs' | 'targetAgeMs'>;
   readonly places: BackupPlaces;
@@ -28,7 +28,7 @@ export const createBackupsNow = (clock: Pick<Clock, 'now'>) => {
   const timeOf = (ageMs: number | null): number | null => (ageMs === null ? null : clock.now() - ageMs);
   return {
     /** What the cluster has just been found to hold. */
-    looked: ({ states, status, places, kit }: Looked): void => {
+    looked: ({ states, status, places, kit, continuous }: Looked): void => {
       hasLooked = true;
       offHostAtMs = timeOf(status.newestOffHostAgeMs);
       health = {
@@ -42,6 +42,7 @@ export const createBackupsNow = (clock: Pick<Clock, 'now'>) => {
         ...places,
         heldRetention: heldRetentionOf(states),
         kit,
+        continuous,
       };
     },
     /** The state of this replica. */

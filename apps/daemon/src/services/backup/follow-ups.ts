@@ -1,5 +1,6 @@
 /** What follows a backup: copies in an object store, and signs of life. */
 import { readFile } from 'node:fs/promises';
+import { type ContinuousStatus, changesFolderOf, continuousStatusOf } from '@quorate/core/backup/continuous';
 import { NEVER_FOLLOWED } from '@quorate/core/backup/follow-up';
 import { earlierPlaceOf, folderIn, placeOfBucket } from '@quorate/core/backup/off-site-place';
 import type { BackupConfig } from '@quorate/core/config/backup-schema';
@@ -10,11 +11,14 @@ import { systemClock } from '../../kit/clock';
 import { runLoop } from '../../kit/loop';
 import { sendOutgoing } from '../../kit/outgoing-request';
 import type { OutwardPass } from '../../kit/outward-gate';
+import { createContinuousStore } from '../../store/continuous-store';
 import { snapshotsNow } from './backups';
+import { renewOwnership } from './bucket-owner';
+import { type ContinuousDeps, copyContinuously } from './continuous';
 import { openSecret } from './edit-policy';
 import { type Fetched, fetchCopy } from './fetch-copy';
 import { type BackupHere, lineageNow, replicasNow } from './here';
-import { createOffSiteTurn, type OffSitePlaces } from './off-site';
+import { createOffSiteTurn, type OffSiteDeps, type OffSitePlaces } from './off-site';
 import type { OwnState } from './own-state';
 import type { PlaceNow } from './place';
 import { createSuccessTeller } from './tell-success';
@@ -22,7 +26,10 @@ import { createSuccessTeller } from './tell-success';
 const WISHES_AGAIN_MS = 30_000;
 const BACKOFF_MS = { baseMs: 5_000, maxMs: 300_000 };
 
-type Following = { readonly state: OwnState; readonly place: PlaceNow };
+/** Long enough for another replica to be first. */
+const CONTINUOUS_AGAIN_MS = { baseMs: 2_000, maxMs: 15_000 };
+
+type Following = Pick<ContinuousDeps, 'takeSnapshot' | 'onNews'> & { readonly state: OwnState; readonly place: PlaceNow };
 
 /** What the state of a replica tells of: only what is set. */
 export const followingOf = ({ s3, ping_url: pingUrl }: Pick<BackupConfig, 's3' | 'ping_url'>) => ({
@@ -30,7 +37,7 @@ export const followingOf = ({ s3, ping_url: pingUrl }: Pick<BackupConfig, 's3' |
   ...(pingUrl === undefined ? {} : { ping: { ...NEVER_FOLLOWED, toldAtMs: null } }),
 });
 
-export const startFollowUps = (here: BackupHere, { state, place }: Following): void => {
+export const startFollowUps = (here: BackupHere, { state, place, ...given }: Following): void => {
   const { backupPolicy: policy, clock, clusterKey } = here;
   const store = here.stores.backups;
   const { backup, ready, signal } = place;
@@ -57,10 +64,12 @@ export const startFollowUps = (here: BackupHere, { state, place }: Following): v
   }
   const { s3 } = backup;
   if (s3 === undefined) return;
+  const owner = { marks: here.stores.outward, runsSinceMs: systemClock.now(), onRival: here.outward.meet };
+  if (s3.continuous === true) startContinuous(here, { s3, owner, signal, ...given });
   const turn = createOffSiteTurn({
     ...bucketOf(here, s3),
     places: (at) => placesOf(here, s3, at),
-    owner: { marks: here.stores.outward, runsSinceMs: systemClock.now(), onRival: here.outward.meet },
+    owner,
     bytesPerSecond: () => policy.now().rate_limit,
     store,
     state,
@@ -78,6 +87,50 @@ export const startFollowUps = (here: BackupHere, { state, place }: Following): v
       for await (const changed of store.changes(at)) if (changed.includes(here.self().name) || changed.includes(state.now().offSite?.place ?? '')) loop.wake();
     },
   });
+};
+
+type Continuing = Pick<Following, 'takeSnapshot' | 'onNews'> & { readonly s3: S3Config; readonly owner: OffSiteDeps['owner']; readonly signal: AbortSignal };
+
+const startContinuous = (here: BackupHere, { s3, owner, signal, ...given }: Continuing): void => {
+  const { clock, clusterKey, gate, generation } = here;
+  const { open, replica, logger } = bucketOf(here, s3);
+  const deps: ContinuousDeps = {
+    ...given,
+    ...{ open, replica, logger, clock, clusterKey, gate, generation },
+    store: createContinuousStore(here.etcd),
+    place: async (at) => {
+      const { own, isContested } = await placesOf(here, s3, at);
+      return isContested ? null : { ...own, changes: changesFolderOf(own.folder, folderIn(s3, { clusterId: here.ca().clusterId, lineage: '' })) };
+    },
+    elections: async function* (at) {
+      let led = true;
+      for await (const { members } of here.observer.feed.watch(at)) {
+        const leads = members.some(({ isSelf, isLeader }) => isSelf && isLeader);
+        if (leads && !led) yield;
+        led = leads;
+      }
+    },
+    claim: (objects, own, pass) => renewOwnership({ ...owner, objects, own, replica, clock }, pass),
+    snapshots: (at) => snapshotsNow({ store: here.stores.backups, view: () => lineageNow(here), replicas: () => replicasNow(here) }, at),
+  };
+  runLoop({
+    name: 'continuous copy',
+    everyMs: CONTINUOUS_AGAIN_MS.baseMs,
+    backoff: CONTINUOUS_AGAIN_MS,
+    signal,
+    logger,
+    run: async (at) => {
+      await here.untilServing(at);
+      // A standby would hear of changes by the long way.
+      if (here.observer.feed.get().servedBy.role === 'voter') await gate.during(at, (pass) => copyContinuously(deps, pass));
+    },
+  });
+};
+
+/** Absent: it is off on this replica, or has not begun. Throws as a read does. */
+export const continuousNow = async ({ backupPolicy, clock, etcd }: BackupHere, signal: AbortSignal): Promise<{ continuous?: ContinuousStatus }> => {
+  const row = backupPolicy.now().s3?.continuous === true ? await createContinuousStore(etcd).find(signal) : null;
+  return row === null ? {} : { continuous: continuousStatusOf(row, clock.now()) };
 };
 
 /** Brings a copy back from the object store, and has it verified. Throws CONFLICT where this replica knows none, and what `fetchCopy` throws. */
@@ -114,7 +167,7 @@ const placesOf = async ({ ca, outward }: BackupHere, s3: S3Config, signal: Abort
 };
 
 /** Keys are read anew each time: they may have been changed. */
-const openStore = async ({ clusterKey }: BackupHere, s3: S3Config): Promise<ObjectStore> => {
+export const openStore = async ({ clusterKey }: Pick<BackupHere, 'clusterKey'>, s3: S3Config): Promise<ObjectStore> => {
   const { secret_access_key: given, secret_access_key_path: path = '' } = s3;
   const secret = given === undefined ? (await readKey('secret_access_key_path', path)).trim() : openSecret(clusterKey, given, 's3');
   return openObjectStore({

@@ -2,6 +2,7 @@
  * Opens the room: backups on demand, as jobs, and periodic ones while this replica serves; what follows them; and what is known of them all, on every replica.
  */
 import { randomBytes } from 'node:crypto';
+import type { BackupStatus } from '@quorate/core/api/backups';
 import type { Manifest } from '@quorate/core/backup/manifest';
 import { backupPlacesOf, backupStatusOf } from '@quorate/core/backup/merge-copies';
 import { rulesTextOf } from '@quorate/core/backup/rules-text';
@@ -19,7 +20,7 @@ import { type BackupPolicyStore, createBackupPolicyStore } from '../../store/bac
 import { createBackups, snapshotsNow, statesNow } from './backups';
 import { forgetGone } from './catalogue';
 import { createPolicyEditor } from './edit-policy';
-import { createFetch, followingOf, startFollowUps } from './follow-ups';
+import { continuousNow, createFetch, followingOf, startFollowUps } from './follow-ups';
 import { type BackupHere, lineageNow, removeOpened, replicasNow, verifyJob } from './here';
 import { fetchFromReplica, keepCatalogue } from './keep-catalogue';
 import { createOwnState, type OwnState } from './own-state';
@@ -86,7 +87,8 @@ export const openBackupRoom = (here: BackupHere) => {
       const stop = inEachPlace(here, state, (place) => {
         state.followsFrom(followingOf(place.backup));
         keepCatalogue(here, { place, verify });
-        startFollowUps(here, { state, place });
+        const takeSnapshot = (signal: AbortSignal) => place.ready.then(() => take({ origin: 'scheduled', askedAtMs: clock.now(), signal }));
+        startFollowUps(here, { state, place, takeSnapshot, onNews: () => status?.wake() });
         periodic = startPeriodic(here, place, { state, taker });
       });
       const end = async () => {
@@ -127,7 +129,8 @@ const createForPeople = (here: BackupHere, enqueue: EnqueueOne) => {
     onImported: (name, signal) => enqueue(verifyJob(name, replica), { by: 'quorate', identity: 'backup', idempotencyKey: null, signal }),
     logger: here.logger.child({ room: 'backup' }),
   });
-  return { ...backups, ...transfers };
+  const status = async (signal: AbortSignal): Promise<BackupStatus> => ({ ...(await backups.status(signal)), ...(await continuousNow(here, signal)) });
+  return { ...backups, ...transfers, status };
 };
 
 const createEditorHere = (here: BackupHere, policies: BackupPolicyStore) => {
@@ -236,6 +239,7 @@ const followBackups = (here: BackupHere, state: OwnState): Loop => {
         states,
         status: backupStatusOf(states, snapshots, here.clock.now()),
         places: backupPlacesOf(states, snapshots),
+        ...(await continuousNow(here, signal)),
         kit: judgeKit(await here.stores.recoveryKits.get({ signal }), {
           caFingerprint: here.ca().fingerprint,
           clusterKeyId: here.clusterKey()?.keyId ?? null,

@@ -24,8 +24,6 @@ import { type Journal, openJournal } from './journal';
 import { createRegister } from './register';
 import { createRestoreRoom, type RestoreRoom, type RoomDeps } from './restore-room';
 
-/** Revisions go on behind all that the old cluster can have given out: whoever watches from before has to list anew. */
-const BUMP_REVISION = 1_000_000_000n;
 const FOLLOW_EVERY_MS = 1_000;
 const ASK_MS = 2_000;
 /** It reads the whole snapshot. */
@@ -105,7 +103,7 @@ export const openRestoreRoom = (here: RestoreHere, given: Given): RestoreRoom =>
     fetch: ({ replicaUrl, operationId }, signal) => client().stream({ url: replicaUrl, path: `/v1/replica/restore/${operationId}/file`, signal }),
     makeMember: async (member, signal) => {
       const etcdutl = { binary: await findEtcdutl(given.binary, searchPath), path: searchPath };
-      const make = () => restoreStored({ ...snapshots, etcdutl }, { ...member, bumpRevision: BUMP_REVISION }, signal);
+      const make = () => restoreStored({ ...snapshots, etcdutl }, member, signal);
       // Before anybody says that it is ready: afterwards all would stand still with data that none of them can serve.
       await makeServable({ ...member, binary: given.binary }, make);
       await tryData({ binary: given.binary, path: searchPath, dataDir: member.dataDir, name: member.name, logger }, signal);

@@ -6,6 +6,7 @@ import { pipeline } from 'node:stream/promises';
 import { AppError, errorChain, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
 import { isCommitted, isUnderWay, type RestoreAsker, type RestoreOperation, type RestoreSource } from '@quorate/core/restore/operation';
+import { revisionBump } from '@quorate/core/restore/revision-bump';
 import type { RestoreProgress } from '@quorate/core/restore/wire';
 import { syncDirectory } from '../../kit/atomic-file';
 import type { Clock } from '../../kit/clock';
@@ -23,6 +24,8 @@ export type MakeMember = {
   readonly peerUrl: string;
   readonly clusterToken: string;
   readonly initialCluster: string;
+  /** The same on every replica. */
+  readonly bumpRevision: bigint;
 };
 
 export type ParticipantDeps = {
@@ -142,9 +145,10 @@ const makeReady = async (deps: ParticipantDeps, operation: RestoreOperation): Pr
   const self = operation.voters.find(({ name }) => name === deps.selfName);
   const initialCluster = operation.voters.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(',');
   const target = { dataDir: restoredOf(etcdDir, id), name: deps.selfName, peerUrl: self?.peerUrl ?? '', initialCluster };
+  const bumpRevision = revisionBump({ reached: operation.reachedRevision ?? null, snapshot: source.revision });
   const makeFrom = async (file: string): Promise<void> => {
     failpoint('restore:received');
-    await deps.makeMember({ ...target, file, clusterToken: operation.clusterToken }, deps.signal);
+    await deps.makeMember({ ...target, file, clusterToken: operation.clusterToken, bumpRevision }, deps.signal);
   };
   await makeFromCopy(deps, { operation, source, makeFrom });
   // Before it ever comes to the disk.

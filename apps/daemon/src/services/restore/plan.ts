@@ -30,7 +30,7 @@ export type PlanDeps = {
   readonly verificationOf: (name: string, signal: AbortSignal) => Promise<Verification | null>;
   readonly own: () => Promise<RestoreReadiness>;
   readonly readinessOf: (replicaUrl: string, signal: AbortSignal) => Promise<RestoreReadiness>;
-  readonly store: Pick<RestoreStore, 'kindsSince'>;
+  readonly store: Pick<RestoreStore, 'kindsSince' | 'revision'>;
 };
 
 export type Planned = { readonly plan: RestorePlan; readonly source: RestoreSource; readonly voters: readonly RestoreVoter[]; readonly generation: number };

@@ -89,7 +89,7 @@ const open = async (selfName: string, part: Partial<RoomDeps> = {}): Promise<Res
     members: () => ['n0', 'n1'].map(member),
     joins: () => 0,
     hasQuorum: () => true,
-    store: { kindsSince: async () => ({}) },
+    store: { kindsSince: async () => ({}), revision: async () => 1n },
     host: async () => host,
     readinessOf: async (url) => at(url).readiness(),
     ask: async (url, id) => at(url).progress(id),

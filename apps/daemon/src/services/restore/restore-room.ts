@@ -13,6 +13,7 @@ import { createFollower, type FollowMoreDeps, giveUp, hearOthers } from './follo
 import { endOf, recordOf } from './news';
 import { createParticipant, type Participant, type ParticipantDeps } from './participant';
 import { type PlanDeps, planRestore, votersOf } from './plan';
+import { reachedNow } from './reached';
 import { hasAside } from './swap';
 import { isChangingPlaces } from './under-way';
 
@@ -159,7 +160,8 @@ const restore = (own: Own, name: string, click: Click): Promise<{ id: string }> 
       const failed = plan.checks.filter(({ outcome }) => outcome === 'failed');
       const [first] = failed;
       if (first !== undefined) throw new AppError('RESTORE_REFUSED', { message: `${first.replica ?? first.check}: ${first.detail}`, data: { checks: failed } });
-      return { kind: 'restore', undoes: null, source, voters: [...voters], clusterToken: `${own.clusterToken.slice(0, 200)}-restored-${click.id}` };
+      const clusterToken = `${own.clusterToken.slice(0, 200)}-restored-${click.id}`;
+      return { kind: 'restore', undoes: null, source, voters: [...voters], clusterToken, ...(await reachedNow(own, voters, own.signal)) };
     },
   });
 

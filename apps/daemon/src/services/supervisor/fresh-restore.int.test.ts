@@ -143,6 +143,15 @@ describe('restoring into a host without data', () => {
     expect((await readdir(places.etcdDir)).filter((name) => name !== 'member')).toEqual([]);
   });
 
+  it('begins beyond the revisions of the data that it replaces, and hands a replay the very revision of the snapshot', async () => {
+    await keysTo(places);
+    const afters: bigint[] = [];
+    const again = { ...wanted(), replacesData: true, revision: String(revision), replay: async ({ after }: { after: bigint }) => void afters.push(after) };
+    const [first, second] = [await restoreFresh(deps(), again, signal), await restoreFresh(deps(), again, signal)];
+    expect(BigInt(second.revision)).toBeGreaterThan(BigInt(first.revision) + 900_000_000n);
+    expect(afters).toEqual([revision, revision]);
+  });
+
   it('takes the generation from whoever has the highest', async () => {
     await keysTo(places);
     expect((await restoreFresh(deps(), wanted({ generation: 7 }), signal)).generation).toBe(8);

@@ -5,8 +5,11 @@
 import { mkdir, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import { highest, revisionBump } from '@quorate/core/restore/revision-bump';
 import { z } from 'zod';
 import type { EtcdClient } from '../../etcd/api';
+import { readRevision } from '../../etcd/database-file';
+import { databaseFileOf } from '../../etcd/etcd-data';
 import { startPrivateEtcd } from '../../etcd/private-etcd';
 import { type PlainDeps, restoreStored } from '../../etcd/stored-snapshot';
 import { readFileIfExists, removeFile, syncDirectory, writeFileAtomic } from '../../kit/atomic-file';
@@ -53,12 +56,15 @@ export type FreshRestore = {
   readonly takenAt: string | null;
   /** Who said that the new cluster takes the place of the one that the snapshot is from; null: nobody, and it is held as a copy. */
   readonly takesOverBy: string | null;
+  /** Of the snapshot, or one below, where that is known. */
+  readonly revision?: string | null;
+  /** The highest revision that its cluster is known to have had, beside that of the data on this host. */
+  readonly reached?: bigint;
+  /** Puts what followed the snapshot onto its data, before anything else is done with them. `after`: its revision. */
+  readonly replay?: (onto: { readonly etcd: EtcdClient; readonly after: bigint }, signal: AbortSignal) => Promise<void>;
 };
 
 export type Restored = { readonly generation: number; readonly revision: string; readonly setAside: string | null };
-
-/** Whoever followed the old cluster has seen revisions behind the snapshot; no cluster writes so many in the time between two of them. */
-const BUMP = 1_000_000_000n;
 
 /**
  * The lock of the data directory must be held. Throws CONFLICT when there are data and they shall not be replaced, CA_MISSING, CA_KEY_MISSING,
@@ -76,9 +82,13 @@ export const restoreFresh = async (deps: FreshRestoreDeps, wanted: FreshRestore,
     const { file, name, peerUrl } = wanted;
     const clusterToken = `${wanted.clusterToken}-${nameSetAside(deps.clock.now())}`;
     const tools = { ...deps.stored, etcdutl: { binary: deps.tools.etcdutl, path: deps.path } };
-    await restoreStored(tools, { file, dataDir: staged, name, peerUrl, clusterToken, bumpRevision: BUMP }, signal);
+    // What is damaged, or not there, tells nothing.
+    const here = await readRevision(databaseFileOf(places.etcdDir)).catch(() => 0n);
+    const bumpRevision = revisionBump({ reached: highest([here, wanted.reached ?? 0n]), snapshot: wanted.revision ?? null });
+    await restoreStored(tools, { file, dataDir: staged, name, peerUrl, clusterToken, bumpRevision }, signal);
+    const after = (await readRevision(databaseFileOf(staged))) - bumpRevision;
     const files = wanted.keys === null ? places : await stageKeys(keysDir(places), wanted.keys);
-    const { clusterId, generation, revision } = await tidyStaged(deps, { ...wanted, files, old }, signal);
+    const { clusterId, generation, revision } = await tidyStaged(deps, { ...wanted, files, old, after }, signal);
     const identity: Identity = {
       v: 1,
       clusterId,
@@ -182,12 +192,15 @@ const requireReplaceable = async ({ dataDir, etcdDir }: RestorePlaces, replacesD
   });
 };
 
+type Staged = FreshRestore & { readonly files: KeyFiles; readonly old: Identity | null; readonly after: bigint };
+
 /** Starts an etcd that nobody else reaches with the new data, to see whose they are and to take out what must not live again. */
-const tidyStaged = async (deps: FreshRestoreDeps, wanted: FreshRestore & { readonly files: KeyFiles; readonly old: Identity | null }, signal: AbortSignal) => {
+const tidyStaged = async (deps: FreshRestoreDeps, wanted: Staged, signal: AbortSignal) => {
   const { places, logger, path } = deps;
   const { name, file, files, old } = wanted;
   const etcd = await startPrivateEtcd({ binary: deps.tools.etcd, path, dataDir: stagedDir(places), directory: stagingDir(places), name, logger }, signal);
   try {
+    await wanted.replay?.({ etcd: etcd.client, after: wanted.after }, signal);
     const facts = await readRestored(etcd.client, signal);
     const { keys, takenAt, dropsSealed } = wanted;
     const clusterId = await requireKeysOf(facts, { files, snapshot: file, dropsSealed }).catch((error: unknown) => {

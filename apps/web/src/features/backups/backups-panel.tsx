@@ -18,7 +18,7 @@ import { BackupTiles } from './backup-tiles';
 import { CoverageCalendar } from './coverage-calendar';
 import { judgeBackups } from './judge-backups';
 import { OperationsPanel } from './operations-panel';
-import { ReplicasPanel } from './replicas-panel';
+import { ContinuousPanel, ReplicasPanel } from './replicas-panel';
 import { readSnapshotFilter } from './snapshot-filter';
 import { SnapshotListPanel } from './snapshot-list-panel';
 import { useSnapshots } from './use-snapshots';
@@ -46,6 +46,7 @@ export const BackupsPanel = () => {
           <Suspense fallback={<Skeleton className="h-48" />}>
             <policyPanel.Part />
           </Suspense>
+          {status?.continuous && <ContinuousPanel copy={status.continuous} />}
           {status && <ReplicasPanel replicas={status.replicas} />}
         </div>
       </div>

@@ -62,3 +62,10 @@ describe('the place of backups in a form', () => {
     expect(placeChangeOf({ ...placeDraftOf(now), dir: '', endpoint: '', pingUrl: 'none' }, now)).toEqual({ dir: null, s3: null, ping_url: null });
   });
 });
+
+describe('the continuous copy', () => {
+  it('is switched on with the object store as it is, whose secret stays', () => {
+    const now = { dir: null, s3, pingHost: null };
+    expect(placeChangeOf({ ...placeDraftOf(now), isContinuous: true }, now)).toEqual({ s3: { ...s3, continuous: true } });
+  });
+});

@@ -90,7 +90,9 @@ type Place = BackupPolicy['place'];
 export type PlaceChange = Pick<SetBackupPolicy, 'dir' | 's3' | 'ping_url'>;
 
 /** `endpoint` empty: no object store. `secret` and `pingUrl` empty: as they are; they are never shown. */
-export type PlaceDraft = Readonly<Record<'dir' | 'endpoint' | 'bucket' | 'region' | 'prefix' | 'accessKeyId' | 'secret' | 'pingUrl', string>>;
+export type PlaceDraft = Readonly<Record<'dir' | 'endpoint' | 'bucket' | 'region' | 'prefix' | 'accessKeyId' | 'secret' | 'pingUrl', string>> & {
+  readonly isContinuous: boolean;
+};
 
 /** Typed in the place of a URL that is to go. */
 export const NO_PING = 'none';
@@ -104,18 +106,29 @@ export const placeDraftOf = ({ dir, s3 }: Place): PlaceDraft => ({
   accessKeyId: s3?.access_key_id ?? '',
   secret: '',
   pingUrl: '',
+  isContinuous: s3?.continuous === true,
 });
 
 /** Only what differs from what is there: the rest stays, secrets included. */
 export const placeChangeOf = (draft: PlaceDraft, now: Place): PlaceChange => {
-  const typed = Object.fromEntries(Object.entries(draft).map(([key, text]) => [key, text.trim()])) as PlaceDraft;
+  const typed = Object.fromEntries(Object.entries(draft).map(([key, text]) => [key, typeof text === 'string' ? text.trim() : text])) as PlaceDraft;
   const before = placeDraftOf(now);
   const isSame = (...keys: readonly (keyof PlaceDraft)[]): boolean => keys.every((key) => typed[key] === before[key]);
   const { endpoint, bucket, region, prefix, accessKeyId: access_key_id, secret } = typed;
-  const s3 = { path_style: true, ...now.s3, endpoint, bucket, region, prefix, access_key_id, ...(secret === '' ? {} : { secret_access_key: secret }) };
+  const s3 = {
+    path_style: true,
+    ...now.s3,
+    endpoint,
+    bucket,
+    region,
+    prefix,
+    access_key_id,
+    ...(isSame('isContinuous') ? {} : { continuous: typed.isContinuous }),
+    ...(secret === '' ? {} : { secret_access_key: secret }),
+  };
   return {
     ...(isSame('dir') ? {} : { dir: typed.dir === '' ? null : typed.dir }),
-    ...(isSame('endpoint', 'bucket', 'region', 'prefix', 'accessKeyId', 'secret') ? {} : { s3: endpoint === '' ? null : s3 }),
+    ...(isSame('endpoint', 'bucket', 'region', 'prefix', 'accessKeyId', 'secret', 'isContinuous') ? {} : { s3: endpoint === '' ? null : s3 }),
     ...(typed.pingUrl === '' ? {} : { ping_url: typed.pingUrl === NO_PING ? null : typed.pingUrl }),
   };
 };

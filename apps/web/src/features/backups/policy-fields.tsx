@@ -98,7 +98,7 @@ type PlaceFieldsProps = {
 
 /** Where snapshots lie, and who else gets them or hears of them. */
 export const PlaceFields = ({ draft, now, onChange }: PlaceFieldsProps) => {
-  const text = (key: keyof PlaceDraft, label: string, hint?: string) => (
+  const text = (key: Exclude<keyof PlaceDraft, 'isContinuous'>, label: string, hint?: string) => (
     <TextField
       label={label}
       {...(hint === undefined ? {} : { hint })}
@@ -122,6 +122,11 @@ export const PlaceFields = ({ draft, now, onChange }: PlaceFieldsProps) => {
           {text('accessKeyId', 'Access key')}
           {text('secret', 'Its secret', now.s3 === null ? 'Kept sealed, never shown.' : 'Set. Empty keeps it.')}
         </div>
+        {draft.endpoint.trim() !== '' && (
+          <Switch checked={draft.isContinuous} onChange={() => onChange({ isContinuous: !draft.isContinuous })}>
+            Continuous copy: bring every change there too, each second
+          </Switch>
+        )}
       </fieldset>
       {text(
         'pingUrl',

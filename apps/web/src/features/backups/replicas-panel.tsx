@@ -20,6 +20,21 @@ export const ReplicasPanel = ({ replicas }: { readonly replicas: readonly Replic
   </Panel>
 );
 
+/** How much the loss of all replicas would cost. */
+export const ContinuousPanel = ({ copy: { lagMs, isBehind, problem, replica, place, base } }: { readonly copy: NonNullable<BackupStatus['continuous']> }) => (
+  <Panel title="Continuous copy">
+    <div className="flex flex-col gap-2">
+      <ToneMark tone={isBehind ? 'warning' : problem === null ? 'ok' : 'info'}>{formatSpan(Math.ceil(lagMs / 1_000) * 1_000)} behind at most</ToneMark>
+      <dl className="grid grid-cols-[auto_minmax(0,1fr)] gap-x-3 gap-y-1 text-xs wrap-anywhere">
+        {problem !== null && <Line name="Problem">{problem}</Line>}
+        <Line name="Brought by">{replica}</Line>
+        <Line name="To">{place}</Line>
+        {base !== null && <Line name="Leads on from">{base}</Line>}
+      </dl>
+    </div>
+  </Panel>
+);
+
 const ReplicaItem = ({ replica }: { readonly replica: Replica }) => (
   <li aria-label={replica.replica} className="flex flex-col gap-2 px-4 py-3">
     <div className="flex flex-wrap items-center gap-x-3 gap-y-1">

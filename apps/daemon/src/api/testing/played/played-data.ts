@@ -166,4 +166,5 @@ const backupStatus = ([newest]: readonly Snapshot[]): BackupStatus => ({
   newestOffHostAgeMs: HOUR_MS,
   targetAgeMs: 12 * HOUR_MS,
   restoreMs: 1_240,
+  continuous: { replica: 'quorate-1', place: 's3:acme@s3.example.com', base: newest?.name ?? null, lagMs: 1_080, problem: null, isBehind: false },
 });

@@ -64,6 +64,7 @@ const S3 = {
   prefix: ['<prefix/>', 'put before every name'],
   access_key_id: ['<id>', 'who Quorate is there; its secret is asked for, or read with --s3-secret-stdin'],
   path_style: ['<yes|no>', 'bucket in the path of the URL'],
+  continuous: ['<yes|no>', 'bring every change there too, each second'],
   ca_file: ['<path>', 'PEM on each replica: authorities of its certificate'],
 } as const satisfies Partial<Record<keyof NonNullable<PlaceWish['s3']>, readonly [string, string]>>;
 type PlaceWish = Pick<z.input<typeof SetBackupPolicyInputSchema>, 'dir' | 's3' | 'ping_url'>;
@@ -121,7 +122,7 @@ const placeOf = async (session: Session, options: SetOptions, now: BackupPolicy[
   const given = Object.keys(S3).flatMap((key) => {
     const option = `s3_${key}`;
     const text = options[attributeOf(option)];
-    return typeof text === 'string' ? [[key, key === 'path_style' ? typedValueOf(optionOf(option), text, true) : text] as const] : [];
+    return typeof text === 'string' ? [[key, key === 'path_style' || key === 'continuous' ? typedValueOf(optionOf(option), text, true) : text] as const] : [];
   });
   const isNewSecret = options.s3SecretStdin === true;
   return {

@@ -9,7 +9,12 @@ export const backupPolicyView = (policy: BackupPolicy, nowMs: number): string =>
     ['set', policy.source === 'cluster' ? `for the whole cluster${by}` : 'by the configuration file of each replica'],
     ...Object.entries(policy.rules).map(([key, value]) => [key, String(value)] as const),
     ['dir', policy.place.dir ?? 'backups in data_dir'],
-    ['s3', policy.place.s3 === null ? null : `${policy.place.s3.bucket} at ${policy.place.s3.endpoint}`],
+    [
+      's3',
+      policy.place.s3 === null
+        ? null
+        : `${policy.place.s3.bucket} at ${policy.place.s3.endpoint}${policy.place.s3.continuous ? ', with a continuous copy' : ''}`,
+    ],
     ['ping_url', policy.place.pingHost === null ? null : `at ${policy.place.pingHost}`],
   ]);
   const replicas = table<BackupPolicy['replicas'][number]>(

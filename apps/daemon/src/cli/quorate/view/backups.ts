@@ -62,6 +62,7 @@ export const backupStatusView = (status: BackupStatus, nowMs: number): string =>
     ['newest verified', `${age(status.newestVerifiedAgeMs)}${targetText(status)}`],
     ['on two hosts', age(status.newestOffHostAgeMs)],
     ['restored in', status.restoreMs === null ? null : formatDuration(Math.round(status.restoreMs))],
+    ['continuous copy', status.continuous === undefined ? null : continuousText(status.continuous)],
   ]);
   if (status.replicas.length === 0) return `${facts}\nNo replica has told of backups yet: each does within moments of its start.\n`;
   const follows = status.replicas.flatMap((replica) => followText(replica, nowMs)).map((line) => `${oneLine(line)}\n`);
@@ -85,6 +86,9 @@ export const backupStatusView = (status: BackupStatus, nowMs: number): string =>
 };
 
 /** "n1 → s3:backups: last copy 5 min ago", and why the newest attempt failed. */
+const continuousText = ({ lagMs, replica, place, base, problem }: NonNullable<BackupStatus['continuous']>): string =>
+  oneLine(`${seconds(Math.ceil(lagMs / 1_000))} behind at most, ${replica} → ${place}; ${problem ?? `leads on from ${base}`}`);
+
 const followText = ({ replica, offSite, ping }: BackupStatus['replicas'][number], nowMs: number): readonly string[] => {
   const line = (what: string, well: string, going: NonNullable<typeof ping>): string => {
     const last = going.lastSuccessAt === null ? 'none yet' : ago(going.lastSuccessAt, nowMs);

@@ -1,0 +1,92 @@
+/** Makes this host a cluster of one out of a recovery kit and an object store: the newest snapshot there that is good, and the continuous copy behind it. */
+import { mkdir, rm, writeFile } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { changesFolderOf, parseSegmentName } from '@quorate/core/backup/continuous';
+import type { Manifest } from '@quorate/core/backup/manifest';
+import { folderIn } from '@quorate/core/backup/off-site-place';
+import { manifestNameOf } from '@quorate/core/backup/snapshot-name';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { highest } from '@quorate/core/restore/revision-bump';
+import type { ObjectStore } from '../host/object-store';
+import { parseClusterKey } from '../pki/cluster-key';
+import { openStore } from '../services/backup/follow-ups';
+import { listLyingSnapshots, type Replayed, replaySegments } from '../services/backup/segments';
+import { type FreshRestore, type Restored, requireRoom } from '../services/supervisor/fresh-restore';
+import { type RestoreOptions, restoreHere, restorePlaces } from './restore-fresh';
+
+type Options = Omit<RestoreOptions, 'file' | 'later'> & { /** Of a snapshot there; null: the newest. */ readonly name: string | null };
+export type RestoredFromBucket = Restored & { readonly snapshot: string; readonly changes: Replayed };
+type Candidate = { readonly folder: string; readonly name: string; readonly manifest: Manifest; readonly generation: number };
+
+/** Under the lock of the data directory. Only reads there. Throws INVALID_INPUT, NOT_FOUND, what the object store refuses, and what `restoreHere` throws. */
+export const restoreFromBucket = async (options: Options, signal: AbortSignal): Promise<RestoredFromBucket> => {
+  const { kit, paths, report } = options;
+  const { s3 } = options.config.workers.backup;
+  if (kit === null || s3 === undefined)
+    throw new AppError('INVALID_INPUT', {
+      message: `--from-bucket needs ${kit === null ? 'the recovery kit of the cluster' : 'to be told the object store'}`,
+      hint: 'Give --kit FILE, and --set workers.backup.s3.KEY=… for endpoint, bucket, access_key_id, secret_access_key_path and, where there is one, prefix.',
+    });
+  await requireRoom(restorePlaces(paths), { replacesData: options.force, keys: kit });
+  const { key } = parseClusterKey(kit.clusterKey, 'the recovery kit');
+  const root = folderIn(s3, { clusterId: kit.clusterId, lineage: '' });
+  const scratch = join(paths.dataDir, 'from-bucket');
+  const objects = await openStore({ clusterKey: () => key }, s3);
+  try {
+    const { candidates, ...known } = await lookInto(objects, root, signal);
+    let failure: unknown = new AppError('NOT_FOUND', {
+      message: `there is no snapshot ${options.name === null ? '' : `${options.name} `}below ${root} in the bucket ${s3.bucket}`,
+      hint: 'See whether bucket and prefix are those of the policy, and the kit is of that cluster.',
+    });
+    for (const one of candidates.filter(({ name }) => (options.name ?? name) === name)) {
+      let changes: Replayed = { segments: 0, upToRevision: '0', completeAt: null, stopped: null };
+      const replay: FreshRestore['replay'] = async (onto, at) => {
+        report('replaying the continuous copy');
+        changes = await replaySegments({ objects, key, folder: changesFolderOf(one.folder, root), generation: one.generation }, onto, at);
+      };
+      try {
+        report(`fetching ${one.folder}${one.name}`);
+        const restored = await restoreHere(
+          { ...options, file: await fetchSnapshot(objects, { ...one, scratch }, signal), later: { ...known, replay } },
+          signal,
+        );
+        const later = one.generation < known.generation ? `the cluster went on to generation ${known.generation}, this snapshot is of ${one.generation}` : null;
+        const completeAt = changes.completeAt ?? new Date(one.manifest.takenAtMs).toISOString();
+        return { ...restored, snapshot: one.name, changes: { ...changes, completeAt, stopped: changes.stopped ?? later } };
+      } catch (error) {
+        if (!isAppError(error, 'SNAPSHOT_BROKEN')) throw error;
+        report(`${one.name} cannot be used: ${error.message}`);
+        failure = error;
+      }
+    }
+    throw failure;
+  } finally {
+    objects.close();
+    await rm(scratch, { recursive: true, force: true });
+  }
+};
+
+/** Snapshots of all lineages, the latest state first; and how far the cluster has come, by all that lies there. */
+const lookInto = async (objects: ObjectStore, root: string, signal: AbortSignal) => {
+  const candidates = (await listLyingSnapshots(objects, root, signal))
+    .flatMap(({ manifest, ...one }): Candidate[] => (manifest?.cluster ? [{ ...one, manifest, generation: manifest.cluster.generation }] : []))
+    .sort((one, other) => other.generation - one.generation || other.manifest.takenAtMs - one.manifest.takenAtMs);
+  const segments = (await objects.list(changesFolderOf(root, root), signal)).flatMap(({ key }) => parseSegmentName(basename(key)) ?? []);
+  return {
+    candidates,
+    generation: [...candidates, ...segments].reduce((most, { generation }) => Math.max(most, generation), 0),
+    reached: highest([...candidates.map(({ manifest }) => BigInt(manifest.revision ?? 0)), ...segments.map(({ last }) => last)]),
+  };
+};
+
+/** With its manifest beside it. Resolves to where it lies. */
+const fetchSnapshot = async (
+  objects: ObjectStore,
+  { folder, name, scratch }: Candidate & { readonly scratch: string },
+  signal: AbortSignal,
+): Promise<string> => {
+  await rm(scratch, { recursive: true, force: true });
+  await mkdir(scratch, { mode: 0o700 });
+  for (const one of [name, manifestNameOf(name)]) await writeFile(join(scratch, one), objects.get(folder + one, signal), { mode: 0o600 });
+  return join(scratch, name);
+};
