@@ -3,11 +3,13 @@ import { z } from 'zod';
 import { RoleSchema, ScopeSchema } from '../access/role';
 import { DisplayNameSchema, UserNameSchema } from '../access/user-name';
 import { DurationSchema } from '../config/duration';
+import { SearchSchema, TotalSchema } from './search';
 
 /** Of every list below: `limit` and the `nextCursor` of the page before. */
 export const PageInputSchema = z.object({
   limit: z.number().int().min(1).max(200).default(50).describe('How many.'),
   cursor: z.string().max(256).optional().describe('`nextCursor` of the page before.'),
+  search: SearchSchema,
 });
 
 /** Changes whenever the record does; goes back as `ifMatch` (header If-Match). */
@@ -35,7 +37,7 @@ export const UserSchema = z.object({
 });
 export type User = z.infer<typeof UserSchema>;
 
-export const ListUsersOutputSchema = z.object({ users: z.array(UserSchema), nextCursor: z.string().nullable() });
+export const ListUsersOutputSchema = z.object({ users: z.array(UserSchema), nextCursor: z.string().nullable(), total: TotalSchema });
 export const CreateUserInputSchema = z.object({
   userName: UserNameSchema,
   displayName: DisplayNameSchema.optional(),
@@ -97,7 +99,7 @@ export type Session = z.infer<typeof SessionSchema>;
 export const ListSessionsInputSchema = PageInputSchema.extend({
   all: z.boolean().default(false).describe('Of all users (administrators); else the own ones.'),
 });
-export const ListSessionsOutputSchema = z.object({ sessions: z.array(SessionSchema), nextCursor: z.string().nullable() });
+export const ListSessionsOutputSchema = z.object({ sessions: z.array(SessionSchema), nextCursor: z.string().nullable(), total: TotalSchema });
 export const RevokeSessionInputSchema = z.object({ id: z.string().min(1).max(64) });
 export const RevokedSessionsSchema = z.object({ revoked: z.number().int().nonnegative() });
 
@@ -120,7 +122,7 @@ export const ApiTokenSchema = z.object({
   lastUsedFrom: z.string().nullable(),
 });
 export type ApiToken = z.infer<typeof ApiTokenSchema>;
-export const ListApiTokensOutputSchema = z.object({ tokens: z.array(ApiTokenSchema), nextCursor: z.string().nullable() });
+export const ListApiTokensOutputSchema = z.object({ tokens: z.array(ApiTokenSchema), nextCursor: z.string().nullable(), total: TotalSchema });
 export const CreateApiTokenInputSchema = z.object({
   name: DisplayNameSchema.describe('What the token is for.'),
   role: RoleSchema.describe('At most the role of whoever creates it.'),

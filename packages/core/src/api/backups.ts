@@ -6,6 +6,7 @@ import { SnapshotOriginSchema } from '../backup/manifest';
 import { snapshotTimeOf } from '../backup/snapshot-name';
 import { VerificationCheckSchema } from '../backup/verification';
 import { JobIdSchema } from './jobs';
+import { SearchSchema, TotalSchema } from './search';
 
 export const SnapshotNameSchema = z
   .string()
@@ -63,9 +64,10 @@ export const ListSnapshotsInputSchema = z.object({
   limit: z.number().int().min(1).max(500).default(100),
   /** `nextCursor` of the page before. */
   cursor: SnapshotNameSchema.optional(),
+  search: SearchSchema,
 });
 /** Newest first. */
-export const ListSnapshotsOutputSchema = z.object({ snapshots: z.array(SnapshotSchema), nextCursor: SnapshotNameSchema.nullable() });
+export const ListSnapshotsOutputSchema = z.object({ snapshots: z.array(SnapshotSchema), nextCursor: SnapshotNameSchema.nullable(), total: TotalSchema });
 
 export const SnapshotInputSchema = z.object({ name: SnapshotNameSchema });
 export const SnapshotOutputSchema = z.object({ snapshot: SnapshotSchema });

@@ -5,6 +5,7 @@ import { DurationSchema } from '../config/duration';
 import { JobPhaseSchema } from '../jobs/phase';
 import { RetryPolicySchema } from '../jobs/retry';
 import { ConsistencySchema, MaxAgeSchema } from './consistency';
+import { SearchSchema } from './search';
 
 /** Bytes of JSON text. */
 export const JOB_PAYLOAD_MAX_BYTES = 256 * 1024;
@@ -85,6 +86,8 @@ export const JobSchema = z.object({
   replica: z.string().nullable(),
   /** Whom it waits for although it may run: "n1, which is no member of this cluster"; null: nobody in particular. */
   waitsFor: z.string().nullable().default(null),
+  /** It is ready, and nobody can run it: no worker takes its kind, or its replica is no member. */
+  isStranded: z.boolean().optional(),
   /** 0 to 100, and words; null: the handler does not tell. */
   progress: z.object({ percent: z.number().min(0).max(100).nullable(), words: z.string() }).nullable(),
   result: z.json().nullable(),
@@ -107,6 +110,8 @@ export const ListJobsInputSchema = z.object({
   phase: JobPhaseSchema.optional().describe('Only jobs in this phase.'),
   queue: QueueNameSchema.optional(),
   kind: JobKindSchema.optional(),
+  search: SearchSchema,
+  stranded: z.boolean().optional().describe('Only jobs that are ready and that nobody can run.'),
   limit: z.number().int().min(1).max(200).default(50),
   cursor: z.string().max(256).optional().describe('`nextCursor` of the page before.'),
   consistency: ConsistencySchema,

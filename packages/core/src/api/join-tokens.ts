@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { DisplayNameSchema } from '../access/user-name';
 import { DurationSchema } from '../config/duration';
 import { PageInputSchema } from './access';
+import { TotalSchema } from './search';
 
 /** Shortest and longest life of a join token. */
 export const JOIN_TOKEN_TTL_MS = { min: 60_000, default: 3_600_000, max: 86_400_000 } as const;
@@ -61,7 +62,7 @@ export type CreateJoinTokenOutput = z.infer<typeof CreateJoinTokenOutputSchema>;
 
 /** `GET /v1/nodes/join-tokens`: newest first. */
 export const ListJoinTokensInputSchema = PageInputSchema;
-export const ListJoinTokensOutputSchema = z.object({ tokens: z.array(JoinTokenSchema), nextCursor: z.string().nullable() });
+export const ListJoinTokensOutputSchema = z.object({ tokens: z.array(JoinTokenSchema), nextCursor: z.string().nullable(), total: TotalSchema });
 export type ListJoinTokensOutput = z.infer<typeof ListJoinTokensOutputSchema>;
 export const RevokeJoinTokenInputSchema = z.object({ id: z.string().min(1).max(64).describe('Id of the token, as the list of tokens shows it.') });
 export const RevokeJoinTokenOutputSchema = z.object({ token: JoinTokenSchema });

@@ -1,6 +1,7 @@
 /** Keys and values of one's own: small facts that programs agree on, as who is the master of a database. */
 import { z } from 'zod';
 import { ConsistencySchema, MaxAgeSchema } from './consistency';
+import { SearchSchema } from './search';
 
 export const KV_VALUE_MAX_BYTES = 32 * 1024;
 const KEY_MAX = 256;
@@ -40,6 +41,7 @@ export const GetKvOutputSchema = KvEntrySchema.extend({ maxAgeMs: MaxAgeSchema }
 export const ListKvInputSchema = z.object({
   prefix: PrefixSchema.optional().describe('Only keys that begin so.'),
   limit: z.number().int().min(1).max(200).default(50),
+  search: SearchSchema,
   cursor: PrefixSchema.optional().describe('`nextCursor` of the page before.'),
   consistency: ConsistencySchema,
 });
@@ -47,7 +49,7 @@ export type ListKvInput = z.output<typeof ListKvInputSchema>;
 export const ListKvOutputSchema = z.object({
   entries: z.array(KvEntrySchema),
   nextCursor: z.string().nullable(),
-  /** Keys that begin so, from this page on. */
+  /** Keys that begin so and fit the search, from this page on. */
   count: z.number().int(),
   /** Of all keys. */
   usedBytes: z.number().int(),

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { DurationSchema } from '../config/duration';
 import { EnqueueJobSchema, JobIdSchema } from './jobs';
+import { SearchSchema, TotalSchema } from './search';
 
 export const ScheduleNameSchema = z
   .string()
@@ -82,10 +83,15 @@ export const ScheduleInputSchema = z.object({ name: ScheduleNameSchema });
 export const ChangeScheduleInputSchema = z.object({ name: ScheduleNameSchema, ifMatch });
 export type ChangeSchedule = z.output<typeof ChangeScheduleInputSchema>;
 export const ScheduleOutputSchema = z.object({ schedule: ScheduleSchema });
-export const ListSchedulesInputSchema = z.object({ limit: z.number().int().min(1).max(200).default(50), cursor: ScheduleNameSchema.optional() });
+export const ListSchedulesInputSchema = z.object({
+  limit: z.number().int().min(1).max(200).default(50),
+  cursor: ScheduleNameSchema.optional(),
+  search: SearchSchema,
+});
 export const ListSchedulesOutputSchema = z.object({
   schedules: z.array(ScheduleSchema),
   /** Names of those on this page whose record cannot be read: they do not tick; put them anew, or delete them. */
   unreadable: z.array(z.string()),
   nextCursor: z.string().nullable(),
+  total: TotalSchema,
 });

@@ -35,3 +35,9 @@ export const describeBoundWork = ({ schedules, waitingJobs }: Pick<BoundWork, 's
   ];
   return parts.join(' and ');
 };
+
+/** Whether nobody can run work of this kind, or for this replica, until somebody does something about it. */
+export const isStranded = (
+  { kind, replica }: { readonly kind?: string | undefined; readonly replica?: string | null | undefined },
+  { members, idleKinds }: { readonly members: readonly Pick<Member, 'name'>[]; readonly idleKinds: readonly string[] },
+): boolean => (kind !== undefined && idleKinds.includes(kind)) || (replica != null && !members.some(({ name }) => name === replica));

@@ -27,7 +27,7 @@ from the same procedures, so they take, check, refuse and answer the same. The O
   gets the first answer. Only what is open to everybody (signing in, set-up) is done each time: it answers with a session of its own.
 - **Versions.** An answer with one record that can be edited carries its \`ETag\`. A change with \`If-Match\` is refused with 412 \`STALE_EDIT\` when somebody
   else changed the record meanwhile.
-- **Pages.** Lists take \`limit\` and \`cursor\` and answer \`nextCursor\`, null on the last page.
+- **Pages.** Lists take \`limit\` and \`cursor\` and answer \`nextCursor\`, null on the last page. Where they take \`search\`, \`total\` says how many fit (of keys \`count\`; jobs are not counted).
 - **Strict.** Unknown keys, repeated parameters and values of another type are refused with 400; nothing is coerced: \`force=1\` is not \`true\`. Bodies are
   JSON (else 415) of at most 64 KiB (else 413) where a call does not say more. \`GET\` and \`DELETE\` take their input in the query, \`POST\`,
   \`PUT\` and \`PATCH\` in the body, \`DELETE\` in either.

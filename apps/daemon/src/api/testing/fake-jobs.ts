@@ -1,6 +1,7 @@
 /** A hand-made job queue for the tests of the edges: a few jobs, and a record of what was asked. */
 import type { JobLogLine } from '@quorate/core/api/job-log';
 import type { Job, Queue } from '@quorate/core/api/jobs';
+import { searched } from '@quorate/core/api/search';
 import { AppError } from '@quorate/core/errors/app-error';
 import { isJobOver, type JobPhase, jobCan } from '@quorate/core/jobs/phase';
 import type { JobsService } from '../../services/jobs/jobs-service';
@@ -103,7 +104,7 @@ export const fakeJobs = ({
     list: async (input) => {
       record('list', [input]);
       const isWanted = (one: Job) => (['phase', 'queue', 'kind'] as const).every((part) => input[part] === undefined || input[part] === one[part]);
-      return { jobs: jobs.filter(isWanted), nextCursor: null };
+      return { jobs: searched(jobs, input.search, ({ kind, payload }) => [kind, JSON.stringify(payload)]).filter(isWanted), nextCursor: null };
     },
     cancel: (id) => change('cancel', id, 'cancelled'),
     retry: (id) => change('retry', id, 'queued'),

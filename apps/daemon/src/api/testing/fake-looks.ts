@@ -1,6 +1,7 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { Vitals } from '@quorate/core/api/diagnostics';
 import type { KvEntry } from '@quorate/core/api/kv';
+import { searched } from '@quorate/core/api/search';
 import { AppError } from '@quorate/core/errors/app-error';
 import { createLogTail } from '../../kit/log-tail';
 import { readLog } from '../../services/diagnostics/read-log';
@@ -26,9 +27,10 @@ export const fakeKv = (hasPast = false, mustConfirm: () => void = () => undefine
   if (hasPast) for (const [key, value] of Object.entries(PAST)) set(key, value, 'ada');
   return {
     get: async ({ key }) => entries.get(key) ?? Promise.reject(new AppError('NOT_FOUND', { message: `there is no key ${key}` })),
-    list: async ({ prefix, consistency }) => {
+    list: async ({ prefix, search, consistency }) => {
       if (consistency !== 'local') mustConfirm();
-      return { entries: below(prefix), nextCursor: null, count: below(prefix).length, usedBytes: 150 * entries.size, quotaBytes: 4_194_304 };
+      const found = [...searched(below(prefix), search, ({ key, value }) => [key, value])];
+      return { entries: found, nextCursor: null, count: found.length, usedBytes: 150 * entries.size, quotaBytes: 4_194_304 };
     },
     put: async ({ key, value, ifVersion }, { actor }) => {
       requireVersion(key, ifVersion);

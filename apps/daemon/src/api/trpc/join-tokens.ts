@@ -7,6 +7,7 @@ import {
   RevokeJoinTokenInputSchema,
   RevokeJoinTokenOutputSchema,
 } from '@quorate/core/api/join-tokens';
+import { searched } from '@quorate/core/api/search';
 import { t } from './init';
 import { admissionProcedure, changeOf, operatorProcedure, viewerProcedure } from './procedures';
 
@@ -32,13 +33,17 @@ const listJoinTokens = viewerProcedure
   .input(ListJoinTokensInputSchema.strict())
   .output(ListJoinTokensOutputSchema)
   .query(async ({ ctx, input, signal }) => {
-    const all = [...(await ctx.services.tokens.list(signal ?? ctx.closing))].sort((one, other) => (placeOf(one) > placeOf(other) ? -1 : 1));
+    const all = searched(await ctx.services.tokens.list(signal ?? ctx.closing), input.search, textsOf).toSorted((one, other) =>
+      placeOf(one) > placeOf(other) ? -1 : 1,
+    );
     const { cursor } = input;
     const rest = cursor === undefined ? all : all.filter((token) => placeOf(token) < cursor);
     const tokens = rest.slice(0, input.limit);
     const last = tokens.at(-1);
-    return { tokens, nextCursor: last !== undefined && rest.length > tokens.length ? placeOf(last) : null };
+    return { tokens, nextCursor: last !== undefined && rest.length > tokens.length ? placeOf(last) : null, total: all.length };
   });
+
+const textsOf = ({ name, id, createdBy, state, uses }: JoinToken) => [name, id, createdBy, state, ...uses.flatMap((use) => [use.memberName, use.from])];
 
 /** Sorts by time, then by id: a place in the list that stays when tokens before it go. */
 const placeOf = ({ createdAt, id }: JoinToken): string => `${createdAt}.${id}`;

@@ -18,6 +18,10 @@ describe('the help', () => {
     },
   );
 
+  it('is what the program alone prints, and that is no error', async () => {
+    expect(await runCommand([])).toMatchObject({ status: 0, err: '', out: expect.stringMatching(/cluster +The cluster/) });
+  });
+
   it('of the program lists its nouns', async () => {
     const { status, out } = await runCommand(['--help']);
     expect(status).toBe(0);

@@ -2,28 +2,29 @@
 import { ROLES, scopeAllows } from '@quorate/core/access/role';
 import { formatStoredSecret } from '@quorate/core/access/secret';
 import { API_TOKEN_TTL_MS, type ApiToken, type CreateApiTokenInput } from '@quorate/core/api/access';
+import { searched } from '@quorate/core/api/search';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatTokenId, TOKEN_ID_BYTES } from '@quorate/core/join/token';
 import type { Clock } from '../../kit/clock';
 import type { ApiTokenRow, ApiTokensStore } from '../../store/api-tokens-store';
 import type { AccessView } from './access-view';
 import type { Actor, ActorChange } from './actor';
-import { MAKERS_LIMIT, makersOf, sha256 } from './authenticate';
-import { describeApiToken, newestFirst, pageOf } from './describe';
+import { MAKERS_LIMIT, makersOf, sha256, tokenState } from './authenticate';
+import { describeApiToken, newestFirst, type PageEnd, type PageWish, pageOf } from './describe';
 import type { LastUsed } from './last-used';
 
 type ApiTokensDeps = { readonly view: AccessView; readonly store: ApiTokensStore; readonly lastUsed: LastUsed; readonly clock: Pick<Clock, 'now'> };
-type Page = { readonly limit: number; readonly cursor?: string | undefined };
 
 export const createApiTokens = (deps: ApiTokensDeps) => {
   const { view, store } = deps;
   const describe = (row: ApiTokenRow): ApiToken => describeApiToken({ view, lastUsed: deps.lastUsed, nowMs: deps.clock.now() }, row);
   return {
     /** Of everybody for administrators, else the own ones; newest first. */
-    list: (page: Page, actor: Actor): { tokens: ApiToken[]; nextCursor: string | null } => {
+    list: (page: PageWish, actor: Actor): { tokens: ApiToken[] } & PageEnd => {
       const rows = [...view.apiTokens().values()].map(({ value }) => value).filter((row) => maySee(view, row, actor));
-      const { rows: shown, nextCursor } = pageOf(rows, page, newestFirst);
-      return { tokens: shown.map(describe), nextCursor };
+      const found = searched(rows, page.search, (row) => [row.name, row.id, row.createdBy, row.role, tokenState(view, row, deps.clock.now())]);
+      const { rows: shown, ...end } = pageOf(found, page, newestFirst);
+      return { tokens: shown.map(describe), ...end };
     },
 
     /** Throws FORBIDDEN for more than the creator may. It ends with the token that made it, at the latest. A repeated request finds its own token and shows it again. */

@@ -86,12 +86,16 @@ export const describeApiToken = ({ view, lastUsed, nowMs }: Known, row: ApiToken
   };
 };
 
+/** What is asked of a list, and what stands beside the rows of its answer. */
+export type PageWish = { readonly limit: number; readonly cursor?: string | undefined; readonly search?: string | undefined };
+export type PageEnd = { nextCursor: string | null; total?: number };
+
 /** One page of rows that are sorted, after the cursor, which has the form of such a key. Throws INVALID_INPUT for one that has not. */
 export const pageOf = <T>(
   rows: readonly T[],
   page: { limit: number; cursor?: string | undefined },
   { keyOf, cursorForm }: PageOrder<T>,
-): { rows: T[]; nextCursor: string | null } => {
+): { rows: T[]; nextCursor: string | null; total: number } => {
   const { cursor } = page;
   if (cursor !== undefined && !cursorForm.test(cursor))
     throw new AppError('INVALID_INPUT', {
@@ -101,7 +105,7 @@ export const pageOf = <T>(
   const sorted = rows.map((row) => ({ row, key: keyOf(row) })).sort((a, b) => (a.key < b.key ? -1 : 1));
   const from = cursor === undefined ? sorted : sorted.filter(({ key }) => key > cursor);
   const shown = from.slice(0, page.limit);
-  return { rows: shown.map(({ row }) => row), nextCursor: from.length > shown.length ? (shown.at(-1)?.key ?? null) : null };
+  return { rows: shown.map(({ row }) => row), nextCursor: from.length > shown.length ? (shown.at(-1)?.key ?? null) : null, total: rows.length };
 };
 
 /** How a list is ordered: by a text of each row; the last one of a page is the cursor of the next. */

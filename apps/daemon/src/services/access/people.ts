@@ -1,6 +1,7 @@
 /** Everything of this room that is about people: how they come in, what they are, what they change of their own. */
 
 import type { Session } from '@quorate/core/api/access';
+import { searched } from '@quorate/core/api/search';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '../../kit/clock';
 import type { Logger } from '../../kit/logger';
@@ -12,7 +13,7 @@ import { createAccount } from './account';
 import type { Actor, ActorChange } from './actor';
 import { isLive } from './authenticate';
 import { createContinueSession } from './continue-session';
-import { describeSession, newestFirst, pageOf } from './describe';
+import { describeSession, newestFirst, type PageEnd, type PageWish, pageOf } from './describe';
 import { endSessions } from './end-sessions';
 import type { LastUsed } from './last-used';
 import { createIdentities, type OidcGiven } from './oidc/identities';
@@ -77,11 +78,12 @@ type SessionsDeps = {
 
 const createSessions = (deps: SessionsDeps) => ({
   /** Live ones, newest first. `all` is for administrators; throws FORBIDDEN for others. */
-  list: (input: { limit: number; cursor?: string | undefined; all: boolean }, actor: Actor): { sessions: Session[]; nextCursor: string | null } => {
+  list: (input: PageWish & { all: boolean }, actor: Actor): { sessions: Session[] } & PageEnd => {
     if (input.all && actor.role !== 'admin') throw new AppError('FORBIDDEN', { message: 'only administrators see the sessions of others' });
     const rows = [...deps.view.sessions().values()].map(({ value }) => value).filter((row) => (input.all || isOwn(row, actor)) && isLive(deps, row));
-    const { rows: shown, nextCursor } = pageOf(rows, input, newestFirst);
-    return { sessions: shown.map((row) => describeSession(deps, row, actor.sessionId)), nextCursor };
+    const found = searched(rows, input.search, (row) => [deps.view.users().get(row.userId)?.value.userName, row.from, row.agent, row.id]);
+    const { rows: shown, ...end } = pageOf(found, input, newestFirst);
+    return { sessions: shown.map((row) => describeSession(deps, row, actor.sessionId)), ...end };
   },
 
   /** Throws NOT_FOUND, also for the session of somebody else. One that is gone already is no error for a repeated request. */

@@ -1,9 +1,10 @@
 /** Users as administrators see them and help them. Making and changing them: edit-users.ts. */
 import { normalisePassword } from '@quorate/core/access/password';
 import type { CreateUserInput, InitInput, UpdateUserInput, User } from '@quorate/core/api/access';
+import { searched } from '@quorate/core/api/search';
 import type { AccessView } from './access-view';
 import type { ActorChange } from './actor';
-import { describeUser, type PageOrder, pageOf } from './describe';
+import { describeUser, type PageEnd, type PageOrder, type PageWish, pageOf } from './describe';
 import { createUser, type EditDeps, removeUser, requireUnscoped, showUser, unknownUser, updateUser } from './edit-users';
 import { saveWithNewEpoch } from './end-sessions';
 import { madePassword } from './new-user';
@@ -22,9 +23,10 @@ export const createUsers = (deps: UsersDeps) => {
   const { view } = deps;
   return {
     /** By user name. */
-    list: async (page: { limit: number; cursor?: string | undefined }): Promise<{ users: User[]; nextCursor: string | null }> => {
-      const { rows, nextCursor } = pageOf([...view.users().values()], page, byUserName);
-      return { users: rows.map((user) => describeUser({ view, nowMs: deps.clock.now() }, user)), nextCursor };
+    list: async (page: PageWish): Promise<{ users: User[] } & PageEnd> => {
+      const found = searched([...view.users().values()], page.search, ({ value }) => [value.userName, value.displayName, value.role, value.id]);
+      const { rows, ...end } = pageOf(found, page, byUserName);
+      return { users: rows.map((user) => describeUser({ view, nowMs: deps.clock.now() }, user)), ...end };
     },
     /** Throws NOT_FOUND. */
     get: (id: string): User => showUser(deps, id),

@@ -1,6 +1,7 @@
 /** What people ask of backups: list, look, take, verify, delete. The work itself is done by jobs, and by the replicas that have the files. */
 import type { BackupStatus, ListSnapshotsInputSchema, ListSnapshotsOutputSchema, Snapshot } from '@quorate/core/api/backups';
 import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
+import { searched } from '@quorate/core/api/search';
 import type { BackupState } from '@quorate/core/backup/catalogue';
 import { backupStatusOf, type CatalogueView, mergeCopies } from '@quorate/core/backup/merge-copies';
 import { isOffSite, isSameBucket } from '@quorate/core/backup/off-site-place';
@@ -89,12 +90,23 @@ export const goneTest = (members: readonly ReplicaNow[]): ((replica: string) => 
   return (replica) => names.size > 0 && !names.has(replica) && !isOffSite(replica);
 };
 
-const listSnapshots = async (deps: BackupsDeps, { limit, cursor }: ListInput, signal: AbortSignal): Promise<z.output<typeof ListSnapshotsOutputSchema>> => {
-  const rest = (await snapshotsNow(deps, signal)).filter(({ name }) => cursor === undefined || name < cursor);
+const listSnapshots = async (
+  deps: BackupsDeps,
+  { limit, cursor, search }: ListInput,
+  signal: AbortSignal,
+): Promise<z.output<typeof ListSnapshotsOutputSchema>> => {
+  const all = searched(await snapshotsNow(deps, signal), search, ({ name, takenAt, state, origin, copies }) => [
+    name,
+    takenAt,
+    state,
+    origin,
+    ...copies.map(({ replica }) => replica),
+  ]);
+  const rest = all.filter(({ name }) => cursor === undefined || name < cursor);
   // Never between two of one name: the cursor could not tell them apart.
   let end = Math.min(limit, rest.length);
   while (end < rest.length && rest[end]?.name === rest[end - 1]?.name) end += 1;
-  return { snapshots: rest.slice(0, end), nextCursor: end < rest.length ? (rest[end - 1]?.name ?? null) : null };
+  return { snapshots: rest.slice(0, end), nextCursor: end < rest.length ? (rest[end - 1]?.name ?? null) : null, total: all.length };
 };
 
 /** Of several files of one name the best. */

@@ -1,7 +1,7 @@
 /** Jobs and schedules may name the one replica that runs them: a name that nobody has is refused, and a job that waits says whom for. */
 import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
-import { waitsFor } from '@quorate/core/jobs/waits-for';
+import { isStranded, waitsFor } from '@quorate/core/jobs/waits-for';
 import type { Here } from '../../here';
 import type { ExternalWorkers } from './external-workers';
 import type { JobsService } from './jobs-service';
@@ -66,7 +66,9 @@ export const jobsForPeople = (
     job.phase === 'queued' && outward.told().hold !== null
       ? 'somebody who says that this cluster takes over: it is held as a copy'
       : waitsFor(job, observer.feed.get().members, (kind) => !waits.idleKinds().includes(kind));
-  const tell = (job: Job): Job => ({ ...job, waitsFor: waited(job) });
+  const hasNobody = (work: Parameters<typeof isStranded>[0]): boolean =>
+    isStranded(work, { members: observer.feed.get().members, idleKinds: waits.idleKinds() });
+  const tell = (job: Job): Job => ({ ...job, waitsFor: waited(job), ...(job.phase === 'queued' && hasNobody(job) ? { isStranded: true } : {}) });
   return {
     ...jobs,
     enqueue: async (wanted, asking) => {
@@ -77,7 +79,8 @@ export const jobsForPeople = (
     queues: async (signal) => (await jobs.queues(signal)).map((queue) => ({ ...queue, idleKinds: [...waits.idleKinds(queue.name)] })),
     show: async (id, signal) => tell(await jobs.show(id, signal)),
     list: async (input, signal) => {
-      const page = await jobs.list(input, signal);
+      if (input.stranded && (input.phase ?? 'queued') !== 'queued') return { jobs: [], nextCursor: null };
+      const page = await jobs.list(input.stranded ? { ...input, phase: 'queued', isOfClass: hasNobody } : input, signal);
       return { ...page, jobs: page.jobs.map(tell) };
     },
     watch: async function* (id, signal) {

@@ -1,5 +1,6 @@
 /** Lists of jobs, page by page. Nothing is scanned: each phase has its keys in order. */
 import type { Job, ListJobsInputSchema, ListJobsOutputSchema } from '@quorate/core/api/jobs';
+import { searched } from '@quorate/core/api/search';
 import type { QueueRecord } from '@quorate/core/jobs/job-record';
 import type { JobPhase } from '@quorate/core/jobs/phase';
 import type { z } from 'zod';
@@ -8,32 +9,38 @@ import { type FoundJob, readPage, readQueues } from '../../store/jobs-read-store
 import type { JobsEtcd } from '../../store/jobs-worker-store';
 import { toJob, withProgress } from './job-view';
 
-export type ListInput = z.output<typeof ListJobsInputSchema>;
+export type ListInput = z.output<typeof ListJobsInputSchema> & {
+  /** Only jobs of the classes of which this holds. */
+  readonly isOfClass?: (record: QueueRecord) => boolean;
+};
 
 /** Phases that a list without a wish goes through, in this order. */
 const LIST_ORDER: readonly JobPhase[] = ['running', 'queued', 'retrying', 'scheduled', 'quarantined', 'failed', 'cancelled', 'succeeded'];
 
 /** Records that one call looks at, about, while none of them fits: where few of very many are asked for, whoever asks goes on from there. */
 const SEARCH_MAX = 2_000;
+/** A read of fewer costs as much as one of so many. */
+const READ_COSTS = 100;
 
 /** One phase, or all of them one after the other. A page may hold fewer jobs than asked for although more follow. */
 export const listJobs = async (etcd: JobsEtcd, input: ListInput, signal: AbortSignal): Promise<z.output<typeof ListJobsOutputSchema>> => {
   const [cursorPhase = '', cursorAfter = ''] = input.cursor === undefined ? [] : splitCursor(input.cursor);
   const order = input.phase === undefined ? LIST_ORDER : [input.phase];
-  const classes = (await readQueues(etcd, signal)).filter(({ record }) => isAsked(input, record));
+  const classes = (await readQueues(etcd, signal)).filter(({ record }) => isAsked(input, record) && input.isOfClass?.(record) !== false);
   const queueIds = classes.map(({ queueId }) => queueId);
   const jobs: Job[] = [];
-  let searched = 0;
+  let lookedAt = 0;
   const from = Math.max(0, order.indexOf(cursorPhase as JobPhase));
   for (const [at, phase] of order.slice(from).entries()) {
     let after = at === 0 && cursorAfter !== '' ? cursorAfter : null;
     do {
       const limit = input.limit - jobs.length;
       const page = await readPage(etcd, { phase, queueIds, limit, after }, signal);
-      searched += limit;
-      jobs.push(...(await toJobs(etcd, { phase, found: page.jobs }, signal)).filter((job) => fits(input, job)));
+      lookedAt += input.search ? Math.max(limit, READ_COSTS) : limit;
+      const fitting = (await toJobs(etcd, { phase, found: page.jobs }, signal)).filter((job) => fits(input, job));
+      jobs.push(...searched(fitting, input.search, textsOf));
       after = page.next;
-      if (after !== null && (jobs.length > 0 || searched >= SEARCH_MAX)) return { jobs, nextCursor: `${phase}:${after}` };
+      if (after !== null && (jobs.length > 0 || lookedAt >= SEARCH_MAX)) return { jobs, nextCursor: `${phase}:${after}` };
     } while (after !== null);
     const following = order[from + at + 1];
     if (jobs.length >= input.limit && following !== undefined) return { jobs, nextCursor: `${following}:` };
@@ -47,6 +54,9 @@ const toJobs = async (etcd: JobsEtcd, { phase, found }: { phase: JobPhase; found
   const progress = await readProgress(etcd, ids, signal);
   return found.map((job) => withProgress(toJob(job), progress));
 };
+
+/** The payload as it is shown: a secret cannot be guessed by searching for it. */
+const textsOf = (job: Job) => [job.id, job.kind, job.queue, job.uniqueKey, job.createdBy, job.error?.message, JSON.stringify(job.payload)];
 
 const fits = ({ queue, kind }: ListInput, job: Job): boolean => (queue === undefined || job.queue === queue) && (kind === undefined || job.kind === kind);
 

@@ -5,11 +5,12 @@
  */
 import type { Consistency } from '@quorate/core/api/consistency';
 import type { DeleteKvInput, KvEntry, ListKvInput, ListKvOutput, PutKvInput } from '@quorate/core/api/kv';
+import { searched } from '@quorate/core/api/search';
 import { AppError } from '@quorate/core/errors/app-error';
 import { requireFeature } from '@quorate/core/versions/features';
 import type { Here } from '../../here';
 import { createOneAtATime } from '../../kit/one-at-a-time';
-import { createKvStore, type KvLook, type KvRow } from '../../store/kv-store';
+import { createKvStore, type KvLook, type KvRow, type KvStore } from '../../store/kv-store';
 import { readingAs } from '../../store/local-reads';
 import type { AuditedChange } from '../../store/txn';
 import { createWatchKeys } from './watch-keys';
@@ -45,9 +46,10 @@ export const openKvRoom = ({ clock, config, etcd, generation, maxAgeMs, observer
       if (entry === null) throw unknown(key);
       return entry;
     },
-    list: async ({ prefix = '', cursor, limit, consistency }: ListKvInput, signal: AbortSignal): Promise<ListKvOutput> => {
+    list: async ({ prefix = '', cursor, limit, search, consistency }: ListKvInput, signal: AbortSignal): Promise<ListKvOutput> => {
       const from = storeFor(consistency);
-      const [page, usedBytes] = await Promise.all([from.page({ prefix, after: cursor, limit }, signal), from.usedBytes(signal)]);
+      const wish = { prefix, after: cursor, limit };
+      const [page, usedBytes] = await Promise.all([search ? searchKeys(from, { ...wish, search }, signal) : from.page(wish, signal), from.usedBytes(signal)]);
       return { ...page, usedBytes, quotaBytes };
     },
     /** Throws STALE_EDIT, QUOTA_EXCEEDED, CONFLICT. */
@@ -97,4 +99,23 @@ const requireRoom = (look: KvLook, { row, quotaBytes }: { readonly row: KvRow; r
     message: `keys and values would take ${neededBytes} bytes, and may take ${quotaBytes}`,
     data: { neededBytes, quotaBytes },
   });
+};
+
+/** With the largest values still a few megabytes. */
+const SEARCH_PAGE = 100;
+
+type KeySearch = Parameters<KvStore['page']>[0] & { readonly search: string };
+
+/** Goes through all keys that begin so, names and values: the quota bounds them. */
+const searchKeys = async (store: Pick<KvStore, 'page'>, { prefix, after, limit, search }: KeySearch, signal: AbortSignal) => {
+  const entries: KvEntry[] = [];
+  let count = 0;
+  for (let from: string | null | undefined = after; from !== null; ) {
+    const page = await store.page({ prefix, after: from, limit: SEARCH_PAGE }, signal);
+    const fitting = searched(page.entries, search, ({ key, value }) => [key, value]);
+    count += fitting.length;
+    entries.push(...fitting.slice(0, limit - entries.length));
+    from = page.nextCursor;
+  }
+  return { entries, count, nextCursor: count > limit ? (entries.at(-1)?.key ?? null) : null };
 };

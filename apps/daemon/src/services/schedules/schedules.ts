@@ -1,6 +1,7 @@
 /** What people ask of schedules: make, look, change, remove, run now. */
 import type { Job } from '@quorate/core/api/jobs';
 import type { ChangeSchedule, ListSchedulesInputSchema, ListSchedulesOutputSchema, PutSchedule, Schedule } from '@quorate/core/api/schedules';
+import { searched } from '@quorate/core/api/search';
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { shownPayload } from '@quorate/core/jobs/payload-secrets';
@@ -24,6 +25,8 @@ export type ScheduleChanged = { readonly before: Schedule | null; readonly after
 
 /** Each is in the memory of every replica, as a name and a time. */
 export const SCHEDULES_MAX = 1_000;
+/** With the largest payloads still a few megabytes. */
+const SEARCH_PAGE = 20;
 
 export type Schedules = ReturnType<typeof createSchedules>;
 
@@ -153,13 +156,37 @@ const removeSchedule = async (deps: SchedulesDeps, input: ChangeSchedule, { once
 };
 
 const listSchedules = async (deps: SchedulesDeps, input: ListInput, signal: AbortSignal): Promise<z.output<typeof ListSchedulesOutputSchema>> => {
-  const { found, more } = await deps.store.page({ after: input.cursor ?? null, limit: input.limit }, signal);
+  const { found, more, total } = await (input.search ? searchSchedules : pageOfSchedules)(deps, input, signal);
   const nowMs = deps.clock.now();
   return {
     schedules: found.flatMap(({ stored }) => (stored === null ? [] : [toSchedule(stored.value, nowMs)])),
     unreadable: found.filter(({ stored }) => stored === null).map(({ name }) => name),
     nextCursor: more ? (found.at(-1)?.name ?? null) : null,
+    total,
   };
+};
+
+const pageOfSchedules = async ({ store }: SchedulesDeps, { cursor, limit }: ListInput, signal: AbortSignal) => ({
+  ...(await store.page({ after: cursor ?? null, limit }, signal)),
+  total: await store.count(signal),
+});
+
+/** Goes through all, which are few; a payload is searched as it is shown. */
+const searchSchedules = async ({ store }: SchedulesDeps, { cursor = '', limit, search }: ListInput, signal: AbortSignal) => {
+  const found: FoundSchedule[] = [];
+  let total = 0;
+  for (let after: string | null = null, more = true; more; ) {
+    const page = await store.page({ after, limit: SEARCH_PAGE }, signal);
+    const fitting = searched(page.found, search, ({ name, stored }) => {
+      const job = stored?.value.job;
+      return job ? [name, job.kind, job.queue, job.replica, JSON.stringify(shownPayload(job))] : [name];
+    });
+    total += fitting.length;
+    if (found.length <= limit) found.push(...fitting.filter(({ name }) => name > cursor));
+    after = page.found.at(-1)?.name ?? null;
+    more = page.more;
+  }
+  return { found: found.slice(0, limit), more: found.length > limit, total };
 };
 
 /** Throws NOT_FOUND, RECORD_UNREADABLE. */

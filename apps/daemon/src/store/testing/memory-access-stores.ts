@@ -14,7 +14,7 @@ type Read = { readonly modRevision: bigint } | null;
 
 const STALE: CommitResult = { ok: false, reads: [] };
 
-export const createMemoryAccessStores = (): AccessStores => {
+export const createMemoryAccessStores = (): AccessStores & { readonly seedUser: (user: UserRow) => void } => {
   const table = createTable();
   const addresses = new Map<string, Stored<AddressCountRow>>();
   const spent = new Map<string, string>();
@@ -23,6 +23,7 @@ export const createMemoryAccessStores = (): AccessStores => {
     table.isPresent(kind, value.id, read) ? table.write({ kind, id: value.id, value } as Change) : STALE;
   const { create, ...users } = createUsers(table);
   return {
+    seedUser: (user) => void table.write({ kind: 'user', id: user.id, value: user }),
     records: table.records,
     users: {
       ...users,

@@ -6,6 +6,7 @@ import type { BackupStatus, Snapshot } from '@quorate/core/api/backups';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { RecoveryPlanOutput } from '@quorate/core/api/recovery';
 import type { RestorePlan } from '@quorate/core/api/restore';
+import { searched } from '@quorate/core/api/search';
 import { rulesTextOf } from '@quorate/core/backup/rules-text';
 import { snapshotNameAt } from '@quorate/core/backup/snapshot-name';
 import { BackupConfigSchema } from '@quorate/core/config/backup-schema';
@@ -32,7 +33,7 @@ export const playData = (others: Played, status: () => ClusterStatus): Played =>
   return {
     backups: {
       ...others.backups,
-      list: async () => ({ snapshots, nextCursor: null }),
+      list: async ({ search }) => ({ snapshots: [...searched(snapshots, search, ({ name }) => [name])], nextCursor: null }),
       show: async (name) => find(name),
       status: async () => backupStatus(snapshots),
     },

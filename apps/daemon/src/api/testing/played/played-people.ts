@@ -26,15 +26,22 @@ export type PlayedPeople = {
   readonly close: () => Promise<void>;
 };
 
-type Given = { readonly isSetUp: boolean; readonly replicas: () => SessionAnswer['replicas']; readonly recordEvent: RecordEvent; readonly clusterId: string };
+type Given = {
+  readonly isSetUp: boolean;
+  readonly crowd: number;
+  readonly replicas: () => SessionAnswer['replicas'];
+  readonly recordEvent: RecordEvent;
+  readonly clusterId: string;
+};
 
-export const playPeople = async ({ isSetUp, ...given }: Given): Promise<PlayedPeople> => {
+export const playPeople = async ({ isSetUp, crowd, ...given }: Given): Promise<PlayedPeople> => {
   const dataDir = await mkdtemp(join(tmpdir(), 'quorate-played-'));
   const clusterKey = openClusterKey(Buffer.alloc(32, 5));
   const stopped = new AbortController();
+  const stores = createMemoryAccessStores();
   const room = createAccessRoom({
     ...given,
-    stores: createMemoryAccessStores(),
+    stores,
     clock: systemClock,
     logger: silentLogger,
     key: () => clusterKey,
@@ -51,6 +58,10 @@ export const playPeople = async ({ isSetUp, ...given }: Given): Promise<PlayedPe
   const setUp = async (): Promise<string> => {
     const { name: userName, password } = ADMINISTRATOR;
     await session.setup({ secret: setupSecret, userName, displayName: 'Ada', password }, { from: '127.0.0.1', agent: 'curl/8.5.0' }, stopped.signal);
+    for (let number = 1; number <= crowd; number += 1) {
+      const names = { id: `crowd${number}`, userName: `user${number}`, displayName: `User ${number}` };
+      stores.seedUser({ v: 1, ...names, role: 'viewer', isDisabled: false, oidcSubject: null, createdAtMs: systemClock.now(), createdBy: userName });
+    }
     const once = { seed: () => Buffer.alloc(32, 7), isRepeat: false };
     return (await apiTokens.create({ name: 'automation', role: 'admin', ttl: null }, { actor: HOST, once, signal: stopped.signal })).plaintext;
   };

@@ -51,6 +51,8 @@ export type PlayedWishes = {
   readonly hasPast?: boolean;
   /** False: nobody is there yet, and the first administrator is to be made. */
   readonly isSetUp?: boolean;
+  /** So many more users, from user1 on, who cannot sign in. */
+  readonly crowd?: number;
   /** What answers instead. */
   readonly services?: (played: ApiServices) => Partial<ApiServices>;
 };
@@ -74,7 +76,7 @@ export const startPlayedReplica = async (wishes: PlayedWishes): Promise<PlayedRe
   const { clusterId, caFingerprint } = status();
   const records = playRecords({ hasPast, clusterId, caFingerprint, replicaUrls: () => status().replicaUrls, mustWrite: cluster.mustWrite });
   const replicas = () => status().members.flatMap(({ name, publicUrl, isSelf, role }) => (role === 'voter' ? [{ name, publicUrl, isSelf }] : []));
-  const people = await playPeople({ isSetUp, clusterId, replicas, recordEvent: records.recordEvent });
+  const people = await playPeople({ isSetUp, crowd: wishes.crowd ?? 0, clusterId, replicas, recordEvent: records.recordEvent });
   const others = fakeServices();
   const own: ApiServices = {
     ...others,

@@ -1,6 +1,7 @@
 /** Jobs in every phase, with queues, schedules and workers. */
 import type { Job, Queue } from '@quorate/core/api/jobs';
 import type { Schedule } from '@quorate/core/api/schedules';
+import { searched } from '@quorate/core/api/search';
 import { AppError } from '@quorate/core/errors/app-error';
 import { JOB_PHASES, type JobPhase } from '@quorate/core/jobs/phase';
 import type { ApiServices } from '../../services';
@@ -17,7 +18,7 @@ export const playWork = (others: Pick<ApiServices, 'jobs' | 'schedules' | 'worke
     jobs: { ...others.jobs, ...fakeJobs({ jobs, queues: queuesOf(jobs), lines: pastLines() }) },
     schedules: {
       ...others.schedules,
-      list: async () => ({ schedules, unreadable: [], nextCursor: null }),
+      list: async ({ search }) => ({ schedules: [...searched(schedules, search, ({ name }) => [name])], unreadable: [], nextCursor: null }),
       get: async (name) => {
         const found = schedules.find((schedule) => schedule.name === name);
         if (found === undefined) throw new AppError('NOT_FOUND', { message: `there is no schedule ${name}` });

@@ -25,7 +25,7 @@ import { backupPolicyCommand } from './backup-policy';
 import { backupBrowseCommand, backupDiffCommand, backupRestoreRecordsCommand, backupUndoRecordsCommand } from './backup-records';
 import { type AddCommand, checkInput, confirm, noun, show, verb, wholeNumber } from './command';
 import { awaitJobs } from './job-outcome';
-import { type ListOptions, showPages, withPaging } from './paging';
+import { type ListOptions, showPages, withSearch } from './paging';
 import { watchPoll } from './watch';
 
 const backupFindCommand: AddCommand = (run) =>
@@ -195,7 +195,7 @@ const backupImportCommand: AddCommand = (run) =>
     );
 
 const backupListCommand: AddCommand = (run) =>
-  withPaging(verb('list', 'List snapshots, newest first: how large, whether proven, which replicas have them.'))
+  withSearch('name, time, state, origin or replica', verb('list', 'List snapshots, newest first: how large, whether proven, which replicas have them.'))
     .addHelpText(
       'after',
       `

@@ -17,7 +17,7 @@ import { type AddCommand, confirm, noun, show, verb, wholeNumber } from './comma
 import { jobEnqueueCommand } from './job-enqueue';
 import { awaitJobs, followJob } from './job-outcome';
 import { consistencyOf, LOCAL, type LocalOption } from './local';
-import { type ListOptions, showPages, withPaging } from './paging';
+import { type ListOptions, showPages, withSearch } from './paging';
 import { CLEAR, tellLost } from './watch';
 
 type Act = {
@@ -80,7 +80,7 @@ type JobListOptions = ListOptions & { readonly phase?: JobPhase; readonly queue?
 type Page = Pick<z.input<typeof ListJobsInputSchema>, 'limit' | 'cursor'>;
 
 const jobListCommand: AddCommand = (run) =>
-  withPaging(verb('list', 'List jobs: what runs, then what waits, then what is over; newest first within a phase.'))
+  withSearch('id, kind, queue, payload, maker or error', verb('list', 'List jobs: what runs, then what waits, then what is over; newest first within a phase.'))
     .addOption(new Option('--phase <phase>', 'only jobs in this phase').choices([...JOB_PHASES]))
     .option('--queue <queue>', 'only jobs of this queue')
     .option('--kind <kind>', 'only jobs of this kind')
@@ -92,22 +92,26 @@ Examples:
   quorate job list --queue mail --kind http.request --limit 20
   quorate job list --phase failed --all --json | jq -r '.jobs[].id' | xargs quorate job retry`,
     )
+    .option('--stranded', 'only those that are ready and that nobody can run')
     .option(...LOCAL)
     .action(
-      run(async (session, { phase, queue, kind, ...options }: JobListOptions & LocalOption) => {
+      run(async (session, { phase, queue, kind, stranded, ...options }: JobListOptions & { readonly stranded?: true } & LocalOption) => {
         const client = await session.connect();
         const filter = Object.entries({ phase, queue, kind }).flatMap(([name, value]) => (value === undefined ? [] : [`--${name} ${value}`]));
         return showPages(session, options, {
           read: async (page: Page) => {
             const ask = (cursor: string | undefined) =>
-              client.ask(ListJobsOutputSchema, (api, at) => api.jobs.list.query({ ...page, cursor, phase, queue, kind, ...consistencyOf(options) }, at));
+              client.ask(ListJobsOutputSchema, (api, at) =>
+                api.jobs.list.query({ ...page, cursor, phase, queue, kind, stranded, ...consistencyOf(options) }, at),
+              );
             let found = await ask(page.cursor);
             // A replica looks through so many jobs a call: that none of these fits does not say that none does.
             while (found.jobs.length === 0 && found.nextCursor !== null) found = await ask(found.nextCursor);
             return found;
           },
           join: (before, next) => ({ ...next, jobs: [...before.jobs, ...next.jobs] }),
-          view: ({ jobs, nextCursor }) => jobsView(jobs, session.terminal.now()) + olderLine(['job list', ...filter].join(' '), nextCursor),
+          view: ({ jobs, nextCursor }) =>
+            jobsView(jobs, session.terminal.now()) + olderLine(['job list', ...filter, ...(stranded ? ['--stranded'] : [])].join(' '), nextCursor),
         });
       }),
     );

@@ -3,7 +3,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { olderLine } from '../view/table';
 import { createdTokenView, tokensView } from '../view/tokens';
 import { type AddCommand, noun, show, verb } from './command';
-import { type ListOptions, showPages, withPaging } from './paging';
+import { type ListOptions, showPages, withSearch } from './paging';
 
 type CreateOptions = { readonly ttl?: string; readonly maxUses?: string; readonly name?: string; readonly standby?: boolean };
 
@@ -34,7 +34,10 @@ const parseCount = (text: string): number => {
 };
 
 const joinTokenListCommand: AddCommand = (run) =>
-  withPaging(verb('list', 'List the join tokens, newest first: state, uses left, and which host used them when and from where.'))
+  withSearch(
+    'note, id, state, maker or a host that used it',
+    verb('list', 'List the join tokens, newest first: state, uses left, and which host used them when and from where.'),
+  )
     .addHelpText(
       'after',
       `

@@ -20,7 +20,7 @@ import { olderLine, oneLine, table } from '../view/table';
 import { bytes } from '../view/words';
 import { type AddCommand, checkInput, confirm, noun, show, verb } from './command';
 import { consistencyOf, LOCAL, type LocalOption, tellAge } from './local';
-import { type ListOptions, showPages, withPaging } from './paging';
+import { type ListOptions, showPages, withSearch } from './paging';
 import { tellLost } from './watch';
 
 const KEY = ['<key>', 'words between slashes, as db/main/master'] as const;
@@ -105,7 +105,7 @@ const listView = ({ entries, nextCursor, usedBytes, quotaBytes }: ListKvOutput, 
 };
 
 const listCommand: AddCommand = (run) =>
-  withPaging(verb('list', 'List keys with their values.', ['quorate kv list', 'quorate kv list db/ --all --json']))
+  withSearch('key or value', verb('list', 'List keys with their values.', ['quorate kv list', 'quorate kv list db/ --all --json']))
     .argument('[prefix]', 'only keys that begin so')
     .option(...LOCAL)
     .action(

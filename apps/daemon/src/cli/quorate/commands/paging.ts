@@ -1,14 +1,15 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Command } from 'commander';
 import type { Session } from '../session';
+import { shellWord } from '../view/browse';
 import { show } from './command';
 import { tellAge } from './local';
 import { watchPoll } from './watch';
 
 /** The options of every list that comes in pages. */
-export type ListOptions = { readonly limit: string; readonly cursor?: string; readonly all?: boolean; readonly watch?: boolean };
-type PageInput = { readonly limit: number; readonly cursor?: string };
-type Page = { readonly nextCursor: string | null; readonly maxAgeMs?: number | null | undefined };
+export type ListOptions = { readonly limit: string; readonly cursor?: string; readonly all?: boolean; readonly watch?: boolean; readonly search?: string };
+type PageInput = { readonly limit: number; readonly cursor?: string; readonly search?: string };
+type Page = { readonly nextCursor: string | null; readonly total?: number | undefined; readonly count?: number; readonly maxAgeMs?: number | null | undefined };
 
 /** The largest page that the API gives. */
 const MAX_PAGE = 200;
@@ -21,23 +22,39 @@ export const withPaging = (command: Command): Command =>
     .option('--all', 'all of them, however many pages there are')
     .option('--watch', 'go on showing them until interrupted');
 
+/** The same for a list that the replica searches; `where`: "name or role". */
+export const withSearch = (where: string, command: Command): Command =>
+  withPaging(command).option('--search <words>', `only those with each of these words in ${where}`);
+
 /** Shows a list as its options say. `join` puts the entries of the next page behind those before. */
 export const showPages = async <P extends Page>(
   session: Session,
   options: ListOptions,
   list: { readonly read: (input: PageInput) => Promise<P>; readonly join: (before: P, next: P) => P; readonly view: (page: P) => string },
 ): Promise<void> => {
-  const { cursor } = options;
-  const input: PageInput = { limit: options.all === true ? MAX_PAGE : parseLimit(options.limit), ...(cursor === undefined ? {} : { cursor }) };
+  const { cursor, search } = options;
+  const input: PageInput = {
+    limit: options.all === true ? MAX_PAGE : parseLimit(options.limit),
+    ...(cursor === undefined ? {} : { cursor }),
+    ...(search ? { search } : {}),
+  };
   const read = async (): Promise<P> => {
     let page = await list.read(input);
     while (options.all === true && page.nextCursor !== null) page = list.join(page, await list.read({ ...input, cursor: page.nextCursor }));
     return page;
   };
-  if (options.watch === true) return watchPoll(session, read, list.view);
+  const view = (page: P): string => (search ? searchView(list.view(page), page, search) : list.view(page));
+  if (options.watch === true) return watchPoll(session, read, view);
   const page = await read();
   tellAge(session, page);
-  return show(session, page, () => list.view(page));
+  return show(session, page, () => view(page));
+};
+
+/** An empty list would say that there are none at all, and the command that goes on would lose the search. */
+const searchView = (text: string, { count, total = count, nextCursor }: Page, search: string): string => {
+  if (total === 0) return `Nothing fits ${shellWord(search)}.\n`;
+  const list = nextCursor === null ? text : text.replace(/ --cursor (?=.*\n$)/, () => ` --search ${shellWord(search)} --cursor `);
+  return total === undefined ? list : `${list}${total} found.\n`;
 };
 
 /** A number of entries. Throws INVALID_INPUT. */

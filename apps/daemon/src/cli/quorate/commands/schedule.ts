@@ -12,11 +12,11 @@ import { olderLine } from '../view/table';
 import { type AddCommand, checkInput, confirm, noun, show, verb } from './command';
 import { type JobOptions, jobOf, withJobOptions } from './job-enqueue';
 import { awaitJobs } from './job-outcome';
-import { type ListOptions, showPages, withPaging } from './paging';
+import { type ListOptions, showPages, withSearch } from './paging';
 import { watchPoll } from './watch';
 
 const scheduleListCommand: AddCommand = (run) =>
-  withPaging(verb('list', 'List schedules by name: when each ticks next, and the job of its last tick.'))
+  withSearch('name, kind, queue or payload', verb('list', 'List schedules by name: when each ticks next, and the job of its last tick.'))
     .addHelpText(
       'after',
       `

@@ -2,10 +2,10 @@ import { ListSessionsOutputSchema, RevokedSessionsSchema } from '@quorate/core/a
 import { sessionsView } from '../view/access';
 import { olderLine } from '../view/table';
 import { type AddCommand, confirm, show, verb } from './command';
-import { type ListOptions, showPages, withPaging } from './paging';
+import { type ListOptions, showPages, withSearch } from './paging';
 
 const sessionListCommand: AddCommand = (run) =>
-  withPaging(verb('list', 'List the sessions of all users, newest first; without the role admin, with --own, the own ones.'))
+  withSearch('user, address, browser or id', verb('list', 'List the sessions of all users, newest first; without the role admin, with --own, the own ones.'))
     .option('--own', 'only those of the caller')
     .addHelpText(
       'after',

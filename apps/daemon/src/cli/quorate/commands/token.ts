@@ -8,7 +8,7 @@ import type { Session } from '../session';
 import { apiTokensView, createdApiTokenView } from '../view/access';
 import { olderLine } from '../view/table';
 import { type AddCommand, askSecret, confirm, noun, show, verb } from './command';
-import { type ListOptions, showPages, withPaging } from './paging';
+import { type ListOptions, showPages, withSearch } from './paging';
 
 type CreateOptions = {
   readonly name?: string;
@@ -81,7 +81,10 @@ const parseScopes = (text: string | undefined) =>
   });
 
 const tokenListCommand: AddCommand = (run) =>
-  withPaging(verb('list', 'List API tokens, newest first, with role, scopes and last use: all of them for administrators, else the own ones.'))
+  withSearch(
+    'name, id, maker, role or state',
+    verb('list', 'List API tokens, newest first, with role, scopes and last use: all of them for administrators, else the own ones.'),
+  )
     .addHelpText(
       'after',
       `

@@ -7,7 +7,7 @@ import type { QuorateClient } from '../client';
 import { givenPasswordView, usersView, userView } from '../view/access';
 import { olderLine } from '../view/table';
 import { type AddCommand, confirm, noun, readSecretLines, show, verb } from './command';
-import { type ListOptions, showPages, withPaging } from './paging';
+import { type ListOptions, showPages, withSearch } from './paging';
 
 const PAGE = 200;
 
@@ -46,7 +46,7 @@ const userCreateCommand: AddCommand = (run) =>
     );
 
 const userListCommand: AddCommand = (run) =>
-  withPaging(verb('list', 'List users: role, state, second factor, last sign-in. Needs the role admin.'))
+  withSearch('name, role or id', verb('list', 'List users: role, state, second factor, last sign-in. Needs the role admin.'))
     .addHelpText(
       'after',
       `

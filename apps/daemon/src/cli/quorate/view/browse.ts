@@ -94,7 +94,8 @@ export const lastSeenView = ({ found, searched, nextName }: LastSeenOutput, path
 const more = (searched: number, nextCursor: string | null): string =>
   nextCursor === null ? '' : `\n${count(searched, 'record')} searched. More: --cursor ${shellWord(nextCursor)}, or --all\n`;
 
-const shellWord = (text: string): string => (/^[\w./:-]+$/.test(text) ? text : `'${oneLine(text).replaceAll("'", "'\\''")}'`);
+/** As it is typed at a shell. */
+export const shellWord = (text: string): string => (/^[\w./:-]+$/.test(text) ? text : `'${oneLine(text).replaceAll("'", "'\\''")}'`);
 
 /** Values come from a snapshot: nothing of theirs reaches the terminal as a control character. JSON escapes all but those that have no mark. */
 const value = (json: unknown, indent: number): string => JSON.stringify(json, null, indent).replaceAll(/[\u007f-\u009f\p{Cf}]/gu, ' ');
