@@ -21,6 +21,14 @@ for (const [file, text] of documents) {
 }
 // The same list under the address without a slash at its end.
 await writeFile(path.join(out, 'docs.html'), await render({ file: 'docs/README.md', text: documents.get('docs/README.md'), from: '.' }));
+// For the palette: each by its title, and found by its chapters too.
+const titles = [...documents]
+  .filter(([file]) => /^docs\/(?:tasks|reference)\//.test(file))
+  .map(([file, text]) => {
+    const [title, ...chapters] = [...text.replace(/^```.*?^```/gms, '').matchAll(/^##? (.*)$/gm)].map(([, name]) => name.replaceAll('`', ''));
+    return { path: file.slice('docs/'.length, -'.md'.length), title, words: file.includes('/tasks/') ? chapters.join(' ') : 'reference' };
+  });
+await writeFile(path.join(out, 'docs/titles.json'), JSON.stringify(titles));
 
 /** docs/tasks/grow.md → docs/tasks/grow.html */
 function pageOf(file) {

@@ -7,13 +7,14 @@ import { useNow } from '../components/clock';
 import { type Frame, FrameProvider, type Reader } from '../components/frame';
 import { HeldBanner } from '../components/held-banner';
 import { capitalise } from '../lib/format';
-import { isRestoring, isStaleStatus, readObstacle, writeRefusal } from '../lib/live/freshness';
+import { isStaleStatus, readObstacle, writeRefusal } from '../lib/live/freshness';
 import { useLive } from '../lib/live/live-context';
 import { useReader } from '../lib/session/session-context';
 import { useDocumentTitle } from '../lib/use-document-title';
 import { ClusterFailure } from './shell/cluster-failure';
 import { PageSkeleton } from './shell/page-skeleton';
 import { QuorumBanner, RestoreBanner, StaleBanner } from './shell/status-banner';
+import { useFault } from './shell/use-fault';
 
 type AppFrameProps = {
   /** Heading of the page and name of the browser tab. */
@@ -35,6 +36,7 @@ export const AppFrame = ({ title, description, actions, ownHeading = false, chil
   const { status, failure, connection, retry } = useLive();
   const reader = useReader();
   const nowMs = useNow();
+  const fault = useFault();
   useDocumentTitle(status ? `${title} · ${capitalise(status.quorum.words)} · Quorate` : `${title} · Quorate`);
   if (!status) return failure ? <ClusterFailure failure={failure} onRetry={retry} /> : <PageSkeleton title={title} />;
   const isStale = isStaleStatus({ status, connection, nowMs });
@@ -49,15 +51,10 @@ export const AppFrame = ({ title, description, actions, ownHeading = false, chil
   };
   return (
     <FrameProvider value={frame}>
-      {isRestoring(status) ? (
-        <RestoreBanner />
-      ) : (
-        <>
-          {isStale && <StaleBanner status={status} failure={failure} />}
-          <QuorumBanner status={status} />
-        </>
-      )}
-      <HeldBanner conditions={status.conditions} />
+      {fault === 'restore' && <RestoreBanner />}
+      {fault === 'stale' && <StaleBanner status={status} failure={failure} />}
+      {fault === 'quorum' && <QuorumBanner status={status} />}
+      {fault === null && <HeldBanner conditions={status.conditions} />}
       {!ownHeading && (
         <div className="flex flex-wrap items-end gap-x-4 gap-y-2">
           <div className="flex min-w-0 grow flex-col gap-0.5">

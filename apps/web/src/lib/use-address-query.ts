@@ -1,7 +1,7 @@
 'use client';
 
 import { useSearchParams } from 'next/navigation';
-import { useCallback } from 'react';
+import { useCallback, useState } from 'react';
 import { replaceQuery } from './navigate';
 
 /** What to change in the query string; null or "" takes a name out. */
@@ -19,4 +19,21 @@ export const useAddressQuery = (): readonly [URLSearchParams, (changes: QueryCha
     replaceQuery(next.toString());
   }, []);
   return [query, change];
+};
+
+/** Whether `?name=` is in the address, and how to say so: for a dialog that a link, or the palette, may open. */
+export const useAddressFlag = (name: string): readonly [boolean, (isOn: boolean) => void] => {
+  const [query, change] = useAddressQuery();
+  return [query.has(name), (isOn) => change({ [name]: isOn ? '1' : null })];
+};
+
+/** Which dialog of a panel is open; `?new=1` in the address opens the one that makes something. */
+export const useDoing = <Doing>(making: Doing): readonly [Doing | null, (doing: Doing | null) => void] => {
+  const [doing, setDoing] = useState<Doing | null>(null);
+  const [isNew, setIsNew] = useAddressFlag('new');
+  const set = (next: Doing | null): void => {
+    if (isNew) setIsNew(false);
+    setDoing(next);
+  };
+  return [isNew ? making : doing, set];
 };

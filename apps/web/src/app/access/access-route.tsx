@@ -1,12 +1,15 @@
 'use client';
 
-import { useSearchParams } from 'next/navigation';
 import type { Frame } from '../../components/frame';
+import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
 import { type PageTab, PageTabs } from '../../components/page-tabs';
 import { ApiTokensPanel } from '../../features/access/api-tokens-panel';
 import { SessionsPanel } from '../../features/access/sessions-panel';
 import { UsersPanel } from '../../features/access/users-panel';
+import { useAddressQuery } from '../../lib/use-address-query';
 import { AppFrame } from '../app-frame';
+
+const removedUsers = createLazyDialog(() => import('../../features/record-restore/removed-users-dialog').then((file) => file.RemovedUsersDialog));
 
 const tabs = [
   { name: 'users', label: 'Users', Part: UsersPanel },
@@ -22,7 +25,9 @@ export const AccessRoute = () => (
 );
 
 const Access = ({ frame }: { readonly frame: Frame }) => {
-  const wanted = useSearchParams().get('tab');
+  const [address, changeAddress] = useAddressQuery();
+  usePreloadDialogs(removedUsers);
+  const wanted = address.get('tab');
   const current = tabs.find(({ name }) => name === wanted) ?? tabs[0];
   const links: PageTab[] = tabs.map(({ name, label }) => ({
     href: name === 'users' ? '/access' : `/access?tab=${name}`,
@@ -33,6 +38,9 @@ const Access = ({ frame }: { readonly frame: Frame }) => {
     <>
       <PageTabs label="Access" tabs={links} />
       <current.Part {...frame} />
+      {address.has('removed') && (
+        <removedUsers.Part onClose={() => changeAddress({ removed: null })} onDone={(search) => changeAddress({ removed: null, search })} />
+      )}
     </>
   );
 };

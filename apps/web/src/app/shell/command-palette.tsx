@@ -6,15 +6,26 @@ import { type KeyboardEvent, useId, useRef, useState } from 'react';
 import { type PaletteItem, searchItems } from './palette-search';
 
 export type PaletteCommand = PaletteItem & { readonly icon: LucideIcon; readonly run: () => void };
-type CommandPaletteProps = { readonly commands: readonly PaletteCommand[]; readonly onClose: () => void };
+type CommandPaletteProps = {
+  readonly commands: readonly PaletteCommand[];
+  /** What the replica has found for the text: behind the commands, so that nothing moves under the mark when it comes. */
+  readonly things: readonly PaletteCommand[];
+  readonly text: string;
+  readonly onText: (text: string) => void;
+  /** Said below the list; null: nothing. */
+  readonly note: string | null;
+  readonly onClose: () => void;
+};
+
+/** More commands would push the things out of sight. */
+const MOST_FOUND = 12;
 
 /** Everything by its name: a search field over one list (an ARIA combobox). Enter does what is marked. */
-export const CommandPalette = ({ commands, onClose }: CommandPaletteProps) => {
+export const CommandPalette = ({ commands, things, text, onText, note, onClose }: CommandPaletteProps) => {
   const id = useId();
   const field = useRef<HTMLInputElement>(null);
-  const [text, setText] = useState('');
   const [marked, setMarked] = useState(0);
-  const found = searchItems(commands, text);
+  const found = [...searchItems(commands, text).slice(0, text.trim() === '' ? undefined : MOST_FOUND), ...things];
   const current = found[Math.min(marked, found.length - 1)];
 
   const run = (command: PaletteCommand | undefined): void => {
@@ -28,7 +39,7 @@ export const CommandPalette = ({ commands, onClose }: CommandPaletteProps) => {
       event.preventDefault();
       const next = (Math.min(marked, found.length - 1) + step + found.length) % found.length;
       setMarked(next);
-      document.getElementById(`${id}-${found[next]?.id}`)?.scrollIntoView({ block: 'nearest' });
+      document.getElementById(`${id}-${next}`)?.scrollIntoView({ block: 'nearest' });
     }
     if (event.key === 'Enter') {
       event.preventDefault();
@@ -53,31 +64,30 @@ export const CommandPalette = ({ commands, onClose }: CommandPaletteProps) => {
                 role="combobox"
                 aria-expanded="true"
                 aria-controls={`${id}-list`}
-                aria-activedescendant={current ? `${id}-${current.id}` : undefined}
+                aria-activedescendant={current ? `${id}-${found.indexOf(current)}` : undefined}
                 aria-autocomplete="list"
-                aria-label="Find a page, a member or an action"
-                placeholder="Find a page, a member or an action"
+                aria-label="Find a page, an action, or anything by its name"
+                placeholder="Find a page, an action, or anything by its name"
                 value={text}
                 onChange={(event) => {
-                  setText(event.target.value);
+                  onText(event.target.value);
                   setMarked(0);
                 }}
                 onKeyDown={onKeyDown}
+                maxLength={128}
                 spellCheck={false}
                 autoComplete="off"
                 className="h-12 min-w-0 grow bg-transparent text-base outline-none placeholder:text-faint"
               />
             </div>
             <div id={`${id}-list`} role="listbox" aria-label="Found" className="min-h-0 overflow-y-auto p-1.5">
-              {found.map((command) => (
-                <PaletteOption key={command.id} id={`${id}-${command.id}`} command={command} isMarked={command === current} onRun={() => run(command)} />
+              {found.map((command, at) => (
+                <PaletteOption key={command.id} id={`${id}-${at}`} command={command} isMarked={command === current} onRun={() => run(command)} />
               ))}
             </div>
-            {found.length === 0 && (
-              <p role="status" className="px-4 pb-4 text-soft">
-                Nothing is called that.
-              </p>
-            )}
+            <p role="status" className="px-4 pb-3 text-xs text-soft empty:hidden">
+              {note ?? (found.length === 0 ? 'Nothing is called that.' : null)}
+            </p>
           </Base.Popup>
         </Base.Viewport>
       </Base.Portal>
@@ -100,7 +110,7 @@ const PaletteOption = ({ id, command, isMarked, onRun }: PaletteOptionProps) => 
     >
       <Icon aria-hidden className="size-4 shrink-0" />
       <span className="min-w-0 grow truncate font-medium">{command.label}</span>
-      <span className="text-xs text-faint">{command.group}</span>
+      <span className="shrink-0 text-xs text-faint">{command.group}</span>
       {isMarked && <CornerDownLeft aria-hidden className="size-3.5 shrink-0" />}
     </div>
   );

@@ -8,21 +8,23 @@ type ConnectionMarkProps = {
   readonly isAnswering: boolean;
   /** No replica answers: a stream that was not ended yet brings nothing. */
   readonly isUnreachable: boolean;
+  /** Without one the stream lives, and brings what a single replica believes. */
+  readonly hasQuorum: boolean;
 };
 
 /** Whether what is on the page is live, in words with an icon. */
-export const ConnectionMark = ({ connection, isAnswering, isUnreachable }: ConnectionMarkProps) => (
+export const ConnectionMark = ({ connection, isAnswering, isUnreachable, hasQuorum }: ConnectionMarkProps) => (
   <span role="status" aria-label="Live stream">
-    {markOf(isUnreachable ? 'lost' : connection.phase, isAnswering && !isUnreachable)}
+    {markOf(isUnreachable ? 'lost' : connection.phase, isAnswering && !isUnreachable, hasQuorum)}
   </span>
 );
 
-const markOf = (phase: Connection['phase'], isAnswering: boolean) => {
+const markOf = (phase: Connection['phase'], isAnswering: boolean, hasQuorum: boolean) => {
   switch (phase) {
     case 'live':
       return (
-        <ToneMark pill tone="ok" icon={Radio}>
-          Live
+        <ToneMark pill tone={hasQuorum ? 'ok' : 'critical'} icon={Radio}>
+          {hasQuorum ? 'Live' : 'Live, no quorum'}
         </ToneMark>
       );
     case 'connecting':

@@ -16,7 +16,15 @@ describe('the search of the palette', () => {
     ['  R2 ', ['3']],
     ['voter e66', ['3']],
     ['utc times', ['4']],
-    ['o', ['1', '3', '4']],
+    ['o', ['1', '4', '3']],
     ['nothing', []],
   ])('finds for %j %j', (text, ids) => expect(found(text)).toEqual(ids));
+
+  it('shows what is rare only when it is asked for, and last', () => {
+    const some = [
+      { id: 'rare', group: '', label: 'Snap', isRare: true },
+      { id: 'usual', group: '', label: 'Take a snapshot' },
+    ];
+    expect(['', 'snap'].map((text) => searchItems(some, text).map(({ id }) => id))).toEqual([['usual'], ['usual', 'rare']]);
+  });
 });

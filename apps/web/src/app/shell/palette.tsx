@@ -1,25 +1,42 @@
 'use client';
 
+import { roleAllows } from '@quorate/core/access/role-allows';
 import type { Member } from '@quorate/core/cluster/member';
-import { BookOpen, CalendarClock, Clock, Cpu, Keyboard, Layers, LogOut, Moon, Plus, Server, Sun } from 'lucide-react';
+import { queryOptions, useQuery } from '@tanstack/react-query';
+import { ArrowRight, BookOpen, Clock, Keyboard, LogOut, type LucideIcon, Moon, Server, Settings, Sun, Zap } from 'lucide-react';
+import { useState } from 'react';
 import { memberLabel } from '../../components/member-label';
-import { useServingUrl } from '../../lib/api-context';
-import { navigate } from '../../lib/navigate';
-import { useSession } from '../../lib/session/session-context';
+import { actionLooks, offersOf } from '../../features/members/member-action';
+import { settingsQuery } from '../../features/settings/settings-query';
+import { useApi, useServingUrl } from '../../lib/api-context';
+import { linkTo, navigate } from '../../lib/navigate';
+import { useReader, useSession } from '../../lib/session/session-context';
 import { themePreference } from '../../lib/theme';
 import { timeZonePreference } from '../../lib/time-zone';
 import { routes } from '../routes';
 import { CommandPalette, type PaletteCommand } from './command-palette';
+import { ACTIONS, TABS } from './palette-places';
+import { useThings } from './use-things';
 
 type PaletteProps = { readonly members: readonly Member[]; readonly onHelp: () => void; readonly onClose: () => void };
 
-/** The palette with the commands of this page: its pages, its members, what concerns the reader. */
+/** The palette with all that it knows: pages, actions, members, documents, settings, and what the replica finds by the text. */
 export const Palette = ({ members, onHelp, onClose }: PaletteProps) => {
   const session = useSession();
   const servingUrl = useServingUrl();
   const read = (document: string) => () => void window.open(`${servingUrl}/docs/${document}`, '_blank', 'noopener');
+  const { role } = useReader();
+  const [text, setText] = useState('');
+  const documents = useQuery(documentsQuery);
+  const settings = useQuery(settingsQuery(useApi(), members.find(({ isSelf }) => isSelf)?.id ?? ''));
+  const places = (all: typeof ACTIONS, group: string, icon: LucideIcon): readonly PaletteCommand[] =>
+    all.flatMap(([label, address, words, least = 'viewer']) =>
+      roleAllows(role, least) ? [{ id: label, group, label, words, icon, run: () => navigate(address) }] : [],
+    );
   const commands: readonly PaletteCommand[] = [
     ...routes.map((route) => ({ id: route.path, group: 'Pages', label: route.label, icon: route.icon, run: () => navigate(route.path) })),
+    ...places(TABS, 'Pages', ArrowRight),
+    ...places(ACTIONS, 'Actions', Zap),
     ...members.map((member) => ({
       id: member.id,
       group: 'Members',
@@ -28,11 +45,6 @@ export const Palette = ({ members, onHelp, onClose }: PaletteProps) => {
       icon: Server,
       run: () => navigate(`/members?id=${member.id}`),
     })),
-    { id: 'add', group: 'Actions', label: 'Invite a replica', words: 'add join token', icon: Server, run: () => navigate('/join') },
-    { id: 'new-job', group: 'Actions', label: 'New job', words: 'enqueue task work', icon: Plus, run: () => navigate('/jobs?new=1') },
-    { id: 'queues', group: 'Pages', label: 'Queues', words: 'jobs pause drain limits', icon: Layers, run: () => navigate('/jobs?tab=queues') },
-    { id: 'schedules', group: 'Pages', label: 'Schedules', words: 'jobs cron', icon: CalendarClock, run: () => navigate('/jobs?tab=schedules') },
-    { id: 'workers', group: 'Pages', label: 'Workers', words: 'jobs', icon: Cpu, run: () => navigate('/jobs?tab=workers') },
     { id: 'light', group: 'Actions', label: 'Light theme', icon: Sun, run: () => themePreference.write('light') },
     { id: 'dark', group: 'Actions', label: 'Dark theme', icon: Moon, run: () => themePreference.write('dark') },
     { id: 'utc', group: 'Actions', label: 'Show times in UTC', icon: Clock, run: () => timeZonePreference.write('utc') },
@@ -41,6 +53,47 @@ export const Palette = ({ members, onHelp, onClose }: PaletteProps) => {
     { id: 'symptoms', group: 'Help', label: 'Symptoms', words: 'docs error problem cause help', icon: BookOpen, run: read('symptoms') },
     { id: 'keys', group: 'Actions', label: 'Keyboard shortcuts', icon: Keyboard, run: onHelp },
     { id: 'out', group: 'Actions', label: 'Sign out', icon: LogOut, run: () => void session.end(false).catch(() => undefined) },
+    ...(roleAllows(role, 'operator') ? memberActions(members) : []),
+    ...(documents.data ?? []).map(({ path, title, words }) => ({
+      id: path,
+      group: 'Help',
+      label: title,
+      words,
+      icon: BookOpen,
+      isRare: true,
+      run: read(path),
+    })),
+    ...(settings.data?.settings ?? []).map(({ key }) => ({
+      id: `setting ${key}`,
+      group: 'Settings',
+      label: key,
+      icon: Settings,
+      isRare: true,
+      run: () => navigate(`/settings?search=${key}`),
+    })),
   ];
-  return <CommandPalette commands={commands} onClose={onClose} />;
+  return <CommandPalette commands={commands} {...useThings(text, role)} text={text} onText={setText} onClose={onClose} />;
 };
+
+const memberActions = (members: readonly Member[]): readonly PaletteCommand[] =>
+  members.flatMap((member) =>
+    offersOf(members, member, null)
+      .filter(({ disabledReason }) => disabledReason === null)
+      .map(({ action }) => ({
+        id: `${action} ${member.id}`,
+        group: 'Members',
+        label: `${actionLooks[action].verb} ${memberLabel(member)}…`,
+        icon: actionLooks[action].icon,
+        isRare: true,
+        run: () => navigate(`/members?do=${action}&of=${member.id}`),
+      })),
+  );
+
+/** Written by `render-documents.mjs`. */
+const documentsQuery = queryOptions({
+  queryKey: ['documents'],
+  queryFn: async ({ signal }): Promise<readonly { readonly path: string; readonly title: string; readonly words: string }[]> =>
+    (await fetch(linkTo('/docs/titles.json'), { signal })).json().then((list) => (Array.isArray(list) ? list : [])),
+  staleTime: Number.POSITIVE_INFINITY,
+  retry: false,
+});

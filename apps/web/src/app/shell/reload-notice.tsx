@@ -8,6 +8,7 @@ import { Button } from '../../ui/button';
 import { IconButton } from '../../ui/icon-button';
 import { Notice } from '../../ui/notice';
 import { newReplicas } from './new-replicas';
+import { useFault } from './use-fault';
 
 /**
  * The policy that came with the page names the replicas it may call. One that has joined since is not among them: until the page is loaded again it
@@ -16,9 +17,10 @@ import { newReplicas } from './new-replicas';
 export const ReloadNotice = ({ status }: { readonly status: ClusterStatus }) => {
   const [atLoad] = useState(status.members);
   const [dismissed, setDismissed] = useState('');
+  const fault = useFault();
   const names = newReplicas(atLoad, status.members);
   const text = formatList(names);
-  if (names.length === 0 || text === dismissed) return null;
+  if (fault !== null || names.length === 0 || text === dismissed) return null;
   return (
     <Notice
       tone="info"

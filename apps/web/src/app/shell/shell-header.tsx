@@ -21,7 +21,12 @@ export const ShellHeader = ({ path, status }: ShellHeaderProps) => {
     <header className="sticky top-0 z-20 border-b border-line bg-surface">
       <div className="mx-auto flex h-14 max-w-[140rem] items-center gap-x-3 px-4 sm:gap-x-5 sm:px-6">
         <NavDrawer path={path} />
-        <ConnectionMark connection={connection} isAnswering={failure === null} isUnreachable={serving.phase === 'unreachable'} />
+        <ConnectionMark
+          connection={connection}
+          isAnswering={failure === null}
+          isUnreachable={serving.phase === 'unreachable'}
+          hasQuorum={status?.quorum.hasQuorum ?? true}
+        />
         {status && (
           <p className="flex min-w-0 items-baseline gap-1.5 text-xs">
             <span className="text-faint max-sm:sr-only">Served by</span>

@@ -1,6 +1,7 @@
 'use client';
 
 import { infiniteQueryOptions, queryOptions, useQueryClient } from '@tanstack/react-query';
+import { searchInput } from '../../components/list-search';
 import type { ApiClient } from '../../lib/api-context';
 import { queryKeys } from '../../lib/query-keys';
 
@@ -14,14 +15,14 @@ const pages = {
   refetchInterval: POLL_MS,
   refetchIntervalInBackground: false,
 } as const;
-const pageOf = (cursor: string | null) => ({ limit: PAGE_SIZE, ...(cursor === null ? {} : { cursor }) });
+const pageOf = (cursor: string | null, search: string) => ({ limit: PAGE_SIZE, ...searchInput(search), ...(cursor === null ? {} : { cursor }) });
 
 /** All users, by name. For administrators. */
-export const usersQuery = (api: ApiClient) =>
+export const usersQuery = (api: ApiClient, search: string) =>
   infiniteQueryOptions({
     ...pages,
-    queryKey: [...accessKey, 'users'],
-    queryFn: ({ pageParam, signal }) => api.access.users.list.query(pageOf(pageParam), { signal }),
+    queryKey: [...accessKey, 'users', search],
+    queryFn: ({ pageParam, signal }) => api.access.users.list.query(pageOf(pageParam, search), { signal }),
   });
 
 /** One user, as it is now. */
@@ -29,19 +30,19 @@ export const userQuery = (api: ApiClient, id: string) =>
   queryOptions({ queryKey: [...accessKey, 'user', id], queryFn: ({ signal }) => api.access.users.get.query({ id }, { signal }), staleTime: 0, gcTime: 0 });
 
 /** API tokens: all of them for administrators, else the own ones; newest first. */
-export const apiTokensQuery = (api: ApiClient) =>
+export const apiTokensQuery = (api: ApiClient, search: string) =>
   infiniteQueryOptions({
     ...pages,
-    queryKey: [...accessKey, 'tokens'],
-    queryFn: ({ pageParam, signal }) => api.access.tokens.list.query(pageOf(pageParam), { signal }),
+    queryKey: [...accessKey, 'tokens', search],
+    queryFn: ({ pageParam, signal }) => api.access.tokens.list.query(pageOf(pageParam, search), { signal }),
   });
 
 /** Live sessions, newest first. `all` is for administrators. */
-export const sessionsQuery = (api: ApiClient, all: boolean) =>
+export const sessionsQuery = (api: ApiClient, all: boolean, search = '') =>
   infiniteQueryOptions({
     ...pages,
-    queryKey: [...accessKey, 'sessions', all ? 'all' : 'own'],
-    queryFn: ({ pageParam, signal }) => api.access.sessions.list.query({ ...pageOf(pageParam), all }, { signal }),
+    queryKey: [...accessKey, 'sessions', all ? 'all' : 'own', search],
+    queryFn: ({ pageParam, signal }) => api.access.sessions.list.query({ ...pageOf(pageParam, search), all }, { signal }),
   });
 
 /** After any change here: reads all of it anew, the events with it. */

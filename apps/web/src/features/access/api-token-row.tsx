@@ -18,10 +18,7 @@ type ApiTokenRowProps = { readonly token: ApiToken; readonly refusal: string | n
 export const ApiTokenRow = ({ token, refusal, onRevoke }: ApiTokenRowProps) => {
   const look = stateLooks[token.state];
   return (
-    <li
-      aria-label={token.name}
-      className="grid grid-cols-1 items-start gap-x-6 gap-y-2 px-4 py-3 sm:grid-cols-2 lg:grid-cols-[minmax(0,3fr)_minmax(0,3fr)_minmax(0,3fr)_7rem_6rem]"
-    >
+    <div className="grid grid-cols-1 items-start gap-x-6 gap-y-2 px-4 py-3 sm:grid-cols-2 lg:grid-cols-[minmax(0,3fr)_minmax(0,3fr)_minmax(0,3fr)_7rem_6rem]">
       <div className="flex min-w-0 flex-col">
         <span className="font-medium wrap-anywhere">{token.name}</span>
         <span className="text-xs wrap-anywhere text-faint">
@@ -55,6 +52,6 @@ export const ApiTokenRow = ({ token, refusal, onRevoke }: ApiTokenRowProps) => {
           </Button>
         )}
       </div>
-    </li>
+    </div>
   );
 };

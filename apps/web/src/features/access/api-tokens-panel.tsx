@@ -4,11 +4,15 @@ import type { ApiToken } from '@quorate/core/api/access';
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { Ban, KeyRound } from 'lucide-react';
 import { useState } from 'react';
+import { BulkBar } from '../../components/bulk/bulk-bar';
+import { Selectable, useSelection } from '../../components/bulk/selection';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import type { Frame } from '../../components/frame';
+import { countWords, ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
 import { RelativeTime } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
+import { useAddressFlag } from '../../lib/use-address-query';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
@@ -21,14 +25,21 @@ type ApiTokensPanelProps = Pick<Frame, 'refusal' | 'reader'>;
 
 /** API tokens: everybody's for administrators, else the reader's own. */
 export const ApiTokensPanel = ({ refusal, reader }: ApiTokensPanelProps) => {
-  const query = useInfiniteQuery(apiTokensQuery(useApi()));
-  const [isCreating, setIsCreating] = useState(false);
+  const api = useApi();
+  const search = useSearch();
+  const query = useInfiniteQuery(apiTokensQuery(api, search));
+  const readAgain = useInvalidateAccess();
+  const [isCreating, setIsCreating] = useAddressFlag('new');
   const [revoking, setRevoking] = useState<ApiToken | null>(null);
   const tokens = query.data?.pages.flatMap((page) => page.tokens) ?? [];
+  const selection = useSelection(
+    tokens.filter(({ state }) => state === 'active'),
+    ({ id }) => id,
+  );
   return (
     <Panel
       title={reader.role === 'admin' ? 'API tokens' : 'Your API tokens'}
-      note={query.data ? `${tokens.filter(({ state }) => state === 'active').length} active` : undefined}
+      note={countWords(query.data, { read: tokens.length, search })}
       actions={
         <Button size="small" look="primary" icon={KeyRound} disabledReason={refusal} onClick={() => setIsCreating(true)}>
           Create an API token
@@ -36,23 +47,50 @@ export const ApiTokensPanel = ({ refusal, reader }: ApiTokensPanelProps) => {
       }
       flush
     >
+      <ListSearch what="API tokens" placeholder="Name, id, maker, role or state" />
+      <BulkBar
+        selection={selection}
+        noun="token"
+        nameOf={({ name, id }) => `${name} (${id})`}
+        actions={[
+          {
+            verb: 'Revoke',
+            done: 'revoked',
+            icon: Ban,
+            word: 'revoke',
+            consequence: 'Whatever uses one of them, or a token that it made, is refused from now on, on every replica.',
+            run: ({ id }, once) => api.access.tokens.revoke.mutate({ id }, once),
+          },
+        ]}
+        isNarrowed={search !== ''}
+        refusal={refusal}
+        onSettled={readAgain}
+      />
       <ListState
         query={query}
         what="The API tokens"
         isEmpty={tokens.length === 0}
         empty={
-          <Empty icon={KeyRound} title="No API tokens">
-            <p>
-              Programs sign in with one instead of a password: scripts, monitoring, automation. Give each its own, with no more than it needs, so that one can
-              be revoked without the others.
-            </p>
-          </Empty>
+          search !== '' ? (
+            <NothingFound search={search} />
+          ) : (
+            <Empty icon={KeyRound} title="No API tokens">
+              <p>
+                Programs sign in with one instead of a password: scripts, monitoring, automation. Give each its own, with no more than it needs, so that one can
+                be revoked without the others.
+              </p>
+            </Empty>
+          )
         }
         more="Show older tokens"
       >
         <ul aria-label="API tokens" className="divide-y divide-line">
           {tokens.map((token) => (
-            <ApiTokenRow key={token.id} token={token} refusal={refusal} onRevoke={() => setRevoking(token)} />
+            <li key={token.id} aria-label={token.name}>
+              <Selectable selection={selection} item={token.state === 'active' ? token : null} name={token.name}>
+                <ApiTokenRow token={token} refusal={refusal} onRevoke={() => setRevoking(token)} />
+              </Selectable>
+            </li>
           ))}
         </ul>
       </ListState>

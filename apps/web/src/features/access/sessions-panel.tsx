@@ -2,10 +2,13 @@
 
 import type { Session } from '@quorate/core/api/access';
 import { useInfiniteQuery } from '@tanstack/react-query';
-import { MonitorSmartphone } from 'lucide-react';
+import { LogOut, MonitorSmartphone } from 'lucide-react';
 import { useState } from 'react';
+import { BulkBar } from '../../components/bulk/bulk-bar';
+import { Selectable, type Selection, useSelection } from '../../components/bulk/selection';
 import { FailureNotice } from '../../components/failure-notice';
 import type { Frame } from '../../components/frame';
+import { countWords, ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
 import { RelativeTime } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
@@ -14,7 +17,7 @@ import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
 import { Segmented } from '../../ui/segmented';
-import { sessionsQuery } from './access-queries';
+import { sessionsQuery, useInvalidateAccess } from './access-queries';
 import { groupSessions, idsToEnd, type SessionGroup } from './group-sessions';
 import { useEndSessions } from './use-end-sessions';
 import { EndSessionsDialog } from './user-dialogs';
@@ -38,26 +41,37 @@ type SessionsPanelProps = Pick<Frame, 'refusal' | 'reader'>;
 export const SessionsPanel = ({ refusal, reader }: SessionsPanelProps) => {
   const isAdmin = reader.role === 'admin';
   const [range, setRange] = useState<'all' | 'own'>('all');
-  const query = useInfiniteQuery(sessionsQuery(useApi(), isAdmin && range === 'all'));
+  const search = useSearch();
+  const query = useInfiniteQuery(sessionsQuery(useApi(), isAdmin && range === 'all', search));
   const session = useSessionState();
   const selfId = session.phase === 'signed-in' ? (session.user?.id ?? null) : null;
   const [ending, setEnding] = useState<SessionGroup | null>(null);
   const sessions = query.data?.pages.flatMap((page) => page.sessions) ?? [];
+  const selection = useSelection(
+    sessions.filter(({ isCurrent }) => !isCurrent),
+    ({ id }) => id,
+  );
   return (
     <Panel
       title={isAdmin ? 'Sessions' : 'Your sessions'}
-      note={query.data ? sessions.length : undefined}
+      note={countWords(query.data, { read: sessions.length, search })}
       actions={isAdmin ? <Segmented label="Whose sessions" segments={ranges} value={range} onChange={setRange} /> : undefined}
       flush
     >
+      <ListSearch what="sessions" placeholder="User, address or browser" />
+      <EndMany selection={selection} isNarrowed={search !== ''} refusal={refusal} />
       <ListState
         query={query}
         what="The sessions"
         isEmpty={sessions.length === 0}
         empty={
-          <Empty icon={MonitorSmartphone} title="Nobody is signed in">
-            <p>A session begins when somebody signs in with a password. Programs with an API token have none.</p>
-          </Empty>
+          search !== '' ? (
+            <NothingFound search={search} />
+          ) : (
+            <Empty icon={MonitorSmartphone} title="Nobody is signed in">
+              <p>A session begins when somebody signs in with a password. Programs with an API token have none.</p>
+            </Empty>
+          )
         }
         more="Show older sessions"
       >
@@ -74,7 +88,11 @@ export const SessionsPanel = ({ refusal, reader }: SessionsPanelProps) => {
             </div>
             <ul aria-label={`Sessions of ${group.userName}`} className="divide-y divide-line">
               {group.sessions.map((one) => (
-                <SessionRow key={one.id} session={one} refusal={refusal} />
+                <li key={one.id}>
+                  <Selectable selection={selection} item={one.isCurrent ? null : one} name={nameOf(one)}>
+                    <SessionRow session={one} refusal={refusal} />
+                  </Selectable>
+                </li>
               ))}
             </ul>
           </section>
@@ -93,10 +111,26 @@ export const SessionsPanel = ({ refusal, reader }: SessionsPanelProps) => {
   );
 };
 
+const nameOf = ({ userName, agent, from }: Session): string => `${userName}: ${agent} from ${from}`;
+
+const EndMany = (bar: { readonly selection: Selection<Session>; readonly isNarrowed: boolean; readonly refusal: string | null }) => {
+  const { access } = useApi();
+  const consequence = 'Whoever uses one of them has to sign in again. The session of this page stays.';
+  return (
+    <BulkBar
+      {...bar}
+      noun="session"
+      nameOf={nameOf}
+      actions={[{ verb: 'End', done: 'ended', icon: LogOut, word: null, consequence, run: ({ id }, once) => access.sessions.revoke.mutate({ id }, once) }]}
+      onSettled={useInvalidateAccess()}
+    />
+  );
+};
+
 const SessionRow = ({ session, refusal }: { readonly session: Session; readonly refusal: string | null }) => {
   const ending = useEndSessions();
   return (
-    <li className="flex flex-col gap-2 px-4 py-2.5">
+    <div className="flex flex-col gap-2 px-4 py-2.5">
       <div className="flex flex-wrap items-center gap-x-4 gap-y-1">
         <div className="flex min-w-0 grow flex-col">
           <span className="font-medium wrap-anywhere">
@@ -130,6 +164,6 @@ const SessionRow = ({ session, refusal }: { readonly session: Session; readonly 
         )}
       </div>
       {ending.failure && <FailureNotice failure={ending.failure} what="The session was not ended" />}
-    </li>
+    </div>
   );
 };

@@ -1,19 +1,21 @@
 'use client';
 
-import { useInfiniteQuery } from '@tanstack/react-query';
-import { UserPlus, Users } from 'lucide-react';
+import { useInfiniteQuery, useQuery } from '@tanstack/react-query';
+import { ArchiveRestore, UserPlus, Users } from 'lucide-react';
 import { useSearchParams } from 'next/navigation';
-import { useState } from 'react';
+import { ReadFailure } from '../../components/failure-notice';
 import type { Frame } from '../../components/frame';
+import { countWords, ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
 import { useApi } from '../../lib/api-context';
+import { readFailure } from '../../lib/api-failure';
 import { useSessionState } from '../../lib/session/session-context';
-import { useAddressQuery } from '../../lib/use-address-query';
+import { useAddressFlag, useAddressQuery } from '../../lib/use-address-query';
 import { NARROW, useMediaQuery } from '../../lib/use-media-query';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
-import { usersQuery } from './access-queries';
+import { userQuery, usersQuery } from './access-queries';
 import { CreateUserDialog } from './create-user-dialog';
 import { UserDrawer } from './user-drawer';
 import { lastAdminReason } from './user-edit';
@@ -35,29 +37,41 @@ export const UsersPanel = (frame: UsersPanelProps) => {
 
 const AllUsers = ({ refusalFor }: UsersPanelProps) => {
   const refusal = refusalFor('admin');
-  const query = useInfiniteQuery(usersQuery(useApi()));
+  const api = useApi();
+  const search = useSearch();
+  const query = useInfiniteQuery(usersQuery(api, search));
   const session = useSessionState();
   const selfId = session.phase === 'signed-in' ? (session.user?.id ?? null) : null;
   const openId = useSearchParams().get('user');
   const [, setQuery] = useAddressQuery();
-  const [isCreating, setIsCreating] = useState(false);
+  const [isCreating, setIsCreating] = useAddressFlag('new');
   const List = useMediaQuery(NARROW) ? UserCards : UserTable;
   const users = query.data?.pages.flatMap((page) => page.users) ?? [];
-  const open = users.find(({ id }) => id === openId);
+  const listed = users.find(({ id }) => id === openId);
+  const isUnlisted = openId !== null && listed === undefined && !query.isPending;
+  const linked = useQuery({ ...userQuery(api, openId ?? ''), enabled: isUnlisted });
+  const open = listed ?? (isUnlisted && !linked.isError ? linked.data?.user : undefined);
   return (
     <Panel
       title="Users"
-      note={query.data ? users.length : undefined}
+      note={countWords(query.data, { read: users.length, search })}
       actions={
-        <Button size="small" look="primary" icon={UserPlus} disabledReason={refusal} onClick={() => setIsCreating(true)}>
-          Create a user
-        </Button>
+        <>
+          <Button size="small" icon={ArchiveRestore} onClick={() => setQuery({ removed: '1', user: null })}>
+            Removed…
+          </Button>
+          <Button size="small" look="primary" icon={UserPlus} disabledReason={refusal} onClick={() => setIsCreating(true)}>
+            Create a user
+          </Button>
+        </>
       }
       flush
     >
-      <ListState query={query} what="The users" isEmpty={users.length === 0} more="Show more users">
+      <ListSearch what="users" placeholder="Name or role" />
+      {isUnlisted && linked.isError && <NoSuchUser error={linked.error} />}
+      <ListState query={query} what="The users" isEmpty={users.length === 0} empty={<NothingFound search={search} />} more="Show more users">
         <List users={users} selfId={selfId} onOpen={({ id }) => setQuery({ user: id })} />
-        {users.length === 1 && (
+        {users.length === 1 && search === '' && (
           <p className="border-t border-line px-4 py-3 text-soft">
             You are alone here. A user of their own for each person keeps the audit log truthful; a second administrator helps when you are locked out.
           </p>
@@ -69,7 +83,7 @@ const AllUsers = ({ refusalFor }: UsersPanelProps) => {
           key={open.id}
           user={open}
           refusal={refusal}
-          lastAdmin={lastAdminReason(open, users, !query.hasNextPage)}
+          lastAdmin={lastAdminReason(open, users, search === '' && !query.hasNextPage)}
           isSelf={open.id === selfId}
           onClose={() => setQuery({ user: null })}
         />
@@ -77,3 +91,15 @@ const AllUsers = ({ refusalFor }: UsersPanelProps) => {
     </Panel>
   );
 };
+
+const NoSuchUser = ({ error }: { readonly error: unknown }) => (
+  <div className="border-b border-line p-4">
+    {readFailure(error).code === 'NOT_FOUND' ? (
+      <Notice tone="neutral" role="status" title="That user is not there any more">
+        <p className="text-soft">Whoever is in a snapshot can be brought back: see “Removed…”.</p>
+      </Notice>
+    ) : (
+      <ReadFailure error={error} what="The user" />
+    )}
+  </div>
+);

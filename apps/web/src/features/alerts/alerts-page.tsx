@@ -5,7 +5,7 @@ import type { AlertsOutput, Mute } from '@quorate/core/api/alerts';
 import type { ConditionCode } from '@quorate/core/health/condition';
 import { useQuery } from '@tanstack/react-query';
 import { BellOff, BellPlus, CircleCheck } from 'lucide-react';
-import { type ReactNode, useState } from 'react';
+import type { ReactNode } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
@@ -13,6 +13,7 @@ import { ListState } from '../../components/list-state';
 import { TimeText } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
 import { capitalise, formatList } from '../../lib/format';
+import { useDoing } from '../../lib/use-address-query';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
@@ -34,7 +35,7 @@ type Doing =
 export const AlertsPage = () => {
   const { refusalFor } = useFrame();
   const query = useQuery(alertsQuery(useApi()));
-  const [doing, setDoing] = useState<Doing | null>(null);
+  const [doing, setDoing] = useDoing<Doing>({ action: 'set', channel: null });
   usePreloadDialogs(channelDialog, deleteDialog, muteDialog);
   const { alerts = [], channels = [], mutes = [] } = query.data ?? {};
   const close = () => setDoing(null);

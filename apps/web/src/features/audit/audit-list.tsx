@@ -1,7 +1,9 @@
 import type { AuditEntry, ListAuditOutput } from '@quorate/core/api/audit';
 import type { InfiniteData, UseInfiniteQueryResult } from '@tanstack/react-query';
 import { ClipboardList } from 'lucide-react';
+import { useSearchParams } from 'next/navigation';
 import { ListFailure } from '../../components/list-state';
+import { SearchHalted, useReadOn } from '../../components/read-on';
 import { TimeText } from '../../components/time-text';
 import { formatCount } from '../../lib/format';
 import type { QueryChanges } from '../../lib/use-address-query';
@@ -23,7 +25,12 @@ type AuditListProps = {
 
 /** The entries that fit, newest first, and how far back was searched: older ones are asked for as one scrolls. */
 export const AuditList = ({ query, isWhole, onChange }: AuditListProps) => {
-  const { data, hasNextPage, isFetching, isError, fetchNextPage } = query;
+  const { data, hasNextPage, fetchNextPage } = query;
+  const address = useSearchParams();
+  const listKey = Object.keys(NO_AUDIT_FILTER)
+    .map((name) => address.get(name))
+    .join(' ');
+  const readOn = useReadOn(query, { sizes: data?.pages.map((page) => page.entries.length) ?? [], listKey });
   const entries = data?.pages.flatMap((page) => page.entries) ?? [];
   const searched = data?.pages.reduce((sum, page) => sum + page.searched, 0) ?? 0;
   const reach = `${formatCount(searched)} ${searched === 1 ? 'entry' : 'entries'} searched${hasNextPage ? ', searching further back…' : ': that is the whole log.'}`;
@@ -50,10 +57,8 @@ export const AuditList = ({ query, isWhole, onChange }: AuditListProps) => {
           keyOf={({ seq }) => String(seq)}
           estimateHeight={ROW_HEIGHT}
           renderItem={(entry) => <AuditLine entry={entry} onOpen={(seq) => onChange({ entry: String(seq) })} />}
-          onEndNear={() => {
-            if (hasNextPage && !isFetching && !isError) void fetchNextPage();
-          }}
-          footer={reach}
+          onEndNear={readOn.readMore}
+          footer={readOn.isHalted ? <SearchHalted onGoOn={readOn.goOn}>{`The newest ${formatCount(searched)} entries were searched.`}</SearchHalted> : reach}
         />
       )}
     </>

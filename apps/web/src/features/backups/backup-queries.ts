@@ -1,5 +1,6 @@
 import type { Job } from '@quorate/core/api/jobs';
 import { infiniteQueryOptions, type QueryClient, queryOptions } from '@tanstack/react-query';
+import { searchInput } from '../../components/list-search';
 import type { ApiClient } from '../../lib/api-context';
 import { isOver } from './describe-operation';
 
@@ -29,10 +30,11 @@ export const backupStatusQuery = (api: ApiClient) =>
   });
 
 /** Snapshots page by page, newest first. */
-export const snapshotsQuery = (api: ApiClient) =>
+export const snapshotsQuery = (api: ApiClient, search: string) =>
   infiniteQueryOptions({
-    queryKey: backupKeys.list,
-    queryFn: ({ pageParam, signal }) => api.backups.list.query({ limit: PAGE, ...(pageParam === null ? {} : { cursor: pageParam }) }, { signal }),
+    queryKey: [...backupKeys.list, search],
+    queryFn: ({ pageParam, signal }) =>
+      api.backups.list.query({ limit: PAGE, ...searchInput(search), ...(pageParam === null ? {} : { cursor: pageParam }) }, { signal }),
     initialPageParam: null as string | null,
     getNextPageParam: ({ nextCursor }) => nextCursor,
     refetchInterval: ({ state }) => ((state.data?.pages.length ?? 0) > 1 ? POLL_LONG_LIST_MS : POLL_LIST_MS),

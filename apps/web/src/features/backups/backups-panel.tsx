@@ -40,7 +40,7 @@ export const BackupsPanel = () => {
       <BackupsHead status={status} error={query.error} />
       <OperationsPanel followed={address.get('job')} onDismiss={() => changeAddress({ job: null })} onOpen={open} />
       <div className="grid grid-cols-1 items-start gap-4 xl:grid-cols-[minmax(0,1fr)_24rem]">
-        <SnapshotListPanel list={list} filter={readSnapshotFilter(address)} onFilter={changeAddress} onOpen={open} />
+        <SnapshotListPanel filter={readSnapshotFilter(address)} onFilter={changeAddress} onOpen={open} />
         <div className="flex min-w-0 flex-col gap-4">
           <CoverageCalendar snapshots={snapshots} chosen={address.get('day')} onChoose={(day) => changeAddress({ day })} />
           <Suspense fallback={<Skeleton className="h-48" />}>
@@ -85,16 +85,17 @@ const BackupsHead = ({ status, error }: BackupsHeadProps) => {
 };
 
 const importDialog = createLazyDialog(() => import('./import-snapshot-dialog').then((file) => file.ImportSnapshotDialog));
+const takeDialog = createLazyDialog(() => import('./take-snapshot-dialog').then((file) => file.TakeSnapshotDialog));
 const policyDialog = createLazyDialog(() => import('./policy-dialog').then((file) => file.PolicyDialog));
 const policyResetDialog = createLazyDialog(() => import('./policy-reset-dialog').then((file) => file.PolicyResetDialog));
 const snapshotDrawer = createLazyDialog(() => import('./snapshot-drawer').then((file) => file.SnapshotDrawer));
 
 type BackupsDialogsProps = { /** Every snapshot that is known. */ readonly snapshots: readonly Snapshot[]; readonly onNews: (news: string) => void };
 
-/** What the address opens over the page: `?name=` a snapshot, `?import=1` the dialog that brings one, `?policy=edit` and `=files` those of the policy. */
+/** What the address opens over the page: `?name=` a snapshot, `?take=1` the question whether to take one, `?import=1` the dialog that brings one, `?policy=edit` and `=files` those of the policy. */
 const BackupsDialogs = ({ snapshots, onNews }: BackupsDialogsProps) => {
   const [address, changeAddress] = useAddressQuery();
-  usePreloadDialogs(snapshotDrawer, importDialog, policyDialog);
+  usePreloadDialogs(snapshotDrawer, takeDialog, importDialog, policyDialog);
   const name = address.get('name');
   const policy = address.get('policy');
   const policyProps = {
@@ -116,6 +117,7 @@ const BackupsDialogs = ({ snapshots, onNews }: BackupsDialogsProps) => {
           onClose={() => changeAddress({ name: null })}
         />
       )}
+      {address.has('take') && <takeDialog.Part />}
       {policy === 'edit' && <policyDialog.Part {...policyProps} />}
       {policy === 'files' && <policyResetDialog.Part {...policyProps} />}
       {address.get('import') !== null && (

@@ -4,7 +4,7 @@ import { SNAPSHOT_STATES, type SnapshotState } from './snapshot-looks';
 
 export type SnapshotFilter = { readonly state?: SnapshotState /** Taken on this day, in UTC. */; readonly day?: string };
 
-export const NO_FILTER: QueryChanges = { state: null, day: null };
+export const NO_FILTER: QueryChanges = { state: null, day: null, search: null };
 
 /** From the query string; what makes no sense is left out. */
 export const readSnapshotFilter = (query: Pick<URLSearchParams, 'get'>): SnapshotFilter => {

@@ -1,7 +1,14 @@
 'use client';
 
-import { Archive, FilterX } from 'lucide-react';
+import type { Snapshot } from '@quorate/core/api/backups';
+import { useQueryClient } from '@tanstack/react-query';
+import { Archive, FilterX, Trash2 } from 'lucide-react';
+import { BulkBar } from '../../components/bulk/bulk-bar';
+import { Selectable, type Selection, useSelection } from '../../components/bulk/selection';
+import { useFrame } from '../../components/frame';
+import { ListSearch, useSearch } from '../../components/list-search';
 import { ListFailure } from '../../components/list-state';
+import { useApi } from '../../lib/api-context';
 import { formatPlural } from '../../lib/format';
 import type { QueryChanges } from '../../lib/use-address-query';
 import { Button } from '../../ui/button';
@@ -10,13 +17,13 @@ import { Panel } from '../../ui/panel';
 import { Segmented } from '../../ui/segmented';
 import { Skeleton } from '../../ui/skeleton';
 import { VirtualList } from '../../ui/virtual-list';
+import { readBackupsAgain } from './backup-queries';
 import { fits, isFiltered, NO_FILTER, type SnapshotFilter } from './snapshot-filter';
 import { SnapshotLine } from './snapshot-line';
 import { SNAPSHOT_STATES, stateLooks } from './snapshot-looks';
-import type { Snapshots } from './use-snapshots';
+import { type Snapshots, useSnapshots } from './use-snapshots';
 
 type SnapshotListPanelProps = {
-  readonly list: Snapshots;
   readonly filter: SnapshotFilter;
   readonly onFilter: (changes: QueryChanges) => void;
   readonly onOpen: (name: string) => void;
@@ -26,20 +33,62 @@ const ROW_HEIGHT = 81;
 const segments = [{ value: '', label: 'All' }, ...SNAPSHOT_STATES.map((state) => ({ value: state as string, label: stateLooks[state].words }))];
 
 /** Every snapshot that is known, newest first. */
-export const SnapshotListPanel = ({ list, filter, onFilter, onOpen }: SnapshotListPanelProps) => (
-  <Panel
-    title="Snapshots"
-    flush
-    note={list.snapshots === null ? undefined : `${list.snapshots.length}${list.isComplete ? '' : ' or more'}${filter.day ? `; those of ${filter.day}` : ''}`}
-    actions={isFiltered(filter) && <ClearButton onClear={() => onFilter(NO_FILTER)} />}
-  >
-    <div className="overflow-x-auto border-b border-line px-4 py-2">
-      <Segmented label="Snapshots to show" segments={segments} value={filter.state ?? ''} onChange={(state) => onFilter({ state })} />
-    </div>
-    <ListFailure error={list.error} what="The snapshots" onRetry={list.readAgain} />
-    <ListBody list={list} filter={filter} onFilter={onFilter} onOpen={onOpen} />
-  </Panel>
-);
+export const SnapshotListPanel = ({ filter, onFilter, onOpen }: SnapshotListPanelProps) => {
+  const search = useSearch();
+  const list = useSnapshots(search);
+  const fitting = list.snapshots?.filter((snapshot) => fits(snapshot, filter)) ?? [];
+  // Files of one name go together.
+  const selection = useSelection([...new Map(fitting.map((one) => [one.name, one])).values()], ({ name }) => name);
+  const isNarrowed = isFiltered(filter) || search !== '';
+  const note = isFiltered(filter)
+    ? `${fitting.length}${list.isComplete ? '' : ' or more'} of ${list.count}${filter.day ? `; those of ${filter.day}` : ''}`
+    : list.count;
+  return (
+    <Panel title="Snapshots" flush note={list.count && note} actions={isNarrowed && <ClearButton onClear={() => onFilter(NO_FILTER)} />}>
+      <ListSearch what="snapshots" placeholder="Name, date, origin or replica">
+        <div className="max-w-full overflow-x-auto">
+          <Segmented label="Snapshots to show" segments={segments} value={filter.state ?? ''} onChange={(state) => onFilter({ state })} />
+        </div>
+      </ListSearch>
+      <DeleteMany selection={selection} isNarrowed={isNarrowed} />
+      <ListFailure error={list.error} what="The snapshots" onRetry={list.readAgain} />
+      <ListBody key={`${filter.state} ${filter.day} ${search}`} list={list} fitting={fitting} selection={selection} isNarrowed={isNarrowed} onOpen={onOpen} />
+    </Panel>
+  );
+};
+
+const DeleteMany = (bar: { readonly selection: Selection<Snapshot>; readonly isNarrowed: boolean }) => {
+  const { backups } = useApi();
+  const queryClient = useQueryClient();
+  const consequence =
+    'Each goes with all its copies, for good; on a replica that is away, once that is back. The newest verified snapshot is refused, and stays.';
+  return (
+    <BulkBar
+      {...bar}
+      noun="snapshot"
+      nameOf={({ name }) => name}
+      actions={[
+        {
+          verb: 'Delete',
+          done: 'deleted',
+          icon: Trash2,
+          word: 'delete',
+          consequence,
+          run: ({ name }, once) => backups.remove.mutate({ name, force: false }, once),
+        },
+      ]}
+      refusal={useFrame().refusalFor('admin')}
+      onSettled={() => readBackupsAgain(queryClient)}
+    />
+  );
+};
+
+type ListBodyProps = Pick<SnapshotListPanelProps, 'onOpen'> & {
+  readonly list: Snapshots;
+  readonly fitting: readonly Snapshot[];
+  readonly selection: Selection<Snapshot>;
+  readonly isNarrowed: boolean;
+};
 
 const ClearButton = ({ onClear }: { readonly onClear: () => void }) => (
   <Button size="small" icon={FilterX} onClick={onClear}>
@@ -47,13 +96,12 @@ const ClearButton = ({ onClear }: { readonly onClear: () => void }) => (
   </Button>
 );
 
-const ListBody = ({ list, filter, onOpen }: SnapshotListPanelProps) => {
+const ListBody = ({ list, fitting, selection, isNarrowed, onOpen }: ListBodyProps) => {
   if (list.snapshots === null) return list.error ? null : <Skeleton className="m-4 h-40" />;
-  const fitting = list.snapshots.filter((snapshot) => fits(snapshot, filter));
   if (fitting.length === 0 && (list.isComplete || list.snapshots.length === 0))
     return (
       <div className="p-4">
-        {isFiltered(filter) ? (
+        {isNarrowed ? (
           <Empty icon={Archive} title="No snapshot fits" />
         ) : (
           <Empty icon={Archive} title="No snapshots yet">
@@ -67,12 +115,15 @@ const ListBody = ({ list, filter, onOpen }: SnapshotListPanelProps) => {
     );
   return (
     <VirtualList
-      key={`${filter.state ?? ''} ${filter.day ?? ''}`}
       label="Snapshots"
       items={fitting}
       keyOf={({ name, sha256 }) => `${name} ${sha256}`}
       estimateHeight={ROW_HEIGHT}
-      renderItem={(snapshot) => <SnapshotLine snapshot={snapshot} onOpen={onOpen} />}
+      renderItem={(snapshot) => (
+        <Selectable selection={selection} item={snapshot} name={snapshot.name}>
+          <SnapshotLine snapshot={snapshot} onOpen={onOpen} />
+        </Selectable>
+      )}
       onEndNear={list.readMore}
       footer={list.isComplete ? `${formatPlural(fitting.length, 'snapshot')}. The retention of each replica decides how long they stay.` : 'Reading on…'}
     />

@@ -18,17 +18,8 @@ type TakeSnapshotButtonProps = {
 
 /** Takes a snapshot now, as a job; the page then follows it (`?job=`), also after a reload. */
 export const TakeSnapshotButton = ({ replica, look = 'secondary', size = 'normal' }: TakeSnapshotButtonProps) => {
-  const { backups } = useApi();
   const { refusalFor } = useFrame();
-  const queryClient = useQueryClient();
-  const [, changeAddress] = useAddressQuery();
-  const change = useChange({
-    run: (input: { readonly replica: string | null }, once) => backups.create.mutate(input, once),
-    onSuccess: ({ jobId }) => {
-      changeAddress({ job: jobId });
-      void queryClient.invalidateQueries({ queryKey: backupKeys.operations });
-    },
-  });
+  const change = useTakeSnapshot();
   return (
     <>
       <Button
@@ -49,4 +40,18 @@ export const TakeSnapshotButton = ({ replica, look = 'secondary', size = 'normal
       )}
     </>
   );
+};
+
+/** The change itself. */
+export const useTakeSnapshot = () => {
+  const { backups } = useApi();
+  const queryClient = useQueryClient();
+  const [, changeAddress] = useAddressQuery();
+  return useChange({
+    run: (input: { readonly replica: string | null }, once) => backups.create.mutate(input, once),
+    onSuccess: ({ jobId }) => {
+      changeAddress({ job: jobId, take: null });
+      void queryClient.invalidateQueries({ queryKey: backupKeys.operations });
+    },
+  });
 };

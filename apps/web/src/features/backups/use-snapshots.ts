@@ -4,6 +4,7 @@ import type { Snapshot } from '@quorate/core/api/backups';
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { useEffect, useMemo } from 'react';
 import { useNow } from '../../components/clock';
+import { countWords } from '../../components/list-search';
 import { useApi } from '../../lib/api-context';
 import { snapshotsQuery } from './backup-queries';
 import { coverageStart } from './coverage';
@@ -11,6 +12,8 @@ import { coverageStart } from './coverage';
 export type Snapshots = {
   /** Newest first, as far as they were read; null before the first answer. */
   readonly snapshots: readonly Snapshot[] | null;
+  /** How many there are, in words. */
+  readonly count: string | undefined;
   readonly error: Error | null;
   readonly isComplete: boolean;
   readonly readMore: () => void;
@@ -18,8 +21,8 @@ export type Snapshots = {
 };
 
 /** Snapshots as far as anybody looked: at least those of the calendar. */
-export const useSnapshots = (): Snapshots => {
-  const query = useInfiniteQuery(snapshotsQuery(useApi()));
+export const useSnapshots = (search = ''): Snapshots => {
+  const query = useInfiniteQuery(snapshotsQuery(useApi(), search));
   const startMs = coverageStart(useNow());
   const snapshots = useMemo(() => query.data?.pages.flatMap((page) => page.snapshots) ?? null, [query.data]);
   const oldest = snapshots?.at(-1);
@@ -30,6 +33,7 @@ export const useSnapshots = (): Snapshots => {
   }, [isWanting, fetchNextPage]);
   return {
     snapshots,
+    count: countWords(query.data, { read: snapshots?.length ?? 0, search }),
     error: query.error,
     isComplete: query.data !== undefined && !query.hasNextPage,
     readMore: () => {

@@ -5,6 +5,7 @@ import { ArrowUp, History, Pause, Play } from 'lucide-react';
 import { useFrame } from '../../components/frame';
 import { ListFailure } from '../../components/list-state';
 import { memberLabel, sortMembers } from '../../components/member-label';
+import { SearchHalted, useReadOn } from '../../components/read-on';
 import { formatCount, formatPlural } from '../../lib/format';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
@@ -70,6 +71,7 @@ const LogFailure = ({ log: { query, stream } }: { readonly log: EventLog }) => (
 
 const LogList = ({ log }: { readonly log: EventLog }) => {
   const { query, shown, changeFilter } = log;
+  const readOn = useReadOn(query, { sizes: query.data?.pages.map(({ events }) => events.length) ?? [], listKey: JSON.stringify(log.filter) });
   if (query.isPending) return <Skeleton className="m-4 h-40" />;
   if (shown.length === 0 && !query.hasNextPage)
     return query.isError ? null : <NothingThere isFiltered={!isEmptyFilter(log.filter)} onShowAll={() => changeFilter(NO_FILTER)} />;
@@ -81,11 +83,17 @@ const LogList = ({ log }: { readonly log: EventLog }) => {
       keyOf={({ id }) => id}
       estimateHeight={ROW_HEIGHT}
       renderItem={(event) => <EventLine event={event} onSubject={(subject) => changeFilter({ subject })} />}
-      onEndNear={() => {
-        if (query.hasNextPage && !query.isFetching && !query.isError) void query.fetchNextPage();
-      }}
+      onEndNear={readOn.readMore}
       onTopChange={log.onTopChange}
-      footer={query.hasNextPage ? 'Reading older events…' : `${formatPlural(shown.length, 'event')}. Events are kept for 30 days.`}
+      footer={
+        readOn.isHalted ? (
+          <SearchHalted onGoOn={readOn.goOn}>{`${formatCount(shown.length)} found among the newer events; older ones were not looked at.`}</SearchHalted>
+        ) : query.hasNextPage ? (
+          'Reading older events…'
+        ) : (
+          `${formatPlural(shown.length, 'event')}. Events are kept for 30 days.`
+        )
+      }
     />
   );
 };

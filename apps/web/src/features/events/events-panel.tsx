@@ -5,6 +5,7 @@ import { useQuery } from '@tanstack/react-query';
 import { History } from 'lucide-react';
 import { eventLooks } from '../../components/event-looks';
 import { ListState } from '../../components/list-state';
+import { PageLink } from '../../components/page-link';
 import { TimeText } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
 import { Empty } from '../../ui/empty';
@@ -16,7 +17,15 @@ export const EventsPanel = () => {
   const query = useQuery(recentEventsQuery(useApi()));
   const events = query.data?.events ?? [];
   return (
-    <Panel title="Recent events" flush>
+    <Panel
+      title="Recent events"
+      actions={
+        <PageLink href="/events" className="text-xs text-soft underline decoration-field underline-offset-4 hover:text-ink">
+          All events
+        </PageLink>
+      }
+      flush
+    >
       <ListState query={query} what="The events" isEmpty={events.length === 0} empty={<Empty icon={History} title="Nothing has happened yet" />}>
         <ol aria-label="Recent events" className="divide-y divide-line">
           {events.map((event) => (
@@ -38,7 +47,7 @@ const EventItem = ({ event }: { readonly event: QuorateEvent }) => {
         <p className="wrap-anywhere">
           {look.before} <span className="font-medium">{event.subject}</span> {look.after}
         </p>
-        {event.detail !== '' && <p className="text-xs wrap-anywhere text-soft">{event.detail}</p>}
+        {event.detail !== '' && <p className="line-clamp-1 text-xs wrap-anywhere text-soft">{event.detail}</p>}
       </div>
       <p className="flex shrink-0 flex-col items-end text-xs text-faint">
         <TimeText at={event.at} />

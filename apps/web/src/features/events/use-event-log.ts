@@ -14,7 +14,7 @@ import { type EventStream, useEventStream } from './use-event-stream';
 export type EventLog = {
   readonly filter: EventFilter;
   readonly changeFilter: (changes: QueryChanges) => void;
-  readonly query: UseInfiniteQueryResult<InfiniteData<unknown>>;
+  readonly query: UseInfiniteQueryResult<InfiniteData<{ readonly events: readonly QuorateEvent[] }>>;
   readonly stream: EventStream;
   readonly shown: readonly QuorateEvent[];
   /** How many have come since the list is held. */

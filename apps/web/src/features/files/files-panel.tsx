@@ -4,7 +4,6 @@ import type { StoredFile } from '@quorate/core/api/files';
 import { describeCopies, type FileState } from '@quorate/core/files/describe-copies';
 import { useQuery } from '@tanstack/react-query';
 import { File, Trash2, Upload } from 'lucide-react';
-import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FailureNotice } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
@@ -13,7 +12,7 @@ import { RelativeTime } from '../../components/time-text';
 import { useApi, useServing } from '../../lib/api-context';
 import { formatBytes, formatPlural } from '../../lib/format';
 import { saveAddress } from '../../lib/save-file';
-import { useAddressQuery } from '../../lib/use-address-query';
+import { useAddressQuery, useDoing } from '../../lib/use-address-query';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { CopyButton } from '../../ui/copy-button';
@@ -39,7 +38,7 @@ export const FilesPanel = () => {
   const [address, changeAddress] = useAddressQuery();
   const search = address.get('search') ?? '';
   const query = useQuery({ queryKey: ['files'], queryFn: ({ signal }) => api.files.list.query(undefined, { signal }), refetchInterval: POLL_MS });
-  const [doing, setDoing] = useState<StoredFile | 'upload' | null>(null);
+  const [doing, setDoing] = useDoing<StoredFile | 'upload'>('upload');
   const dialog = { onClose: () => setDoing(null), onChange: () => query.refetch() };
   const download = useChange({
     run: (name: string) => api.files.get.query({ name }),

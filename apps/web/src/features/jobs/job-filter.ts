@@ -2,19 +2,22 @@ import type { JobPhase } from '@quorate/core/jobs/phase';
 import { JOB_PHASE_ORDER } from '../../components/jobs/job-phase';
 import type { QueryChanges } from '../../lib/use-address-query';
 
-export type JobFilter = { readonly phase?: JobPhase; readonly queue?: string; readonly kind?: string };
+export type JobFilter = { readonly phase?: JobPhase; readonly queue?: string; readonly kind?: string; readonly search?: string; readonly stranded?: true };
 
-export const NO_FILTER: QueryChanges = { phase: null, queue: null, kind: null };
+export const NO_FILTER: QueryChanges = { phase: null, queue: null, kind: null, search: null, stranded: null };
 
 /** From the query string; what the server would refuse is left out. */
 export const readJobFilter = (query: Pick<URLSearchParams, 'get'>): JobFilter => {
   const phase = JOB_PHASE_ORDER.find((one) => one === query.get('phase'));
   const queue = query.get('queue') ?? '';
   const kind = query.get('kind') ?? '';
+  const search = (query.get('search') ?? '').trim().slice(0, 128);
   return {
     ...(phase ? { phase } : {}),
     ...(/^[a-z0-9][a-z0-9._-]{0,62}$/.test(queue) ? { queue } : {}),
     ...(/^[a-z][a-z0-9-]*(\.[a-z][a-z0-9-]*){0,4}$/.test(kind) ? { kind } : {}),
+    ...(search === '' ? {} : { search }),
+    ...(query.get('stranded') === null ? {} : { stranded: true }),
   };
 };
 

@@ -3,6 +3,7 @@ import { describePayload } from '../../components/jobs/describe-payload';
 import { JobPhaseMark } from '../../components/jobs/job-phase';
 import { TimeText } from '../../components/time-text';
 import { ProgressBar } from '../../ui/progress-bar';
+import { ToneMark } from '../../ui/tone-mark';
 import { timeOf } from './describe-job';
 
 /** One job in a row: its phase, what it does, where it waits, how often it was tried. The whole row opens it. */
@@ -11,7 +12,7 @@ export const JobLine = ({ job, onOpen }: { readonly job: Job; readonly onOpen: (
   const time = timeOf(job);
   return (
     <div className="relative grid grid-cols-[minmax(0,1fr)_auto] items-center gap-x-3 gap-y-0.5 px-4 py-2 hover:bg-raised/60 md:grid-cols-[7.5rem_minmax(0,1fr)_9rem_8rem_10rem]">
-      <JobPhaseMark phase={job.phase} />
+      {job.isStranded ? <ToneMark tone="warning">No worker</ToneMark> : <JobPhaseMark phase={job.phase} />}
       <div className="order-last col-span-2 flex min-w-0 items-baseline gap-x-2 md:order-none md:col-span-1">
         <button
           type="button"

@@ -1,6 +1,9 @@
 'use client';
 
+import type { Job } from '@quorate/core/api/jobs';
 import { Inbox } from 'lucide-react';
+import { Selectable, type Selection } from '../../components/bulk/selection';
+import { SearchHalted } from '../../components/read-on';
 import { formatCount } from '../../lib/format';
 import { homeAddress } from '../../lib/navigate';
 import { Button } from '../../ui/button';
@@ -16,7 +19,15 @@ import type { JobList } from './use-job-list';
 const ROW_HEIGHT = 37;
 
 /** The rows that are in view, or what stands in their place. */
-export const JobListBody = ({ list, onOpen }: { readonly list: JobList; readonly onOpen: (id: string) => void }) => {
+export const JobListBody = ({
+  list,
+  selection,
+  onOpen,
+}: {
+  readonly list: JobList;
+  readonly selection: Selection<Job>;
+  readonly onOpen: (id: string) => void;
+}) => {
   const { query, jobs, filter, counts } = list;
   if (query.isPending) return <Skeleton className="m-4 h-40" />;
   if (jobs.length === 0 && !query.hasNextPage) {
@@ -31,10 +42,22 @@ export const JobListBody = ({ list, onOpen }: { readonly list: JobList; readonly
       items={jobs}
       keyOf={({ id }) => id}
       estimateHeight={ROW_HEIGHT}
-      renderItem={(job) => <JobLine job={job} onOpen={onOpen} />}
-      onEndNear={list.readMore}
+      renderItem={(job) => (
+        <Selectable selection={selection} item={job} name={`job ${job.id}`}>
+          <JobLine job={job} onOpen={onOpen} />
+        </Selectable>
+      )}
+      onEndNear={list.readOn.readMore}
       onTopChange={list.onTopChange}
-      footer={query.hasNextPage ? `${formatCount(jobs.length)} read so far. Reading on…` : footerOf(jobs.length)}
+      footer={
+        list.readOn.isHalted ? (
+          <SearchHalted onGoOn={list.readOn.goOn}>{`${formatCount(jobs.length)} found so far; not all jobs were looked at.`}</SearchHalted>
+        ) : query.hasNextPage ? (
+          `${formatCount(jobs.length)} read so far. Reading on…`
+        ) : (
+          footerOf(jobs.length)
+        )
+      }
     />
   );
 };

@@ -23,7 +23,7 @@ export const JobsGlance = () => {
   const waiting = counts === null ? null : counts.queued + counts.retrying + counts.scheduled;
   return (
     <section aria-label="Jobs at a glance" className="flex flex-col rounded-xl border border-line bg-surface shadow-panel sm:flex-row sm:items-stretch">
-      <div className="flex items-center justify-between gap-4 px-4 py-3 sm:w-44 sm:flex-col sm:items-start sm:justify-center sm:gap-0.5">
+      <div className="flex items-center justify-between gap-4 px-4 py-3 sm:w-28 sm:shrink-0 sm:flex-col sm:items-start sm:justify-center sm:gap-0.5">
         <h2 className="text-sm font-semibold">Jobs</h2>
         <PageLink href="/jobs" className="text-xs text-soft underline decoration-field underline-offset-4 hover:text-ink">
           All jobs

@@ -43,7 +43,7 @@ export const JobsPanel = ({ charts }: { /** How many were done over time. */ rea
           }
         />
       )}
-      <PhaseTiles counts={list.counts} phase={list.filter.phase} onPhase={(phase) => changeAddress({ phase })} />
+      <PhaseTiles counts={list.counts} phase={list.filter.phase} onPhase={(phase) => changeAddress({ phase, stranded: null })} />
       {/* The charts come when there is something to draw: never above the list, which would jump. */}
       <div className="grid grid-cols-1 items-start gap-4 wide:has-[>section:nth-child(2)]:grid-cols-[minmax(0,1fr)_30rem]">
         <JobListPanel list={list} queues={queues} onOpen={(id) => changeAddress({ id })} />

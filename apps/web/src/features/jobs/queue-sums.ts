@@ -2,6 +2,8 @@
 import type { Queue } from '@quorate/core/api/jobs';
 import type { JobPhase } from '@quorate/core/jobs/phase';
 import { JOB_PHASE_ORDER } from '../../components/jobs/job-phase';
+import { formatCount } from '../../lib/format';
+import type { JobFilter } from './job-filter';
 
 export type PhaseCounts = Readonly<Record<JobPhase, number>>;
 
@@ -28,4 +30,12 @@ export const shareBar = (counts: PhaseCounts): readonly { readonly phase: JobPha
     from += width;
     return { phase, from: from - width, width };
   });
+};
+
+type Listed = { readonly filter: JobFilter; readonly counts: PhaseCounts | null; readonly read: number; readonly hasMore: boolean };
+
+/** How many jobs fit the filter. Phases and queues are counted by the cluster; of the rest only what was found can be told. */
+export const describeCount = ({ filter: { phase, queue, ...rest }, counts, read, hasMore }: Listed): string => {
+  if (counts === null || Object.keys(rest).length > 0) return `${formatCount(read)} found${hasMore ? ' so far' : ''}`;
+  return `${formatCount(phase === undefined ? totalOf(counts) : counts[phase])} in all`;
 };

@@ -3,9 +3,10 @@
 import type { Job } from '@quorate/core/api/jobs';
 import { useInfiniteQuery, useQuery, useQueryClient } from '@tanstack/react-query';
 import { useCallback, useEffect, useMemo, useRef, useState } from 'react';
+import { type ReadOn, useReadOn } from '../../components/read-on';
 import { useApi } from '../../lib/api-context';
 import { type QueryChanges, useAddressQuery } from '../../lib/use-address-query';
-import { type JobFilter, readJobFilter } from './job-filter';
+import { type JobFilter, NO_FILTER, readJobFilter } from './job-filter';
 import { jobListQuery, keepFirstPage, queuesQuery } from './job-queries';
 import { aliveOf, countsSignature, type PhaseCounts, sumCounts } from './queue-sums';
 
@@ -24,7 +25,9 @@ export type JobList = {
   readonly pause: () => void;
   /** Goes to the top, and on. */
   readonly showNew: () => void;
-  readonly readMore: () => void;
+  readonly readOn: ReadOn;
+  /** Reads the list anew, also while it is held. */
+  readonly refresh: () => void;
   readonly readAgain: () => void;
   readonly onTopChange: (isAtTop: boolean) => void;
   /** Another one begins another list, at its top. */
@@ -39,7 +42,9 @@ export const useJobList = (): JobList => {
   const api = useApi();
   const queryClient = useQueryClient();
   const [address, changeFilter] = useAddressQuery();
-  const search = ['phase', 'queue', 'kind'].map((name) => address.get(name) ?? '').join(' ');
+  const search = Object.keys(NO_FILTER)
+    .map((name) => address.get(name) ?? '')
+    .join(' ');
   // biome-ignore lint/correctness/useExhaustiveDependencies: the address also holds what does not narrow the list
   const filter = useMemo(() => readJobFilter(address), [search]);
   const query = useInfiniteQuery(jobListQuery(api, filter));
@@ -50,9 +55,14 @@ export const useJobList = (): JobList => {
   const [isPaused, setIsPaused] = useState(false);
   const [isScrolled, setIsScrolled] = useState(false);
   const [turn, setTurn] = useState(0);
-  const isHeld = isPaused || isScrolled;
+  // A search may have gone far back for what it shows.
+  const isHeld = isPaused || isScrolled || filter.search !== undefined;
   const readAt = useRef(signature);
   const { refetch, isFetching } = query;
+  // biome-ignore lint/correctness/useExhaustiveDependencies: another filter is read anew, and so is the first
+  useEffect(() => {
+    if (filter.search !== undefined) readAt.current = signature;
+  }, [filter, counts === null]);
   const refresh = useCallback(() => {
     readAt.current = signature;
     keepFirstPage(queryClient, filter);
@@ -83,9 +93,8 @@ export const useJobList = (): JobList => {
       setTurn(turn + 1);
       refresh();
     },
-    readMore: () => {
-      if (query.hasNextPage && !query.isFetching && !query.isError) void query.fetchNextPage();
-    },
+    readOn: useReadOn(query, { sizes: query.data?.pages.map((page) => page.jobs.length) ?? [], listKey: search }),
+    refresh,
     readAgain: () => void (query.data ? query.fetchNextPage() : query.refetch()),
     onTopChange: useCallback((isAtTop: boolean) => setIsScrolled(!isAtTop), []),
     listKey: `${search} ${turn}`,

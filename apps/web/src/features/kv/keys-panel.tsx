@@ -3,13 +3,13 @@
 import type { KvEntry } from '@quorate/core/api/kv';
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { Braces, Plus } from 'lucide-react';
-import { useState } from 'react';
 import { useFrame } from '../../components/frame';
+import { NothingFound, SearchField, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
 import { RelativeTime } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
 import { formatBytes, formatPlural, formatSpan } from '../../lib/format';
-import { useAddressQuery } from '../../lib/use-address-query';
+import { useAddressQuery, useDoing } from '../../lib/use-address-query';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { FilterField } from '../../ui/filter-field';
@@ -26,8 +26,9 @@ export const KeysPanel = () => {
   const { refusalFor, status } = useFrame();
   const [address, changeAddress] = useAddressQuery();
   const prefix = address.get('prefix') ?? '';
-  const query = useInfiniteQuery(keyPagesQuery(useApi(), { prefix, isLocal: !status.quorum.hasQuorum }));
-  const [doing, setDoing] = useState<Doing | null>(null);
+  const search = useSearch();
+  const query = useInfiniteQuery(keyPagesQuery(useApi(), { prefix, search, isLocal: !status.quorum.hasQuorum }));
+  const [doing, setDoing] = useDoing<Doing>({ action: 'set', entry: null });
   const close = () => setDoing(null);
   const first = query.data?.pages[0];
   const entries = query.data?.pages.flatMap((page) => page.entries) ?? [];
@@ -49,7 +50,10 @@ export const KeysPanel = () => {
             {first.maxAgeMs === null ? 'Nobody knows how old they are.' : `They may be some ${formatSpan(first.maxAgeMs)} old.`}
           </Notice>
         )}
-        <FilterField label="Begins with" placeholder="db/" value={prefix} onValue={(value) => changeAddress({ prefix: value })} />
+        <search aria-label="Find keys" className="grid grid-cols-2 gap-3">
+          <FilterField label="Begins with" placeholder="db/" value={prefix} onValue={(value) => changeAddress({ prefix: value })} />
+          <SearchField placeholder="In keys and values" />
+        </search>
       </div>
       <ListState
         query={query}
@@ -57,11 +61,15 @@ export const KeysPanel = () => {
         isEmpty={entries.length === 0}
         more="Show more keys"
         empty={
-          <Empty icon={Braces} title={prefix === '' ? 'There is no key' : `No key begins with ${prefix}`}>
-            <p className="max-w-prose">
-              Make one here, or with <code className="font-mono text-xs">quorate kv put</code>. Programs read it at any replica, and are told when it changes.
-            </p>
-          </Empty>
+          search !== '' ? (
+            <NothingFound search={search} />
+          ) : (
+            <Empty icon={Braces} title={prefix === '' ? 'There is no key' : `No key begins with ${prefix}`}>
+              <p className="max-w-prose">
+                Make one here, or with <code className="font-mono text-xs">quorate kv put</code>. Programs read it at any replica, and are told when it changes.
+              </p>
+            </Empty>
+          )
         }
       >
         <Table

@@ -15,7 +15,7 @@ type MemberSummaryProps = { readonly status: ClusterStatus; readonly actions: Re
 /** Every member in a line or two, with the way to its page. Each draws its own border: a last row that is not full leaves the panel as it is. */
 export const MemberSummary = ({ status, actions }: MemberSummaryProps) => (
   <Panel title="Members" note={countMembers(status.members)} actions={actions} flush>
-    <ul aria-label="Members" className="grid grid-cols-1 gap-px overflow-hidden rounded-b-xl md:grid-cols-2 xl:grid-cols-3">
+    <ul aria-label="Members" className="grid grid-cols-1 gap-px overflow-hidden rounded-b-xl md:grid-cols-2 wide:grid-cols-3">
       {sortMembers(status.members).map((member) => (
         <SummaryItem key={member.id} member={member} />
       ))}
@@ -26,7 +26,7 @@ export const MemberSummary = ({ status, actions }: MemberSummaryProps) => (
 const SummaryItem = ({ member }: { readonly member: Member }) => (
   <li
     aria-label={memberLabel(member)}
-    className="flex min-w-0 flex-col gap-2 px-4 py-3 ring-1 ring-line md:only:col-span-full md:odd:last:max-xl:col-span-full"
+    className="flex min-w-0 flex-col gap-2 px-4 py-3 ring-1 ring-line md:only:col-span-full md:odd:last:max-wide:col-span-full"
   >
     <div className="flex items-start justify-between gap-3">
       <div className="flex min-w-0 flex-wrap items-center gap-x-2">

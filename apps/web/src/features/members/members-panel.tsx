@@ -18,6 +18,7 @@ import { allMemberDialogs, memberDialogs } from './member-dialogs';
 import { MemberDrawer } from './member-drawer';
 import { MemberTable } from './member-table';
 import { MEMBERS_ANCHOR } from './members-anchor';
+import { useAskedAction } from './use-asked-action';
 
 /** Where the table would have to be scrolled sideways. */
 const NO_TABLE = '(width < 90rem)';
@@ -42,6 +43,7 @@ export const MembersPanel = ({ status, refusal, historyOf }: MembersPanelProps) 
     setNews(null);
     setDoing({ action, member });
   };
+  useAskedAction(status.members, act);
   const Dialog = doing && memberDialogs[doing.action].Part;
   return (
     <>

@@ -1,8 +1,8 @@
 import type { Condition, ConditionCode } from '@quorate/core/health/condition';
 import { conditionDocuments } from '@quorate/core/health/documents';
+import { useState } from 'react';
 import { DocumentLink } from '../../components/document-link';
 import { TextWithTimes } from '../../components/text-with-times';
-import { beginSentence } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
@@ -20,6 +20,7 @@ const MENDED_AT: Partial<Record<ConditionCode, { readonly label: string; readonl
   BACKUP_ON_GONE_HOSTS: { label: 'Open backups', href: '/backups' },
   BACKUP_RETENTION_HELD: { label: 'Decide', href: '/backups' },
   BACKUP_ON_ONE_DISK: { label: 'Choose another place', href: '/backups?policy=edit' },
+  WORK_FOR_NOBODY: { label: 'Show the jobs', href: '/jobs?stranded=1' },
   RECOVERY_KIT_MISSING: { label: 'Make a recovery kit', href: '/certificates?kit=new' },
   RECOVERY_KIT_OUTDATED: { label: 'Make a recovery kit', href: '/certificates?kit=new' },
 };
@@ -32,7 +33,7 @@ export const ConditionsPanel = ({ conditions }: { readonly conditions: readonly 
   const hidden = conditions.length - sorted.length;
   return (
     <Panel title="Findings" note={sorted.length} flush>
-      <ul aria-label="Findings" className={`grid gap-px overflow-hidden rounded-b-xl bg-line ${sorted.length > 1 ? 'lg:grid-cols-2' : ''}`}>
+      <ul aria-label="Findings" className="divide-y divide-line">
         {sorted.map((condition) => (
           <ConditionItem key={`${condition.code}-${condition.subject ?? ''}`} condition={condition} onDismiss={() => dismissed.add(condition)} />
         ))}
@@ -61,31 +62,35 @@ const ConditionItem = ({ condition, onDismiss }: { readonly condition: Condition
   const verdict = severityVerdicts[condition.severity];
   const Icon = toneLooks[verdict.tone].icon;
   const mended = MENDED_AT[condition.code];
+  const [isOpen, setIsOpen] = useState(condition.severity === 'critical');
   return (
-    <li className="flex gap-3 bg-surface px-4 py-3.5 lg:only:col-span-full lg:odd:last:col-span-full">
+    <li className="flex gap-3 px-4 py-2.5">
       <Icon aria-hidden className={`mt-0.5 size-4 shrink-0 ${toneLooks[verdict.tone].text}`} />
-      <div className="flex min-w-0 grow flex-col gap-2">
-        <div className="flex items-start justify-between gap-3">
-          <h3 className="font-semibold">{condition.title}</h3>
-          <ToneMark tone={verdict.tone} iconless pill>
-            {verdict.words}
-          </ToneMark>
+      <div className="flex min-w-0 grow flex-wrap items-start gap-x-4 gap-y-2">
+        <div className="flex min-w-0 grow basis-96 flex-col gap-0.5">
+          <div className="flex flex-wrap items-center gap-x-3">
+            <h3 className="font-semibold">{condition.title}</h3>
+            <ToneMark tone={verdict.tone} iconless pill>
+              {verdict.words}
+            </ToneMark>
+          </div>
+          <p className="wrap-anywhere">{condition.remedy}</p>
+          <div hidden={!isOpen} className="max-w-3xl wrap-anywhere text-soft">
+            <p>{condition.why}</p>
+            <p>
+              Seen: <TextWithTimes text={condition.evidence} />
+            </p>
+          </div>
         </div>
-        <p className="max-w-3xl text-soft">{condition.why}</p>
-        <dl className="grid max-w-3xl grid-cols-[auto_1fr] gap-x-3 gap-y-1.5">
-          <dt className="text-faint">Seen</dt>
-          <dd className="min-w-0 wrap-anywhere">
-            <TextWithTimes text={beginSentence(condition.evidence)} />
-          </dd>
-          <dt className="text-faint">Do</dt>
-          <dd className="min-w-0 font-medium wrap-anywhere">{condition.remedy}</dd>
-        </dl>
-        <div className="flex flex-wrap items-center gap-3">
+        <div className="flex flex-wrap items-center gap-2">
           {mended && (
             <Button size="small" onClick={() => navigate(mended.href)}>
               {mended.label}
             </Button>
           )}
+          <Button size="small" look="quiet" aria-expanded={isOpen} aria-label={`Why: ${condition.title}`} onClick={() => setIsOpen(!isOpen)}>
+            Why
+          </Button>
           <DocumentLink to={conditionDocuments[condition.code]} aria-label={`More about: ${condition.title}`}>
             More
           </DocumentLink>

@@ -13,7 +13,7 @@ export const OverviewPanels = ({ status, isStale }: OverviewPanelsProps) => (
       <div className="grid min-w-0 lg:col-span-6 xl:col-span-5">
         <TolerancePanel status={status} isStale={isStale} />
       </div>
-      <div className="grid min-w-0 lg:col-span-6 xl:col-span-7">
+      <div className="grid min-w-0 max-sm:hidden lg:col-span-6 xl:col-span-7">
         <TopologyPanel status={status} />
       </div>
     </div>

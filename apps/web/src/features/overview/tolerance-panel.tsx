@@ -76,7 +76,7 @@ const explainTolerance = (quorum: QuorumReport): string => {
 const ClusterFacts = ({ status }: { readonly status: ClusterStatus }) => {
   const leader = status.members.find((member) => member.id === status.leaderId);
   return (
-    <dl className="mt-auto grid grid-cols-2 gap-x-6 gap-y-2 border-t border-line pt-4 text-xs sm:flex sm:flex-wrap">
+    <dl className="mt-auto flex flex-wrap gap-x-6 gap-y-2 border-t border-line pt-4 text-xs">
       <Fact name="Leader">{leader ? memberLabel(leader) : 'none'}</Fact>
       <Fact name="Raft term">{status.raftTerm}</Fact>
       <Fact name="Generation">{status.generation}</Fact>

@@ -6,9 +6,11 @@ import { CalendarClock, CalendarPlus } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import { useFrame } from '../../components/frame';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
+import { countWords, ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
 import { useApi } from '../../lib/api-context';
 import { formatList, formatPlural } from '../../lib/format';
+import { useDoing } from '../../lib/use-address-query';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { Notice } from '../../ui/notice';
@@ -24,8 +26,9 @@ type Doing = { readonly action: 'create' } | { readonly action: ScheduleAction; 
 /** Jobs that come again: when, and what each run makes. */
 export const SchedulesPanel = () => {
   const { refusalFor } = useFrame();
-  const query = useInfiniteQuery(schedulesQuery(useApi()));
-  const [doing, setDoing] = useState<Doing | null>(null);
+  const search = useSearch();
+  const query = useInfiniteQuery(schedulesQuery(useApi(), search));
+  const [doing, setDoing] = useDoing<Doing>({ action: 'create' });
   const [news, setNews] = useState<ReactNode>(null);
   usePreloadDialogs(scheduleDialog, actionDialog);
   const schedules = query.data?.pages.flatMap((page) => page.schedules) ?? [];
@@ -56,17 +59,10 @@ export const SchedulesPanel = () => {
           }
         />
       )}
-      {unreadable.length > 0 && (
-        <Notice tone="warning" title={`${formatPlural(unreadable.length, 'schedule')} cannot be read`}>
-          <p>
-            {formatList(unreadable)}: what is stored is damaged or of another version, and makes no jobs. Make a schedule of the same name anew, or delete it
-            with the command line.
-          </p>
-        </Notice>
-      )}
+      {unreadable.length > 0 && <Unreadable unreadable={unreadable} />}
       <Panel
         title="Schedules"
-        note={query.data ? `${schedules.length} in all` : undefined}
+        note={countWords(query.data, { read: schedules.length, search })}
         actions={
           <Button size="small" look="primary" icon={CalendarPlus} disabledReason={refusal} onClick={() => open({ action: 'create' })}>
             New schedule
@@ -74,18 +70,23 @@ export const SchedulesPanel = () => {
         }
         flush
       >
+        <ListSearch what="schedules" placeholder="Name, kind, queue or input" />
         <ListState
           query={query}
           what="The schedules"
           isEmpty={schedules.length === 0}
           more="Show more schedules"
           empty={
-            <Empty icon={CalendarClock} title="No schedules yet">
-              <p className="max-w-prose">
-                A schedule makes a job again and again: by a cron expression in a time zone, or at an interval. Each time it makes one job in the whole cluster,
-                however many replicas there are and whichever of them is down.
-              </p>
-            </Empty>
+            search !== '' ? (
+              <NothingFound search={search} />
+            ) : (
+              <Empty icon={CalendarClock} title="No schedules yet">
+                <p className="max-w-prose">
+                  A schedule makes a job again and again: by a cron expression in a time zone, or at an interval. Each time it makes one job in the whole
+                  cluster, however many replicas there are and whichever of them is down.
+                </p>
+              </Empty>
+            )
           }
         >
           <ul aria-label="Schedules" className="divide-y divide-line">
@@ -104,3 +105,12 @@ export const SchedulesPanel = () => {
     </>
   );
 };
+
+const Unreadable = ({ unreadable }: { readonly unreadable: readonly string[] }) => (
+  <Notice tone="warning" title={`${formatPlural(unreadable.length, 'schedule')} cannot be read`}>
+    <p>
+      {formatList(unreadable)}: what is stored is damaged or of another version, and makes no jobs. Make a schedule of the same name anew, or delete it with the
+      command line.
+    </p>
+  </Notice>
+);

@@ -3,6 +3,7 @@
 import type { Setting, SettingsOutput } from '@quorate/core/api/settings';
 import { SearchX } from 'lucide-react';
 import { useState } from 'react';
+import { useAddressQuery } from '../../lib/use-address-query';
 import { Checkbox } from '../../ui/checkbox';
 import { CopyBlock } from '../../ui/copy-block';
 import { Empty } from '../../ui/empty';
@@ -13,7 +14,8 @@ import { groupSettings, yamlOf } from './group-settings';
 
 /** Every key with its value, whether somebody set it, what it means, and how to change it. */
 export const SettingsList = ({ shown }: { readonly shown: SettingsOutput }) => {
-  const [text, setText] = useState('');
+  const [address, changeAddress] = useAddressQuery();
+  const text = address.get('search') ?? '';
   const [onlySet, setOnlySet] = useState(false);
   const groups = groupSettings(shown.settings, text, onlySet);
   const setCount = shown.settings.filter(({ isDefault }) => !isDefault).length;
@@ -21,7 +23,7 @@ export const SettingsList = ({ shown }: { readonly shown: SettingsOutput }) => {
     <Panel title={`What ${shown.replica} runs with`} note={`${setCount} of ${shown.settings.length} keys are set, the rest have their defaults`} flush>
       <search aria-label="Find a setting" className="flex flex-wrap items-end gap-x-6 gap-y-3 border-b border-line px-4 py-3">
         <div className="w-full sm:w-80">
-          <FilterField label="Find" placeholder="Key, value or meaning" value={text} onValue={setText} />
+          <FilterField label="Find" placeholder="Key, value or meaning" value={text} onValue={(search) => changeAddress({ search })} />
         </div>
         <div className="pb-1.5">
           <Checkbox checked={onlySet} onChange={setOnlySet}>

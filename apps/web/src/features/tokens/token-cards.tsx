@@ -1,14 +1,14 @@
 import { Fact } from '../../ui/fact';
-import { TokenAction, TokenCreation, TokenExpiry, TokenIdentity, TokenStateMark, TokenUses } from './token-facts';
-import type { TokenListProps } from './token-table';
+import { TokenAction, TokenCreation, TokenExpiry, TokenStateMark, TokenUses } from './token-facts';
+import { TickedIdentity, type TokenListProps } from './token-table';
 
 /** The tokens as cards, for screens where the table would not fit. */
-export const TokenCards = ({ tokens, disabledReason, onRevoke }: TokenListProps) => (
+export const TokenCards = ({ tokens, selection, disabledReason, onRevoke }: TokenListProps) => (
   <ul aria-label="Join tokens" className="divide-y divide-line">
     {tokens.map((token) => (
       <li key={token.id} aria-label={token.name ?? token.id} className="flex flex-col gap-3 px-4 py-3.5">
         <div className="flex items-start justify-between gap-3">
-          <TokenIdentity token={token} />
+          <TickedIdentity token={token} selection={selection} />
           <TokenStateMark token={token} />
         </div>
         <dl className="grid grid-cols-2 gap-x-4 gap-y-2.5">

@@ -3,6 +3,7 @@
 import type { CreateJoinTokenOutput, JoinToken } from '@quorate/core/api/join-tokens';
 import type { PullInState } from '@quorate/core/api/push-join';
 import { infiniteQueryOptions, queryOptions, useQueryClient } from '@tanstack/react-query';
+import { searchInput } from '../../components/list-search';
 import { type ApiClient, useApi } from '../../lib/api-context';
 import { queryKeys } from '../../lib/query-keys';
 import { type Change, useChange } from '../../lib/use-change';
@@ -19,10 +20,11 @@ export const newestTokensQuery = (api: ApiClient) =>
   });
 
 /** All join tokens, page after page. */
-export const joinTokenPagesQuery = (api: ApiClient) =>
+export const joinTokenPagesQuery = (api: ApiClient, search: string) =>
   infiniteQueryOptions({
-    queryKey: [...queryKeys.joinTokens, 'pages'],
-    queryFn: ({ pageParam, signal }) => api.joinTokens.list.query({ limit: PAGE_SIZE, ...(pageParam === null ? {} : { cursor: pageParam }) }, { signal }),
+    queryKey: [...queryKeys.joinTokens, 'pages', search],
+    queryFn: ({ pageParam, signal }) =>
+      api.joinTokens.list.query({ limit: PAGE_SIZE, ...searchInput(search), ...(pageParam === null ? {} : { cursor: pageParam }) }, { signal }),
     initialPageParam: null as string | null,
     getNextPageParam: (page) => page.nextCursor,
   });
@@ -52,7 +54,8 @@ export const useRevokeJoinToken = (): Change<string, { token: JoinToken }> => {
   return useChange({ run: (id: string, once) => api.joinTokens.revoke.mutate({ id }, once), onSettled });
 };
 
-const useInvalidateTokens = (): (() => Promise<void>) => {
+/** For after a change. */
+export const useInvalidateTokens = (): (() => Promise<void>) => {
   const queryClient = useQueryClient();
   return async () => {
     await Promise.all([queryKeys.joinTokens, queryKeys.events].map((queryKey) => queryClient.invalidateQueries({ queryKey })));

@@ -1,15 +1,17 @@
 import type { JoinToken } from '@quorate/core/api/join-tokens';
+import { type Selection, Tick } from '../../components/bulk/selection';
 import { Cell, Head, RowHead, Table } from '../../ui/table';
 import { TokenAction, TokenCreation, TokenExpiry, TokenIdentity, TokenStateMark, TokenUses } from './token-facts';
 
 export type TokenListProps = {
   readonly tokens: readonly JoinToken[];
+  readonly selection: Selection<JoinToken>;
   readonly disabledReason: string | null;
   readonly onRevoke: (token: JoinToken) => void;
 };
 
 /** The tokens, one row each, with every use. */
-export const TokenTable = ({ tokens, disabledReason, onRevoke }: TokenListProps) => (
+export const TokenTable = ({ tokens, selection, disabledReason, onRevoke }: TokenListProps) => (
   <Table
     label="Join tokens"
     head={
@@ -28,7 +30,7 @@ export const TokenTable = ({ tokens, disabledReason, onRevoke }: TokenListProps)
     {tokens.map((token) => (
       <tr key={token.id} aria-label={token.name ?? token.id} className="hover:bg-raised/50">
         <RowHead>
-          <TokenIdentity token={token} />
+          <TickedIdentity token={token} selection={selection} />
         </RowHead>
         <Cell>
           <TokenStateMark token={token} />
@@ -50,4 +52,12 @@ export const TokenTable = ({ tokens, disabledReason, onRevoke }: TokenListProps)
       </tr>
     ))}
   </Table>
+);
+
+/** What a token is called, behind its tick where it can be revoked. */
+export const TickedIdentity = ({ token, selection }: { readonly token: JoinToken; readonly selection: Selection<JoinToken> }) => (
+  <div className="flex min-w-0 items-start gap-4">
+    <span className="w-4 shrink-0 pt-0.5">{selection.items.includes(token) && <Tick selection={selection} item={token} name={token.name ?? token.id} />}</span>
+    <TokenIdentity token={token} />
+  </div>
 );

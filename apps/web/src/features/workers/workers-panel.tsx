@@ -2,6 +2,7 @@
 
 import type { Worker } from '@quorate/core/api/workers';
 import { inNaturalOrder } from '@quorate/core/cluster/natural-order';
+import { BUILT_IN_FAMILIES } from '@quorate/core/jobs/job-class';
 import { infiniteQueryOptions, useInfiniteQuery } from '@tanstack/react-query';
 import { Cpu, Plug, Server } from 'lucide-react';
 import { ListState } from '../../components/list-state';
@@ -93,8 +94,22 @@ const WorkerTable = ({ workers }: { readonly workers: readonly Worker[] }) => (
   </Table>
 );
 
-const takesWords = ({ type, kinds }: Worker) => {
-  if (type === 'replica') return <span className="text-faint">kinds of Quorate</span>;
+const takesWords = ({ type, kinds, commands }: Worker) => {
+  if (type === 'replica')
+    return (
+      <>
+        <span className="block font-mono text-xs">
+          {BUILT_IN_FAMILIES.filter((family) => family !== 'command')
+            .map((family) => `${family}.*`)
+            .join(', ')}
+        </span>
+        {commands !== null && (
+          <span className="text-xs wrap-anywhere text-soft">
+            {commands.length === 0 ? 'no command.run: none is allowed here' : `command.run: ${commands.join(', ')}`}
+          </span>
+        )}
+      </>
+    );
   return kinds.length === 0 ? <span className="text-faint">nothing yet</span> : <span className="font-mono text-xs wrap-anywhere">{kinds.join(', ')}</span>;
 };
 

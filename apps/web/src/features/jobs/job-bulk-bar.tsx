@@ -1,0 +1,66 @@
+'use client';
+
+import type { Job } from '@quorate/core/api/jobs';
+import { useQueryClient } from '@tanstack/react-query';
+import { Ban, RotateCw, Trash2 } from 'lucide-react';
+import type { BulkAction } from '../../components/bulk/bulk-action';
+import { BulkBar } from '../../components/bulk/bulk-bar';
+import type { Selection } from '../../components/bulk/selection';
+import { useFrame } from '../../components/frame';
+import { describePayload } from '../../components/jobs/describe-payload';
+import { type ApiClient, useApi } from '../../lib/api-context';
+import { actionsOf } from './job-actions';
+import { isFiltered } from './job-filter';
+import { jobKeys } from './job-queries';
+import type { JobList } from './use-job-list';
+
+/** Cancels, retries or deletes many jobs: of those that are meant, each whose phase allows it. */
+export const JobBulkBar = ({ list, selection }: { readonly list: JobList; readonly selection: Selection<Job> }) => {
+  const queryClient = useQueryClient();
+  return (
+    <BulkBar
+      selection={selection}
+      noun="job"
+      nameOf={({ kind, payload, id }) => `${kind} ${describePayload(kind, payload)} (${id})`}
+      actions={bulkActions(useApi())}
+      isNarrowed={isFiltered(list.filter)}
+      refusal={useFrame().refusalFor('operator')}
+      onSettled={() => {
+        list.refresh();
+        void queryClient.invalidateQueries({ queryKey: jobKeys.queues });
+      }}
+    />
+  );
+};
+
+const bulkActions = ({ jobs }: ApiClient): readonly BulkAction<Job>[] => [
+  {
+    verb: 'Cancel',
+    done: 'cancelled',
+    icon: Ban,
+    word: null,
+    consequence: 'Those that wait will not run, unless you retry them; those that run are told to stop. Jobs that come after them are cancelled too.',
+    appliesTo: ({ phase }) => actionsOf(phase).includes('cancel'),
+    run: ({ id }, once) => jobs.cancel.mutate({ id }, once),
+  },
+  {
+    verb: 'Retry',
+    done: 'queued again',
+    icon: RotateCw,
+    word: null,
+    isHarmless: true,
+    consequence: 'Each is queued now, with the same input. What earlier attempts did is not undone.',
+    // What may have killed its process is let out one by one.
+    appliesTo: ({ phase }) => phase !== 'quarantined' && actionsOf(phase).includes('retry'),
+    run: ({ id }, once) => jobs.retry.mutate({ id }, once),
+  },
+  {
+    verb: 'Delete',
+    done: 'deleted',
+    icon: Trash2,
+    word: 'delete',
+    consequence: 'Their records, logs and results go, for everybody and for good. What they did stays done.',
+    appliesTo: ({ phase }) => actionsOf(phase).includes('delete'),
+    run: ({ id }, once) => jobs.remove.mutate({ id }, once),
+  },
+];

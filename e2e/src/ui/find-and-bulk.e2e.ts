@@ -1,0 +1,129 @@
+/** On a real replica: what every list finds, many things done at once in the page, and a removed user brought back by name. */
+import type { Page } from '@playwright/test';
+import { CreateUserOutputSchema } from '@quorate/core/api/access';
+import { ListSnapshotsOutputSchema } from '@quorate/core/api/backups';
+import { ListJobsOutputSchema } from '@quorate/core/api/jobs';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { type Browser, chromiumPath, launchBrowser, takePicture } from '../harness/browser';
+import { expectPage } from '../harness/expect-page';
+import { expectStatus } from '../harness/operator';
+import { expectSuccess } from '../harness/run-command';
+import { useCluster } from '../harness/test-cluster';
+import { goAfresh } from '../pages/all-pages';
+import { createDashboardPage } from '../pages/dashboard-page';
+import { expectAccessible } from '../pages/expect-accessible';
+
+const executablePath = chromiumPath();
+const slow = { timeout: 90_000 };
+const PASSWORD = 'nine lamps along the quay';
+
+describe.runIf(executablePath !== null)('finding, and doing to many', () => {
+  const present = useCluster('find-and-bulk', { count: 1, block: 157, story: true, config: { workers: { backup: { enabled: false } } } });
+  let browser: Browser;
+  let page: Page;
+  beforeAll(async () => {
+    browser = await launchBrowser(executablePath ?? '');
+    ({ page } = await browser.openPage());
+  }, 30_000);
+  afterAll(() => browser?.close(), 30_000);
+  beforeEach(() => {
+    present();
+  });
+
+  const home = () => present().replica(0);
+  const call = async (what: `${'GET' | 'PUT' | 'POST' | 'DELETE'} ${string}`, status = 200, body?: Readonly<Record<string, unknown>>) => {
+    const [method, path] = what.split(' ') as ['GET', string];
+    return expectStatus(what, await home().call({ method, path, token: present().adminToken(), ...(body ? { body } : {}) }), status);
+  };
+  const jobs = async (query: string) => ListJobsOutputSchema.parse(await call(`GET /v1/jobs?limit=200&${query}`)).jobs;
+  const press = (name: string) => page.getByRole('button', { name, exact: true }).click();
+  const snapshot = async () => expectSuccess('taking a snapshot', await home().quorate(['backup', 'create', '--wait']));
+  let graceId = '';
+
+  it('searches each list, and no secret', slow, async () => {
+    await present().found();
+    const reports = Array.from({ length: 100 }, (_, at) => ({ kind: 'report.make', payload: { for: `customer-${at}`, password: 'xyzzy' } }));
+    await call('POST /v1/jobs/bulk', 202, { jobs: [...reports, { kind: 'report.make', delay: '1h' }] });
+    for (const name of ['one', 'two', 'three']) {
+      const job = { kind: 'mail.send', payload: { to: `${name}@${name === 'one' ? 'here' : 'there'}`, password: 'xyzzy' } };
+      await call(`PUT /v1/schedules/${name}`, 200, { timing: { every: '1h' }, job, isPaused: true });
+      await call(`PUT /v1/kv/keys/db/${name}`, 200, { value: job.payload.to });
+      await call('POST /v1/api-tokens', 201, { name: `script ${name}`, role: 'viewer' });
+    }
+    graceId = CreateUserOutputSchema.parse(await call('POST /v1/users', 201, { userName: 'grace', role: 'operator', password: PASSWORD })).user.id;
+    expect(await jobs('search=customer-77')).toMatchObject([{ payload: { for: 'customer-77' } }]);
+    expect([await jobs('search=xyzzy'), await call('GET /v1/schedules?search=xyzzy')]).toMatchObject([[], { total: 0 }]);
+    expect(await call('GET /v1/schedules?search=there&limit=1')).toMatchObject({ schedules: [{ name: 'three' }], total: 2, nextCursor: 'three' });
+    expect(await call('GET /v1/schedules?search=there&cursor=three')).toMatchObject({ schedules: [{ name: 'two' }], total: 2, nextCursor: null });
+    expect(await call('GET /v1/schedules?limit=1')).toMatchObject({ total: 3 });
+    expect(await call('GET /v1/kv/keys?search=there&limit=1')).toMatchObject({ entries: [{ key: 'db/three' }], count: 2, nextCursor: 'db/three' });
+    expect(await call('GET /v1/kv/keys?search=there&cursor=db/three')).toMatchObject({ entries: [{ key: 'db/two' }], nextCursor: null });
+    expect(await call('GET /v1/api-tokens?search=two+script')).toMatchObject({ total: 1 });
+    expect((await home().quorate(['user', 'list', '--search', 'nobody'])).stdout).toBe('Nothing fits nobody.\n');
+    await createDashboardPage(page).open(home().publicUrl, present().adminToken());
+    await expectPage(createDashboardPage(page).stream).toContainText('Live');
+  });
+
+  it('ends sessions and revokes tokens that a search has found', slow, async () => {
+    for (const _ of [1, 2])
+      expectStatus('signing in', await home().call({ method: 'POST', path: '/v1/session', body: { userName: 'grace', password: PASSWORD } }), 201);
+    await goAfresh(page, '/access?tab=sessions&search=grace');
+    await press('End 2 sessions…');
+    await press('End 2 sessions');
+    await expectPage(page.getByRole('alert')).toHaveText('2 of 2 sessions ended');
+    expect(await call('GET /v1/sessions?all=true&search=grace')).toMatchObject({ total: 0 });
+    await goAfresh(page, '/access?tab=tokens&search=script');
+    await page.getByLabel('Select script two').check();
+    await takePicture(page, 'bulk-tokens');
+    await press('Revoke 1 token…');
+    await page.getByLabel(/to confirm/).fill('revoke');
+    await press('Revoke 1 token');
+    await expectPage(page.getByRole('alert')).toHaveText('1 of 1 token revoked');
+    expect(await call('GET /v1/api-tokens?search=revoked')).toMatchObject({ tokens: [{ name: 'script two' }] });
+  });
+
+  it('brings a removed user back in three clicks, also past a newer snapshot, and shows no id', slow, async () => {
+    await snapshot();
+    await call(`DELETE /v1/users/${graceId}`);
+    await snapshot();
+    await goAfresh(page, '/access');
+    await press('Removed…');
+    await page.getByRole('button', { name: 'Bring back grace…' }).waitFor(slow);
+    await takePicture(page, 'removed-users');
+    await expectAccessible(page);
+    await expectPage(page.locator('body')).not.toContainText(graceId);
+    await press('Bring back grace…');
+    await expectPage(page.getByRole('alertdialog')).toContainText('with the role operator');
+    await expectPage(page.locator('body')).not.toContainText(graceId);
+    await press('Bring back');
+    await expectPage(page.getByRole('row', { name: 'grace' })).toContainText('Operator');
+    expectStatus('signing in', await home().call({ method: 'POST', path: '/v1/session', body: { userName: 'grace', password: PASSWORD } }), 201);
+  });
+
+  it('deletes many snapshots, but not the last way back, and says so', slow, async () => {
+    const states = async () => ListSnapshotsOutputSchema.parse(await call('GET /v1/backups?search=on-demand')).snapshots.map(({ state }) => state);
+    await expect.poll(states, slow).toEqual(['verified', 'verified']);
+    await goAfresh(page, '/backups?search=on-demand');
+    await press('Delete 2 snapshots…');
+    await page.getByLabel(/to confirm/).fill('delete');
+    await press('Delete 2 snapshots');
+    await expectPage(page.getByRole('alert')).toHaveText('1 of 2 snapshots deleted');
+    await expectPage(page.getByRole('list', { name: 'Failed' })).toContainText('is the newest verified snapshot');
+    await takePicture(page, 'bulk-snapshots');
+    await expectAccessible(page);
+    expect(await states()).toEqual(['verified']);
+  });
+
+  it('names 100 jobs that nobody can run, and cancels them in two clicks', slow, async () => {
+    await expect.poll(() => jobs('stranded=true'), slow).toHaveLength(100);
+    await goAfresh(page, '/jobs');
+    await page.getByLabel('Phase', { exact: true }).selectOption('Nobody can run them');
+    await expectPage(page.getByRole('list', { name: 'Jobs', exact: true }).getByRole('listitem').first()).toContainText('No worker');
+    await takePicture(page, 'bulk-jobs');
+    await press('Cancel 100 jobs…');
+    await takePicture(page, 'bulk-jobs-asked');
+    await press('Cancel 100 jobs');
+    await expectPage(page.getByRole('alert')).toHaveText('100 of 100 jobs cancelled', slow);
+    expect([(await jobs('phase=cancelled')).length, (await jobs('phase=scheduled')).length]).toEqual([100, 1]);
+  });
+});

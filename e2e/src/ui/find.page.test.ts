@@ -1,0 +1,120 @@
+/** Finding things where there are many, and seeing little where little matters: lists, the palette, the overview, banners. */
+import type { Page } from '@playwright/test';
+import { beforeAll, describe, expect, it } from 'vitest';
+import { takePicture } from '../harness/browser';
+import { expectPage } from '../harness/expect-page';
+import { goAfresh } from '../pages/all-pages';
+import { createDashboardPage } from '../pages/dashboard-page';
+import { expectAccessible } from '../pages/expect-accessible';
+import { hasBrowser, usePlayedReplica } from './testing/use-played-replica';
+
+const SCREEN = { width: 1440, height: 900 };
+
+describe.runIf(hasBrowser)('finding things', () => {
+  const played = usePlayedReplica({ crowd: 10_000 });
+  let page: Page;
+  beforeAll(async () => {
+    ({ page } = await played.signIn(SCREEN));
+  });
+  const ask = async (text: string): Promise<void> => {
+    await goAfresh(page, '/');
+    await page.getByRole('button', { name: /^Find/ }).click();
+    await page.getByRole('combobox', { name: /^Find a page/ }).fill(text);
+  };
+
+  it('shows all of the overview in one and a half screens, with findings and a learner', async () => {
+    const height = () => page.evaluate(() => document.documentElement.scrollHeight);
+    for (const name of ['Jobs at a glance', 'Backups at a glance', 'Members', 'Findings']) await expectPage(page.getByRole('region', { name })).toBeVisible();
+    await expectPage(page.getByRole('button', { name: 'Join tokens' })).toBeVisible();
+    await takePicture(page, 'overview-1440');
+    expect(await height()).toBeLessThanOrEqual(SCREEN.height * 1.5);
+    await page.setViewportSize({ width: 390, height: 844 });
+    await expectPage(page.getByRole('button', { name: 'Topology' })).toBeVisible();
+    await takePicture(page, 'overview-390');
+    expect(await height()).toBeLessThanOrEqual(844 * 3);
+    await page.setViewportSize(SCREEN);
+  });
+
+  it('revokes many join tokens at once, and folds them from then on', async () => {
+    await page.getByRole('button', { name: 'Join tokens' }).click();
+    await page.getByLabel('Select all 2 listed').check();
+    await takePicture(page, 'tokens-selected');
+    await page.getByRole('button', { name: 'Revoke 2 tokens…' }).click();
+    await page.getByRole('button', { name: 'Revoke 2 tokens', exact: true }).click();
+    await expectPage(page.getByRole('alert')).toHaveText('2 of 2 tokens revoked');
+    await goAfresh(page, '/join');
+    await page.getByRole('button', { name: 'Show 2 used up, expired or revoked' }).click();
+    await expectPage(page.getByRole('row', { name: 'first rack' })).toContainText('Revoked');
+  });
+
+  it('counts 10,000 users, finds the last by name, and opens it by a link', async () => {
+    await goAfresh(page, '/access');
+    const panel = page.getByRole('region', { name: 'Users', exact: true });
+    await expectPage(panel).toContainText(/10\s002 in all/);
+    await page.getByRole('searchbox').fill('USER9999');
+    await expectPage(panel).toContainText('1 found');
+    await expectPage(panel.getByRole('rowheader')).toHaveText([/user9999/]);
+    await takePicture(page, 'users-found');
+    await goAfresh(page, '/access?user=crowd9998');
+    await expectPage(page.getByRole('dialog')).toContainText('user9998');
+    await goAfresh(page, '/access?user=nobody');
+    await expectPage(page.getByText('That user is not there any more')).toBeVisible();
+    expect((await played.quorate(['user', 'list', '--search', 'user999', '--limit', '2'])).stdout).toMatch(/list --search user999 --cursor \S+\n11 found\.\n$/);
+  });
+
+  it('knows actions, documents, settings and things in the palette', async () => {
+    await ask('snap');
+    await expectPage(page.getByRole('option').first()).toContainText('Take a snapshot');
+    await expectPage(page.getByRole('option', { name: /Look into a snapshot/ })).toBeVisible();
+    await takePicture(page, 'palette-snap');
+    await expectAccessible(page);
+    await page.keyboard.press('Enter');
+    await expectPage(page.getByRole('alertdialog', { name: 'Take a snapshot?' })).toBeVisible();
+    for (const [text, option, shown] of [
+      ['user7777', /^user7777/, /user7777/],
+      ['harbour', /^thumbnail.make/, /harbour.jpg/],
+      ['drain quorate-1', /^Drain quorate-1/, /Reason/],
+      ['new sched', /^New schedule/, /Cron expression/],
+      ['webhook', /^New alert channel/, /Quiet times/],
+    ] as const) {
+      await ask(text);
+      await page.getByRole('option', { name: option }).click();
+      await expectPage(
+        page.locator('[role=dialog]:not([popover]), [role=alertdialog]').filter({ hasText: shown, hasNot: page.getByRole('listbox') }),
+      ).toBeVisible();
+    }
+    await ask('data_dir');
+    await page.getByRole('option', { name: /^data_dir/ }).click();
+    await expectPage(page.getByLabel('Find', { exact: true })).toHaveValue('data_dir');
+  });
+
+  it('stops a search of events that finds nothing, until it is asked to go on', async () => {
+    played.replica().recordEvent({ type: 'member.promoted', subject: 'needle', detail: '' });
+    for (let number = 0; number < 10_000; number += 1) played.replica().recordEvent({ type: 'member.promoted', subject: 'hay', detail: '' });
+    await goAfresh(page, '/events?subject=needle');
+    await expectPage(page.getByText('0 found among the newer events')).toBeVisible();
+    await takePicture(page, 'events-halted');
+    await page.getByRole('button', { name: 'Search the rest' }).click();
+    await expectPage(page.getByRole('list', { name: 'Events', exact: true })).toContainText('needle');
+  });
+
+  it('says which worker runs what', async () => {
+    await goAfresh(page, '/jobs?tab=workers');
+    await expectPage(page.getByRole('row', { name: 'quorate-1' })).toContainText(/http\.\*.*command\.run: \/usr\/local\/bin\/rotate-logs/);
+    await expectPage(page.getByRole('row', { name: 'thumbnails' })).toContainText('image.thumbnail');
+  });
+
+  it('has one banner without a quorum, and does not say "Live" alone', async () => {
+    const held = page.getByRole('button', { name: 'Take over…' });
+    const hold = { why: 'restored', what: 'restored from a snapshot', sinceMs: Date.now() } as const;
+    played.replica().tell({ outward: { hold, contested: null, waiting: { schedules: 0, jobs: 0 } } });
+    await expectPage(held).toBeVisible();
+    played.replica().setAway('quorate-1', 'quorate-2');
+    await expectPage(createDashboardPage(page).stream).toHaveText('Live, no quorum');
+    await expectPage(page.getByRole('alert').filter({ hasText: 'No quorum: every write' })).toBeVisible();
+    await expectPage(held).toBeHidden();
+    played.replica().setAway();
+    await expectPage(createDashboardPage(page).stream).toHaveText('Live');
+    await expectPage(held).toBeVisible();
+  });
+});
