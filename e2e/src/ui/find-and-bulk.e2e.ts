@@ -117,7 +117,7 @@ describe.runIf(executablePath !== null)('finding, and doing to many', () => {
   it('names 100 jobs that nobody can run, and cancels them in two clicks', slow, async () => {
     await expect.poll(() => jobs('stranded=true'), slow).toHaveLength(100);
     await goAfresh(page, '/jobs');
-    await page.getByLabel('Phase', { exact: true }).selectOption('Nobody can run them');
+    await page.getByLabel('Phase', { exact: true }).selectOption('No worker');
     await expectPage(page.getByRole('list', { name: 'Jobs', exact: true }).getByRole('listitem').first()).toContainText('No worker');
     await takePicture(page, 'bulk-jobs');
     await press('Cancel 100 jobs…');

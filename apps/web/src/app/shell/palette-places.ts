@@ -40,5 +40,5 @@ export const ACTIONS: readonly Place[] = [
   ['Make a recovery kit', '/certificates?kit=new', 'create', 'admin'],
   ['Replace the CA or the cluster key', '/certificates', 'rotate', 'admin'],
   ['Save a debug bundle', '/diagnostics', 'logs report', 'admin'],
-  ['Change your password', '/account', 'second factor'],
+  ['Change your password', '/account', 'second factor passkey'],
 ];

@@ -67,7 +67,7 @@ const STRANDED = 'stranded';
 const phaseOptions = [
   { value: '', label: 'Every phase' },
   ...JOB_PHASE_ORDER.map((phase) => ({ value: phase as string, label: jobPhaseLooks[phase].words })),
-  { value: STRANDED, label: 'Nobody can run them' },
+  { value: STRANDED, label: 'No worker' },
 ];
 
 /** What narrows the list. It stands in the address. */
