@@ -70,7 +70,7 @@ describe('files on every replica', () => {
     at(0).start();
     await expect.poll(() => copies(1), SOON).toEqual({ late: 3, pieced: 3 });
     await expect.poll(() => [0, 1, 2].filter((index) => existsSync(copyAt(index, image))), SOON).toEqual([]);
-    expect(await said(1, 'file list')).toMatch(/late .* 3 of 3 /);
+    await expect.poll(() => said(1, 'file list'), SOON).toMatch(/late .* 3 of 3 /);
   });
 
   it('are given out right by a replica whose copy is damaged, which pulls another', async () => {
