@@ -7,6 +7,7 @@ import { eventToPage } from './event-to-page';
 import { failOver } from './fail-over';
 import { growthEffort } from './growth-effort';
 import { healAfterPartition } from './heal-after-partition';
+import { healthChecks } from './health-checks';
 import { joinTime } from './join-time';
 import { labGrowth } from './lab-growth';
 import { lighthousePart } from './lighthouse';
@@ -31,6 +32,7 @@ export const PARTS: readonly BenchPart[] = [
   readyAfterStart,
   healAfterPartition,
   addressMoves,
+  healthChecks,
   backupsBesideUpstream,
   compareSnapshots,
   snapshotFigures,

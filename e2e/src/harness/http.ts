@@ -2,7 +2,7 @@ import { type Agent, request as httpRequest, type IncomingHttpHeaders } from 'no
 import { request as httpsRequest } from 'node:https';
 
 /** Where to send a request: an address, or the unix socket of a forwarder into a network namespace. */
-export type HttpTarget = { readonly host: string; readonly port: number; readonly isTls?: boolean } | { readonly socketPath: string };
+export type HttpTarget = { readonly host: string; readonly port: number; readonly isTls?: boolean } | { readonly socketPath: string; readonly isTls?: boolean };
 
 export type HttpCall = {
   readonly method?: 'GET' | 'POST' | 'DELETE' | 'PATCH' | 'PUT' | 'HEAD' | 'OPTIONS';
@@ -27,7 +27,7 @@ export const httpCall = (target: HttpTarget, call: HttpCall): Promise<HttpAnswer
   new Promise((resolve, reject) => {
     const startedAt = performance.now();
     const body = call.body === undefined ? undefined : JSON.stringify(call.body);
-    const request = ('isTls' in target && target.isTls ? httpsRequest : httpRequest)(
+    const request = (target.isTls ? httpsRequest : httpRequest)(
       {
         ...target,
         // Of an authority that only this cluster knows.

@@ -83,7 +83,7 @@ export const createReplica = (group: ProcessGroup, spec: ReplicaSpec): Replica =
   const socketPath = path.join(dataDir, 'admin.sock');
   const enter = spec.network?.enter ?? [];
   const isTls = spec.config?.advertiseUrl !== undefined;
-  const target: HttpTarget = spec.network ? { socketPath: spec.network.publicSocket } : { host: address.host, port: address.publicPort, isTls };
+  const target: HttpTarget = spec.network ? { socketPath: spec.network.publicSocket, isTls } : { host: address.host, port: address.publicPort, isTls };
   const agent = new (isTls ? TlsAgent : Agent)({ keepAlive: true, maxSockets: 32 });
   const run = (command: readonly string[], options: RunOptions) =>
     runCommand([...enter, process.execPath, ...command], { ...options, env: childEnv(options.env) });

@@ -38,7 +38,7 @@ export type PublicRow = {
 /** A row for each route of the public listener. Throws for one that nothing explains. */
 export const publicRows = (routes: readonly Route[]): readonly PublicRow[] => {
   const operations = restOperations();
-  const named = [...new Set(routes.filter(({ method, url }) => method !== 'HEAD' && !url.startsWith('/trpc')).map(nameOf))];
+  const named = [...new Set(routes.filter((route) => !followsFromGet(route) && !route.url.startsWith('/trpc')).map(nameOf))];
   return named.map((route) => {
     const operation = operations.find(({ rest }) => `${rest.method} ${rest.path}` === route) ?? null;
     const asked = operation ?? operations.find(({ procedure }) => procedure === ASKS_FIRST[route]);
@@ -136,3 +136,7 @@ Whoever may write to the file (mode 0600: its owner and root) is an administrato
 | 2379 | the daemon of the same host alone, by a certificate that never leaves it |
 `;
 };
+
+/** HEAD anywhere, and OPTIONS at a health route, answer as GET does. */
+const followsFromGet = ({ method, url }: Route): boolean =>
+  method === 'HEAD' || (method === 'OPTIONS' && HEALTH_ROUTES.some(({ path }) => path.replace('{code}', ':code') === url));

@@ -1,4 +1,7 @@
+import { connect } from 'node:net';
+import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { CHECKS_AT_ONCE } from './health-routes';
 import { fakeServices } from './testing/fake-services';
 import { type ServedPublic, servePublic } from './testing/serve-public';
 
@@ -30,7 +33,7 @@ describe('health routes', () => {
   ])('tell the truth about %s', async (_name, health, expected) => {
     fake.setHealth(health);
     expect(await statusOf('/healthz')).toBe(200);
-    for (const method of ['GET', 'HEAD']) {
+    for (const method of ['GET', 'HEAD', 'OPTIONS']) {
       expect(await statusOf('/readyz', method)).toBe(expected.ready);
       expect(await statusOf('/v1/health/leader', method)).toBe(expected.leader);
       expect(await statusOf('/v1/health/leader/503', method)).toBe(expected.leaderChosen);
@@ -61,33 +64,38 @@ describe('health routes', () => {
     expect(await statusOf(`/v1/health/leader/${code}`)).toBe(400);
   });
 
-  it('rest every answer on a check that began after its request, and run one check at a time', async () => {
-    let running = 0;
-    let most = 0;
+  it.each([
+    ['OPTIONS /api/leader-check HTTP/1.0', 200],
+    ['HEAD /readyz HTTP/1.0', 200],
+    ['GET /readyz HTTP/1.1\r\nconnection: close', 200],
+    ['GET /v1/session/start HTTP/1.1\r\nconnection: close', 400],
+  ])('alone do without a Host: %j', async (request, status) => {
+    fake.setHealth(good);
+    const { hostname, port } = new URL(served.url);
+    const socket = connect(Number(port), hostname);
+    socket.write(`${request}\r\n\r\n`);
+    expect(await text(socket)).toMatch(`HTTP/1.1 ${status} `);
+  });
+
+  it('let none wait for a slow check of another, run a few at a time, and rest every answer on one that began after its request', async () => {
+    const slow: (() => void)[] = [];
     let started = 0;
-    const services = fakeServices({
-      health: {
-        check: async () => {
-          started += 1;
-          running += 1;
-          most = Math.max(most, running);
-          const isLeader = started === 1;
-          // The first takes long enough for all the others to arrive meanwhile, on a busy machine too.
-          await new Promise((resolve) => setTimeout(resolve, isLeader ? 600 : 50));
-          running -= 1;
-          return { live: true, ...good, isLeader };
-        },
-      },
-    });
-    const other = await servePublic({ fake: services });
+    const check = async () => {
+      started += 1;
+      const isLeader = started <= CHECKS_AT_ONCE;
+      if (isLeader) await new Promise<void>((resolve) => slow.push(resolve));
+      return { live: true as const, ...good, isLeader };
+    };
+    const other = await servePublic({ fake: fakeServices({ health: { check } }) });
     try {
-      const first = fetch(`${other.url}/api/leader-check`);
-      while (started === 0) await new Promise((resolve) => setTimeout(resolve, 5));
-      const later = await Promise.all(Array.from({ length: 8 }, () => fetch(`${other.url}/api/leader-check`)));
-      expect((await first).status).toBe(200);
-      expect(later.map((response) => response.status)).toEqual(Array(8).fill(404));
-      expect(most).toBe(1);
-      expect(started).toBe(2);
+      const statuses: number[] = [];
+      const all = Array.from({ length: 3 * CHECKS_AT_ONCE }, async () => statuses.push((await fetch(`${other.url}/api/leader-check`)).status));
+      await expect.poll(() => started).toBe(CHECKS_AT_ONCE);
+      await fetch(`${other.url}/healthz`);
+      expect([started, statuses]).toEqual([CHECKS_AT_ONCE, []]);
+      for (const end of slow) end();
+      await Promise.all(all);
+      expect(statuses.filter((status) => status === 200)).toHaveLength(CHECKS_AT_ONCE);
     } finally {
       await other.close();
     }

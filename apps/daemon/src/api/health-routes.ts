@@ -16,6 +16,8 @@ export const HEALTH_BODY = z.object({ status: z.enum(['ok', 'fail']), reason: z.
 /** Longest wait for the check behind one answer. */
 export const HEALTH_TIMEOUT_MS = 2_000;
 const DEFAULT_NOT_LEADER = 404;
+/** Some balancers with some backends each never wait for one another; a flood costs etcd no more than this. */
+export const CHECKS_AT_ONCE = 8;
 
 type Verdict = { readonly ok: boolean; readonly reason: string | null };
 type HealthRoute = {
@@ -119,7 +121,8 @@ export const registerHealthRoutes = (
   const shared = createSharedCheck(deps.health);
   const check = async (): Promise<Health> => (deps.closing?.aborted ? { ...NOT_READY, reason: 'this replica is stopping' } : shared());
   const config = { alwaysAnswers: true, rateLimit: false } as const;
-  const method = ['GET', 'HEAD'];
+  // HAProxy asks with OPTIONS unless it is told otherwise.
+  const method = ['GET', 'HEAD', 'OPTIONS'];
   fastify.route({ method, url: '/healthz', config, handler: async (_request, reply) => answer(reply, 200, { ok: true, reason: null }) });
   for (const route of CHECKED_ROUTES) {
     fastify.route({
@@ -152,31 +155,28 @@ const chosenCode = (request: FastifyRequest): number | null => {
 };
 
 /**
- * One check at a time, however many ask. Who comes while one runs shares the next one, never the running one: an answer always
+ * A few checks at a time, however many ask. Who finds no room shares the next one, never a running one: an answer always
  * rests on a check that began after its request came in.
  */
 const createSharedCheck = (port: () => ApiServices['health'] | null): (() => Promise<Health>) => {
-  let running: Promise<unknown> | null = null;
-  let next: Promise<Health> | null = null;
-  const start = (): Promise<Health> => {
-    const check = checkOnce(port());
-    const settled = check.then(
-      () => undefined,
-      () => undefined,
-    );
-    running = settled.then(() => {
-      running = null;
-    });
-    return check;
+  let running = 0;
+  let waiting: ((check: Promise<Health>) => void)[] = [];
+  const start = async (): Promise<Health> => {
+    running += 1;
+    try {
+      return await checkOnce(port());
+    } finally {
+      running -= 1;
+      startNext();
+    }
   };
-  return () => {
-    if (running === null) return start();
-    next ??= running.then(() => {
-      next = null;
-      return start();
-    });
-    return next;
+  const startNext = (): void => {
+    if (waiting.length === 0) return;
+    const [sharing, check] = [waiting, start()];
+    waiting = [];
+    for (const resolve of sharing) resolve(check);
   };
+  return () => (running < CHECKS_AT_ONCE ? start() : new Promise((resolve) => waiting.push(resolve)));
 };
 
 const checkOnce = async (health: ApiServices['health'] | null): Promise<Health> => {

@@ -8,11 +8,13 @@
 import helmet from '@fastify/helmet';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
+import { systemClock } from '../kit/clock';
 import type { Logger } from '../kit/logger';
 import { registerHealthRoutes } from './health-routes';
 import { type App, createApp, type ServerCertificate } from './http/app';
 import { authenticate, type Caller, hasCredentials, lookUp, originOf } from './http/authenticate';
 import { type Dashboard, registerDashboard } from './http/dashboard';
+import { giveWayToChecks } from './http/give-way';
 import { ownAddressOf, registerOrigins, type Site, siteOf } from './http/origins';
 import { type RateLimits, registerRateLimits } from './http/rate-limits';
 import { registerSessionCookie, sessionCookieOf } from './http/session-cookie';
@@ -50,6 +52,7 @@ export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpSer
   const tls = deps.certificate === null ? null : { certificate: deps.certificate, minVersion: 'TLSv1.2' as const };
   const app = createApp({ logger: deps.logger, tls, behindProxy: deps.behindProxy, proxies: deps.proxies, stopping: deps.stopping });
   const routes = collectRoutes(app.fastify);
+  giveWayToChecks(app.fastify, systemClock);
   await addHeaders(app.fastify);
   const publicUrls = deps.publicUrls ?? (() => []);
   registerOrigins(app.fastify, publicUrls);

@@ -46,7 +46,14 @@ export type RangeOptions = {
   readonly keysOnly?: boolean;
   readonly revision?: bigint;
 };
-export type RangeResult = { readonly kvs: readonly KeyValue[]; readonly more: boolean; readonly count: bigint; readonly revision: bigint };
+/** `raftTerm`: of the newest entry that the member had applied when it answered. */
+export type RangeResult = {
+  readonly kvs: readonly KeyValue[];
+  readonly more: boolean;
+  readonly count: bigint;
+  readonly revision: bigint;
+  readonly raftTerm: bigint;
+};
 
 export type WatchEvent = { readonly kind: 'put' | 'delete'; readonly kv: KeyValue };
 export type WatchBatch = { readonly revision: bigint; readonly events: readonly WatchEvent[] };

@@ -20,6 +20,13 @@ afterAll(async () => {
   await etcd?.stop();
 });
 
+describe('a range', () => {
+  it('names the term in which it was read', async () => {
+    const { raftTerm } = await client.range({ prefix: 'none/' });
+    expect([raftTerm > 0n, raftTerm]).toEqual([true, (await client.status()).raftTerm]);
+  });
+});
+
 describe('transactions', () => {
   it('run the first branch when all comparisons hold, the other one when not', async () => {
     const txn = {

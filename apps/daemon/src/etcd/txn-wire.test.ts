@@ -118,7 +118,7 @@ describe('the answer to a range', () => {
     fc.assert(
       fc.property(fc.array(keyValue, { maxLength: 10 }), long, long, fc.boolean(), (kvs, revision, count, more) => {
         const message = create(RangeResponseSchema, { header: { revision }, kvs: kvs.map(wireKeyValue), count, more });
-        expect(decodeRangeResult(toBinary(RangeResponseSchema, message))).toEqual({ kvs, revision, count, more });
+        expect(decodeRangeResult(toBinary(RangeResponseSchema, message))).toMatchObject({ kvs, revision, count, more });
       }),
     );
   });

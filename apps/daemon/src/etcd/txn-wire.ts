@@ -130,22 +130,28 @@ export const decodeTxnResult = (bytes: Uint8Array, txn: Pick<Txn, 'then' | 'othe
 export const decodeRangeResult = (bytes: Uint8Array): RangeResult => {
   const reader = createWireReader(bytes);
   const kvs: KeyValue[] = [];
-  let [revision, count] = [0n, 0n];
+  let [revision, raftTerm, count] = [0n, 0n, 0n];
   let more = false;
   for (let field = reader.next(); field !== 0; field = reader.next()) {
-    if (field === 1) revision = decodeRevision(reader.bytes());
+    if (field === 1) [revision, raftTerm] = decodeHeader(reader.bytes());
     else if (field === 2) kvs.push(decodeKeyValue(reader.bytes()));
     else if (field === 3) more = reader.bool();
     else if (field === 4) count = reader.long();
   }
-  return { kvs, more, count, revision };
+  return { kvs, more, count, revision, raftTerm };
 };
 
 /** The revision of a ResponseHeader. */
-export const decodeRevision = (bytes: Uint8Array): bigint => {
+export const decodeRevision = (bytes: Uint8Array): bigint => decodeHeader(bytes)[0];
+
+const decodeHeader = (bytes: Uint8Array): [revision: bigint, raftTerm: bigint] => {
   const reader = createWireReader(bytes);
-  for (let field = reader.next(); field !== 0; field = reader.next()) if (field === 3) return reader.long();
-  return 0n;
+  let [revision, raftTerm] = [0n, 0n];
+  for (let field = reader.next(); field !== 0; field = reader.next()) {
+    if (field === 3) revision = reader.long();
+    else if (field === 4) raftTerm = reader.long();
+  }
+  return [revision, raftTerm];
 };
 
 /** The first key of the RangeResponse in a ResponseOp. */

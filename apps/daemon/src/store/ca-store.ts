@@ -19,6 +19,8 @@ export const createCaStore = (etcd: RecordsEtcd) => {
   const rows = createRecords(etcd, { schema: CaRowSchema, prefix: keys.ca, keyOf: () => keys.ca });
   return {
     get: async (read: ReadOptions = {}): Promise<CaRow | null> => (await rows.get('', read))?.value ?? null,
+    /** The smallest read that a majority confirms; resolves to the term of the leader under which it did, or a later one. */
+    confirm: async (signal: AbortSignal): Promise<bigint> => (await etcd.range({ prefix: keys.ca, limit: 1, keysOnly: true }, { signal })).raftTerm,
     /** False when there is one already. */
     create: (row: CaRow, write: CommitOptions = {}): Promise<boolean> => rows.create('', row, write),
     /** Data of the time before a CA was replaced name the CA of then: the present one takes its place. False when somebody else was faster. */

@@ -37,7 +37,7 @@ describe('the records by the beginning of their keys', () => {
   });
 
   it('of an empty database are none', async () => {
-    const range = async () => ({ kvs: [], more: false, count: 0n, revision: 1n });
+    const range = async () => ({ kvs: [], more: false, raftTerm: 1n, count: 0n, revision: 1n });
     expect(await measureFamilies({ range }, { signal: AbortSignal.timeout(1_000), isOver: () => false })).toEqual({ families: [], isComplete: true });
   });
 });

@@ -135,6 +135,8 @@ const createServer = (options: AppOptions, handler: http.RequestListener): http.
   const limits = {
     maxHeaderSize: HEADER_LIMIT_BYTES,
     headersTimeout,
+    // Asked for by the hooks, of all but the health routes.
+    requireHostHeader: false,
     requestTimeout: REQUEST_TIMEOUT_MS,
     keepAliveTimeout: KEEP_ALIVE_MS,
     connectionsCheckingInterval: Math.min(2_000, headersTimeout),
@@ -172,6 +174,8 @@ const addJsonParser = (fastify: FastifyInstance): void => {
 const addHooks = (fastify: FastifyInstance, logger: Logger, closing: AbortSignal): void => {
   fastify.addHook('onRequest', async (request, reply) => {
     reply.header('x-request-id', request.id);
+    if (request.headers.host === undefined && request.raw.httpVersion === '1.1' && request.routeOptions.config.alwaysAnswers !== true)
+      throw new AppError('INVALID_INPUT', { message: 'the header Host is missing' });
     if (!closing.aborted) return;
     reply.header('connection', 'close');
     if (request.routeOptions.config.alwaysAnswers !== true) throw closing.reason;

@@ -222,7 +222,7 @@ const health = (): string => {
   return [
     '## Health routes',
     '',
-    'For load balancers and orchestrators: no credentials, `GET` and `HEAD`, never cached, never limited, body `{"status":"ok"|"fail","reason":…}`. Every',
+    'For load balancers and orchestrators: no credentials, `GET`, `HEAD` and `OPTIONS`, never cached, never limited, body `{"status":"ok"|"fail","reason":…}`. Every',
     'answer rests on a check that began after its request came in, so at most one replica says that it leads. A check that takes 2 s has failed.',
     '',
     '| Route | Question | Status |',

@@ -19,8 +19,9 @@ beforeAll(async () => {
 });
 afterAll(() => served.close());
 
-/** Dashboard and tRPC are not REST; HEAD follows from GET. */
-const isDocumented = ({ method, url }: { method: string; url: string }): boolean => method !== 'HEAD' && url !== '/' && !url.startsWith('/trpc');
+/** Dashboard and tRPC are not REST; HEAD and OPTIONS follow from GET. */
+const isDocumented = ({ method, url }: { method: string; url: string }): boolean =>
+  method !== 'HEAD' && method !== 'OPTIONS' && url !== '/' && !url.startsWith('/trpc');
 
 describe('the OpenAPI document', () => {
   it('lists exactly the routes that are served', () => {
