@@ -155,6 +155,14 @@ describe('quorate account', () => {
     expect(inputOf('removeIdentityLink')).toEqual({ password: PASSWORD });
   });
 
+  it('renames a passkey, and removes one after its id was typed', async () => {
+    const passkey = (...args: string[]) => account(['passkey', ...args, '--user', 'ada', '--password-stdin'], { input: PASSWORD });
+    expect((await passkey('rename', '5f1c09a2b7d4', 'old laptop')).out).toBe('the passkey 5f1c09a2b7d4 is called old laptop\n');
+    expect((await passkey('remove', '5f1c09a2b7d4')).err).toContain('CONFIRMATION_REQUIRED');
+    expect((await passkey('remove', '5f1c09a2b7d4', '--yes')).status).toBe(0);
+    expect(inputOf('removePasskey')).toBe('5f1c09a2b7d4');
+  });
+
   it('does not sign in at an admin socket', async () => {
     expect(await quorate(['account', 'password', '--user', 'ada', '--password-stdin'], { input: 'a\nb' })).toMatchObject({
       status: 64,
