@@ -20,8 +20,14 @@ export type TrendFigure = (typeof TREND_FIGURES)[number];
 
 /** Of some values, the one that stands for all; null when none was measured. */
 export const condense = (values: readonly (number | null | undefined)[], how: TrendFigure['ofMany']): number | null => {
-  const known = values.filter((value): value is number => Number.isFinite(value));
-  if (known.length === 0) return null;
-  if (how === 'mean') return known.reduce((sum, value) => sum + value) / known.length;
-  return known.reduce((one, other) => (how === 'most' ? Math.max(one, other) : Math.min(one, other)));
+  let [sum, count, least, most] = [0, 0, Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY];
+  // A month is half a million of them: one pass, no copy.
+  for (const value of values) {
+    if (typeof value !== 'number' || !Number.isFinite(value)) continue;
+    sum += value;
+    count += 1;
+    least = Math.min(least, value);
+    most = Math.max(most, value);
+  }
+  return count === 0 ? null : { mean: sum / count, least, most }[how];
 };

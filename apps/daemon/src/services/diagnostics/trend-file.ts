@@ -14,7 +14,7 @@ const ROWS = TREND_DAYS * 1_440;
 /** The minute, then fifteen floats, little-endian; NaN: not measured, as are the figures of later versions. */
 const ROW_BYTES = 64;
 /** Read at once: between two such pieces others have their turn. */
-const PIECE_ROWS = 1_024;
+const PIECE_ROWS = 4_096;
 
 /** Not synced: a host that loses power loses its last minutes, and etcd's disk is not kept waiting. */
 export const writeTrendRow = async (file: string, row: TrendRow): Promise<void> => {
@@ -29,8 +29,9 @@ export const writeTrendRow = async (file: string, row: TrendRow): Promise<void> 
 /** One value a step and figure. `unwritten` stand in the place of what the file says of their minutes. */
 export const readTrends = async (file: string, asked: TrendGrid & { readonly unwritten: readonly TrendRow[] }, signal: AbortSignal): Promise<TrendValues> => {
   const handle = await open(file, 'r').catch((error: NodeJS.ErrnoException) => (error.code === 'ENOENT' ? null : Promise.reject(error)));
-  const columns = TREND_FIGURES.map((figure) => ({ figure, ofStep: [] as number[], steps: [] as (number | null)[] }));
+  const columns = TREND_FIGURES.map((figure, place) => ({ figure, offset: 4 + 4 * place, ofStep: [] as number[], steps: [] as (number | null)[] }));
   const piece = Buffer.alloc(PIECE_ROWS * ROW_BYTES);
+  const view = new DataView(piece.buffer, piece.byteOffset);
   const end = asked.firstMinute + asked.count * asked.stepMinutes;
   try {
     for (let minute = asked.firstMinute; minute < end; ) {
@@ -38,7 +39,7 @@ export const readTrends = async (file: string, asked: TrendGrid & { readonly unw
       const rows = Math.min(PIECE_ROWS, end - minute, ROWS - (minute % ROWS));
       await readPiece(handle, piece, { minute, rows, unwritten: asked.unwritten });
       for (let at = 0; at < rows * ROW_BYTES; at += ROW_BYTES, minute += 1) {
-        if (piece.readUInt32LE(at) === minute) for (const [place, { ofStep }] of columns.entries()) ofStep.push(piece.readFloatLE(at + 4 + 4 * place));
+        if (view.getUint32(at, true) === minute) for (const column of columns) column.ofStep.push(view.getFloat32(at + column.offset, true));
         if ((minute + 1 - asked.firstMinute) % asked.stepMinutes > 0) continue;
         for (const { figure, ofStep, steps } of columns) steps.push(rounded(condense(ofStep.splice(0), figure.ofMany)));
       }
