@@ -74,7 +74,11 @@ const load = async (page: Page, url: string): Promise<{ readonly scripts: Script
   await page.evaluate(() => new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(() => setTimeout(resolve)))));
   const paintMs = await page.evaluate(() => (window as unknown as { largestPaintMs?: number }).largestPaintMs);
   if (paintMs === undefined) throw new Error('the browser told of no contentful paint');
-  await page.locator('main figure canvas').first().waitFor();
+  // An earlier build, measured beside this one, has its charts unfolded.
+  const [chart, fold] = [page.locator('main figure canvas').first(), page.getByRole('button', { name: 'Figures over time' })];
+  await chart.or(fold).waitFor();
+  if (await fold.isVisible()) await fold.click();
+  await chart.waitFor();
   await page.evaluate(() => navigator.serviceWorker.ready.then(() => undefined));
   return { scripts: { first, all: [...scripts] }, paintMs };
 };

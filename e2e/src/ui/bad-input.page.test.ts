@@ -118,7 +118,7 @@ describe.runIf(hasBrowser)('bad input', () => {
     await post('/v1/api-tokens', { name: MARKUP, role: 'viewer' });
     await createSignInPage(page).signIn(home(), played.replica().administrator);
     await expectPage(createDashboardPage(page).tolerance).toBeVisible();
-    for (const path of ['/', '/join', '/access', '/access?tab=tokens', '/events?tab=audit']) {
+    for (const path of ['/?show=tokens', '/join', '/access', '/access?tab=tokens', '/events?tab=audit']) {
       await page.goto(`${home()}${path}`);
       await expectPage(page.getByRole('heading', { level: 1 })).toBeVisible();
       if (!path.startsWith('/events')) await expectPage(page.getByText(MARKUP).first()).toBeVisible();

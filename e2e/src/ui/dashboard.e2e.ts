@@ -100,7 +100,7 @@ describe.runIf(executablePath !== null)(`the dashboard, looked at with ${where}`
     await expectPage(dashboard.member(victim.name)).toContainText('Unreachable', { timeout: TOLD_WITHIN_MS });
     await expectPage(dashboard.tolerance).toContainText('Does not survive another failure', { timeout: TOLD_WITHIN_MS });
     await goTo(page, '/certificates');
-    await expectPage(page.getByRole('table', { name: 'Certificates' }).getByRole('row', { name: 'Server of quorate-1' })).toContainText(/36\d days/);
+    await expectPage(page.getByRole('table', { name: 'Certificates' }).getByRole('row', { name: 'Server of quorate-1' })).toContainText(/9\d days/);
     await expectPage(page.getByText(`${victim.name} did not answer`)).toBeVisible();
     await goTo(page, '/');
     victim.start();

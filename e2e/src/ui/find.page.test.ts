@@ -33,6 +33,8 @@ describe.runIf(hasBrowser)('finding things', () => {
     await takePicture(page, 'overview-390');
     expect(await height()).toBeLessThanOrEqual(844 * 3);
     await page.setViewportSize(SCREEN);
+    await page.getByRole('button', { name: 'Figures over time' }).click();
+    await expectPage(page.locator('main figure canvas').first()).toBeInViewport();
   });
 
   it('revokes many join tokens at once, and folds them from then on', async () => {

@@ -44,6 +44,7 @@ describe.runIf(hasBrowser)('every page of the dashboard', () => {
     await wide.page.goto(`${played.replica().url}/members`);
     await expectPage(wide.page.getByRole('table', { name: 'Members' })).toBeVisible();
     await expectPage(wide.page.getByRole('button', { name: 'Evict quorate-3…' })).toBeInViewport({ ratio: 1 });
+    await expectPage(wide.page.getByRole('button', { name: 'Remove quorate-2…' })).toBeInViewport({ ratio: 1 });
     await takePicture(wide.page, 'members-1440');
   });
 
