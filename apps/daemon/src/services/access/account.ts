@@ -52,7 +52,7 @@ export const createAccount = (deps: AccountDeps) => ({
     await proveIdentity(deps, { stored, password: input.password }, change);
   },
 
-  /** Ends all other sessions. Throws SIGN_IN_REFUSED for a wrong present password, PASSWORD_REFUSED for a bad new one, SIGN_IN_LOCKED. */
+  /** Ends all other sessions, and removes all passkeys: whoever knew the password may have added one. Throws SIGN_IN_REFUSED for a wrong present password, PASSWORD_REFUSED for a bad new one, SIGN_IN_LOCKED. */
   changePassword: async (input: { current: string; next: string }, change: ActorChange): Promise<{ revoked: number }> => {
     const { signal, once, actor } = change;
     for (;;) {
@@ -62,7 +62,7 @@ export const createAccount = (deps: AccountDeps) => ({
       if (once.isRepeat && !stored.credentials.value.mustChangePassword && (await deps.hasher.verify(next, password))) return { revoked: 0 };
       await proveIdentity(deps, { stored, password: input.current }, change);
       if (next === normalisePassword(input.current)) throw new AppError('PASSWORD_REFUSED', { message: 'the new password is the present one' });
-      const credentials = { ...stored.credentials.value, password: await deps.hasher.hash(next), mustChangePassword: false, resetTag: null };
+      const credentials = { ...stored.credentials.value, password: await deps.hasher.hash(next), mustChangePassword: false, resetTag: null, passkeys: [] };
       const done = await saveWithNewEpoch(deps, { stored: stored.credentials, credentials, keep: actor.sessionId }, signal);
       if (done !== null) return done;
     }

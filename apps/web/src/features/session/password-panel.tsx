@@ -51,7 +51,7 @@ export const PasswordPanel = ({ user, refusal }: PasswordPanelProps) => {
           onValue={setCurrent}
         />
         <NewPasswordFields userName={user.userName} value={password} onValue={setPassword} isChecked={isChecked} />
-        <p className="text-xs text-faint">All your other sessions end, on every replica.</p>
+        <p className="text-xs text-faint">All your other sessions end, on every replica, and your passkeys are removed.</p>
         <div>
           <Button type="submit" look="primary" disabledReason={refusal} busy={change.isPending}>
             Change the password

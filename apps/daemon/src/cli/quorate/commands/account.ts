@@ -9,7 +9,7 @@ import { table } from '../view/table';
 import { type AddCommand, askNewPassword, confirm, noun, show, verb } from './command';
 
 const accountPasswordCommand: AddCommand = (run) =>
-  withPerson(verb('password', 'Change your password, also one that was reset. Ends all your other sessions.'))
+  withPerson(verb('password', 'Change your password, also one that was reset. Ends all your other sessions, and removes your passkeys.'))
     .addHelpText(
       'after',
       `

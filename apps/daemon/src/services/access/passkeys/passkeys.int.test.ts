@@ -107,6 +107,12 @@ describe('a passkey', () => {
     expect(await codeOf(() => finish(prove(key), one))).toBe('RATE_LIMITED');
   });
 
+  it('opens nothing once its user has changed the password', async () => {
+    const planted = await add();
+    await one.room.account.changePassword({ current: PASSWORD, next: `${PASSWORD}, and more` }, change(ada));
+    expect(await codeOf(() => finish(prove(planted)))).toBe('SIGN_IN_REFUSED');
+  });
+
   it('opens nothing once it is removed, its user is disabled, or the password is reset', async () => {
     const [removed, kept] = [await add(), await add()];
     const [{ id = '' } = {}] = await list();

@@ -23,7 +23,9 @@ export const usePasskey = async (deps: PasskeyDeps, credentials: CredentialsRow 
   if (ticket === null) throw refused('this sign-in was not begun here, or more than five minutes ago');
   const passkey = credentials?.passkeys?.find(({ credentialId, rpId }) => credentialId === proof.credentialId && rpId === ticket.rpId);
   const signed = passkey && (await (await import('./webauthn')).verifyProof(proof, ticket, passkey.publicKey));
-  if (!credentials || !passkey || !signed) throw refused('this passkey opens no account here', 'It may have been removed. Sign in with the password.');
+  // After a reset there is none, unless an older replica made it, which does not know of them.
+  if (!credentials || credentials.mustChangePassword || !passkey || !signed)
+    throw refused('this passkey opens no account here', 'It may have been removed. Sign in with the password.');
   // Any site below the relying party can have it sign, and whoever passes that on names the origin as they like.
   const isOurs = ticket.origin === passkey.origin || deps.publicUrls().some((url) => URL.canParse(url) && new URL(url).origin === ticket.origin);
   if (!isOurs) throw refused(`${ticket.origin} is neither the address of a replica nor where this passkey was made`, `Sign in at ${passkey.origin}.`);
