@@ -70,7 +70,7 @@ export type JobsPageWish = { readonly phase: JobPhase; readonly queueIds: readon
  * Ids and records of one phase: newest first where jobs are over, in the order of their time where they wait, in the order they are claimed in
  * where they are queued or run. `next` is the place to go on from; null at the end.
  */
-export const readPage = async (etcd: ReadEtcd, wish: JobsPageWish, signal: AbortSignal): Promise<{ jobs: FoundJob[]; next: string | null }> => {
+export const readPage = async (etcd: ReadEtcd, wish: JobsPageWish, signal: AbortSignal): Promise<JobsPage> => {
   if (wish.phase === 'running') return readClaimed(etcd, wish, signal);
   if (wish.phase === 'queued') return readLive(etcd, wish, signal);
   const place = wish.phase === 'scheduled' || wish.phase === 'retrying' ? 'waiting' : wish.phase;
@@ -82,11 +82,7 @@ export const readPage = async (etcd: ReadEtcd, wish: JobsPageWish, signal: Abort
 };
 
 /** What the claims name: a few, however many wait. */
-const readClaimed = async (
-  etcd: ReadEtcd,
-  { queueIds, limit, after }: JobsPageWish,
-  signal: AbortSignal,
-): Promise<{ jobs: FoundJob[]; next: string | null }> => {
+const readClaimed = async (etcd: ReadEtcd, { queueIds, limit, after }: JobsPageWish, signal: AbortSignal): Promise<JobsPage> => {
   const { claims } = await readClaims(etcd, {}, signal);
   const wanted = new Set(queueIds);
   const ranked = claims
@@ -107,12 +103,11 @@ const readClaimed = async (
   return { jobs, next: ranked.length > page.length ? (page.at(-1)?.rank ?? null) : null };
 };
 
+/** `fetched`: records that were read for it, where those are more than it holds. */
+type JobsPage = { jobs: FoundJob[]; next: string | null; fetched?: number };
+
 /** A page over all shards: each gives its first ones, and the smallest ranks win. */
-const readLive = async (
-  etcd: ReadEtcd,
-  { phase, queueIds, limit, after }: JobsPageWish,
-  signal: AbortSignal,
-): Promise<{ jobs: FoundJob[]; next: string | null }> => {
+const readLive = async (etcd: ReadEtcd, { phase, queueIds, limit, after }: JobsPageWish, signal: AbortSignal): Promise<JobsPage> => {
   const { claims } = await readClaims(etcd, {}, signal);
   const prefixes = queueIds.flatMap((queueId) => ALL_SHARDS.map((shard) => keys.jobs.shardQueue(shard, queueId)));
   const read = (prefix: string): Promise<RangeResult> => etcd.range({ prefix, limit, ...(after === null ? {} : { from: `${prefix}${after}\0` }) }, { signal });
@@ -123,7 +118,7 @@ const readLive = async (
   const page = all.slice(0, limit);
   const jobs = page.map((kv) => withClaim(keys.jobs.idOfLive(kv.key), kv, claims)).filter((job) => job.phase === phase);
   const last = page.at(-1);
-  return { jobs, next: last !== undefined && (all.length > limit || ranges.some(({ more }) => more)) ? rankOf(last.key) : null };
+  return { jobs, next: last !== undefined && (all.length > limit || ranges.some(({ more }) => more)) ? rankOf(last.key) : null, fetched: all.length };
 };
 
 export type QueueCounts = { readonly queueId: string; readonly record: QueueRecord; readonly counts: Readonly<Record<JobPhase, number>> };

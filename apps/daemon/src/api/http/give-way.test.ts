@@ -1,5 +1,7 @@
+import { once } from 'node:events';
+import { connect } from 'node:net';
 import Fastify from 'fastify';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { giveWayToChecks } from './give-way';
 
 /** Resolves to the turns of the event loop in which six requests began, each of which takes ten milliseconds; in the order in which they were sent. */
@@ -30,4 +32,19 @@ describe('requests that come at once', () => {
   it('begin a few in each turn, in their order, while a balancer checks', async () => expect(await turnsOf(1_000, 500)).toEqual([0, 0, 1, 1, 2, 2]));
   it('begin at once when it has ceased to', async () => expect(await turnsOf(1_000, 60_000)).toEqual([0, 0, 0, 0, 0, 0]));
   it('begin at once beside a probe that comes now and then', async () => expect(await turnsOf(10_000, 500)).toEqual([0, 0, 0, 0, 0, 0]));
+});
+
+it('cuts off whoever piles requests up on one connection', async () => {
+  const fastify = Fastify();
+  let served = 0;
+  giveWayToChecks(fastify, { monotonic: () => 0 });
+  fastify.get('/check', { config: { alwaysAnswers: true } }, async () => 'ok');
+  fastify.get('/work', async () => ++served);
+  const { port } = new URL(await fastify.listen({ host: '127.0.0.1', port: 0 }));
+  onTestFinished(() => fastify.close());
+  for (let check = 0; check < 2; check += 1) await fastify.inject('/check');
+  const socket = connect(Number(port), '127.0.0.1').resume();
+  socket.on('error', () => undefined).write('GET /work HTTP/1.1\r\nhost: a\r\n\r\n'.repeat(100));
+  await once(socket, 'close').catch(() => undefined);
+  expect(served).toBe(0);
 });

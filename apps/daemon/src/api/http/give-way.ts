@@ -9,12 +9,15 @@ import type { Clock } from '../../kit/clock';
 const SLICE_MS = 12;
 /** Checks that follow each other within this are a balancer's. Without one requests go straight on: fewer in a turn also means fewer in a transaction. */
 const CHECKED_MS = 3_000;
+/** Of one connection. Who sends more without waiting for answers would fill memory ahead of every limit. */
+const WAITING_MAX = 32;
 
 /** Register before the routes. */
 export const giveWayToChecks = (fastify: FastifyInstance, clock: Pick<Clock, 'monotonic'>): void => {
   let checkedAtMs = Number.NEGATIVE_INFINITY;
   let untilMs = Number.NEGATIVE_INFINITY;
   let sliceBeganMs: number | null = null;
+  const waiting = new WeakMap<object, number>();
 
   const begin = (go: () => void): void => {
     if (sliceBeganMs === null) {
@@ -34,7 +37,13 @@ export const giveWayToChecks = (fastify: FastifyInstance, clock: Pick<Clock, 'mo
       return done();
     }
     if (nowMs >= untilMs) return done();
-    // Whoever has hung up meanwhile is not served: a stream would never hear of that.
-    setImmediate(begin, () => request.raw.socket.destroyed || done());
+    const { socket } = request.raw;
+    const count = (by: number): number => waiting.set(socket, (waiting.get(socket) ?? 0) + by).get(socket) ?? 0;
+    if (count(1) > WAITING_MAX) return void socket.destroy();
+    setImmediate(begin, () => {
+      count(-1);
+      // Whoever has hung up meanwhile is not served: a stream would never hear of that.
+      if (!socket.destroyed) done();
+    });
   });
 };

@@ -56,9 +56,10 @@ export const takeBytes = async (reply: FastifyReply, admit: () => Promise<(body:
       throw new AppError('INVALID_INPUT', { message: `the body is no ${MEDIA_TYPE}`, hint: 'curl -T FILE -H "content-type: application/octet-stream"' });
     return await take(body);
   } finally {
+    // First: a ticket is looked at by who takes the body, and one that was refused has lifted the limit for a moment only.
+    release();
     await drain(raw);
     if (!raw.complete) reply.header('connection', 'close');
-    release();
   }
 };
 

@@ -36,7 +36,7 @@ export const listJobs = async (etcd: JobsEtcd, input: ListInput, signal: AbortSi
     do {
       const limit = input.limit - jobs.length;
       const page = await readPage(etcd, { phase, queueIds, limit, after }, signal);
-      lookedAt += input.search ? Math.max(limit, READ_COSTS) : limit;
+      lookedAt += input.search ? Math.max(limit, READ_COSTS, page.fetched ?? 0) : limit;
       const fitting = (await toJobs(etcd, { phase, found: page.jobs }, signal)).filter((job) => fits(input, job));
       jobs.push(...searched(fitting, input.search, textsOf));
       after = page.next;

@@ -15,6 +15,7 @@ export const schedulesQuery = ({ schedules }: ApiClient, search: string) =>
       schedules.list.query({ limit: PAGE, ...searchInput(search), ...(pageParam === null ? {} : { cursor: pageParam }) }, { signal }),
     initialPageParam: null as string | null,
     getNextPageParam: ({ nextCursor }) => nextCursor,
-    refetchInterval: POLL_MS,
+    // A search reads all of them.
+    refetchInterval: search === '' ? POLL_MS : false,
     refetchIntervalInBackground: false,
   });
