@@ -38,11 +38,14 @@ export const restoreFromBucket = async (options: Options, signal: AbortSignal): 
       message: `there is no snapshot ${options.name === null ? '' : `${options.name} `}below ${root} in the bucket ${s3.bucket}`,
       hint: 'See whether bucket and prefix are those of the policy, and the kit is of that cluster.',
     });
-    for (const one of candidates.filter(({ name }) => (options.name ?? name) === name)) {
+    if (options.name === null) requireOneLatest(candidates);
+    const tries = candidates.filter(({ name }) => (options.name ?? name) === name).map((one) => ({ ...one, keepsKeys: false }));
+    for (let one = tries.shift(); one !== undefined; one = tries.shift()) {
+      const { folder, generation, keepsKeys } = one;
       let changes: Replayed = { segments: 0, upToRevision: '0', completeAt: null, stopped: null };
       const replay: FreshRestore['replay'] = async (onto, at) => {
         report('replaying the continuous copy');
-        changes = await replaySegments({ objects, key, folder: changesFolderOf(one.folder, root), generation: one.generation }, onto, at);
+        changes = await replaySegments({ objects, key, folder: changesFolderOf(folder, root), generation, keepsKeys }, onto, at);
       };
       try {
         report(`fetching ${one.folder}${one.name}`);
@@ -54,6 +57,10 @@ export const restoreFromBucket = async (options: Options, signal: AbortSignal): 
         const completeAt = changes.completeAt ?? new Date(one.manifest.takenAtMs).toISOString();
         return { ...restored, snapshot: one.name, changes: { ...changes, completeAt, stopped: changes.stopped ?? later } };
       } catch (error) {
+        if (isOfOtherKeys(error) && changes.segments > 0 && !keepsKeys) {
+          tries.unshift({ ...one, keepsKeys: true });
+          continue;
+        }
         if (!isAppError(error, 'SNAPSHOT_BROKEN')) throw error;
         report(`${one.name} cannot be used: ${error.message}`);
         failure = error;
@@ -64,6 +71,21 @@ export const restoreFromBucket = async (options: Options, signal: AbortSignal): 
     objects.close();
     await rm(scratch, { recursive: true, force: true });
   }
+};
+
+const isOfOtherKeys = (error: unknown): boolean => isAppError(error, 'CA_DIVERGED') || isAppError(error, 'CLUSTER_KEY_DIVERGED');
+
+/** Generations put the states of one lineage in order, and no two lineages: a rehearsal, or one that was lost long ago, may have the higher one. */
+export const requireOneLatest = (
+  candidates: readonly (Pick<Candidate, 'name' | 'generation'> & { readonly manifest: Pick<Manifest, 'takenAtMs'> })[],
+): void => {
+  const [furthest] = candidates;
+  const [newest] = candidates.toSorted((one, other) => other.manifest.takenAtMs - one.manifest.takenAtMs);
+  if (furthest === undefined || newest === undefined || newest.generation === furthest.generation) return;
+  throw new AppError('CONFLICT', {
+    message: `it is not clear which state is the last: ${newest.name} is the newest snapshot, of generation ${newest.generation}; ${furthest.name} is older, and of generation ${furthest.generation}`,
+    hint: 'Name the one that is meant with --from.',
+  });
 };
 
 /** Snapshots of all lineages, the latest state first; and how far the cluster has come, by all that lies there. */

@@ -13,6 +13,7 @@ import { silentLogger } from '../../kit/logger';
 import { openPass } from '../../kit/testing/open-pass';
 import { openClusterKey } from '../../pki/seal';
 import { createContinuousStore } from '../../store/continuous-store';
+import { keys } from '../../store/keys';
 import { makeManifest } from '../../store/testing/backup-fixtures';
 import { copyContinuously } from './continuous';
 import { listSegments, replaySegments } from './segments';
@@ -128,6 +129,18 @@ describe('the continuous copy', () => {
     await spoil(AT.changes + (second ? segmentName(second) : ''));
     expect(await replay(after)).toMatchObject({ upToRevision: String((second?.first ?? 0n) - 1n), stopped: expect.stringMatching(why) });
     expect((await held(target)).map(([name]) => name)).toEqual(['/t/a']);
+  });
+
+  it('is replayed up to the replacing of a key, for a recovery kit of before', async () => {
+    start('n0');
+    const after = await based();
+    const before = await write(put('before'));
+    await write({ kind: 'put', key: keys.clusterKey, value: Buffer.from('{}') });
+    await brought(await write(put('after')));
+    const from = { objects, key, folder: AT.changes, generation: 1, keepsKeys: true };
+    const replayed = await replaySegments(from, { etcd: target.client, after: BigInt(after) }, signal);
+    expect(replayed).toMatchObject({ upToRevision: String(before), stopped: expect.stringContaining('a later recovery kit') });
+    expect(await target.client.get(keys.clusterKey)).toBeNull();
   });
 
   it('says why it fails and gives up its turn; the next one leaves nothing out', async () => {

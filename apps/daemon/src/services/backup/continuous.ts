@@ -223,8 +223,12 @@ const tell = async (turn: Turn): Promise<void> => {
     const newest = usable.find(({ copies }) => copies.some(({ isReachable }) => isReachable));
     const isLong = newest && clock.now() - Date.parse(newest.takenAt) > LONG.ms && BigInt(row.upTo) - BigInt(newest.revision ?? 0) > LONG.revisions;
     if ((newest !== undefined && !isLong) || (taken.after === after && clock.monotonic() - taken.at < TAKE_AGAIN_MS)) return true;
-    await turn.takeSnapshot(pass);
     taken = { after, at: clock.monotonic() };
+    // Beside the copy: one that fails, or takes long, does not hold that up.
+    void turn.takeSnapshot(pass).catch((error: unknown) => {
+      if (isOfElection(error)) taken = { after: '', at: 0 };
+      else if (!pass.aborted) turn.logger.warn({ err: error }, 'the continuous copy got no new snapshot to begin with');
+    });
     return true;
   };
   for (; ; await clock.sleep(EVERY_MS, pass)) {

@@ -14,6 +14,7 @@ import type { ObjectStore } from '../../host/object-store';
 import { lazy } from '../../kit/lazy';
 import type { ClusterKey } from '../../pki/seal';
 import { applyChanges, type Revision } from '../../store/continuous-store';
+import { keys } from '../../store/keys';
 import { parsed } from './bucket';
 
 const contentSchema = lazy(() =>
@@ -81,7 +82,13 @@ type Replaying = {
   readonly key: Sealing;
   readonly folder: string;
   readonly generation: number;
+  /** It ends before the CA or the cluster key is another one: the recovery kit is of before. */
+  readonly keepsKeys?: boolean;
 };
+
+/** Of history, which the cluster kept for an hour only, this much is left at a time. */
+const COMPACT_EVERY_BYTES = 64 * 1024 * 1024;
+const COMPACT_MS = 300_000;
 
 /** Fetched before their turn: there may be one for each second. */
 const AHEAD = 8;
@@ -93,27 +100,48 @@ export const replaySegments = async (from: Replaying, onto: { readonly etcd: Etc
   let [at, segments] = [onto.after, 0];
   let completeAtMs: number | null = null;
   let damage: string | null = null;
+  const fetch = (next: Segment): void => {
+    if (!coming.has(next)) coming.set(next, readSegment(from, next, signal));
+    coming.get(next)?.catch(() => undefined);
+  };
+  const apply = createApplier(onto.etcd, signal);
   for (const [index, segment] of all.entries()) {
     if (segment.first > at + 1n) break;
-    for (const next of all.slice(index, index + AHEAD)) {
-      if (!coming.has(next)) coming.set(next, readSegment(from, next, signal));
-      coming.get(next)?.catch(() => undefined);
-    }
+    all.slice(index, index + AHEAD).forEach(fetch);
     const content = await coming.get(segment);
     coming.delete(segment);
     if (content === undefined || segment.last <= at) continue;
     // Another one may hold the same revisions.
     if (typeof content === 'string') damage = content;
     if (typeof content === 'string') continue;
-    const changes = content.revisions.slice(Number(at + 1n - segment.first)).flat();
-    const read = changes.map(([key, value, lease]) => ({ key, value: value === null ? null : Buffer.from(value, 'base64'), lease: BigInt(lease) }));
-    await applyChanges(onto.etcd, { changes: read, secondsLeft: (lease) => content.leases[String(lease)] ?? 0 }, signal);
-    [at, segments, damage] = [segment.last, segments + 1, null];
+    const revisions = content.revisions.slice(Number(at + 1n - segment.first));
+    const taken = from.keepsKeys ? untilRotation(revisions) : revisions;
+    await apply(taken.flat(), content);
+    [at, segments] = [at + BigInt(taken.length), segments + 1];
+    damage = taken.length < revisions.length ? 'the keys of the cluster were replaced: what follows takes a later recovery kit' : null;
+    if (damage !== null) break;
     completeAtMs = content.completeAtMs ?? completeAtMs;
   }
   const unused = all.filter(({ last }) => last > at).length;
   const stopped = unused === 0 ? null : `${damage ?? `no segment holds revision ${at + 1n}`}; segments that are left out: ${unused}`;
   return { segments, upToRevision: String(at), completeAt: completeAtMs === null ? null : new Date(completeAtMs).toISOString(), stopped };
+};
+
+const untilRotation = (revisions: Content['revisions']): Content['revisions'] => {
+  const at = revisions.findIndex((one) => one.some(([key]) => key === keys.ca || key === keys.clusterKey));
+  return at < 0 ? revisions : revisions.slice(0, at);
+};
+
+const createApplier = (etcd: EtcdClient, signal: AbortSignal) => {
+  let bytes = 0;
+  return async (changes: Content['revisions'][number], { leases }: Content): Promise<void> => {
+    const read = changes.map(([key, value, lease]) => ({ key, value: value === null ? null : Buffer.from(value, 'base64'), lease: BigInt(lease) }));
+    await applyChanges(etcd, { changes: read, secondsLeft: (lease) => leases[String(lease)] ?? 0 }, signal);
+    bytes += read.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0);
+    if (bytes < COMPACT_EVERY_BYTES) return;
+    bytes = 0;
+    await etcd.compact((await etcd.status({ signal })).revision, { signal, timeoutMs: COMPACT_MS });
+  };
 };
 
 /** A text says what is wrong with it. */
