@@ -1,5 +1,7 @@
 /** A replica without a vote, through its life. Meanwhile every replica replaces its issuing CA each ten seconds, which nobody is to notice. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { chromiumPath, launchBrowser, takePicture } from '../harness/browser';
+import { expectPage } from '../harness/expect-page';
 import { otherEtcd } from '../harness/other-etcd';
 import { OWN_PROGRAMS, withEtcd } from '../harness/programs';
 import type { Replica } from '../harness/replica';
@@ -55,6 +57,32 @@ describe('a standby', () => {
     await waitFor(async () => expect(await state()).toMatchObject({ phase: 'done' }) ?? true, { ...WAIT, what: 'the space to be given back' });
   });
 
+  it.runIf(chromiumPath() !== null)('serves the page, which says when it steps in and what a demotion costs', async () => {
+    const standby = present().replica(3);
+    const browser = await launchBrowser(chromiumPath() ?? '');
+    onTestFinished(() => browser.close());
+    const { page } = await browser.openPage({ width: 1500 });
+    const press = (name: string) => page.getByRole('button', { name, exact: true }).last().click();
+    await page.goto(`${standby.publicUrl}/members#token=${present().adminToken()}`);
+    await expectPage(page.getByText('3 voters, 1 standby').first()).toBeVisible({ timeout: 20_000 });
+    await takePicture(page, 'standby-members');
+    await press(standby.name);
+    await press(`Change role ${standby.name}: details`);
+    await page.getByLabel('Replaces a lost voter').selectOption('After 10m');
+    await takePicture(page, 'standby-role');
+    await press('Change role');
+    await expect.poll(async () => (await present().members(standby)).members.at(-1)?.replacesAfterMs, { timeout: 20_000 }).toBe(600_000);
+    await page.goto(`${standby.publicUrl}/members`);
+    await press('quorate-1');
+    await press('Demote quorate-1: details');
+    await expectPage(page.getByRole('list', { name: 'Consequences' })).toContainText('would survive none afterwards');
+    await expectPage(page.getByRole('button', { name: 'Demote quorate-1', exact: true })).toBeDisabled();
+    await takePicture(page, 'standby-demote');
+    await page.goto(`${standby.publicUrl}/certificates`);
+    await expectPage(page.getByRole('main')).toContainText('Issuing CA');
+    await takePicture(page, 'standby-certificates');
+  });
+
   it('comes back as one, and takes the place of a leader that died, which stands by when it is back', async () => {
     const { replica, replicas, leader, events } = present();
     const standby = replica(3);
@@ -73,5 +101,20 @@ describe('a standby', () => {
     const told = async (name: string) => (await events(standby, name)).map(({ type }) => type).reverse();
     expect((await told(standby.name)).filter((type) => ['member.stood-by', 'member.promoted'].includes(type))).toEqual(['member.stood-by', 'member.promoted']);
     expect(await told(standby.name)).toContain('certificates.rotated');
+  });
+
+  it('is left behind by a restore, and stands by again when it is let in', async () => {
+    const { replica, replicas, members } = present();
+    const voter = replica(3);
+    const { name } = (await members(voter)).members.find(({ role }) => role === 'standby') ?? { name: '' };
+    await run(voter, 'backup', 'create', '--replica', voter.name, '--wait');
+    const [{ name: snapshot }] = JSON.parse(await run(voter, 'backup', 'list', '--json')).snapshots;
+    await voter.tell('kv.put', { key: 'master', value: 'lost' });
+    await run(voter, 'restore', 'apply', snapshot, '--yes');
+    await waitFor(() => run(voter, 'cluster', 'rejoin', 'approve', name), { ...WAIT, everyMs: 1_000, what: `${name} to ask` });
+    await untilRoles(voter, replicas.map((one) => (one.name === name ? 'standby' : 'voter')).join());
+    const back = replicas.find((one) => one.name === name) ?? voter;
+    await back.waitReady(WAIT);
+    expect(await back.ask('kv.get', { key: 'master' })).toMatchObject({ value: 'later' });
   });
 });

@@ -7,7 +7,7 @@
  */
 import { type Duplex, duplexPair } from 'node:stream';
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { systemClock } from '../kit/clock';
 import { Cluster, KV, Maintenance, RangeRequestSchema, ResponseHeaderSchema, type StatusResponse } from './gen/rpc_pb';
 import { createGrpcTransport } from './grpc-transport';
@@ -32,7 +32,7 @@ const SERIALIZABLE = Uint8Array.of(7 << 3, 1);
 
 export const throughLeader = (own: Transport): ThroughLeader => {
   let open: OpenTunnel | null = null;
-  let tunnel: { leaderId: bigint | null; readonly end: Duplex } | null = null;
+  let tunnel: Tunnel | null = null;
   /** Revisions: the newest that the leader told of, and the newest that this member is known to have. */
   let [heard, have] = [0n, 0n];
   let lastMembers: unknown = null;
@@ -46,24 +46,18 @@ export const throughLeader = (own: Transport): ThroughLeader => {
   };
   const ownStatus = async (call: Pick<UnaryCall, 'signal' | 'timeoutMs'>) =>
     hearOwn(await own.unary(Maintenance.method.status, {}, { ...call, effect: 'read', requireLeader: false }));
-  const far = createGrpcTransport({
-    connect: () => {
-      const [end, inner] = duplexPair();
-      const made: NonNullable<typeof tunnel> = { leaderId: null, end };
-      tunnel = made;
-      const reach = async (): Promise<Duplex> => {
-        made.leaderId = (await ownStatus({ signal: undefined, timeoutMs: OWN_WRITES_MS })).leader;
-        if (open === null || made.leaderId === 0n) throw new Error('there is no leader');
-        return open(made.leaderId.toString(16));
-      };
-      end.on('error', () => undefined);
-      reach().then(
-        (socket) => join({ socket, inner, end }),
-        (error: Error) => end.destroy(error),
-      );
-      return end;
+  const far = overTunnel(
+    () => tunnel,
+    () => {
+      tunnel = dig(async (noteLeader) => {
+        const { leader } = await ownStatus({ signal: undefined, timeoutMs: OWN_WRITES_MS });
+        noteLeader(leader);
+        if (open === null || leader === 0n) throw new Error('there is no leader');
+        return open(leader.toString(16));
+      });
+      return tunnel.end;
     },
-  });
+  );
   const hear = (answer: Uint8Array): Uint8Array => {
     const revision = revisionOf(answer);
     if (revision > heard) heard = revision;
@@ -113,12 +107,37 @@ export const throughLeader = (own: Transport): ThroughLeader => {
   };
 };
 
-/** Each ends with the other. */
-const join = ({ socket, inner, end }: { readonly socket: Duplex; readonly inner: Duplex; readonly end: Duplex }): void => {
-  socket.on('error', () => undefined).once('close', () => end.destroy(new Error('the connection to the leader was closed')));
-  end.once('close', () => socket.destroy());
-  if (end.destroyed) socket.destroy();
-  else socket.pipe(inner).pipe(socket);
+type Tunnel = { leaderId: bigint | null; isOpen: boolean; readonly end: Duplex };
+
+/** A connection at once, which leads somewhere when `reach` has resolved. Each ends with the other. */
+const dig = (reach: (noteLeader: (id: bigint) => void) => Promise<Duplex>): Tunnel => {
+  const [end, inner] = duplexPair();
+  const tunnel: Tunnel = { leaderId: null, isOpen: false, end };
+  end.on('error', () => undefined);
+  const join = (socket: Duplex): void => {
+    socket.on('error', () => undefined).once('close', () => end.destroy(new Error('the connection to the leader was closed')));
+    end.once('close', () => socket.destroy());
+    tunnel.isOpen = !end.destroyed;
+    if (tunnel.isOpen) socket.pipe(inner).pipe(socket);
+    else socket.destroy();
+  };
+  reach((id) => {
+    tunnel.leaderId = id;
+  }).then(join, (error: Error) => end.destroy(error));
+  return tunnel;
+};
+
+/** A call into a tunnel that never opened has reached nobody: it fails as one on a voter that knows no leader. */
+const overTunnel = (present: () => Tunnel | null, connect: () => Duplex): Transport => {
+  const far = createGrpcTransport({ connect });
+  const told = <T>(answer: Promise<T>): Promise<T> => {
+    const taken = present();
+    return answer.catch((cause: unknown) => {
+      if (taken?.isOpen !== false || !isAppError(cause, 'ETCD_UNAVAILABLE')) throw cause;
+      throw new AppError('NO_LEADER', { message: 'this standby reaches no leader at the moment', cause, data: { outcome: 'not-applied' } });
+    });
+  };
+  return { ...far, unary: (...call) => told(far.unary(...call)), bytes: (...call) => told(far.bytes(...call)) };
 };
 
 /** A range that the cluster confirms and in which nothing lies. */

@@ -10,7 +10,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { createBackoff } from '../kit/backoff';
 import { systemClock } from '../kit/clock';
 import type { EtcdClient, WatchBatch, WatchEvent } from './api';
-import { etcdError, isTransient } from './errors';
+import { etcdError, isEtcdFailure, isTransient } from './errors';
 import { Watch } from './gen/rpc_pb';
 import { prefixRange } from './key-range';
 import type { Transport } from './transport';
@@ -37,7 +37,8 @@ export const createWatch = (deps: { readonly transport: Pick<Transport, 'streamO
         }
       } catch (error) {
         if (options.signal.aborted) return;
-        if (!isTransient(error)) throw error;
+        // Who only wants to be woken waits until this learner votes, or stands by.
+        if (!isTransient(error) && !(cursor.next === null && isEtcdFailure(error, 'learner'))) throw error;
       }
       await systemClock.sleep(backoff.next(), options.signal).catch(() => undefined);
     }

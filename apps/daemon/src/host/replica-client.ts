@@ -41,7 +41,8 @@ export type ReplicaClient = {
   readonly clockOf: (url: string, signal: AbortSignal) => Promise<number | null>;
   /** A connection to the etcd behind this replica listener, for a standby. Throws as `call` does. */
   readonly tunnel: (url: string) => Promise<Duplex>;
-  readonly close: () => void;
+  /** `gently`: what is under way goes on to its end. */
+  readonly close: (how?: 'gently') => void;
 };
 
 /** Nothing came for so long: the other side is gone. */
@@ -90,12 +91,19 @@ export const createReplicaClient = (given: TlsOptions): ReplicaClient => {
       }
     },
     stream: (file) => streamFrom(file, { ...tls, agent: bulk }),
-    close: () => {
-      agent.destroy();
-      bulk.destroy();
+    close: (how) => {
+      for (const pool of [agent, bulk]) {
+ if (how === 'gently') retire(pool);
+ else pool.destroy();
+}
     },
     tunnel: (url) => openTunnel(url, tls),
   };
+};
+
+const retire = (pool: Agent): void => {
+  pool.maxFreeSockets = 0;
+  for (const socket of Object.values(pool.freeSockets).flat()) socket?.destroy();
 };
 
 const openTunnel = (url: string, tls: TlsOptions): Promise<Duplex> =>

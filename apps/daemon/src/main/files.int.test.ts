@@ -1,5 +1,5 @@
 import { createHash, randomBytes } from 'node:crypto';
-import { readdir, readFile, utimes, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rename, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
 import { ListAuditOutputSchema } from '@quorate/core/api/audit';
@@ -115,6 +115,15 @@ describe('files on a replica', () => {
     await etcdctlAt(replica, 'put', keysIn('files/deleted').keyOf(`99-${sumOf(bytes)}`), '{"v":1}');
     await etcdctlAt(replica, 'del', keysIn('files/names').keyOf('kept'));
     await expect.poll(() => listed('kept')).toMatchObject({ isSafe: true, createdBy: 'found on n0' });
+  });
+
+  it('come back when the last copy was put aside and is right after all', async () => {
+    const bytes = randomBytes(100);
+    await put('misread', bytes);
+    const path = join(await shelf(), sumOf(bytes));
+    await rename(path, `${path}.damaged`);
+    await expect.poll(() => listed('misread'), { timeout: 20_000 }).toMatchObject({ copies: 1 });
+    expect(await fetched('misread')).toEqual(bytes);
   });
 
   it('are not given out when they have rotted without a trace, and are mended by putting them again', async () => {

@@ -216,6 +216,7 @@ type Noted = {
   address: ClusterFacts['address'];
   upgrade: ClusterFacts['upgrade'];
   failingChannels: ClusterFacts['failingChannels'];
+  lackingFiles: ClusterFacts['lackingFiles'];
   virtual: ClusterFacts['virtual'];
   versions: Pick<ClusterFacts, 'etcdUnfit' | 'etcdData'>;
 };
@@ -229,6 +230,7 @@ const createNoted = (memberId: string) => {
     upgrade: null,
     address: null,
     failingChannels: [],
+    lackingFiles: [],
     virtual: null,
     versions: { etcdUnfit: null, etcdData: null },
   };
@@ -240,6 +242,7 @@ const createNoted = (memberId: string) => {
       address: now.address,
       upgrade: now.upgrade,
       failingChannels: now.failingChannels,
+      lackingFiles: now.lackingFiles,
       virtual: now.virtual,
       ...now.versions,
     }),
@@ -263,6 +266,9 @@ const createNoted = (memberId: string) => {
       },
       setFailingChannels: (failing: Noted['failingChannels']) => {
         now.failingChannels = failing;
+      },
+      setLackingFiles: (lacking: Noted['lackingFiles']) => {
+        now.lackingFiles = lacking;
       },
       setVirtual: (virtual: Noted['virtual']) => {
         now.virtual = virtual;

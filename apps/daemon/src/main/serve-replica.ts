@@ -228,15 +228,14 @@ const standBy = async ({ client, etcd, longWay, observer, self, stores }: Replic
       throw new AppError('PARTIAL_JOIN', { message: 'this replica is a learner, but there is no record of its join', hint: 'Run "quorated join …" again.' });
   }
   longWay.begin(async (leaderId) => {
-    const url = observer.members().find(({ id }) => id === leaderId)?.replicaUrl ?? (await askWhere(leaderId));
-    return client().tunnel(url);
+    const known = observer.members().find(({ id }) => id === leaderId)?.replicaUrl;
+    // The leader may have joined, or moved, while this standby was away.
+    const written = (await stores.replicas.list({ serializable: true })).find(({ memberId }) => memberId === leaderId)?.replicaUrl;
+    const [first = '', second] = new Set([known ?? [], written ?? []].flat());
+    return client()
+      .tunnel(first)
+      .catch((error: unknown) => (second === undefined ? Promise.reject(error) : client().tunnel(second)));
   });
-  /** Of a leader that has joined while this standby was away. */
-  const askWhere = async (id: string): Promise<string> => {
-    const row = (await stores.replicas.list({ serializable: true })).find(({ memberId }) => memberId === id);
-    if (row === undefined) throw new AppError('NO_LEADER', { message: 'it is not known where the leader listens' });
-    return row.replicaUrl;
-  };
 };
 
 /** Follows a join from a spawned etcd to a voter that holds CA key and cluster key; takes everything back when the cluster undid it. */

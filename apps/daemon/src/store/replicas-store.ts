@@ -23,6 +23,8 @@ export const ReplicaRowSchema = z.object({
   updatedAtMs: z.number().int(),
   /** Serials of its certificates, newest first: what ends with the member. Absent: an older version does not tell. */
   certificates: z.array(z.string()).optional(),
+  /** Of the key with which it asks other replicas; that outlasts its certificates. */
+  publicKeySha256: z.string().optional(),
   /** Public addresses that it had before. */
   formerUrls: z.array(z.object({ url: z.string(), untilMs: z.number().int() })).optional(),
 });

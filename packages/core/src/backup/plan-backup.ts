@@ -8,7 +8,7 @@ export type BackupSurroundings = {
   readonly own: BackupState;
   /** Of all replicas that have told; this one's is not looked at. */
   readonly states: readonly BackupState[];
-  readonly replicas: readonly { readonly name: string; readonly isReachable: boolean; readonly isLeader: boolean }[];
+  readonly replicas: readonly { readonly name: string; readonly isReachable: boolean; readonly isLeader: boolean; readonly isStandby?: boolean }[];
   /** When snapshots were taken, or found to be still current: by this replica when each takes its own, else by any. */
   readonly takenAtMs: readonly number[];
   /** Since when this replica has looked: nobody who starts first waits for others. */
@@ -33,12 +33,13 @@ export const planBackup = (around: BackupSurroundings): BackupPlan => {
   return { isDue: nowMs >= nextAtMs, nextAtMs: place === 0 ? nextAtMs : null };
 };
 
-/** 0: this replica takes it. Those whose last attempts failed stand behind the others, then the leader, then it goes by name. */
+/** 0: this replica takes it. Those whose last attempts failed stand behind the others, then standbys, whose data nobody compares, then the leader, then it goes by name. */
 const placeInLine = ({ own, states, replicas }: BackupSurroundings): number => {
   if (own.policy.each) return 0;
   const now = new Map(replicas.map((one) => [one.name, one]));
   const others = states.filter(({ replica, policy }) => replica !== own.replica && policy.enabled && !policy.each && now.get(replica)?.isReachable === true);
-  const rank = ({ replica, failuresInRow }: BackupState): string => `${Number(failuresInRow > 0)}${Number(now.get(replica)?.isLeader === true)}${replica}`;
+  const rank = ({ replica, failuresInRow }: BackupState): string =>
+    `${Number(failuresInRow > 0)}${Number(now.get(replica)?.isStandby === true)}${Number(now.get(replica)?.isLeader === true)}${replica}`;
   return others.filter((other) => rank(other) < rank(own)).length;
 };
 

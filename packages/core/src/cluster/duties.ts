@@ -14,6 +14,8 @@ const StandbySchema = z.object({
   replacesAfterMs: z.number().int().nullable(),
   /** When its vote was taken: it is let in again without anybody being asked. Null once it is back. */
   demotedAtMs: z.number().int().nullable(),
+  /** Of the certificate that it had then: that holds for this host alone. */
+  publicKeySha256: z.string().optional(),
 });
 export type Standby = z.infer<typeof StandbySchema>;
 

@@ -15,7 +15,7 @@ const away = (name: string, forMs: number, part: Partial<Member> = {}) =>
 const spare: Standby = { name: 'd', memberId: 'd', replacesAfterMs: 60_000, demotedAtMs: null };
 const plan = (members: readonly Member[], { standbys = [spare], sinceMs = 0 } = {}) => {
   const step = planStandbys({ members: [member('a'), member('b'), ...members], standbys, nowMs: NOW_MS, sinceMs, maxLagEntries: 10 });
-  return step && [step.kind, ...(step.kind === 'forget' ? [step.name, step.hasStoodBy] : [step.standby.name, step.away.name])];
+  return step && [step.kind, ...(step.kind === 'forget' ? [step.name, step.hasStoodBy] : [...('standby' in step ? [step.standby.name] : []), step.away.name])];
 };
 const standby = member('d', { role: 'standby' });
 
@@ -23,6 +23,11 @@ describe('a standby', () => {
   it('gets its vote before the voter that is away loses its own', () => {
     expect(plan([away('c', 60_000), standby])).toEqual(['promote', 'd', 'c']);
     expect(plan([away('c', 60_000), member('d')])).toEqual(['replace', 'd', 'c']);
+  });
+
+  it('is not promoted for a voter whose removal was begun, and failed', () => {
+    const standbys = [spare, { name: 'c', memberId: null, replacesAfterMs: null, demotedAtMs: NOW_MS - 900_000 }];
+    expect(plan([away('c', 990_000), standby], { standbys })).toEqual(['remove', 'c']);
   });
 
   it('stays one of four voters when the other came back in between', () => {

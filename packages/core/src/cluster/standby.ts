@@ -80,6 +80,8 @@ export type StandbyStep =
   | { readonly kind: 'promote'; readonly standby: Member; readonly away: Member }
   /** It has got its vote: the voter that is away loses its own. */
   | { readonly kind: 'replace'; readonly standby: Member; readonly away: Member }
+  /** It was to lose its vote, and still has it. */
+  | { readonly kind: 'remove'; readonly away: Member }
   /** It votes, and stands by no more. `hasStoodBy` false: its demotion came to nothing, or it has joined anew as a voter. */
   | { readonly kind: 'forget'; readonly name: string; readonly hasStoodBy: boolean };
 
@@ -90,6 +92,8 @@ const DEMOTION_MS = 120_000;
 export const planStandbys = (view: StandbyView): StandbyStep | null => {
   const { members, standbys, nowMs } = view;
   const present = standbys.flatMap((entry) => members.flatMap((member) => (member.name === entry.name ? [{ entry, member }] : [])));
+  const left = present.find(({ entry, member }) => entry.demotedAtMs !== null && member.role === 'voter' && isGone(member, view.nowMs));
+  if (left !== undefined) return { kind: 'remove', away: left.member };
   const voting = present.find(({ entry, member }) => member.role === 'voter' && nowMs - (entry.demotedAtMs ?? Number.NEGATIVE_INFINITY) > DEMOTION_MS);
   if (voting !== undefined) {
     const hasStoodBy = voting.entry.memberId === voting.member.id;
@@ -111,6 +115,9 @@ export const whyNoVote = ({ phase, lagEntries }: Member, maxLagEntries: number):
   if (phase !== 'ready' || lagEntries === null) return 'it is not in contact: as a voter it would be needed for quorum and could not answer';
   return lagEntries > maxLagEntries ? `it is ${lagEntries} entries behind; at most ${maxLagEntries} are allowed` : null;
 };
+
+const isGone = ({ phase, lastContactAt }: Member, nowMs: number): boolean =>
+  phase === 'unreachable' && (lastContactAt === null || nowMs - Date.parse(lastContactAt) >= REPLACES_AFTER_MS.min);
 
 /** Whoever is under maintenance is expected back. */
 const awayFor = ({ members, nowMs, sinceMs }: StandbyView, { replacesAfterMs }: Standby): Member | undefined =>

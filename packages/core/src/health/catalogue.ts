@@ -58,6 +58,7 @@ export type ConditionFacts = AddressFacts &
     ETCD_RESTARTING: { readonly name: string; readonly restarts: number; readonly reason: string; readonly remedy: string | null };
     TLS_FILES_BROKEN: { readonly name: string; readonly reason: string };
     CA_KEY_MISSING: { readonly name: string };
+    FILES_LACKING: { readonly name: string; readonly files: readonly { readonly file: string; readonly why: string }[] };
     CLUSTER_KEY_MISSING: { readonly name: string };
     /** `stoppedWhy`: nobody restarts until a person lets it go on; null: it goes on by itself. */
     UPGRADE_RUNNING: { readonly to: string; readonly now: string | null; readonly stoppedWhy: string | null; readonly sinceMs: number };
@@ -200,6 +201,17 @@ const aboutMembers = {
     why: 'This replica counts as down while its etcd is.',
     evidence: `${restarts === 1 ? '1 restart' : `${restarts} restarts`}; last reason: ${reason}`,
     remedy: remedy ?? 'Read the last lines of its log: "journalctl -u quorated" on that host.',
+    subject: name,
+  }),
+  FILES_LACKING: ({ name, files }) => ({
+    severity: 'warning',
+    title: `${name} cannot get its copy of ${files.length === 1 ? 'a file' : `${files.length} files`}.`,
+    why: 'There are fewer copies than replicas, and no backup holds the bytes of files.',
+    evidence: files
+      .slice(0, 3)
+      .map(({ file, why }) => `${file}: ${why}`)
+      .join('; '),
+    remedy: 'See who has them: "quorate file list". Make room on that disk, start a replica that has them, or put them again. Remove no replica meanwhile.',
     subject: name,
   }),
   CA_KEY_MISSING: ({ name }) => ({

@@ -30,6 +30,7 @@ export const conditionDocuments = {
   CA_DATES: 'tasks/replace-keys#the-ca',
   CERTIFICATE_EXPIRING: 'tasks/certificates',
   TLS_FILES_BROKEN: 'tasks/certificates#a-certificate-of-your-own-for-the-public-listener',
+  FILES_LACKING: 'tasks/files#when-something-goes-wrong',
   CA_KEY_MISSING: 'tasks/certificates',
   CLUSTER_KEY_MISSING: 'tasks/certificates',
   CA_ROTATION_RUNNING: 'tasks/replace-keys#the-ca',

@@ -74,6 +74,8 @@ export type HealthView = {
   /** Replicas that ask to come back, about which nobody has decided. */
   readonly rejoins: readonly (Omit<ConditionFacts['REJOIN_WAITING'], 'agoMs'> & { readonly askedAtMs: number })[];
   readonly failingChannels: readonly ConditionFacts['ALERTS_FAILING'][];
+  /** Stored files that this replica cannot get. */
+  readonly lackingFiles?: ConditionFacts['FILES_LACKING']['files'];
   readonly boundWork: readonly ConditionFacts['WORK_FOR_NOBODY'][];
   /** Null: the CA is not being replaced. */
   readonly caRotation: (Omit<ConditionFacts['CA_ROTATION_RUNNING'], 'sinceMs'> & { readonly phaseAtMs: number }) | null;
@@ -308,6 +310,7 @@ const evaluateSelf = (view: HealthView): Condition[] => {
       found.push(buildCondition('CERTIFICATE_EXPIRING', { name, file, leftMs, notAfter: new Date(notAfterMs).toISOString(), isRenewed }));
   }
   if (view.tlsFilesProblem !== null) found.push(buildCondition('TLS_FILES_BROKEN', { name, reason: view.tlsFilesProblem }));
+  if (view.lackingFiles?.length) found.push(buildCondition('FILES_LACKING', { name, files: view.lackingFiles }));
   if (self?.role === 'voter' && !view.hasCaKey) found.push(buildCondition('CA_KEY_MISSING', { name }));
   if (self?.role === 'voter' && !view.hasClusterKey) found.push(buildCondition('CLUSTER_KEY_MISSING', { name }));
   if (view.modeIgnored) found.push(buildCondition('MODE_IGNORED', { name }));

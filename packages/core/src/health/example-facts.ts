@@ -60,6 +60,7 @@ export const exampleFacts: { readonly [Code in ConditionCode]: ConditionFacts[Co
   CERTIFICATE_EXPIRING: { name: 'quorate-1', file: 'f', leftMs: 1, notAfter: 't', isRenewed: true },
   TLS_FILES_BROKEN: { name: 'quorate-1', reason: 'r' },
   CA_ROTATION_RUNNING: { phase: 'issue', now: null, isHeld: false, sinceMs: 1 },
+  FILES_LACKING: { name: 'quorate-1', files: [{ file: 'debian.iso', why: 'w' }] },
   CA_KEY_MISSING: { name: 'quorate-1' },
   CLUSTER_KEY_MISSING: { name: 'quorate-1' },
   UPGRADE_RUNNING: { to: 'etcd 3.6.17', now: 'n1 restarts', stoppedWhy: null, sinceMs: 1_000 },

@@ -102,7 +102,9 @@ const blockersOf = (facts: RecoveryFacts, { survivors, freshest }: { survivors: 
     ? [
         {
           text: `${freshest.memberName} has the newer log (term ${freshest.lastTerm}, index ${freshest.lastIndex}; here ${facts.own.lastTerm}, ${facts.own.lastIndex})`,
-          fix: `Recover on ${freshest.memberName} instead.`,
+          fix: facts.own.members.some(({ name, role }) => name === freshest.memberName && role !== 'voter')
+            ? `It has no vote, and nothing can be recovered on it: what only it has is lost with this recovery.`
+            : `Recover on ${freshest.memberName} instead.`,
           canAccept: true,
         },
       ]

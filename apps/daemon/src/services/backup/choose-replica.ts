@@ -5,7 +5,7 @@ import { lineFor } from '@quorate/core/backup/off-site';
 import { isOffSite } from '@quorate/core/backup/off-site-place';
 import { AppError } from '@quorate/core/errors/app-error';
 
-export type ReplicaNow = { readonly name: string; readonly isReachable: boolean; readonly isLeader: boolean };
+export type ReplicaNow = { readonly name: string; readonly isReachable: boolean; readonly isLeader: boolean; readonly isStandby?: boolean };
 
 /**
  * The replica that was asked for; else one that has a directory and is there, a follower sooner than the leader, one with backups enabled sooner
@@ -21,7 +21,11 @@ export const chooseTaker = (
     throw notReady(`replica ${wished} has not said yet that it can take backups${ableWords(able)}`);
   }
   const now = new Map(replicas.map((one) => [one.name, one]));
-  const rank = ({ replica, policy }: BackupState): readonly number[] => [Number(now.get(replica)?.isLeader === true), Number(!policy.enabled)];
+  const rank = ({ replica, policy }: BackupState): readonly number[] => [
+    Number(now.get(replica)?.isStandby === true),
+    Number(now.get(replica)?.isLeader === true),
+    Number(!policy.enabled),
+  ];
   const best = able
     .filter(({ replica }) => now.get(replica)?.isReachable === true)
     .toSorted((one, other) => compareRanks(rank(one), rank(other)) || (other.freeBytes ?? 0) - (one.freeBytes ?? 0))[0];

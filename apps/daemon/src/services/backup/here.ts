@@ -58,7 +58,9 @@ export type BackupHere = Pick<
 
 /** Of this cluster, as seen from here. */
 export const replicasNow = ({ observer }: Pick<Here, 'observer'>): readonly ReplicaNow[] =>
-  observer.feed.get().members.map(({ name, phase, isSelf, isLeader }) => ({ name, isReachable: isSelf || phase === 'ready', isLeader }));
+  observer.feed
+    .get()
+    .members.map(({ name, phase, role, isSelf, isLeader }) => ({ name, isReachable: isSelf || phase === 'ready', isLeader, isStandby: role === 'standby' }));
 
 /** Whether a replica is there that knows only the short names of snapshots; one whose version is not known is none. */
 export const hasOldReaders = ({ observer }: Pick<Here, 'observer'>): boolean => {

@@ -48,7 +48,8 @@ export const createKeyring = (prepared: Prepared): Keyring => {
     certificates: () => certificates,
     reloadPki: async (next) => {
       ca = next;
-      client.close();
+      // Certificates are renewed each month: no look at another replica, and no copy, is to fail for it.
+      client.close('gently');
       client = open();
       certificates = await leafExpiry(pkiDir);
     },

@@ -21,9 +21,15 @@ type KeepDeps = Pick<Here, 'clock' | 'logger'> & {
   readonly wake: () => void;
   /** Asks for one in a while: others are still pulling, and the last of them may die before it says so. */
   readonly later: () => void;
+  /** The stored files that this replica has not got, again and again. */
+  readonly tellLacking: (lacking: readonly { readonly file: string; readonly why: string }[]) => void;
 };
 
 const PROBLEM_CHARS = 300;
+/** A replica that has it may be restarting. */
+const TOLD_AFTER_MS = 60_000;
+/** Between two readings of a damaged copy that is the last. */
+const RECONSIDER_MS = 3_600_000;
 
 export const createKeeper = (deps: KeepDeps) => {
   const { shelf, store } = deps;
@@ -31,6 +37,7 @@ export const createKeeper = (deps: KeepDeps) => {
   const inTurn = createOneAtATime();
   const problems = new Map<string, string>();
   let wholeBefore: readonly string[] = [];
+  const lacks = createLacks(deps);
 
   const sweep = async (held: ReadonlyMap<string, Held>, signal: AbortSignal): Promise<void> => {
     const now = await store.read(signal, deps.isLearner());
@@ -76,9 +83,26 @@ export const createKeeper = (deps: KeepDeps) => {
           failures.push(error);
         }
       }
+      await lacks(wanted.flatMap((file) => (file.row.phase === 'stored' && problems.has(file.sha256) ? [{ file, why: problems.get(file.sha256) ?? '' }] : [])));
       wholeBefore = wholeIn(await shelf.look());
       if (failures.length > 0) throw failures[0];
     },
+  };
+};
+
+/** What follows when stored files cannot be pulled: a damaged copy here is looked at once more, and what lasts is told. */
+const createLacks = ({ clock, shelf, tellLacking, wake }: KeepDeps) => {
+  let known = new Map<string, { readonly sinceMs: number; readAtMs: number }>();
+  return async (lacking: readonly { readonly file: FileRecord; readonly why: string }[]): Promise<void> => {
+    const nowMs = clock.monotonic();
+    known = new Map(lacking.map(({ file: { sha256 } }) => [sha256, known.get(sha256) ?? { sinceMs: nowMs, readAtMs: Number.NEGATIVE_INFINITY }]));
+    tellLacking(lacking.flatMap(({ file, why }) => (nowMs - (known.get(file.sha256)?.sinceMs ?? nowMs) >= TOLD_AFTER_MS ? [{ file: file.name, why }] : [])));
+    for (const { file } of lacking) {
+      const one = known.get(file.sha256);
+      if (one === undefined || nowMs - one.readAtMs < RECONSIDER_MS) continue;
+      one.readAtMs = nowMs;
+      if (await shelf.reconsider(file.sha256, file.name)) wake();
+    }
   };
 };
 

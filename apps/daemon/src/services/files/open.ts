@@ -5,6 +5,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
+import type { HealthView } from '@quorate/core/health/evaluate';
 import type { Here } from '../../here';
 import { runLoop } from '../../kit/loop';
 import { createTransferTickets } from '../../kit/transfer-tickets';
@@ -17,7 +18,7 @@ import { createShelf } from './shelf';
 type FilesHere = Pick<
   Here,
   'ca' | 'client' | 'clock' | 'clusterKey' | 'config' | 'etcd' | 'generation' | 'logger' | 'observer' | 'paths' | 'self' | 'signal' | 'untilServing'
->;
+> & { readonly setLackingFiles: (lacking: HealthView['lackingFiles']) => void };
 
 /** Without news: for what is due to be compared. `soon`: while others copy, and on a learner, which cannot watch. */
 const LOOK_MS = { idle: 6 * 3_600_000, soon: 10_000 };
@@ -37,7 +38,7 @@ export const openFilesRoom = (here: FilesHere, { isRestoring }: { readonly isRes
   const later = (): void => {
     isSoon = true;
   };
-  const keeper = createKeeper({ store, shelf, peers, clock, logger, replica: here.self().name, isLearner, wake, later });
+  const keeper = createKeeper({ store, shelf, peers, clock, logger, replica: here.self().name, isLearner, wake, later, tellLacking: here.setLackingFiles });
   const loop = runLoop({
     name: 'files',
     everyMs: () => (isSoon ? LOOK_MS.soon : LOOK_MS.idle),

@@ -76,6 +76,15 @@ export const createShelf = (deps: ShelfDeps) => {
         if ((await sumOf(path, deps.signal).catch(ignoreUnreadable)) === sha256) return note(deps, { sha256, name, path });
         await putAside(deps, sha256);
       }),
+    /** Reads a copy that was put aside once more, and takes it back if it is right after all: a disk may fail for a moment. Resolves to whether it was. */
+    reconsider: (sha256: string, name: string): Promise<boolean> =>
+      alone(sha256, async () => {
+        const path = join(dir, sha256);
+        if ((await sumOf(`${path}.damaged`, deps.signal).catch(() => null)) !== sha256) return false;
+        await rename(`${path}.damaged`, path);
+        await note(deps, { sha256, name, path });
+        return true;
+      }),
     remove: (sha256: string): Promise<void> =>
       alone(sha256, async () => {
         for (const ending of ['', '.part', '.damaged', '.json']) await rm(join(dir, sha256 + ending), { force: true });

@@ -46,7 +46,8 @@ const ask = async ({ etcd, isServing, observer, stores }: HealthHere, { isStoppi
   const status = await askStatus();
   const no = (reason: string, part: Partial<Health> = {}): Health => ({ live: true, ready: false, reason, isLeader: false, hasQuorum: false, ...part });
   if (status === null) return no("this replica's etcd does not answer");
-  if (status.isLearner) return no('this replica is a learner: it still catches up', { hasQuorum: status.leaderId !== 0n });
+  const isStandby = observer.feed.get().members.some(({ isSelf, role }) => isSelf && role === 'standby');
+  if (status.isLearner && !isStandby) return no('this replica is a learner: it still catches up', { hasQuorum: status.leaderId !== 0n });
   if (status.leaderId === 0n) return no('there is no leader');
   const term = await reading;
   if (typeof term === 'string') return no(term);

@@ -68,6 +68,7 @@ export const drawCluster = (facts: ClusterFacts): ClusterStatus => {
       rejoins: facts.rejoins,
       boundWork: facts.boundWork,
       failingChannels: facts.failingChannels,
+      lackingFiles: facts.lackingFiles,
       virtualProblem: facts.virtual?.problem ?? null,
       recovered: facts.recovered,
       rivals: facts.rivals,

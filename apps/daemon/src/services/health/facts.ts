@@ -58,6 +58,7 @@ export type ClusterFacts = {
   readonly rejoins: HealthView['rejoins'];
   readonly boundWork: HealthView['boundWork'];
   readonly failingChannels: HealthView['failingChannels'];
+  readonly lackingFiles?: HealthView['lackingFiles'];
   /** Null: this replica is configured with no address of the cluster. */
   readonly virtual: (NonNullable<ClusterStatus['virtual']> & { readonly problem: string | null }) | null;
   readonly recovered: HealthView['recovered'];

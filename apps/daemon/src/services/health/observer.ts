@@ -52,6 +52,7 @@ export type ObserverDeps = {
     | 'rejoins'
     | 'boundWork'
     | 'failingChannels'
+    | 'lackingFiles'
     | 'virtual'
     | 'recovered'
     | 'rivals'

@@ -1,16 +1,15 @@
 /** What this replica tells the cluster about itself, in its own row: at each start, and when its certificates are new. */
+import { readFile } from 'node:fs/promises';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import type { Here } from '../../here';
+import { publicKeySha256 } from '../../pki/chain';
+import { leafFiles } from '../../pki/leaf-files';
 import { ownSerials } from '../../pki/revocation-list';
 
 type RowHere = Pick<Here, 'clock' | 'generation' | 'self' | 'stores'> & { readonly pkiDir: string };
 
-/** Those of the months before still hold, for the same keys. */
-const KEPT_SERIALS = 24;
-
 export const writeOwnRow = async (here: RowHere, etcdVersion: string, signal: AbortSignal): Promise<void> => {
   const { memberId, name, replicaUrl, publicUrl } = here.self();
-  const before = (await here.stores.replicas.list({ serializable: true, signal })).find((one) => one.memberId === memberId)?.certificates ?? [];
   const row = {
     v: 1 as const,
     memberId,
@@ -19,7 +18,8 @@ export const writeOwnRow = async (here: RowHere, etcdVersion: string, signal: Ab
     publicUrl,
     quorateVersion: QUORATE_VERSION,
     etcdVersion,
-    certificates: [...new Set([...(await ownSerials(here.pkiDir)), ...before])].slice(0, KEPT_SERIALS),
+    publicKeySha256: publicKeySha256(await readFile(leafFiles(here.pkiDir).replica.certFile, 'utf8')),
+    certificates: await ownSerials(here.pkiDir),
   };
   await here.stores.replicas.save({ ...row, generation: here.generation, updatedAtMs: here.clock.now() }, { signal });
 };

@@ -41,8 +41,8 @@ export const createRejoins = (deps: RejoinsDeps) => {
       const found = (await deps.etcd.memberList({ signal })).find((member) => member.name === name);
       const memberId = found?.id.toString(16) ?? null;
       const leftAtMs = reason === 'damaged' && memberId !== null ? clock.now() : await leftAt(deps, { name, reason }, signal);
-      const member = memberId === null ? 'none' : deps.isInContact(memberId) ? 'in-contact' : found?.isLearner ? 'learner' : 'away';
-      const { demotedAtMs, standsBy } = await standingOf(deps, { name, reason, standby }, signal);
+      const member = memberId === null ? 'none' : deps.isInContact(memberId) ? 'in-contact' : found?.isLearner && !found.isStandby ? 'learner' : 'away';
+      const { demotedAtMs, standsBy } = await standingOf(deps, { name, reason, standby, publicKeySha256 }, signal);
       const decision = decideRejoin({ policy: deps.policy, reason, nowMs: clock.now(), leftAtMs, demotedAtMs, member, row, publicKeySha256 });
       if (decision.kind === 'refuse') return { verdict: 'refused', why: decision.why };
       if (decision.kind === 'wait') {
@@ -77,9 +77,16 @@ export const createRejoins = (deps: RejoinsDeps) => {
 };
 export type Rejoins = ReturnType<typeof createRejoins>;
 
-const standingOf = async ({ standbyOf }: RejoinsDeps, { name, reason, standby }: RejoinRequest & { readonly name: string }, signal: AbortSignal) => {
+const standingOf = async (
+  { standbyOf }: RejoinsDeps,
+  { name, reason, standby, publicKeySha256 }: RejoinRequest & Pick<RejoinRow, 'name' | 'publicKeySha256'>,
+  signal: AbortSignal,
+) => {
   const noted = (await standbyOf?.(name, signal)) ?? null;
-  return { demotedAtMs: reason === 'removed' ? (noted?.demotedAtMs ?? null) : null, standsBy: standby === true || noted !== null };
+  return {
+    demotedAtMs: reason === 'removed' && noted?.publicKeySha256 === publicKeySha256 ? noted.demotedAtMs : null,
+    standsBy: standby === true || noted !== null,
+  };
 };
 
 const describe = ({ name, reason, generation, state, askedAtMs, by }: RejoinRow): Rejoin => ({

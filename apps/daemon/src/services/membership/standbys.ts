@@ -63,7 +63,8 @@ export const createStandbys = (here: StandbysHere, { remove, onChange }: Given) 
   /** The note first: who is removed without it would wait for somebody to let it in. */
   const takeVote = async ({ id, name }: Member, { by, heir }: { by: By; heir?: Member }, signal: AbortSignal) => {
     const told: Told[] = [{ type: 'member.changed', subject: name, detail: `it gives up its vote${heir ? ` to ${heir.name}` : ''}; by ${by.name}` }];
-    const demoted = (duties: Duties) => withStandby(duties, name, { memberId: null, demotedAtMs: Math.round(clock.now()) });
+    const { publicKeySha256 } = (await here.stores.replicas.list({ signal })).find(({ memberId }) => memberId === id) ?? {};
+    const demoted = (duties: Duties) => withStandby(duties, name, { memberId: null, demotedAtMs: Math.round(clock.now()), publicKeySha256 });
     await note(
       here,
       (duties) =>
@@ -74,6 +75,7 @@ export const createStandbys = (here: StandbysHere, { remove, onChange }: Given) 
   };
   const apply = async (step: StandbyStep, signal: AbortSignal): Promise<unknown> => {
     if (step.kind === 'forget') return forget(step.name, step.hasStoodBy ? [promoted(step.name, POLICY)] : [], signal);
+    if (step.kind === 'remove') return remove({ id: step.away.id, force: true }, POLICY, signal);
     if (step.kind === 'replace') return takeVote(step.away, { by: POLICY, heir: step.standby }, signal);
     here.logger.warn({ standby: step.standby.name, away: step.away.name }, 'a standby takes the place of a voter');
     return giveVote(step.standby, signal);

@@ -106,7 +106,8 @@ const fenceDeps = async (here: GenerationsHere, life: QuorumLife): Promise<Fence
     memberName: here.self().name,
     urls: here.otherReplicaUrls(isKnown ? [] : here.remembered.flatMap(({ replicaUrl }) => (replicaUrl === null ? [] : [replicaUrl]))),
     isRestoring: (later) => later.generation === restoring?.generation && !(restoring.isGivenUp && later.hasQuorum === true),
-    life,
+    // A standby takes no part in a restore: that it saw a quorum when one began means nothing once that has gone.
+    life: here.observer.feed.get().servedBy.role === 'standby' && !life.lives() ? { ...life, livedAt: () => false, outlived: () => [] } : life,
     hearEnded: here.ended.hear,
     isMember: await here.isMember(),
   };

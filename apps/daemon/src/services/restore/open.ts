@@ -124,7 +124,9 @@ export const openRestoreRoom = (here: RestoreHere, given: Given): RestoreRoom =>
       if (await isThere(join(given.snapshotDir(), name))) return null;
       const having = (await backups.list(signal)).filter((found) => found.name === name).map(({ replica }) => replica);
       const { members } = observer.feed.get();
-      return members.find((member) => !member.isSelf && member.phase === 'ready' && having.includes(member.name))?.replicaUrl ?? null;
+      return (
+        members.find((member) => !member.isSelf && member.role === 'voter' && member.phase === 'ready' && having.includes(member.name))?.replicaUrl ?? null
+      );
     },
     planAt: (url, name, signal) =>
       client().call({

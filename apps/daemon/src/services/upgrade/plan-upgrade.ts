@@ -4,6 +4,7 @@ import type { Programs } from '@quorate/core/cluster/programs';
 import { whyNoStandbyWith } from '@quorate/core/cluster/standby';
 import { type Gate, goalOf, inOrder, judgeGates, redOf, type UpgradeRound, type UpgradeView } from '@quorate/core/cluster/upgrade';
 import { planRounds } from '@quorate/core/cluster/upgrade-rounds';
+import { without } from '@quorate/core/versions/features';
 import type { Clock } from '../../kit/clock';
 
 const PATIENCE_MS = 5_000;
@@ -16,6 +17,8 @@ export type PlanDeps = {
   readonly programsOf: (memberId: string, etcdFiles: readonly string[], signal: AbortSignal) => Promise<Programs | null>;
   /** Why no snapshot can be taken; null: one can. */
   readonly snapshotProblem: (signal: AbortSignal) => Promise<string | null>;
+  /** The CA of the cluster has issuing CAs below it. */
+  readonly hasRoot?: () => boolean;
   readonly clock: Pick<Clock, 'now' | 'sleep'>;
 };
 
@@ -30,7 +33,7 @@ export const planForUpgrade = async (deps: PlanDeps, wish: UpgradeWish, signal: 
   }));
   const { rounds, missing } = planRounds(offers, { isDowngrade: wish.downgrade });
   const gates = [
-    ...judgeGates(view).map((gate) => (gate.gate === 'members' && standbyGate(view, rounds)) || gate),
+    ...judgeGates(view).map((gate) => (gate.gate === 'members' && (standbyGate(view, rounds) ?? rootGate(deps, rounds))) || gate),
     tellGate(told),
     ...(wish.snapshot ? [await snapshotGate(deps, signal)] : []),
   ];
@@ -88,4 +91,16 @@ const standbyGate = ({ members }: Pick<UpgradeView, 'members'>, rounds: readonly
   }));
   const why = members.some(({ isStandby }) => isStandby) ? whyNoStandbyWith(goals) : null;
   return why === null ? null : { gate: 'members', outcome: 'red', detail: `${why} Promote or remove them first` };
+};
+
+const rootGate = ({ hasRoot }: PlanDeps, rounds: readonly UpgradeRound[]): Gate | null => {
+  const [old] = hasRoot?.()
+    ? without(
+        'issuing-cas',
+        rounds.filter(({ program }) => program !== 'etcd'),
+      )
+    : [];
+  return old
+    ? { gate: 'members', outcome: 'red', detail: `Quorate ${old.version} would know no replica of this cluster: it follows no certificate to a root` }
+    : null;
 };
