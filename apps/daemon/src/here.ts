@@ -39,6 +39,8 @@ export type Here = {
   readonly signal: AbortSignal;
   /** Undoes what is started, newest first, while etcd still answers. */
   readonly closer: Pick<Closer, 'push'>;
+  /** Done when the daemon is told to stop, while it still serves everything; half a second at most. */
+  readonly beforeStop: (step: () => Promise<void>) => void;
   readonly etcd: EtcdClient;
   readonly stores: Stores;
   /** Reads and opens snapshots on this host. */

@@ -4,6 +4,7 @@
  */
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Cluster } from '../harness/cluster';
 import { childEnv } from '../harness/paths';
 import type { Replica } from '../harness/replica';
@@ -59,21 +60,21 @@ export const watchHolders = (cluster: Cluster, addresses: readonly string[]) => 
 /** One write after the other, each over a new connection, given up after half a second. Prints the time of each that is acknowledged. */
 const WRITER = `
 const http = require('node:http');
-const [host, token] = process.argv.slice(1);
+const [host, token, pauseMs] = process.argv.slice(1);
 const headers = { authorization: 'Bearer ' + token, 'content-type': 'application/json' };
 const write = () => {
   const options = { host, port: 8080, method: 'POST', path: '/v1/nodes/join-tokens', headers, agent: false, signal: AbortSignal.timeout(500) };
   http
     .request(options, (answer) => answer.resume().statusCode === 201 && console.log(Date.now()))
     .on('error', () => {})
-    .on('close', () => setTimeout(write, 40))
+    .on('close', () => setTimeout(write, Number(pauseMs)))
     .end('{"kind":"cluster","ttl":"1m"}');
 };
 write();`;
 
-export const startWriter = (cluster: Cluster, address: string) => {
+export const startWriter = (cluster: Cluster, address: string, pauseMs = 40) => {
   const times: number[] = [];
-  const stop = follow(cluster, [process.execPath, '--eval', WRITER, address, cluster.adminToken()], (line) => times.push(Number(line)));
+  const stop = follow(cluster, [process.execPath, '--eval', WRITER, address, cluster.adminToken(), String(pauseMs)], (line) => times.push(Number(line)));
   return {
     stop,
     /** Waits for some writes that are acknowledged from now on. Resolves to the longest time without one since `sinceMs`. */
@@ -122,6 +123,8 @@ export const FAULTS = {
 export const move = async (cluster: Cluster, fault: Fault, writers: readonly ReturnType<typeof startWriter>[]): Promise<readonly number[]> => {
   const one = await activeOf(cluster.replicas);
   await Promise.all(writers.map((writer) => writer.longestGapMs(0)));
+  // Else it would always happen at the same point between two writes.
+  await sleep(Math.random() * 250);
   const beganMs = Date.now();
   await fault.begin(one, cluster);
   await activeOf(cluster.replicas.filter((other) => other !== one));

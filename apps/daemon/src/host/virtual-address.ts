@@ -3,7 +3,7 @@
  *
  * `ip address replace` makes an address anew that has gone. So a renewal that comes late, from a process that was frozen after the cluster had agreed, would bring it
  * back beside its new holder. Against that a guard is set on loopback *before* the cluster is asked, with a lifetime of its own; the renewal deletes it first, in the
- * same batch, and a batch ends at its first failure. The kernel removes late by up to a second and never early, so the address is gone `GONE_WITHIN_SECONDS` after the guard was set.
+ * same batch, and a batch ends at its first failure. The kernel removes never early, and late by up to a second: see the room's DESIGN.md for why `GONE_WITHIN_SECONDS` counts that once.
  */
 import { createHash, randomInt } from 'node:crypto';
 import { createSocket } from 'node:dgram';
@@ -13,8 +13,8 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { exec } from '../kit/exec';
 
 const GUARD_SECONDS = 1;
-export const LIFETIME_SECONDS = 3;
-export const GONE_WITHIN_SECONDS = GUARD_SECONDS + 1 + LIFETIME_SECONDS + 1;
+export const LIFETIME_SECONDS = 2;
+export const GONE_WITHIN_SECONDS = GUARD_SECONDS + LIFETIME_SECONDS + 1;
 const IP_MS = 2_000;
 /** Each is asked for three times, a second apart. */
 const ANNOUNCED_TO = 3;

@@ -142,6 +142,7 @@ type Given = {
   readonly closer: Closer;
   readonly runLog: RunLog;
   readonly restart: Here['restart'];
+  readonly beforeStop: Here['beforeStop'];
   readonly keeperState: () => KeeperState | null;
   readonly fence: () => Fence | null;
   /** Where this cluster comes from, and who else does. */
@@ -183,6 +184,7 @@ const createBasis = (options: RunOptions, given: Given, looks: Looks) => {
     generationSinceMs,
     isServing: () => runLog.stage() === 'serving',
     restart: given.restart,
+    beforeStop: given.beforeStop,
     self: () => ({
       memberId: noted.now.memberId,
       name: memberName,

@@ -9,7 +9,6 @@ import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
 import { endings } from '@quorate/core/endings/endings';
 import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
-import type { LocalPort } from '../api/services';
 import type { EtcdFlags } from '../etcd/api';
 import { reapOrphan } from '../etcd/orphan';
 import { startEtcdProcess } from '../etcd/process';
@@ -49,7 +48,7 @@ import { isAsClosed, noteClosed } from './data-mark';
 import { type Edges, openAdminSocket, openPublicListener, openReplicaListener } from './edges';
 import { type Host, resolveHost, toInstallPaths, toJoinHost, toJoinRequest } from './host';
 import { flagsOfInstalled, quotaHere } from './installed-etcd';
-import { requireComeback } from './may-restart';
+import { localPort } from './local-port';
 import { untilReachable } from './own-place';
 import { withPush } from './pushed-run';
 import { settleRecovery } from './recover-host';
@@ -62,6 +61,8 @@ import { serveReplica } from './serve-replica';
 const READY_PATIENCE_MS = 2 ** 31 - 1;
 
 const HASTY_MS = 20;
+/** For what is done before a stop that was asked for begins. */
+const FIRST_MS = 500;
 
 /** `renew`: the process is to go on as the program that lies on the disk now. */
 export type RunEnd = 'stopped' | 'restart' | 'renew';
@@ -75,7 +76,12 @@ export const runReplica = async (options: RunOptions): Promise<RunEnd> => {
   const runLog = createRunLog(options.logger, options.onStep);
   let end: RunEnd = 'stopped';
   const onStop = () => ending.abort(new AppError('STOPPING', { message: 'this replica is stopping' }));
-  options.stop.addEventListener('abort', onStop, { once: true });
+  const first: (() => Promise<void>)[] = [];
+  const onAsked = (): void => {
+    if (first.length > 0) void Promise.race([Promise.allSettled(first.map((step) => step())), systemClock.sleep(FIRST_MS, ending.signal)]).then(onStop, onStop);
+    else onStop();
+  };
+  options.stop.addEventListener('abort', onAsked, { once: true });
   if (options.stop.aborted) onStop();
   const restart: Here['restart'] = (why, afterMs) => {
     const begin = () => {
@@ -88,7 +94,7 @@ export const runReplica = async (options: RunOptions): Promise<RunEnd> => {
     else void systemClock.sleep(afterMs, ending.signal).then(begin, () => undefined);
   };
   try {
-    await startAndServe(options, { closer, runLog, signal: ending.signal, restart });
+    await startAndServe(options, { closer, runLog, signal: ending.signal, restart, beforeStop: (step) => void first.push(step) });
     return end;
   } catch (error) {
     if (ending.signal.aborted) return end;
@@ -103,7 +109,7 @@ export const runReplica = async (options: RunOptions): Promise<RunEnd> => {
     ending.abort(failure);
     throw failure;
   } finally {
-    options.stop.removeEventListener('abort', onStop);
+    options.stop.removeEventListener('abort', onAsked);
     // Also after a failure: what still asks other replicas in the background ends with this run.
     if (!ending.signal.aborted) onStop();
     runLog.setStage(runLog.stage() === 'failed' ? 'failed' : 'stopping');
@@ -111,7 +117,7 @@ export const runReplica = async (options: RunOptions): Promise<RunEnd> => {
   }
 };
 
-type Run = { readonly closer: Closer; readonly runLog: RunLog; readonly signal: AbortSignal; readonly restart: Here['restart'] };
+type Run = { readonly closer: Closer; readonly runLog: RunLog; readonly signal: AbortSignal } & Pick<Here, 'beforeStop' | 'restart'>;
 
 const startAndServe = async (given: RunOptions, run: Run): Promise<void> => {
   const { paths } = given;
@@ -276,25 +282,6 @@ const stopEtcd = async (keeper: EtcdKeeper, paths: RunOptions['paths']): Promise
   await keeper.stop('run-over');
   await noteClosed(paths, await child?.exited);
 };
-
-const localPort = (options: RunOptions, run: Run): LocalPort => ({
-  restart: () => run.restart('asked-to-restart'),
-  mayRestart: async () => {
-    await requireComeback(options.paths, systemClock.now());
-    await flagsOfInstalled(options);
-  },
-  state: () => {
-    const error = run.runLog.error();
-    return {
-      pid: process.pid,
-      stage: run.runLog.stage(),
-      memberName: options.config.etcd.name,
-      dataDir: options.paths.dataDir,
-      log: run.runLog.lines(),
-      error: error === null ? null : { code: error.code, message: error.message, hint: error.hint },
-    };
-  },
-});
 
 type Ready = {
   readonly prepared: PreparedMember;

@@ -17,6 +17,8 @@ export type HolderDeps = {
   readonly clock: Pick<Clock, 'monotonic'>;
   /** Whether this replica is to have it. */
   readonly isWilling: () => boolean;
+  /** Resolves when it is this replica's turn to take what is free. */
+  readonly untilTurn?: (signal: AbortSignal) => Promise<void>;
   readonly onTaken: () => void;
 };
 
@@ -25,8 +27,8 @@ const ASK_MS = 800;
 /** After this host could not hold it, so that another one does. */
 const STAND_BACK_MS = 10_000;
 
-export const createHolder = ({ name, store, hands, clock, isWilling, onTaken }: HolderDeps) => {
-  let own: { readonly held: Held; readonly claim: string } | null = null;
+export const createHolder = ({ name, store, hands, clock, isWilling, untilTurn, onTaken }: HolderDeps) => {
+  let own: { readonly held: Held; readonly claim: string; isTold: boolean } | null = null;
   /** Until when the address is here without another renewal; null: it is not. Unknown at first: an earlier run may have left it. */
   let hereUntilMs: number | null = 0;
   let isTried = false;
@@ -52,28 +54,38 @@ export const createHolder = ({ name, store, hands, clock, isWilling, onTaken }: 
     if (found?.name === name) await store.end(found, withTimeout(signal, ASK_MS));
     if (problem !== null && clock.monotonic() - problem.atMs < STAND_BACK_MS) return;
     const isFree = (found === null || found.name === name) && isWilling();
+    if (isFree) await untilTurn?.(signal);
     // Also while another one has it: that this host could not is to be known before it matters.
     if (isFree || problem !== null || !isTried) await hands.arm();
     [problem, isTried] = [null, true];
     if (!isFree) return;
-    const claim = randomHex(8);
+    const [claim, askedAtMs] = [randomHex(8), clock.monotonic()];
     const held = await store.take({ name, claim }, GONE_WITHIN_SECONDS, withTimeout(signal, ASK_MS));
-    own = held && { held, claim };
+    own = held && { held, claim, isTold: false };
+    // The lease is younger than the guard, and the write that took the key is as good as a read.
+    if (own !== null) await hold(own, askedAtMs);
   };
 
-  const renew = async ({ held, claim }: NonNullable<typeof own>, signal: AbortSignal): Promise<void> => {
+  const renew = async (mine: NonNullable<typeof own>, signal: AbortSignal): Promise<void> => {
+    const { held, claim } = mine;
     await hands.arm();
     const askedAtMs = clock.monotonic();
     const asking = withTimeout(signal, ASK_MS);
     // A leader that was frozen, and is deposed, may still renew a lease; it confirms no read.
     if (!(await held.keep(asking)) || (await store.get(asking))?.claim !== claim) return letGo();
+    await hold(mine, askedAtMs);
+  };
+
+  const hold = async (mine: NonNullable<typeof own>, askedAtMs: number): Promise<void> => {
     const isNew = hereUntilMs === null;
     // From here on it may be there.
     hereUntilMs ??= askedAtMs;
     if (!(await hands.hold(isNew))) return;
     hereUntilMs = askedAtMs + 1_000 * LIFETIME_SECONDS;
     active = name;
-    if (isNew) onTaken();
+    // Not again when it lapsed in an election.
+    if (!mine.isTold) onTaken();
+    mine.isTold = true;
   };
 
   return {
@@ -83,8 +95,7 @@ export const createHolder = ({ name, store, hands, clock, isWilling, onTaken }: 
         if (own !== null && !isWilling()) await letGo();
         // The kernel has done so by now; a script has not.
         if (own === null || (hereUntilMs !== null && clock.monotonic() >= hereUntilMs)) await drop();
-        if (own === null) await take(signal);
-        if (own !== null) await renew(own, signal);
+        await (own === null ? take(signal) : renew(own, signal));
       } catch (error) {
         if (!isAppError(error, 'UNSUPPORTED')) throw error;
         problem = { why: toAppError(error).message, atMs: clock.monotonic() };

@@ -15,12 +15,17 @@ import { handsFor } from './hands';
 import { createHolder } from './holder';
 
 type Told = { readonly addresses: string[]; readonly active: string | null; readonly problem: string | null };
-type ActiveHere = Pick<Here, 'clock' | 'closer' | 'config' | 'etcd' | 'events' | 'gate' | 'logger' | 'observer' | 'searchPath' | 'self' | 'signal'> & {
+type ActiveHere = Pick<
+  Here,
+  'beforeStop' | 'clock' | 'closer' | 'config' | 'etcd' | 'events' | 'gate' | 'logger' | 'observer' | 'searchPath' | 'self' | 'signal'
+> & {
   readonly setVirtual: (told: Told) => void;
 };
 
-/** `holding`: three renewals in a row may fail, which is an election. `waiting`: the watch says when it is free. */
-const TURN_MS = { holding: 700, free: 500, waiting: 2_000, retry: 150 };
+/** `holding`: the address outlasts most elections. `waiting`: the watch says when it is free. */
+const TURN_MS = { holding: 400, free: 500, waiting: 2_000, retry: 150 };
+/** Longer than another one needs to take it. */
+const OTHERS_FIRST_MS = 100;
 const CONFIRM_MS = 2_000;
 /** For answers that are under way: once the address has gone, their callers would wait for them in vain. */
 const LAST_ANSWERS_MS = 40;
@@ -32,7 +37,10 @@ export const openActiveRoom = (here: ActiveHere) => {
   const { name } = here.self();
   const hands = virtual && handsFor(virtual, { name, searchPath: here.searchPath });
   const onTaken = () => here.events.record({ type: 'replica.activated', subject: name, detail: addresses.join(', ') });
-  const holder = hands && createHolder({ name, store, hands, clock: here.clock, isWilling: () => isWilling(here), onTaken });
+  const untilTurn = async (signal: AbortSignal): Promise<void> => {
+    if (leavesItToOthers(here)) await systemClock.sleep(OTHERS_FIRST_MS, signal);
+  };
+  const holder = hands && createHolder({ name, store, hands, clock: here.clock, isWilling: () => isWilling(here), untilTurn, onTaken });
 
   /** As the cluster confirms it after the question came. */
   const isActive = async (signal: AbortSignal): Promise<boolean> => {
@@ -78,12 +86,17 @@ export const openActiveRoom = (here: ActiveHere) => {
         logger: here.logger.child({ room: 'active' }),
         run,
       });
-      here.closer.push('address of the cluster', async (deadline) => {
+      let leaving: Promise<void> | null = null;
+      const leave = (first: () => Promise<void>): Promise<void> => {
         stopping.abort();
-        await loop.done;
-        if (holder.claim() !== null) await systemClock.sleep(LAST_ANSWERS_MS, deadline);
-        await holder.letGo();
-      });
+        leaving ??= loop.done.then(first).then(holder.letGo);
+        return leaving;
+      };
+      // Else its clients would be refused until it has moved.
+      here.beforeStop(() => leave(async () => undefined));
+      here.closer.push('address of the cluster', (deadline) =>
+        leave(async () => (holder.claim() === null ? undefined : systemClock.sleep(LAST_ANSWERS_MS, deadline))),
+      );
     },
   };
 };
@@ -96,4 +109,10 @@ const isWilling = ({ gate, observer }: ActiveHere): boolean => {
     .members.filter(({ role, phase, leadership, isSelf }) => role === 'voter' && (isSelf || phase === 'ready') && leadership !== 'never');
   const rested = able.filter(({ maintenance }) => maintenance === null);
   return gate.isOpen() && (rested.length > 0 ? rested : able).some(({ isSelf }) => isSelf);
+};
+
+/** Who loses leader and address at once waits for the election, and then for a lease that the new leader has begun anew: so the leader takes it last. */
+const leavesItToOthers = ({ observer }: ActiveHere): boolean => {
+  const voters = observer.feed.get().members.filter(({ role }) => role === 'voter');
+  return voters.length > 2 && voters.some(({ isSelf, isLeader }) => isSelf && isLeader);
 };

@@ -1,0 +1,27 @@
+/** What commands on this host may ask of a run, from its first moment. */
+import type { LocalPort } from '../api/services';
+import type { Here } from '../here';
+import { systemClock } from '../kit/clock';
+import type { RunLog } from '../services/supervisor/run-log';
+import { flagsOfInstalled } from './installed-etcd';
+import { requireComeback } from './may-restart';
+import type { RunOptions } from './run-options';
+
+export const localPort = (options: RunOptions, run: Pick<Here, 'restart'> & { readonly runLog: RunLog }): LocalPort => ({
+  restart: () => run.restart('asked-to-restart'),
+  mayRestart: async () => {
+    await requireComeback(options.paths, systemClock.now());
+    await flagsOfInstalled(options);
+  },
+  state: () => {
+    const error = run.runLog.error();
+    return {
+      pid: process.pid,
+      stage: run.runLog.stage(),
+      memberName: options.config.etcd.name,
+      dataDir: options.paths.dataDir,
+      log: run.runLog.lines(),
+      error: error === null ? null : { code: error.code, message: error.message, hint: error.hint },
+    };
+  },
+});
