@@ -93,9 +93,9 @@ export const createReplicaClient = (given: TlsOptions): ReplicaClient => {
     stream: (file) => streamFrom(file, { ...tls, agent: bulk }),
     close: (how) => {
       for (const pool of [agent, bulk]) {
- if (how === 'gently') retire(pool);
- else pool.destroy();
-}
+        if (how === 'gently') retire(pool);
+        else pool.destroy();
+      }
     },
     tunnel: (url) => openTunnel(url, tls),
   };
