@@ -113,7 +113,7 @@ export type EtcdClient = {
   /**
    * Batches of changes below a prefix, gap-free and in order, from `fromRevision` on (default: now). Resumes by itself after
    * a lost connection; ends when the signal aborts. Throws AppError TIMEOUT with data.compactRevision when the history is
-   * compacted: the caller lists again.
+   * compacted: the caller lists again. On a learner one from now on waits until it is served; any other throws LEARNER_READ_ONLY.
    */
   readonly watch: (options: { readonly prefix: string; readonly fromRevision?: bigint; readonly signal: AbortSignal }) => AsyncIterable<WatchBatch>;
   /** `id`: of a lease that records name and these data do not have. */

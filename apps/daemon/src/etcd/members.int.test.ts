@@ -67,7 +67,7 @@ describe('the members of a cluster that grows', () => {
     await expect(learner.client.get('a')).rejects.toMatchObject(refused);
     await expect(learner.client.memberList({ linearizable: false })).rejects.toMatchObject(refused);
     await expect(learner.client.txn({ compares: [], then: [{ kind: 'delete', key: 'a' }] })).rejects.toMatchObject(refused);
-    await expect(learner.client.watch({ prefix: 'a', signal })[Symbol.asyncIterator]().next()).rejects.toMatchObject(refused);
+    await expect(learner.client.watch({ prefix: 'a', fromRevision: 1n, signal })[Symbol.asyncIterator]().next()).rejects.toMatchObject(refused);
   }, 30_000);
 
   it('promote the learner once it is in sync; asking again changes nothing', async () => {

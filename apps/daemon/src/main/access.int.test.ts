@@ -124,8 +124,8 @@ describe('a running replica lets through whom the reference says, and nobody els
         pair: await leaf('replica', 'n0', 7),
         passes: ({ rule }: ReplicaRow) => REPLICA_RULES[rule]?.anyGeneration ?? rule !== 'joiner',
       },
-      { name: 'learner', pair: await leaf('replica', 'n8'), passes: ({ rule }: ReplicaRow) => rule !== 'voter' },
-      { name: 'voter', pair: await leaf('replica', 'n0'), passes: () => true },
+      { name: 'learner', pair: await leaf('replica', 'n8'), passes: ({ rule }: ReplicaRow) => rule !== 'voter' && rule !== 'standby' },
+      { name: 'voter', pair: await leaf('replica', 'n0'), passes: ({ rule }: ReplicaRow) => rule !== 'standby' },
       { name: 'peer', pair: await leaf('peer', 'n0'), passes: ({ rule }: ReplicaRow) => REPLICA_RULES[rule] === null && rule !== 'joiner' },
     ];
     const idle = await idleReplicaServer();
