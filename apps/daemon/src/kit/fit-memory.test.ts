@@ -24,7 +24,10 @@ describe('fitMemory', () => {
 });
 
 describe('createFit', () => {
-  const answers = (...seconds: readonly number[]) => seconds.map(createFit());
+  const answers = (...seconds: readonly number[]) => {
+    const judge = createFit();
+    return seconds.map((one) => judge(one));
+  };
   const seconds = (count: number, utilization: number): readonly number[] => Array.from({ length: count }, () => utilization);
 
   it('is quick after three busy seconds in a row, once', () => {
@@ -35,6 +38,11 @@ describe('createFit', () => {
   it('is steady after six seconds in a row that were not idle, once', () => {
     expect(answers(...seconds(8, 0.2))).toEqual([null, null, null, null, null, 'steady', null, null]);
     expect(answers(...seconds(5, 0.2), 0.01, ...seconds(5, 0.2))).not.toContain('steady');
+  });
+
+  it('is steady too where it mostly waits for a processor', () => {
+    const judge = createFit();
+    expect(seconds(6, 0.05).map((used) => judge(used, 0.8))).toContain('steady');
   });
 
   it('is small after ten idle seconds in a row, and again after ten more', () => {

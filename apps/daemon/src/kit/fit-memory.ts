@@ -24,13 +24,14 @@ const WORTH_BYTES = 5 * 1024 * 1024;
 /** `steady`: as small, but what is hot is optimized. */
 export type Fit = 'small' | 'steady' | 'quick';
 
-/** Gets the utilization of each second; says when to change, and to what: `small` also again and again while nothing happens. */
-export const createFit = (): ((utilization: number) => Fit | null) => {
+/** Gets the utilization of each second, and the same with all waiting for a processor; says when to change, and to what: `small` also again and again while nothing happens. */
+export const createFit = (): ((utilization: number, withWaiting?: number) => Fit | null) => {
   let [busy, working, idle] = [0, 0, 0];
-  return (utilization) => {
+  return (utilization, withWaiting = utilization) => {
     busy = utilization > BUSY_UTILIZATION ? busy + 1 : 0;
     idle = utilization < IDLE_UTILIZATION ? idle + 1 : 0;
-    working = idle === 0 ? working + 1 : 0;
+    // Who gets little of a crowded host needs quick code most.
+    working = withWaiting >= IDLE_UTILIZATION ? working + 1 : 0;
     if (busy === BUSY_LOOKS) return 'quick';
     if (working === STEADY_LOOKS) return 'steady';
     if (idle < IDLE_LOOKS) return null;
@@ -51,14 +52,15 @@ export const fitMemory = (options: { readonly signal: AbortSignal; readonly logg
     signal: options.signal,
     logger: options.logger,
     run: async () => {
-      const now = judge(look());
+      const now = judge(...look());
       if (now === 'steady' || now === 'quick') setFlags('--turbofan');
       if (now === 'quick') {
         setFlags('--no-optimize-for-size', `--heap-growing-percent=${GROWING_PERCENT}`, `--interrupt-budget=${DEFAULT_BUDGET}`);
         await growYoung(options.signal);
       }
       if (now !== 'small') return;
-      setFlags(...SMALL_MEMORY_FLAGS, '--heap-growing-percent=0');
+      // The compiler stays: it is in memory by now.
+      setFlags(...SMALL_MEMORY_FLAGS.filter((flag) => flag !== '--no-turbofan'), '--heap-growing-percent=0');
       if (process.memoryUsage().heapUsed - usedAfterBytes < WORTH_BYTES) return;
       await collect();
       usedAfterBytes = process.memoryUsage().heapUsed;
@@ -67,14 +69,14 @@ export const fitMemory = (options: { readonly signal: AbortSignal; readonly logg
 };
 
 /** Since the call before, or since it was made. */
-const createUtilization = (): (() => number) => {
+const createUtilization = (): (() => [number, number]) => {
   let [loop, processor, atMs] = [performance.eventLoopUtilization(), process.cpuUsage(), performance.now()];
   return () => {
     const { utilization } = performance.eventLoopUtilization(loop);
     const { user, system } = process.cpuUsage(processor);
     const used = (user + system) / 1_000 / Math.max(1, performance.now() - atMs);
     [loop, processor, atMs] = [performance.eventLoopUtilization(), process.cpuUsage(), performance.now()];
-    return used < IDLE_UTILIZATION ? used : utilization;
+    return [used < IDLE_UTILIZATION ? used : utilization, utilization];
   };
 };
 
