@@ -45,9 +45,10 @@ describe('createFit', () => {
     expect(seconds(6, 0.05).map((used) => judge(used, 0.8))).toContain('steady');
   });
 
-  it('is small after ten idle seconds in a row, and again after ten more', () => {
+  it('is small after ten seconds that were idle on average, and again after ten more', () => {
     expect(answers(...seconds(9, 0.01))).not.toContain('small');
     expect(answers(...seconds(20, 0.01)).flatMap((answer, at) => (answer === null ? [] : [at, answer]))).toEqual([9, 'small', 19, 'small']);
-    expect(answers(...seconds(9, 0.01), 0.2, ...seconds(9, 0.01))).not.toContain('small');
+    expect(answers(...seconds(9, 0.05), 0.6, ...seconds(9, 0.05))).not.toContain('small');
+    expect(answers(...seconds(5, 0.05), 0.2, ...seconds(4, 0.05))).toContain('small');
   });
 });

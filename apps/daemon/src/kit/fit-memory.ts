@@ -26,16 +26,18 @@ export type Fit = 'small' | 'steady' | 'quick';
 
 /** Gets the utilization of each second, and the same with all waiting for a processor; says when to change, and to what: `small` also again and again while nothing happens. */
 export const createFit = (): ((utilization: number, withWaiting?: number) => Fit | null) => {
-  let [busy, working, idle] = [0, 0, 0];
+  let [busy, working] = [0, 0];
+  let last: readonly number[] = [];
   return (utilization, withWaiting = utilization) => {
     busy = utilization > BUSY_UTILIZATION ? busy + 1 : 0;
-    idle = utilization < IDLE_UTILIZATION ? idle + 1 : 0;
+    last = [...last, utilization].slice(-IDLE_LOOKS);
     // Who gets little of a crowded host needs quick code most.
     working = withWaiting >= IDLE_UTILIZATION ? working + 1 : 0;
     if (busy === BUSY_LOOKS) return 'quick';
     if (working === STEADY_LOOKS) return 'steady';
-    if (idle < IDLE_LOOKS) return null;
-    idle = 0;
+    // On average: on a slow host one second of ten is always above it.
+    if (last.length < IDLE_LOOKS || last.reduce((sum, one) => sum + one) >= IDLE_LOOKS * IDLE_UTILIZATION) return null;
+    last = [];
     return 'small';
   };
 };
