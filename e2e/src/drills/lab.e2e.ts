@@ -71,9 +71,9 @@ describe('the lab', () => {
 
   it('understands every example of the reference of the API', { timeout: 180_000 }, async () => {
     const answers = await sendApiExamples(present());
-    // Their ids and secrets are nobody's, so many are refused; none for its form, but the one whose archive is cut short.
+    // Their ids and secrets are nobody's, so many are refused; none for its form, but the one that takes a browser, and the one whose archive is cut short.
     const malformed = answers.filter(({ status }) => [0, 400, 405, 415, 500].includes(status));
-    expect(malformed).toMatchObject([{ body: expect.stringContaining('no program of Quorate') }]);
+    expect(malformed).toMatchObject(['in a browser only', 'no program of Quorate'].map((words) => ({ body: expect.stringContaining(words) })));
     expect(answers.filter(({ status }) => status < 300).length).toBeGreaterThan(50);
   });
 });
