@@ -52,7 +52,7 @@ describe.runIf(executablePath !== null)('the members page', () => {
     await expectPage(page).toHaveURL(/\?id=[0-9a-f]+$/);
     await page.reload();
     await expectPage(dashboard.dialog.getByRole('region', { name: 'Links' })).toContainText('quorate-0');
-    await expectPage(dashboard.dialog.getByRole('region', { name: 'Actions' })).toContainText('etcd cannot take the vote of a voter');
+    await expectPage(dashboard.dialog.getByRole('region', { name: 'Actions' })).toContainText('Standbys need etcd 3.6 or newer');
     await expectPage(dashboard.dialog.getByRole('list', { name: 'Events of quorate-2' })).toContainText('quorate-2 started');
     await page.keyboard.press('Escape');
     await expectPage(page).toHaveURL(/\/members$/);
