@@ -1,7 +1,7 @@
 // Where a file lives: its package, its room, and how high that room stands on the package's staircase.
 
 /** Rooms of the daemon, lowest step first. Rooms on one step do not import each other. */
-const daemonSteps = [['kit'], ['etcd', 'pki', 'host', 'config'], ['store'], ['here'], ['services'], ['api'], ['main'], ['cli']];
+const daemonSteps = [['kit'], ['etcd', 'qemu', 'pki', 'host', 'config'], ['store'], ['here'], ['services', 'agent'], ['api'], ['main'], ['cli']];
 
 /** Rooms of the dashboard, lowest step first. */
 const webSteps = [['lib'], ['ui'], ['components'], ['features'], ['app']];

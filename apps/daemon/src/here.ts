@@ -2,15 +2,18 @@
  * What a room of `services` may know of the replica that it runs in. Each room picks what it needs (`Pick<Here, 'etcd' | 'clock'>`), so that its first lines
  * say what it leans on; `main` makes the whole, once for each run. Types only.
  */
+import type { Duplex } from 'node:stream';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { ListEventsOutput } from '@quorate/core/api/events';
 import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
 import type { Duties } from '@quorate/core/cluster/duties';
+import type { NodeAsk, NodeCall, NodeStream, Progress } from '@quorate/core/compute/link';
 import type { Config } from '@quorate/core/config/schema';
 import type { RunEnding } from '@quorate/core/endings/endings';
 import type { QuorateEvent, RecordEvent } from '@quorate/core/events/event';
 import type { KnownMember } from '@quorate/core/join/known-member';
 import type { ReplicaStatus } from '@quorate/core/join/wire';
+import type { z } from 'zod';
 import type { ReplicaPaths } from './config/paths';
 import type { EtcdClient, EtcdStatus, Op } from './etcd/api';
 import type { SnapshotOpener } from './etcd/open-snapshot';
@@ -91,3 +94,38 @@ export type EnqueueOne = (
   job: EnqueueJob,
   asking: { readonly by: string; readonly identity: string; readonly idempotencyKey: string | null; readonly signal: AbortSignal },
 ) => Promise<{ readonly job: Job; readonly isNew: boolean }>;
+
+/** How a replica reaches the agents that have dialled it. Calls and streams throw NODE_UNREACHABLE, and what the agent threw, with its code. */
+export type NodeLinks = {
+  readonly call: <I extends z.ZodType, O extends z.ZodType>(
+    to: { readonly node: string; readonly call: NodeCall<I, O> },
+    input: z.input<I>,
+    how: Calling,
+  ) => Promise<z.output<O>>;
+  /** Resolves when the agent has taken it. Ends with the signal. */
+  readonly open: <I extends z.ZodType>(
+    to: { readonly node: string; readonly stream: NodeStream<I> },
+    input: z.input<I>,
+    signal: AbortSignal,
+  ) => Promise<Duplex>;
+  /** What this replica answers when an agent asks; `node` is what its certificate says. */
+  readonly answer: <I extends z.ZodType, O extends z.ZodType>(
+    ask: NodeAsk<I, O>,
+    answer: (input: z.output<I>, by: { readonly node: string; readonly signal: AbortSignal }) => Promise<z.input<O>>,
+  ) => void;
+  /** Nodes whose agent is linked with this replica now. */
+  readonly linked: () => readonly string[];
+  /** Told each time that an agent has dialled this replica. */
+  readonly onLinked: (listener: (node: string) => void) => void;
+};
+
+type Calling = {
+  /** Ends the work on the node as well. */
+  readonly signal: AbortSignal;
+  readonly onProgress?: (progress: Progress) => void;
+  /**
+   * Names long work, as `<job id>/<step>`: when the link breaks it goes on for a minute without a caller, and a call of the same name, from any replica,
+   * waits for it instead of beginning again.
+   */
+  readonly operation?: string;
+};

@@ -35,6 +35,7 @@ import { sessionCodec } from './sessions-store';
 import { SetupRowSchema } from './setup-store';
 import { accountPauseCodec } from './throttle-store';
 import { adminsCodec, credentialsCodec, idCodec, userCodec } from './users-store';
+import { vmCodec } from './vms-store';
 import { pathOf } from './walk-records';
 
 type Form = (kv: KeyValue) => unknown;
@@ -70,6 +71,7 @@ const FORMS: Readonly<Record<ReadableKind, Form> & Partial<Record<StoredKind, Fo
   'alerts/channels': channelCodec.decode,
   events: formOf(EventSchema),
   audit: formOf(AuditEntrySchema),
+  'compute/vms': vmCodec.decode,
   'files/names': fileCodec.decode,
   'kv/keys': kvCodec.decode,
   schedules: formOf(ScheduleRowSchema),

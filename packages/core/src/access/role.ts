@@ -16,7 +16,20 @@ export type Role = z.infer<typeof RoleSchema>;
 export type AccessRule = 'open' | 'self' | 'admission' | Role;
 
 /** The nouns an API token can be narrowed to: those that the API is divided into. */
-export const SCOPES = ['cluster', 'join-tokens', 'events', 'access', 'audit', 'certificates', 'settings', 'jobs', 'backups', 'kv', 'files'] as const;
+export const SCOPES = [
+  'cluster',
+  'join-tokens',
+  'events',
+  'access',
+  'audit',
+  'certificates',
+  'settings',
+  'jobs',
+  'backups',
+  'kv',
+  'files',
+  'machines',
+] as const;
 export const ScopeSchema = /*#__PURE__*/ z.enum(SCOPES);
 export type Scope = z.infer<typeof ScopeSchema>;
 

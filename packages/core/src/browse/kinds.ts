@@ -101,6 +101,9 @@ const KINDS = {
   // The same bytes may have been put again since.
   'files/deleted': { is: 'own', restored: 'ends' },
 
+  'compute/vms': { refusal: 'says what lies on a node now: a machine that is there gets its record again by itself' },
+  'compute/turn': { is: 'own' },
+
   schedules: { refusal: null },
   'jobs/queues': { refusal: null },
   'jobs/live': { refusal: A_JOB },

@@ -184,6 +184,14 @@ export const ConfigSchema = z.strictObject({
       max_bytes: z.number().int().min(0).default(17_179_869_184).describe('How large one file may be. The same on all replicas.'),
     })
     .prefault({}),
+  vms: z
+    .strictObject({
+      quota_count: z.number().int().min(0).default(1_000).describe('How many virtual machines there may be; 0: any number. The same on all replicas.'),
+      quota_cpus: z.number().int().min(0).default(0).describe('How many processors they may have together; 0: any number.'),
+      quota_memory_bytes: z.number().int().min(0).default(0).describe('How much memory they may have together; 0: any amount.'),
+      quota_disk_bytes: z.number().int().min(0).default(0).describe('How large their disks may grow together; 0: any size.'),
+    })
+    .prefault({}),
   log: z.strictObject({ level: z.enum(['debug', 'info', 'warn', 'error']).default('info').describe('Least severe level that is logged.') }).prefault({}),
   workers: z
     .strictObject({

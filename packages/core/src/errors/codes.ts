@@ -10,6 +10,7 @@
  */
 
 import { clusterRows } from './cluster-codes';
+import { computeRows } from './compute-codes';
 import type { ErrorRow } from './error-row';
 
 export const errorTable = {
@@ -34,7 +35,7 @@ export const errorTable = {
     http: 422,
     trpc: 'BAD_REQUEST',
     exit: 64,
-    remedy: 'Delete what is not needed, or raise kv.quota_bytes or files.quota_bytes on every replica.',
+    remedy: 'Delete what is not needed, or raise the quota (kv, files or vms) in the configuration of every replica.',
   },
   FILE_DAMAGED: {
     http: 422,
@@ -199,6 +200,8 @@ export const errorTable = {
     exit: 75,
     remedy: 'The cluster takes in as much as it can. Wait as long as the header Retry-After says, and repeat.',
   },
+
+  ...computeRows,
 
   // --- edges
   DAEMON_UNREACHABLE: { http: 503, trpc: 'SERVICE_UNAVAILABLE', exit: 69, remedy: 'Is quorated running? Name another replica with --endpoint.' },

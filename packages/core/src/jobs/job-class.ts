@@ -6,7 +6,7 @@
 export type JobClass = { readonly queue: string; readonly kind: string | null; readonly replica: string | null };
 
 /** First words of kinds that Quorate keeps for itself: an unknown kind among them is a mistake, never work for somebody outside. */
-export const BUILT_IN_FAMILIES: readonly string[] = ['http', 'command', 'backup', 'maintenance', 'storage-pool'];
+export const BUILT_IN_FAMILIES: readonly string[] = ['http', 'command', 'backup', 'maintenance', 'storage-pool', 'vm', 'image'];
 
 /** True for kinds that only Quorate itself may run. */
 export const isBuiltInKind = (kind: string): boolean => BUILT_IN_FAMILIES.includes(kind.split('.')[0] ?? '');

@@ -30,6 +30,8 @@ export const features = {
   'continuous-copy': '0.2.5',
   /** A restore raises revisions beyond those that were reached: an older replica would make other data of the same snapshot. */
   'rising-revisions': '0.2.5',
+  /** Nodes and machines: an older replica would fail their jobs, and cannot read an API token with their scope. */
+  machines: '0.3.0',
 } as const satisfies Record<string, string>;
 export type Feature = keyof typeof features;
 

@@ -83,6 +83,12 @@ export const restTags = {
   backups: 'backups',
   kv: 'kv',
   files: 'files',
+  nodes: 'machines',
+  'storage pools': 'machines',
+  images: 'machines',
+  networks: 'machines',
+  vms: 'machines',
+  'machine backups': 'machines',
   diagnostics: 'cluster',
 } as const satisfies Record<string, Scope | null>;
 type RestTag = keyof typeof restTags;

@@ -8,13 +8,13 @@ import { freeze, thaw } from '../../etcd/testing/freeze';
 import { startTestEtcd, type TestEtcd } from '../../etcd/testing/start-test-etcd';
 import { untilAborted } from '../../kit/abort';
 import { systemClock } from '../../kit/clock';
+import { anyKind, type JobRun } from '../../kit/job-kind';
 import { silentLogger } from '../../kit/logger';
 import { openPass } from '../../kit/testing/open-pass';
 import { changeQueue, findQueue } from '../../store/jobs-queues-store';
 import { findJob, readQueues } from '../../store/jobs-read-store';
 import { keys } from '../../store/keys';
 import { createJobsEngine, type JobsEngine } from './engine';
-import { anyKind, type JobRun } from './kind';
 
 const NEVER = new AbortController().signal;
 let server: TestEtcd;

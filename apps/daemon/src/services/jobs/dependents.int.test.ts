@@ -4,6 +4,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { startTestEtcd, type TestEtcd } from '../../etcd/testing/start-test-etcd';
 import { type Clock, systemClock } from '../../kit/clock';
+import { anyKind, type JobRun } from '../../kit/job-kind';
 import { silentLogger } from '../../kit/logger';
 import { openPass } from '../../kit/testing/open-pass';
 import { createQuickClock } from '../../kit/testing/quick-clock';
@@ -14,7 +15,6 @@ import { join, putOver } from '../../store/jobs-records';
 import { keys } from '../../store/keys';
 import { createJobsEngine } from './engine';
 import { createJobsService, type JobsService } from './jobs-service';
-import { anyKind, type JobRun } from './kind';
 
 const NEVER = new AbortController().signal;
 const poll = { timeout: 15_000, interval: 20 };

@@ -6,12 +6,12 @@ import { z } from 'zod';
 import type { EtcdClient } from '../../etcd/api';
 import { startTestEtcd, type TestEtcd } from '../../etcd/testing/start-test-etcd';
 import { systemClock } from '../../kit/clock';
+import { anyKind, type JobRun } from '../../kit/job-kind';
 import { silentLogger } from '../../kit/logger';
 import { openPass } from '../../kit/testing/open-pass';
 import { findJob, readQueues } from '../../store/jobs-read-store';
 import { keys } from '../../store/keys';
 import { createJobsEngine, type JobsEngine } from './engine';
-import { anyKind, type JobRun } from './kind';
 
 const NEVER = new AbortController().signal;
 let server: TestEtcd;

@@ -3,6 +3,7 @@
 import { createBackoff } from '../../kit/backoff';
 import type { Clock } from '../../kit/clock';
 import { randomHex } from '../../kit/ids';
+import type { AnyJobKind } from '../../kit/job-kind';
 import type { Logger } from '../../kit/logger';
 import { createBuckets } from '../../store/jobs-buckets';
 import { createLane } from '../../store/jobs-lane';
@@ -11,7 +12,6 @@ import type { JobsEtcd } from '../../store/jobs-worker-store';
 import { createDependents, type Dependents } from './dependents';
 import { createEnqueuer, type Enqueuer } from './enqueue';
 import { type JobNotes, NO_NOTES } from './job-notes';
-import type { AnyJobKind } from './kind';
 import { openVault, type PayloadVault } from './payload-vault';
 import { createTurns } from './turns';
 import { createWantsFeed, type WantsFeed } from './wants-feed';

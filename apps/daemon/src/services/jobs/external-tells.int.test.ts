@@ -6,6 +6,7 @@ import { z } from 'zod';
 import type { EtcdClient } from '../../etcd/api';
 import { startTestEtcd, type TestEtcd } from '../../etcd/testing/start-test-etcd';
 import { type Clock, systemClock } from '../../kit/clock';
+import { anyKind } from '../../kit/job-kind';
 import { silentLogger } from '../../kit/logger';
 import { openPass } from '../../kit/testing/open-pass';
 import { createQuickClock } from '../../kit/testing/quick-clock';
@@ -14,7 +15,6 @@ import { keys } from '../../store/keys';
 import { createJobsEngine } from './engine';
 import { createExternalWorkers } from './external-workers';
 import { createJobsService } from './jobs-service';
-import { anyKind } from './kind';
 import { createQueueSettings } from './queue-settings';
 
 const NEVER = new AbortController().signal;

@@ -4,12 +4,12 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { startTestEtcd, type TestEtcd } from '../../etcd/testing/start-test-etcd';
 import { systemClock } from '../../kit/clock';
+import { anyKind, type JobRun } from '../../kit/job-kind';
 import { silentLogger } from '../../kit/logger';
 import { openPass } from '../../kit/testing/open-pass';
 import { keys } from '../../store/keys';
 import { createJobsEngine } from './engine';
 import { createJobsService } from './jobs-service';
-import { anyKind, type JobRun } from './kind';
 
 const NEVER = new AbortController().signal;
 const poll = { timeout: 10_000, interval: 20 };

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
+import { anyKind } from '../../kit/job-kind';
 import { encodeJson } from '../../store/jobs-records';
-import { anyKind } from './kind';
 import { createKindRoom, fitsWithin, peekKind, roomOfKinds } from './kind-room';
 import { pickJobs } from './pick-jobs';
 import { createReadyWindow } from './ready-window';

@@ -1,5 +1,5 @@
 /** How many jobs of a kind one worker runs at once: kinds that have no room are looked past, they hold up no other. */
-import type { AnyJobKind } from './kind';
+import type { AnyJobKind } from '../../kit/job-kind';
 import type { ReadyJob } from './ready-window';
 
 export type KindRoom = (running: (kind: string) => number, underWay: Iterable<string>) => ((job: ReadyJob) => boolean) | null;

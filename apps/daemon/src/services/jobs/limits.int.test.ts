@@ -5,6 +5,7 @@ import { z } from 'zod';
 import type { EtcdClient } from '../../etcd/api';
 import { startTestEtcd, type TestEtcd } from '../../etcd/testing/start-test-etcd';
 import { systemClock } from '../../kit/clock';
+import { anyKind, type JobRun } from '../../kit/job-kind';
 import { silentLogger } from '../../kit/logger';
 import { openPass } from '../../kit/testing/open-pass';
 import { changeQueue, ensureQueue, findQueue, type QueueRules } from '../../store/jobs-queues-store';
@@ -12,7 +13,6 @@ import { readQueues } from '../../store/jobs-read-store';
 import { keys } from '../../store/keys';
 import { createJobsEngine } from './engine';
 import { createJobsService } from './jobs-service';
-import { anyKind, type JobRun } from './kind';
 import { createQueueSettings } from './queue-settings';
 
 const NEVER = new AbortController().signal;

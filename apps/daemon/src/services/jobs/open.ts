@@ -7,13 +7,13 @@ import { hasRoomForJobs } from '@quorate/core/health/database-room';
 import { without } from '@quorate/core/versions/features';
 import type { EtcdStatus } from '../../etcd/api';
 import type { EnqueueOne, Here } from '../../here';
+import type { AnyJobKind } from '../../kit/job-kind';
 import { createJobsEngine } from './engine';
 import { createExternalWorkers } from './external-workers';
 import { createRequireCommand, createRequireReplica, jobsForPeople, type Waiting } from './for-people';
 import { createJobMaker } from './job-maker';
 import type { JobNotes } from './job-notes';
 import { createJobsService, type JobsService } from './jobs-service';
-import type { AnyJobKind } from './kind';
 import { backupFetchKind } from './kinds/backup-fetch';
 import { backupSnapshotKind } from './kinds/backup-snapshot';
 import { backupVerifyKind } from './kinds/backup-verify';
@@ -43,7 +43,8 @@ type JobsHere = Pick<
 /** What the kinds of jobs do that are about snapshots. */
 type Backups = Parameters<typeof backupSnapshotKind>[0] & Parameters<typeof backupVerifyKind>[0] & Parameters<typeof backupFetchKind>[0];
 
-export const openJobsRoom = (here: JobsHere, backups: Backups) => {
+/** `others`: the kinds that other rooms bring. */
+export const openJobsRoom = (here: JobsHere, backups: Backups, others: readonly AnyJobKind[] = []) => {
   const { clock, config, etcd, observer, signal } = here;
   const { workers } = config;
   const replica = here.self().name;
@@ -53,7 +54,7 @@ export const openJobsRoom = (here: JobsHere, backups: Backups) => {
       replica,
       concurrency: workers.concurrency,
       ttlSeconds: Math.max(LEASE_MIN_SECONDS, Math.ceil(workers.lease / 1_000)),
-      kinds: kindsOf(here, backups),
+      kinds: [...kindsOf(here, backups), ...others],
       commands: itemsIn(workers.commands),
     },
   );
@@ -87,7 +88,7 @@ export const openJobsRoom = (here: JobsHere, backups: Backups) => {
   const jobs = createJobsService({ etcd, clock, engine, replica, requireRoom });
   const external = createExternalWorkers({ etcd, clock, random: Math.random, engine, replica, signal });
   const requireReplica = createRequireReplica(here);
-  const forPeople = jobsForPeople(jobs, here, { requireReplica, requireCommand: createRequireCommand(external, here) });
+  const forPeople = jobsForPeople(jobs, here, { kinds: engine.kinds, requireReplica, requireCommand: createRequireCommand(external, here) });
   return {
     /** As people ask the queue. */
     jobs: forPeople,

@@ -5,12 +5,12 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { startTestEtcd, type TestEtcd } from '../../etcd/testing/start-test-etcd';
 import { systemClock } from '../../kit/clock';
+import { anyKind } from '../../kit/job-kind';
 import { silentLogger } from '../../kit/logger';
 import { openPass } from '../../kit/testing/open-pass';
 import { findJob } from '../../store/jobs-read-store';
 import { createJobsEngine } from './engine';
 import { createExternalRegistry } from './external-registry';
-import { anyKind } from './kind';
 
 const NEVER = new AbortController().signal;
 const QUOTA_BYTES = 4 * 1024 * 1024;

@@ -2,7 +2,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { JobRecord } from '@quorate/core/jobs/job-record';
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { anyKind, type JobRun } from './kind';
+import { anyKind, type JobRun } from '../../kit/job-kind';
 import type { OpenReport } from './report';
 import { GRACE_MS, type RunningJob, runAttempt, STOP } from './run-attempt';
 import { createStopper } from './stopper';

@@ -5,12 +5,12 @@ import { z } from 'zod';
 import type { EtcdClient } from '../../etcd/api';
 import { startTestEtcd, type TestEtcd } from '../../etcd/testing/start-test-etcd';
 import { systemClock } from '../../kit/clock';
+import { anyKind, type JobRun } from '../../kit/job-kind';
 import { silentLogger } from '../../kit/logger';
 import { openPass } from '../../kit/testing/open-pass';
 import { keys } from '../../store/keys';
 import { createJobsEngine } from './engine';
 import { createJobsService } from './jobs-service';
-import { anyKind, type JobRun } from './kind';
 
 const NEVER = new AbortController().signal;
 const poll = { timeout: 15_000, interval: 20 };

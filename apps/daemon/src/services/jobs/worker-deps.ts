@@ -1,12 +1,12 @@
 /** What a worker is made of. */
 import type { Clock } from '../../kit/clock';
+import type { AnyJobKind } from '../../kit/job-kind';
 import type { Logger } from '../../kit/logger';
 import type { Buckets } from '../../store/jobs-buckets';
 import type { JobsEtcd } from '../../store/jobs-worker-store';
 import type { ClaimAtOnce } from './claim-at-once';
 import type { Dependents } from './dependents';
 import type { JobNotes } from './job-notes';
-import type { AnyJobKind } from './kind';
 import type { PayloadVault } from './payload-vault';
 import type { WantsFeed } from './wants-feed';
 

@@ -10,6 +10,7 @@ export const scopeWords = {
   backups: 'Backups',
   kv: 'Keys and values',
   files: 'Files',
+  machines: 'Machines, hosts, pools, images, networks',
   certificates: 'Certificates',
   settings: 'Settings',
   access: 'Users, API tokens, sessions',

@@ -1,7 +1,7 @@
 /** `backup.fetch`: brings a snapshot back from an object store into the directory of the replica it runs on. */
 import { SnapshotNameSchema } from '@quorate/core/api/backups';
 import { z } from 'zod';
-import { type AnyJobKind, anyKind } from '../kind';
+import { type AnyJobKind, anyKind } from '../../../kit/job-kind';
 
 type FetchKindDeps = {
   readonly fetch: (

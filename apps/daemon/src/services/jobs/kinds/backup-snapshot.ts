@@ -2,7 +2,7 @@
 import type { Manifest } from '@quorate/core/backup/manifest';
 import { enqueuedAtOf } from '@quorate/core/jobs/job-id';
 import { z } from 'zod';
-import { type AnyJobKind, anyKind } from '../kind';
+import { type AnyJobKind, anyKind } from '../../../kit/job-kind';
 
 export const BackupSnapshotSchema = z.strictObject({ origin: z.enum(['on-demand', 'scheduled', 'safety']).default('on-demand') });
 

@@ -2,7 +2,7 @@
 import { SnapshotNameSchema } from '@quorate/core/api/backups';
 import { isVerified, type Verification } from '@quorate/core/backup/verification';
 import { z } from 'zod';
-import { type AnyJobKind, anyKind } from '../kind';
+import { type AnyJobKind, anyKind } from '../../../kit/job-kind';
 
 const TIMEOUT_MS = 60 * 60_000;
 

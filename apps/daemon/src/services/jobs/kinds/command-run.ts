@@ -2,8 +2,8 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import { exec } from '../../../kit/exec';
+import { type AnyJobKind, anyKind } from '../../../kit/job-kind';
 import { createOutputLines } from '../../../kit/output-lines';
-import { type AnyJobKind, anyKind } from '../kind';
 
 const KEPT_BYTES = 16 * 1024;
 const TIMEOUT_MS = 10 * 60_000;

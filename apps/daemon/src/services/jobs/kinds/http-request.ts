@@ -1,9 +1,9 @@
 /** `http.request`: one HTTP request, such as a webhook. Signed when the replica has a secret for it. */
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
+import { type AnyJobKind, anyKind } from '../../../kit/job-kind';
 import { type OutgoingAnswer, type OutgoingRequest, sendOutgoing, signatureHeader } from '../../../kit/outgoing-request';
 import type { OutwardGate } from '../../../kit/outward-gate';
-import { type AnyJobKind, anyKind } from '../kind';
 
 const KEPT_BYTES = 8 * 1024;
 const TIMEOUT_MS = 30_000;

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import type { EtcdClient } from '../../../etcd/api';
-import { type AnyJobKind, anyKind } from '../kind';
+import { type AnyJobKind, anyKind } from '../../../kit/job-kind';
 
 /** Whoever follows records and is not further behind than this goes on without reading everything anew. */
 const KEEP = { min: 1_000, default: 10_000, max: 100_000_000 } as const;

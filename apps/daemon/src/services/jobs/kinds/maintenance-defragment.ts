@@ -7,9 +7,9 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import type { EtcdClient } from '../../../etcd/api';
 import type { Clock } from '../../../kit/clock';
+import { type AnyJobKind, anyKind, type JobRun } from '../../../kit/job-kind';
 import type { Held } from '../../../store/held-key';
 import type { MaintenanceStore } from '../../../store/maintenance-store';
-import { type AnyJobKind, anyKind, type JobRun } from '../kind';
 
 /** Votes of the cluster as this replica sees them. */
 export type Votes = { readonly voters: number; readonly toleranceNow: number };

@@ -3,8 +3,8 @@ import type { EtcdClient } from '../../../etcd/api';
 import { bytes } from '../../../etcd/testing/bytes';
 import { startTestCluster, type TestCluster } from '../../../etcd/testing/test-cluster';
 import { systemClock } from '../../../kit/clock';
+import type { JobRun } from '../../../kit/job-kind';
 import { createMaintenanceStore } from '../../../store/maintenance-store';
-import type { JobRun } from '../kind';
 import { compactKind } from './maintenance-compact';
 import { defragmentKind, type Votes } from './maintenance-defragment';
 

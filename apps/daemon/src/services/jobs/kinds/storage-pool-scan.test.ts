@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { systemClock } from '../../../kit/clock';
-import type { JobRun } from '../kind';
+import type { JobRun } from '../../../kit/job-kind';
 import { inventoryPath, storagePoolScanKind } from './storage-pool-scan';
 import { orderOf } from './storage-pool-scan-walk';
 

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import type { Clock } from '../../../kit/clock';
-import { type AnyJobKind, anyKind, type JobResult, type JobRun } from '../kind';
+import { type AnyJobKind, anyKind, type JobResult, type JobRun } from '../../../kit/job-kind';
 import { type CompareDeps, compareRest, compareSeen, emptyTally, type Told } from './storage-pool-scan-compare';
 import { type InventoryReader, readInventory, writeInventory } from './storage-pool-scan-inventory';
 import { reasonOf, walkTree } from './storage-pool-scan-walk';

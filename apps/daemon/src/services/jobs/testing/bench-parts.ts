@@ -12,13 +12,13 @@ import { createEtcdClient } from '../../../etcd/client';
 import { createTestMember, testCerts } from '../../../etcd/testing/test-member';
 import { systemClock } from '../../../kit/clock';
 import { fitMemory } from '../../../kit/fit-memory';
+import { anyKind } from '../../../kit/job-kind';
 import { silentLogger } from '../../../kit/logger';
 import { keepMemorySmall } from '../../../kit/small-memory';
 import { openPass } from '../../../kit/testing/open-pass';
 import { keys } from '../../../store/keys';
 import { createJobsEngine } from '../engine';
 import { ENQUEUE_OPS_MAX, type NewJob } from '../enqueue';
-import { anyKind } from '../kind';
 
 export type BenchCerts = { readonly caPem: string; readonly certPem: string; readonly keyPem: string };
 export type BenchEtcd = { readonly urls: readonly string[]; readonly certs: BenchCerts; readonly stop: () => Promise<void> };

@@ -12,13 +12,13 @@ import { expect } from 'vitest';
 import { z } from 'zod';
 import type { TestEtcd } from '../../../etcd/testing/start-test-etcd';
 import { type Clock, systemClock } from '../../../kit/clock';
+import { anyKind, type JobRun } from '../../../kit/job-kind';
 import { silentLogger } from '../../../kit/logger';
 import { openPass } from '../../../kit/testing/open-pass';
 import { readQueues } from '../../../store/jobs-read-store';
 import { keys } from '../../../store/keys';
 import { createJobsEngine } from '../engine';
 import { createJobsService, type JobsService } from '../jobs-service';
-import { anyKind, type JobRun } from '../kind';
 
 const NEVER = new AbortController().signal;
 setMaxListeners(0, NEVER);

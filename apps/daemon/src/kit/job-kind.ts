@@ -1,4 +1,4 @@
-/** What a kind of job is: a schema for its payload and the work itself. One file for each kind below `kinds`. */
+/** What a kind of job is: a schema for its payload and the work itself. Any room may bring some; the queue runs them. */
 import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
 import type { RetryPolicy } from '@quorate/core/jobs/retry';
 import type { z } from 'zod';
@@ -30,6 +30,8 @@ export type JobKind<S extends z.ZodType = z.ZodType> = {
   readonly concurrency?: number;
   /** Reads and writes nothing outside of the cluster: it also runs where that is held as a copy. */
   readonly isInward?: boolean;
+  /** Made by its room, together with a record: where people ask for one as a job, this is what they are told instead. */
+  readonly instead?: string;
   readonly run: (payload: z.output<S>, run: JobRun) => Promise<JobResult> | JobResult;
 };
 
@@ -40,18 +42,20 @@ export type AnyJobKind = {
   readonly timeoutMs: number | null;
   readonly concurrency: number | null;
   readonly isInward: boolean;
+  readonly instead: string | null;
   /** Null: the payload fits; else what does not. */
   readonly problem: (payload: unknown) => string | null;
   readonly run: (payload: unknown, run: JobRun) => Promise<JobResult>;
 };
 
 /** Forgets the type of the payload: from here on the schema tells it. */
-export const anyKind = <S extends z.ZodType>({ kind, schema, retry, timeoutMs, concurrency, isInward, run }: JobKind<S>): AnyJobKind => ({
+export const anyKind = <S extends z.ZodType>({ kind, schema, retry, timeoutMs, concurrency, isInward, instead, run }: JobKind<S>): AnyJobKind => ({
   kind,
   retry: retry ?? null,
   timeoutMs: timeoutMs ?? null,
   concurrency: concurrency ?? null,
   isInward: isInward ?? false,
+  instead: instead ?? null,
   problem: (payload) => {
     const issue = schema.safeParse(payload).error?.issues[0];
     return issue === undefined ? null : [issue.path.join('.'), issue.message].filter((part) => part !== '').join(': ');

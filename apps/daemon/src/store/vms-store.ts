@@ -1,0 +1,66 @@
+/**
+ * Records of virtual machines, by name. What must hold over several records (an address is given once, the quota, a pool, image, network or node goes only
+ * while no machine uses it) is decided on a `look`, and written with its `turn`: one key that all such changes compare and change.
+ */
+import { randomUUID } from 'node:crypto';
+import { VmSpecSchema } from '@quorate/core/compute/vm';
+import { z } from 'zod';
+import type { Compare, Op } from '../etcd/api';
+import { confirmedRead } from './confirmed-read';
+import { keysIn } from './keys';
+import { createCodec, createRecords, type RecordsEtcd, readable, type Stored } from './records';
+import type { Txn } from './txn';
+
+const VMS = keysIn('compute/vms');
+const TURN = keysIn('compute/turn').keyOf('all');
+
+const RowSchema = z.object({
+  v: z.literal(1),
+  spec: VmSpecSchema,
+  node: z.string(),
+  /** What people last asked for, or the guest did. It says what is started after the loss of a node, never what runs. */
+  wanted: z.enum(['running', 'stopped']),
+  /** The newest job that was made for it: it alone may change the machine. `isDone`: it has done so. */
+  task: z.object({ jobId: z.string(), kind: z.string(), isDone: z.boolean() }).nullable(),
+});
+export type VmRow = z.infer<typeof RowSchema>;
+export type VmRecord = Pick<Stored<VmRow>, 'value' | 'modRevision'>;
+export const vmCodec = createCodec(RowSchema);
+
+export type VmsLook = {
+  /** By name. */
+  readonly vms: readonly VmRecord[];
+  /** Names whose record cannot be read: nobody knows what they use. */
+  readonly unreadable: readonly string[];
+  /** Part of a transaction: holds while no other such change came after this look. */
+  readonly turn: Txn;
+};
+
+export const createVmsStore = (etcd: RecordsEtcd) => {
+  const records = createRecords(etcd, { schema: RowSchema, ...VMS });
+  return {
+    /** Throws RECORD_UNREADABLE. */
+    get: (name: string, signal: AbortSignal): Promise<VmRecord | null> => records.get(name, { signal }),
+    look: async (signal: AbortSignal): Promise<VmsLook> => {
+      // The turn first: whatever comes between the two reads makes it fail.
+      const [turn, { kvs }] = [
+        await confirmedRead(etcd, () => etcd.get(TURN, { signal })),
+        await confirmedRead(etcd, () => etcd.range({ prefix: VMS.prefix }, { signal })),
+      ];
+      const read = kvs.map((kv) => ({ kv, value: readable(vmCodec, kv) }));
+      return {
+        vms: read.flatMap(({ kv, value }) => (value === null ? [] : [{ value, modRevision: kv.modRevision }])),
+        unreadable: read.flatMap(({ kv, value }) => (value === null ? [kv.key.slice(VMS.prefix.length)] : [])),
+        turn: {
+          compares: [{ kind: 'mod-revision', key: TURN, equals: turn?.modRevision ?? 0n }],
+          then: [{ kind: 'put', key: TURN, value: Buffer.from(JSON.stringify({ v: 1, by: randomUUID() })) }],
+        },
+      };
+    },
+    /** Parts of transactions. 0: there is none. */
+    unchanged: (name: string, equals: bigint): Compare => ({ kind: 'mod-revision', key: VMS.keyOf(name), equals }),
+    put: (row: VmRow): Op => ({ kind: 'put', key: VMS.keyOf(row.spec.name), value: vmCodec.encode(row) }),
+    remove: (name: string): Op => ({ kind: 'delete', key: VMS.keyOf(name) }),
+  };
+};
+export type VmsStore = ReturnType<typeof createVmsStore>;

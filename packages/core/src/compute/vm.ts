@@ -1,0 +1,125 @@
+/** A virtual machine: what it is made of, as the cluster records it and as its node keeps it, and what its process can be doing. */
+import { z } from 'zod';
+
+/** Of machines, pools, networks and snapshots: good as a host name, and in the name of a file. */
+export const ComputeNameSchema = z
+  .string()
+  .regex(/^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$/, 'a name is 1 to 40 lower-case letters, digits or "-", begins with a letter and does not end with "-"');
+/** Never used twice; nodes know a machine by it, and it is the UUID that the guest sees. */
+export const VmIdSchema = z.string().regex(/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/);
+export const VolumeNameSchema = z.string().regex(/^\w[\w.+@-]{0,127}$/, 'must be the name of a volume');
+
+/** All that a node needs to find a pool. `path` null: the directory that each node has for it below its data. */
+export const PoolPlaceSchema = z.object({ name: ComputeNameSchema, type: z.literal('dir'), path: z.string().nullable() });
+export type PoolPlace = z.infer<typeof PoolPlaceSchema>;
+
+/** The format is always stated: one that is guessed from the content is the guest's to choose. */
+export const VolumeSchema = z.object({ pool: PoolPlaceSchema, name: VolumeNameSchema, format: z.enum(['qcow2', 'raw']) });
+export type Volume = z.infer<typeof VolumeSchema>;
+
+/** `image`: what it began as, and still reads from; null: it stands alone. */
+export const VmDiskSchema = z.object({ volume: VolumeSchema, sizeBytes: z.number().int().positive(), image: z.string().nullable() });
+export type VmDisk = z.infer<typeof VmDiskSchema>;
+
+const PortSchema = z.number().int().min(1).max(65_535);
+export const ForwardSchema = z.object({ protocol: z.enum(['tcp', 'udp']).default('tcp'), hostPort: PortSchema, guestPort: PortSchema });
+export type Forward = z.infer<typeof ForwardSchema>;
+
+/** All that a node needs to connect a machine. `cidr` null: somebody else gives out the addresses. */
+export const NetworkPlaceSchema = z.object({
+  name: ComputeNameSchema,
+  type: z.enum(['nat', 'bridge']),
+  bridge: z.string().nullable(),
+  cidr: z.string().nullable(),
+  gateway: z.string().nullable(),
+});
+export type NetworkPlace = z.infer<typeof NetworkPlaceSchema>;
+
+export const VmNicSchema = z.object({
+  network: NetworkPlaceSchema,
+  mac: z.string().regex(/^[0-9a-f]{2}(:[0-9a-f]{2}){5}$/),
+  address: z.ipv4().nullable(),
+  forwards: z.array(ForwardSchema),
+});
+export type VmNic = z.infer<typeof VmNicSchema>;
+
+export const VmSnapshotSchema = z.object({ name: ComputeNameSchema, createdAt: z.string(), hasMemory: z.boolean() });
+export type VmSnapshot = z.infer<typeof VmSnapshotSchema>;
+
+/** Its node keeps a copy: from that it starts after a power cut without asking anybody, and gets a record again after a restore. Holds no secret. */
+export const VmSpecSchema = z.object({
+  id: VmIdSchema,
+  name: ComputeNameSchema,
+  cpus: z.number().int().positive(),
+  memoryBytes: z.number().int().positive(),
+  /** It boots from the first, and from the ISO while that has nothing to boot. */
+  disks: z.array(VmDiskSchema),
+  iso: z.object({ image: z.string(), volume: VolumeSchema }).nullable(),
+  /** What cloud-init reads: written once, when the machine is made. */
+  seed: VolumeSchema.nullable(),
+  nics: z.array(VmNicSchema),
+  /** Runs only under a claim, and elsewhere when its node is lost. */
+  ha: z.boolean(),
+  /** Lower ones start first and stop last. */
+  startOrder: z.number().int(),
+  snapshots: z.array(VmSnapshotSchema),
+  createdAt: z.string(),
+  createdBy: z.string(),
+});
+export type VmSpec = z.infer<typeof VmSpecSchema>;
+
+/** Those that belong to the machine alone, and go with it. */
+export const ownVolumesOf = ({ disks, seed }: Pick<VmSpec, 'disks' | 'seed'>): readonly Volume[] => [
+  ...disks.map(({ volume }) => volume),
+  ...(seed === null ? [] : [seed]),
+];
+
+/**
+ * What a node sees. Without a process: `stopped` (it was ended, or never began), `powered-off` (by the guest itself), `crashed` (the process died). With one:
+ * `starting`, `running`, `paused`, `out-of-space` and `io-error` (QEMU holds the guest, nothing is lost), `panicked`, `migrating`, `unresponsive` (QEMU does not answer).
+ */
+export const PROCESS_STATES = [
+  'stopped',
+  'powered-off',
+  'crashed',
+  'starting',
+  'running',
+  'paused',
+  'out-of-space',
+  'io-error',
+  'panicked',
+  'migrating',
+  'unresponsive',
+] as const;
+export type ProcessState = (typeof PROCESS_STATES)[number];
+/** `unknown`: its node does not answer, or does not know it yet. */
+export const VmStateSchema = z.enum([...PROCESS_STATES, 'unknown']);
+export type VmState = z.infer<typeof VmStateSchema>;
+
+/** Whether a process holds its disks. */
+export const hasProcess = (state: ProcessState): boolean => state !== 'stopped' && state !== 'powered-off' && state !== 'crashed';
+
+export const VmStatusSchema = z.object({
+  id: VmIdSchema,
+  state: z.enum(PROCESS_STATES),
+  /** ISO 8601, by the clock of its node. */
+  since: z.string(),
+  pid: z.number().int().nullable(),
+  /** Why, in words: the pool that is full, QEMU's last line. */
+  detail: z.string().nullable(),
+  /** It was changed since its process began: that takes a stop and a start. */
+  isRestartNeeded: z.boolean(),
+});
+export type VmStatus = z.infer<typeof VmStatusSchema>;
+
+/** Counters since the process began, but for `memoryBytes`, which is what it holds of its node's. */
+export const VmSampleSchema = z.object({
+  atMs: z.number(),
+  cpuSeconds: z.number(),
+  memoryBytes: z.number(),
+  diskReadBytes: z.number(),
+  diskWrittenBytes: z.number(),
+  networkReceivedBytes: z.number(),
+  networkSentBytes: z.number(),
+});
+export type VmSample = z.infer<typeof VmSampleSchema>;
