@@ -1,0 +1,77 @@
+/** Backups of machines: all disks of one instant, which need neither the machine nor its image to come back. */
+import { z } from 'zod';
+import { MemberNameSchema } from '../cluster/member';
+import { ComputeNameSchema } from '../compute/vm';
+import { JobIdSchema } from './jobs';
+import { NicWishSchema } from './vms';
+
+/** The kind of job that takes one. A schedule of this kind, with `TakeVmBackupInputSchema` as its payload, takes them regularly. */
+export const VM_BACKUP_KIND = 'vm.backup';
+
+/** The id of the job that took it. */
+export const VmBackupIdSchema = JobIdSchema;
+
+/** What a start showed. It never shows that a guest's programs work: `consoleText` is what a person may judge that by. */
+export const VmBackupProofSchema = z.object({
+  at: z.string(),
+  isGood: z.boolean(),
+  /** What was seen, or what failed. */
+  words: z.string(),
+  consoleText: z.string(),
+});
+export type VmBackupProof = z.infer<typeof VmBackupProofSchema>;
+
+export const VmBackupSchema = z.object({
+  id: z.string(),
+  /** The name that the machine had; it may be gone. */
+  vm: z.string(),
+  takenAt: z.string(),
+  takenBy: z.string(),
+  /** Then its disks are as after a power cut. */
+  wasRunning: z.boolean(),
+  /** Where it lies: in a pool of a node, or in the object store of the snapshots. */
+  place: z.discriminatedUnion('kind', [
+    z.object({ kind: z.literal('node'), node: z.string(), pool: z.string() }),
+    z.object({ kind: z.literal('object-store'), isSealed: z.boolean() }),
+  ]),
+  sizeBytes: z.number(),
+  cpus: z.number().int(),
+  memoryBytes: z.number(),
+  disks: z.array(z.object({ sizeBytes: z.number(), virtualBytes: z.number(), sha256: z.string() })),
+  /** Null: it was never started. */
+  proof: VmBackupProofSchema.nullable(),
+});
+export type VmBackup = z.infer<typeof VmBackupSchema>;
+
+export const ListVmBackupsInputSchema = z.object({ vm: ComputeNameSchema.optional().describe('Only those of this machine.') });
+export type ListVmBackupsInput = z.output<typeof ListVmBackupsInputSchema>;
+/** Newest first. */
+export const ListVmBackupsOutputSchema = z.object({ backups: z.array(VmBackupSchema) });
+export type ListVmBackupsOutput = z.infer<typeof ListVmBackupsOutputSchema>;
+
+export const TakeVmBackupInputSchema = z.object({
+  vm: ComputeNameSchema,
+  to: z.enum(['node', 'object-store']).optional().describe('Default: the object store where snapshots have one and no node or pool is named; else a node.'),
+  node: MemberNameSchema.optional().describe("Default: the one with most room that is not the machine's."),
+  pool: ComputeNameSchema.optional().describe('Of that node. Default: `local`.'),
+  prove: z.boolean().default(true).describe('Start it once, without a network, in a machine that is thrown away.'),
+});
+export type TakeVmBackupInput = z.output<typeof TakeVmBackupInputSchema>;
+
+export const OneVmBackupSchema = z.object({ id: VmBackupIdSchema });
+/** 202: its job will run. */
+export const VmBackupTaskSchema = z.object({ id: z.string(), jobId: JobIdSchema });
+export type VmBackupTask = z.infer<typeof VmBackupTaskSchema>;
+
+/** Answered as creating a machine is. */
+export const RestoreVmBackupInputSchema = OneVmBackupSchema.extend({
+  as: ComputeNameSchema.describe('Name of the new machine.'),
+  node: MemberNameSchema.optional().describe('Default: placed by free capacity.'),
+  pool: ComputeNameSchema.optional().describe('Default: `local`.'),
+  nics: z.array(NicWishSchema).max(8).optional().describe('Default: the networks that it had, with new addresses and without forwards.'),
+  start: z.boolean().default(false),
+});
+export type RestoreVmBackupInput = z.output<typeof RestoreVmBackupInputSchema>;
+
+export const DeleteVmBackupInputSchema = OneVmBackupSchema.extend({ confirm: z.string().max(64).optional().describe('The name of its machine.') });
+export type DeleteVmBackupInput = z.output<typeof DeleteVmBackupInputSchema>;
