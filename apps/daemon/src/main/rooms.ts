@@ -50,6 +50,7 @@ import { SCHEDULES_MAX } from '../services/schedules/schedules';
 import type { EtcdKeeper, KeeperState } from '../services/supervisor/etcd-keeper';
 import type { RunLog } from '../services/supervisor/run-log';
 import { openUpgrades } from '../services/upgrade/open';
+import { openComputeRooms } from './compute-rooms';
 import { type Host, toJoinHost } from './host';
 import { refuseLocalData } from './local-data';
 import { requireComeback } from './may-restart';
@@ -199,7 +200,8 @@ export const startRooms = (context: ReplicaContext, rooms: Rooms, { host, isStop
   const { accessRoom, exposition, observer, recorder } = context;
   const { certs, corruption, join, maintenance, membership, recovery, restore, upgrades } = rooms;
   const backup = openBackupRoom({ ...context, isRestoring: restore.isUnderWay });
-  const queue = openJobsRoom(context, backup.work);
+  const compute = openComputeRooms(context);
+  const queue = openJobsRoom(context, backup.work, compute.kinds);
   const schedules = openSchedulesRoom(context, queue);
   followWaits(context);
   backup.start(queue.enqueueOwn);
@@ -217,6 +219,7 @@ export const startRooms = (context: ReplicaContext, rooms: Rooms, { host, isStop
   const refusal = () => (restore.isSettling() ? new AppError('STARTING', { message: 'the restored data are being put in order' }) : null);
   return {
     ...accessRoom,
+    ...compute.start(queue),
     active: rooms.active,
     alerts: rooms.alerts,
     audit,

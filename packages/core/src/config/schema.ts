@@ -184,6 +184,23 @@ export const ConfigSchema = z.strictObject({
       max_bytes: z.number().int().min(0).default(17_179_869_184).describe('How large one file may be. The same on all replicas.'),
     })
     .prefault({}),
+  node: z
+    .strictObject({
+      enabled: z.boolean().default(false).describe('Whether this replica runs virtual machines too, as a node of its own name.'),
+      accel: z
+        .enum(['auto', 'kvm', 'tcg'])
+        .default('auto')
+        .describe('How this host runs guests: kvm on its processor, tcg emulated and many times slower; auto takes kvm where a trial works.'),
+      heartbeat: duration('5s')
+        .refine((ms) => ms >= 2_000 && ms <= 60_000, 'is between 2s and 1m')
+        .describe('How often nodes give a sign of life; one that misses two is not ready. The same on all replicas.'),
+      lease: duration('30s')
+        .refine((ms) => ms >= 6_000 && ms <= 600_000 && ms % 1_000 === 0, 'is whole seconds between 6s and 10m')
+        .describe(
+          'After this long without a word of its node a machine with ha runs elsewhere. It also ends when the cluster has no quorum for half as long. The same on all replicas.',
+        ),
+    })
+    .prefault({}),
   vms: z
     .strictObject({
       quota_count: z.number().int().min(0).default(1_000).describe('How many virtual machines there may be; 0: any number. The same on all replicas.'),

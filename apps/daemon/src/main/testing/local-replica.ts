@@ -25,6 +25,8 @@ type Input = {
   readonly replica?: object;
   readonly kv?: object;
   readonly files?: object;
+  readonly node?: object;
+  readonly vms?: object;
 };
 export type LocalState = { readonly stage: string; readonly log: readonly string[]; readonly error: { readonly code: string } | null; readonly pid: number };
 

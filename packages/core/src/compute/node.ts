@@ -1,0 +1,34 @@
+/** A node: a host that runs machines, as its agent describes it and as the cluster sees it. */
+import { z } from 'zod';
+
+const Word = z.string().max(64);
+
+/** What changes only when the host does. `qemuVersion` and `accel` null: it has no QEMU. */
+export const NodeFactsSchema = z.object({
+  cpus: z.number().int().min(0),
+  memoryBytes: z.number().min(0),
+  /** As Node.js names it: x64, arm64. */
+  arch: Word,
+  /** `tcg`: emulated in software, many times slower. */
+  accel: z.enum(['kvm', 'tcg']).nullable(),
+  qemuVersion: Word.nullable(),
+  quorateVersion: Word,
+});
+export type NodeFacts = z.infer<typeof NodeFactsSchema>;
+
+/** `not-ready`: two of its heartbeats are missing. `maintenance`: it was drained, and is given no machines, whether it answers or not. */
+export const NodeStateSchema = z.enum(['ready', 'not-ready', 'maintenance']);
+export type NodeState = z.infer<typeof NodeStateSchema>;
+
+export const NodeInfoSchema = NodeFactsSchema.extend({
+  name: z.string(),
+  state: NodeStateSchema,
+  /** Its heartbeats come, also under maintenance. */
+  isAlive: z.boolean(),
+  /** Since when they do, or do not; ISO 8601. */
+  since: z.string(),
+  /** Its agent runs within the replica of this name. */
+  isReplica: z.boolean(),
+  joinedAt: z.string(),
+});
+export type NodeInfo = z.infer<typeof NodeInfoSchema>;
