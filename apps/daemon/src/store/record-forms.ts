@@ -26,6 +26,7 @@ import { logChunkCodec } from './jobs-log-plan';
 import { claimCodec, decodeJob, decodeOver, queueCodec, wantCodec, workerCodec } from './jobs-records';
 import { JoinTokenRowSchema } from './join-tokens-store';
 import { kvCodec } from './kv-store';
+import { networkCodec } from './networks-store';
 import { createCodec } from './records';
 import { RecoveryKitRowSchema } from './recovery-kit-store';
 import { ReplicaRowSchema } from './replicas-store';
@@ -71,6 +72,7 @@ const FORMS: Readonly<Record<ReadableKind, Form> & Partial<Record<StoredKind, Fo
   'alerts/channels': channelCodec.decode,
   events: formOf(EventSchema),
   audit: formOf(AuditEntrySchema),
+  'compute/networks': networkCodec.decode,
   'compute/vms': vmCodec.decode,
   'files/names': fileCodec.decode,
   'kv/keys': kvCodec.decode,

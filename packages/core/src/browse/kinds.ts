@@ -102,6 +102,7 @@ const KINDS = {
   'files/deleted': { is: 'own', restored: 'ends' },
 
   'compute/vms': { refusal: 'says what lies on a node now: a machine that is there gets its record again by itself' },
+  'compute/networks': { refusal: 'its addresses may have been given to another since: "quorate network create" makes it again' },
   'compute/turn': { is: 'own' },
 
   schedules: { refusal: null },

@@ -32,6 +32,8 @@ export const NetworkPlaceSchema = z.object({
   bridge: z.string().nullable(),
   cidr: z.string().nullable(),
   gateway: z.string().nullable(),
+  /** Name servers, of a bridge that has a `cidr`. */
+  dns: z.array(z.string()).optional(),
 });
 export type NetworkPlace = z.infer<typeof NetworkPlaceSchema>;
 

@@ -41,6 +41,8 @@ export const EVENT_TYPES = [
   'ca.rotation-aborted',
   'ca.rotated',
   'cluster-key.rotated',
+  'network.created',
+  'network.deleted',
   'upgrade.started',
   'upgrade.stopped',
   'upgrade.done',

@@ -1,0 +1,152 @@
+/**
+ * Opens the room: networks of machines.
+ *
+ * Owns: which networks there are, and the MAC, address and forwards of each card. Never: touches a network of a host; that is its agent's.
+ */
+import { randomBytes } from 'node:crypto';
+import type { CreateNetworkInput, ListNetworksOutput, Network } from '@quorate/core/api/networks';
+import type { CloudInit, NicWish } from '@quorate/core/api/vms';
+import { clashOfForwards, DEFAULT_NETWORK, type NetworkPlan, natAddressesOf, planNics } from '@quorate/core/compute/network';
+import { networkCalls, type SeedUser } from '@quorate/core/compute/network-calls';
+import type { VmNic } from '@quorate/core/compute/vm';
+import { AppError } from '@quorate/core/errors/app-error';
+import { requireFeature } from '@quorate/core/versions/features';
+import type { Op } from '../../etcd/api';
+import type { Here, NodeLinks } from '../../here';
+import { withTimeout } from '../../kit/abort';
+import { createNetworksStore, type NetworkRow } from '../../store/networks-store';
+import { type AuditedChange, commit } from '../../store/txn';
+import { createVmsStore, type VmRow, type VmsLook } from '../../store/vms-store';
+import { planNetwork } from './plan-network';
+
+const MOST_NETWORKS = 200;
+const ASK_MS = 1_000;
+
+type NetworksHere = Pick<Here, 'clock' | 'etcd' | 'events' | 'observer'>;
+type Placed = { readonly node: string; readonly others: readonly VmRow[] };
+
+export const openNetworksRoom = ({ clock, etcd, events, observer }: NetworksHere, { links }: { readonly links: Pick<NodeLinks, 'call' | 'linked'> }) => {
+  const [store, vms] = [createNetworksStore(etcd), createVmsStore(etcd)];
+  const write = async ({ turn }: VmsLook, ops: readonly Op[], signal: AbortSignal) =>
+    (await commit({ etcd }, { compares: turn.compares, then: [...turn.then, ...ops] }, { signal })).ok;
+
+  /** Null: it does not answer. */
+  const bridgesOf = (node: string, signal: AbortSignal): Promise<readonly string[] | null> =>
+    links.call({ node, call: networkCalls.bridges }, {}, { signal: withTimeout(signal, ASK_MS) }).then(
+      ({ bridges }) => bridges,
+      () => null,
+    );
+
+  const show = async (networks: readonly (NetworkPlan | NetworkRow)[], signal: AbortSignal): Promise<Network[]> => {
+    const asked = networks.some(({ type }) => type === 'bridge') ? [...links.linked()].sort() : [];
+    const [look, heard] = await Promise.all([vms.look(signal), Promise.all(asked.map(async (node) => ({ node, bridges: await bridgesOf(node, signal) })))]);
+    return networks.map((network) => shown(network, { look, heard }));
+  };
+
+  return {
+    list: async (signal: AbortSignal): Promise<ListNetworksOutput> => ({ networks: await show([DEFAULT_NETWORK, ...(await store.all(signal)).rows], signal) }),
+    /** Throws NOT_FOUND. */
+    get: async (name: string, signal: AbortSignal): Promise<Network> => (await show([named(name, (await store.all(signal)).rows)], signal))[0] as Network,
+    /** Throws INVALID_INPUT, IN_USE, QUOTA_EXCEEDED. */
+    create: async (input: CreateNetworkInput, { actor, audit, once, signal }: AuditedChange): Promise<Network> => {
+      requireFeature('machines', observer.feed.get().members);
+      const [{ name }, id] = [input, once.seed('network').toString('hex', 0, 12)];
+      audit.change({ target: name });
+      for (;;) {
+        const [look, { rows, unreadable }] = [await vms.look(signal), await store.all(signal)];
+        const made = rows.find((row) => row.id === id);
+        if (made) return (await show([made], signal))[0] as Network;
+        if ([DEFAULT_NETWORK.name, ...rows.map((row) => row.name), ...unreadable].includes(name))
+          throw new AppError('IN_USE', { message: `there is a network ${name} already`, hint: 'Choose another name.' });
+        if (rows.length >= MOST_NETWORKS) throw new AppError('QUOTA_EXCEEDED', { message: `there are ${MOST_NETWORKS} networks`, hint: 'Delete one.' });
+        const plan = planNetwork(input, [DEFAULT_NETWORK, ...rows]);
+        audit.change({ after: plan });
+        const row: NetworkRow = { ...plan, v: 1, id, createdAt: new Date(clock.now()).toISOString(), createdBy: actor.name };
+        const told = await events.toPut({ type: 'network.created', subject: name, detail: `${plan.type} ${plan.bridge ?? plan.cidr}` }, signal);
+        if (await write(look, [store.put(row), told], signal)) return (await show([row], signal))[0] as Network;
+      }
+    },
+    /** Throws NOT_FOUND, IN_USE, INVALID_INPUT. */
+    remove: async ({ name }: { readonly name: string }, { actor, audit, once, signal }: AuditedChange) => {
+      audit.change({ target: name });
+      if (name === DEFAULT_NETWORK.name) throw new AppError('INVALID_INPUT', { message: `the network ${name} is always there` });
+      for (;;) {
+        const [look, { rows, unreadable }] = [await vms.look(signal), await store.all(signal)];
+        if (once.isRepeat && !unreadable.includes(name) && !rows.some((row) => row.name === name)) return { name };
+        if (!unreadable.includes(name)) audit.change({ before: named(name, rows) });
+        const users = [...new Set(machinesOn(name, look).map((machine) => machine.name)), ...look.unreadable.map((machine) => `perhaps ${machine}`)];
+        if (users.length > 0) throw new AppError('IN_USE', { message: `${name} has machines on it: ${users.slice(0, 10).join(', ')}`, data: { name } });
+        const told = await events.toPut({ type: 'network.deleted', subject: name, detail: `by ${actor.name}` }, signal);
+        if (await write(look, [store.remove(name), told], signal)) return { name };
+      }
+    },
+
+    /** To be called after the look that `others` are of, and written with its turn. Throws NOT_FOUND, INVALID_INPUT, IN_USE, QUOTA_EXCEEDED. */
+    planNics: async ({ wishes, had, node, others }: Placed & { readonly wishes: readonly NicWish[]; readonly had: readonly VmNic[] }, signal: AbortSignal) => {
+      const rows = wishes.every(({ network }) => network === DEFAULT_NETWORK.name) ? [] : (await store.all(signal)).rows;
+      return planNics({
+        wishes: wishes.map((wish) => ({ ...wish, network: planOf(named(wish.network, rows)) })),
+        had,
+        node,
+        others: others.map(neighbour),
+        newMac,
+      });
+    },
+    /** Why a machine with these cards cannot be on that node; null: it can. Only about a bridge is the node asked. */
+    lacks: async ({ nics, node, others }: Placed & { readonly nics: readonly VmNic[] }, signal: AbortSignal): Promise<string | null> => {
+      const needed = nics.flatMap(({ network }) => network.bridge ?? []);
+      const bridges = needed.length === 0 ? [] : await bridgesOf(node, signal);
+      if (bridges === null) return `${node} does not say which bridges it has`;
+      const missing = needed.find((bridge) => !bridges.includes(bridge));
+      return missing === undefined ? clashOfForwards({ node, nics }, others.map(neighbour)) : `${node} has no bridge ${missing}`;
+    },
+    /** What a seed is given in the place of a password. */
+    seedUserOf: async ({ user, password, sshKeys }: CloudInit): Promise<SeedUser> => ({
+      user,
+      sshKeys,
+      passwordHash: password === undefined ? null : (await import('unixcrypt')).encrypt(password),
+    }),
+  };
+};
+export type NetworksRoom = ReturnType<typeof openNetworksRoom>;
+
+/** Of the block that is for local use, beginning as QEMU's own do. */
+const newMac = (): string => ['52', '54', ...[...randomBytes(4)].map((byte) => byte.toString(16).padStart(2, '0'))].join(':');
+
+const neighbour = ({ spec, node }: VmRow) => ({ name: spec.name, node, nics: spec.nics });
+
+const planOf = ({ name, type, bridge, cidr, gateway, dns, range }: NetworkPlan): NetworkPlan => ({
+  name,
+  type,
+  bridge,
+  cidr,
+  gateway,
+  range,
+  ...(dns && { dns }),
+});
+
+const named = (name: string, rows: readonly NetworkRow[]): NetworkPlan => {
+  const found = [DEFAULT_NETWORK, ...rows].find((network) => network.name === name);
+  if (found) return found;
+  throw new AppError('NOT_FOUND', { message: `there is no network ${name}`, hint: '"quorate network list" shows those that there are.', data: { name } });
+};
+
+const machinesOn = (name: string, { vms }: VmsLook): Network['machines'] =>
+  vms.flatMap(({ value: { spec, node } }) =>
+    spec.nics.filter(({ network }) => network.name === name).map(({ mac, address, forwards }) => ({ name: spec.name, node, mac, address, forwards })),
+  );
+
+type Seen = { readonly look: VmsLook; readonly heard: readonly { readonly node: string; readonly bridges: readonly string[] | null }[] };
+
+const shown = (network: NetworkPlan | NetworkRow, { look, heard }: Seen): Network => {
+  const { type, bridge, cidr, dns = [] } = network;
+  return {
+    ...planOf(network),
+    dns: type === 'nat' && cidr !== null ? [natAddressesOf(cidr).dns] : dns,
+    isBuiltIn: !('id' in network),
+    nodes: bridge === null ? null : heard.flatMap(({ node, bridges }) => (bridges === null ? [] : [{ node, hasBridge: bridges.includes(bridge) }])),
+    machines: machinesOn(network.name, look),
+    createdAt: 'id' in network ? network.createdAt : null,
+    createdBy: 'id' in network ? network.createdBy : null,
+  };
+};
