@@ -1,0 +1,150 @@
+/** The machines of a node: their processes, consoles and figures. It decides nothing that the cluster could; see DESIGN.md. */
+import { join } from 'node:path';
+import type { VmSpec } from '@quorate/core/compute/vm';
+import { vmCalls, vmStreams } from '@quorate/core/compute/vm-calls';
+import { AppError } from '@quorate/core/errors/app-error';
+import { processStartTime } from '../../kit/process-info';
+import { diskNode, FILES } from '../../qemu/arguments';
+import type { Qmp } from '../../qemu/qmp';
+import { connectSocket } from '../../qemu/sockets';
+import type { AgentHere, Run } from '../here';
+import { Machine } from './machine';
+import type { MachineNeeds, Surroundings } from './needs';
+import { adopt, pause, reset, resume, start, startAgain, stop } from './power';
+import { openRecords } from './record';
+import { deleteSnapshot, grow, revert, snapshot } from './snapshots';
+
+type Here = Pick<AgentHere, 'dir' | 'logger' | 'clock' | 'signal' | 'closer' | 'handle' | 'serve' | 'ask'>;
+type Fenced = { readonly id: string; readonly fence: string };
+
+/** A machine while nothing else changes it. `qmp` null: it has no process. QEMU runs in `dir`, and may be another user who can open nothing else. */
+export type HeldMachine = { readonly spec: VmSpec; readonly qmp: Qmp | null; readonly diskNodes: readonly string[]; readonly dir: string };
+
+export type Machines = {
+  /** Runs `work` in the turn of a machine; a stop by force aborts its signal. Throws NOT_FOUND, CLAIM_LOST. */
+  readonly use: <T>(which: Fenced, signal: AbortSignal, work: (machine: HeldMachine, signal: AbortSignal) => Promise<T>) => Promise<T>;
+  /** Of all that the node keeps. */
+  readonly specs: () => readonly VmSpec[];
+};
+
+/** Resolves when the processes of an earlier agent are adopted; what ran before the host went down starts after that. */
+export const openMachines = async (here: Here, needs: MachineNeeds): Promise<Machines> => {
+  const { logger, clock, signal, ask } = here;
+  const records = await openRecords(join(here.dir, 'machines'), logger);
+  const machines = new Map<string, Machine>();
+  const around: Surroundings = {
+    ...needs,
+    ...{ logger, clock, signal, ask, records },
+    // The first process as well as the kernel: a container boots without that.
+    boot: (await processStartTime(1)) ?? '',
+    runs: () => [...machines.values()].flatMap(({ live }) => (live === null ? [] : [{ name: live.run.name, startOrder: live.run.spec.startOrder }])),
+  };
+  for (const record of records.found) machines.set(record.spec.id, new Machine(around, record, true));
+  here.closer.push('machines', () => Promise.all([...machines.values()].map((machine) => machine.leave())));
+
+  const all = [...machines.values()].sort((one, other) => one.record.spec.startOrder - other.record.spec.startOrder);
+  const isDue = await Promise.all(all.map(adopt));
+  for (const machine of all) machine.tell();
+  void (async () => {
+    for (const machine of all.filter((_, index) => isDue[index]))
+      await machine.inTurn(null, signal, (mine) => startAgain(machine, mine)).catch(() => undefined);
+  })();
+
+  const table = createTable(around, machines);
+  handleChanges(here, table);
+  handleLooks(here, table);
+  return {
+    use: (which, outer, work) =>
+      table.change(which, outer, ({ record: { spec }, live, dir }, mine) =>
+        work({ spec, qmp: live?.qmp ?? null, diskNodes: spec.disks.map((_, index) => diskNode(index)), dir }, mine),
+      ),
+    specs: () => table.kept().map(({ record }) => record.spec),
+  };
+};
+
+type Table = ReturnType<typeof createTable>;
+
+const createTable = (around: Surroundings, machines: Map<string, Machine>) => {
+  const unknown = (id: string): AppError => new AppError('NOT_FOUND', { message: `this node has no machine ${id}` });
+  const find = (id: string): Machine | undefined => (machines.get(id)?.isKept === true ? machines.get(id) : undefined);
+  const get = (id: string): Machine => {
+    const machine = find(id);
+    if (machine === undefined) throw unknown(id);
+    return machine;
+  };
+  /** With a spec the machine need not be known yet. */
+  const change = async <T>(
+    { id, fence, spec }: Fenced & { readonly spec?: VmSpec },
+    signal: AbortSignal,
+    work: (machine: Machine, signal: AbortSignal) => Promise<T>,
+  ) => {
+    if (spec !== undefined && spec.id !== id) throw new AppError('INTERNAL', { message: `the spec of ${spec.name} is not that of ${id}` });
+    if (spec !== undefined && !machines.has(id)) {
+      const stopped = { state: 'stopped', since: new Date(around.clock.now()).toISOString(), detail: null, isNews: false } as const;
+      machines.set(id, new Machine(around, { v: 1, spec, fence: around.records.fenceOf(id), run: null, ...stopped, memories: {}, move: null }, false));
+    }
+    const machine = machines.get(id);
+    if (machine === undefined) throw unknown(id);
+    try {
+      return await machine.inTurn(fence, signal, (mine) => {
+        if (spec === undefined && !machine.isKept) throw unknown(id);
+        return work(machine, mine);
+      });
+    } finally {
+      if (!machine.isKept && machine.isIdle) machines.delete(id);
+    }
+  };
+  return { find, get, change, kept: (): Machine[] => [...machines.values()].filter(({ isKept }) => isKept) };
+};
+
+const handleChanges = ({ handle }: Here, { find, get, change }: Table): void => {
+  /** Answers with the status after it. */
+  const changing = (input: Fenced, run: Run, work: (machine: Machine, signal: AbortSignal) => Promise<void>) =>
+    change(input, run.signal, async (machine, signal) => {
+      await work(machine, signal);
+      return machine.status();
+    });
+
+  handle(vmCalls.define, (input, run) => changing(input, run, (machine) => machine.save({ spec: input.spec })));
+  handle(vmCalls.start, (input, run) => changing(input, run, (machine, signal) => start(machine, input.spec, signal)));
+  handle(vmCalls.stop, async (input, run) => {
+    if (input.isForced) {
+      const machine = get(input.id);
+      machine.admit(input.fence);
+      machine.interrupt('was stopped by force');
+      // Out of turn: what has the turn may wait for a QEMU that never answers.
+      if (input.waitMs === 0) await machine.end({ state: 'stopped' });
+    }
+    return changing(input, run, (machine, signal) => stop(machine, input, signal));
+  });
+  handle(vmCalls.reset, (input, run) => changing(input, run, reset));
+  handle(vmCalls.pause, (input, run) => changing(input, run, pause));
+  handle(vmCalls.resume, (input, run) => changing(input, run, resume));
+  handle(vmCalls.grow, (input, run) => changing(input, run, (machine) => grow(machine, input)));
+  handle(vmCalls.revert, (input, run) => changing(input, run, (machine, signal) => revert(machine, input, signal)));
+  handle(vmCalls.snapshot, (input, run) => change(input, run.signal, (machine, signal) => snapshot(machine, input.name, signal)));
+  handle(vmCalls.deleteSnapshot, async (input, run) => {
+    await change(input, run.signal, (machine) => deleteSnapshot(machine, input.name));
+    return {};
+  });
+  handle(vmCalls.undefine, async (input, run) => {
+    if (find(input.id) !== undefined)
+      await change(input, run.signal, (machine) => (machine.live === null ? machine.forget() : machine.refuse('stop it first')));
+    return {};
+  });
+};
+
+const handleLooks = ({ handle, serve }: Here, { get, kept }: Table): void => {
+  handle(vmCalls.list, async () => ({ vms: kept().map((machine) => machine.status()) }));
+  handle(vmCalls.specs, async () => ({ vms: kept().map((machine) => ({ spec: machine.record.spec, status: machine.status() })) }));
+  handle(vmCalls.samples, async ({ id }) => ({ samples: get(id).live?.samples.last() ?? [] }));
+  handle(vmCalls.counters, async () => ({
+    vms: kept().flatMap(({ live, record }) => live?.samples.last(1).map((sample) => ({ ...sample, id: record.spec.id })) ?? []),
+  }));
+  handle(vmCalls.consoleLog, async ({ id, maxBytes }) => ({ text: get(id).serial.tail(maxBytes).toString() }));
+  serve(vmStreams.serial, async ({ id }) => get(id).serial.view());
+  serve(vmStreams.screen, async ({ id }) => {
+    const machine = get(id);
+    return connectSocket(join(machine.dir, FILES.screen)).catch(() => machine.refuse('it has no screen to show'));
+  });
+};

@@ -1,0 +1,229 @@
+/** Beginning, finding again and ending the process of a machine. Each of these is called in the machine's turn. */
+import { randomBytes } from 'node:crypto';
+import { rmSync } from 'node:fs';
+import { statfs } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import type { VmSpec } from '@quorate/core/compute/vm';
+import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
+import { isTimeout, raceAbort, withTimeout } from '../../kit/abort';
+import { FILES, qemuArguments } from '../../qemu/arguments';
+import { failedDisk } from '../../qemu/disks';
+import type { Qemu } from '../../qemu/probe';
+import { findQemu, isGoneWithin, lastWords, launchQemu } from '../../qemu/process';
+import type { Qmp } from '../../qemu/qmp';
+import type { Machine } from './machine';
+import type { Surroundings } from './needs';
+
+const LAUNCH_MS = 60_000;
+/** What an agent that begins waits for a process to answer; one that does not is followed all the same. */
+const ADOPT_MS = 1_000;
+/** A guest that is still booting does not hear the button. */
+const PRESS_EVERY_MS = 2_000;
+const ROOM_TO_GO_ON_BYTES = 8 * 2 ** 20;
+
+/** Throws QEMU_MISSING. */
+export const qemuOf = ({ qemu }: Surroundings): Qemu => {
+  if (qemu === null) throw new AppError('QEMU_MISSING', { message: 'this node has no QEMU' });
+  return qemu;
+};
+
+type How = {
+  readonly signal: AbortSignal;
+  readonly board?: string | null;
+  readonly isIncoming?: boolean;
+  /** What is done with the process, which has run nothing yet. Default: the guest is let run. */
+  readonly andThen?: (qmp: Qmp) => Promise<void>;
+};
+
+/** Begins a process. Whatever fails, none is left. */
+export const launch = async (machine: Machine, spec: VmSpec, { signal, board = null, isIncoming = false, andThen }: How): Promise<void> => {
+  const { around, dir } = machine;
+  const { system, accel } = qemuOf(around);
+  if (spec.ha && around.claims === undefined) throw new AppError('NODE_UNFIT', { message: `this node cannot hold the claim that ${spec.name} needs for ha` });
+  const run = { name: `quorate-vm-${spec.name}-${randomBytes(3).toString('hex')}`, boot: around.boot, spec };
+  const [disks, others] = [spec.disks.map(({ volume }) => around.pathOf(volume)), around.runs()];
+  machine.passing = 'starting';
+  try {
+    rmSync(join(dir, FILES.hostStops), { force: true });
+    // The one write of a start, and before the process: whoever dies from here on, the next agent looks for it.
+    await machine.save({ spec, run, ...machine.stated({ state: isIncoming ? 'migrating' : 'running' }) });
+    const { args } = await around.networks.connect(spec, { dir, uid: null }, signal);
+    signal.throwIfAborted();
+    const command = [system, ...qemuArguments({ spec, accel, pathOf: around.pathOf, network: args, board, isIncoming })];
+    const found = await launchQemu(around.launcher, { spec, name: run.name, dir, command, disks, others });
+    const qmp = found === null ? null : await answering(machine.follow(found, run), signal);
+    if (qmp === null) throw new AppError('QEMU_FAILED', { message: 'QEMU has ended' });
+    await (andThen === undefined ? letRun(machine, signal) : andThen(qmp));
+    machine.keepWatch();
+  } catch (error) {
+    throw await takeBack(machine, spec, error);
+  } finally {
+    machine.passing = null;
+  }
+  // Its events were passed over until now.
+  machine.lookSoon();
+};
+
+/** That the socket accepts proves nothing: QEMU listens before it opens the disks. */
+const answering = async (connected: Promise<Qmp | null>, outer: AbortSignal): Promise<Qmp | null> => {
+  const signal = withTimeout(outer, LAUNCH_MS);
+  const qmp = await raceAbort(connected, signal);
+  await qmp?.run('query-status', {}, { signal, timeoutMs: null });
+  return qmp;
+};
+
+const takeBack = async (machine: Machine, spec: VmSpec, error: unknown): Promise<unknown> => {
+  const isOfQemu = isAppError(error, 'QEMU_FAILED');
+  // If it is ending by itself, it may not have said why yet.
+  if (isOfQemu && machine.live !== null) await isGoneWithin(machine.live.process, 200);
+  const words = isOfQemu ? await lastWords(machine.dir) : null;
+  const told = words === null ? error : new AppError('QEMU_FAILED', { message: `QEMU could not start ${spec.name}: ${words}` });
+  const stopped = { state: 'stopped', detail: errorChain(told)[0] ?? null } as const;
+  if (machine.live !== null) await machine.end(stopped);
+  else if (machine.record.run !== null) await machine.release(spec);
+  await machine.note({ ...machine.stated(stopped), run: null });
+  return told;
+};
+
+/** Lets the guest of a new process run, under its claim if it needs one. */
+export const letRun = async (machine: Machine, signal: AbortSignal): Promise<void> => {
+  const qmp = machine.monitor('its process has ended');
+  await claim(machine, signal);
+  await qmp.run('cont', {}, { signal });
+};
+
+/** Takes the claim of a machine that needs one. */
+export const claim = async ({ live, around, dir }: Machine, signal: AbortSignal): Promise<void> => {
+  if (live?.run.spec.ha === true) await around.claims?.hold(live.run.spec, { ...live.process, name: live.run.name, dir }, signal);
+};
+
+/** Finds the process that a record tells of. Resolves to true for a machine that is to start again: the host went down while it ran. */
+export const adopt = async (machine: Machine): Promise<boolean> => {
+  const { around, record, dir } = machine;
+  const { run } = record;
+  if (run === null) return false;
+  const isSameBoot = run.boot === around.boot;
+  const found = isSameBoot ? await findQemu(dir) : null;
+  if (found === null) {
+    await machine.release(run.spec);
+    const isDue = !isSameBoot && !run.spec.ha && record.move === null;
+    // Its record stays as it is, in case the power fails again.
+    if (isDue) machine.passing = 'starting';
+    else if (isSameBoot) await machine.afterRun(await machine.death());
+    else await machine.become({ state: 'stopped', detail: 'its host went down' }, { run: null });
+    return isDue;
+  }
+  machine.passing = 'unresponsive';
+  if (run.spec.ha) around.claims?.resume(run.spec, { ...found, name: run.name, dir });
+  const look = async (): Promise<void> => {
+    const qmp = await machine.follow(found, run);
+    if (qmp === null) return;
+    machine.keepWatch();
+    if ((await machine.look()) !== 'prelaunch' || machine.record.move !== null) return;
+    // The agent died in the middle of a start. Nobody knows whether it had got the claim.
+    await (run.spec.ha ? machine.end({ state: 'stopped', detail: 'its start was interrupted', isNews: true }) : qmp.run('cont'));
+  };
+  await raceAbort(look(), withTimeout(undefined, ADOPT_MS)).catch(() => undefined);
+  return false;
+};
+
+/** Starts what ran when the host went down, unless somebody has seen to it since. */
+export const startAgain = async (machine: Machine, signal: AbortSignal): Promise<void> => {
+  const { run, spec } = machine.record;
+  if (run === null || machine.live !== null) return;
+  try {
+    await launch(machine, spec, { signal });
+    await machine.note({ detail: 'it was started again after its host had gone down', isNews: true });
+  } catch (error) {
+    if (machine.around.signal.aborted) return machine.note({ run });
+    machine.passing = null;
+    await machine.become({ state: 'crashed', detail: `it could not start after its host had gone down: ${errorChain(error)[0]}`, isNews: true }, { run: null });
+  }
+  machine.tell();
+};
+
+export const start = async (machine: Machine, spec: VmSpec, signal: AbortSignal): Promise<void> => {
+  const { state } = machine.status();
+  if (state === 'running') return machine.save({ spec });
+  // QEMU would let a panicked guest go on where it was.
+  if (state === 'panicked') await machine.end({ state: 'stopped' });
+  if (machine.live?.gone === null) machine.refuse('resume it, or stop it first');
+  await machine.live?.gone;
+  await launch(machine, spec, { signal });
+};
+
+export const stop = async (machine: Machine, { waitMs, isForced }: { readonly waitMs: number; readonly isForced: boolean }, signal: AbortSignal) => {
+  const { state } = machine.status();
+  const canHear = state === 'running' || state === 'paused';
+  if (canHear && waitMs > 0) await pressButton(machine, waitMs, signal);
+  if (machine.live !== null && !isForced && state !== 'panicked') {
+    if (!canHear) machine.refuse('its guest cannot shut down, so it can only be stopped by force');
+    throw new AppError('VM_IGNORES_STOP', {
+      message: `${machine.record.spec.name} still runs ${Math.round(waitMs / 1_000)} s after its power button was pressed`,
+    });
+  }
+  await machine.end({ state: 'stopped' });
+  machine.passing = null;
+  if (machine.record.state !== 'stopped' || machine.record.run !== null) await machine.become({ state: 'stopped' }, { run: null });
+};
+
+const pressButton = async (machine: Machine, waitMs: number, outer: AbortSignal): Promise<void> => {
+  const { live } = machine;
+  const qmp = live?.qmp;
+  if (live === null || !qmp) return;
+  const signal = withTimeout(outer, Math.min(waitMs, 2 ** 31 - 1));
+  const press = (): void => void qmp.run('system_powerdown').catch(() => undefined);
+  const asked = { state: 'stopped' } as const;
+  live.asked ??= asked;
+  if (machine.record.state === 'paused') void qmp.run('cont').catch(() => undefined);
+  press();
+  let again = setTimeout(function repeat() {
+    press();
+    again = setTimeout(repeat, PRESS_EVERY_MS);
+  }, PRESS_EVERY_MS);
+  try {
+    await machine.untilGone(signal);
+  } catch (error) {
+    if (live.asked === asked) live.asked = null;
+    if (outer.aborted || !isTimeout(error)) throw error;
+  } finally {
+    clearTimeout(again);
+  }
+};
+
+const monitorIf = (machine: Machine, states: readonly string[], wish: string): Qmp =>
+  states.includes(machine.status().state) ? machine.monitor(wish) : machine.refuse(wish);
+
+export const reset = async (machine: Machine, signal: AbortSignal): Promise<void> => {
+  const qmp = monitorIf(machine, ['running', 'paused', 'panicked'], 'only one that runs, is paused or has panicked can be reset');
+  let isReset = false;
+  const unlisten = qmp.listen((event) => {
+    isReset ||= event === 'RESET';
+  });
+  try {
+    await qmp.run('system_reset', {}, { signal });
+    // It answers before it has done so, and one that stood still does not go on by itself.
+    await qmp.until(async () => isReset || null, { everyMs: 1_000 });
+  } finally {
+    unlisten();
+  }
+  await qmp.run('cont');
+  await machine.look(signal);
+};
+
+export const pause = async (machine: Machine, signal: AbortSignal): Promise<void> => {
+  await monitorIf(machine, ['running', 'paused'], 'only one that runs can be paused').run('stop', {}, { signal });
+  await machine.look(signal);
+};
+
+export const resume = async (machine: Machine, signal: AbortSignal): Promise<void> => {
+  const wish = machine.status().state === 'panicked' ? 'reset it, or stop it' : 'only one that is paused, or held for its disk, can be resumed';
+  const qmp = monitorIf(machine, ['running', 'paused', 'out-of-space', 'io-error'], wish);
+  const volume = machine.record.state === 'out-of-space' ? machine.live?.run.spec.disks[(await failedDisk(qmp)).index]?.volume : undefined;
+  if (volume !== undefined) {
+    const { bavail, bsize } = await statfs(dirname(machine.around.pathOf(volume)));
+    if (bavail * bsize < ROOM_TO_GO_ON_BYTES) throw new AppError('POOL_FULL', { message: `the pool ${volume.pool.name} is still full` });
+  }
+  await qmp.run('cont', {}, { signal });
+  await machine.look(signal);
+};

@@ -1,0 +1,93 @@
+/** What changes the disks of a machine: growing them, and snapshots within them. Each is called in the machine's turn. */
+import type { VmSnapshot } from '@quorate/core/compute/vm';
+import { AppError } from '@quorate/core/errors/app-error';
+import { hardwareOf } from '../../qemu/arguments';
+import { type Disks, heldDisks, restingDisks, snapshotIn } from '../../qemu/disks';
+import type { Qmp } from '../../qemu/qmp';
+import type { Machine } from './machine';
+import { launch, letRun, qemuOf } from './power';
+
+const disksOf = (machine: Machine): Disks => {
+  const { around, live, record } = machine;
+  const files = record.spec.disks.map(({ volume }) => ({ path: around.pathOf(volume), format: volume.format }));
+  if (live === null) return restingDisks(qemuOf(around).img, files);
+  if (machine.status().state === 'unresponsive') machine.refuse('its disks cannot be reached');
+  return heldDisks(machine.monitor('its disks cannot be reached'), live.run.spec.disks.length);
+};
+
+/** The exact version of the board that a process emulates, as "pc-i440fx-7.2". */
+export const boardOf = async (qmp: Qmp): Promise<string> => String(await qmp.run('qom-get', { path: '/machine', property: 'type' })).replace(/-machine$/, '');
+
+export const grow = async (machine: Machine, { disk, sizeBytes }: { readonly disk: number; readonly sizeBytes: number }): Promise<void> => {
+  const disks = disksOf(machine);
+  const { spec } = machine.record;
+  const size = (await disks.look())[disk]?.['virtual-size'];
+  if (size === undefined) throw new AppError('NOT_FOUND', { message: `${spec.name} has no disk ${disk}` });
+  if (size > sizeBytes) throw new AppError('VM_STATE', { message: `disk ${disk} of ${spec.name} has ${size} bytes already, and cannot shrink` });
+  if (size < sizeBytes) await disks.resize(disk, sizeBytes);
+  await machine.note({ spec: { ...spec, disks: spec.disks.map((one, index) => (index === disk ? { ...one, sizeBytes } : one)) } });
+};
+
+export const snapshot = async (machine: Machine, name: string, signal: AbortSignal): Promise<VmSnapshot> => {
+  const { live, record, around } = machine;
+  const known = record.spec.snapshots.find((one) => one.name === name);
+  const disks = disksOf(machine);
+  if (known !== undefined && (await disks.look()).every((image) => snapshotIn(image, name) !== undefined)) return known;
+  if (record.spec.disks.length === 0 || record.spec.disks.some(({ volume }) => volume.format !== 'qcow2'))
+    throw new AppError('VM_STATE', { message: `a snapshot of ${record.spec.name} takes disks that are all qcow2` });
+  if (live !== null && record.state !== 'running' && record.state !== 'paused') machine.refuse('a snapshot takes one that runs, is paused or is stopped');
+  // One that no spec names is what an attempt left behind, of any age.
+  await deleteSnapshot(machine, name);
+  try {
+    if (live?.qmp)
+      await machine.save({ memories: { ...machine.record.memories, [name]: { hardware: hardwareOf(live.run.spec), board: await boardOf(live.qmp) } } });
+    await disks.snapshot(name);
+    signal.throwIfAborted();
+  } catch (error) {
+    await deleteSnapshot(machine, name).catch(() => undefined);
+    throw error;
+  }
+  return { name, createdAt: new Date(around.clock.now()).toISOString(), hasMemory: live !== null };
+};
+
+export const deleteSnapshot = async (machine: Machine, name: string): Promise<void> => {
+  const disks = disksOf(machine);
+  if ((await disks.look()).some((image) => snapshotIn(image, name) !== undefined)) await disks.deleteSnapshot(name);
+  const { memories } = machine.record;
+  if (Object.hasOwn(memories, name)) await machine.note({ memories: Object.fromEntries(Object.entries(memories).filter(([one]) => one !== name)) });
+};
+
+/** Always into a new process: the one that runs may have panicked, or be of other hardware. */
+export const revert = async (machine: Machine, { name, hasMemory }: { readonly name: string; readonly hasMemory: boolean }, signal: AbortSignal) => {
+  const { spec, memories } = machine.record;
+  const images = await disksOf(machine).look();
+  if (images.length === 0 || images.some((image) => snapshotIn(image, name) === undefined))
+    throw new AppError('NOT_FOUND', { message: `the disks of ${spec.name} hold no snapshot ${name}` });
+  const memory = hasMemory && Object.hasOwn(memories, name) ? memories[name] : undefined;
+  // QEMU finds that out only after it has put the disks back.
+  if (memory !== undefined && memory.hardware !== hardwareOf(spec))
+    throw new AppError('VM_STATE', {
+      message: `the memory in ${name} fits ${spec.name} only as it was then (${memory.hardware})`,
+      hint: 'Edit the machine to be like that, and repeat.',
+    });
+  signal.throwIfAborted();
+  await machine.end({ state: 'stopped' });
+  const goBack = async (disks: Disks): Promise<void> => {
+    await disks.revert(name);
+    // A snapshot holds the size too, and disks never shrink.
+    for (const [index, image] of (await disks.look()).entries()) {
+      const sizeBytes = spec.disks[index]?.sizeBytes ?? 0;
+      if (image['virtual-size'] < sizeBytes) await disks.resize(index, sizeBytes);
+    }
+  };
+  if (!hasMemory) {
+    await goBack(disksOf(machine));
+    machine.passing = null;
+    return machine.become({ state: 'stopped' }, { run: null });
+  }
+  const andThen = async (qmp: Qmp): Promise<void> => {
+    await goBack(heldDisks(qmp, spec.disks.length));
+    await letRun(machine, signal);
+  };
+  await launch(machine, spec, { signal, board: memory?.board ?? null, andThen });
+};

@@ -1,0 +1,79 @@
+/**
+ * The command line of a machine. QEMU reads a comma as the start of another option, so paths go in as JSON only; what takes no JSON gets the constant name of a
+ * file in the directory that QEMU runs in.
+ */
+import type { VmSpec, Volume } from '@quorate/core/compute/vm';
+import type { Qemu } from './probe';
+
+/** In the directory of a machine. */
+export const FILES = {
+  monitor: 'qmp.sock',
+  /** For people and their tools: a monitor serves one client, and the first is the agent's. */
+  spareMonitor: 'qmp-spare.sock',
+  serial: 'serial.sock',
+  screen: 'vnc.sock',
+  incoming: 'incoming.sock',
+  consoleLog: 'console.log',
+  /** What QEMU itself printed, in its last run. */
+  log: 'qemu.log',
+  pid: 'qemu.pid',
+  /** There once the host has begun to shut the guest down. */
+  hostStops: 'host-stops',
+} as const;
+
+/** The name by which QMP knows a disk: `index` is its place in the spec. */
+export const diskNode = (index: number): string => `disk${index}`;
+
+type Wish = {
+  readonly spec: VmSpec;
+  readonly accel: Qemu['accel'];
+  readonly pathOf: (volume: Volume) => string;
+  /** Of the network cards. */
+  readonly network: readonly string[];
+  /** Memory that was saved or is brought fits only the board that it ran on. Null: the newest. */
+  readonly board: string | null;
+  /** It waits for the memory of a machine that is moved here. */
+  readonly isIncoming: boolean;
+};
+
+const json = (option: string, value: Readonly<Record<string, unknown>>): string[] => [option, JSON.stringify(value)];
+
+/** It holds its disks, and runs nothing before it is told `cont`. */
+export const qemuArguments = ({ spec, accel, pathOf, network, board, isIncoming }: Wish): string[] => {
+  const blockdev = (node: string, volume: Volume, isReadOnly: boolean): string[] =>
+    json('-blockdev', {
+      'node-name': node,
+      driver: volume.format,
+      ...(isReadOnly ? { 'read-only': true } : { discard: 'unmap' }),
+      file: { driver: 'file', filename: pathOf(volume) },
+    });
+  const disks = spec.disks.flatMap(({ volume }, index) => [
+    ...blockdev(diskNode(index), volume, false),
+    // A write that fails holds the guest, and is repeated when it goes on.
+    ...json('-device', { driver: 'virtio-blk-pci', drive: diskNode(index), werror: 'stop', rerror: 'stop', ...(index === 0 ? { bootindex: 1 } : {}) }),
+  ]);
+  return [
+    ...['-name', spec.name, '-uuid', spec.id, '-S', '-nodefaults', '-no-user-config'],
+    ...['-machine', `${board ?? 'pc'},dump-guest-core=off`, '-smp', String(spec.cpus), '-m', `${spec.memoryBytes}B`],
+    ...(accel === 'kvm' ? ['-accel', 'kvm', '-cpu', 'host'] : ['-accel', 'tcg,tb-size=64', '-cpu', 'max']),
+    // Its exit status is 0 whatever happened, so it stays until it has been asked.
+    ...['-action', 'shutdown=pause,panic=pause', '-device', 'pvpanic'],
+    ...[FILES.monitor, FILES.spareMonitor].flatMap((file) => ['-qmp', `unix:${file},server=on,wait=off`]),
+    ...['-chardev', `socket,id=serial,path=${FILES.serial},server=on,wait=off,logfile=${FILES.consoleLog},logappend=on`, '-serial', 'chardev:serial'],
+    ...['-display', 'none', '-vnc', `unix:${FILES.screen},share=force-shared`, '-device', 'VGA'],
+    ...['-device', 'qemu-xhci,p2=1,p3=1', '-device', 'usb-tablet', '-device', 'virtio-rng-pci'],
+    ...disks,
+    ...(spec.seed === null ? [] : [...blockdev('seed', spec.seed, true), '-device', 'virtio-blk-pci,drive=seed']),
+    ...(spec.iso === null ? [] : [...blockdev('iso', spec.iso.volume, true), '-device', 'ide-cd,drive=iso,bootindex=2']),
+    ...(isIncoming ? ['-incoming', `unix:${FILES.incoming}`] : []),
+    ...network,
+  ];
+};
+
+/** What the memory of a machine fits, in words. */
+export const hardwareOf = ({ cpus, memoryBytes, disks, nics, iso }: VmSpec): string =>
+  `processors: ${cpus}, memory: ${memoryBytes / 2 ** 20} MiB, disks: ${disks.length}, network cards: ${nics.length}, ISO: ${iso?.image ?? 'none'}`;
+
+/** Whether a process that began with one spec is what the other describes. */
+export const isSameMachine = (one: VmSpec, other: VmSpec): boolean =>
+  hardwareOf(one) === hardwareOf(other) && JSON.stringify(one.nics) === JSON.stringify(other.nics);
