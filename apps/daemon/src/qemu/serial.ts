@@ -50,7 +50,7 @@ export const createSerial = (dir: string): Serial => {
   const keyboard = createKeyboard(join(dir, FILES.serial));
   let watcher: FSWatcher | null = null;
   let shown = 0;
-  let due: NodeJS.Timeout | null = null;
+  let isDue = false;
 
   const show = (bytes: Buffer): void => {
     for (const [viewer, state] of bytes.length === 0 ? [] : viewers) {
@@ -69,7 +69,7 @@ export const createSerial = (dir: string): Serial => {
     writeFileSync(older, bytes, { mode: 0o600 });
   };
   const follow = (): void => {
-    due = null;
+    isDue = false;
     const { bytes, size } = readEnd(log, shown, BEHIND_BYTES);
     shown = size;
     show(bytes);
@@ -86,7 +86,8 @@ export const createSerial = (dir: string): Serial => {
     if (watcher === null) writeFileSync(log, '', { mode: 0o600, flag: 'a' });
     // QEMU writes byte by byte.
     watcher ??= watch(log, () => {
-      due ??= setTimeout(follow, 4);
+      if (!isDue) setTimeout(follow, 4);
+      isDue = true;
     }).on('error', () => undefined);
     const { bytes, size } = readEnd(log, 0, BEHIND_BYTES);
     if (size > shown) show(bytes.subarray(-(size - shown)));
