@@ -15,7 +15,7 @@ import type { KnownMember } from '@quorate/core/join/known-member';
 import type { ReplicaStatus } from '@quorate/core/join/wire';
 import type { z } from 'zod';
 import type { ReplicaPaths } from './config/paths';
-import type { EtcdClient, EtcdStatus, Op } from './etcd/api';
+import type { Compare, EtcdClient, EtcdStatus, Op } from './etcd/api';
 import type { SnapshotOpener } from './etcd/open-snapshot';
 import type { PlainDeps } from './etcd/stored-snapshot';
 import type { ReplicaClient } from './host/replica-client';
@@ -94,6 +94,22 @@ export type EnqueueOne = (
   job: EnqueueJob,
   asking: { readonly by: string; readonly identity: string; readonly idempotencyKey: string | null; readonly signal: AbortSignal },
 ) => Promise<{ readonly job: Job; readonly isNew: boolean }>;
+
+/** Of the queue, for rooms that make jobs together with records of their own. */
+export type JobQueue = {
+  readonly maker: {
+    /** What comes back writes the job and `ops`; null: the compares do not hold, nothing was written. */
+    readonly prepare: (
+      job: EnqueueJob,
+      by: string,
+    ) => Promise<{
+      readonly enqueue: (guard: { readonly compares: readonly Compare[]; readonly ops: (jobId: string) => readonly Op[] }) => Promise<string | null>;
+    }>;
+    readonly enqueue: (job: EnqueueJob, asking: { by: string; idempotencyKey: string; signal: AbortSignal }) => Promise<{ readonly job: Job }>;
+    /** True when it will not run any more by itself. */
+    readonly isOver: (id: string, signal: AbortSignal) => Promise<boolean>;
+  };
+};
 
 /** How a replica reaches the agents that have dialled it. Calls and streams throw NODE_UNREACHABLE, and what the agent threw, with its code. */
 export type NodeLinks = {

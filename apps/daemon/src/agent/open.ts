@@ -5,20 +5,18 @@
 
 import type { NodeFacts } from '@quorate/core/compute/node';
 import type { Config } from '@quorate/core/config/schema';
-import { AppError } from '@quorate/core/errors/app-error';
 import { detachedLauncher } from '../qemu/launcher';
 import { probeQemu } from '../qemu/probe';
 import type { AgentHere } from './here';
 import { openMachines } from './machines/open';
+import { openPools } from './pools';
 
 /** Opens the parts, each given what it needs of those before it. No replica is dialled before this is done. Resolves to what the node says of its QEMU. */
 export const openParts = async (here: AgentHere, config: Config['node']): Promise<Pick<NodeFacts, 'accel' | 'qemuVersion'>> => {
   const qemu = await probeQemu({ searchPath: here.searchPath, accel: config.accel, dir: here.dir }, here.signal);
   const launcher = detachedLauncher(here.searchPath);
-  const pathOf = (): never => {
-    throw new AppError('POOL_UNUSABLE', { message: 'this node has no pools' });
-  };
+  const pools = openPools(here);
   const networks = { connect: async () => ({ args: [] }), release: () => undefined, counters: () => ({ receivedBytes: 0, sentBytes: 0 }) };
-  await openMachines(here, { qemu, launcher, pathOf, networks });
+  await openMachines(here, { qemu, launcher, pathOf: pools.pathOf, networks });
   return { accel: qemu?.accel ?? null, qemuVersion: qemu?.version ?? null };
 };

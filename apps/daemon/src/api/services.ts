@@ -38,6 +38,7 @@ import type { MembershipRoom } from '../services/membership/open';
 import type { Rejoins } from '../services/membership/rejoins';
 import type { OnceRoom } from '../services/once/open';
 import type { OutwardRoom } from '../services/outward/outward-room';
+import type { PoolsRoom } from '../services/pools/open';
 import type { WriteWindow } from '../services/pressure/write-window';
 import type { RecordRestores } from '../services/record-restore/record-restore';
 import type { RecoveryRoom } from '../services/recovery/recovery-room';
@@ -67,6 +68,8 @@ export type ApiServices = AccessPorts & {
     readonly follow: (lastEventId: string | null, signal: AbortSignal) => AsyncIterable<{ readonly id: string; readonly message: EventsMessage }>;
   };
   readonly files: Files;
+  readonly images: PoolsRoom['images'];
+  readonly pools: PoolsRoom['pools'];
   readonly health: { readonly check: (signal: AbortSignal) => Promise<Health> };
   /** This replica as a host that another cluster asks to join it. */
   readonly host: HostJoin;

@@ -6,3 +6,7 @@ export const lazy = <T>(make: () => T): (() => T) => {
     return made.value;
   };
 };
+
+/** These functions of something that is loaded when one of them is first called. */
+export const onceLoaded = <T extends Record<K, (...given: never[]) => Promise<unknown>>, K extends string>(load: () => Promise<T>, names: readonly K[]) =>
+  Object.fromEntries(names.map((name) => [name, async (...given: never[]) => (await load())[name](...given)])) as Pick<T, K>;

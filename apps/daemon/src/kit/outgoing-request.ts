@@ -1,6 +1,6 @@
 /**
  * Requests to addresses that somebody else named. What is resolved is what is connected to, so that a name cannot mean one address when it is
- * looked at and another one when it is used; redirects are not followed.
+ * looked at and another one when it is used; only a download follows redirects.
  */
 import { createHmac } from 'node:crypto';
 import { lookup } from 'node:dns/promises';
@@ -54,10 +54,59 @@ export const isLocalAddress = (address: string): boolean =>
 /** One exchange; any status is an answer. Throws FORBIDDEN (isFinal) for a local address, HOST_UNREACHABLE when no answer comes. */
 export const sendOutgoing = async (request: OutgoingRequest): Promise<OutgoingAnswer> => {
   const url = new URL(request.url);
+  return exchange(request, url, await allowedLookup(url, request.allowLocal));
+};
+
+type Download = Pick<OutgoingRequest, 'allowLocal' | 'signal' | 'url'>;
+const REDIRECTS_MAX = 5;
+const SILENCE_MS = 60_000;
+
+/**
+ * A file from somebody else. Redirects are followed, each under the same rules. Throws as `sendOutgoing` does, and HOST_REFUSED for any answer but the whole
+ * with its length; `content` throws HOST_UNREACHABLE.
+ */
+export const openDownload = async ({ url: first, allowLocal, signal }: Download) => {
+  for (let url = new URL(first), redirects = 0; ; redirects += 1) {
+    const { host } = url;
+    const silent = (cause: unknown): never => {
+      signal.throwIfAborted();
+      throw new AppError('HOST_UNREACHABLE', { message: `${host} did not answer, or broke off`, hint: 'Check that the address is right and serves.', cause });
+    };
+    const quiet = new AbortController();
+    const timer = setTimeout(() => quiet.abort(), SILENCE_MS).unref();
+    const options = { signal: AbortSignal.any([signal, quiet.signal]), lookup: await allowedLookup(url, allowLocal) };
+    const answer = await sendHttp({ url, headers: { 'user-agent': 'quorate' }, options }).catch(silent);
+    const { statusCode: status = 0, headers } = answer.once('close', () => clearTimeout(timer));
+    const content = async function* (): AsyncGenerator<Buffer> {
+      try {
+        for await (const piece of answer) {
+          timer.refresh();
+          yield piece;
+        }
+      } catch (cause) {
+        silent(cause);
+      }
+    };
+    const sizeBytes = Number(headers['content-length']);
+    if (status === 200 && Number.isSafeInteger(sizeBytes)) return { sizeBytes, content: content(), close: (): void => void answer.destroy() };
+    answer.destroy();
+    const next = status >= 300 && status < 400 && headers.location !== undefined && URL.canParse(headers.location, url.href) && new URL(headers.location, url);
+    if (!next || !/^https?:$/.test(next.protocol) || redirects === REDIRECTS_MAX)
+      throw new AppError('HOST_REFUSED', {
+        message: status === 200 ? `${host} does not say how long the file is` : `${host} answered with status ${status}`,
+        hint: 'Check the address, or fetch the file yourself and upload it.',
+        data: { isFinal: status < 500, status },
+      });
+    url = next;
+  }
+};
+
+/** Leads to the very address that was checked; asked for one or for all. */
+const allowedLookup = async (url: URL, allowLocal: boolean): Promise<LookupFunction> => {
   const host = url.hostname.replace(/^\[(.*)\]$/, '$1');
   const found = isIP(host) === 0 ? await resolve(host) : [{ address: host, family: isIP(host) }];
   const forbidden = found.find(({ address }) => isLocalAddress(address));
-  if (forbidden !== undefined && !request.allowLocal)
+  if (forbidden !== undefined && !allowLocal)
     throw new AppError('FORBIDDEN', {
       message: `${host} is ${forbidden.address}: jobs may not speak to addresses of this host or its link`,
       hint: 'Allow it with workers.http_allow_local in the configuration of the replicas.',
@@ -65,7 +114,7 @@ export const sendOutgoing = async (request: OutgoingRequest): Promise<OutgoingAn
     });
   const [chosen] = found;
   if (chosen === undefined) throw new AppError('HOST_UNREACHABLE', { message: `${host} has no address` });
-  return exchange(request, url, chosen);
+  return (_name, asked, tell) => (asked.all === true ? tell(null, [chosen]) : tell(null, chosen.address, chosen.family));
 };
 
 const resolve = (host: string) =>
@@ -73,10 +122,8 @@ const resolve = (host: string) =>
     throw new AppError('HOST_UNREACHABLE', { message: `the name ${host} is not known`, hint: 'Check the URL of the job.', cause: error });
   });
 
-const exchange = async (request: OutgoingRequest, url: URL, { address, family }: { address: string; family: number }): Promise<OutgoingAnswer> => {
+const exchange = async (request: OutgoingRequest, url: URL, lookup: LookupFunction): Promise<OutgoingAnswer> => {
   const { method, headers, body, signal, maxBytes } = request;
-  // The very address that was checked; asked for one or for all.
-  const lookup: LookupFunction = (_name, asked, tell) => (asked.all === true ? tell(null, [{ address, family }]) : tell(null, address, family));
   try {
     const answer = await sendHttp({ url, headers, body: body ?? undefined, options: { method, signal, lookup } });
     const chunks: Buffer[] = [];

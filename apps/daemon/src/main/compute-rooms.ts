@@ -1,22 +1,34 @@
 /** Opens the rooms that are about machines, in this order. They are opened before the queue, which runs their kinds of jobs, and started once it is there. */
+import { AppError } from '@quorate/core/errors/app-error';
 import type { AnyJobKind } from '../kit/job-kind';
+import type { FilesRoom } from '../services/files/open';
 import type { openJobsRoom } from '../services/jobs/open';
 import { openNodesRoom } from '../services/nodes/open';
+import { openPoolsRoom } from '../services/pools/open';
 import type { ReplicaContext } from './replica-context';
 
 type Queue = ReturnType<typeof openJobsRoom>;
 
-export const openComputeRooms = (context: ReplicaContext) => {
+export const openComputeRooms = (context: ReplicaContext, { files }: { readonly files: FilesRoom['forRooms'] }) => {
+  let started: Queue | null = null;
+  const queue = (): Queue => {
+    if (started === null) throw new AppError('STARTING', { message: 'the queue of jobs is not open yet' });
+    return started;
+  };
   const nodes = openNodesRoom(context, {
     drain: async () => [],
-    poolsOf: async () => () => ['local'],
+    poolsOf: (signal): Promise<(node: string) => string[]> => storage.poolsOf(signal),
     networksOf: async () => () => ['default'],
   });
-  const kinds: readonly AnyJobKind[] = [];
+  const storage = openPoolsRoom(context, { links: nodes.links, nodes: nodes.all, files, queue });
+  const kinds: readonly AnyJobKind[] = [...storage.kinds];
   return {
     nodes,
     kinds,
     /** What the edges are given. */
-    start: (_queue: Queue) => ({}),
+    start: (opened: Queue) => {
+      started = opened;
+      return { pools: storage.pools, images: storage.images };
+    },
   };
 };

@@ -200,7 +200,7 @@ export const startRooms = (context: ReplicaContext, rooms: Rooms, { host, isStop
   const { accessRoom, exposition, observer, recorder } = context;
   const { certs, corruption, join, maintenance, membership, recovery, restore, upgrades } = rooms;
   const backup = openBackupRoom({ ...context, isRestoring: restore.isUnderWay });
-  const compute = openComputeRooms(context);
+  const compute = openComputeRooms(context, { files: rooms.files.forRooms });
   const queue = openJobsRoom(context, backup.work, compute.kinds);
   const schedules = openSchedulesRoom(context, queue);
   followWaits(context);

@@ -27,6 +27,7 @@ import { claimCodec, decodeJob, decodeOver, queueCodec, wantCodec, workerCodec }
 import { JoinTokenRowSchema } from './join-tokens-store';
 import { kvCodec } from './kv-store';
 import { networkCodec } from './networks-store';
+import { imageCodec, poolCodec } from './pools-store';
 import { createCodec } from './records';
 import { RecoveryKitRowSchema } from './recovery-kit-store';
 import { ReplicaRowSchema } from './replicas-store';
@@ -73,6 +74,8 @@ const FORMS: Readonly<Record<ReadableKind, Form> & Partial<Record<StoredKind, Fo
   events: formOf(EventSchema),
   audit: formOf(AuditEntrySchema),
   'compute/networks': networkCodec.decode,
+  'compute/pools': poolCodec.decode,
+  'compute/images': imageCodec.decode,
   'compute/vms': vmCodec.decode,
   'files/names': fileCodec.decode,
   'kv/keys': kvCodec.decode,

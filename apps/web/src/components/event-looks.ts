@@ -67,5 +67,13 @@ export const eventLooks: Readonly<Record<EventType, EventLook>> = {
   'upgrade.stopped': { icon: ArrowUpCircle, before: 'The upgrade', after: 'stopped and waits for somebody' },
   'upgrade.done': { icon: ArrowUpCircle, before: 'The upgrade', after: 'is done' },
   'cluster-key.rotated': { icon: KeyRound, before: 'The cluster key was replaced by', after: '' },
+  'pool.created': { icon: HardDrive, before: 'The pool', after: 'was created' },
+  'pool.changed': { icon: HardDrive, before: 'The pool', after: 'was given other hosts' },
+  'pool.deleted': { icon: HardDrive, before: 'The pool', after: 'was deleted' },
+  'pool.volumes-appeared': { icon: HardDrive, before: 'Volumes appeared in the pool', after: '' },
+  'pool.volumes-missed': { icon: FileX, before: 'Volumes are missing in the pool', after: '' },
+  'image.added': { icon: Archive, before: 'The image', after: 'was added' },
+  'image.refused': { icon: FileX, before: 'The image', after: 'was refused' },
+  'image.deleted': { icon: Archive, before: 'The image', after: 'was deleted' },
   'user.created': { icon: UserPlus, before: 'User', after: 'was created' },
 };

@@ -56,9 +56,9 @@ export const volumeStreams = {
   /** Throws IN_USE while a process has it. */
   read: nodeStream('volume.read', OfVolume.extend({ sizeBytes: Bytes })),
   /**
-   * Answered by one line, `WrittenSchema`. The volume is there whole or not at all, and one that is there stays. `as`: an `image` is inspected, must name
-   * no other file, and can only be read afterwards; a `sample` is inspected alike, and dropped.
+   * Answered by one line, `WrittenSchema`. The volume is there whole or not at all, and one that is there stays. `as`: all but a `disk` are inspected and must
+   * name no other file; an `image` can only be read afterwards, a `sample` is dropped.
    */
-  write: nodeStream('volume.write', OfVolume.extend({ sizeBytes: Bytes, as: z.enum(['disk', 'image', 'sample']) })),
+  write: nodeStream('volume.write', OfVolume.extend({ sizeBytes: Bytes, as: z.enum(['disk', 'standalone', 'image', 'sample']) })),
 };
 export const WrittenSchema = z.object({ error: z.object({ code: z.string(), message: z.string() }).nullable() });

@@ -46,6 +46,14 @@ export const EVENT_TYPES = [
   'upgrade.started',
   'upgrade.stopped',
   'upgrade.done',
+  'pool.created',
+  'pool.changed',
+  'pool.deleted',
+  'pool.volumes-appeared',
+  'pool.volumes-missed',
+  'image.added',
+  'image.refused',
+  'image.deleted',
 ] as const;
 export const EventTypeSchema = z.enum(EVENT_TYPES);
 export type EventType = z.infer<typeof EventTypeSchema>;

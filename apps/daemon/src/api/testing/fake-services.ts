@@ -25,6 +25,7 @@ import { fakeRecovery } from './fake-recovery';
 import { fakeRecoveryKit } from './fake-recovery-kit';
 import { fakeRejoins } from './fake-rejoins';
 import { fakeRestore } from './fake-restore';
+import { fakeImages, fakePools } from './fake-storage';
 import { fakeUpgrade } from './fake-upgrade';
 
 export const quorum: QuorumReport = {
@@ -143,25 +144,23 @@ export type FakeServices = ApiServices &
 type RecordCall = <T>(name: string, args: unknown[], result: T) => T;
 
 /** What keeps a cluster well, brings it back, or gives it other keys. */
-const fakeSafety = (
-  record: RecordCall,
-): Pick<
-  ApiServices,
-  'active' | 'alerts' | 'diagnostics' | 'kv' | 'files' | 'maxAgeMs' | 'duties' | 'restore' | 'recovery' | 'recoveryKit' | 'ca' | 'clusterKey' | 'upgrade'
-> => ({
-  active: { requireActive: async () => undefined },
-  alerts: fakeAlerts(),
-  diagnostics: fakeDiagnostics(clusterStatus),
-  kv: fakeKv(),
-  files: fakeFiles(),
-  maxAgeMs: () => 42_000,
-  duties: fakeDuties(clusterStatus),
-  restore: fakeRestore(record),
-  recovery: fakeRecovery(record),
-  recoveryKit: fakeRecoveryKit(record),
-  ...fakeKeys(record),
-  ...fakeUpgrade(record),
-});
+const fakeSafety = (record: RecordCall) =>
+  ({
+    active: { requireActive: async () => undefined },
+    alerts: fakeAlerts(),
+    diagnostics: fakeDiagnostics(clusterStatus),
+    kv: fakeKv(),
+    files: fakeFiles(),
+    images: fakeImages(),
+    pools: fakePools(),
+    maxAgeMs: () => 42_000,
+    duties: fakeDuties(clusterStatus),
+    restore: fakeRestore(record),
+    recovery: fakeRecovery(record),
+    recoveryKit: fakeRecoveryKit(record),
+    ...fakeKeys(record),
+    ...fakeUpgrade(record),
+  }) satisfies Partial<ApiServices>;
 
 const HEALTHY: Health = { live: true, ready: true, reason: null, isLeader: true, hasQuorum: true };
 const REMOVED = { before: quorum, after: quorum, endedCertificates: 3 } as const;

@@ -13,10 +13,12 @@ import { databaseRouter } from './database';
 import { diagnosticsRouter } from './diagnostics';
 import { eventsRouter } from './events';
 import { filesRouter } from './files';
+import { imagesRouter } from './images';
 import { t } from './init';
 import { jobsRouter } from './jobs';
 import { joinTokensRouter } from './join-tokens';
 import { kvRouter } from './kv';
+import { poolsRouter } from './pools';
 import { queuesRouter } from './queues';
 import { recordRestoreRouter } from './record-restore';
 import { recoveryRouter } from './recovery';
@@ -57,6 +59,8 @@ export const appRouter = t.router({
   alerts: alertsRouter,
   kv: kvRouter,
   files: filesRouter,
+  pools: poolsRouter,
+  images: imagesRouter,
   diagnostics: diagnosticsRouter,
 });
 

@@ -8,7 +8,7 @@ import { raceAbort } from '../../kit/abort';
 import type { ByteRange, Transfer, TransferTickets } from '../../kit/transfer-tickets';
 import type { FileRecord, FilesNow, FilesStore } from '../../store/files-store';
 import type { AuditedChange } from '../../store/txn';
-import { type Answer, bytesAt, describeFile, hasWhole, isMajority, nobodyHas, type Peers } from './peers';
+import { type Answer, bytesAt, describeFile, hasWhole, isMajority, nobodyHas, type Part, type Peers } from './peers';
 import type { Shelf } from './shelf';
 
 type FilesDeps = Pick<Here, 'clock' | 'config' | 'observer'> & {
@@ -16,6 +16,8 @@ type FilesDeps = Pick<Here, 'clock' | 'config' | 'observer'> & {
   readonly shelf: Shelf;
   readonly peers: Peers;
   readonly tickets: TransferTickets;
+  /** Those that are made of a file. */
+  readonly imagesOf: (file: string, signal: AbortSignal) => Promise<readonly string[]>;
   /** The disk has changed. */
   readonly wake: () => void;
 };
@@ -43,7 +45,8 @@ export const createFiles = (deps: FilesDeps) => {
     /** Takes the name and the room, or finds them taken for the same bytes. Throws CONFLICT, PAYLOAD_TOO_LARGE, QUOTA_EXCEEDED, DISK_FULL. */
     upload: (wanted: FileContent, change: AuditedChange): Promise<FileUpload> => beginUpload(deps, wanted, change),
     /** Takes in bytes from an offset on. Throws FORBIDDEN, NOT_FOUND, FILE_DAMAGED, FILE_UNAVAILABLE, DISK_FULL. */
-    receive: (leave: Leave, body: Body, signal: AbortSignal): Promise<StoredFile> => receive(deps, { leave, ...body }, signal),
+    receive: (leave: Leave, body: Body, signal: AbortSignal): Promise<StoredFile> =>
+      admit(deps, { what: 'upload', leave }, signal).then((file) => receive(deps, { file, ...body }, signal)),
     /** From this disk, or from another replica through this one. Throws FORBIDDEN, NOT_FOUND, FILE_UNAVAILABLE. */
     open: async (leave: Leave, range: ByteRange | null, signal: AbortSignal) => {
       const file = await admit(deps, { what: 'download', leave }, signal);
@@ -51,13 +54,9 @@ export const createFiles = (deps: FilesDeps) => {
       if (range !== null && range.first >= sizeBytes)
         throw new AppError('INVALID_INPUT', { message: `the range begins at ${range.first}, ${file.name} has ${sizeBytes} bytes` });
       const part = { sha256, from: range?.first ?? 0, to: Math.min((range?.last ?? sizeBytes) + 1, sizeBytes) };
-      const held = await deps.shelf.heldOf(sha256);
-      const isHere = held?.state === 'whole' && held.bytes === sizeBytes;
-      const peer = isHere ? null : (await peers.answers(signal)).find((one) => !one.isSelf && hasWhole(one, file));
-      if (peer === undefined) throw nobodyHas(file);
-      return { stream: await streamOf(peer === null ? deps.shelf.read(sha256, part) : peers.fetch(peer, part, signal)), sizeBytes, sha256 };
+      return { stream: await streamOf(readPart(deps, { file, part }, signal)), sizeBytes, sha256 };
     },
-    /** Ends an upload as well. Throws NOT_FOUND, STALE_EDIT. */
+    /** Ends an upload as well. Throws NOT_FOUND, STALE_EDIT, IN_USE. */
     remove: async ({ name, sha256 }: DeleteFileInput, { audit, once, signal }: AuditedChange): Promise<{ name: string }> => {
       for (;;) {
         const { files, unreadable } = await store.read(signal);
@@ -66,6 +65,9 @@ export const createFiles = (deps: FilesDeps) => {
         if (modRevision === undefined && once.isRepeat) return { name };
         if (modRevision === undefined) throw unknown(name);
         if (sha256 !== undefined && file?.sha256 !== sha256) throw new AppError('STALE_EDIT', { message: `${name} has another content by now` });
+        const [image] = await deps.imagesOf(name, signal);
+        if (image !== undefined)
+          throw new AppError('IN_USE', { message: `${name} is the image ${image}`, hint: `Delete that: "quorate image delete ${image}".` });
         audit.change({ target: name, before: file?.row });
         if (await store.remove(file ?? { name, modRevision }, { signal })) return { name };
       }
@@ -73,6 +75,35 @@ export const createFiles = (deps: FilesDeps) => {
   };
 };
 export type Files = ReturnType<typeof createFiles>;
+
+/** The same for other rooms, which need no tickets. */
+export const filesForRooms = (deps: FilesDeps) => {
+  const lookUp = async (name: string, signal: AbortSignal) => (await deps.store.read(signal)).files.find((one) => one.name === name);
+  return {
+    find: async (name: string, signal: AbortSignal) => {
+      const file = await lookUp(name, signal);
+      return file === undefined ? null : { name, sha256: file.sha256, sizeBytes: file.sizeBytes, isWhole: file.row.phase !== 'uploading' };
+    },
+    read: (file: FileContent, to: number, signal: AbortSignal) => readPart(deps, { file, part: { sha256: file.sha256, from: 0, to } }, signal),
+    /** Resolves when a majority has it. Throws as an upload does. */
+    put: async (wanted: FileContent, { by, content }: { readonly by: string; readonly content: AsyncIterable<Uint8Array> }, signal: AbortSignal) => {
+      await beginUpload(deps, wanted, { actor: { name: by }, audit: { change: () => undefined }, signal });
+      const { isSafe } = await receive(deps, { file: await find(deps, wanted, signal), offset: 0, content: content[Symbol.asyncIterator]() }, signal);
+      if (!isSafe) throw new AppError('FILE_UNAVAILABLE', { message: `${wanted.name} is not on a majority of the voters yet` });
+    },
+    drop: async ({ name, sha256 }: Pick<FileContent, 'name' | 'sha256'>, signal: AbortSignal): Promise<void> => {
+      for (let file = await lookUp(name, signal); file?.sha256 === sha256; file = await lookUp(name, signal)) await deps.store.remove(file, { signal });
+    },
+  };
+};
+
+const readPart = async function* ({ shelf, peers }: FilesDeps, { file, part }: { readonly file: FileContent; readonly part: Part }, signal: AbortSignal) {
+  const held = await shelf.heldOf(file.sha256);
+  const isHere = held?.state === 'whole' && held.bytes === file.sizeBytes;
+  const peer = isHere ? null : (await peers.answers(signal)).find((one) => !one.isSelf && hasWhole(one, file));
+  if (peer === undefined) throw nobodyHas(file);
+  yield* peer === null ? shelf.read(file.sha256, part) : peers.fetch(peer, part, signal);
+};
 
 /** What fails at once is answered as an error; later the connection can only be cut. */
 export const streamOf = async (content: AsyncIterable<Uint8Array>): Promise<Readable> => {
@@ -105,7 +136,7 @@ const admit = (deps: FilesDeps, { what, leave }: { readonly what: Transfer; read
   return find(deps, leave, signal);
 };
 
-const beginUpload = async (deps: FilesDeps, wanted: FileContent, { actor, audit, signal }: AuditedChange): Promise<FileUpload> => {
+const beginUpload = async (deps: FilesDeps, wanted: FileContent, { actor, audit, signal }: Omit<AuditedChange, 'once'>): Promise<FileUpload> => {
   const { store, peers, clock } = deps;
   const { name, sha256, sizeBytes } = wanted;
   requireFeature('files', deps.observer.feed.get().members);
@@ -158,9 +189,8 @@ const requireDisks = (wanted: FileContent, answers: readonly Answer[]): void => 
   });
 };
 
-const receive = async (deps: FilesDeps, { leave, offset, content }: Body & { readonly leave: Leave }, signal: AbortSignal): Promise<StoredFile> => {
+const receive = async (deps: FilesDeps, { file, offset, content }: Body & { readonly file: FileRecord }, signal: AbortSignal): Promise<StoredFile> => {
   const { store, shelf, peers, clock } = deps;
-  const file = await admit(deps, { what: 'upload', leave }, signal);
   if (offset > file.sizeBytes) throw new AppError('INVALID_INPUT', { message: `the offset is ${offset}, ${file.name} has ${file.sizeBytes} bytes` });
   const source = async function* (from: number, at: AbortSignal): AsyncGenerator<Uint8Array> {
     // Behind a balancer the beginning may have gone to another replica.

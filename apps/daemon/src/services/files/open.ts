@@ -10,7 +10,8 @@ import type { Here } from '../../here';
 import { runLoop } from '../../kit/loop';
 import { createTransferTickets } from '../../kit/transfer-tickets';
 import { createFilesStore } from '../../store/files-store';
-import { createFiles, streamOf } from './files';
+import { createPoolsStore } from '../../store/pools-store';
+import { createFiles, filesForRooms, streamOf } from './files';
 import { createKeeper } from './keep';
 import { createPeers, type Part, type Peers } from './peers';
 import { createShelf } from './shelf';
@@ -70,8 +71,12 @@ export const openFilesRoom = (here: FilesHere, { isRestoring }: { readonly isRes
     secret: () => here.clusterKey()?.deriveKey('file-ticket') ?? ownSecret,
     askAt: (what) => (what === 'upload' ? 'POST /v1/files/{name}/upload' : 'GET /v1/files/{name}'),
   });
+  const imagesOf = async (file: string, at: AbortSignal) =>
+    (await createPoolsStore(here.etcd).images.all(at)).flatMap(({ value }) => (value.file === file ? [value.name] : []));
+  const deps = { store, shelf, peers, tickets, clock, config, observer, imagesOf, wake };
   return {
-    files: createFiles({ store, shelf, peers, tickets, clock, config, observer, wake }),
+    files: createFiles(deps),
+    forRooms: filesForRooms(deps),
     /** For other replicas. */
     peers: { fileHoldings: keeper.holdings, fileBytes: ({ sha256, ...part }: Part) => streamOf(shelf.read(sha256, part)) },
   };

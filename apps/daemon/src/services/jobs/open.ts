@@ -21,7 +21,7 @@ import { commandRunKind } from './kinds/command-run';
 import { httpRequestKind } from './kinds/http-request';
 import { compactKind } from './kinds/maintenance-compact';
 import { defragmentKind } from './kinds/maintenance-defragment';
-import { storagePoolScanKind } from './kinds/storage-pool-scan';
+import { storagePoolScanKind, withDirectoryScans } from './kinds/storage-pool-scan';
 import { createPayloadVault } from './payload-vault';
 import { createQueueSettings } from './queue-settings';
 
@@ -54,7 +54,7 @@ export const openJobsRoom = (here: JobsHere, backups: Backups, others: readonly 
       replica,
       concurrency: workers.concurrency,
       ttlSeconds: Math.max(LEASE_MIN_SECONDS, Math.ceil(workers.lease / 1_000)),
-      kinds: [...kindsOf(here, backups), ...others],
+      kinds: withDirectoryScans([...kindsOf(here, backups), ...others]),
       commands: itemsIn(workers.commands),
     },
   );

@@ -13,6 +13,7 @@ import { fakeDuties } from '../fake-duties';
 import { fakeFiles } from '../fake-files';
 import { fakeDiagnostics, fakeKv } from '../fake-looks';
 import { fakeServices } from '../fake-services';
+import { fakeImages, fakePools } from '../fake-storage';
 import { upgradeStatus } from '../fake-upgrade';
 import { playBrowse } from './played-browse';
 import { type PlayedCluster, playCluster, SELF } from './played-cluster';
@@ -85,6 +86,8 @@ export const startPlayedReplica = async (wishes: PlayedWishes): Promise<PlayedRe
     diagnostics: fakeDiagnostics(status),
     kv: fakeKv(hasPast, cluster.mustWrite),
     files: fakeFiles(hasPast),
+    images: fakeImages(hasPast),
+    pools: fakePools(hasPast),
     duties: fakeDuties(status, (duties) => cluster.tell({ duties })),
     ...records.ports,
     ...people.ports,

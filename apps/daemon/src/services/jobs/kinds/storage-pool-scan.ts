@@ -13,6 +13,7 @@ import { type CompareDeps, compareRest, compareSeen, emptyTally, type Told } fro
 import { type InventoryReader, readInventory, writeInventory } from './storage-pool-scan-inventory';
 import { reasonOf, walkTree } from './storage-pool-scan-walk';
 
+const KIND = 'storage-pool.scan';
 const TIMEOUT_MS = 6 * 3_600_000;
 /** Paths of each sort in the result; fewer when they are long: a result holds 64 KiB. */
 const TOLD_MAX = 100;
@@ -23,7 +24,7 @@ const PoolScanSchema = z.strictObject({
   pool: z
     .string()
     .max(4_096)
-    .regex(/^\/[^\0]*$/, 'the full path of a directory'),
+    .regex(/^\/[^\0]*$/, 'the name of a pool, or the full path of a directory'),
 });
 
 /** `pools` are full paths, as the configuration of this replica names them; `directory` is where inventories are kept. */
@@ -31,7 +32,7 @@ type ScanDeps = { readonly pools: readonly string[]; readonly directory: string;
 
 export const storagePoolScanKind = (deps: ScanDeps): AnyJobKind =>
   anyKind({
-    kind: 'storage-pool.scan',
+    kind: KIND,
     schema: PoolScanSchema,
     concurrency: 1,
     timeoutMs: TIMEOUT_MS,
@@ -42,6 +43,15 @@ export const storagePoolScanKind = (deps: ScanDeps): AnyJobKind =>
       return scan(deps, { pool, run });
     },
   });
+
+/** One kind for both: a pool is named by the path of a directory of the replica, or by its name, and is then scanned on its nodes by the room that has those. */
+export const withDirectoryScans = (kinds: readonly AnyJobKind[]): readonly AnyJobKind[] => {
+  const [byPath, byName] = kinds.filter(({ kind }) => kind === KIND);
+  if (byPath === undefined || byName === undefined) return kinds;
+  const kindOf = (payload: unknown): AnyJobKind => (byName.problem(payload) === null ? byName : byPath);
+  const both: AnyJobKind = { ...byPath, problem: (payload) => kindOf(payload).problem(payload), run: (payload, run) => kindOf(payload).run(payload, run) };
+  return [...kinds.filter(({ kind }) => kind !== KIND), both];
+};
 
 /** Where the inventory of a pool is kept. */
 export const inventoryPath = (directory: string, pool: string): string => join(directory, `${createHash('sha256').update(pool).digest('hex')}.jsonl`);

@@ -1,0 +1,105 @@
+/** The bytes of a volume, out of this node and into it. Their SHA-256 follows them, so that nobody takes a part for the whole. */
+import { createHash } from 'node:crypto';
+import { createReadStream } from 'node:fs';
+import { chmod, type FileHandle, open } from 'node:fs/promises';
+import { Duplex, PassThrough, pipeline } from 'node:stream';
+import { HEAD_BYTES, judgeImage } from '@quorate/core/compute/image-header';
+import { volumeStreams } from '@quorate/core/compute/pool-calls';
+import type { PoolPlace, Volume } from '@quorate/core/compute/vm';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import type { z } from 'zod';
+import type { DiskTool } from '../qemu/disk-tool';
+import type { AgentHere } from './here';
+import type { PoolDriver } from './pools-directory';
+
+type StreamsDeps = {
+  readonly driverOf: (pool: PoolPlace) => PoolDriver;
+  readonly tool: DiskTool;
+  readonly requireIdle: (volume: Volume, signal: AbortSignal) => Promise<void>;
+};
+type Written = z.output<typeof volumeStreams.write.input>;
+
+const PIECE_BYTES = 256 * 1024;
+const DIGEST_BYTES = 32;
+
+/** `stream` is the replica's end: what it writes comes out of `input`, and it reads what goes into `output`. */
+export const duplexOf = () => {
+  const [input, output] = [new PassThrough(), new PassThrough()];
+  return { input, output, stream: Duplex.from({ writable: input, readable: output }).on('error', () => undefined) };
+};
+
+export const serveVolumes = ({ serve }: Pick<AgentHere, 'serve'>, deps: StreamsDeps): void => {
+  serve(volumeStreams.read, async ({ volume, sizeBytes }, signal) => {
+    const driver = deps.driverOf(volume.pool);
+    const length = await driver.lengthOf(volume.name);
+    if (length === null) throw new AppError('NOT_FOUND', { message: `the pool ${volume.pool.name} has no volume ${volume.name}` });
+    if (length !== sizeBytes) throw new AppError('FILE_DAMAGED', { message: `the volume ${volume.name} has ${length} bytes, not ${sizeBytes}` });
+    await deps.requireIdle(volume, signal);
+    const { stream, input, output } = duplexOf();
+    input.resume();
+    // A failure cuts the stream: the other end misses the digest.
+    pipeline(withDigest(createReadStream(driver.pathOf(volume.name), { highWaterMark: PIECE_BYTES, signal })), output, () => undefined);
+    return stream;
+  });
+  serve(volumeStreams.write, async (wanted, signal) => {
+    const { stream, input, output } = duplexOf();
+    const answer = (error: Pick<AppError, 'code' | 'message'> | null): void => {
+      input.resume();
+      if (!output.destroyed) output.end(`${JSON.stringify({ error: error && { code: error.code, message: error.message } })}\n`);
+    };
+    write(deps, { ...wanted, content: input.iterator({ destroyOnReturn: false }) }, signal).then(
+      () => answer(null),
+      (error: unknown) => answer(toAppError(error)),
+    );
+    return stream;
+  });
+};
+
+const withDigest = async function* (content: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  const hash = createHash('sha256');
+  for await (const piece of content) {
+    hash.update(piece);
+    yield piece;
+  }
+  yield hash.digest();
+};
+
+const write = async ({ driverOf, tool }: StreamsDeps, wanted: Written & { readonly content: AsyncIterable<Buffer> }, signal: AbortSignal): Promise<void> => {
+  const { volume, sizeBytes, as } = wanted;
+  const driver = driverOf(volume.pool);
+  const fill = async (path: string): Promise<void> => {
+    const file = await open(path, 'r+');
+    try {
+      await takeIn(file, wanted);
+      if (as !== 'sample') await file.sync();
+      if (as === 'disk' || volume.format === 'raw') return;
+      const { buffer, bytesRead } = await file.read(Buffer.alloc(HEAD_BYTES), 0, HEAD_BYTES, 0);
+      judgeImage(buffer.subarray(0, bytesRead), { name: volume.name, sizeBytes, stated: 'qcow2' });
+    } finally {
+      await file.close();
+    }
+    const flaw = await tool.flawOf(path, signal);
+    if (flaw !== null) throw new AppError('IMAGE_INVALID', { message: `${volume.name} ${flaw}` });
+  };
+  await driver.sweep();
+  if (as === 'sample') return driver.scratch(fill, sizeBytes);
+  return driver.make(volume.name, (path) => fill(path).then(() => (as === 'image' ? chmod(path, 0o400) : undefined)), sizeBytes);
+};
+
+/** What is all zero is left out: it takes no room. */
+const takeIn = async (file: FileHandle, { volume, sizeBytes, content }: Written & { readonly content: AsyncIterable<Buffer> }): Promise<void> => {
+  const hash = createHash('sha256');
+  let [at, digest] = [0, Buffer.alloc(0)];
+  for await (const piece of content) {
+    const data = piece.subarray(0, sizeBytes - at);
+    hash.update(data);
+    const isZero = data[0] === 0 && data.subarray(1).equals(data.subarray(0, -1));
+    for (let done = 0; !isZero && done < data.length; ) done += (await file.write(data, done, data.length - done, at + done)).bytesWritten;
+    at += data.length;
+    digest = Buffer.concat([digest, piece.subarray(data.length)]);
+    if (digest.length >= DIGEST_BYTES) break;
+  }
+  if (digest.length < DIGEST_BYTES) throw new AppError('NODE_UNREACHABLE', { message: `the bytes of ${volume.name} ended after ${at} of ${sizeBytes}` });
+  if (!digest.equals(hash.digest())) throw new AppError('FILE_DAMAGED', { message: `the bytes of ${volume.name} do not have the SHA-256 that they should` });
+  await file.truncate(sizeBytes);
+};

@@ -1,0 +1,96 @@
+import type { Image } from '@quorate/core/api/images';
+import type { Pool, PoolVolume } from '@quorate/core/api/pools';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { ApiServices } from '../services';
+
+const GIB = 1024 ** 3;
+const NODES = ['quorate-0', 'quorate-1', 'quorate-2'];
+
+/** Has a job that is over at once, and tells its id. */
+export type FakeJob = (kind: string, payload: Record<string, string>) => Promise<string>;
+const anyJob: FakeJob = async () => 'job000000001';
+
+const born = () => ({ createdAt: new Date().toISOString(), createdBy: 'ada' });
+const onNodes = (nodes: readonly string[]): Pool['nodes'] =>
+  nodes.map((node) => ({ node, state: 'ready', problem: null, freeBytes: 120 * GIB, totalBytes: 200 * GIB, volumes: 3 }));
+
+const find = <T>(all: ReadonlyMap<string, T>, name: string): T => {
+  const found = all.get(name);
+  if (found === undefined) throw new AppError('NOT_FOUND', { message: `there is no ${name}` });
+  return found;
+};
+const requireNew = (all: ReadonlyMap<string, unknown>, name: string): void => {
+  if (all.has(name)) throw new AppError('CONFLICT', { message: `there is a ${name} already` });
+};
+const requireUnused = ({ name, machines }: Pool | Image, confirm: string | undefined): void => {
+  if (machines.length > 0) throw new AppError('IN_USE', { message: `${name} is used by ${machines.join(', ')}` });
+  if (confirm !== name) throw new AppError('CONFIRMATION_REQUIRED', { message: `deleting ${name} takes its name once more` });
+};
+
+const VOLUMES: PoolVolume[] = [
+  { name: 'image-debian-13@5f1c2d3e4a5b6c7d.qcow2', state: 'present', owner: { kind: 'image', name: 'debian-13' } },
+  { name: 'web1-0c1d2e3f-disk0.qcow2', state: 'present', owner: { kind: 'machine', name: 'web1' }, base: 'image-debian-13@5f1c2d3e4a5b6c7d.qcow2' },
+  { name: 'by-hand.qcow2', state: 'appeared', owner: null },
+  { name: 'old.raw', state: 'missing', owner: null, format: null, sizeBytes: null, virtualBytes: null },
+].map((volume) => ({ node: null, format: 'qcow2', sizeBytes: GIB / 2, virtualBytes: 8 * GIB, base: null, ...volume }) as PoolVolume);
+
+/** Pools in memory; a path that ends in `/away` is not there. */
+export const fakePools = (hasPast = false, job = anyJob): ApiServices['pools'] => {
+  const plain = { type: 'dir', isShared: false, locksHold: null, nodes: onNodes(NODES), machines: [], lastScan: null } satisfies Partial<Pool>;
+  const pools = new Map<string, Pool>([['local', { ...plain, name: 'local', path: null, createdAt: null, createdBy: null }]]);
+  if (hasPast) {
+    const problem = '/mnt/vms is not the pool shared: it lacks its .quorate-pool, as when its mount is away';
+    const away = { node: 'quorate-2', state: 'unusable', problem, freeBytes: null, totalBytes: null, volumes: null } as const;
+    const lastScan = { at: new Date().toISOString(), appeared: 1, missing: 1 };
+    const shared = { name: 'shared', path: '/mnt/vms', isShared: true, locksHold: false, machines: ['web1'], lastScan };
+    pools.set('shared', { ...plain, ...born(), ...shared, nodes: [...onNodes(NODES.slice(0, 2)), away] });
+  }
+  const save = (pool: Pool): Pool => find(pools.set(pool.name, pool), pool.name);
+  return {
+    list: async () => ({ pools: [...pools.values()] }),
+    get: async (name) => ({ pool: find(pools, name), volumes: name === 'shared' ? VOLUMES : [], isComplete: true }),
+    create: async ({ name, path, nodes, shared }) => {
+      requireNew(pools, name);
+      if (path.endsWith('/away')) throw new AppError('POOL_UNUSABLE', { message: `${nodes[0]}: there is no directory ${path}` });
+      return save({ ...plain, ...born(), name, path, nodes: onNodes(nodes), isShared: shared, locksHold: shared && nodes.length > 1 ? true : null });
+    },
+    edit: async ({ name, nodes }) => save({ ...find(pools, name), nodes: onNodes(nodes) }),
+    remove: async ({ name, confirm }) => {
+      requireUnused(find(pools, name), confirm);
+      pools.delete(name);
+      return { name };
+    },
+    scan: async (name) => {
+      save({ ...find(pools, name), lastScan: { at: new Date().toISOString(), appeared: 0, missing: 0 } });
+      return { name, jobId: await job('storage-pool.scan', { pool: name }) };
+    },
+  };
+};
+
+/** Images in memory; what is added is ready at once. */
+export const fakeImages = (hasPast = false, job = anyJob): ApiServices['images'] => {
+  const imageOf = (name: string, more: Partial<Image> = {}): Image => ({
+    ...{ name, phase: 'ready', format: 'qcow2', sizeBytes: GIB / 3, virtualBytes: 3 * GIB, sha256: '5f1c2d3e4a5b6c7d'.repeat(4) },
+    ...{ file: `${name}.image`, url: null, machines: [], jobId: null, ...born(), ...more },
+  });
+  const tiny = imageOf('tiny', { format: 'raw', sizeBytes: 2 ** 20, virtualBytes: 2 ** 20, file: null, createdAt: null, createdBy: null });
+  const past = [
+    imageOf('debian-13', { url: 'https://images.example/debian-13.qcow2', machines: ['web1'] }),
+    imageOf('installer', { format: 'iso', virtualBytes: null }),
+  ];
+  const images = new Map([tiny, ...(hasPast ? past : [])].map((image) => [image.name, image]));
+  return {
+    list: async () => ({ images: [...images.values()] }),
+    get: async (name) => find(images, name),
+    add: async ({ name, url = null, format = 'qcow2' }) => {
+      requireNew(images, name);
+      images.set(name, imageOf(name, { url, format }));
+      return { name, jobId: await job('image.import', { name }) };
+    },
+    remove: async ({ name, confirm }) => {
+      requireUnused(find(images, name), confirm);
+      images.delete(name);
+      return { name, jobId: await job('image.delete', { name }) };
+    },
+  };
+};

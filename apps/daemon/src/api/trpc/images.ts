@@ -1,0 +1,30 @@
+import { AddImageInputSchema, DeleteImageInputSchema, ImageSchema, ImageTaskSchema, ListImagesOutputSchema, NamedImageSchema } from '@quorate/core/api/images';
+import { t } from './init';
+import { changeOf, operatorProcedure, viewerProcedure } from './procedures';
+
+const rest = { status: 200, tag: 'images', path: '/v1/images/{name}' } as const;
+
+export const imagesRouter = t.router({
+  list: viewerProcedure
+    .meta({ rest: { ...rest, method: 'GET', path: '/v1/images', summary: 'List images, and the machines that read from them' } })
+    .output(ListImagesOutputSchema)
+    .query(({ ctx, signal }) => ctx.services.images.list(signal ?? ctx.closing)),
+
+  get: viewerProcedure
+    .meta({ rest: { ...rest, method: 'GET', summary: 'Show an image' } })
+    .input(NamedImageSchema.strict())
+    .output(ImageSchema)
+    .query(({ ctx, input, signal }) => ctx.services.images.get(input.name, signal ?? ctx.closing)),
+
+  add: operatorProcedure
+    .meta({ rest: { ...rest, method: 'POST', path: '/v1/images', status: 202, summary: 'Make an image of a file, or of what a URL gives; a job inspects it' } })
+    .input(AddImageInputSchema.strict())
+    .output(ImageTaskSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.images.add(input, changeOf(ctx, signal))),
+
+  delete: operatorProcedure
+    .meta({ rest: { ...rest, method: 'DELETE', status: 202, summary: 'Delete an image that nothing reads from, in all pools' } })
+    .input(DeleteImageInputSchema.strict())
+    .output(ImageTaskSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.images.remove(input, changeOf(ctx, signal))),
+});

@@ -1,0 +1,66 @@
+/** What the first bytes of a file say of it. An image is judged by them before QEMU sees it: merely opening one can make QEMU open the files that it names. */
+import type { ImageFormat } from '../api/images';
+import { AppError } from '../errors/app-error';
+
+/** Enough to tell all formats apart. */
+export const HEAD_BYTES = 0x8006;
+const QCOW2 = { magic: 0x514649fb, headerBytes: 104, isCorrupt: 2n, hasDataFile: 4n };
+const NAME_MAX = 1_023;
+const DISK_MAX_BYTES = 64 * 2 ** 40;
+
+export type Qcow2Header = {
+  readonly version: number;
+  readonly virtualBytes: number;
+  /** Where in the file the name of its backing file stands; null: it has none. */
+  readonly backing: { readonly offset: number; readonly bytes: number } | null;
+  readonly hasDataFile: boolean;
+  readonly isEncrypted: boolean;
+  readonly isCorrupt: boolean;
+};
+
+/** Null: it is no qcow2 file. */
+export const readQcow2Header = (head: Uint8Array): Qcow2Header | null => {
+  const view = new DataView(head.buffer, head.byteOffset, head.byteLength);
+  if (head.length < QCOW2.headerBytes || view.getUint32(0) !== QCOW2.magic) return null;
+  const [version, offset] = [view.getUint32(4), Number(view.getBigUint64(8))];
+  const features = version >= 3 ? view.getBigUint64(72) : 0n;
+  return {
+    version,
+    virtualBytes: Number(view.getBigUint64(24)),
+    backing: offset === 0 ? null : { offset, bytes: Math.min(view.getUint32(16), NAME_MAX) },
+    hasDataFile: (features & QCOW2.hasDataFile) !== 0n,
+    isEncrypted: view.getUint32(32) !== 0,
+    isCorrupt: (features & QCOW2.isCorrupt) !== 0n,
+  };
+};
+
+type Offered = { readonly name: string; readonly sizeBytes: number; readonly stated: ImageFormat | null };
+
+/** Any file can be read as a raw disk: one is taken for that only when it has a boot sector, or is stated to be one. Throws IMAGE_INVALID. */
+export const judgeImage = (head: Uint8Array, { name, sizeBytes, stated }: Offered): { readonly format: ImageFormat; readonly virtualBytes: number | null } => {
+  const invalid = (why: string, hint?: string) => new AppError('IMAGE_INVALID', { message: `${name} ${why}`, ...(hint === undefined ? {} : { hint }) });
+  if (sizeBytes === 0) throw invalid('is empty');
+  const qcow2 = readQcow2Header(head);
+  const isIso = ['CD001', 'BEA01'].includes(String.fromCharCode(...head.subarray(0x8001, 0x8006)));
+  const boots = head[510] === 0x55 && head[511] === 0xaa;
+  const format = qcow2 !== null ? 'qcow2' : stated === 'raw' ? 'raw' : isIso ? 'iso' : boots ? 'raw' : null;
+  if (format === null)
+    throw invalid(
+      'is no qcow2 file, no ISO and no disk with a boot sector',
+      'Unpack it if it is packed; convert other formats with "qemu-img convert -O qcow2". For a raw disk that does not boot, state the format raw.',
+    );
+  if (stated !== null && stated !== format) throw invalid(`is ${format}, and was stated to be ${stated}`);
+  if (qcow2 === null) return { format, virtualBytes: format === 'iso' ? null : sizeBytes };
+  const flaw = flawOf(qcow2);
+  if (flaw !== null) throw invalid(flaw, 'Make one that stands alone: "qemu-img convert -O qcow2".');
+  return { format, virtualBytes: qcow2.virtualBytes };
+};
+
+const flawOf = ({ version, backing, hasDataFile, isEncrypted, isCorrupt, virtualBytes }: Qcow2Header): string | null => {
+  if (version !== 2 && version !== 3) return `is of version ${version} of qcow, not 2 or 3`;
+  if (backing !== null) return 'names a backing file';
+  if (hasDataFile) return 'names a data file';
+  if (isEncrypted) return 'is encrypted';
+  if (isCorrupt) return 'is marked as corrupt';
+  return virtualBytes === 0 || virtualBytes > DISK_MAX_BYTES ? `is a disk of ${virtualBytes} bytes` : null;
+};
