@@ -45,6 +45,7 @@ import type { RecoveryRoom } from '../services/recovery/recovery-room';
 import type { RestoreRoom } from '../services/restore/restore-room';
 import type { Schedules } from '../services/schedules/schedules';
 import type { Upgrades, UpgradesForPeople } from '../services/upgrade/open';
+import type { VmsRoom } from '../services/vms/open';
 
 /** Who a caller is, how people sign in, who may exist. */
 export type AccessPorts = Pick<AccessRoom, 'account' | 'apiTokens' | 'authenticate' | 'session' | 'sessions' | 'users'>;
@@ -70,6 +71,7 @@ export type ApiServices = AccessPorts & {
   readonly files: Files;
   readonly images: PoolsRoom['images'];
   readonly pools: PoolsRoom['pools'];
+  readonly vms: VmsRoom['vms'];
   readonly health: { readonly check: (signal: AbortSignal) => Promise<Health> };
   /** This replica as a host that another cluster asks to join it. */
   readonly host: HostJoin;

@@ -40,6 +40,8 @@ const MORE: readonly { readonly task: string; readonly codes: readonly ErrorCode
   { task: 'maintenance.md#is-it-safe', codes: ['NOT_SAFE'] },
   { task: 'keys.md#limits', codes: ['QUOTA_EXCEEDED'] },
   { task: 'files.md#when-something-goes-wrong', codes: ['FILE_DAMAGED', 'FILE_UNAVAILABLE'] },
+  { task: 'machines.md#when-something-goes-wrong', codes: ['QEMU_MISSING', 'QEMU_FAILED', 'NODE_UNFIT'] },
+  { task: 'machines.md#states', codes: ['VM_STATE', 'VM_BUSY', 'VM_IGNORES_STOP'] },
   { task: 'replace-a-host.md', codes: ['MEMBER_REMOVE_UNSAFE', 'MEMBER_REMOVE_REFUSED'] },
   { task: 'full-database.md#it-is-full', codes: ['NO_SPACE'] },
   { task: 'full-database.md#a-member-holds-other-data-than-the-rest', codes: ['ETCD_CORRUPT'] },

@@ -3,8 +3,10 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { AnyJobKind } from '../kit/job-kind';
 import type { FilesRoom } from '../services/files/open';
 import type { openJobsRoom } from '../services/jobs/open';
+import { openNetworksRoom } from '../services/networks/open';
 import { openNodesRoom } from '../services/nodes/open';
 import { openPoolsRoom } from '../services/pools/open';
+import { openVmsRoom } from '../services/vms/open';
 import type { ReplicaContext } from './replica-context';
 
 type Queue = ReturnType<typeof openJobsRoom>;
@@ -21,14 +23,17 @@ export const openComputeRooms = (context: ReplicaContext, { files }: { readonly 
     networksOf: async () => () => ['default'],
   });
   const storage = openPoolsRoom(context, { links: nodes.links, nodes: nodes.all, files, queue });
-  const kinds: readonly AnyJobKind[] = [...storage.kinds];
+  const networks = openNetworksRoom(context, { links: nodes.links });
+  const machines = openVmsRoom(context, { links: nodes.links, nodes: nodes.all, pools: storage, networks, queue });
+  const kinds: readonly AnyJobKind[] = [...storage.kinds, ...machines.kinds];
   return {
     nodes,
     kinds,
+    metricsText: machines.metricsText,
     /** What the edges are given. */
     start: (opened: Queue) => {
       started = opened;
-      return { pools: storage.pools, images: storage.images };
+      return { pools: storage.pools, images: storage.images, vms: machines.vms };
     },
   };
 };

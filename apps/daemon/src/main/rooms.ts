@@ -241,7 +241,7 @@ export const startRooms = (context: ReplicaContext, rooms: Rooms, { host, isStop
     kv: openKvRoom(context),
     maxAgeMs: context.maxAgeMs,
     metrics: {
-      exposition: async () => ({ contentType: exposition.contentType, text: await exposition.text() }),
+      exposition: async () => ({ contentType: exposition.contentType, text: (await Promise.all([exposition.text(), compute.metricsText()])).join('') }),
       history: (span) => recorder.history(span, { replica: context.self().name, quotaBytes: context.config.etcd.quota_backend_bytes }),
     },
     mutations: { run: once.run, refusal, refused: audit.refused, auditText: audit.auditText },

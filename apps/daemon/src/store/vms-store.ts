@@ -12,6 +12,7 @@ import { createCodec, createRecords, type RecordsEtcd, readable, type Stored } f
 import type { Txn } from './txn';
 
 const VMS = keysIn('compute/vms');
+const DELETED = keysIn('compute/deleted');
 const TURN = keysIn('compute/turn').keyOf('all');
 
 const RowSchema = z.object({
@@ -20,8 +21,10 @@ const RowSchema = z.object({
   node: z.string(),
   /** What people last asked for, or the guest did. It says what is started after the loss of a node, never what runs. */
   wanted: z.enum(['running', 'stopped']),
-  /** The newest job that was made for it: it alone may change the machine. `isDone`: it has done so. */
-  task: z.object({ jobId: z.string(), kind: z.string(), isDone: z.boolean() }).nullable(),
+  /** Of the last state that its node has told unasked: so it is told once. */
+  heardSince: z.string().optional(),
+  /** The newest job that was made for it: it alone may change the machine. `isDone`: it has done so. `asked` tells a repeat of the request from another. */
+  task: z.object({ jobId: z.string(), kind: z.string(), isDone: z.boolean(), asked: z.string(), generation: z.number().int() }).nullable(),
 });
 export type VmRow = z.infer<typeof RowSchema>;
 export type VmRecord = Pick<Stored<VmRow>, 'value' | 'modRevision'>;
@@ -34,6 +37,7 @@ export type VmsLook = {
   readonly unreadable: readonly string[];
   /** Part of a transaction: holds while no other such change came after this look. */
   readonly turn: Txn;
+  readonly revision: bigint;
 };
 
 export const createVmsStore = (etcd: RecordsEtcd) => {
@@ -43,7 +47,7 @@ export const createVmsStore = (etcd: RecordsEtcd) => {
     get: (name: string, signal: AbortSignal): Promise<VmRecord | null> => records.get(name, { signal }),
     look: async (signal: AbortSignal): Promise<VmsLook> => {
       // The turn first: whatever comes between the two reads makes it fail.
-      const [turn, { kvs }] = [
+      const [turn, { kvs, revision }] = [
         await confirmedRead(etcd, () => etcd.get(TURN, { signal })),
         await confirmedRead(etcd, () => etcd.range({ prefix: VMS.prefix }, { signal })),
       ];
@@ -51,6 +55,7 @@ export const createVmsStore = (etcd: RecordsEtcd) => {
       return {
         vms: read.flatMap(({ kv, value }) => (value === null ? [] : [{ value, modRevision: kv.modRevision }])),
         unreadable: read.flatMap(({ kv, value }) => (value === null ? [kv.key.slice(VMS.prefix.length)] : [])),
+        revision,
         turn: {
           compares: [{ kind: 'mod-revision', key: TURN, equals: turn?.modRevision ?? 0n }],
           then: [{ kind: 'put', key: TURN, value: Buffer.from(JSON.stringify({ v: 1, by: randomUUID() })) }],
@@ -61,6 +66,10 @@ export const createVmsStore = (etcd: RecordsEtcd) => {
     unchanged: (name: string, equals: bigint): Compare => ({ kind: 'mod-revision', key: VMS.keyOf(name), equals }),
     put: (row: VmRow): Op => ({ kind: 'put', key: VMS.keyOf(row.spec.name), value: vmCodec.encode(row) }),
     remove: (name: string): Op => ({ kind: 'delete', key: VMS.keyOf(name) }),
+    /** A node that was lost with a machine still knows it when it comes back: this keeps it from getting a record again. */
+    putDeleted: (id: string): Op => ({ kind: 'put', key: DELETED.keyOf(id), value: Buffer.from('{"v":1}') }),
+    wasDeleted: async (id: string, signal: AbortSignal): Promise<boolean> =>
+      (await confirmedRead(etcd, () => etcd.get(DELETED.keyOf(id), { signal }))) !== null,
   };
 };
 export type VmsStore = ReturnType<typeof createVmsStore>;

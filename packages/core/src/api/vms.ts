@@ -50,7 +50,7 @@ export type Vm = z.infer<typeof VmSchema>;
 export const ListVmsInputSchema = z.object({
   node: MemberNameSchema.optional(),
   search: SearchSchema,
-  limit: z.number().int().min(1).max(500).default(100),
+  limit: z.number().int().min(1).max(200).default(100),
   cursor: ComputeNameSchema.optional().describe('`nextCursor` of the page before.'),
 });
 export type ListVmsInput = z.output<typeof ListVmsInputSchema>;
@@ -74,7 +74,7 @@ const Nics = z.array(NicWishSchema).max(8);
 
 export const CloudInitSchema = z.strictObject({
   user: z.string().regex(/^[a-z_][a-z0-9_-]{0,31}$/, 'a user is 1 to 32 lower-case letters, digits, "_" or "-"'),
-  password: z.string().min(1).max(128).optional().describe('For the console. The guest is given its hash; the cluster does not keep it.'),
+  password: z.string().min(1).max(128).optional().meta({ secret: true, description: 'For the console. The guest is given its hash.' }),
   sshKeys: z
     .array(
       z

@@ -106,6 +106,7 @@ const KINDS = {
   'compute/pools': { refusal: 'was proven by a trial on its nodes: create it again, and its volumes are there' },
   'compute/scans': { is: 'own' },
   'compute/images': { refusal: 'needs its file: add it again' },
+  'compute/deleted': { is: 'own' },
   'compute/turn': { is: 'own' },
 
   schedules: { refusal: null },

@@ -162,6 +162,11 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
     '{"enabled":true,"interval":"6h","retention":7,"keep_hourly":0,"keep_daily":14,"keep_weekly":0,"keep_monthly":0,"each":false,"copies":true,"target_age":"24h","compression":"gzip","encryption":"none","rate_limit":0}',
   'alerts.putChannel': '{"kind":"webhook","url":"https://example.net/alerts"}',
   'alerts.mute': '{"for":"2h","reason":"the backup disk is being replaced"}',
+  'vms.create': '{"name":"web1","image":"tiny","memoryBytes":268435456}',
+  'vms.clone': '{"as":"web2"}',
+  'vms.edit': '{"cpus":2}',
+  'vms.stop': '{"wait":"30s","force":true}',
+  'vms.grow': '{"sizeBytes":2147483648}',
   'kv.put': '{"value":"10.0.0.5"}',
   'pools.create': '{"name":"fast","path":"/srv/fast","nodes":["n1"]}',
   'pools.edit': '{"nodes":["n1","n2"]}',
@@ -204,7 +209,9 @@ const EXAMPLE_NAMES: Readonly<Record<string, string>> = {
   rejoins: 'quorate-2',
   schedules: 'nightly',
   sessions: 'd5a7bcek3v',
+  snapshots: 'before-upgrade',
   users: 'uk3v7x2m4qd5a7bce',
+  vms: 'web1',
 };
 
 /** The drill `lab` sends each of them to a replica. */

@@ -27,6 +27,7 @@ import { fakeRejoins } from './fake-rejoins';
 import { fakeRestore } from './fake-restore';
 import { fakeImages, fakePools } from './fake-storage';
 import { fakeUpgrade } from './fake-upgrade';
+import { fakeVms } from './fake-vms';
 
 export const quorum: QuorumReport = {
   voters: 3,
@@ -151,6 +152,7 @@ const fakeSafety = (record: RecordCall) =>
     diagnostics: fakeDiagnostics(clusterStatus),
     kv: fakeKv(),
     files: fakeFiles(),
+    vms: fakeVms(),
     images: fakeImages(),
     pools: fakePools(),
     maxAgeMs: () => 42_000,

@@ -28,6 +28,7 @@ import { restoreRouter } from './restore';
 import { schedulesRouter } from './schedules';
 import { sessionRouter } from './session';
 import { upgradeRouter } from './upgrade';
+import { vmsRouter } from './vms';
 import { workersRouter } from './workers';
 
 export const appRouter = t.router({
@@ -61,6 +62,7 @@ export const appRouter = t.router({
   files: filesRouter,
   pools: poolsRouter,
   images: imagesRouter,
+  vms: vmsRouter,
   diagnostics: diagnosticsRouter,
 });
 

@@ -31,6 +31,7 @@ import { tokenCommand } from './commands/token';
 import { upgradeCommand } from './commands/upgrade';
 import { userCommand } from './commands/user';
 import { versionCommand } from './commands/version';
+import { vmCommand } from './commands/vm';
 import { whoamiCommand } from './commands/whoami';
 import { workerCommand } from './commands/worker';
 
@@ -45,6 +46,9 @@ const ACCESS_COMMANDS: readonly AddCommand[] = [userCommand, sessionCommand, tok
 /** The nouns about work, and about what is kept of it. */
 const JOB_COMMANDS: readonly AddCommand[] = [jobCommand, queueCommand, scheduleCommand, workerCommand, kvCommand, fileCommand, backupCommand];
 
+/** The nouns about machines, and what they run on. */
+const MACHINE_COMMANDS: readonly AddCommand[] = [vmCommand];
+
 /** In the order of the help: coming in, the cluster, its work, who may come in, what was done, what it runs with. */
 const COMMANDS = [
   loginCommand,
@@ -53,6 +57,7 @@ const COMMANDS = [
   configCommand,
   clusterCommand,
   alertCommand,
+  ...MACHINE_COMMANDS,
   ...JOB_COMMANDS,
   ...ACCESS_COMMANDS,
   ...RESCUE_COMMANDS,

@@ -15,6 +15,7 @@ import { fakeDiagnostics, fakeKv } from '../fake-looks';
 import { fakeServices } from '../fake-services';
 import { fakeImages, fakePools } from '../fake-storage';
 import { upgradeStatus } from '../fake-upgrade';
+import { fakeVms } from '../fake-vms';
 import { playBrowse } from './played-browse';
 import { type PlayedCluster, playCluster, SELF } from './played-cluster';
 import { playData } from './played-data';
@@ -88,6 +89,7 @@ export const startPlayedReplica = async (wishes: PlayedWishes): Promise<PlayedRe
     files: fakeFiles(hasPast),
     images: fakeImages(hasPast),
     pools: fakePools(hasPast),
+    vms: fakeVms(hasPast),
     duties: fakeDuties(status, (duties) => cluster.tell({ duties })),
     ...records.ports,
     ...people.ports,

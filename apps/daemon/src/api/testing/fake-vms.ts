@@ -1,0 +1,106 @@
+import type { Vm, VmTask } from '@quorate/core/api/vms';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { ApiServices } from '../services';
+
+const MIB = 2 ** 20;
+const JOB = '1k2j3h4g5f0a5m9x8c7v6b0001a';
+
+const vmOf = (name: string, at: number, more: Partial<Vm> = {}): Vm => ({
+  id: `00000000-0000-4000-8000-${String(at).padStart(12, '0')}`,
+  name,
+  node: `quorate-${at % 3}`,
+  state: 'running',
+  since: new Date(Date.now() - 3_600_000).toISOString(),
+  detail: null,
+  pid: 4_000 + at,
+  isRestartNeeded: false,
+  cpus: 1,
+  memoryBytes: 256 * MIB,
+  disks: [{ pool: 'local', volume: `${name}-00000000-disk0.qcow2`, sizeBytes: 1_024 * MIB, image: 'tiny' }],
+  iso: null,
+  nics: [{ network: 'default', mac: `52:54:00:00:00:${String(10 + at)}`, address: `10.0.2.${16 + at}`, forwards: [] }],
+  ha: false,
+  startOrder: 100,
+  snapshots: [],
+  task: null,
+  failure: null,
+  createdAt: new Date(Date.now() - 86_400_000).toISOString(),
+  createdBy: 'ada',
+  ...more,
+});
+
+const pastVms = (): readonly Vm[] => [
+  vmOf('db1', 0, {
+    cpus: 4,
+    memoryBytes: 8_192 * MIB,
+    ha: true,
+    snapshots: [{ name: 'before-upgrade', createdAt: new Date().toISOString(), hasMemory: true }],
+  }),
+  vmOf('logs', 1, { state: 'out-of-space', detail: 'the pool local is full' }),
+  vmOf('old', 2, { state: 'stopped', pid: null, failure: { jobId: JOB, kind: 'vm.start', code: 'QEMU_FAILED', message: 'port 2222 is taken' } }),
+  vmOf('web1', 3),
+];
+
+/** Machines in memory, whose jobs are over at once. */
+export const fakeVms = (hasPast = false): ApiServices['vms'] => {
+  const vms = new Map((hasPast ? pastVms() : []).map((vm) => [vm.name, vm]));
+  const get = (name: string): Vm => {
+    const vm = vms.get(name);
+    if (vm === undefined) throw new AppError('NOT_FOUND', { message: `there is no machine ${name}` });
+    return vm;
+  };
+  const put = (vm: Vm): VmTask => {
+    vms.set(vm.name, vm);
+    return { name: vm.name, node: vm.node, jobId: JOB };
+  };
+  const change =
+    <Input extends { readonly name: string }>(to: (vm: Vm, input: Input) => Partial<Vm>) =>
+    async (input: Input) =>
+      put({ ...get(input.name), failure: null, ...to(get(input.name), input) });
+  const [running, stopped] = [{ state: 'running', pid: 4_711, detail: null } as const, { state: 'stopped', pid: null, detail: null } as const];
+  const add = (name: string, more: Partial<Vm>): VmTask => {
+    if (vms.has(name)) throw new AppError('CONFLICT', { message: `there is a machine ${name} already` });
+    return put(vmOf(name, vms.size, more));
+  };
+  return {
+    list: async ({ node, search = '' }) => {
+      const all = [...vms.values()].sort((one, other) => one.name.localeCompare(other.name));
+      const fitting = all.filter((vm) => vm.name.includes(search) && vm.node === (node ?? vm.node));
+      const used = { vms: all.length, cpus: all.length, memoryBytes: all.length * 256 * MIB, diskBytes: all.length * 1_024 * MIB };
+      return { vms: fitting, total: fitting.length, nextCursor: null, used, quota: { vms: 1_000, cpus: 0, memoryBytes: 0, diskBytes: 0 } };
+    },
+    get: async (name) => get(name),
+    figures: async () => ({
+      samples: Array.from({ length: 30 }, (_, at) => ({
+        atMs: Date.now() - (30 - at) * 10_000,
+        cpuSeconds: at * 2 + (at % 3),
+        memoryBytes: (120 + at) * MIB,
+        diskReadBytes: at * MIB,
+        diskWrittenBytes: at * at * 9_000,
+        networkReceivedBytes: at * 80_000,
+        networkSentBytes: at * 20_000,
+      })),
+    }),
+    consoleLog: async (name) => ({ text: `${get(name).name} login: ` }),
+    create: async ({ name, cpus, memoryBytes, ha, start }) => add(name, { cpus, memoryBytes, ha, ...(start ? running : stopped) }),
+    clone: async ({ name, as, start }) => add(as, { cpus: get(name).cpus, ...(start ? running : stopped) }),
+    edit: change((vm, { cpus = vm.cpus, memoryBytes = vm.memoryBytes, ha = vm.ha }) => ({ cpus, memoryBytes, ha, isRestartNeeded: vm.pid !== null })),
+    start: change(() => running),
+    stop: change(() => stopped),
+    reset: change(() => running),
+    pause: change(() => ({ state: 'paused' })),
+    resume: change(() => running),
+    grow: change(({ disks }, { sizeBytes }) => ({ disks: disks.map((disk) => ({ ...disk, sizeBytes })) })),
+    snapshot: change((vm, { snapshot }) => ({
+      snapshots: [...vm.snapshots, { name: snapshot, createdAt: new Date().toISOString(), hasMemory: vm.pid !== null }],
+    })),
+    revert: change(() => running),
+    deleteSnapshot: change(({ snapshots }, { snapshot }) => ({ snapshots: snapshots.filter(({ name }) => name !== snapshot) })),
+    remove: async ({ name, confirm }) => {
+      if (confirm !== name) throw new AppError('CONFIRMATION_REQUIRED', { message: `deleting ${name} destroys its disks and snapshots` });
+      const task = put(get(name));
+      vms.delete(name);
+      return task;
+    },
+  };
+};

@@ -1,0 +1,53 @@
+/** What the commands share that have a job done to a machine. */
+import type { Job } from '@quorate/core/api/jobs';
+import { type VmTask, VmTaskSchema } from '@quorate/core/api/vms';
+import { AppError } from '@quorate/core/errors/app-error';
+import { isErrorCode } from '@quorate/core/errors/codes';
+import type { Command } from 'commander';
+import type { Api } from '../client';
+import type { Session } from '../session';
+import { oneLine } from '../view/table';
+import { show, verb } from './command';
+import { followJob } from './job-outcome';
+
+export type TaskOptions = { readonly wait: boolean };
+
+/** A command about one machine, which waits for its job. */
+export const taskVerb = (name: string, about: string, examples: readonly string[]): Command =>
+  verb(name, about, examples).argument('<name>', 'of the machine').option('--no-wait', 'end as soon as the job is recorded');
+
+type Tasking = TaskOptions & {
+  readonly ask: (api: Api, at: { readonly signal: AbortSignal }) => Promise<unknown>;
+  /** What is true when it has succeeded. */
+  readonly done: (task: VmTask) => string;
+};
+
+/** Asks, and follows the job. Throws what the job failed with, by its own code. */
+export const runTask = async (session: Session, { ask, done, wait }: Tasking): Promise<void> => {
+  const client = await session.connect();
+  const task = await client.ask(VmTaskSchema, ask);
+  if (!wait) return show(session, task, () => `${task.jobId}\n`);
+  let [last, told]: [Job | null, string] = [null, ''];
+  for await (const job of followJob(session, { client, id: task.jobId, deadline: null })) {
+    last = job;
+    const news = newsOf(job);
+    if (news !== '' && news !== told && !session.isJson) session.terminal.err(`${oneLine(news)}\n`);
+    told = news || told;
+  }
+  if (last?.phase === 'succeeded') return show(session, task, () => `${done(task)}\n`);
+  const code = last?.phase === 'cancelled' ? 'JOB_CANCELLED' : (last?.error?.code ?? '');
+  throw new AppError(isErrorCode(code) ? code : 'JOB_FAILED', { message: last?.error?.message ?? `the job is ${last?.phase}`, data: { jobId: task.jobId } });
+};
+
+const newsOf = ({ phase, progress, error, waitsFor }: Job): string => {
+  if (phase === 'retrying') return `${error?.message}; it is tried again`;
+  if (phase !== 'running') return waitsFor === null ? '' : `waits for ${waitsFor}`;
+  return progress === null ? '' : `${progress.words}${progress.percent === null ? '' : `, ${Math.floor(progress.percent / 10) * 10} %`}`;
+};
+
+/** Bytes of "256M", "1.5G", "2TiB": powers of 1024. Throws INVALID_INPUT. */
+export const parseSize = (option: string, text: string): number => {
+  const [, amount, unit] = /^(\d{1,7}(?:\.\d{1,3})?) ?([MGT])(?:i?B)?$/i.exec(text) ?? [];
+  if (unit !== undefined) return Math.ceil(Number(amount) * 1024 ** 'MGT'.indexOf(unit.toUpperCase())) * 2 ** 20;
+  throw new AppError('INVALID_INPUT', { message: `${option} ${JSON.stringify(text)} is not a size`, hint: 'Write a number and M, G or T: 256M, 20G.' });
+};

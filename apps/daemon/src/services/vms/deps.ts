@@ -1,0 +1,74 @@
+/** What the parts of this room are given. */
+import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
+import type { CloudInit, NicWish } from '@quorate/core/api/vms';
+import type { SeedUser } from '@quorate/core/compute/network-calls';
+import type { PlacedNode } from '@quorate/core/compute/placement';
+import type { PoolPlace, VmNic, Volume } from '@quorate/core/compute/vm';
+import type { Compare, Op } from '../../etcd/api';
+import type { Here, NodeLinks } from '../../here';
+import type { JobRun } from '../../kit/job-kind';
+import type { VmRow, VmsStore } from '../../store/vms-store';
+
+/** The kinds of jobs that are tasks. */
+export const TASK_KINDS = [
+  'vm.create',
+  'vm.clone',
+  'vm.start',
+  'vm.stop',
+  'vm.reset',
+  'vm.pause',
+  'vm.resume',
+  'vm.edit',
+  'vm.grow',
+  'vm.snapshot',
+  'vm.revert',
+  'vm.delete-snapshot',
+  'vm.delete',
+] as const;
+export type TaskKindName = (typeof TASK_KINDS)[number];
+
+export type VmsHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'events' | 'generation' | 'logger' | 'observer' | 'signal' | 'untilServing'>;
+
+export type UsablePool = {
+  readonly place: PoolPlace;
+  readonly isShared: boolean;
+  readonly nodes: readonly { readonly node: string; readonly freeBytes: number | null }[];
+};
+export type UsableImage = { readonly name: string; readonly kind: 'disk' | 'iso'; readonly virtualBytes: number | null; readonly sizeBytes: number };
+
+/** What other rooms do for this one. */
+export type Neighbours = {
+  readonly links: NodeLinks;
+  readonly nodes: (signal: AbortSignal) => Promise<readonly PlacedNode[]>;
+  readonly pools: {
+    readonly usable: (signal: AbortSignal) => Promise<readonly UsablePool[]>;
+    /** Throws NOT_FOUND. */
+    readonly image: (name: string, signal: AbortSignal) => Promise<UsableImage>;
+    readonly provideImage: (wish: { readonly image: string; readonly node: string; readonly pool: PoolPlace }, run: JobRun) => Promise<Volume>;
+  };
+  readonly networks: {
+    readonly planNics: (
+      plan: { readonly wishes: readonly NicWish[]; readonly had: readonly VmNic[]; readonly node: string; readonly others: readonly VmRow[] },
+      signal: AbortSignal,
+    ) => Promise<readonly VmNic[]>;
+    /** Why a machine with these cards cannot be on that node; null: it can. */
+    readonly lacks: (
+      at: { readonly nics: readonly VmNic[]; readonly node: string; readonly others: readonly VmRow[] },
+      signal: AbortSignal,
+    ) => Promise<string | null>;
+    readonly seedUserOf: (cloudInit: CloudInit) => Promise<SeedUser>;
+  };
+  /** Opened after this room, whose kinds it runs. */
+  readonly queue: () => Queue;
+};
+
+type Guard = { readonly compares: readonly Compare[]; readonly ops: (jobId: string) => readonly Op[] };
+type Queue = {
+  readonly maker: { readonly prepare: (job: EnqueueJob, by: string) => Promise<{ readonly enqueue: (guard: Guard) => Promise<string | null> }> };
+  readonly jobs: {
+    readonly show: (id: string, signal: AbortSignal) => Promise<Job>;
+    readonly watch: (id: string, signal: AbortSignal) => AsyncIterable<Job>;
+  };
+};
+
+export type VmsDeps = VmsHere & Neighbours & { readonly store: VmsStore };

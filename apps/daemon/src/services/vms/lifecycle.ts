@@ -1,0 +1,230 @@
+/** What is done to a machine that is there: each a request that records a task, and the kind of job that does it. */
+import type { DeleteVmInput, EditVmInput, GrowVmInput, StopVmInput, VmSnapshotInput, VmTask } from '@quorate/core/api/vms';
+import { volumeCalls } from '@quorate/core/compute/pool-calls';
+import { ComputeNameSchema, hasProcess, ownVolumesOf, type VmSpec, type VmStatus } from '@quorate/core/compute/vm';
+import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { AppError } from '@quorate/core/errors/app-error';
+import { z } from 'zod';
+import { commit } from '../../store/txn';
+import type { VmRecord, VmRow } from '../../store/vms-store';
+import type { TaskKindName, VmsDeps } from './deps';
+import { requireImage } from './make';
+import { requireQuota } from './quota';
+import { needsOf, survey } from './survey';
+import { type Asking, beginTask, requireIdle, type TaskKind, type TaskPlan, taskKind, unknownVm, type Working } from './tasks';
+import { askNodes, requireStopped } from './view';
+
+const BUTTON_MS = 120_000;
+const SNAPSHOTS_MAX = 32;
+/** Tasks that a stop by force may take the machine from: none of them is in the middle of its disks. */
+const INTERRUPTIBLE = ['vm.start', 'vm.stop', 'vm.reset', 'vm.pause', 'vm.resume'];
+
+type Named = { readonly name: string };
+type Plan = Omit<TaskPlan, 'records'> & { readonly row?: VmRow };
+
+export const createLifecycle = (deps: VmsDeps) => {
+  /** A request about a machine that no other job works on. */
+  const request =
+    <Input extends Named>(kind: TaskKindName, plan: (row: VmRow, input: Input, signal: AbortSignal) => Promise<Plan> | Plan = () => ({})) =>
+    (input: Input, asking: Asking): Promise<VmTask> => {
+      const planned = async (found: VmRecord | null): Promise<TaskPlan> => {
+        const { value, modRevision } = found ?? unknownVm(input.name);
+        const isForced = 'force' in input && input.force === true;
+        if (!(isForced && INTERRUPTIBLE.includes(value.task?.kind ?? ''))) await requireIdle(deps, value, asking.signal);
+        const { row = value, ...rest } = await plan(value, input, asking.signal);
+        return { ...rest, records: [{ value: row, modRevision }] };
+      };
+      return beginTask(deps, { name: input.name, kind, plan: planned }, asking);
+    };
+
+  return {
+    start: request('vm.start', async (row, _input: Named, signal) => {
+      const { look, place } = await survey(deps, signal);
+      await place({ ...needsOf(row.spec), node: row.node });
+      return { row: { ...row, wanted: 'running' }, turn: look.turn };
+    }),
+    stop: request('vm.stop', (row, { wait, force }: StopVmInput) => ({
+      // Until the guest obeys it runs, and takes its memory.
+      row: force ? { ...row, wanted: 'stopped' } : row,
+      payload: { waitMs: wait ?? (force ? 0 : BUTTON_MS), isForced: force },
+    })),
+    reset: request<Named>('vm.reset'),
+    pause: request<Named>('vm.pause'),
+    resume: request<Named>('vm.resume'),
+    edit: request('vm.edit', (row, input: EditVmInput, signal) => planEdit(deps, { row, input }, signal)),
+    grow: request('vm.grow', async ({ spec }, { disk, sizeBytes }: GrowVmInput, signal) => {
+      const hasBytes = spec.disks[disk]?.sizeBytes;
+      if (hasBytes === undefined) throw new AppError('NOT_FOUND', { message: `${spec.name} has no disk ${disk}`, hint: 'Its first is 0.' });
+      if (sizeBytes <= hasBytes)
+        throw new AppError('INVALID_INPUT', {
+          message: `the disk has ${hasBytes} bytes, and only grows`,
+          hint: 'Name the size that it is to have, a larger one.',
+        });
+      requireQuota(deps.config, await deps.store.look(signal), grown(spec, { disk, sizeBytes }));
+      return { payload: { disk, sizeBytes } };
+    }),
+    snapshot: request('vm.snapshot', ({ spec }, { snapshot }: VmSnapshotInput) => {
+      if (spec.snapshots.some(({ name }) => name === snapshot))
+        throw new AppError('CONFLICT', { message: `${spec.name} has a snapshot ${snapshot} already`, hint: 'Choose another name.' });
+      if (spec.snapshots.length >= SNAPSHOTS_MAX)
+        throw new AppError('QUOTA_EXCEEDED', { message: `a machine has ${SNAPSHOTS_MAX} snapshots at most`, hint: 'Delete one.' });
+      return { payload: { snapshot } };
+    }),
+    revert: request('vm.revert', async (row, { snapshot }: VmSnapshotInput, signal) => {
+      const { hasMemory } = snapshotOf(row.spec, snapshot);
+      if (hasMemory && row.wanted === 'stopped') await (await survey(deps, signal)).place({ ...needsOf(row.spec), node: row.node });
+      return { payload: { snapshot, hasMemory } };
+    }),
+    deleteSnapshot: request('vm.delete-snapshot', ({ spec }, { snapshot }: VmSnapshotInput) => ({ payload: { snapshot: snapshotOf(spec, snapshot).name } })),
+    remove: request('vm.delete', (row, { name, confirm }: DeleteVmInput) => {
+      if (confirm === name) return { row: { ...row, wanted: 'stopped' } };
+      throw new AppError('CONFIRMATION_REQUIRED', { message: `deleting ${name} destroys its disks and snapshots`, hint: `Repeat with confirm=${name}.` });
+    }),
+  };
+};
+
+const snapshotOf = ({ name, snapshots }: VmSpec, wanted: string) => {
+  const found = snapshots.find((snapshot) => snapshot.name === wanted);
+  if (found !== undefined) return found;
+  throw new AppError('NOT_FOUND', { message: `${name} has no snapshot ${wanted}`, hint: `"quorate vm show ${name}" lists them.` });
+};
+
+const grown = (spec: VmSpec, { disk, sizeBytes }: Omit<GrowVmInput, 'name'>): VmSpec => ({
+  ...spec,
+  disks: spec.disks.map((one, at) => (at === disk ? { ...one, sizeBytes } : one)),
+});
+
+/** Recorded at once, so that nobody else is given its addresses; the job tells the node. */
+const planEdit = async (deps: VmsDeps, { row, input }: { readonly row: VmRow; readonly input: EditVmInput }, signal: AbortSignal): Promise<Plan> => {
+  const { node, spec: had } = row;
+  const { cpus = had.cpus, memoryBytes = had.memoryBytes, ha = had.ha, startOrder = had.startOrder } = input;
+  const { look, othersThan, place, pool } = await survey(deps, signal);
+  if (ha !== had.ha) await requireStopped(deps, { row, to: 'change ha' }, signal);
+  const alone = had.disks.find(({ volume }) => !pool(volume.pool.name).isShared);
+  if (ha && alone !== undefined)
+    throw new AppError('INVALID_INPUT', {
+      message: `ha takes a shared pool, and ${had.name} lies in ${alone.volume.pool.name}`,
+      hint: `Move it there first: "quorate vm move ${had.name} --pool …".`,
+    });
+  if (typeof input.iso === 'string') await requireImage(deps, { name: input.iso, kind: 'iso' }, signal);
+  const others = othersThan(had.name);
+  const nics = input.nics === undefined ? had.nics : [...(await deps.networks.planNics({ wishes: input.nics, had: had.nics, node, others }, signal))];
+  const spec = { ...had, cpus, memoryBytes, ha, startOrder, nics, iso: input.iso === null ? null : had.iso };
+  requireQuota(deps.config, look, spec);
+  if (row.wanted === 'running' && memoryBytes > had.memoryBytes) await place({ ...needsOf(spec), node });
+  return { row: { ...row, spec }, payload: { iso: input.iso ?? null }, turn: look.turn };
+};
+
+export const lifecycleKinds = (deps: VmsDeps): readonly TaskKind[] => {
+  const tell = (type: 'vm.started' | 'vm.stopped', { spec, node }: VmRow, how = '') =>
+    deps.events.record({ type, subject: spec.name, detail: `${spec.name} ${type === 'vm.started' ? 'runs' : 'has stopped'} on ${node}${how}` });
+  const plain = (kind: TaskKindName, call: typeof vmCalls.reset) =>
+    taskKind(deps, { kind, shape: {}, work: async (_, at) => void (await at.call(call, at.fenced)) });
+  const snapshot = ComputeNameSchema;
+  return [
+    taskKind(deps, {
+      kind: 'vm.start',
+      shape: {},
+      work: async (_, at) => {
+        await requireNowhereElse(deps, at);
+        await at.call(vmCalls.start, { ...at.fenced, spec: at.row.spec });
+        return void tell('vm.started', at.row);
+      },
+    }),
+    taskKind(deps, {
+      kind: 'vm.stop',
+      shape: { waitMs: z.number(), isForced: z.boolean() },
+      work: async (how, at) => {
+        if (how.waitMs > 0) at.run.progress({ percent: null, words: 'waits for the guest to shut down' });
+        await at.call(vmCalls.stop, { ...at.fenced, ...how });
+        tell('vm.stopped', at.row, how.isForced ? ', by force' : '');
+        return (row) => ({ ...row, wanted: 'stopped' });
+      },
+    }),
+    plain('vm.reset', vmCalls.reset),
+    plain('vm.pause', vmCalls.pause),
+    plain('vm.resume', vmCalls.resume),
+    taskKind(deps, {
+      kind: 'vm.edit',
+      shape: { iso: z.string().nullable() },
+      work: async ({ iso: image }, at) => {
+        const { spec, node } = at.row;
+        const pool = spec.disks[0]?.volume.pool;
+        if (image === null || pool === undefined) return defined(at, spec);
+        return defined(at, { ...spec, iso: { image, volume: await deps.pools.provideImage({ image, node, pool }, at.run) } });
+      },
+    }),
+    taskKind(deps, {
+      kind: 'vm.grow',
+      shape: { disk: z.number(), sizeBytes: z.number() },
+      work: async (wish, at) => {
+        await at.call(vmCalls.grow, { ...at.fenced, ...wish });
+        return defined(at, grown(at.row.spec, wish));
+      },
+    }),
+    taskKind(deps, {
+      kind: 'vm.snapshot',
+      shape: { snapshot },
+      work: async ({ snapshot: name }, at) => {
+        const taken = await at.call(vmCalls.snapshot, { ...at.fenced, name }, 'snapshot');
+        return defined(at, { ...at.row.spec, snapshots: [...at.row.spec.snapshots, taken] });
+      },
+    }),
+    taskKind(deps, {
+      kind: 'vm.revert',
+      shape: { snapshot, hasMemory: z.boolean() },
+      work: async ({ snapshot: name, hasMemory }, at) => {
+        await requireNowhereElse(deps, at);
+        const status = await at.call(vmCalls.revert, { ...at.fenced, name, hasMemory }, 'revert');
+        return (row) => ({ ...row, wanted: wantedBy(status) });
+      },
+    }),
+    taskKind(deps, {
+      kind: 'vm.delete-snapshot',
+      shape: { snapshot },
+      work: async ({ snapshot: name }, at) => {
+        await at.call(vmCalls.deleteSnapshot, { ...at.fenced, name }, 'delete');
+        return defined(at, { ...at.row.spec, snapshots: at.row.spec.snapshots.filter((one) => one.name !== name) });
+      },
+    }),
+    taskKind(deps, { kind: 'vm.delete', shape: {}, work: (_, at) => remove(deps, at) }),
+  ];
+};
+
+export const wantedBy = ({ state }: VmStatus): VmRow['wanted'] => (hasProcess(state) ? 'running' : 'stopped');
+
+/** The node first: what it keeps is never older than the record. */
+const defined = async (at: Working, spec: VmSpec) => {
+  await at.call(vmCalls.define, { ...at.fenced, spec });
+  return (row: VmRow): VmRow => ({ ...row, spec });
+};
+
+/** A record that was restored may name the node that a machine has left since; on a shared pool it would run twice, or lose its disks while it runs. */
+const requireNowhereElse = async (deps: VmsDeps, { row: { spec, node }, run }: Working): Promise<void> => {
+  if (spec.disks.every(({ volume }) => volume.pool.path === null)) return;
+  const others = deps.links.linked().filter((one) => one !== node);
+  for (const [other, vms] of await askNodes(deps, others, run.signal))
+    if (hasProcess(vms.get(spec.id)?.state ?? 'stopped')) throw new AppError('VM_STATE', { message: `${spec.name} runs on ${other}, not on ${node}` });
+};
+
+/** Process, then volumes, then what the node knows, then the record: cut off anywhere, it is listed until nothing of it is left. */
+const remove = async (deps: VmsDeps, at: Working): Promise<'removed'> => {
+  const { store } = deps;
+  const { row, run, fenced, call } = at;
+  const { spec } = row;
+  await requireNowhereElse(deps, at);
+  const isKnown = (await call(vmCalls.list, {})).vms.some(({ id }) => id === spec.id);
+  if (isKnown) await call(vmCalls.stop, { ...fenced, waitMs: 0, isForced: true });
+  for (const volume of ownVolumesOf(spec)) await call(volumeCalls.remove, { volume });
+  if (isKnown) await call(vmCalls.undefine, fenced);
+  for (;;) {
+    const { vms, turn } = await store.look(run.signal);
+    const found = vms.find(({ value }) => value.spec.id === spec.id);
+    if (found === undefined) return 'removed';
+    const isShared = spec.disks.some(({ volume }) => volume.pool.path !== null);
+    const then = [...turn.then, store.remove(spec.name), ...(isShared ? [store.putDeleted(spec.id)] : [])];
+    if (!(await commit(deps, { compares: [...turn.compares, store.unchanged(spec.name, found.modRevision)], then }, { signal: run.signal })).ok) continue;
+    if (isKnown) deps.events.record({ type: 'vm.deleted', subject: spec.name, detail: `${spec.name} is deleted from ${row.node}` });
+    return 'removed';
+  }
+};

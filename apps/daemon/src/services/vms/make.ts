@@ -1,0 +1,173 @@
+/** New machines: from an image, empty, or as a copy of another. Everything that can be refused is, before anything is written. */
+import { randomBytes } from 'node:crypto';
+import type { CloneVmInput, CreateVmInput, VmTask } from '@quorate/core/api/vms';
+import { type SeedUser, SeedUserSchema, seedCalls } from '@quorate/core/compute/network-calls';
+import { volumeCalls } from '@quorate/core/compute/pool-calls';
+import { ComputeNameSchema, type PoolPlace, type VmNic, type VmSpec, type Volume } from '@quorate/core/compute/vm';
+import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { AppError } from '@quorate/core/errors/app-error';
+import { z } from 'zod';
+import type { VmRecord } from '../../store/vms-store';
+import type { TaskKindName, UsableImage, VmsDeps } from './deps';
+import { requireQuota } from './quota';
+import { type Survey, survey } from './survey';
+import { type Asking, beginTask, done, findVm, requireIdle, saveUnder, type TaskKind, type TaskPlan, taskKind, type Working } from './tasks';
+import { requireStopped } from './view';
+
+const MIB = 2 ** 20;
+const EMPTY_DISK_BYTES = 1024 * MIB;
+const DEFAULT_NICS = [{ network: 'default', forwards: [] }];
+
+/** Throws NOT_FOUND, and IMAGE_INVALID for one of the other kind. */
+export const requireImage = async ({ pools }: VmsDeps, { name, kind }: Pick<UsableImage, 'name' | 'kind'>, signal: AbortSignal): Promise<UsableImage> => {
+  const image = await pools.image(name, signal);
+  if (image.kind === kind) return image;
+  const [is, option] = image.kind === 'iso' ? ['an ISO', 'iso'] : ['a disk', 'image'];
+  throw new AppError('IMAGE_INVALID', { message: `the image ${name} is ${is}`, hint: `Name it as ${option}.` });
+};
+
+/** Id and the fields that tell of its making; the same for each repeat of a request. */
+const birthOf = ({ clock }: VmsDeps, name: string, { actor, once }: Asking) => {
+  const id = (once?.seed('machine') ?? randomBytes(16)).toString('hex', 0, 16).replace(/(.{8})(.{4}).(.{3}).(.{3})/, '$1-$2-4$3-8$4-');
+  const volume = (pool: PoolPlace, part: string, format: Volume['format']): Volume => ({ pool, name: `${name}-${id.slice(0, 8)}-${part}.${format}`, format });
+  return { volume, fields: { id, name, snapshots: [], createdAt: new Date(clock.now()).toISOString(), createdBy: actor.name } };
+};
+
+const requireFree = (found: VmRecord | null): void => {
+  if (found !== null) throw new AppError('CONFLICT', { message: `there is a machine ${found.value.spec.name} already`, hint: 'Choose another name.' });
+};
+
+const fresh = (spec: VmSpec, node: string, isStarted: boolean): VmRecord => ({
+  value: { v: 1, spec, node, wanted: isStarted ? 'running' : 'stopped', task: null },
+  modRevision: 0n,
+});
+
+/** Throws INVALID_INPUT when `ha` has no shared one. */
+const poolFor = ({ pool: name, ha }: CreateVmInput, { pool, pools }: Survey): PoolPlace => {
+  const roomOf = ({ nodes }: (typeof pools)[number]) => Math.max(0, ...nodes.map(({ freeBytes }) => freeBytes ?? 0));
+  const chosen = name !== undefined || !ha ? pool(name ?? 'local') : pools.filter(({ isShared }) => isShared).sort((a, b) => roomOf(b) - roomOf(a))[0];
+  if (chosen !== undefined && (chosen.isShared || !ha)) return chosen.place;
+  throw new AppError('INVALID_INPUT', {
+    message: `ha takes a pool that several nodes share, and ${chosen === undefined ? 'there is none' : `${chosen.place.name} is none`}`,
+    hint: 'Add one: "quorate pool create".',
+  });
+};
+
+const diskBytesOf = ({ diskBytes }: CreateVmInput, image: UsableImage | null): number => {
+  const leastBytes = Math.ceil((image?.virtualBytes ?? 0) / MIB) * MIB;
+  if (diskBytes === undefined) return leastBytes || EMPTY_DISK_BYTES;
+  if (diskBytes >= leastBytes) return diskBytes;
+  throw new AppError('INVALID_INPUT', {
+    message: `the image ${image?.name} needs a disk of ${leastBytes / MIB} MiB or more`,
+    hint: 'Name a larger one, or none.',
+  });
+};
+
+/** Nobody gives a machine on a bridge the address of its record: it has to be told. */
+const needsSeed = (nics: readonly VmNic[]): boolean => nics.some(({ network, address }) => network.type === 'bridge' && address !== null);
+
+const planCreate = async (deps: VmsDeps, input: CreateVmInput, asking: Asking): Promise<TaskPlan> => {
+  const { signal } = asking;
+  const { name, cpus, memoryBytes, ha, startOrder, start, spread, cloudInit = null, nics: wishes = DEFAULT_NICS } = input;
+  const now = await survey(deps, signal);
+  const [image, iso, nics, user] = await Promise.all([
+    input.image === undefined ? null : requireImage(deps, { name: input.image, kind: 'disk' }, signal),
+    input.iso === undefined ? null : requireImage(deps, { name: input.iso, kind: 'iso' }, signal),
+    // Which ports are free is a matter of the node, and decides among them.
+    deps.networks.planNics({ wishes, had: [], node: '', others: now.othersThan(name) }, signal),
+    cloudInit && deps.networks.seedUserOf(cloudInit),
+  ]);
+  const pool = poolFor(input, now);
+  const pools = [{ name: pool.name, bytes: 0 }];
+  const node = await now.place({ name, memoryBytes: start ? memoryBytes : 0, pools, nics, node: input.node, spread });
+  const { fields, volume } = birthOf(deps, name, asking);
+  const disks = [{ volume: volume(pool, 'disk0', 'qcow2'), sizeBytes: diskBytesOf(input, image), image: image?.name ?? null }];
+  const seed = cloudInit !== null || (image !== null && needsSeed(nics)) ? volume(pool, 'seed', 'raw') : null;
+  const spec = { ...fields, cpus, memoryBytes, disks, iso: null, seed, nics: [...nics], ha, startOrder };
+  requireQuota(deps.config, now.look, spec);
+  return { records: [fresh(spec, node, start)], payload: { iso: iso?.name ?? null, user }, secrets: ['user'], turn: now.look.turn };
+};
+
+/** On the node and in the pools of the original, which is held still meanwhile. It has addresses of its own, and no forwards: those are taken. */
+const planClone = async (deps: VmsDeps, { name, as, start }: CloneVmInput, asking: Asking): Promise<TaskPlan> => {
+  const { signal } = asking;
+  const now = await survey(deps, signal);
+  const original = await findVm(deps, name, signal);
+  const { spec: from, node } = original.value;
+  await requireIdle(deps, original.value, signal);
+  await requireStopped(deps, { row: original.value, to: 'be cloned' }, signal);
+  const pools = from.disks.map(({ volume }) => ({ name: volume.pool.name, bytes: 0 }));
+  const wishes = from.nics.map(({ network }) => ({ network: network.name, forwards: [] }));
+  const nics = [...(await deps.networks.planNics({ wishes, had: [], node, others: now.othersThan(as) }, signal))];
+  await now.place({ name: as, memoryBytes: start ? from.memoryBytes : 0, pools, nics, node });
+  const { fields, volume } = birthOf(deps, as, asking);
+  const disks = from.disks.map((disk, at) => ({ ...disk, volume: volume(disk.volume.pool, `disk${at}`, disk.volume.format) }));
+  const spec = { ...from, ...fields, disks, nics, seed: from.seed && volume(from.seed.pool, 'seed', 'raw') };
+  requireQuota(deps.config, now.look, spec);
+  return { records: [fresh(spec, node, start), original], payload: { from: name }, turn: now.look.turn };
+};
+
+/** `watch`: told of each new machine, to take it out again if its job does not make it. */
+export const createMaking = (deps: VmsDeps, watch: (task: VmTask) => void) => {
+  const request = async (wish: { readonly name: string; readonly kind: TaskKindName }, plan: () => Promise<TaskPlan>, asking: Asking): Promise<VmTask> => {
+    const planned = (found: VmRecord | null) => {
+      requireFree(found);
+      return plan();
+    };
+    const task = await beginTask(deps, { ...wish, plan: planned }, asking);
+    watch(task);
+    return task;
+  };
+  return {
+    /** Throws CONFLICT, NOT_FOUND, IMAGE_INVALID, QUOTA_EXCEEDED, and as `placeVm` does. */
+    create: (input: CreateVmInput, asking: Asking) => request({ name: input.name, kind: 'vm.create' }, () => planCreate(deps, input, asking), asking),
+    /** Throws the same, VM_BUSY and VM_STATE. */
+    clone: (input: CloneVmInput, asking: Asking) => request({ name: input.as, kind: 'vm.clone' }, () => planClone(deps, input, asking), asking),
+  };
+};
+
+const writeSeed = async ({ row: { spec }, call }: Working, cloudInit: SeedUser | null): Promise<void> => {
+  if (spec.seed !== null) await call(seedCalls.write, { volume: spec.seed, instanceId: spec.id, hostname: spec.name, cloudInit, nics: spec.nics });
+};
+
+/** From here on its node knows it, and it stays whatever becomes of the job. */
+const bringToLife = async ({ events }: VmsDeps, { row, fenced, call }: Working, spec: VmSpec) => {
+  await call(row.wanted === 'running' ? vmCalls.start : vmCalls.define, { ...fenced, spec });
+  events.record({ type: 'vm.created', subject: spec.name, detail: `${spec.name} is made on ${row.node}${row.wanted === 'running' ? ', and runs' : ''}` });
+};
+
+export const makingKinds = (deps: VmsDeps): readonly TaskKind[] => [
+  taskKind(deps, {
+    kind: 'vm.create',
+    shape: { iso: z.string().nullable(), user: SeedUserSchema.nullable() },
+    work: async ({ iso, user }, at) => {
+      const { row, run, call } = at;
+      const provide = (image: string, { pool }: Volume) => deps.pools.provideImage({ image, node: row.node, pool }, run);
+      let { spec } = row;
+      for (const { volume, sizeBytes, image } of spec.disks) {
+        await call(volumeCalls.create, { volume, sizeBytes, base: image === null ? null : await provide(image, volume) });
+        if (iso === null || spec.iso !== null) continue;
+        spec = { ...spec, iso: { image: iso, volume: await provide(iso, volume) } };
+        await saveUnder(deps, { name: spec.name, run }, (now) => ({ ...now, spec }));
+      }
+      await writeSeed(at, user);
+      return void (await bringToLife(deps, at, spec));
+    },
+  }),
+  taskKind(deps, {
+    kind: 'vm.clone',
+    shape: { from: ComputeNameSchema },
+    work: async ({ from }, at) => {
+      const { row, run, call } = at;
+      const { value: original } = await findVm(deps, from, run.signal);
+      if (original.task?.jobId !== run.id) throw new AppError('CONFLICT', { message: `${from} was changed since it was to be cloned` });
+      for (const [index, { volume: to }] of row.spec.disks.entries()) {
+        const volume = original.spec.disks[index]?.volume;
+        if (volume !== undefined) await call(volumeCalls.copy, { from: volume, to }, `disk${index}`);
+      }
+      await writeSeed(at, null);
+      await bringToLife(deps, at, row.spec);
+      return void (await saveUnder(deps, { name: from, run }, done));
+    },
+  }),
+];

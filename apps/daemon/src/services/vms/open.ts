@@ -1,0 +1,31 @@
+/**
+ * Opens the room: virtual machines, their records and the jobs that change them. See DESIGN.md.
+ *
+ * Owns: where a machine is, and which job may change it. Never: says what state it is in; its node does.
+ */
+import { ComputeNameSchema } from '@quorate/core/compute/vm';
+import { vmAsks } from '@quorate/core/compute/vm-calls';
+import { z } from 'zod';
+import { lazy, onceLoaded } from '../../kit/lazy';
+import { machinesKind } from '../../kit/machines-job';
+import { type Neighbours, TASK_KINDS, type VmsHere } from './deps';
+
+const READS = ['list', 'get', 'figures', 'consoleLog'] as const;
+const CHANGES = ['create', 'clone', 'edit', 'start', 'stop', 'reset', 'pause', 'resume', 'grow', 'snapshot', 'revert', 'deleteSnapshot', 'remove'] as const;
+
+export const openVmsRoom = (here: VmsHere, neighbours: Neighbours) => {
+  const { links } = neighbours;
+  const parts = lazy(async () => (await import('./parts')).createParts(here, neighbours));
+  const { hear, metricsText, runTask } = onceLoaded(parts, ['hear', 'metricsText', 'runTask']);
+  const onLinked = (node: string): void => void parts().then(({ reconcile }) => reconcile(node));
+  links.onLinked(onLinked);
+  for (const node of links.linked()) onLinked(node);
+  links.answer(vmAsks.happened, ({ status }, by) => hear({ status, ...by }));
+  const task = { schema: z.looseObject({ name: ComputeNameSchema }), instead: 'Jobs of machines are made by "quorate vm …" and /v1/vms.' };
+  return {
+    kinds: TASK_KINDS.map((kind) => machinesKind({ ...task, kind, run: (payload, run) => runTask(kind, payload, run) })),
+    metricsText: async () => (links.linked().length === 0 ? '' : metricsText()),
+    vms: onceLoaded(parts, [...READS, ...CHANGES]),
+  };
+};
+export type VmsRoom = ReturnType<typeof openVmsRoom>;

@@ -1,0 +1,33 @@
+/** The parts of the room, put together. Loaded when the first node links or the first caller asks. */
+import type { JobRun } from '../../kit/job-kind';
+import { createVmsStore } from '../../store/vms-store';
+import type { Neighbours, TaskKindName, VmsDeps, VmsHere } from './deps';
+import { vmMetricsText } from './gauges';
+import { createLifecycle, lifecycleKinds } from './lifecycle';
+import { createMaking, makingKinds } from './make';
+import { createReconciling, hear } from './reconcile';
+import { createView } from './view';
+
+export const createParts = (here: VmsHere, neighbours: Neighbours) => {
+  const deps: VmsDeps = { ...here, ...neighbours, logger: here.logger.child({ room: 'vms' }), store: createVmsStore(here.etcd) };
+  const { soon, watch } = createReconciling(deps);
+  const { start, ...lifecycle } = createLifecycle(deps);
+  const kinds = [...makingKinds(deps), ...lifecycleKinds(deps)];
+  return {
+    ...createView(deps),
+    ...createMaking(deps, watch),
+    ...lifecycle,
+    start: async (...asked: Parameters<typeof start>) => {
+      const task = await start(...asked);
+      watch(task);
+      return task;
+    },
+    reconcile: soon,
+    hear: (told: Parameters<typeof hear>[1]) => hear(deps, told),
+    metricsText: () => vmMetricsText(deps),
+    runTask: async (kind: TaskKindName, payload: { readonly name: string }, run: JobRun) => {
+      await kinds.find((one) => one.kind === kind)?.run(payload, run);
+      return { name: payload.name };
+    },
+  };
+};

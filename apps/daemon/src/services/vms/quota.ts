@@ -1,0 +1,37 @@
+/** What all machines may take together. */
+import type { ListVmsOutput } from '@quorate/core/api/vms';
+import type { VmSpec } from '@quorate/core/compute/vm';
+import type { Config } from '@quorate/core/config/schema';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { VmsLook } from '../../store/vms-store';
+
+type Amounts = ListVmsOutput['used'];
+
+const SETTINGS = { vms: 'quota_count', cpus: 'quota_cpus', memoryBytes: 'quota_memory_bytes', diskBytes: 'quota_disk_bytes' } as const;
+const WORDS = { vms: 'machines', cpus: 'processors', memoryBytes: 'bytes of memory', diskBytes: 'bytes of disks' } as const;
+
+export const amountsOf = (specs: readonly VmSpec[]): Amounts => {
+  const sum = (of: (spec: VmSpec) => number) => specs.reduce((total, spec) => total + of(spec), 0);
+  const diskBytes = sum(({ disks }) => disks.reduce((total, { sizeBytes }) => total + sizeBytes, 0));
+  return { vms: specs.length, cpus: sum(({ cpus }) => cpus), memoryBytes: sum(({ memoryBytes }) => memoryBytes), diskBytes };
+};
+
+export const quotaOf = ({ vms }: Pick<Config, 'vms'>): Amounts => ({
+  vms: vms.quota_count,
+  cpus: vms.quota_cpus,
+  memoryBytes: vms.quota_memory_bytes,
+  diskBytes: vms.quota_disk_bytes,
+});
+
+/** Throws QUOTA_EXCEEDED when this machine, new or changed, takes more of something than is left. What takes no more than before always passes. */
+export const requireQuota = (config: Pick<Config, 'vms'>, { vms }: VmsLook, spec: VmSpec): void => {
+  const specs = vms.map(({ value }) => value.spec);
+  const [before, after, quota] = [amountsOf(specs), amountsOf([...specs.filter(({ id }) => id !== spec.id), spec]), quotaOf(config)];
+  for (const what of ['vms', 'cpus', 'memoryBytes', 'diskBytes'] as const)
+    if (quota[what] > 0 && after[what] > Math.max(quota[what], before[what]))
+      throw new AppError('QUOTA_EXCEEDED', {
+        message: `with ${spec.name} there would be ${after[what]} ${WORDS[what]}, and ${quota[what]} may be`,
+        hint: `Delete a machine, or raise vms.${SETTINGS[what]} on every replica.`,
+        data: { needed: after[what], quota: quota[what] },
+      });
+};

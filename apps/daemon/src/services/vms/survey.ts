@@ -1,0 +1,52 @@
+/** One look at machines, nodes and pools: all that is needed to decide where a machine may be. */
+import { type PlacementWish, placeVm } from '@quorate/core/compute/placement';
+import type { VmNic, VmSpec } from '@quorate/core/compute/vm';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { UsablePool, VmsDeps } from './deps';
+
+type Wish = Omit<PlacementWish, 'lacks' | 'pools'> & {
+  /** Names, each with what is written there at once; null: nothing. */
+  readonly pools: readonly { readonly name: string; readonly bytes: number | null }[];
+  readonly nics: readonly VmNic[];
+};
+
+export const survey = async (deps: VmsDeps, signal: AbortSignal) => {
+  // Before the rest: who removes a node or a pool afterwards changes the turn.
+  const look = await deps.store.look(signal);
+  const [nodes, pools] = await Promise.all([deps.nodes(signal), deps.pools.usable(signal)]);
+  const vms = look.vms.map(({ value: { spec, node, wanted } }) => ({ name: spec.name, node, memoryBytes: spec.memoryBytes, isRunning: wanted === 'running' }));
+
+  /** Throws NOT_FOUND. */
+  const pool = (name: string): UsablePool => {
+    const found = pools.find(({ place }) => place.name === name);
+    if (found !== undefined) return found;
+    throw new AppError('NOT_FOUND', { message: `there is no pool ${name}`, hint: `Pools: ${pools.map(({ place }) => place.name).join(', ')}.` });
+  };
+  const othersThan = (name: string) => look.vms.flatMap(({ value }) => (value.spec.name === name ? [] : [value]));
+  return {
+    look,
+    othersThan,
+    nodes,
+    pools,
+    pool,
+    /** The node. Throws as `placeVm` does. */
+    place: async ({ nics, ...wish }: Wish): Promise<string> => {
+      const others = othersThan(wish.name);
+      const asked = nodes.filter(({ name, state }) => state === 'ready' && name === (wish.node ?? name));
+      const lacking = new Map(
+        await Promise.all(asked.map(async ({ name }) => [name, await deps.networks.lacks({ nics, node: name, others }, signal)] as const)),
+      );
+      const wanted = wish.pools.map(({ name, bytes }) => ({ pool: { name, nodes: pool(name).nodes }, bytes }));
+      return placeVm({ ...wish, pools: wanted, lacks: (node) => lacking.get(node) ?? null }, { nodes, vms });
+    },
+  };
+};
+export type Survey = Awaited<ReturnType<typeof survey>>;
+
+/** What a machine that is there needs of a node to run on it. */
+export const needsOf = ({ name, memoryBytes, disks, nics }: VmSpec): Wish => ({
+  name,
+  memoryBytes,
+  pools: disks.map(({ volume }) => ({ name: volume.pool.name, bytes: null })),
+  nics,
+});

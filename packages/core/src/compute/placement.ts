@@ -1,0 +1,87 @@
+/** Which node a machine runs on: those that can are found, and the least loaded of them is taken. Pure. */
+import { inNaturalOrder } from '../cluster/natural-order';
+import { AppError } from '../errors/app-error';
+import type { ErrorCode } from '../errors/codes';
+
+const MIB = 2 ** 20;
+/** What is left to the host itself, Quorate and etcd: this, or a quarter of a small one. */
+const HOST_BYTES = 512 * MIB;
+/** Disks take room as they are written; with less than this left a guest would be held at once. */
+const LEAST_FREE_BYTES = 32 * MIB;
+
+export type PlacedNode = {
+  readonly name: string;
+  readonly state: 'ready' | 'not-ready' | 'maintenance';
+  readonly memoryBytes: number;
+  readonly qemuVersion: string | null;
+};
+/** `isRunning`: it runs or is about to, and takes its memory. */
+export type PlacedVm = { readonly name: string; readonly node: string; readonly memoryBytes: number; readonly isRunning: boolean };
+export type PlacedPool = { readonly name: string; readonly nodes: readonly { readonly node: string; readonly freeBytes: number | null }[] };
+
+export type PlacementWish = {
+  /** Does not count among the others. */
+  readonly name: string;
+  /** 0: it is not started. */
+  readonly memoryBytes: number;
+  /** With what is written there at once; null: nothing. */
+  readonly pools: readonly { readonly pool: PlacedPool; readonly bytes: number | null }[];
+  /** This one or none. */
+  readonly node?: string | undefined;
+  readonly notOn?: readonly string[];
+  /** Machines that it keeps away from, as far as there are nodes. */
+  readonly spread?: readonly string[];
+  /** Why else it cannot be on a node, as a sentence that names that. */
+  readonly lacks?: (node: string) => string | null;
+};
+type Cluster = { readonly nodes: readonly PlacedNode[]; readonly vms: readonly PlacedVm[] };
+type Unfit = { readonly code: ErrorCode; readonly words: string; readonly isSentence?: true };
+
+/**
+ * The name of the node: fewest machines that it is to keep away from, then the smallest part of its memory taken, then fewest machines. Memory is never
+ * promised twice; processors and thin disks are.
+ *
+ * @throws AppError NOT_FOUND, NODE_UNREACHABLE, QEMU_MISSING, POOL_FULL or NODE_UNFIT, with the reason of each node.
+ */
+export const placeVm = (wish: PlacementWish, { nodes, vms }: Cluster): string => {
+  const wanted = nodes.filter(({ name }) => (wish.node === undefined ? !wish.notOn?.includes(name) : name === wish.node));
+  if (wanted.length === 0) throw noNode(wish, nodes);
+  const judged = wanted.map((node) => {
+    const there = vms.filter((vm) => vm.node === node.name && vm.name !== wish.name);
+    const takenBytes = there.reduce((sum, vm) => sum + (vm.isRunning ? vm.memoryBytes : 0), 0);
+    const near = there.filter(({ name }) => wish.spread?.includes(name)).length;
+    return { name: node.name, unfit: unfitOf(node, wish, takenBytes), near, part: (takenBytes + wish.memoryBytes) / node.memoryBytes, count: there.length };
+  });
+  const [best] = judged
+    .filter(({ unfit }) => unfit === null)
+    .sort((one, other) => one.near - other.near || one.part - other.part || one.count - other.count || inNaturalOrder(one.name, other.name));
+  if (best !== undefined) return best.name;
+  const [code = 'NODE_UNFIT', ...otherCodes] = new Set(judged.map(({ unfit }) => unfit?.code));
+  const reasons = judged.slice(0, 8).map(({ name, unfit }) => (unfit?.isSentence ? unfit.words : `${name} ${unfit?.words}`));
+  throw new AppError(otherCodes.length === 0 ? code : 'NODE_UNFIT', { message: `no node can take ${wish.name}: ${reasons.join('; ')}` });
+};
+
+const unfitOf = (node: PlacedNode, wish: PlacementWish, takenBytes: number): Unfit | null => {
+  if (node.state === 'not-ready') return { code: 'NODE_UNREACHABLE', words: 'is not ready' };
+  if (node.state === 'maintenance') return { code: 'NODE_UNFIT', words: 'is under maintenance' };
+  if (node.qemuVersion === null) return { code: 'QEMU_MISSING', words: 'has no QEMU' };
+  for (const { pool, bytes } of wish.pools) {
+    const freeBytes = pool.nodes.find((one) => one.node === node.name)?.freeBytes;
+    if (freeBytes === undefined) return { code: 'NODE_UNFIT', words: `does not have the pool ${pool.name}` };
+    if (bytes !== null && freeBytes !== null && freeBytes < bytes + LEAST_FREE_BYTES)
+      return { code: 'POOL_FULL', words: `has ${mib(freeBytes)} free in the pool ${pool.name}, where ${mib(bytes + LEAST_FREE_BYTES)} are needed` };
+  }
+  const lacking = wish.lacks?.(node.name) ?? null;
+  if (lacking !== null) return { code: 'NODE_UNFIT', words: lacking, isSentence: true };
+  const leftBytes = Math.max(0, node.memoryBytes - Math.min(HOST_BYTES, node.memoryBytes / 4) - takenBytes);
+  return wish.memoryBytes > leftBytes ? { code: 'NODE_UNFIT', words: `has ${mib(leftBytes)} of memory left, where ${mib(wish.memoryBytes)} are needed` } : null;
+};
+
+const noNode = ({ name, node }: PlacementWish, nodes: readonly PlacedNode[]): AppError => {
+  const names = nodes.map((one) => one.name).join(', ');
+  const hint = nodes.length === 0 ? 'Set node.enabled: true on a replica, or add a host: "quorate node token create".' : `Nodes: ${names}.`;
+  if (node !== undefined) return new AppError('NOT_FOUND', { message: `there is no node ${node}`, hint });
+  return new AppError('NODE_UNFIT', { message: `there is no ${nodes.length === 0 ? '' : 'other '}node that could run ${name}`, hint });
+};
+
+const mib = (bytes: number): string => `${Math.floor(bytes / MIB)} MiB`;
