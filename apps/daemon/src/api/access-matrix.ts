@@ -72,8 +72,8 @@ export const renderAccessMatrix = (routes: { readonly public: readonly Route[]; 
     ),
     '',
     REPLICAS,
-    '| Route | Without | Join token | Former member | Older generation | Learner | Standby | Voter |',
-    '|---|---|---|---|---|---|---|---|',
+    '| Route | Without | Join token | Former member | Older generation | Node | Learner | Standby | Voter |',
+    '|---|---|---|---|---|---|---|---|---|',
     ...replicaRows(routes.replica).map(({ route, rule }) => `| \`${route}\` | ${replicaMarksOf(rule).join(' | ')} |`),
     '',
     socket(),
@@ -94,6 +94,7 @@ const replicaMarksOf = (rule: ReplicaRule): readonly string[] => {
     mark(rule === 'anyone' || rule === 'join token' || rule === 'joiner'),
     isOwnJoin ? 'own join' : mark(rule === 'anyone' || certificate?.evenEnded === true),
     mark(rule === 'anyone' || certificate?.anyGeneration === true),
+    mark(rule === 'anyone' || rule === 'node'),
     isOwnJoin ? 'own join' : mark(rule !== 'join token' && rule !== 'voter' && rule !== 'standby'),
     isOwnJoin ? 'own join' : mark(rule !== 'join token'),
     isOwnJoin ? 'own join' : mark(rule !== 'join token' && rule !== 'standby'),
@@ -118,7 +119,8 @@ const REPLICAS = `## Replica listener (port 8443)
 
 For other replicas and joining hosts, by certificate: one of kind *replica*, signed by the CA of this cluster and valid now. *Former member*: its member was
 removed or its join undone, and its certificates ended with that; it may still hear that it was, and ask to come back. etcd's own port (2380) takes no
-connection of it at all. *Voter*: such a route also looks whether the certificate's member is one.
+connection of it at all. *Voter*: such a route also looks whether the certificate's member is one. *Node*: a host that runs machines, by its own certificate; over
+its link it may ask about nothing but its own work.
 `;
 
 const socket = (): string => {

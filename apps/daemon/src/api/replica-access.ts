@@ -8,6 +8,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { shownChain } from '../kit/shown-chain';
 import type { PeerIdentity } from '../pki/api';
+import { subjectOf, unitIn } from '../pki/names';
 
 /** Which certificate a rule asks for; null: none, and what else proves the caller is the route's own business. */
 type Rule = {
@@ -29,6 +30,8 @@ export const REPLICA_RULES = {
   /** Or a standby. What the member is, is looked at by the service behind: it takes etcd. */
   voter: { anyGeneration: false, evenEnded: false },
   standby: { anyGeneration: false, evenEnded: false },
+  /** A member, or a node by its own certificate, which the service behind judges. */
+  node: { anyGeneration: false, evenEnded: false },
 } as const satisfies Record<string, Rule>;
 export type ReplicaRule = keyof typeof REPLICA_RULES;
 
@@ -84,9 +87,12 @@ export const checkReplicas = (fastify: FastifyInstance, check: Checking): void =
   // Behind the limits, before the body is read.
   fastify.addHook('preParsing', async (request) => {
     const { asks } = request.routeOptions.config;
+    if (asks === 'node' && claimsNode(check.shown(request.raw.socket as TLSSocket))) return;
     if (asks !== undefined && REPLICA_RULES[asks] !== null) peerOf(request, check);
   });
 };
+
+const claimsNode = ({ certificate }: ReturnType<Shown>): boolean => certificate !== null && unitIn(subjectOf(certificate).OU)?.kind === 'node';
 
 /**
  * The replica that holds the connection, by the rule of the route. Throws UNAUTHENTICATED without a certificate of ours, FORBIDDEN for one of another kind,

@@ -6,6 +6,7 @@
  */
 
 import { constants } from 'node:crypto';
+import type { TLSSocket } from 'node:tls';
 import { SnapshotNameSchema } from '@quorate/core/api/backups';
 import { CA_SUCCESSOR_PATH, CaSuccessorInputSchema, CaSuccessorOutputSchema } from '@quorate/core/api/ca-rotation';
 import { OwnCertificatesSchema } from '@quorate/core/api/certificates';
@@ -14,6 +15,7 @@ import { RestartRequestSchema, SafetySchema } from '@quorate/core/api/duties';
 import { HoldingsSchema, Sha256Schema } from '@quorate/core/api/files';
 import { FitnessSchema } from '@quorate/core/cluster/safety';
 import { WhereaboutsAnswerSchema, WhereaboutsSchema } from '@quorate/core/cluster/whereabouts';
+import { NODE_JOIN_PATH, NodeCertificateSchema, NodeJoinRequestSchema } from '@quorate/core/compute/node-wire';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { PeerViewSchema } from '@quorate/core/join/join-record';
 import { JoinIdSchema } from '@quorate/core/join/saga';
@@ -49,8 +51,8 @@ import { collectRoutes, type TcpServer, tcpServer } from './http/tcp-server';
 import { addInstallRoutes, type InstallDeps } from './install-routes';
 import { checkReplicas, createShown, type PeerCheck, peerOf, type Shown } from './replica-access';
 import { addCareRoutes, type CarePorts } from './replica-care-routes';
-import { addTunnelRoute } from './replica-tunnel';
-import type { ReplicaPort } from './services';
+import { addUpgradeRoutes } from './replica-tunnel';
+import type { NodesPort, ReplicaPort } from './services';
 
 const DEFAULT_LIMITS: RateLimits = { requestsPerMinute: 6_000, failuresPerMinute: 10 };
 /** Replicas keep a few connections each, joiners one: far more is an attack on file descriptors. */
@@ -60,6 +62,7 @@ export type ReplicaServerDeps = CarePorts &
   PeerCheck & {
     /** Null until the replica serves. */
     readonly replica: () => ReplicaPort | null;
+    readonly nodes?: () => NodesPort | null;
     /** Leaf first, then the CA: a joiner knows only the CA's fingerprint. */
     readonly certificate: () => ServerCertificate;
     /** The cluster CA, whose client certificates are asked for. */
@@ -102,7 +105,16 @@ export const createReplicaServer = async (given: ReplicaServerDeps): Promise<Tcp
     peerOf: (request) => peerOf(request, deps),
   });
   addUndoRoute(app.fastify, deps, failures);
-  addTunnelRoute(app.fastify, (request, signal) => portOf(deps).tunnel(peerOf(request, deps), signal));
+  addUpgradeRoutes(app.fastify, {
+    tunnel: (request, signal) => portOf(deps).tunnel(peerOf(request, deps), signal),
+    link: (request) => {
+      const { certificate, identity } = deps.shown(request.raw.socket as TLSSocket);
+      if (certificate === null) throw new AppError('UNAUTHENTICATED', { message: 'this needs the certificate of a node' });
+      const take = nodesOf(deps).link({ certificate, identity });
+      app.signedIn(request);
+      return take;
+    },
+  });
   return tcpServer(app, { isTls: true, routes });
 };
 
@@ -124,6 +136,11 @@ const addTokenRoutes = (fastify: FastifyInstance, deps: Serving, failures: Failu
     const body = PrepareRequestSchema.parse(request.body);
     const answer = await withTokenLimit(request, failures, () => port.prepare(body, request.ip, requestSignal(reply)));
     return reply.send(answerOf(PrepareResponseSchema, answer));
+  });
+  fastify.post(NODE_JOIN_PATH, BY_TOKEN, async (request, reply) => {
+    const body = NodeJoinRequestSchema.parse(request.body);
+    const answer = await withTokenLimit(request, failures, () => nodesOf(deps).join(body, request.ip, requestSignal(reply)));
+    return reply.send(answerOf(NodeCertificateSchema, answer));
   });
   fastify.post('/v1/cluster/join', BY_TOKEN, async (request, reply) => {
     const port = portOf(deps);
@@ -257,6 +274,8 @@ const isPeer = (request: FastifyRequest, deps: Serving): boolean => {
 };
 
 const portOf = (deps: Serving): ReplicaPort => startedOf(deps.replica());
+
+const nodesOf = (deps: Serving): NodesPort => startedOf(deps.nodes?.() ?? null);
 
 const startedOf = <P>(port: P | null): P => {
   if (port === null) throw new AppError('STARTING', { message: 'this replica does not serve yet' });

@@ -36,6 +36,7 @@ import type { KvRoom } from '../services/kv/open';
 import type { MaintenanceRoom } from '../services/maintenance/open';
 import type { MembershipRoom } from '../services/membership/open';
 import type { Rejoins } from '../services/membership/rejoins';
+import type { NodesRoom } from '../services/nodes/open';
 import type { OnceRoom } from '../services/once/open';
 import type { OutwardRoom } from '../services/outward/outward-room';
 import type { PoolsRoom } from '../services/pools/open';
@@ -86,6 +87,7 @@ export type ApiServices = AccessPorts & {
     readonly exposition: () => Promise<{ readonly contentType: string; readonly text: string }>;
   };
   readonly mutations: MutationsPort;
+  readonly nodes: NodesRoom['forPeople'];
   /** This cluster, asking a fresh host to join it. */
   readonly pullIn: PullIn;
   readonly queues: QueueSettings;
@@ -149,6 +151,8 @@ export type ReplicaPort = JoinRoom['peers'] & {
   readonly vitals: DiagnosticsRoom['ownVitals'];
   readonly whereabouts: AddressesRoom['hear'];
 };
+/** What hosts that run machines ask there. */
+export type NodesPort = NodesRoom['door'];
 /** What replicas ask of each other about a restore of the whole cluster. */
 export type RestoreReplicaPort = Pick<RestoreRoom, 'applyHere' | 'fileFor' | 'obey' | 'planHere' | 'progress' | 'readiness'>;
 /** What survivors ask of each other about a lost quorum. */

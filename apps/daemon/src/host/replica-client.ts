@@ -97,7 +97,7 @@ export const createReplicaClient = (given: TlsOptions): ReplicaClient => {
         else pool.destroy();
       }
     },
-    tunnel: (url) => openTunnel(url, tls),
+    tunnel: (url) => upgradeAt(url, { path: TUNNEL_PATH, protocol: TUNNEL_PROTOCOL, tls }),
   };
 };
 
@@ -106,10 +106,13 @@ const retire = (pool: Agent): void => {
   for (const socket of Object.values(pool.freeSockets).flat()) socket?.destroy();
 };
 
-const openTunnel = (url: string, tls: TlsOptions): Promise<Duplex> =>
+type Upgrade = { readonly path: string; readonly protocol: string; readonly tls: TlsOptions };
+
+/** A connection to a replica listener that speaks another protocol from then on. Throws as `call` does. */
+export const upgradeAt = (url: string, { path, protocol, tls }: Upgrade): Promise<Duplex> =>
   new Promise((resolve, reject) => {
-    const headers = { connection: 'upgrade', upgrade: TUNNEL_PROTOCOL };
-    const asked = request(new URL(TUNNEL_PATH, url), { ...tls, headers, agent: new Agent(), timeout: TUNNEL_MS });
+    const headers = { connection: 'upgrade', upgrade: protocol };
+    const asked = request(new URL(path, url), { ...tls, headers, agent: new Agent(), timeout: TUNNEL_MS });
     asked.on('upgrade', (_answer, socket, head) => {
       socket.setTimeout(0).setNoDelay().setKeepAlive(true, SILENCE_MS).unshift(head);
       resolve(socket);

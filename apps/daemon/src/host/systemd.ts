@@ -2,6 +2,8 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { type ExecOptions, type ExecResult, exec } from '../kit/exec';
 
 export const UNIT = 'quorated.service';
+/** Of a node that is no replica. */
+export const AGENT_UNIT = 'quorate-agent.service';
 /** Puts another Quorate in place, which the daemon itself may not. */
 export const INSTALL_UNIT = 'quorate-install.service';
 

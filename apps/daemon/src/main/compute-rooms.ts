@@ -11,13 +11,16 @@ import type { ReplicaContext } from './replica-context';
 
 type Queue = ReturnType<typeof openJobsRoom>;
 
-export const openComputeRooms = (context: ReplicaContext, { files }: { readonly files: FilesRoom['forRooms'] }) => {
+type Before = Pick<Parameters<typeof openNodesRoom>[1], 'proveToken' | 'trusted'> & { readonly files: FilesRoom['forRooms'] };
+
+export const openComputeRooms = (context: ReplicaContext, { files, ...before }: Before) => {
   let started: Queue | null = null;
   const queue = (): Queue => {
     if (started === null) throw new AppError('STARTING', { message: 'the queue of jobs is not open yet' });
     return started;
   };
   const nodes = openNodesRoom(context, {
+    ...before,
     drain: async () => [],
     poolsOf: (signal): Promise<(node: string) => string[]> => storage.poolsOf(signal),
     networksOf: async () => () => ['default'],
@@ -33,7 +36,7 @@ export const openComputeRooms = (context: ReplicaContext, { files }: { readonly 
     /** What the edges are given. */
     start: (opened: Queue) => {
       started = opened;
-      return { pools: storage.pools, images: storage.images, vms: machines.vms };
+      return { nodes: nodes.forPeople, pools: storage.pools, images: storage.images, vms: machines.vms };
     },
   };
 };

@@ -5,7 +5,7 @@ import { createPublicServer } from '../api/http-server';
 import type { PeerCheck } from '../api/replica-access';
 import type { CarePorts } from '../api/replica-care-routes';
 import { createReplicaServer } from '../api/replica-server';
-import type { ApiServices, LocalPort, RecoveryReplicaPort, ReplicaPort, RestoreReplicaPort } from '../api/services';
+import type { ApiServices, LocalPort, NodesPort, RecoveryReplicaPort, ReplicaPort, RestoreReplicaPort } from '../api/services';
 import type { Closer } from '../kit/closer';
 import type { ClusterCa } from '../pki/api';
 import { identifyByAny } from '../pki/ca-trust';
@@ -18,6 +18,7 @@ import type { RunOptions } from './run-options';
 export type Edges = {
   services: ApiServices | null;
   replica: ReplicaPort | null;
+  nodes?: NodesPort;
   restore: RestoreReplicaPort | null;
   recovery: RecoveryReplicaPort | null;
   addresses: Pick<AddressesRoom, 'find'> | null;
@@ -73,6 +74,7 @@ export const openReplicaListener = async (
 ): Promise<TcpServer> => {
   const server = await createReplicaServer({
     replica: () => edges.replica,
+    nodes: () => edges.nodes ?? null,
     restore: () => edges.restore,
     recovery: () => edges.recovery,
     logger: options.logger.child({ room: 'replica-listener' }),

@@ -219,6 +219,7 @@ type Noted = {
   upgrade: ClusterFacts['upgrade'];
   failingChannels: ClusterFacts['failingChannels'];
   lackingFiles: ClusterFacts['lackingFiles'];
+  silentNodes: ClusterFacts['silentNodes'];
   virtual: ClusterFacts['virtual'];
   versions: Pick<ClusterFacts, 'etcdUnfit' | 'etcdData'>;
 };
@@ -233,6 +234,7 @@ const createNoted = (memberId: string) => {
     address: null,
     failingChannels: [],
     lackingFiles: [],
+    silentNodes: [],
     virtual: null,
     versions: { etcdUnfit: null, etcdData: null },
   };
@@ -245,6 +247,7 @@ const createNoted = (memberId: string) => {
       upgrade: now.upgrade,
       failingChannels: now.failingChannels,
       lackingFiles: now.lackingFiles,
+      silentNodes: now.silentNodes,
       virtual: now.virtual,
       ...now.versions,
     }),
@@ -271,6 +274,9 @@ const createNoted = (memberId: string) => {
       },
       setLackingFiles: (lacking: Noted['lackingFiles']) => {
         now.lackingFiles = lacking;
+      },
+      setSilentNodes: (silent: Noted['silentNodes']) => {
+        now.silentNodes = silent;
       },
       setVirtual: (virtual: Noted['virtual']) => {
         now.virtual = virtual;

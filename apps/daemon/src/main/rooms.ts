@@ -51,6 +51,7 @@ import type { EtcdKeeper, KeeperState } from '../services/supervisor/etcd-keeper
 import type { RunLog } from '../services/supervisor/run-log';
 import { openUpgrades } from '../services/upgrade/open';
 import { openComputeRooms } from './compute-rooms';
+import type { Edges } from './edges';
 import { type Host, toJoinHost } from './host';
 import { refuseLocalData } from './local-data';
 import { requireComeback } from './may-restart';
@@ -193,14 +194,15 @@ export const answerReplicas = (context: ReplicaContext, rooms: Rooms, { hear }: 
   };
 };
 
-type Starting = { readonly host: Host; readonly isStopping: () => boolean };
+type Starting = { readonly host: Host; readonly isStopping: () => boolean; readonly edges: Pick<Edges, 'nodes'> };
 
 /** Opens the rest, once it is known who may call, and starts what all of them do by themselves. */
-export const startRooms = (context: ReplicaContext, rooms: Rooms, { host, isStopping }: Starting): ApiServices => {
+export const startRooms = (context: ReplicaContext, rooms: Rooms, { host, isStopping, edges }: Starting): ApiServices => {
   const { accessRoom, exposition, observer, recorder } = context;
   const { certs, corruption, join, maintenance, membership, recovery, restore, upgrades } = rooms;
   const backup = openBackupRoom({ ...context, isRestoring: restore.isUnderWay });
-  const compute = openComputeRooms(context, { files: rooms.files.forRooms });
+  const compute = openComputeRooms(context, { files: rooms.files.forRooms, proveToken: join.proveNodeToken, trusted: certs.ca.trusted });
+  edges.nodes = compute.nodes.door;
   const queue = openJobsRoom(context, backup.work, compute.kinds);
   const schedules = openSchedulesRoom(context, queue);
   followWaits(context);

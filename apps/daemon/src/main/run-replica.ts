@@ -49,6 +49,7 @@ import { type Edges, openAdminSocket, openPublicListener, openReplicaListener } 
 import { type Host, resolveHost, toInstallPaths, toJoinHost, toJoinRequest } from './host';
 import { flagsOfInstalled, quotaHere } from './installed-etcd';
 import { localPort } from './local-port';
+import type { openOwnNode } from './own-node';
 import { untilReachable } from './own-place';
 import { withPush } from './pushed-run';
 import { settleRecovery } from './recover-host';
@@ -131,6 +132,7 @@ const startAndServe = async (given: RunOptions, run: Run): Promise<void> => {
   if (asked.current()?.outcome !== 'open') await refuseUnfinishedRecovery(paths.dataDir);
   const edges: Edges = { services: null, replica: null, restore: null, recovery: null, addresses: null };
   await openAdminSocket({ options: given, edges, closer }, { ...localPort(given, run), addresses: () => edges.addresses });
+  const tellNode = given.config.node.enabled ? (await import('./own-node')).openOwnNode(given, run) : null;
   // An etcd of a killed run holds ports and data: it goes before anything looks at them.
   const orphan = await reapOrphan(paths.etcdDataDir);
   if (orphan.kind === 'ended') given.logger.warn({ etcdPid: orphan.pid }, 'etcd of an earlier run was still there and was ended');
@@ -152,7 +154,7 @@ const startAndServe = async (given: RunOptions, run: Run): Promise<void> => {
     restart: run.restart,
     stopEtcd: async () => opened.keeper?.stop('run-over'),
   });
-  const opened: Opened = { host, edges, journal, asked, failedJoin, keeper: null, fence: null, relay: null, defragments: false };
+  const opened: Opened = { host, edges, journal, asked, failedJoin, tellNode, keeper: null, fence: null, relay: null, defragments: false };
   try {
     await joinAndServe(options, run, opened);
   } catch (error) {
@@ -168,6 +170,7 @@ type Opened = {
   readonly journal: Journal;
   readonly asked: AskedJournal;
   readonly failedJoin: FailedJoin;
+  readonly tellNode: ReturnType<typeof openOwnNode> | null;
   keeper: EtcdKeeper | null;
   fence: Fence | null;
   relay: EtcdFlags['relay'];
@@ -177,11 +180,9 @@ type Opened = {
 /** Joins if that is the plan, spawns etcd, and serves. */
 const joinAndServe = async (options: RunOptions, run: Run, opened: Opened): Promise<void> => {
   const { closer, signal } = run;
-  const { paths } = options;
-  const { host, edges } = opened;
+  const [{ paths }, { host, edges }] = [options, opened];
   const door = { options, edges, closer, signal };
   const { prepared, joinedAs, modeIgnored, resumesJoin } = await prepare(options, run, host);
-
   const publicTls = await openPublicTls(options, prepared.pkiDir);
   const remembered = await readMemberCache(paths.dataDir);
   let generations: Generations | null = null;
@@ -221,6 +222,7 @@ const joinAndServe = async (options: RunOptions, run: Run, opened: Opened): Prom
     known: olderData.known,
     endedAt: context.ended.endedAt,
   });
+  opened.tellNode?.({ ...prepared, known: [{ replicaUrl: host.urls.replica }, ...remembered] });
   // Both ask the others: at once, for whom a replica that is down would cost its time-out twice.
   let checked: Promise<void> | null = olderData.check(signal);
   checked.catch(() => undefined);

@@ -79,7 +79,7 @@ export const serveReplica = async (serving: Serving): Promise<void> => {
   const rooms = openRooms(context, { ...serving, isStopping: () => signal.aborted, wakeObserver, wakeMembership });
   const { restore, recovery } = rooms;
   const start = (): void => {
-    edges.services ??= startRooms(context, rooms, { host, isStopping: () => signal.aborted });
+    edges.services ??= startRooms(context, rooms, { host, edges, isStopping: () => signal.aborted });
   };
   accessRoom.start(life);
   // From now on, also while etcd waits for a quorum.

@@ -1,6 +1,8 @@
 /** Shapes of the PKI room. PEM everywhere. */
 
+/** Those that a replica has. */
 export type CertKind = 'peer' | 'replica' | 'server';
+export type LeafKind = CertKind | 'node';
 
 export type KeyAndCert = { readonly certPem: string; readonly keyPem: string };
 
@@ -19,7 +21,7 @@ export type ClusterCa = {
 
 /** What a leaf says about its holder. */
 export type LeafSubject = {
-  readonly kind: CertKind;
+  readonly kind: LeafKind;
   readonly clusterId: string;
   readonly generation: number;
   readonly memberName: string;
@@ -29,7 +31,7 @@ export type LeafSubject = {
 
 /** Who presented a certificate on the replica listener, once the chain is verified. */
 export type PeerIdentity = {
-  readonly kind: CertKind;
+  readonly kind: LeafKind;
   readonly clusterId: string;
   readonly generation: number;
   readonly memberName: string;

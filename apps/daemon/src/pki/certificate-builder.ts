@@ -23,6 +23,8 @@ export type CertificateSpec = {
   /** How long before now it begins to hold. Default BACKDATE_MS. */
   readonly backdateMs?: number;
   readonly use: CertificateUse;
+  /** Hexadecimal. Default: a random one. */
+  readonly serialNumber?: string;
 };
 
 /**
@@ -35,7 +37,7 @@ export const buildCertificate = async (spec: CertificateSpec): Promise<string> =
   const content: CertificateContent = {
     ...spec,
     subject: spec.subject.map(({ name, value }) => ({ type: ATTRIBUTES[name], value })),
-    serialNumber: randomSerial(),
+    serialNumber: spec.serialNumber ?? randomSerial(),
     notBefore: new Date(spec.nowMs - (spec.backdateMs ?? BACKDATE_MS)),
     notAfter: new Date(spec.issuerCertPem === null ? notAfterMs : Math.min(notAfterMs, Date.parse(new X509Certificate(spec.issuerCertPem).validTo))),
     use: spec.use.kind === 'ca' ? spec.use : { ...spec.use, hosts: [...new Set(spec.use.hosts.map(canonicalHost))] },

@@ -19,7 +19,7 @@ export const identifyPeer = (shown: X509Certificate | Uint8Array | Chain, caCert
   const unit = unitIn(subject.OU);
   const clusterId = clusterIdOf(leaf);
   if (unit === null || clusterId === null || clusterId !== clusterIdOf(ca)) return null;
-  const memberName = unit.kind === 'peer' ? subject.UID : subject.CN;
+  const memberName = unit.kind === 'peer' || unit.kind === 'node' ? subject.UID : subject.CN;
   if (memberName === undefined) return null;
   return { ...unit, clusterId, memberName, publicKeySha256: hashPublicKey(leaf.publicKey) };
 };

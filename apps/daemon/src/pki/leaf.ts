@@ -3,8 +3,9 @@ import { ISSUER_LIFE_MS } from '@quorate/core/cluster/certificate-life';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ClusterCa, KeyAndCert, LeafSubject } from './api';
 import { buildCertificate, type CertificateSpec } from './certificate-builder';
+import { publicKeySha256 } from './chain';
 import { generateKey, type KeyType, keyTypeOf } from './keys';
-import { ISSUER_COMMON_NAME, isRoot, organizationOf, peerCommonName, unitOf } from './names';
+import { ISSUER_COMMON_NAME, isRoot, NODE_COMMON_NAME, nodeSerial, organizationOf, peerCommonName, unitOf } from './names';
 
 const ONE_YEAR_MS = 365 * 24 * 3_600_000;
 /** etcd compares a peer's certificate with the source address of its connection, which on one host is loopback whatever it listens on. */
@@ -26,6 +27,7 @@ export const issueLeaf = async (ca: ClusterCa, request: LeafRequest, publicKeyPe
     nowMs: request.nowMs ?? Date.now(),
     validForMs: request.validForMs ?? ONE_YEAR_MS,
     use: useOf(request),
+    ...(request.kind === 'node' ? { serialNumber: nodeSerial(publicKeySha256(publicKeyPem)) } : {}),
   });
 };
 
@@ -69,15 +71,20 @@ export const hostsOf = (subject: Pick<LeafSubject, 'kind' | 'hosts'>): readonly 
   subject.kind === 'peer' ? [...subject.hosts, ...PEER_HOSTS] : subject.hosts;
 
 const subjectFor = (subject: LeafSubject): CertificateSpec['subject'] => [
-  { name: 'commonName', value: subject.kind === 'peer' ? peerCommonName(subject.clusterId, subject.generation) : subject.memberName },
+  { name: 'commonName', value: commonNameOf(subject) },
   { name: 'organizationName', value: organizationOf(subject.clusterId) },
   { name: 'organizationalUnitName', value: unitOf(subject.kind, subject.generation) },
-  ...(subject.kind === 'peer' ? [{ name: 'userId' as const, value: subject.memberName }] : []),
+  ...(subject.kind === 'peer' || subject.kind === 'node' ? [{ name: 'userId' as const, value: subject.memberName }] : []),
 ];
+
+const commonNameOf = ({ kind, clusterId, generation, memberName }: LeafSubject): string => {
+  if (kind === 'node') return NODE_COMMON_NAME;
+  return kind === 'peer' ? peerCommonName(clusterId, generation) : memberName;
+};
 
 const useOf = (subject: LeafSubject): CertificateSpec['use'] => ({
   kind: 'leaf',
   client: subject.kind !== 'server',
-  server: subject.kind !== 'replica',
+  server: subject.kind === 'peer' || subject.kind === 'server',
   hosts: hostsOf(subject),
 });

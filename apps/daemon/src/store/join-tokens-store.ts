@@ -1,3 +1,4 @@
+import { JoinTokenKindSchema } from '@quorate/core/api/join-tokens';
 import { z } from 'zod';
 import type { EtcdClient } from '../etcd/api';
 import { keys } from './keys';
@@ -6,7 +7,7 @@ import { createRecords, createSharedLease, type ReadOptions, type RecordsEtcd, t
 export const JoinTokenRowSchema = z.object({
   v: z.literal(1),
   id: z.string(),
-  kind: z.literal('cluster'),
+  kind: JoinTokenKindSchema,
   name: z.string().nullable(),
   sha256: z.string().regex(/^[0-9a-f]{64}$/),
   createdAtMs: z.number().int(),

@@ -28,6 +28,7 @@ import { JoinTokenRowSchema } from './join-tokens-store';
 import { kvCodec } from './kv-store';
 import { networkCodec } from './networks-store';
 import { imageCodec, poolCodec } from './pools-store';
+import { nodeCodec } from './nodes-store';
 import { createCodec } from './records';
 import { RecoveryKitRowSchema } from './recovery-kit-store';
 import { ReplicaRowSchema } from './replicas-store';
@@ -76,6 +77,7 @@ const FORMS: Readonly<Record<ReadableKind, Form> & Partial<Record<StoredKind, Fo
   'compute/networks': networkCodec.decode,
   'compute/pools': poolCodec.decode,
   'compute/images': imageCodec.decode,
+  'compute/nodes': nodeCodec.decode,
   'compute/vms': vmCodec.decode,
   'files/names': fileCodec.decode,
   'kv/keys': kvCodec.decode,

@@ -14,7 +14,7 @@ describe('the request for a join token', () => {
 
   it.each([
     {},
-    { kind: 'node' },
+    { kind: 'other' },
     { kind: 'cluster', ttl: '59s' },
     { kind: 'cluster', ttl: '25h' },
     { kind: 'cluster', ttl: 3600 },

@@ -8,9 +8,11 @@ import { TotalSchema } from './search';
 export const JOIN_TOKEN_TTL_MS = { min: 60_000, default: 3_600_000, max: 86_400_000 } as const;
 export const JOIN_TOKEN_MAX_USES = 32;
 
+export const JoinTokenKindSchema = z.enum(['cluster', 'node']);
+
 /** `POST /v1/nodes/join-tokens`. */
 export const CreateJoinTokenInputSchema = z.object({
-  kind: z.literal('cluster').describe('What the token admits to.'),
+  kind: JoinTokenKindSchema.describe('cluster: its host becomes a replica. node: its host runs machines, and holds nothing of the cluster.'),
   name: DisplayNameSchema.max(63).optional().describe('A note for people: what this token is for.'),
   ttl: DurationSchema.refine((ms) => ms >= JOIN_TOKEN_TTL_MS.min && ms <= JOIN_TOKEN_TTL_MS.max, 'a join token lives between 1m and 24h')
     .optional()
@@ -22,7 +24,7 @@ export type CreateJoinTokenInput = z.output<typeof CreateJoinTokenInputSchema>;
 
 export const JoinTokenUseSchema = z.object({
   joinId: z.string(),
-  /** Name of the replica that used it. */
+  /** Name of the replica, or node, that used it. */
   memberName: z.string(),
   /** ISO 8601, UTC. */
   at: z.string(),
@@ -32,7 +34,7 @@ export const JoinTokenUseSchema = z.object({
 
 export const JoinTokenSchema = z.object({
   id: z.string(),
-  kind: z.literal('cluster'),
+  kind: JoinTokenKindSchema,
   name: z.string().nullable(),
   state: z.enum(['active', 'exhausted', 'expired', 'revoked']),
   createdAt: z.string(),

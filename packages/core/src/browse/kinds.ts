@@ -108,6 +108,8 @@ const KINDS = {
   'compute/images': { refusal: 'needs its file: add it again' },
   'compute/deleted': { is: 'own' },
   'compute/turn': { is: 'own' },
+  'compute/nodes': { refusal: 'says which key is let in: a node that runs gets its record again by itself', is: 'news' },
+  'compute/nodes-alive': { is: 'own', restored: 'goes' },
 
   schedules: { refusal: null },
   'jobs/queues': { refusal: null },

@@ -60,6 +60,12 @@ export const EVENT_TYPES = [
   'image.added',
   'image.refused',
   'image.deleted',
+  'node.joined',
+  'node.ready',
+  'node.not-ready',
+  'node.drained',
+  'node.undrained',
+  'node.removed',
 ] as const;
 export const EventTypeSchema = z.enum(EVENT_TYPES);
 export type EventType = z.infer<typeof EventTypeSchema>;

@@ -58,6 +58,7 @@ export type ConditionFacts = AddressFacts &
     ETCD_RESTARTING: { readonly name: string; readonly restarts: number; readonly reason: string; readonly remedy: string | null };
     TLS_FILES_BROKEN: { readonly name: string; readonly reason: string };
     CA_KEY_MISSING: { readonly name: string };
+    NODE_NOT_READY: { readonly name: string; readonly since: string };
     FILES_LACKING: { readonly name: string; readonly files: readonly { readonly file: string; readonly why: string }[] };
     CLUSTER_KEY_MISSING: { readonly name: string };
     /** `stoppedWhy`: nobody restarts until a person lets it go on; null: it goes on by itself. */
@@ -201,6 +202,14 @@ const aboutMembers = {
     why: 'This replica counts as down while its etcd is.',
     evidence: `${restarts === 1 ? '1 restart' : `${restarts} restarts`}; last reason: ${reason}`,
     remedy: remedy ?? 'Read the last lines of its log: "journalctl -u quorated" on that host.',
+    subject: name,
+  }),
+  NODE_NOT_READY: ({ name, since }) => ({
+    severity: 'warning',
+    title: `The node ${name} is not ready.`,
+    why: 'Nobody knows what its machines do, and none of them can be changed. Those with ha start elsewhere.',
+    evidence: `no heartbeat since ${since}`,
+    remedy: `See that the host runs and reaches port 8443 of the replicas. Off on purpose: "quorate node drain ${name}"; gone for good: "quorate node remove ${name}".`,
     subject: name,
   }),
   FILES_LACKING: ({ name, files }) => ({

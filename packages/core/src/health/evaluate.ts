@@ -75,6 +75,7 @@ export type HealthView = {
   readonly rejoins: readonly (Omit<ConditionFacts['REJOIN_WAITING'], 'agoMs'> & { readonly askedAtMs: number })[];
   readonly failingChannels: readonly ConditionFacts['ALERTS_FAILING'][];
   /** Stored files that this replica cannot get. */
+  readonly silentNodes?: readonly ConditionFacts['NODE_NOT_READY'][];
   readonly lackingFiles?: ConditionFacts['FILES_LACKING']['files'];
   readonly boundWork: readonly ConditionFacts['WORK_FOR_NOBODY'][];
   /** Null: the CA is not being replaced. */
@@ -310,6 +311,7 @@ const evaluateSelf = (view: HealthView): Condition[] => {
       found.push(buildCondition('CERTIFICATE_EXPIRING', { name, file, leftMs, notAfter: new Date(notAfterMs).toISOString(), isRenewed }));
   }
   if (view.tlsFilesProblem !== null) found.push(buildCondition('TLS_FILES_BROKEN', { name, reason: view.tlsFilesProblem }));
+  for (const node of view.silentNodes ?? []) found.push(buildCondition('NODE_NOT_READY', node));
   if (view.lackingFiles?.length) found.push(buildCondition('FILES_LACKING', { name, files: view.lackingFiles }));
   if (self?.role === 'voter' && !view.hasCaKey) found.push(buildCondition('CA_KEY_MISSING', { name }));
   if (self?.role === 'voter' && !view.hasClusterKey) found.push(buildCondition('CLUSTER_KEY_MISSING', { name }));

@@ -100,18 +100,20 @@ const decodeBase64Url = (text: string): string => {
 /** On the replica listener. */
 export const INSTALL_PATHS = { ca: '/install/ca.pem', program: '/install/quorate.tar', runtime: '/install/runtime.tar' } as const;
 
+type Installing = { readonly from: string; readonly caSha256: string; readonly invitation: string; readonly isNode?: boolean };
+
 /**
- * One line that makes a host without Quorate a replica: it fetches the program from a replica of the cluster.
+ * One line that makes a host without Quorate a replica, or a node: it fetches the program from a replica of the cluster.
  * For a shell on the new host. Only the CA is fetched from somebody who is not known yet; nothing else is before its SHA-256 was compared.
  *
  * @param from a replica listener, https://HOST:PORT
  * @param caSha256 of the PEM text of the CA as that listener gives it, in hex
  */
-export const installCommand = ({ from, caSha256, invitation }: { readonly from: string; readonly caSha256: string; readonly invitation: string }): string =>
+export const installCommand = ({ from, caSha256, invitation, isNode = false }: Installing): string =>
   [
     `sudo sh -c 'set -e; cd "$(mktemp -d)"`,
     `curl -fsSko ca.pem ${from}${INSTALL_PATHS.ca}`,
     `echo "${caSha256}  ca.pem" | sha256sum -c --quiet`,
     `curl -fsS --retry 5 --cacert ca.pem ${from}${INSTALL_PATHS.program} | tar -x`,
-    `QUORATE_FROM=${from} sh quorate/install.sh --invite ${invitation}'`,
+    `QUORATE_FROM=${from} sh quorate/install.sh ${isNode ? '--node ' : ''}--invite ${invitation}'`,
   ].join('; ');

@@ -95,7 +95,7 @@ describe('the OpenAPI document', () => {
       required: true,
       content: {
         'application/json': {
-          schema: { properties: { kind: { const: 'cluster' }, ttl: { type: 'string' } }, required: ['kind'], additionalProperties: false },
+          schema: { properties: { kind: { enum: ['cluster', 'node'] }, ttl: { type: 'string' } }, required: ['kind'], additionalProperties: false },
         },
       },
     });

@@ -21,6 +21,7 @@ import { fakeKeys } from './fake-ca';
 import { fakeDuties } from './fake-duties';
 import { fakeFiles } from './fake-files';
 import { fakeDiagnostics, fakeKv } from './fake-looks';
+import { fakeNodes } from './fake-nodes';
 import { fakeRecovery } from './fake-recovery';
 import { fakeRecoveryKit } from './fake-recovery-kit';
 import { fakeRejoins } from './fake-rejoins';
@@ -155,6 +156,7 @@ const fakeSafety = (record: RecordCall) =>
     vms: fakeVms(),
     images: fakeImages(),
     pools: fakePools(),
+    nodes: fakeNodes(),
     maxAgeMs: () => 42_000,
     duties: fakeDuties(clusterStatus),
     restore: fakeRestore(record),

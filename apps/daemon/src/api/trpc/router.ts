@@ -19,6 +19,7 @@ import { jobsRouter } from './jobs';
 import { joinTokensRouter } from './join-tokens';
 import { kvRouter } from './kv';
 import { poolsRouter } from './pools';
+import { nodesRouter } from './nodes';
 import { queuesRouter } from './queues';
 import { recordRestoreRouter } from './record-restore';
 import { recoveryRouter } from './recovery';
@@ -63,6 +64,7 @@ export const appRouter = t.router({
   pools: poolsRouter,
   images: imagesRouter,
   vms: vmsRouter,
+  nodes: nodesRouter,
   diagnostics: diagnosticsRouter,
 });
 

@@ -20,6 +20,7 @@ import { kvCommand } from './commands/kv';
 import { loginCommand } from './commands/login';
 import { logoutCommand } from './commands/logout';
 import { metricsCommand } from './commands/metrics';
+import { nodeCommand } from './commands/node';
 import { queueCommand } from './commands/queue';
 import { recoverCommand } from './commands/recover';
 import { recoveryKitCommand } from './commands/recovery-kit';
@@ -44,7 +45,7 @@ const KEY_COMMANDS: readonly AddCommand[] = [certificateCommand, caCommand, clus
 const ACCESS_COMMANDS: readonly AddCommand[] = [userCommand, sessionCommand, tokenCommand, accountCommand];
 
 /** The nouns about work, and about what is kept of it. */
-const JOB_COMMANDS: readonly AddCommand[] = [jobCommand, queueCommand, scheduleCommand, workerCommand, kvCommand, fileCommand, backupCommand];
+const JOB_COMMANDS: readonly AddCommand[] = [jobCommand, queueCommand, scheduleCommand, workerCommand, kvCommand, fileCommand, nodeCommand, backupCommand];
 
 /** The nouns about machines, and what they run on. */
 const MACHINE_COMMANDS: readonly AddCommand[] = [vmCommand];

@@ -12,6 +12,7 @@ import { redactConfig } from '../../config/redact-config';
 import { decodeSnapshotFile } from '../../etcd/decode-snapshot';
 import { freeBytes } from '../../host/disk';
 import { requestJson } from '../../kit/http-json';
+import type { AgentOptions } from './agent';
 import { backupVerifyCommand } from './backup-verify';
 import { caCommand } from './ca';
 import { checkPlaces } from './check-places';
@@ -48,6 +49,7 @@ Examples:
     );
   program.addCommand(serveCommand());
   program.addCommand(joinCommand());
+  program.addCommand(agentCommand());
   program.addCommand(initCommand());
   program.addCommand(userCommand());
   program.addCommand(caCommand());
@@ -75,6 +77,14 @@ const serveCommand = (): Command =>
   withConfigOptions(new Command('serve').description('Run this replica in the foreground; SIGTERM ends it politely, a second one at once.')).action(
     (options: ConfigOptions) => runCommand(async () => (await loadDaemon()).serve(options)),
   );
+
+const agentCommand = (): Command =>
+  withConfigOptions(new Command('agent').description('Run virtual machines for a cluster, on a host that is no replica. They go on when the agent ends.'))
+    .option('--invite <invitation>', 'join first, with what "quorate node token create" has printed; where Quorate is installed its unit is started then')
+    .option('--name <name>', 'with --invite: the name of this node; default: that of the host')
+    .option('--foreground', 'with --invite: run here, also where there is a unit')
+    .addHelpText('after', '\nExample:\n  sudo quorated agent --invite qri_… --name "$(hostname)"')
+    .action((options: AgentOptions) => runCommand(async () => (await import('./agent')).runAgent(options)));
 
 const backupCommand = (): Command =>
   new Command('backup')

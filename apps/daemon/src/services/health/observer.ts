@@ -53,6 +53,7 @@ export type ObserverDeps = {
     | 'boundWork'
     | 'failingChannels'
     | 'lackingFiles'
+    | 'silentNodes'
     | 'virtual'
     | 'recovered'
     | 'rivals'

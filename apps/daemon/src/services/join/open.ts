@@ -3,13 +3,14 @@ import { whyNoStandby } from '@quorate/core/cluster/standby';
 import type { RejoinTicket } from '@quorate/core/join/rejoin';
 import type { JoinPhase } from '@quorate/core/join/saga';
 import { QUORATE_VERSION } from '@quorate/core/version';
+import { requireFeature } from '@quorate/core/versions/features';
 import type { Here } from '../../here';
 import { undoJoin } from './cluster-side';
 import { createHostJoin, type HostJoinDeps } from './host-join';
 import { createPullIn } from './pull-in';
 import { createReplicaPort, type JoinReports, type ReplicaPortDeps } from './replica-port';
 import { takeTicket } from './ticket';
-import { createJoinTokens } from './tokens';
+import { createJoinTokens, proveToken } from './tokens';
 
 /** The answer to the request that asked has left by then. */
 const RESTART_AFTER_MS = 300;
@@ -79,12 +80,16 @@ export const openJoinRoom = (here: JoinHere, given: Given) => {
     clusterToken,
     replicaUrls,
     whyNoStandby: () => whyNoStandby(observer.feed.get().members),
+    requireNodes: () => requireFeature('machines', observer.feed.get().members),
     handsOn: () => (given.canHandOn() ? createHash('sha256').update(ca().certPem).digest('hex') : null),
   });
   const reports: JoinReports = new Map();
   const { generation, generationSinceMs } = here;
   return {
     tokens,
+    /** The token that a host shows to become a node. Throws JOIN_TOKEN_INVALID, also for one of a replica. */
+    proveNodeToken: (shown: { readonly plaintext: string; readonly joinId: string }, signal: AbortSignal) =>
+      proveToken({ store: stores.tokens, clock }, { ...shown, kind: 'node' }, signal),
     undo,
     /** The newest report of a joiner to this replica; null when it reports elsewhere. */
     reportOf: (joinId: string) => reports.get(joinId) ?? null,

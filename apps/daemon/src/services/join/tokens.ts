@@ -26,12 +26,17 @@ type TokensDeps = {
   readonly handsOn: () => string | null;
   /** Why the cluster can have no further standby; null: it can. */
   readonly whyNoStandby?: () => string | null;
+  /** Throws when the cluster can have no nodes yet. */
+  readonly requireNodes?: () => void;
 };
 
 const DEFAULT_CLUSTER_TOKEN = ConfigSchema.parse({}).etcd.cluster_token;
 
 export const createJoinTokens = (deps: TokensDeps) => ({
   create: async (input: CreateJoinTokenInput, { actor, once, audit, signal }: AuditedChange): Promise<CreateJoinTokenOutput> => {
+    const isNode = input.kind === 'node';
+    if (isNode && input.standby) throw new AppError('INVALID_INPUT', { message: 'standby is for a token of the kind cluster: a node holds no data' });
+    if (isNode) deps.requireNodes?.();
     const why = input.standby ? (deps.whyNoStandby?.() ?? null) : null;
     if (why !== null) throw new AppError('CONFLICT', { message: why, hint: 'See "quorate cluster member list" and "quorate upgrade plan".' });
     const id = formatTokenId(once.seed('join token id').subarray(0, TOKEN_ID_BYTES));
@@ -69,8 +74,8 @@ export const createJoinTokens = (deps: TokensDeps) => ({
       invitation,
       caFingerprint: deps.caFingerprint,
       replicaUrls: urls,
-      joinCommand: `sudo quorated join --invite ${invitation} --name "$(hostname)"`,
-      installCommand: from === undefined || caSha256 === null ? null : installCommand({ from, caSha256, invitation }),
+      joinCommand: `sudo quorated ${isNode ? 'agent' : 'join'} --invite ${invitation} --name "$(hostname)"`,
+      installCommand: from === undefined || caSha256 === null ? null : installCommand({ from, caSha256, invitation, isNode }),
     };
   },
 
@@ -111,14 +116,14 @@ const madeBefore = async (store: Pick<JoinTokensStore, 'get'>, fresh: JoinTokenR
  */
 export const proveToken = async (
   deps: { readonly store: Pick<JoinTokensStore, 'get'>; readonly clock: Pick<Clock, 'now'> },
-  presented: { plaintext: string; joinId: string },
+  presented: { plaintext: string; joinId: string /** Default: cluster. */; kind?: JoinTokenRow['kind'] },
   signal: AbortSignal,
 ): Promise<Stored<JoinTokenRow>> => {
   const parsed = parseJoinToken(presented.plaintext);
   const stored = parsed.ok ? await deps.store.get(parsed.id, { signal }) : null;
   const expected = stored ? Buffer.from(stored.value.sha256, 'hex') : Buffer.alloc(32);
   const matches = timingSafeEqual(digest(parsed.ok ? parsed.plaintext : ''), expected);
-  if (!stored || !matches) throw invalidToken();
+  if (!stored || !matches || stored.value.kind !== (presented.kind ?? 'cluster')) throw invalidToken();
   if (stored.value.uses.some((use) => use.joinId === presented.joinId)) return stored;
   if (stored.value.revokedAtMs !== null || stored.value.expiresAtMs <= deps.clock.now()) throw invalidToken();
   return stored;

@@ -1,25 +1,100 @@
-/** Nodes: who may link with this replica, their records, and whether they are alive. It knows nothing of what is said over the links. */
-import type { VmTask } from '@quorate/core/api/vms';
+/** Nodes: who may link with this replica, their records, and whether they are alive. It knows nothing of what other rooms say over the links. */
+import type { Duplex } from 'node:stream';
 import type { NodeInfo } from '@quorate/core/compute/node';
+import { nodeAsks, nodeCalls } from '@quorate/core/compute/node-wire';
+import { AppError } from '@quorate/core/errors/app-error';
 import type { Here } from '../../here';
-import type { AuditedChange } from '../../store/txn';
+import { raceAbort, withTimeout } from '../../kit/abort';
+import { lazy } from '../../kit/lazy';
+import type { Wire } from '../../kit/wire';
+import { createNodesStore } from '../../store/nodes-store';
+import { type AdmissionHere, type Caller, callerOf, createAdmission, type ProveToken, refusalOf, type Shown } from './admission';
 import { createLinks } from './links';
+import { createNodes, infoOf, type Neighbours } from './nodes';
+import { openPresence, type PresenceHere } from './presence';
 
-type Given = {
-  /** Moves or stops the machines of a node that is under maintenance by now. May be repeated. */
-  readonly drain: (node: string, change: AuditedChange) => Promise<readonly VmTask[]>;
-  /** Names of the pools, and of the networks, that each node has. */
-  readonly poolsOf: (signal: AbortSignal) => Promise<(node: string) => readonly string[]>;
-  readonly networksOf: (signal: AbortSignal) => Promise<(node: string) => readonly string[]>;
+type NodesHere = AdmissionHere & PresenceHere & Pick<Here, 'replicaUrls'> & { readonly isReplacingCa: () => boolean };
+
+type Given = Neighbours & {
+  readonly proveToken: ProveToken;
+  /** The CAs that have to be trusted now. */
+  readonly trusted: (signal: AbortSignal) => Promise<{ readonly certificates: readonly { readonly certPem: string }[] }>;
 };
 
-/** Opens the room. */
-export const openNodesRoom = (here: Pick<Here, 'signal'>, _given: Given) => {
-  const { links } = createLinks(here);
+const BRIEF_MS = 10_000;
+
+/** Opens the room: `links` and `all` for other rooms, `door` for the replica listener, `forPeople` for the API. */
+export const openNodesRoom = (here: NodesHere, given: Given) => {
+  const { signal } = here;
+  const store = createNodesStore(here.etcd);
+  const { links, attach } = createLinks(here);
+  const linked = new Map<Wire, Caller>();
+  const refusal = (caller: Caller): AppError | null => refusalOf(here, presence.known(), caller);
+  const cutRefused = (): void => {
+    for (const [wire, caller] of linked) if (refusal(caller) !== null) wire.close();
+  };
+  const presence = openPresence(here, { store, onChange: cutRefused });
+  const { certify, join } = createAdmission(here, { store, proveToken: given.proveToken });
+
+  const brief = async (node: string, wire: Wire): Promise<void> => {
+    try {
+      const trustPem = (await given.trusted(signal)).certificates.map(({ certPem }) => certPem).join('');
+      const input = { replicaUrls: here.replicaUrls(), trustPem, caPem: here.ca().certPem };
+      await wire.request({ name: nodeCalls.brief.name, input }, { signal: withTimeout(signal, BRIEF_MS) });
+    } catch (error) {
+      // It dials again, and hears it then.
+      here.logger.debug({ node, err: error }, 'a node could not be briefed');
+      wire.close();
+    }
+  };
+  const followCluster = lazy(async (): Promise<void> => {
+    const news = () => JSON.stringify([here.replicaUrls(), here.isReplacingCa(), here.ca().fingerprint]);
+    let told = news();
+    for await (const _ of here.observer.feed.watch(signal)) {
+      cutRefused();
+      if (told === news()) continue;
+      told = news();
+      for (const [wire, { name }] of linked) void brief(name, wire);
+    }
+  });
+
+  const callerNamed = (node: string): Caller => {
+    const caller = [...linked.values()].find(({ name }) => name === node);
+    if (caller === undefined) throw new AppError('NODE_UNREACHABLE', { message: `the link of ${node} has ended` });
+    return caller;
+  };
+  links.answer(nodeAsks.heartbeat, ({ facts }, by) => presence.heartbeat(callerNamed(by.node), facts, by.signal));
+  links.answer(nodeAsks.renew, async (_nothing, { node }) => {
+    const { publicKeyPem } = callerNamed(node);
+    if (publicKeyPem === null) throw new AppError('FORBIDDEN', { message: 'a replica renews its own certificates' });
+    return certify(node, publicKeyPem);
+  });
+
+  /** Throws why not. Else gives what takes the connection. */
+  const link = (shown: Shown): ((socket: Duplex) => void) => {
+    const caller = callerOf(shown);
+    const isDoubled = [...linked.values()].some(({ name, publicKeyPem }) => name === caller.name && publicKeyPem !== caller.publicKeyPem);
+    const refused = refusal(caller) ?? (isDoubled ? new AppError('CONFLICT', { message: `another host is linked as ${caller.name}` }) : null);
+    if (refused !== null) throw refused;
+    return (socket) => {
+      const wire = attach(caller.name, socket, () => refusal(caller));
+      linked.set(wire, caller);
+      const end = (): void => {
+        wire.close();
+        linked.delete(wire);
+      };
+      here.gate.during(signal, (pass) => raceAbort(wire.closed, pass)).then(end, end);
+      void followCluster();
+      void brief(caller.name, wire);
+    };
+  };
+
   return {
     links,
     /** By name, as recorded now. */
-    all: async (_signal: AbortSignal): Promise<readonly NodeInfo[]> => [],
+    all: async (at: AbortSignal): Promise<readonly NodeInfo[]> => (await store.list(at)).map(infoOf),
+    door: { join, link },
+    forPeople: createNodes({ ...here, ...given, store, links }),
   };
 };
 export type NodesRoom = ReturnType<typeof openNodesRoom>;

@@ -12,6 +12,7 @@ import { fakeAlerts } from '../fake-alerts';
 import { fakeDuties } from '../fake-duties';
 import { fakeFiles } from '../fake-files';
 import { fakeDiagnostics, fakeKv } from '../fake-looks';
+import { fakeNodes } from '../fake-nodes';
 import { fakeServices } from '../fake-services';
 import { fakeImages, fakePools } from '../fake-storage';
 import { upgradeStatus } from '../fake-upgrade';
@@ -90,6 +91,7 @@ export const startPlayedReplica = async (wishes: PlayedWishes): Promise<PlayedRe
     images: fakeImages(hasPast),
     pools: fakePools(hasPast),
     vms: fakeVms(hasPast),
+    nodes: fakeNodes(hasPast),
     duties: fakeDuties(status, (duties) => cluster.tell({ duties })),
     ...records.ports,
     ...people.ports,

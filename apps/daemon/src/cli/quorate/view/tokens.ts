@@ -26,6 +26,7 @@ export const tokensView = (tokens: readonly JoinToken[], nowMs: number): string 
     [
       { title: 'ID', cell: (token) => token.id },
       { title: 'NAME', cell: (token) => token.name ?? '' },
+      { title: 'FOR', cell: (token) => (token.kind === 'node' ? 'a node' : 'a replica') },
       { title: 'STATE', cell: (token) => token.state },
       { title: 'USES', cell: (token) => `${token.uses.length} of ${token.maxUses}`, align: 'right' },
       { title: 'EXPIRES', cell: (token) => until(token.expiresAt, nowMs) },

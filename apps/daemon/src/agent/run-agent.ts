@@ -1,0 +1,64 @@
+/** Brings an agent up: its lock, its parts, then its links and its heartbeat. */
+import { mkdir } from 'node:fs/promises';
+import { availableParallelism, freemem, totalmem } from 'node:os';
+import { join } from 'node:path';
+import type { NodeFacts } from '@quorate/core/compute/node';
+import { nodeAsks, nodeCalls } from '@quorate/core/compute/node-wire';
+import type { Config } from '@quorate/core/config/schema';
+import { QUORATE_VERSION } from '@quorate/core/version';
+import { freeBytes } from '../host/disk';
+import { acquireLock } from '../kit/file-lock';
+import { runLoop } from '../kit/loop';
+import { createDialler, type Membership } from './dial';
+import type { AgentHere } from './here';
+import { openParts } from './open';
+import { createSwitchboard } from './switchboard';
+
+type Given = Omit<AgentHere, 'ask' | 'handle' | 'serve'>;
+
+export const agentDirOf = (dataDir: string): string => join(dataDir, 'node');
+
+/** Makes the directory and keeps other agents out of it. Throws DATA_DIR_LOCKED. */
+export const lockAgentDir = async ({ dir, closer }: Pick<AgentHere, 'closer' | 'dir'>): Promise<void> => {
+  await mkdir(dir, { recursive: true, mode: 0o700 });
+  const lock = await acquireLock(join(dir, 'agent.lock'));
+  closer.push('lock of the agent', () => lock.release());
+};
+
+/** What is known of this host before its QEMU is. */
+export const hostFacts = (): NodeFacts => ({
+  cpus: availableParallelism(),
+  memoryBytes: totalmem(),
+  arch: process.arch,
+  accel: null,
+  qemuVersion: null,
+  quorateVersion: QUORATE_VERSION,
+});
+
+/** Resolves once its machines are adopted, to what makes it dial these replica listeners. It runs until the signal aborts. */
+export const startAgent = async (
+  given: Given,
+  { config, membership }: { readonly config: Config['node']; readonly membership: Membership },
+): Promise<(urls: readonly string[]) => void> => {
+  const { clock, dir, logger, signal } = given;
+  const { handle, serve, answer } = createSwitchboard(given);
+  const { ask, dial, changes } = createDialler(given, { membership, answer });
+  handle(nodeCalls.free, async () => ({ diskBytes: await freeBytes(dir), memoryBytes: freemem() }));
+  const facts = { ...hostFacts(), ...(await openParts({ ...given, handle, serve, ask }, config)) };
+  let everyMs = config.heartbeat;
+  const beat = async (at: AbortSignal): Promise<void> => {
+    ({ everyMs } = await ask(nodeAsks.heartbeat, { facts }, at));
+  };
+  runLoop({
+    name: 'heartbeat',
+    everyMs: () => everyMs,
+    jitter: 0,
+    backoff: { baseMs: 500, maxMs: everyMs },
+    wake: changes(),
+    clock,
+    logger,
+    signal,
+    run: beat,
+  });
+  return dial;
+};

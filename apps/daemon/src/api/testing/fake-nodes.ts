@@ -1,0 +1,54 @@
+import type { Node } from '@quorate/core/api/nodes';
+import { searched } from '@quorate/core/api/search';
+import { AppError } from '@quorate/core/errors/app-error';
+import { QUORATE_VERSION } from '@quorate/core/version';
+import type { ApiServices } from '../services';
+
+const GIB = 1024 ** 3;
+
+const nodeOf = (name: string, part: Partial<Node> = {}): Node => ({
+  name,
+  state: 'ready',
+  isAlive: true,
+  since: new Date(Date.now() - 3_600_000).toISOString(),
+  isReplica: true,
+  joinedAt: new Date(Date.now() - 86_400_000).toISOString(),
+  cpus: 8,
+  memoryBytes: 32 * GIB,
+  arch: 'x64',
+  accel: 'kvm',
+  qemuVersion: '7.2.22',
+  quorateVersion: QUORATE_VERSION,
+  freeDiskBytes: 410 * GIB,
+  freeMemoryBytes: 24 * GIB,
+  used: { vms: 0, cpus: 0, memoryBytes: 0 },
+  pools: ['local'],
+  networks: ['default'],
+  ...part,
+});
+
+/** Nodes in memory: three replicas; with a past they have machines, and a fourth host does not answer. */
+export const fakeNodes = (hasPast = false): ApiServices['nodes'] => {
+  const used = hasPast ? { used: { vms: 2, cpus: 3, memoryBytes: 6 * GIB } } : {};
+  const silent = { state: 'not-ready', isAlive: false, isReplica: false, accel: 'tcg', freeDiskBytes: null, freeMemoryBytes: null } as const;
+  const all = [nodeOf('quorate-0', used), nodeOf('quorate-1', used), nodeOf('quorate-2'), ...(hasPast ? [nodeOf('rack-4', silent)] : [])];
+  const nodes = new Map(all.map((node) => [node.name, node]));
+  const get = (name: string): Node => {
+    const node = nodes.get(name);
+    if (node === undefined) throw new AppError('NOT_FOUND', { message: `there is no node ${name}` });
+    return node;
+  };
+  const set = (name: string, state: Node['state']): Node => nodes.set(name, { ...get(name), state }).get(name) ?? get(name);
+  return {
+    list: async ({ search }) => ({ nodes: [...searched([...nodes.values()], search, ({ name, state }) => [name, state])] }),
+    get: async (name) => get(name),
+    drain: async (name) => ({ node: set(name, 'maintenance'), tasks: [] }),
+    undrain: async (name) => set(name, get(name).isAlive ? 'ready' : 'not-ready'),
+    remove: async ({ name, force, confirm }) => {
+      if (force && confirm !== name) throw new AppError('CONFIRMATION_REQUIRED', { message: `this forgets the machines on ${name}` });
+      if (get(name).used.vms > 0 && !force) throw new AppError('IN_USE', { message: `machines are on ${name}` });
+      nodes.delete(name);
+      return { name, forgotten: [] };
+    },
+  };
+};

@@ -1,0 +1,45 @@
+import {
+  DrainNodeOutputSchema,
+  ListNodesInputSchema,
+  ListNodesOutputSchema,
+  NamedNodeSchema,
+  NodeSchema,
+  RemoveNodeInputSchema,
+  RemoveNodeOutputSchema,
+} from '@quorate/core/api/nodes';
+import { t } from './init';
+import { adminProcedure, changeOf, operatorProcedure, viewerProcedure } from './procedures';
+
+const rest = { status: 200, tag: 'nodes', path: '/v1/nodes/{name}' } as const;
+
+export const nodesRouter = t.router({
+  list: viewerProcedure
+    .meta({ rest: { ...rest, method: 'GET', path: '/v1/nodes', summary: 'List the hosts that run machines' } })
+    .input(ListNodesInputSchema.strict())
+    .output(ListNodesOutputSchema)
+    .query(({ ctx, input, signal }) => ctx.services.nodes.list(input, signal ?? ctx.closing)),
+
+  get: viewerProcedure
+    .meta({ rest: { ...rest, method: 'GET', summary: 'Show a node' } })
+    .input(NamedNodeSchema.strict())
+    .output(NodeSchema)
+    .query(({ ctx, input, signal }) => ctx.services.nodes.get(input.name, signal ?? ctx.closing)),
+
+  drain: operatorProcedure
+    .meta({ rest: { ...rest, method: 'POST', path: '/v1/nodes/{name}/drain', summary: 'Put a node under maintenance: its machines are moved, or stopped' } })
+    .input(NamedNodeSchema.strict())
+    .output(DrainNodeOutputSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.nodes.drain(input.name, changeOf(ctx, signal))),
+
+  undrain: operatorProcedure
+    .meta({ rest: { ...rest, method: 'POST', path: '/v1/nodes/{name}/undrain', summary: 'Let a node take machines again' } })
+    .input(NamedNodeSchema.strict())
+    .output(NodeSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.nodes.undrain(input.name, changeOf(ctx, signal))),
+
+  remove: adminProcedure
+    .meta({ rest: { ...rest, method: 'DELETE', summary: 'Take a node out of the cluster; its certificate ends' } })
+    .input(RemoveNodeInputSchema.strict())
+    .output(RemoveNodeOutputSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.nodes.remove(input, changeOf(ctx, signal))),
+});

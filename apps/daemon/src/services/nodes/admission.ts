@@ -1,0 +1,112 @@
+/**
+ * Who is a node. A token buys a record with the host's key in it, and a certificate. The key is what counts from then on: a node that was off while its
+ * certificate ran out, or the CA was replaced, is still itself. The certificate alone counts where restored data have no record of it.
+ */
+import type { X509Certificate } from 'node:crypto';
+import type { NodeJoinRequest } from '@quorate/core/compute/node-wire';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { Here } from '../../here';
+import type { PeerIdentity } from '../../pki/api';
+import { publicKeySha256 } from '../../pki/chain';
+import { readCsr } from '../../pki/csr';
+import { publicKeyOf } from '../../pki/keys';
+import { createIssuer } from '../../pki/leaf';
+import { nodeSerial, subjectOf } from '../../pki/names';
+import type { JoinTokenRow } from '../../store/join-tokens-store';
+import type { KnownNodes, NodeRow, NodesStore } from '../../store/nodes-store';
+import type { Stored } from '../../store/records';
+import { commit, type Txn } from '../../store/txn';
+
+/** `identity` null: the certificate is not a valid one of this cluster. */
+export type Shown = { readonly certificate: X509Certificate; readonly identity: PeerIdentity | null };
+/** `publicKeyPem` null: the replica of this name. `isCertified`: its certificate was a valid one when it dialled. */
+export type Caller = { readonly name: string; readonly publicKeyPem: string | null; readonly serialNumber: string; readonly isCertified: boolean };
+
+export type AdmissionHere = Pick<Here, 'ca' | 'clock' | 'clusterId' | 'etcd' | 'events' | 'gate' | 'generation' | 'observer' | 'self' | 'stores'> & {
+  readonly ended: { readonly endedAt: (certificate: { readonly serialNumber: string }) => number | null };
+};
+export type ProveToken = (shown: { readonly plaintext: string; readonly joinId: string }, signal: AbortSignal) => Promise<Stored<JoinTokenRow>>;
+
+export const serialOfKey = (publicKeyPem: string): string => nodeSerial(publicKeySha256(publicKeyPem));
+
+/** Whom a certificate claims to be for; `refusalOf` judges it. */
+export const callerOf = ({ certificate, identity }: Shown): Caller => {
+  if (identity?.kind === 'replica') return { name: identity.memberName, publicKeyPem: null, serialNumber: certificate.serialNumber, isCertified: true };
+  const publicKeyPem = publicKeyOf(certificate.toString());
+  return { name: subjectOf(certificate).UID ?? '', publicKeyPem, serialNumber: serialOfKey(publicKeyPem), isCertified: identity?.kind === 'node' };
+};
+
+/** Why it may not be linked now; null: it may. */
+export const refusalOf = (here: Pick<AdmissionHere, 'ended' | 'gate'>, known: KnownNodes | null, caller: Caller): AppError | null => {
+  if (known === null) return new AppError('STARTING', { message: 'this replica does not serve yet' });
+  const row = known.records.get(caller.name)?.value;
+  const isRecorded = row?.publicKeyPem === caller.publicKeyPem;
+  if (!isRecorded && !caller.isCertified) return new AppError('UNAUTHENTICATED', { message: 'the certificate is not that of a node of this cluster' });
+  if (here.ended.endedAt(caller) !== null) return removed(caller.name);
+  if (row !== undefined && !isRecorded) return taken(caller.name);
+  return here.gate.isOpen() ? null : held();
+};
+
+export const createAdmission = (here: AdmissionHere, { store, proveToken }: { readonly store: NodesStore; readonly proveToken: ProveToken }) => {
+  const { clock, clusterId, etcd, generation } = here;
+  const certify = async (name: string, publicKeyPem: string): Promise<{ certPem: string }> => {
+    const issue = await createIssuer(here.ca(), { memberName: here.self().name, nowMs: Date.now() });
+    return { certPem: await issue({ kind: 'node', clusterId, generation, memberName: name, hosts: [] }, publicKeyPem) };
+  };
+
+  const requireFree = (name: string, publicKeyPem: string, row: NodeRow | null): void => {
+    if (!here.gate.isOpen()) throw held();
+    if (here.ended.endedAt({ serialNumber: serialOfKey(publicKeyPem) }) !== null) throw removed(name);
+    const isMember = here.observer.feed.get().members.some((member) => member.name === name);
+    if (row === null ? isMember : row.publicKeyPem !== publicKeyPem) throw taken(name);
+  };
+
+  /** Throws JOIN_TOKEN_INVALID, JOIN_TOKEN_EXHAUSTED, CONFLICT for a name that is taken, CERTIFICATE_ENDED for the key of a node that was removed. */
+  const join = async ({ token: plaintext, name, csrPem, facts }: NodeJoinRequest, from: string, signal: AbortSignal): Promise<{ certPem: string }> => {
+    const { publicKeyPem } = await readCsr(csrPem);
+    const serial = serialOfKey(publicKeyPem);
+    for (;;) {
+      const token = await proveToken({ plaintext, joinId: serial }, signal);
+      const { uses } = token.value;
+      const isRepeat = hasUsed(token.value, { serial, name });
+      const found = await store.get(name, signal);
+      requireFree(name, publicKeyPem, found?.value ?? null);
+      if (found === null && isRepeat) throw removed(name);
+      // Before anything is spent: this replica may lack the key of the CA.
+      const certificate = await certify(name, publicKeyPem);
+      if (isRepeat) return certificate;
+      const atMs = clock.now();
+      const row: NodeRow = { v: 1, name, publicKeyPem, facts, isAlive: false, sinceMs: atMs, isDrained: false, joinedAtMs: atMs };
+      const told = await here.events.toPut({ type: 'node.joined', subject: name, detail: `from ${from}, with the token ${token.value.id}` }, signal);
+      const parts: Txn[] = [{ compares: [store.unchanged(name, found?.modRevision ?? 0n)], then: [told, store.put(found?.value ?? row)] }];
+      const used = { ...token.value, uses: [...uses, { joinId: serial, memberName: name, atMs, from }] };
+      await here.stores.tokens.replace(token, used, { together: (txn) => parts.push(txn) });
+      const txn = { compares: parts.flatMap(({ compares }) => compares), then: parts.flatMap(({ then }) => then) };
+      if ((await commit({ etcd }, txn, { signal })).ok) return certificate;
+    }
+  };
+  return { certify, join };
+};
+
+/** Whether this host has spent a use already; throws when it has not, and cannot. */
+const hasUsed = ({ uses, maxUses }: JoinTokenRow, { serial, name }: { readonly serial: string; readonly name: string }): boolean => {
+  const own = uses.find((use) => use.joinId === serial);
+  // A use that is repeated outlives the token; it buys no second name.
+  if (own !== undefined && own.memberName !== name) throw new AppError('CONFLICT', { message: `this host has joined as ${own.memberName}` });
+  if (own === undefined && uses.length >= maxUses) throw new AppError('JOIN_TOKEN_EXHAUSTED', { message: 'the join token is used up' });
+  return own !== undefined;
+};
+
+const removed = (name: string): AppError =>
+  new AppError('CERTIFICATE_ENDED', {
+    message: `${name} was removed from the cluster`,
+    hint: 'To make it a node again: "quorate node token create", and the command that it prints.',
+  });
+
+const taken = (name: string): AppError =>
+  new AppError('CONFLICT', {
+    message: `another host of this cluster has the name ${name}`,
+    hint: `Choose another name. If that host is gone for good: "quorate node remove ${name}".`,
+  });
+
+const held = (): AppError => new AppError('OUTWARD_HELD', { message: 'this cluster is held as a copy of another one: it commands no node' });

@@ -1,0 +1,129 @@
+/** What people ask of nodes, and do to them. */
+import type { DrainNodeOutput, ListNodesInput, ListNodesOutput, Node, RemoveNodeInput, RemoveNodeOutput } from '@quorate/core/api/nodes';
+import { searched } from '@quorate/core/api/search';
+import type { VmTask } from '@quorate/core/api/vms';
+import type { NodeInfo } from '@quorate/core/compute/node';
+import { nodeCalls } from '@quorate/core/compute/node-wire';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { Here, NodeLinks } from '../../here';
+import { withTimeout } from '../../kit/abort';
+import { endSerials } from '../../store/ended-certificates-store';
+import type { NodeRecord, NodeRow, NodesStore } from '../../store/nodes-store';
+import { type AuditedChange, commit } from '../../store/txn';
+import { createVmsStore } from '../../store/vms-store';
+import { serialOfKey } from './admission';
+
+export type Neighbours = {
+  /** Moves or stops the machines of a node that is under maintenance by now. May be repeated. */
+  readonly drain: (node: string, change: AuditedChange) => Promise<readonly VmTask[]>;
+  /** Names of the pools, and of the networks, that each node has. */
+  readonly poolsOf: (signal: AbortSignal) => Promise<(node: string) => readonly string[]>;
+  readonly networksOf: (signal: AbortSignal) => Promise<(node: string) => readonly string[]>;
+};
+type Deps = Pick<Here, 'clock' | 'etcd' | 'events'> & Neighbours & { readonly store: NodesStore; readonly links: NodeLinks };
+
+const ASK_MS = 1_000;
+/** One transaction holds no more than 128 writes. */
+const FORGET_AT_ONCE = 100;
+
+export const infoOf = ({ name, facts, isAlive, isDrained, sinceMs, publicKeyPem, joinedAtMs }: NodeRow): NodeInfo => ({
+  ...facts,
+  name,
+  state: isDrained ? 'maintenance' : isAlive ? 'ready' : 'not-ready',
+  isAlive,
+  since: new Date(sinceMs).toISOString(),
+  isReplica: publicKeyPem === null,
+  joinedAt: new Date(joinedAtMs).toISOString(),
+});
+
+export const createNodes = (deps: Deps) => {
+  const { etcd, events, store } = deps;
+  const describeOne = async (row: NodeRow, signal: AbortSignal): Promise<Node> => (await describer(deps, signal))(row);
+  const setDrained = async (name: string, isDrained: boolean, { actor, audit, signal }: AuditedChange): Promise<NodeRow> => {
+    for (;;) {
+      const { value, modRevision } = await recordOf(store, name, signal);
+      if (value.isDrained === isDrained) return value;
+      const row = { ...value, isDrained };
+      const told = await events.toPut({ type: isDrained ? 'node.drained' : 'node.undrained', subject: name, detail: `by ${actor.name}` }, signal);
+      if (!(await commit({ etcd }, { compares: [store.unchanged(name, modRevision)], then: [told, store.put(row)] }, { signal })).ok) continue;
+      audit.change({ before: { state: infoOf(value).state }, after: { state: infoOf(row).state } });
+      return row;
+    }
+  };
+  return {
+    list: async ({ search }: ListNodesInput, signal: AbortSignal): Promise<ListNodesOutput> => {
+      const [rows, describe] = await Promise.all([store.list(signal), describer(deps, signal)]);
+      const nodes = await Promise.all(rows.map(describe));
+      return { nodes: [...searched(nodes, search, ({ name, state, accel, pools, networks }) => [name, state, accel, ...pools, ...networks])] };
+    },
+    /** Throws NOT_FOUND, as all below do. */
+    get: async (name: string, signal: AbortSignal): Promise<Node> => describeOne((await recordOf(store, name, signal)).value, signal),
+    drain: async (name: string, change: AuditedChange): Promise<DrainNodeOutput> => {
+      const row = await setDrained(name, true, change);
+      const tasks = [...(await deps.drain(name, change))];
+      return { node: await describeOne(row, change.signal), tasks };
+    },
+    undrain: async (name: string, change: AuditedChange): Promise<Node> => describeOne(await setDrained(name, false, change), change.signal),
+    /** Throws IN_USE, CONFIRMATION_REQUIRED, and CONFLICT for a replica that would be a node again at once. */
+    remove: (input: RemoveNodeInput, change: AuditedChange): Promise<RemoveNodeOutput> => remove(deps, input, change),
+  };
+};
+export type Nodes = ReturnType<typeof createNodes>;
+
+const recordOf = async (store: NodesStore, name: string, signal: AbortSignal): Promise<NodeRecord> => {
+  const found = await store.get(name, signal);
+  if (found === null) throw new AppError('NOT_FOUND', { message: `there is no node ${name}`, hint: 'See "quorate node list".' });
+  return found;
+};
+
+const describer = async ({ etcd, links, networksOf, poolsOf }: Deps, signal: AbortSignal): Promise<(row: NodeRow) => Promise<Node>> => {
+  const [{ vms }, pools, networks] = await Promise.all([createVmsStore(etcd).look(signal), poolsOf(signal), networksOf(signal)]);
+  return async (row) => {
+    const { name } = row;
+    const free = row.isAlive ? await links.call({ node: name, call: nodeCalls.free }, {}, { signal: withTimeout(signal, ASK_MS) }).catch(() => null) : null;
+    const specs = vms.filter(({ value }) => value.node === name).map(({ value }) => value.spec);
+    const sum = (key: 'cpus' | 'memoryBytes'): number => specs.reduce((total, spec) => total + spec[key], 0);
+    return {
+      ...infoOf(row),
+      freeDiskBytes: free?.diskBytes ?? null,
+      freeMemoryBytes: free?.memoryBytes ?? null,
+      used: { vms: specs.length, cpus: sum('cpus'), memoryBytes: sum('memoryBytes') },
+      pools: [...pools(name)],
+      networks: [...networks(name)],
+    };
+  };
+};
+
+const remove = async (deps: Deps, { name, force, confirm }: RemoveNodeInput, { actor, audit, once, signal }: AuditedChange): Promise<RemoveNodeOutput> => {
+  const { clock, etcd, events, store } = deps;
+  if (force && confirm !== name)
+    throw new AppError('CONFIRMATION_REQUIRED', { message: `this forgets the machines on ${name}`, hint: 'Give its name once more, as confirm.' });
+  const machines = createVmsStore(etcd);
+  const forgotten: string[] = [];
+  if (once.isRepeat && (await store.get(name, signal)) === null) return { name, forgotten };
+  for (;;) {
+    const [{ value, modRevision }, { vms, turn }] = await Promise.all([recordOf(store, name, signal), machines.look(signal)]);
+    const { publicKeyPem } = value;
+    if (publicKeyPem === null && value.isAlive)
+      throw new AppError('CONFLICT', { message: `the replica ${name} would be a node again at once`, hint: 'Set node.enabled: false there, and restart it.' });
+    const on = vms.filter((vm) => vm.value.node === name).map((vm) => vm.value.spec.name);
+    if (on.length > 0 && !force)
+      throw new AppError('IN_USE', {
+        message: `machines are on ${name}: ${on.slice(0, 10).join(', ')}${on.length > 10 ? ', …' : ''}`,
+        hint: `Move or delete them: "quorate node drain ${name}". If the host is gone for good, --force forgets them.`,
+      });
+    const now = on.slice(0, FORGET_AT_ONCE);
+    const then = [...turn.then, ...now.map(machines.remove)];
+    const isLast = now.length === on.length;
+    if (isLast) {
+      const serials = publicKeyPem === null ? [] : [serialOfKey(publicKeyPem)];
+      const detail = `by ${actor.name}; ${forgotten.length + now.length} machine(s) forgotten`;
+      then.push(...store.remove(name), ...(await endSerials(etcd, { serials, atMs: clock.now() }, { signal })));
+      then.push(await events.toPut({ type: 'node.removed', subject: name, detail }, signal));
+    }
+    if (!(await commit({ etcd }, { compares: [...turn.compares, store.unchanged(name, modRevision)], then }, { signal })).ok) continue;
+    forgotten.push(...now);
+    audit.change({ before: infoOf(value), after: { forgotten } });
+    if (isLast) return { name, forgotten };
+  }
+};

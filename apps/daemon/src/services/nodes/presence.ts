@@ -1,0 +1,74 @@
+/** Whether nodes are alive: each heartbeat renews a lease, and whichever replica first sees one gone, or come, writes that down with its event. */
+import type { NodeFacts } from '@quorate/core/compute/node';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { HealthView } from '@quorate/core/health/evaluate';
+import { requireFeature } from '@quorate/core/versions/features';
+import type { Here } from '../../here';
+import { runLoop } from '../../kit/loop';
+import type { KnownNodes, NodeRow, NodesStore } from '../../store/nodes-store';
+import { commit } from '../../store/txn';
+import { type Caller, serialOfKey } from './admission';
+
+export type PresenceHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'events' | 'logger' | 'observer' | 'signal' | 'untilServing'> & {
+  readonly setSilentNodes: (silent: HealthView['silentNodes']) => void;
+};
+
+const FOLLOW_AGAIN_MS = 1_000;
+/** It is woken. */
+const NEVER_MS = 3_600_000;
+
+/** Follows the records from the moment that this replica serves; `onChange` hears of each change. */
+export const openPresence = (here: PresenceHere, { store, onChange }: { readonly store: NodesStore; readonly onChange: () => void }) => {
+  const { clock, etcd, events, logger, signal } = here;
+  const { heartbeat: everyMs } = here.config.node;
+  // etcd looks twice a second for leases that are over.
+  const ttlSeconds = Math.floor((2 * everyMs) / 1_000) - 1;
+  let known: KnownNodes | null = null;
+  let listensSinceMs = 0;
+
+  const markSilent = async (at: AbortSignal): Promise<void> => {
+    const silent = () => [...(known?.records.values() ?? [])].filter(({ value }) => value.isAlive && !known?.leases.has(value.name));
+    // After a restore none has a lease: they get their time to dial.
+    const waitMs = listensSinceMs + ttlSeconds * 1_000 - clock.monotonic();
+    if (silent().length > 0 && waitMs > 0) await clock.sleep(waitMs, at);
+    for (const { value, modRevision } of silent()) {
+      const told = await events.toPut({ type: 'node.not-ready', subject: value.name, detail: 'two heartbeats are missing' }, at);
+      const compares = [store.unchanged(value.name, modRevision), store.silent(value.name)];
+      await commit({ etcd }, { compares, then: [told, store.put({ ...value, isAlive: false, sinceMs: clock.now() })] }, { signal: at });
+    }
+  };
+  const marking = runLoop({ name: 'silent-nodes', everyMs: NEVER_MS, signal, logger, run: markSilent });
+  const follow = async (at: AbortSignal): Promise<void> => {
+    await here.untilServing(at);
+    for await (const now of store.follow(at)) {
+      if (known === null) listensSinceMs = clock.monotonic();
+      known = now;
+      const silent = [...now.records.values()].filter(({ value }) => !value.isAlive && !value.isDrained);
+      here.setSilentNodes(silent.map(({ value }) => ({ name: value.name, since: new Date(value.sinceMs).toISOString() })));
+      marking.wake();
+      onChange();
+    }
+  };
+  runLoop({ name: 'nodes', everyMs: FOLLOW_AGAIN_MS, signal, logger, run: follow });
+
+  /** Makes the record, too: of a replica that has become a node, and of a node that restored data do not know. */
+  const heartbeat = async ({ name, publicKeyPem }: Caller, facts: NodeFacts, at: AbortSignal): Promise<{ everyMs: number }> => {
+    const [row, lease] = [known?.records.get(name)?.value, known?.leases.get(name)];
+    if (row?.isAlive && lease !== undefined && isSame(row.facts, facts) && (await store.keepAlive(lease, at))) return { everyMs };
+    const found = await store.get(name, at);
+    if (found === null) requireFeature('machines', here.observer.feed.get().members);
+    const before: NodeRow = found?.value ?? { v: 1, name, publicKeyPem, facts, isAlive: false, sinceMs: 0, isDrained: false, joinedAtMs: clock.now() };
+    if (before.publicKeyPem !== publicKeyPem) throw new AppError('CONFLICT', { message: `another host is the node ${name}` });
+    const alive = await store.alive(name, ttlSeconds, at);
+    const detail = `${facts.cpus} processors, ${facts.qemuVersion === null ? 'no QEMU' : `QEMU ${facts.qemuVersion} (${facts.accel})`}`;
+    const told = before.isAlive ? [] : [await events.toPut({ type: found === null ? 'node.joined' : 'node.ready', subject: name, detail }, at)];
+    const after = { ...before, facts: { ...before.facts, ...facts }, isAlive: true, sinceMs: before.isAlive ? before.sinceMs : clock.now() };
+    const holds = [store.unchanged(name, found?.modRevision ?? 0n), ...(publicKeyPem === null ? [] : [store.notEnded(serialOfKey(publicKeyPem))])];
+    const { ok } = await commit({ etcd }, { compares: [...alive.compares, ...holds], then: [...alive.then, store.put(after), ...told] }, { signal: at });
+    // Somebody else was faster; the next one finds out who.
+    return { everyMs: ok ? everyMs : FOLLOW_AGAIN_MS };
+  };
+  return { heartbeat, known: (): KnownNodes | null => known };
+};
+
+const isSame = (recorded: NodeFacts, told: NodeFacts): boolean => Object.entries(told).every(([key, value]) => recorded[key as keyof NodeFacts] === value);
