@@ -142,6 +142,8 @@ export const bundleOptions = {
     // Makes certificates: once at the first start, then when a leaf is renewed or a replica joins.
     evaluateLate(['node-forge']),
     packed({
+      // Consoles of machines.
+      ws: ['WebSocket', 'WebSocketServer'],
       // Alerts by mail.
       nodemailer: ['createTransport'],
       // Copies in an object store: 0.6 MB of code for replicas that have one.

@@ -12,6 +12,7 @@ import { METRICS_PATH } from './rest/metrics-exposition';
 import { OPENAPI_PATH } from './rest/openapi';
 import { declaredProcedures, type RestOperation, restOperations } from './rest/operations';
 import { SNAPSHOT_FILE_PATH, SNAPSHOT_MANIFEST_PATH } from './rest/snapshot-files';
+import { CONSOLE_SOCKET_PATH } from './trpc/vm-console';
 
 /** What answers in another form than a procedure's, and the procedure that says who may have it. */
 const ASKS_FIRST: Readonly<Record<string, string>> = {
@@ -22,6 +23,7 @@ const ASKS_FIRST: Readonly<Record<string, string>> = {
   [`PUT ${SNAPSHOT_FILE_PATH}`]: 'backups.upload',
   [`GET ${FILE_CONTENT_PATH}`]: 'files.get',
   [`PUT ${FILE_CONTENT_PATH}`]: 'files.upload',
+  [`GET ${CONSOLE_SOCKET_PATH}`]: 'vms.console',
 };
 /** For everybody: what a browser and a load balancer need, and nothing of the cluster. */
 const OPEN: readonly string[] = ['GET /', `GET ${OPENAPI_PATH}`, ...HEALTH_ROUTES.map(({ path }) => `GET ${path}`)];

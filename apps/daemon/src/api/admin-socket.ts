@@ -13,25 +13,16 @@ import { FindReplicasInputSchema } from '@quorate/core/cluster/whereabouts';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import type { Logger } from '../kit/logger';
-import type { Actor } from '../services/access/actor';
+import { LOCAL_ADMINISTRATOR } from '../services/access/actor';
 import { createApp } from './http/app';
 import { requestSignal } from './http/request-signal';
 import { idempotencyKeyOf, registerTrpc } from './http/trpc-plugin';
 import { registerAuditExport } from './rest/audit-export';
+import { registerConsoleSocket } from './rest/console-socket';
 import { registerSnapshotFiles } from './rest/snapshot-files';
 import type { ApiServices, LocalPort } from './services';
 import type { ApiContext, SessionCookie } from './trpc/init';
 
-const ACTOR: Actor = {
-  kind: 'admin-socket',
-  name: 'local administrator',
-  from: 'admin-socket',
-  role: 'admin',
-  scopes: null,
-  id: null,
-  sessionId: null,
-  mustChangePassword: false,
-};
 /** Whoever may write to this file is known by that. */
 const NO_COOKIE: SessionCookie = { actor: () => null, set: () => undefined, clear: () => undefined };
 /** How long somebody behind an existing socket may take to answer. */
@@ -55,10 +46,10 @@ export type AdminSocket = {
 
 /** Builds the admin socket; nothing listens yet. */
 export const createAdminSocket = async (deps: AdminSocketDeps): Promise<AdminSocket> => {
-  const app = createApp({ logger: deps.logger, tls: null });
+  const app = createApp({ logger: deps.logger, tls: null, takesWebSockets: true });
   const context = async (request: FastifyRequest): Promise<ApiContext> => ({
     services: deps.services(),
-    actor: ACTOR,
+    actor: LOCAL_ADMINISTRATOR,
     refusal: deps.obstacle ?? null,
     recheck: () => null,
     cookie: NO_COOKIE,
@@ -67,12 +58,13 @@ export const createAdminSocket = async (deps: AdminSocketDeps): Promise<AdminSoc
     agent: request.headers['user-agent'] ?? '',
     requestId: request.id,
     idempotencyKey: idempotencyKeyOf(request),
-    from: ACTOR.from,
+    from: LOCAL_ADMINISTRATOR.from,
     closing: app.closing,
   });
   await registerTrpc(app.fastify, { context, logger: deps.logger });
   registerAuditExport(app.fastify, { context });
   await registerSnapshotFiles(app.fastify, { context });
+  registerConsoleSocket(app, { context, isForeign: () => false });
   app.fastify.get('/local/state', async (_request, reply) => reply.send(deps.local.state()));
   app.fastify.post('/local/restart', async (_request, reply) => {
     await deps.local.mayRestart?.();

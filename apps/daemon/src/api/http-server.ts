@@ -20,6 +20,7 @@ import { type RateLimits, registerRateLimits } from './http/rate-limits';
 import { registerSessionCookie, sessionCookieOf } from './http/session-cookie';
 import { collectRoutes, type TcpServer, tcpServer } from './http/tcp-server';
 import { idempotencyKeyOf, registerTrpc } from './http/trpc-plugin';
+import { registerConsoleSocket } from './rest/console-socket';
 import { OPENAPI_PATH, openApiDocument } from './rest/openapi';
 import { restRoutes } from './rest/routes';
 import type { ApiServices } from './services';
@@ -50,7 +51,7 @@ export type PublicServerDeps = {
 /** Builds the public listener; nothing listens yet. */
 export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpServer> => {
   const tls = deps.certificate === null ? null : { certificate: deps.certificate, minVersion: 'TLSv1.2' as const };
-  const app = createApp({ logger: deps.logger, tls, behindProxy: deps.behindProxy, proxies: deps.proxies, stopping: deps.stopping });
+  const app = createApp({ logger: deps.logger, tls, behindProxy: deps.behindProxy, proxies: deps.proxies, stopping: deps.stopping, takesWebSockets: true });
   const routes = collectRoutes(app.fastify);
   giveWayToChecks(app.fastify, systemClock);
   await addHeaders(app.fastify);
@@ -85,6 +86,7 @@ export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpSer
   registerHealthRoutes(app.fastify, { health: () => deps.services()?.health ?? null, closing: app.closing });
   registerOpenApi(app.fastify);
   await app.fastify.register(restRoutes({ context }));
+  registerConsoleSocket(app, { context, isForeign: (request) => siteOf(request, publicUrls()) === 'foreign' });
   await registerTrpc(app.fastify, { context, logger: deps.logger });
   const dashboard = await registerDashboard(app.fastify, { directory: deps.dashboardDir, isTls: tls !== null });
   setNotFound(app, dashboard);

@@ -18,6 +18,7 @@ import type { openForPeer } from '../services/backup/transfers';
 import type { Browse } from '../services/browse/browse';
 import type { CertsRoom } from '../services/certs/open';
 import type { RecoveryKits } from '../services/certs/recovery-kit';
+import type { Consoles } from '../services/consoles/open';
 import type { CorruptionRoom } from '../services/corruption/open';
 import type { DiagnosticsRoom } from '../services/diagnostics/open';
 import type { DutiesRoom } from '../services/duties/open';
@@ -62,6 +63,7 @@ export type ApiServices = AccessPorts & {
   readonly certificates: Pick<CertsRoom, 'list'>;
   readonly cluster: ClusterPort;
   readonly clusterKey: Pick<CertsRoom['clusterKey'], 'rotation' | 'start'>;
+  readonly consoles: Consoles;
   readonly database: Pick<MaintenanceRoom, 'reclaim' | 'reclaimState' | 'untilRoom' | 'usage'>;
   readonly diagnostics: Pick<DiagnosticsRoom, 'hosts' | 'log' | 'trends'>;
   readonly duties: Pick<DutiesRoom, 'beginMaintenance' | 'endMaintenance' | 'failoverSafe' | 'rebootSafe' | 'restartMember' | 'setMember'>;

@@ -1,6 +1,7 @@
 /** Opens the rooms that are about machines, in this order. They are opened before the queue, which runs their kinds of jobs, and started once it is there. */
 import { AppError } from '@quorate/core/errors/app-error';
 import type { AnyJobKind } from '../kit/job-kind';
+import { openConsolesRoom } from '../services/consoles/open';
 import type { FilesRoom } from '../services/files/open';
 import type { openJobsRoom } from '../services/jobs/open';
 import { openNetworksRoom } from '../services/networks/open';
@@ -36,7 +37,7 @@ export const openComputeRooms = (context: ReplicaContext, { files, ...before }: 
     /** What the edges are given. */
     start: (opened: Queue) => {
       started = opened;
-      return { nodes: nodes.forPeople, pools: storage.pools, images: storage.images, vms: machines.vms };
+      return { nodes: nodes.forPeople, pools: storage.pools, images: storage.images, vms: machines.vms, consoles: openConsolesRoom(context, nodes.links) };
     },
   };
 };

@@ -55,6 +55,8 @@ export type AppOptions = {
   /** Addresses and networks of the proxies; none: those near by. */
   readonly proxies?: readonly string[] | undefined;
   readonly maxConnections?: number;
+  /** Only a request for a WebSocket is an upgrade here; one that offers anything else, such as h2c, is answered like any other. */
+  readonly takesWebSockets?: true;
   /** By when all headers must have arrived. Default 10,000. */
   readonly headersTimeoutMs?: number;
 };
@@ -133,6 +135,7 @@ const showPlainAddress = (socket: Socket): void => {
 const createServer = (options: AppOptions, handler: http.RequestListener): http.Server => {
   const headersTimeout = options.headersTimeoutMs ?? HEADERS_TIMEOUT_MS;
   const limits = {
+    ...(options.takesWebSockets ? { IncomingMessage: WebSocketsOnly } : {}),
     maxHeaderSize: HEADER_LIMIT_BYTES,
     headersTimeout,
     // Asked for by the hooks, of all but the health routes.
@@ -148,6 +151,17 @@ const createServer = (options: AppOptions, handler: http.RequestListener): http.
   for (const event of ['connection', 'secureConnection']) server.prependListener(event, showPlainAddress);
   return server;
 };
+
+/** Once a server listens for upgrades, Node takes every request that offers one away from it, body and all; Node 20 gives no other say in that. */
+class WebSocketsOnly extends http.IncomingMessage {
+  declare offersUpgrade: boolean | null;
+  get upgrade(): boolean {
+    return this.offersUpgrade === true && (this.method === 'CONNECT' || (this.method === 'GET' && this.headers.upgrade?.toLowerCase() === 'websocket'));
+  }
+  set upgrade(offers: boolean | null) {
+    this.offersUpgrade = offers;
+  }
+}
 
 const createTlsServer = (tls: AppTls, limits: http.ServerOptions, handler: http.RequestListener): http.Server =>
   https.createServer({ ...limits, ...secureContextOf(tls), handshakeTimeout: TLS_HANDSHAKE_MS }, handler);

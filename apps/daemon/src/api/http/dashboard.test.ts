@@ -137,8 +137,8 @@ describe('the policy of a page', () => {
   });
 
   it('lets the page call replicas that did not exist when it was loaded, unencrypted only from a listener without TLS', () => {
-    expect(contentSecurityPolicy('', true)).toContain("; connect-src 'self' https:; ");
-    expect(contentSecurityPolicy('', false)).toContain("; connect-src 'self' https: http:; ");
+    expect(contentSecurityPolicy('', true)).toContain("; connect-src 'self' https: wss:; ");
+    expect(contentSecurityPolicy('', false)).toContain("; connect-src 'self' https: wss: http: ws:; ");
     expect(contentSecurityPolicy('', true)).not.toContain('unsafe');
   });
 });

@@ -154,7 +154,7 @@ export const contentSecurityPolicy = (html: string, isTls: boolean): string => {
     "img-src 'self' data:",
     "font-src 'self'",
     // Not a list of the replicas: the page must also reach those that joined after it was loaded, and after a cache kept it.
-    `${OWN_ORIGIN} https:${isTls ? '' : ' http:'}`,
+    `${OWN_ORIGIN} https: wss:${isTls ? '' : ' http: ws:'}`,
     "manifest-src 'self'",
     "worker-src 'self'",
     "base-uri 'none'",

@@ -1,8 +1,9 @@
-/** How the routes of whole files appear in the documents: they are no procedures, so nothing else tells of them. */
+/** How the routes of whole files and of consoles appear in the documents: they are no procedures, so nothing else tells of them. */
 import { ImportedSnapshotSchema } from '@quorate/core/api/backups';
 import { StoredFileSchema } from '@quorate/core/api/files';
 import { ManifestSchema } from '@quorate/core/backup/manifest';
 import { z } from 'zod';
+import { CONSOLE_SOCKET_PATH } from '../trpc/vm-console';
 import { FILE_CONTENT_PATH } from './file-contents';
 import { accessWords } from './operations';
 import { SNAPSHOT_FILE_PATH, SNAPSHOT_MANIFEST_PATH } from './snapshot-files';
@@ -81,5 +82,15 @@ export const wholeFileOperations = () =>
         202: { description: 'Not safe yet: bytes lack, or it is still being copied.', content: json(StoredFileSchema) },
         default: problem,
       },
+    },
+    {
+      tags: ['vms'],
+      description: `A WebSocket (RFC 6455). Offer the \`protocols\` of POST /v1/vms/{name}/console, or show credentials. ${accessWords({ access: 'operator', scope: 'machines' })}`,
+      path: CONSOLE_SOCKET_PATH,
+      method: 'get',
+      operationId: 'vms.socket',
+      summary: 'Open the serial console or the screen of a machine, through any replica',
+      parameters: [parameters[0], { name: 'kind', in: 'query', required: false, schema: { type: 'string', enum: ['serial', 'screen'], default: 'serial' } }],
+      responses: { 101: { description: 'Bytes both ways, in binary messages.' }, default: problem },
     },
   ] as const;

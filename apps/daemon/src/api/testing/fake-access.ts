@@ -121,6 +121,7 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
   let isEnded = false;
   const version = createFeed(0);
   let needsSetup = false;
+  const tickets: { readonly who: Actor; readonly purpose: string }[] = [];
   const ended = (): AppError => new AppError('SESSION_ENDED', { message: 'the session has ended', data: { reason: 'session-ended' } });
   return {
     endSession: () => {
@@ -131,6 +132,11 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
       needsSetup = needs;
     },
     authenticate: {
+      giveTicket: (who, purpose) => ({ ticket: `ticket.${tickets.push({ who, purpose }) - 1}`, expiresAt: '2026-01-02T03:04:35.000Z' }),
+      byTicket: (text, purpose) => {
+        const given = tickets.find((one, at) => text === `ticket.${at}` && one.purpose === purpose);
+        return given === undefined ? null : () => (isEnded && given.who.kind === 'session' ? null : given.who);
+      },
       isKnown: () => true,
       changes: (signal) => version.watch(signal),
       byBearer: (secret, { from }) => {

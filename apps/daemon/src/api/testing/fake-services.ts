@@ -18,6 +18,7 @@ import type { ApiServices, MutationsPort } from '../services';
 import { type FakeAccess, fakeAccess } from './fake-access';
 import { fakeAlerts } from './fake-alerts';
 import { fakeKeys } from './fake-ca';
+import { fakeConsoles } from './fake-consoles';
 import { fakeDuties } from './fake-duties';
 import { fakeFiles } from './fake-files';
 import { fakeDiagnostics, fakeKv } from './fake-looks';
@@ -154,6 +155,7 @@ const fakeSafety = (record: RecordCall) =>
     kv: fakeKv(),
     files: fakeFiles(),
     vms: fakeVms(),
+    consoles: fakeConsoles(),
     images: fakeImages(),
     pools: fakePools(),
     nodes: fakeNodes(),

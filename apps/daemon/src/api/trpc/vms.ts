@@ -16,6 +16,7 @@ import {
 } from '@quorate/core/api/vms';
 import { type RestMeta, t } from './init';
 import { changeOf, operatorProcedure, viewerProcedure } from './procedures';
+import { openConsole } from './vm-console';
 
 const ONE = '/v1/vms/{name}';
 const SNAPSHOT = `${ONE}/snapshots/{snapshot}`;
@@ -49,6 +50,7 @@ export const vmsRouter = t.router({
     .input(Named)
     .output(VmConsoleLogSchema)
     .query(({ ctx, input, signal }) => ctx.services.vms.consoleLog(input.name, signal ?? ctx.closing)),
+  console: openConsole,
 
   create: task('POST', '/v1/vms', 'Make a machine, and start it')
     .input(CreateVmInputSchema.strict())

@@ -2,6 +2,7 @@
 import type { Readable } from 'node:stream';
 import { type ListAuditOutput, ListAuditOutputSchema } from '@quorate/core/api/audit';
 import { type ClusterStatus, ClusterStatusSchema, type MemberList, MemberListSchema } from '@quorate/core/api/cluster';
+import type { VmConsole } from '@quorate/core/api/vm-console';
 import { toClientError } from '@quorate/core/client/client-error';
 import { createQuorateClient, type QuorateClient as SharedClient } from '@quorate/core/client/quorate-client';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -9,8 +10,9 @@ import type { z } from 'zod';
 import type { AppRouter } from '../../api/trpc/router';
 import type { Connection } from './context/connection';
 import { type StreamObserver, streamOf } from './stream';
+import { type ConsoleEnds, holdConsole } from './transport/console';
 import { download } from './transport/download';
-import { createNodeFetch } from './transport/node-fetch';
+import { createNodeFetch, routeTo } from './transport/node-fetch';
 import { endpointOf } from './transport/target';
 import { createTrust } from './transport/trust';
 import { upload } from './transport/upload';
@@ -38,6 +40,8 @@ export type QuorateClient = {
     schema: S,
     file: { readonly path: string; readonly body: Readable; readonly sizeBytes: number },
   ) => Promise<z.output<S>>;
+  /** Holds a console at the replica that answered last, until it ends. */
+  readonly holdConsole: (ticket: VmConsole, ends: ConsoleEnds) => Promise<void>;
   /** Addresses of the replicas that were named or learnt. */
   readonly knownUrls: () => readonly string[];
 };
@@ -51,7 +55,8 @@ export type ClientOptions = Omit<Connection, 'contextName' | 'token'> & {
 /** A client for these targets. Throws INVALID_INPUT for what is wrong with the CA. */
 export const createClient = ({ targets, known, trust, token, signal }: ClientOptions): QuorateClient => {
   const socket = targets.find((target) => target.kind === 'socket');
-  const fetch = createNodeFetch(createTrust(trust), socket === undefined ? null : endpointPath(endpointOf(socket)));
+  const [trusting, socketPath] = [createTrust(trust), socket === undefined ? null : endpointPath(endpointOf(socket))];
+  const fetch = createNodeFetch(trusting, socketPath);
   const tokenNow = typeof token === 'function' ? token : () => token;
   const { api, serving } = createQuorateClient<AppRouter>({
     endpoints: targets.map(endpointOf),
@@ -90,6 +95,8 @@ export const createClient = ({ targets, known, trust, token, signal }: ClientOpt
     },
     getFile: (path, first = 0) => download(fetch, { url: serving.state().url, path, first, token: tokenNow(), signal }),
     putFile: async (schema, file) => parseAnswer(schema, await upload(fetch, { url: serving.state().url, ...file, token: tokenNow(), signal })),
+    holdConsole: async ({ path, protocols }, ends) =>
+      holdConsole(await routeTo(trusting, socketPath, { address: serving.state().url + path, signal: ends.signal }), protocols, ends),
     knownUrls: () => (socket === undefined ? serving.state().endpoints.map(({ url }) => url) : []),
   });
 };

@@ -21,9 +21,13 @@ export type Terminal = {
   readonly askSecret: (question: string, signal: AbortSignal) => Promise<string>;
   /** All of standard input, as text. Throws INVALID_INPUT for more than `maxChars`; default: more than a secret or two can be. */
   readonly readInput: (maxChars?: number) => Promise<string>;
+  /** Hands standard input and output over byte by byte, for a console: a terminal then acts on no key itself, Ctrl-C neither. Absent: it cannot. */
+  readonly raw?: (onKeys: (bytes: Buffer) => void) => RawTerminal;
   /** Milliseconds since the epoch. */
   readonly now: () => number;
 };
+
+export type RawTerminal = { readonly write: (bytes: Uint8Array) => Promise<void>; readonly release: () => void };
 
 const PROCESS = {
   input: process.stdin,
@@ -42,8 +46,22 @@ export const processTerminal = (env: Environment): Terminal => ({
   ask: (question, signal) => askPerson(PROCESS, question, { signal, isShown: true }),
   askSecret: (question, signal) => askPerson(PROCESS, question, { signal, isShown: false }),
   readInput,
+  raw,
   now: () => Date.now(),
 });
+
+const raw = (onKeys: (bytes: Buffer) => void): RawTerminal => {
+  const { stdin, stdout } = process;
+  if (stdin.isTTY) stdin.setRawMode(true);
+  stdin.on('data', onKeys);
+  return {
+    write: (bytes) => new Promise((resolve) => stdout.write(bytes, () => resolve())),
+    release: () => {
+      if (stdin.isTTY) stdin.setRawMode(false);
+      stdin.off('data', onKeys).destroy();
+    },
+  };
+};
 
 /** Far more than a password or a token has. */
 const MAX_INPUT_CHARS = 64 * 1024;

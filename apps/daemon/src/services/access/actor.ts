@@ -18,6 +18,18 @@ export type Actor = {
   readonly mustChangePassword: boolean;
 };
 
+/** Whoever may write to the admin socket. */
+export const LOCAL_ADMINISTRATOR: Actor = {
+  kind: 'admin-socket',
+  name: 'local administrator',
+  from: 'admin-socket',
+  role: 'admin',
+  scopes: null,
+  id: null,
+  sessionId: null,
+  mustChangePassword: false,
+};
+
 /** Where a request comes from, for sign-ins: throttled, locked and recorded by it. `agent` is its User-Agent. */
 export type Origin = { readonly from: string; readonly agent: string };
 

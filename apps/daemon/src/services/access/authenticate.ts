@@ -7,9 +7,10 @@ import type { Clock } from '../../kit/clock';
 import type { ApiTokenRow } from '../../store/api-tokens-store';
 import type { SessionRow } from '../../store/sessions-store';
 import type { AccessView } from './access-view';
-import type { Actor, Origin } from './actor';
+import { type Actor, LOCAL_ADMINISTRATOR, type Origin } from './actor';
 import type { LastUsed } from './last-used';
 import { type AccessKeyPort, openSecret } from './signed-secrets';
+import { openTicket, signTicket, TICKET_MS, type Ticket } from './tickets';
 
 /** A session ends when it was not used for this long. */
 export const IDLE_MS = 12 * 3_600_000;
@@ -54,14 +55,38 @@ export const createAuthenticate = (deps: AuthenticateDeps) => {
   const byApiToken = (secret: string, origin: Origin): Actor | null => {
     const parsed = parseStoredSecret('api', secret);
     const row = parsed && view.apiTokens().get(parsed.id)?.value;
-    if (!parsed || !row || !isDigestOf(row.sha256, parsed.plaintext)) return null;
+    return parsed && row && isDigestOf(row.sha256, parsed.plaintext) ? tokenActor(row, origin) : null;
+  };
+
+  const tokenActor = (row: ApiTokenRow, origin: Origin): Actor | null => {
     const role = tokenRole(view, row);
     if (role === null || tokenState(view, row, clock.now()) !== 'active') return null;
     lastUsed.touchToken(row.id, origin.from);
     return { kind: 'api-token', name: row.name, from: origin.from, role, scopes: row.scopes, id: row.id, sessionId: null, mustChangePassword: false };
   };
 
+  const behind = ({ kind, id, sessionId, expiresAtMs, revision }: Ticket, origin: Origin): Actor | null => {
+    if (kind === 'admin-socket') return LOCAL_ADMINISTRATOR;
+    const token = kind === 'api-token' ? view.apiTokens().get(id ?? '')?.value : undefined;
+    if (token) return tokenActor(token, origin);
+    const session = view.sessions().get(sessionId ?? '')?.value;
+    if (session) return isLive(deps, session) ? sessionActor(deps, session, origin) : null;
+    // As with access tokens: this replica may not have heard of the session yet.
+    const isAhead = expiresAtMs - TICKET_MS >= dataSinceMs && expiresAtMs > clock.now() && revision > view.revision();
+    return isAhead && sessionId !== null && id !== null ? sessionActor(deps, { id: sessionId, userId: id }, origin) : null;
+  };
+
   return {
+    /** Throws LEARNER_READ_ONLY. */
+    giveTicket: (actor: Actor, purpose: string): { readonly ticket: string; readonly expiresAt: string } => {
+      const expiresAtMs = clock.now() + TICKET_MS;
+      return { ticket: signTicket(deps.key, purpose, { ...actor, expiresAtMs, revision: view.revision() }), expiresAt: new Date(expiresAtMs).toISOString() };
+    },
+    /** Null: it is none, or too old. Else what tells, at any time, who asked for it: null once that session or token has ended. */
+    byTicket: (text: string, purpose: string, origin: Origin): (() => Actor | null) | null => {
+      const ticket = openTicket(deps.key, purpose, text);
+      return ticket === null || ticket.expiresAtMs <= clock.now() ? null : () => behind(ticket, origin);
+    },
     isKnown: view.isKnown,
     changes: (signal: AbortSignal): AsyncIterable<unknown> => view.version.watch(signal),
     byBearer: (secret: string, origin: Origin): Actor | null => (secret.startsWith('qrt_api_') ? byApiToken(secret, origin) : byAccessToken(secret, origin)),

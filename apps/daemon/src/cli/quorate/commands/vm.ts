@@ -17,6 +17,7 @@ import type { Session } from '../session';
 import { vmsView, vmView } from '../view/vms';
 import { type AddCommand, checkInput, confirm, noun, readSecretLines, show, verb, wholeNumber } from './command';
 import { type ListOptions, showPages, withSearch } from './paging';
+import { consoleCommand } from './vm-console';
 import { parseSize, runTask, type TaskOptions, taskVerb } from './vm-task';
 
 const collect = (value: string, before: readonly string[] = []): readonly string[] => [...before, value];
@@ -245,6 +246,7 @@ export const vmCommand = noun('vm', 'Virtual machines: make, run, change and del
   listCommand,
   showCommand,
   createCommand,
+  consoleCommand,
   plainCommand('start', 'Start a machine.', 'runs'),
   stopCommand,
   plainCommand('reset', 'Press the reset button of a machine: it boots anew without shutting down.', 'is reset'),

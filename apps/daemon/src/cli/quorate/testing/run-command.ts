@@ -9,6 +9,7 @@ export type CommandOptions = {
   readonly answer?: string;
   /** What standard input holds. */
   readonly input?: string;
+  readonly raw?: Terminal['raw'];
   readonly isOutTty?: boolean;
   readonly hasColor?: boolean;
   readonly columns?: number;
@@ -48,6 +49,7 @@ export const runCommand = async (args: readonly string[], options: CommandOption
       return options.answer ?? '';
     },
     readInput: async () => options.input ?? '',
+    ...(options.raw ? { raw: options.raw } : {}),
     now: options.now ?? (() => NOW_MS),
   };
   const status = await runQuorate(args, { terminal, env: options.env ?? {}, signal: options.signal ?? new AbortController().signal, defaultSockets: [] });

@@ -26,8 +26,7 @@ export const createNodeFetch =
   async (address, init) => {
     init.signal?.throwIfAborted();
     const { method = 'GET', headers, body, signal = new AbortController().signal } = init;
-    const socket = socketPath !== null && address.startsWith(`${SOCKET_SCHEME}${socketPath}/`) ? socketPath : null;
-    const route = await (socket === null ? routeToUrl(trust, address, signal) : routeToSocket(socket, address));
+    const route = await routeTo(trust, socketPath, { address, signal });
     try {
       return responseOf(await sendHttp({ url: route.url, headers, body, options: { ...route.options, method, signal } }), route.isHealth);
     } catch (cause) {
@@ -38,7 +37,11 @@ export const createNodeFetch =
     }
   };
 
-type Route = {
+/** Where a request goes, and whom it trusts there. */
+export const routeTo = async (trust: Trust, socketPath: string | null, { address, signal }: { address: string; signal: AbortSignal }): Promise<Route> =>
+  socketPath !== null && address.startsWith(`${SOCKET_SCHEME}${socketPath}/`) ? routeToSocket(socketPath, address) : routeToUrl(trust, address, signal);
+
+export type Route = {
   readonly url: string;
   /** How it is named in messages. */
   readonly origin: string;

@@ -1,0 +1,64 @@
+/** The way to the consoles of machines, and how many may look through this replica. It never reads what passes, and keeps nothing. */
+import type { Duplex } from 'node:stream';
+import type { VmConsoleInput } from '@quorate/core/api/vm-console';
+import { vmStreams } from '@quorate/core/compute/vm-calls';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { Here, NodeLinks } from '../../here';
+import { createVmsStore } from '../../store/vms-store';
+
+export const VIEWERS_OF_ONE = 16;
+const VIEWERS_OF_ALL = 256;
+
+type Machine = { readonly id: string; readonly name: string; readonly node: string };
+
+export type Consoles = {
+  /** Throws NOT_FOUND, and why it could not be opened now: OUTWARD_HELD, NODE_UNREACHABLE, RATE_LIMITED. */
+  readonly find: (name: string, signal: AbortSignal) => Promise<Machine>;
+  /** Ends with the signal. Throws the same, and what the node refuses with. */
+  readonly open: (machine: Machine, kind: VmConsoleInput['kind'], signal: AbortSignal) => Promise<Duplex>;
+};
+
+export const openConsolesRoom = ({ etcd, gate }: Pick<Here, 'etcd' | 'gate'>, links: Pick<NodeLinks, 'linked' | 'open'>): Consoles => {
+  const store = createVmsStore(etcd);
+  return createConsoles({
+    links,
+    machine: async (name, signal) => {
+      const row = (await store.get(name, gate.pass(signal)))?.value;
+      return row === undefined ? null : { id: row.spec.id, name, node: row.node };
+    },
+  });
+};
+
+type ConsolesDeps = { readonly links: Pick<NodeLinks, 'linked' | 'open'>; readonly machine: (name: string, signal: AbortSignal) => Promise<Machine | null> };
+
+export const createConsoles = ({ links, machine }: ConsolesDeps): Consoles => {
+  const viewers = new Set<{ readonly id: string }>();
+  const requireSeat = ({ id, name }: Machine): void => {
+    const isCrowded = [...viewers].filter((one) => one.id === id).length >= VIEWERS_OF_ONE;
+    if (!isCrowded && viewers.size < VIEWERS_OF_ALL) return;
+    const message = isCrowded ? `${VIEWERS_OF_ONE} consoles of ${name} are open at this replica` : `${VIEWERS_OF_ALL} consoles are open at this replica`;
+    throw new AppError('RATE_LIMITED', { message, hint: 'Close one of them, or ask another replica.' });
+  };
+  return {
+    find: async (name, signal) => {
+      const found = await machine(name, signal);
+      if (found === null) throw new AppError('NOT_FOUND', { message: `there is no machine ${name}`, hint: 'See "quorate vm list".' });
+      if (!links.linked().includes(found.node)) throw new AppError('NODE_UNREACHABLE', { message: `${found.node}, the node of ${name}, does not answer` });
+      requireSeat(found);
+      return found;
+    },
+    open: async (found, kind, signal) => {
+      requireSeat(found);
+      const seat = { id: found.id };
+      viewers.add(seat);
+      try {
+        const stream = await links.open({ node: found.node, stream: vmStreams[kind] }, seat, signal);
+        if (stream.destroyed) viewers.delete(seat);
+        return stream.on('error', () => undefined).once('close', () => viewers.delete(seat));
+      } catch (error) {
+        viewers.delete(seat);
+        throw error;
+      }
+    },
+  };
+};
