@@ -3,9 +3,11 @@
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
+import { smallProgramsForVite } from './apps/daemon/small-programs.mjs';
 
 const never = ['**/node_modules/**', '**/dist/**', '**/out/**', '**/.next/**', '**/.quorate/**'];
 const alias = { '@/': `${fileURLToPath(new URL('./apps/web/src', import.meta.url))}/` };
+const plugins = [smallProgramsForVite];
 const minuteMs = 60_000;
 /** How long a test waits for what it expects to come; the default of one second is too little for a busy machine. */
 const waits = { poll: { timeout: 15_000 } };
@@ -48,6 +50,7 @@ export default defineConfig({
     sequence: { sequencer: LongestFirst },
     projects: [
       {
+        plugins,
         resolve: { alias },
         test: {
           name: 'unit',
@@ -61,6 +64,7 @@ export default defineConfig({
         },
       },
       {
+        plugins,
         resolve: { alias },
         test: {
           name: 'int',
@@ -105,6 +109,7 @@ export default defineConfig({
         },
       },
       {
+        plugins,
         test: {
           ...wholeClusters,
           ...threeAtOnce,

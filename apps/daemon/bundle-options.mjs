@@ -3,6 +3,7 @@
 import { readFile } from 'node:fs/promises';
 import { gzipSync } from 'node:zlib';
 import { build as bundle } from 'esbuild';
+import { smallProgramsForEsbuild } from './small-programs.mjs';
 
 /** zod brings its messages in fifty languages; ours are in one. */
 const englishOnly = {
@@ -139,6 +140,7 @@ export const bundleOptions = {
   plugins: [
     englishOnly,
     sharedSchemas,
+    smallProgramsForEsbuild,
     // Makes certificates: once at the first start, then when a leaf is renewed or a replica joins.
     evaluateLate(['node-forge']),
     packed({

@@ -55,8 +55,7 @@ function findKeyring() {
  */
 async function findMirrors() {
   const listed = await capture('apt-get', ['update', '--print-uris']);
-  const codename = /^VERSION_CODENAME=(\S+)$/m.exec(readOsRelease())?.[1];
-  const mirrors = parseMirrors(listed.stdout, codename);
+  const mirrors = parseMirrors(listed.stdout, ownCodename());
   if (mirrors.length === 0) throw new SetupProblem('apt on this machine names no Debian mirror', { detail: tail(listed.stderr) });
   return mirrors;
 }
@@ -71,6 +70,11 @@ export function parseMirrors(text, codename) {
   const own = found.filter(({ suite }) => suite === codename);
   const rest = found.filter(({ uri, suite }) => !/security|updates|backports/.test(`${suite} ${uri}`));
   return [...new Set([...own, ...rest].map(({ uri }) => uri))];
+}
+
+/** Of this machine's release, as "bookworm". */
+export function ownCodename() {
+  return /^VERSION_CODENAME=(\S+)$/m.exec(readOsRelease())?.[1];
 }
 
 function readOsRelease() {

@@ -15,3 +15,6 @@ export const etcdBin = join(toolsDir, 'bin');
 
 /** Other versions of etcd for tests, each in a directory of its name. */
 export const etcdVersionsDir = join(toolsDir, 'etcd-versions');
+
+/** The Linux guest of the lab and the tests; not there where it cannot be built. */
+export const tinyLinuxImage = join(toolsDir, 'tiny-linux.qcow2');

@@ -7,6 +7,7 @@ import { ensureEtcdVersions } from './etcd-versions.mjs';
 import { withSetupLock } from './lock.mjs';
 import { ensureNodeModules } from './node-modules.mjs';
 import { SetupProblem } from './problem.mjs';
+import { prepareQemu } from './qemu.mjs';
 
 /** Node releases before this lack features of the bundles; the same number stands in package.json. */
 const minimumNode = [20, 19];
@@ -14,11 +15,11 @@ const minimumNode = [20, 19];
 /**
  * Prepares this checkout.
  *
- * @param {{ etcd?: boolean, etcdVersions?: boolean, chromium?: boolean, build?: boolean, dashboard?: boolean }} needs `dashboard`: whether it is part of the build
+ * @param {{ etcd?: boolean, etcdVersions?: boolean, chromium?: boolean, qemu?: boolean, build?: boolean, dashboard?: boolean }} needs `dashboard`: whether it is part of the build
  * @returns {Promise<{ env: NodeJS.ProcessEnv, etcdVersion?: string, chromiumProblem?: SetupProblem }>} `env` is for children: CHROME_PATH is set when known
  * @throws {SetupProblem} for the first thing that is missing; all of them are printed
  */
-export async function setup({ etcd = true, etcdVersions = false, chromium = false, build = true, dashboard = true } = {}) {
+export async function setup({ etcd = true, etcdVersions = false, chromium = false, qemu = false, build = true, dashboard = true } = {}) {
   const startedAt = performance.now();
   checkNode();
   const say = (line) => process.stdout.write(`set-up  ${line}\n`);
@@ -31,7 +32,11 @@ export async function setup({ etcd = true, etcdVersions = false, chromium = fals
         ensureNodeModules({ say }).then(() => (build ? ensureBuilt({ say, except: dashboard ? undefined : '@quorate/web' }) : undefined)),
         etcd ? ensureEtcd({ say }).then((found) => Object.assign(tools, { etcd: found })) : undefined,
         etcdVersions ? ensureEtcdVersions({ say }) : undefined,
-        chromium ? findChromium({ say }).then((found) => Object.assign(tools, found)) : undefined,
+        // One after the other: apt installs for one at a time.
+        (async () => {
+          if (chromium) Object.assign(tools, await findChromium({ say }));
+          if (qemu) await prepareQemu({ say });
+        })(),
       ]);
       const problems = outcomes.filter((outcome) => outcome.status === 'rejected').map((outcome) => outcome.reason);
       for (const problem of problems.slice(1)) printProblem(problem);

@@ -26,9 +26,9 @@ export const checks = [
  */
 export const projects = [
   { name: 'unit', needs: {} },
-  { name: 'int', needs: { etcd: true, build: true }, repeats: true },
+  { name: 'int', needs: { etcd: true, build: true, qemu: true }, repeats: true },
   { name: 'pages', needs: { build: true, chromium: true }, repeats: true },
-  { name: 'story', needs: { etcd: true, build: true }, repeats: true },
+  { name: 'story', needs: { etcd: true, build: true, qemu: true }, repeats: true },
   ...['3.5', '3.6', '3.7'].map((etcd) => ({
     name: `etcd-${etcd}`,
     project: 'versions',
@@ -37,7 +37,7 @@ export const projects = [
     repeats: true,
     isLong: true,
   })),
-  { name: 'drills', needs: { etcd: true, etcdVersions: true, build: true, chromium: true }, repeats: true, isLong: true },
+  { name: 'drills', needs: { etcd: true, etcdVersions: true, build: true, chromium: true, qemu: true }, repeats: true, isLong: true },
 ];
 
 /** Every workspace with sources to check. */

@@ -100,15 +100,23 @@ export const openNetworksRoom = ({ clock, etcd, events, observer }: NetworksHere
       const missing = needed.find((bridge) => !bridges.includes(bridge));
       return missing === undefined ? clashOfForwards({ node, nics }, others.map(neighbour)) : `${node} has no bridge ${missing}`;
     },
-    /** What a seed is given in the place of a password. */
+    /** What a seed is given in the place of a password. Throws INVALID_INPUT. */
     seedUserOf: async ({ user, password, sshKeys }: CloudInit): Promise<SeedUser> => ({
       user,
       sshKeys,
-      passwordHash: password === undefined ? null : (await import('unixcrypt')).encrypt(password),
+      passwordHash: password === undefined ? null : await hashOf(password),
     }),
   };
 };
 export type NetworksRoom = ReturnType<typeof openNetworksRoom>;
+
+/** SHA-512 crypt, which every Linux knows. */
+const hashOf = async (password: string): Promise<string> => {
+  // The library gets these lengths wrong (findings/unixcrypt-64-bytes.sh): nobody could sign in.
+  if (Buffer.byteLength(password) % 64 === 0)
+    throw new AppError('INVALID_INPUT', { message: 'a password of 64 bytes, or of a multiple, cannot be taken', hint: 'Make it one character shorter.' });
+  return (await import('unixcrypt')).encrypt(password);
+};
 
 /** Of the block that is for local use, beginning as QEMU's own do. */
 const newMac = (): string => ['52', '54', ...[...randomBytes(4)].map((byte) => byte.toString(16).padStart(2, '0'))].join(':');

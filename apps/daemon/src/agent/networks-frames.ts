@@ -1,0 +1,83 @@
+/** What becomes of an Ethernet frame that a guest in a nat network sends. Decided on its bytes alone, and denied unless a rule here lets it pass. */
+
+/** A network card, with addresses as numbers. */
+export type Card = {
+  readonly mac: Buffer;
+  /** The block of its network. */
+  readonly base: number;
+  readonly top: number;
+  readonly gateway: number;
+  readonly dns: number;
+  /** Whether a forward has lately brought it a datagram from this UDP port of the node's loopback. */
+  readonly wasAskedFrom: (port: number) => boolean;
+};
+
+/** `out`: to the machine's own translator. `neighbours`: to machines of its network on this node. */
+type Way = 'out' | 'neighbours' | 'nowhere';
+
+const [IPV4, ARP] = [0x0800, 0x0806];
+const [ICMP, TCP, UDP] = [1, 6, 17];
+const [DNS, DHCP_SERVER, DHCP_CLIENT] = [53, 67, 68];
+const TCP_ACK_OR_RST = 0x14;
+/** Of Ethernet. */
+const HEADER = 14;
+/** How the MACs begin that QEMU's translator gives itself. */
+const TRANSLATOR_MAC = 0x5255;
+
+export const wayOf = (frame: Buffer, card: Card): Way => {
+  if (frame.length < HEADER + 20 || card.mac.compare(frame, 6, 12) !== 0) return 'nowhere';
+  const type = frame.readUInt16BE(12);
+  const isForTranslator = frame.readUInt16BE(0) === TRANSLATOR_MAC;
+  const isOfNode = (at: number) => frame.readUInt32BE(at) === card.gateway || frame.readUInt32BE(at) === card.dns;
+  if (type === ARP) {
+    // Nobody poses as the gateway.
+    if (frame.length < HEADER + 28 || isOfNode(HEADER + 14)) return 'nowhere';
+    return isForTranslator || isOfNode(HEADER + 24) ? 'out' : 'neighbours';
+  }
+  if (type !== IPV4) return isForTranslator ? 'nowhere' : 'neighbours';
+  const packet = packetOf(frame);
+  if (packet === null) return 'nowhere';
+  if (packet.protocol === UDP && packet.toPort === DHCP_CLIENT) return 'nowhere';
+  if (packet.protocol === UDP && packet.toPort === DHCP_SERVER && packet.to === 0xffff_ffff) return 'out';
+  if (!isForTranslator) return 'neighbours';
+  return mayLeave(packet, card) ? 'out' : 'nowhere';
+};
+
+/** The UDP port of the node's loopback that this frame of the translator comes from; null: it is something else. */
+export const askingPortOf = (frame: Buffer, { gateway }: Pick<Card, 'gateway'>): number | null => {
+  if (frame.length < HEADER + 20 || frame.readUInt16BE(12) !== IPV4 || frame.readUInt32BE(HEADER + 12) !== gateway) return null;
+  const packet = packetOf(frame);
+  return packet?.protocol === UDP ? packet.fromPort : null;
+};
+
+/** Ports are null in what has none, and in all fragments but the first. */
+type Packet = { readonly to: number; readonly protocol: number; readonly fromPort: number | null; readonly toPort: number | null; readonly isAnswer: boolean };
+
+const packetOf = (frame: Buffer): Packet | null => {
+  const payload = HEADER + (frame.readUInt8(HEADER) & 15) * 4;
+  const end = HEADER + frame.readUInt16BE(HEADER + 2);
+  if (payload < HEADER + 20 || end > frame.length || payload > end) return null;
+  const [protocol, fragment] = [frame.readUInt8(HEADER + 9), frame.readUInt16BE(HEADER + 6)];
+  const hasPorts = (protocol === TCP || protocol === UDP) && (fragment & 0x1fff) === 0;
+  if (hasPorts && end < payload + (protocol === TCP ? 20 : 8)) return null;
+  return {
+    to: frame.readUInt32BE(HEADER + 16),
+    protocol,
+    fromPort: hasPorts ? frame.readUInt16BE(payload) : null,
+    toPort: hasPorts ? frame.readUInt16BE(payload + 2) : null,
+    // Of a segment in fragments, a later one could bring other flags.
+    isAnswer: hasPorts && protocol === TCP && (fragment & 0x2000) === 0 && (frame.readUInt8(payload + 13) & TCP_ACK_OR_RST) !== 0,
+  };
+};
+
+/** QEMU's translator takes its own addresses for the host's loopback, and dials whatever else it is given, 127.0.0.1 and 0.0.0.0 too. */
+const mayLeave = ({ to, protocol, toPort, isAnswer }: Packet, card: Card): boolean => {
+  if (to === card.dns) return toPort === DNS;
+  // What a forward brings from the node's loopback seems to come from the gateway: it is answered, but nothing is begun.
+  if (to === card.gateway)
+    return protocol === ICMP || isAnswer || (protocol === UDP && (toPort === null || toPort === DHCP_SERVER || card.wasAskedFrom(toPort)));
+  const first = to >>> 24;
+  // Link-local: where the host is a cloud's, its credentials are told there.
+  const isLinkLocal = to >>> 16 === 0xa9fe;
+  return first !== 0 && first !== 127 && first < 224 && !isLinkLocal && (to < card.base || to > card.top);
+};

@@ -1,0 +1,117 @@
+/** Cards in nat networks: what QEMU is told of them, and keeping the node's switch running. */
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
+import { rm, writeFile } from 'node:fs/promises';
+import { createServer } from 'node:net';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { blockOf, natAddressesOf, numberOf } from '@quorate/core/compute/network';
+import type { Forward, VmNic, VmSpec } from '@quorate/core/compute/vm';
+import { AppError } from '@quorate/core/errors/app-error';
+import { z } from 'zod';
+import { readFileIfExists } from '../kit/atomic-file';
+import { createOneAtATime } from '../kit/one-at-a-time';
+import { isProcessAlive } from '../kit/process-info';
+import type { AgentHere } from './here';
+import { dial, type Plug, SWITCH_FILES } from './networks-switch';
+import { program } from './networks-switch-program.ts?program';
+
+/** Starts a program that outlives the agent. */
+export type LaunchApart = (launch: { readonly command: readonly string[]; readonly dir: string; readonly logFile: string }) => Promise<unknown>;
+
+const SaidSchema = z.object({ pid: z.number(), ports: z.array(z.object({ vm: z.string(), receivedBytes: z.number(), sentBytes: z.number() })) });
+type Said = z.infer<typeof SaidSchema>;
+
+const ANSWER_MS = 5_000;
+const START_MS = 20_000;
+
+type Place = { readonly index: number; readonly dir: string; readonly forwardAddress: string };
+
+/** The arguments that make the netdev `net<index>`, and what the switch must know to serve it. */
+export const planNat = (spec: VmSpec, { network, mac, address, forwards }: VmNic, { index, dir, forwardAddress }: Place): { args: string[]; plug: Plug } => {
+  if (network.cidr === null || address === null) throw new AppError('INVALID_INPUT', { message: `${spec.name} has no address in ${network.name}` });
+  const [{ gateway, dns }, { base, top }] = [natAddressesOf(network.cidr), blockOf(network.cidr)];
+  const listening = (id: string) => `stream,id=${id},server=on,addr.type=unix,addr.path=${id}.sock`;
+  const netdevs = [
+    listening(`net${index}`),
+    listening(`nat${index}`),
+    // It serves this card alone, so the first address that it gives out is the only one.
+    `user,id=user${index},ipv6=off,net=${network.cidr},host=${gateway},dns=${dns},dhcpstart=${address},hostname=${spec.name}${forwards
+      .map(({ protocol, hostPort, guestPort }) => `,hostfwd=${protocol}:${forwardAddress}:${hostPort}-${address}:${guestPort}`)
+      .join('')}`,
+    ...['nat', 'user'].map((end) => `hubport,id=hub-${end}${index},hubid=${index},netdev=${end}${index}`),
+  ];
+  const sockets = { guest: join(dir, `net${index}.sock`), translator: join(dir, `nat${index}.sock`) };
+  return {
+    args: netdevs.flatMap((netdev) => ['-netdev', netdev]),
+    plug: { vm: spec.id, network: network.name, mac, base, top, gateway: numberOf(gateway), dns: numberOf(dns), sockets },
+  };
+};
+
+/** QEMU would only say that it could not. Throws NODE_UNFIT. */
+export const requireFreePort = async ({ protocol, hostPort }: Forward, address: string): Promise<void> => {
+  const trial = protocol === 'tcp' ? createServer((socket) => socket.destroy()).listen(hostPort, address) : createSocket('udp4').bind(hostPort, address);
+  try {
+    await once(trial, 'listening');
+  } catch (cause) {
+    const why = (cause as NodeJS.ErrnoException).code === 'EADDRINUSE' ? 'another program has it' : `it cannot be opened at ${address}`;
+    throw new AppError('NODE_UNFIT', { message: `port ${hostPort}/${protocol} of this node cannot be forwarded: ${why}`, hint: 'Choose another port.', cause });
+  } finally {
+    await new Promise((closed) => trial.close(() => closed(null)));
+  }
+};
+
+/** `dir`: that of networks. */
+export const createSwitchKeeper = ({ clock, logger, dir }: Pick<AgentHere, 'clock' | 'logger' | 'dir'>, launch: LaunchApart) => {
+  const inTurn = createOneAtATime();
+  const [programFile, logFile] = [join(dir, SWITCH_FILES.program), join(dir, SWITCH_FILES.log)];
+  let isOurs = false;
+
+  /** Null: none runs. Throws TIMEOUT when one does, and is silent. */
+  const say = async (wish: 'look' | 'end'): Promise<Said | null> => {
+    let isSilent = false;
+    try {
+      const socket = dial(join(dir, SWITCH_FILES.socket));
+      socket.setTimeout(ANSWER_MS, () => {
+        isSilent = true;
+        socket.destroy();
+      });
+      socket.write(wish);
+      return SaidSchema.parse(JSON.parse(await text(socket)));
+    } catch (cause) {
+      if (isSilent) throw new AppError('TIMEOUT', { message: `the switch of this node does not answer: end the process that runs ${programFile}`, cause });
+      return null;
+    }
+  };
+
+  const end = async (signal: AbortSignal): Promise<void> => {
+    const running = await say('look');
+    await say('end');
+    for (let tries = 0; running !== null && tries < 100 && (await isProcessAlive(running.pid, null)); tries += 1) await clock.sleep(10, signal);
+  };
+
+  const look = async (signal: AbortSignal): Promise<Said> => {
+    // That of another version makes way.
+    if (!isOurs && (await readFileIfExists(programFile)) !== program) await end(signal);
+    isOurs = true;
+    const running = await say('look');
+    if (running !== null) return running;
+    await Promise.all([writeFile(programFile, program), rm(join(dir, SWITCH_FILES.socket), { force: true }), rm(logFile, { force: true })]);
+    await launch({ command: [process.execPath, '--max-semi-space-size=2', programFile], dir, logFile });
+    for (const untilMs = clock.monotonic() + START_MS; clock.monotonic() < untilMs; await clock.sleep(20, signal)) {
+      const said = await say('look');
+      if (said === null) continue;
+      logger.info({ pid: said.pid }, 'switch of the nat networks started');
+      return said;
+    }
+    throw new AppError('NODE_UNFIT', { message: `the switch of this node does not start: ${(await readFileIfExists(logFile))?.slice(-500) ?? ''}` });
+  };
+
+  return {
+    /** Has it take up the cards as they are now; starts it where none runs. */
+    look: (signal: AbortSignal): Promise<Said> => inTurn(() => look(signal), signal),
+    /** The same, but starts none. */
+    tell: (signal: AbortSignal): Promise<unknown> => inTurn(() => say('look'), signal),
+    end: (signal: AbortSignal): Promise<void> => inTurn(() => end(signal), signal),
+  };
+};

@@ -1,0 +1,138 @@
+/**
+ * Connects the machines of this node to their networks, and writes their seeds.
+ *
+ * Owns: the switch of the nat networks, the taps on bridges, and a file for each machine that says which it has. Never: carries a frame itself, so that no
+ * guest notices the agent's death.
+ */
+import { mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { networkCalls, seedCalls } from '@quorate/core/compute/network-calls';
+import type { VmSpec, Volume } from '@quorate/core/compute/vm';
+import { AppError } from '@quorate/core/errors/app-error';
+import { z } from 'zod';
+import { withTimeout } from '../kit/abort';
+import { readFileIfExists } from '../kit/atomic-file';
+import { execDetached } from '../kit/exec-detached';
+import { createOneAtATime } from '../kit/one-at-a-time';
+import { writeSeed } from '../qemu/seed';
+import type { AgentHere } from './here';
+import { createSwitchKeeper, type LaunchApart, planNat, requireFreePort } from './networks-nat';
+import { SWITCH_FILES } from './networks-switch';
+import { createTaps } from './networks-taps';
+
+type NetworksHere = Pick<AgentHere, 'clock' | 'closer' | 'dir' | 'handle' | 'logger' | 'searchPath' | 'signal'>;
+type Others = {
+  /** Of the pools. */
+  readonly make: (volume: Volume, fill: (path: string) => Promise<void>) => Promise<void>;
+  /** Path of qemu-img. */
+  readonly img: string | null;
+  /** Where forwarded ports listen. Default: everywhere. */
+  readonly forwardAddress?: string;
+  /** Default: as a process in a session of its own. */
+  readonly launch?: LaunchApart;
+};
+
+const CardsSchema = z.object({ plugs: z.array(z.unknown()), taps: z.array(z.object({ name: z.string(), bridge: z.string() })) });
+type Cards = z.infer<typeof CardsSchema>;
+type Counters = { readonly receivedBytes: number; readonly sentBytes: number };
+
+/** All machines are sampled at about the same time: one look serves them. */
+const COUNTED_MS = 1_000;
+
+const detached: LaunchApart = ({ command: [file = '', ...args], dir, logFile }) => execDetached(file, args, { cwd: dir, env: {}, logFile });
+
+export const openNetworks = async (here: NetworksHere, { make, img, forwardAddress = '0.0.0.0', launch = detached }: Others) => {
+  const { clock, logger, signal } = here;
+  const dir = join(here.dir, 'networks');
+  const [cards, keeper, taps] = [await openCards(join(dir, SWITCH_FILES.cards)), createSwitchKeeper({ clock, logger, dir }, launch), createTaps(here)];
+  const inTurn = createOneAtATime();
+  const sweep = () => inTurn(() => taps.reconcile(cards.taps(), signal), signal);
+  const warn = (err: unknown): null => {
+    if (!signal.aborted) logger.warn({ err }, 'networks of the machines are not as they should be');
+    return null;
+  };
+
+  /** Also what brings back a switch that was killed, and a tap that lost its bridge. */
+  const tend = () => Promise.all([cards.hasPlugs() ? keeper.look(signal).catch(warn) : null, cards.taps().length > 0 ? sweep().catch(warn) : null]);
+  let counted = { atMs: clock.monotonic(), all: tend() };
+
+  here.handle(networkCalls.bridges, async (_, run) => ({ bridges: await taps.bridges(run.signal) }));
+  here.handle(seedCalls.write, async ({ volume, ...seed }, run) => {
+    if (img === null) throw new AppError('QEMU_MISSING', { message: 'this node has no qemu-img' });
+    await make(volume, (path) => writeSeed(seed, { img, path, scratch: dir }, run.signal));
+    return {};
+  });
+  here.closer.push('switch without machines', async () => {
+    if (!cards.hasPlugs()) await keeper.end(withTimeout(undefined, 2_000));
+  });
+
+  /** When its process is gone. */
+  const release = async ({ id }: Pick<VmSpec, 'id'>): Promise<void> => {
+    const had = cards.of(id);
+    // The taps go first: a death in between leaves the file, by which they are known to be there.
+    cards.forget(id);
+    if (had?.taps.length) await sweep().catch(warn);
+    await cards.remove(id);
+    if (had?.plugs.length) await keeper.tell(signal).catch(warn);
+  };
+
+  return {
+    /** Arguments for a QEMU that runs in `dir`, as the user `uid` (null: ours). Throws NODE_UNFIT, and then leaves nothing. */
+    connect: async (spec: VmSpec, { dir: runDir, uid }: { readonly dir: string; readonly uid: number | null }, until: AbortSignal) => {
+      for (const forward of spec.nics.flatMap(({ forwards }) => forwards)) await requireFreePort(forward, forwardAddress);
+      const planned = spec.nics.map((nic, index) => {
+        const device = ['-device', `virtio-net-pci,netdev=net${index},mac=${nic.mac},romfile=`];
+        const { bridge } = nic.network;
+        if (bridge === null) return { ...planNat(spec, nic, { index, dir: runDir, forwardAddress }), device, tap: null };
+        const name = taps.nameOf(spec.id, index);
+        return { args: ['-netdev', `tap,id=net${index},ifname=${name},script=no,downscript=no`], device, tap: { name, bridge }, plug: null };
+      });
+      const own = { plugs: planned.flatMap(({ plug }) => plug ?? []), taps: planned.flatMap(({ tap }) => tap ?? []) };
+      if (planned.length > 0) await cards.put(spec.id, own);
+      try {
+        if (own.taps.length > 0) await inTurn(() => taps.make(own.taps, uid ?? process.getuid?.() ?? 0, until), until);
+      } catch (error) {
+        await release(spec);
+        throw error;
+      }
+      // Not waited for: a guest takes longer to its first frame, and says it again.
+      if (own.plugs.length > 0) void keeper.look(signal).catch(warn);
+      return { args: planned.flatMap(({ args, device }) => [...args, ...device]) };
+    },
+    release,
+    /** Of all its cards together. */
+    counters: async ({ id }: Pick<VmSpec, 'id'>): Promise<Counters> => {
+      if (clock.monotonic() - counted.atMs > COUNTED_MS) counted = { atMs: clock.monotonic(), all: tend() };
+      const [ofSwitch, ofTaps] = await counted.all;
+      const names = cards.of(id)?.taps.map(({ name }) => name) ?? [];
+      const own = [...(ofSwitch?.ports ?? []).filter(({ vm }) => vm === id), ...(ofTaps ?? []).filter(({ name }) => names.includes(name))];
+      const sumOf = (key: keyof Counters) => own.reduce((sum, one) => sum + one[key], 0);
+      return { receivedBytes: sumOf('receivedBytes'), sentBytes: sumOf('sentBytes') };
+    },
+  };
+};
+export type Networks = Awaited<ReturnType<typeof openNetworks>>;
+
+/** The cards of the machines that have a process. Not synced: after a loss of power there is neither a process nor a tap. */
+const openCards = async (dir: string) => {
+  await mkdir(dir, { recursive: true, mode: 0o700 });
+  const fileOf = (id: string) => join(dir, `${id}.json`);
+  const known = new Map<string, Cards>();
+  const read = async (id: string): Promise<void> => {
+    known.set(id, CardsSchema.parse(JSON.parse((await readFileIfExists(fileOf(id))) ?? '')));
+  };
+  const ids = (await readdir(dir)).flatMap((name) => /^(.+)\.json$/.exec(name)?.[1] ?? []);
+  await Promise.all(ids.map((id) => read(id).catch(() => rm(fileOf(id), { force: true }))));
+  return {
+    of: (id: string) => known.get(id),
+    hasPlugs: () => [...known.values()].some(({ plugs }) => plugs.length > 0),
+    taps: () => [...known.values()].flatMap(({ taps }) => taps),
+    put: async (id: string, cards: Cards): Promise<void> => {
+      await writeFile(`${fileOf(id)}.new`, JSON.stringify(cards));
+      await rename(`${fileOf(id)}.new`, fileOf(id));
+      known.set(id, cards);
+    },
+    forget: (id: string) => known.delete(id),
+    remove: (id: string) => rm(fileOf(id), { force: true }),
+  };
+};

@@ -1,0 +1,120 @@
+// Builds the image `tiny-linux`, which the lab offers and one test boots: Debian's kernel for virtual machines, BusyBox and SYSLINUX. Takes no root.
+import { createHash } from 'node:crypto';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { ownCodename, unpackDebianPackages } from './apt.mjs';
+import { capture, which } from './exec.mjs';
+import { root, stampDir, tinyLinuxImage, toolsDir } from './paths.mjs';
+import { SetupProblem } from './problem.mjs';
+
+/** Copied into the guest as they are. */
+const guestFiles = join(root, 'scripts', 'tiny-linux');
+const stampFile = join(stampDir, 'tiny-linux.sha256');
+
+/** The kernel's package has its version in its name. */
+const packages = [
+  '?and(?name(^linux-image-),?reverse-depends(?exact-name(linux-image-cloud-amd64)))',
+  'busybox-static',
+  'syslinux',
+  'syslinux-common',
+  'mtools',
+];
+const modules = ['virtio_pci', 'virtio_blk', 'virtio_net', 'button', 'evdev', 'pvpanic-mmio', 'vfat', 'nls_cp437', 'nls_ascii'];
+
+/** In sectors of 512 bytes: what boots, and /home, which the guest formats. */
+const partitions = [
+  { first: 2_048, count: 63_488, type: 0x0e },
+  { first: 65_536, count: 65_536, type: 0x83 },
+];
+
+/** Under emulation on a busy host the kernel takes its timer for broken, and stops. */
+const kernelOptions = 'console=tty0 console=ttyS0 quiet no_timer_check cryptomgr.notests mitigations=off';
+
+/**
+ * Does nothing while the image is that of these sources.
+ *
+ * @param {{ say: (line: string) => void }} options
+ * @throws {SetupProblem} when it cannot be built here
+ */
+export async function ensureTinyLinux({ say }) {
+  const hash = createHash('sha256').update(readFileSync(fileURLToPath(import.meta.url)));
+  for (const name of readdirSync(guestFiles).sort()) hash.update(readFileSync(join(guestFiles, name)));
+  const digest = hash.digest('hex');
+  if (existsSync(tinyLinuxImage) && existsSync(stampFile) && readFileSync(stampFile, 'utf8') === digest) return;
+  if (process.arch !== 'x64' || which('qemu-img') === undefined) throw new SetupProblem('building tiny-linux takes an x86-64 machine with qemu-img');
+  say('building the image tiny-linux from the packages of Debian');
+  for (const dir of [toolsDir, stampDir]) mkdirSync(dir, { recursive: true });
+  const dir = mkdtempSync(join(toolsDir, 'tiny-linux-'));
+  try {
+    const tree = join(dir, 'tree');
+    await unpackDebianPackages({ suite: ownCodename(), packages, dir: join(dir, 'apt'), target: tree });
+    await packGuest({ dir, tree });
+    await writeDisk({ dir, tree });
+    renameSync(join(dir, 'disk.qcow2'), tinyLinuxImage);
+    writeFileSync(stampFile, digest);
+  } finally {
+    rmSync(dir, { recursive: true, force: true });
+  }
+}
+
+async function run(file, args, options) {
+  const { status, stderr } = await capture(file, args, options);
+  if (status !== 0) throw new SetupProblem(`${basename(file)} failed while tiny-linux was built`, { detail: stderr.trim() });
+}
+
+/** Since Debian 13 packages have everything below /usr. */
+function inTree(tree, path) {
+  return [join(tree, path), join(tree, 'usr', path)].find(existsSync) ?? join(tree, path);
+}
+
+/** Makes `initrd.gz`: all of the guest but its kernel. */
+async function packGuest({ dir, tree }) {
+  const [guest, busybox, shelf] = [join(dir, 'guest'), inTree(tree, 'bin/busybox'), inTree(tree, 'lib/modules')];
+  for (const name of ['bin', 'modules']) mkdirSync(join(guest, name), { recursive: true });
+  cpSync(guestFiles, guest, { recursive: true });
+  cpSync(busybox, join(guest, 'bin/busybox'));
+  const nameOf = (file) => basename(file).split('.')[0].replaceAll('-', '_');
+  const files = new Map(readdirSync(shelf, { recursive: true }).flatMap((file) => (/\.ko(\.xz)?$/.test(file) ? [[nameOf(file), join(shelf, file)]] : [])));
+  const order = [];
+  const take = async (name) => {
+    const file = files.get(name);
+    // What is no module is within the kernel.
+    if (file === undefined || order.includes(name)) return;
+    if (file.endsWith('.xz')) await run(busybox, ['unxz', file]);
+    const bytes = readFileSync(file.replace(/\.xz$/, ''));
+    for (const needed of /\0depends=([^\0]*)/.exec(bytes.toString('latin1'))?.[1].split(',') ?? []) await take(nameOf(needed));
+    writeFileSync(join(guest, 'modules', `${String(order.push(name)).padStart(2, '0')}-${name}.ko`), bytes);
+  };
+  for (const name of modules) await take(nameOf(name));
+  await run(
+    busybox,
+    ['sh', '-c', 'set -eo pipefail; chmod 755 init dhcp-script; "$0" find . | "$0" cpio -o -H newc -R 0:0 | "$0" gzip >../initrd.gz', busybox],
+    { cwd: guest },
+  );
+}
+
+/** Makes `disk.qcow2`. */
+async function writeDisk({ dir, tree }) {
+  const start = Buffer.alloc(512);
+  readFileSync(inTree(tree, 'lib/syslinux/mbr/mbr.bin')).copy(start);
+  partitions.forEach(({ first, count, type }, index) => {
+    const entry = start.subarray(446 + 16 * index);
+    entry.set([index === 0 ? 0x80 : 0, 0xfe, 0xff, 0xff, type, 0xfe, 0xff, 0xff]);
+    entry.writeUInt32LE(first, 8);
+    entry.writeUInt32LE(count, 12);
+  });
+  start.writeUInt16LE(0xaa55, 510);
+  writeFileSync(join(dir, 'disk.raw'), start);
+  const [boot, home] = partitions;
+  truncateSync(join(dir, 'disk.raw'), (home.first + home.count) * 512);
+  const kernel = readdirSync(join(tree, 'boot')).find((name) => name.startsWith('vmlinuz'));
+  cpSync(join(tree, 'boot', kernel), join(dir, 'vmlinuz'), { dereference: true });
+  writeFileSync(join(dir, 'syslinux.cfg'), `SERIAL 0 115200\nDEFAULT linux\nLABEL linux\nKERNEL vmlinuz\nINITRD initrd.gz\nAPPEND ${kernelOptions}\n`);
+  const here = { cwd: dir, env: { PATH: `${join(tree, 'usr/bin')}:${process.env.PATH}`, MTOOLS_SKIP_CHECK: '1' } };
+  const offset = String(boot.first * 512);
+  await run('mformat', ['-i', `disk.raw@@${offset}`, '-T', String(boot.count), '-h', '64', '-s', '32', '-c', '8', '-H', String(boot.first), '::'], here);
+  await run('mcopy', ['-i', `disk.raw@@${offset}`, 'vmlinuz', 'initrd.gz', 'syslinux.cfg', '::'], here);
+  await run('syslinux', ['--install', '--offset', offset, 'disk.raw'], here);
+  await run('qemu-img', ['convert', '-f', 'raw', '-O', 'qcow2', 'disk.raw', 'disk.qcow2'], here);
+}
