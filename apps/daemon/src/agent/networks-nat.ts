@@ -12,12 +12,10 @@ import { z } from 'zod';
 import { readFileIfExists } from '../kit/atomic-file';
 import { createOneAtATime } from '../kit/one-at-a-time';
 import { isProcessAlive } from '../kit/process-info';
+import type { Launcher } from '../qemu/launcher';
 import type { AgentHere } from './here';
 import { dial, type Plug, SWITCH_FILES } from './networks-switch';
 import { program } from './networks-switch-program.ts?program';
-
-/** Starts a program that outlives the agent. */
-export type LaunchApart = (launch: { readonly command: readonly string[]; readonly dir: string; readonly logFile: string }) => Promise<unknown>;
 
 const SaidSchema = z.object({ pid: z.number(), ports: z.array(z.object({ vm: z.string(), receivedBytes: z.number(), sentBytes: z.number() })) });
 type Said = z.infer<typeof SaidSchema>;
@@ -62,7 +60,7 @@ export const requireFreePort = async ({ protocol, hostPort }: Forward, address: 
 };
 
 /** `dir`: that of networks. */
-export const createSwitchKeeper = ({ clock, logger, dir }: Pick<AgentHere, 'clock' | 'logger' | 'dir'>, launch: LaunchApart) => {
+export const createSwitchKeeper = ({ clock, logger, dir }: Pick<AgentHere, 'clock' | 'logger' | 'dir'>, launcher: Pick<Launcher, 'helper'>) => {
   const inTurn = createOneAtATime();
   const [programFile, logFile] = [join(dir, SWITCH_FILES.program), join(dir, SWITCH_FILES.log)];
   let isOurs = false;
@@ -97,7 +95,7 @@ export const createSwitchKeeper = ({ clock, logger, dir }: Pick<AgentHere, 'cloc
     const running = await say('look');
     if (running !== null) return running;
     await Promise.all([writeFile(programFile, program), rm(join(dir, SWITCH_FILES.socket), { force: true }), rm(logFile, { force: true })]);
-    await launch({ command: [process.execPath, '--max-semi-space-size=2', programFile], dir, logFile });
+    await launcher.helper({ name: 'quorate-switch', file: process.execPath, args: ['--max-semi-space-size=2', programFile], cwd: dir, logPath: logFile });
     for (const untilMs = clock.monotonic() + START_MS; clock.monotonic() < untilMs; await clock.sleep(20, signal)) {
       const said = await say('look');
       if (said === null) continue;

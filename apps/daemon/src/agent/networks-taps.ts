@@ -53,14 +53,14 @@ export const createTaps = ({ dir, searchPath }: Pick<AgentHere, 'dir' | 'searchP
     nameOf: (vm: string, index: number): string => `${prefix}${hashed(vm, 8)}${index}`,
     /** None where `ip` is missing. */
     bridges: async (signal: AbortSignal): Promise<string[]> => (await links(signal).catch(() => [])).filter(isBridge).map(({ ifname }) => ifname),
-    /** Anew; only `uid` may open them. Throws NODE_UNFIT. */
-    make: async (taps: readonly Tap[], uid: number, signal: AbortSignal): Promise<void> => {
+    /** Anew; only our user may open them. Throws NODE_UNFIT. */
+    make: async (taps: readonly Tap[], signal: AbortSignal): Promise<void> => {
       const found = await links(signal);
       const lines = taps.flatMap(({ name, bridge }) => {
         const master = found.find((link) => link.ifname === bridge && isBridge(link));
         if (!master) throw new AppError('NODE_UNFIT', { message: `this node has no bridge ${bridge}`, hint: 'Make it on that host, or move the machine.' });
         const old = found.some(({ ifname }) => ifname === name) ? [`link delete dev ${name}`] : [];
-        return [...old, `tuntap add dev ${name} mode tap user ${uid}`, ...joining(name, master)];
+        return [...old, `tuntap add dev ${name} mode tap user ${process.getuid?.()}`, ...joining(name, master)];
       });
       await run(lines, signal);
     },

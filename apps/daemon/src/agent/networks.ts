@@ -12,11 +12,11 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import { withTimeout } from '../kit/abort';
 import { readFileIfExists } from '../kit/atomic-file';
-import { execDetached } from '../kit/exec-detached';
 import { createOneAtATime } from '../kit/one-at-a-time';
+import type { Launcher } from '../qemu/launcher';
 import { writeSeed } from '../qemu/seed';
 import type { AgentHere } from './here';
-import { createSwitchKeeper, type LaunchApart, planNat, requireFreePort } from './networks-nat';
+import { createSwitchKeeper, planNat, requireFreePort } from './networks-nat';
 import { SWITCH_FILES } from './networks-switch';
 import { createTaps } from './networks-taps';
 
@@ -26,10 +26,9 @@ type Others = {
   readonly make: (volume: Volume, fill: (path: string) => Promise<void>) => Promise<void>;
   /** Path of qemu-img. */
   readonly img: string | null;
-  /** Where forwarded ports listen. Default: everywhere. */
-  readonly forwardAddress?: string;
-  /** Default: as a process in a session of its own. */
-  readonly launch?: LaunchApart;
+  /** Where forwarded ports listen. */
+  readonly forwardAddress: string;
+  readonly launcher: Pick<Launcher, 'helper'>;
 };
 
 const CardsSchema = z.object({ plugs: z.array(z.unknown()), taps: z.array(z.object({ name: z.string(), bridge: z.string() })) });
@@ -39,12 +38,10 @@ type Counters = { readonly receivedBytes: number; readonly sentBytes: number };
 /** All machines are sampled at about the same time: one look serves them. */
 const COUNTED_MS = 1_000;
 
-const detached: LaunchApart = ({ command: [file = '', ...args], dir, logFile }) => execDetached(file, args, { cwd: dir, env: {}, logFile });
-
-export const openNetworks = async (here: NetworksHere, { make, img, forwardAddress = '0.0.0.0', launch = detached }: Others) => {
+export const openNetworks = async (here: NetworksHere, { make, img, forwardAddress, launcher }: Others) => {
   const { clock, logger, signal } = here;
   const dir = join(here.dir, 'networks');
-  const [cards, keeper, taps] = [await openCards(join(dir, SWITCH_FILES.cards)), createSwitchKeeper({ clock, logger, dir }, launch), createTaps(here)];
+  const [cards, keeper, taps] = [await openCards(join(dir, SWITCH_FILES.cards)), createSwitchKeeper({ clock, logger, dir }, launcher), createTaps(here)];
   const inTurn = createOneAtATime();
   const sweep = () => inTurn(() => taps.reconcile(cards.taps(), signal), signal);
   const warn = (err: unknown): null => {
@@ -77,8 +74,8 @@ export const openNetworks = async (here: NetworksHere, { make, img, forwardAddre
   };
 
   return {
-    /** Arguments for a QEMU that runs in `dir`, as the user `uid` (null: ours). Throws NODE_UNFIT, and then leaves nothing. */
-    connect: async (spec: VmSpec, { dir: runDir, uid }: { readonly dir: string; readonly uid: number | null }, until: AbortSignal) => {
+    /** Arguments for a QEMU that runs in `dir`. Throws NODE_UNFIT, and then leaves nothing. */
+    connect: async (spec: VmSpec, { dir: runDir }: { readonly dir: string }, until: AbortSignal) => {
       for (const forward of spec.nics.flatMap(({ forwards }) => forwards)) await requireFreePort(forward, forwardAddress);
       const planned = spec.nics.map((nic, index) => {
         const device = ['-device', `virtio-net-pci,netdev=net${index},mac=${nic.mac},romfile=`];
@@ -90,7 +87,7 @@ export const openNetworks = async (here: NetworksHere, { make, img, forwardAddre
       const own = { plugs: planned.flatMap(({ plug }) => plug ?? []), taps: planned.flatMap(({ tap }) => tap ?? []) };
       if (planned.length > 0) await cards.put(spec.id, own);
       try {
-        if (own.taps.length > 0) await inTurn(() => taps.make(own.taps, uid ?? process.getuid?.() ?? 0, until), until);
+        if (own.taps.length > 0) await inTurn(() => taps.make(own.taps, until), until);
       } catch (error) {
         await release(spec);
         throw error;
@@ -111,7 +108,6 @@ export const openNetworks = async (here: NetworksHere, { make, img, forwardAddre
     },
   };
 };
-export type Networks = Awaited<ReturnType<typeof openNetworks>>;
 
 /** The cards of the machines that have a process. Not synced: after a loss of power there is neither a process nor a tap. */
 const openCards = async (dir: string) => {

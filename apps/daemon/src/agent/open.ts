@@ -9,6 +9,7 @@ import { detachedLauncher } from '../qemu/launcher';
 import { probeQemu } from '../qemu/probe';
 import type { AgentHere } from './here';
 import { openMachines } from './machines/open';
+import { openNetworks } from './networks';
 import { openPools } from './pools';
 
 /** Opens the parts, each given what it needs of those before it. No replica is dialled before this is done. Resolves to what the node says of its QEMU. */
@@ -16,7 +17,7 @@ export const openParts = async (here: AgentHere, config: Config['node']): Promis
   const qemu = await probeQemu({ searchPath: here.searchPath, accel: config.accel, dir: here.dir }, here.signal);
   const launcher = detachedLauncher(here.searchPath);
   const pools = openPools(here);
-  const networks = { connect: async () => ({ args: [] }), release: () => undefined, counters: () => ({ receivedBytes: 0, sentBytes: 0 }) };
+  const networks = await openNetworks(here, { make: pools.make, img: qemu?.img ?? null, forwardAddress: config.forward_address, launcher });
   await openMachines(here, { qemu, launcher, pathOf: pools.pathOf, networks });
   return { accel: qemu?.accel ?? null, qemuVersion: qemu?.version ?? null };
 };

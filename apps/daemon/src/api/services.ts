@@ -37,6 +37,7 @@ import type { KvRoom } from '../services/kv/open';
 import type { MaintenanceRoom } from '../services/maintenance/open';
 import type { MembershipRoom } from '../services/membership/open';
 import type { Rejoins } from '../services/membership/rejoins';
+import type { NetworksRoom } from '../services/networks/open';
 import type { NodesRoom } from '../services/nodes/open';
 import type { OnceRoom } from '../services/once/open';
 import type { OutwardRoom } from '../services/outward/outward-room';
@@ -72,6 +73,7 @@ export type ApiServices = AccessPorts & {
     readonly follow: (lastEventId: string | null, signal: AbortSignal) => AsyncIterable<{ readonly id: string; readonly message: EventsMessage }>;
   };
   readonly files: Files;
+  readonly networks: Pick<NetworksRoom, 'create' | 'get' | 'list' | 'remove'>;
   readonly images: PoolsRoom['images'];
   readonly pools: PoolsRoom['pools'];
   readonly vms: VmsRoom['vms'];

@@ -24,7 +24,7 @@ export const openComputeRooms = (context: ReplicaContext, { files, ...before }: 
     ...before,
     drain: async () => [],
     poolsOf: (signal): Promise<(node: string) => string[]> => storage.poolsOf(signal),
-    networksOf: async () => () => ['default'],
+    networksOf: (signal): Promise<(node: string) => readonly string[]> => networks.networksOf(signal),
   });
   const storage = openPoolsRoom(context, { links: nodes.links, nodes: nodes.all, files, queue });
   const networks = openNetworksRoom(context, { links: nodes.links });
@@ -37,7 +37,14 @@ export const openComputeRooms = (context: ReplicaContext, { files, ...before }: 
     /** What the edges are given. */
     start: (opened: Queue) => {
       started = opened;
-      return { nodes: nodes.forPeople, pools: storage.pools, images: storage.images, vms: machines.vms, consoles: openConsolesRoom(context, nodes.links) };
+      return {
+        nodes: nodes.forPeople,
+        pools: storage.pools,
+        images: storage.images,
+        networks,
+        vms: machines.vms,
+        consoles: openConsolesRoom(context, nodes.links),
+      };
     },
   };
 };

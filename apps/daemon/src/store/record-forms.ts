@@ -27,8 +27,8 @@ import { claimCodec, decodeJob, decodeOver, queueCodec, wantCodec, workerCodec }
 import { JoinTokenRowSchema } from './join-tokens-store';
 import { kvCodec } from './kv-store';
 import { networkCodec } from './networks-store';
-import { imageCodec, poolCodec } from './pools-store';
 import { nodeCodec } from './nodes-store';
+import { imageCodec, poolCodec } from './pools-store';
 import { createCodec } from './records';
 import { RecoveryKitRowSchema } from './recovery-kit-store';
 import { ReplicaRowSchema } from './replicas-store';

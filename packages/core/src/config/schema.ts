@@ -191,6 +191,7 @@ export const ConfigSchema = z.strictObject({
         .enum(['auto', 'kvm', 'tcg'])
         .default('auto')
         .describe('How this host runs guests: kvm on its processor, tcg emulated and many times slower; auto takes kvm where a trial works.'),
+      forward_address: z.ipv4().default('0.0.0.0').describe('The address of this host at which forwarded ports of machines listen; 0.0.0.0: all.'),
       heartbeat: duration('5s')
         .refine((ms) => ms >= 2_000 && ms <= 60_000, 'is between 2s and 1m')
         .describe('How often nodes give a sign of life; one that misses two is not ready. The same on all replicas.'),

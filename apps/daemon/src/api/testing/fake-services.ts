@@ -22,6 +22,7 @@ import { fakeConsoles } from './fake-consoles';
 import { fakeDuties } from './fake-duties';
 import { fakeFiles } from './fake-files';
 import { fakeDiagnostics, fakeKv } from './fake-looks';
+import { fakeNetworks } from './fake-networks';
 import { fakeNodes } from './fake-nodes';
 import { fakeRecovery } from './fake-recovery';
 import { fakeRecoveryKit } from './fake-recovery-kit';
@@ -154,6 +155,7 @@ const fakeSafety = (record: RecordCall) =>
     diagnostics: fakeDiagnostics(clusterStatus),
     kv: fakeKv(),
     files: fakeFiles(),
+    networks: fakeNetworks(),
     vms: fakeVms(),
     consoles: fakeConsoles(),
     images: fakeImages(),

@@ -18,8 +18,9 @@ import { t } from './init';
 import { jobsRouter } from './jobs';
 import { joinTokensRouter } from './join-tokens';
 import { kvRouter } from './kv';
-import { poolsRouter } from './pools';
+import { networksRouter } from './networks';
 import { nodesRouter } from './nodes';
+import { poolsRouter } from './pools';
 import { queuesRouter } from './queues';
 import { recordRestoreRouter } from './record-restore';
 import { recoveryRouter } from './recovery';
@@ -65,6 +66,7 @@ export const appRouter = t.router({
   images: imagesRouter,
   vms: vmsRouter,
   nodes: nodesRouter,
+  networks: networksRouter,
   diagnostics: diagnosticsRouter,
 });
 

@@ -20,6 +20,7 @@ import { kvCommand } from './commands/kv';
 import { loginCommand } from './commands/login';
 import { logoutCommand } from './commands/logout';
 import { metricsCommand } from './commands/metrics';
+import { networkCommand } from './commands/network';
 import { nodeCommand } from './commands/node';
 import { queueCommand } from './commands/queue';
 import { recoverCommand } from './commands/recover';
@@ -48,7 +49,7 @@ const ACCESS_COMMANDS: readonly AddCommand[] = [userCommand, sessionCommand, tok
 const JOB_COMMANDS: readonly AddCommand[] = [jobCommand, queueCommand, scheduleCommand, workerCommand, kvCommand, fileCommand, nodeCommand, backupCommand];
 
 /** The nouns about machines, and what they run on. */
-const MACHINE_COMMANDS: readonly AddCommand[] = [vmCommand];
+const MACHINE_COMMANDS: readonly AddCommand[] = [vmCommand, networkCommand];
 
 /** In the order of the help: coming in, the cluster, its work, who may come in, what was done, what it runs with. */
 const COMMANDS = [

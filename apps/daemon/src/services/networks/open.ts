@@ -37,9 +37,13 @@ export const openNetworksRoom = ({ clock, etcd, events, observer }: NetworksHere
       () => null,
     );
 
-  const show = async (networks: readonly (NetworkPlan | NetworkRow)[], signal: AbortSignal): Promise<Network[]> => {
+  const hear = (networks: readonly NetworkPlan[], signal: AbortSignal) => {
     const asked = networks.some(({ type }) => type === 'bridge') ? [...links.linked()].sort() : [];
-    const [look, heard] = await Promise.all([vms.look(signal), Promise.all(asked.map(async (node) => ({ node, bridges: await bridgesOf(node, signal) })))]);
+    return Promise.all(asked.map(async (node) => ({ node, bridges: await bridgesOf(node, signal) })));
+  };
+
+  const show = async (networks: readonly (NetworkPlan | NetworkRow)[], signal: AbortSignal): Promise<Network[]> => {
+    const [look, heard] = await Promise.all([vms.look(signal), hear(networks, signal)]);
     return networks.map((network) => shown(network, { look, heard }));
   };
 
@@ -81,6 +85,13 @@ export const openNetworksRoom = ({ clock, etcd, events, observer }: NetworksHere
       }
     },
 
+    /** Which of them each node has: a bridge as far as it says so now. */
+    networksOf: async (signal: AbortSignal): Promise<(node: string) => readonly string[]> => {
+      const { rows } = await store.all(signal);
+      const heard = await hear(rows, signal);
+      const has = (node: string, { bridge }: NetworkPlan) => bridge === null || heard.some((one) => one.node === node && one.bridges?.includes(bridge));
+      return (node) => [DEFAULT_NETWORK, ...rows].filter((network) => has(node, network)).map(({ name }) => name);
+    },
     /** To be called after the look that `others` are of, and written with its turn. Throws NOT_FOUND, INVALID_INPUT, IN_USE, QUOTA_EXCEEDED. */
     planNics: async ({ wishes, had, node, others }: Placed & { readonly wishes: readonly NicWish[]; readonly had: readonly VmNic[] }, signal: AbortSignal) => {
       const rows = wishes.every(({ network }) => network === DEFAULT_NETWORK.name) ? [] : (await store.all(signal)).rows;

@@ -12,6 +12,7 @@ import { fakeAlerts } from '../fake-alerts';
 import { fakeDuties } from '../fake-duties';
 import { fakeFiles } from '../fake-files';
 import { fakeDiagnostics, fakeKv } from '../fake-looks';
+import { fakeNetworks } from '../fake-networks';
 import { fakeNodes } from '../fake-nodes';
 import { fakeServices } from '../fake-services';
 import { fakeImages, fakePools } from '../fake-storage';
@@ -88,6 +89,7 @@ export const startPlayedReplica = async (wishes: PlayedWishes): Promise<PlayedRe
     diagnostics: fakeDiagnostics(status),
     kv: fakeKv(hasPast, cluster.mustWrite),
     files: fakeFiles(hasPast),
+    networks: fakeNetworks(hasPast),
     images: fakeImages(hasPast),
     pools: fakePools(hasPast),
     vms: fakeVms(hasPast),

@@ -1,0 +1,77 @@
+import { blockOf, numberOf } from '@quorate/core/compute/network';
+import { describe, expect, it } from 'vitest';
+import { askingPortOf, type Card, wayOf } from './networks-frames';
+
+const [OWN, NEIGHBOUR, TRANSLATOR, ALL] = ['525400000003', '525400000004', '52550a5c0001', 'ffffffffffff'];
+const [GATEWAY, DNS] = ['10.92.0.1', '10.92.0.2'];
+const card: Card = {
+  ...blockOf('10.92.0.0/16'),
+  mac: Buffer.from(OWN, 'hex'),
+  gateway: numberOf(GATEWAY),
+  dns: numberOf(DNS),
+  wasAskedFrom: (port) => port === 40_000,
+};
+const [SYN, ACK] = [2, 16];
+
+const frameOf = (to: string, type: string, body: Buffer, from = OWN) => Buffer.concat([Buffer.from(to + from + type, 'hex'), body]);
+const ip = (to: string, { mac = TRANSLATOR, from = '10.92.0.3', protocol = 6, port = 80, flags = SYN, fragment = 0, words = 5 } = {}) => {
+  const body = Buffer.alloc(words * 4 + 20);
+  body.writeUInt8(0x40 + words, 0);
+  body.writeUInt16BE(body.length, 2);
+  body.writeUInt16BE(fragment, 6);
+  body.writeUInt8(protocol, 9);
+  body.writeUInt32BE(numberOf(from), 12);
+  body.writeUInt32BE(numberOf(to), 16);
+  body.writeUInt16BE(40_000, words * 4);
+  body.writeUInt16BE(port, words * 4 + 2);
+  body.writeUInt8(flags, words * 4 + 13);
+  return frameOf(mac, '0800', body);
+};
+const arp = (from: string, about: string) => {
+  const body = Buffer.alloc(28);
+  body.writeUInt32BE(numberOf(from), 14);
+  body.writeUInt32BE(numberOf(about), 24);
+  return frameOf(ALL, '0806', body);
+};
+
+describe('a frame of a guest', () => {
+  it.each([
+    ['for a host outside', ip('192.0.2.7')],
+    ['that asks for a name', ip(DNS, { protocol: 17, port: 53 })],
+    ['that asks for an address', ip('255.255.255.255', { mac: ALL, protocol: 17, port: 67 })],
+    ['that asks who the gateway is', arp('10.92.0.3', GATEWAY)],
+    ['that answers a forwarded connection', ip(GATEWAY, { flags: SYN | ACK })],
+    ['that answers a forwarded datagram', ip(GATEWAY, { protocol: 17, port: 40_000 })],
+  ])('%s goes out', (_, frame) => expect(wayOf(frame, card)).toBe('out'));
+
+  it.each([
+    ['for a neighbour', ip('10.92.0.4', { mac: NEIGHBOUR })],
+    ['that asks who a neighbour is', arp('10.92.0.3', '10.92.0.4')],
+    ['for the loopback, sent to all', ip('127.0.0.1', { mac: ALL })],
+    ['of IPv6', frameOf('333300000001', '86dd', Buffer.alloc(40))],
+  ])('%s stays in its network', (_, frame) => expect(wayOf(frame, card)).toBe('neighbours'));
+
+  it.each<readonly [string, Buffer]>([
+    ...['127.0.0.1', '127.8.9.10', '0.0.0.0', GATEWAY, DNS, '10.92.7.7', '10.92.255.255', '255.255.255.255', '224.0.0.1', '169.254.169.254'].flatMap((to) => [
+      [`that dials ${to}`, ip(to)] as const,
+      [`with a datagram for ${to}`, ip(to, { protocol: 17 })] as const,
+    ]),
+    ['that dials the gateway behind options', ip(GATEWAY, { words: 8 })],
+    ['for the gateway in fragments', ip(GATEWAY, { flags: ACK, fragment: 0x2000 })],
+    ['for the gateway in a later fragment', ip(GATEWAY, { flags: ACK, fragment: 1 })],
+    ['of IPv6 for the translator', frameOf(TRANSLATOR, '86dd', Buffer.alloc(40))],
+    ['that poses as the gateway', arp(GATEWAY, '10.92.0.4')],
+    ['that gives out addresses', ip('255.255.255.255', { mac: ALL, protocol: 17, port: 68 })],
+    ['with the MAC of another', frameOf(NEIGHBOUR, '0800', ip('10.92.0.4').subarray(14), NEIGHBOUR)],
+  ])('%s goes nowhere', (_, frame) => expect(wayOf(frame, card)).toBe('nowhere'));
+
+  it('goes nowhere when it is cut short, wherever', () => {
+    for (const whole of [ip('192.0.2.7', { words: 15 }), arp('10.92.0.3', GATEWAY)])
+      for (let length = 0; length < whole.length; length += 1) expect(wayOf(whole.subarray(0, length), card)).toBe('nowhere');
+  });
+});
+
+it('only a datagram from the gateway opens its port for answers', () => {
+  const frames = [ip('10.92.0.3', { from: GATEWAY, protocol: 17 }), ip('10.92.0.3', { from: DNS, protocol: 17 }), ip('10.92.0.3', { from: GATEWAY })];
+  expect(frames.map((frame) => askingPortOf(frame, card))).toEqual([40_000, null, null]);
+});

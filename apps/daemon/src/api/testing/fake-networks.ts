@@ -1,0 +1,44 @@
+import type { Network } from '@quorate/core/api/networks';
+import { DEFAULT_NETWORK, type NetworkPlan, natAddressesOf } from '@quorate/core/compute/network';
+import { AppError } from '@quorate/core/errors/app-error';
+import { planNetwork } from '../../services/networks/plan-network';
+import type { ApiServices } from '../services';
+
+const shown = (plan: NetworkPlan, machines: Network['machines'] = []): Network => ({
+  ...plan,
+  dns: plan.type === 'nat' ? [natAddressesOf(plan.cidr ?? '').dns] : (plan.dns ?? []),
+  nodes: plan.bridge === null ? null : [0, 1, 2].map((at) => ({ node: `quorate-${at}`, hasBridge: at < 2 })),
+  machines,
+  ...(plan === DEFAULT_NETWORK
+    ? { isBuiltIn: true, createdAt: null, createdBy: null }
+    : { isBuiltIn: false, createdAt: new Date().toISOString(), createdBy: 'ada' }),
+});
+
+/** Networks in memory, planned as real ones are. */
+export const fakeNetworks = (hasPast = false): ApiServices['networks'] => {
+  const forwards = [{ protocol: 'tcp', hostPort: 8_081, guestPort: 80 } as const];
+  const web = { name: 'web', node: 'quorate-0', mac: '52:54:3a:91:0c:7e', address: '10.92.0.3', forwards };
+  const db = { name: 'db', node: 'quorate-1', mac: '52:54:c4:18:5b:02', address: null, forwards: [] };
+  const office = { name: 'office', type: 'bridge', bridge: 'br0', cidr: null, gateway: null, range: null } as const;
+  const networks = new Map((hasPast ? [shown(DEFAULT_NETWORK, [web]), shown(office, [db])] : [shown(DEFAULT_NETWORK)]).map((one) => [one.name, one]));
+  const get = async (name: string): Promise<Network> => {
+    const network = networks.get(name);
+    if (network === undefined) throw new AppError('NOT_FOUND', { message: `there is no network ${name}` });
+    return network;
+  };
+  return {
+    get,
+    list: async () => ({ networks: [...networks.values()] }),
+    create: async (input) => {
+      if (networks.has(input.name)) throw new AppError('IN_USE', { message: `there is a network ${input.name} already` });
+      networks.set(input.name, shown(planNetwork(input, [...networks.values()])));
+      return get(input.name);
+    },
+    remove: async ({ name }) => {
+      const { machines } = await get(name);
+      if (machines.length > 0) throw new AppError('IN_USE', { message: `${name} has machines on it: ${machines.map((one) => one.name).join(', ')}` });
+      networks.delete(name);
+      return { name };
+    },
+  };
+};

@@ -1,0 +1,31 @@
+import { CreateNetworkInputSchema, ListNetworksOutputSchema, NamedNetworkSchema, NetworkSchema } from '@quorate/core/api/networks';
+import { t } from './init';
+import { adminProcedure, changeOf, viewerProcedure } from './procedures';
+
+const all = { status: 200, tag: 'networks', path: '/v1/networks' } as const;
+const one = { ...all, path: '/v1/networks/{name}' } as const;
+
+export const networksRouter = t.router({
+  list: viewerProcedure
+    .meta({ rest: { ...all, method: 'GET', summary: 'List networks of machines, and who is on them' } })
+    .output(ListNetworksOutputSchema)
+    .query(({ ctx, signal }) => ctx.services.networks.list(signal ?? ctx.closing)),
+
+  get: viewerProcedure
+    .meta({ rest: { ...one, method: 'GET', summary: 'Show a network, and who is on it' } })
+    .input(NamedNetworkSchema.strict())
+    .output(NetworkSchema)
+    .query(({ ctx, input, signal }) => ctx.services.networks.get(input.name, signal ?? ctx.closing)),
+
+  create: adminProcedure
+    .meta({ rest: { ...all, method: 'POST', status: 201, summary: 'Make a network: nat, or a bridge that the hosts have' } })
+    .input(CreateNetworkInputSchema.strict())
+    .output(NetworkSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.networks.create(input, changeOf(ctx, signal))),
+
+  delete: adminProcedure
+    .meta({ rest: { ...one, method: 'DELETE', summary: 'Delete a network that no machine is on' } })
+    .input(NamedNetworkSchema.strict())
+    .output(NamedNetworkSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.networks.remove(input, changeOf(ctx, signal))),
+});

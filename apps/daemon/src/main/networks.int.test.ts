@@ -1,0 +1,53 @@
+import { ListNetworksOutputSchema } from '@quorate/core/api/networks';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { keysIn } from '../store/keys';
+import { createLocalReplica, etcdctlAt, type LocalReplica } from './testing/local-replica';
+
+let replica: LocalReplica;
+beforeAll(async () => {
+  replica = await createLocalReplica('127.0.171.1', 'n0');
+  await replica.serve();
+});
+afterAll(() => replica?.remove());
+
+const create = (input: object) => replica.call('mutation', 'networks.create', input);
+const remove = (name: string) => replica.call('mutation', 'networks.delete', { name });
+const list = async () => ListNetworksOutputSchema.parse(await replica.call('query', 'networks.list')).networks;
+
+describe('networks', () => {
+  it('that are made at once get blocks of their own', async () => {
+    await Promise.all(['a', 'b', 'c'].map((name) => create({ name })));
+    expect((await list()).map(({ cidr }) => cidr).sort()).toEqual(['10.92.0.0/16', '10.93.0.0/24', '10.93.1.0/24', '10.93.2.0/24']);
+    await Promise.all(['a', 'b', 'c'].map(remove));
+  });
+
+  it.each([
+    [{ name: 'default' }, 'already'],
+    [{ cidr: '10.92.4.0/24' }, 'overlaps'],
+    [{ cidr: '127.0.0.0/24' }, 'would hide'],
+    [{ cidr: '10.1.1.7/24' }, '10.1.1.0/24 is'],
+    [{ cidr: '10.1.1.0/31' }, 'between'],
+    [{ type: 'bridge' }, 'which bridge'],
+    [{ type: 'bridge', bridge: 'br0', cidr: '192.168.7.0/24' }, 'which range'],
+    [{ type: 'bridge', bridge: 'br0', cidr: '192.168.7.0/24', range: { first: '192.168.7.9', last: '192.168.8.9' } }, 'no address of a host'],
+  ])('are refused, and leave nothing: %j', async (input, words) => {
+    await expect(create({ name: 'bad', ...input })).rejects.toThrow(words);
+    expect(await list()).toHaveLength(1);
+  });
+
+  it('show who is on them, and stay as long as anybody is', async () => {
+    await create({ name: 'office', type: 'bridge', bridge: 'br0' });
+    const network = { name: 'office', type: 'bridge', bridge: 'br0', cidr: null, gateway: null };
+    const card = { mac: '52:54:00:00:00:01', address: null, forwards: [] };
+    const hardware = { cpus: 1, memoryBytes: 2 ** 24, disks: [], iso: null, seed: null, nics: [{ network, ...card }] };
+    const spec = { id: crypto.randomUUID(), name: 'db', ...hardware, ha: false, startOrder: 1, snapshots: [], createdAt: '', createdBy: '' };
+    const key = keysIn('compute/vms').keyOf('db');
+    await etcdctlAt(replica, 'put', key, JSON.stringify({ v: 1, spec, node: 'n7', wanted: 'stopped', task: null }));
+    expect(await replica.call('query', 'networks.get', { name: 'office' })).toMatchObject({ machines: [{ name: 'db', node: 'n7', ...card }] });
+    await expect(remove('office')).rejects.toThrow('has machines on it: db');
+    await etcdctlAt(replica, 'del', key);
+    await remove('office');
+    await expect(remove('office')).rejects.toThrow('there is no network');
+    await expect(remove('default')).rejects.toThrow('always there');
+  });
+});
