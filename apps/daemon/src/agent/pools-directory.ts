@@ -153,5 +153,6 @@ const describeFile = async (path: string, name: string): Promise<FoundVolume | n
 const troubleOf = (error: unknown, pool: string): unknown => {
   if (isAppError(error) || !(error instanceof Error) || !('syscall' in error)) return error;
   if (codeOf(error) === 'ENOSPC' || codeOf(error) === 'EDQUOT') return new AppError('POOL_FULL', { message: `the pool ${pool} is full`, cause: error });
-  return new AppError('POOL_UNUSABLE', { message: `the pool ${pool} cannot be used: ${error.message}` });
+  const hint = 'Under systemd Quorate writes only where its unit lets it: add "ReadWritePaths=" with this directory by "systemctl edit", and restart it.';
+  return new AppError('POOL_UNUSABLE', { message: `the pool ${pool} cannot be used: ${error.message}`, ...(codeOf(error) === 'EROFS' ? { hint } : {}) });
 };

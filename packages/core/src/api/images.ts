@@ -49,7 +49,7 @@ export const AddImageInputSchema = NamedImageSchema.extend({
     .url({ protocol: /^https?$/ })
     .max(2_048)
     .optional()
-    .describe('Instead of a file: where the cluster fetches it.'),
+    .meta({ secret: true, description: 'Instead of a file: where the cluster fetches it.' }),
   sha256: Sha256Schema.optional().describe('What its bytes must have. Needed with a URL.'),
   format: ImageFormatSchema.optional().describe('Default: told by its first bytes. Needed for a raw disk without a boot sector.'),
 });

@@ -15,6 +15,7 @@ import { completionCommand } from './commands/completion';
 import { configCommand } from './commands/config';
 import { debugCommand } from './commands/debug';
 import { fileCommand } from './commands/file';
+import { imageCommand } from './commands/image';
 import { jobCommand } from './commands/job';
 import { kvCommand } from './commands/kv';
 import { loginCommand } from './commands/login';
@@ -22,6 +23,7 @@ import { logoutCommand } from './commands/logout';
 import { metricsCommand } from './commands/metrics';
 import { networkCommand } from './commands/network';
 import { nodeCommand } from './commands/node';
+import { poolCommand } from './commands/pool';
 import { queueCommand } from './commands/queue';
 import { recoverCommand } from './commands/recover';
 import { recoveryKitCommand } from './commands/recovery-kit';
@@ -49,7 +51,7 @@ const ACCESS_COMMANDS: readonly AddCommand[] = [userCommand, sessionCommand, tok
 const JOB_COMMANDS: readonly AddCommand[] = [jobCommand, queueCommand, scheduleCommand, workerCommand, kvCommand, fileCommand, nodeCommand, backupCommand];
 
 /** The nouns about machines, and what they run on. */
-const MACHINE_COMMANDS: readonly AddCommand[] = [vmCommand, networkCommand];
+const MACHINE_COMMANDS: readonly AddCommand[] = [vmCommand, networkCommand, poolCommand, imageCommand];
 
 /** In the order of the help: coming in, the cluster, its work, who may come in, what was done, what it runs with. */
 const COMMANDS = [

@@ -37,6 +37,39 @@ const sumOf = async (file: string, signal: AbortSignal): Promise<string> => {
 
 const ask = (client: QuorateClient, name: string) => client.ask(GetFileOutputSchema, (api, at) => api.files.get.query({ name }, at));
 
+/** Brings a file of this host to the cluster, and resolves when a majority has it. */
+export const sendFile = async (
+  session: Session,
+  client: QuorateClient,
+  { file, name }: { readonly file: string; readonly name: string },
+): Promise<StoredFile> => {
+  const { signal } = session;
+  const found = await stat(file).catch(() => null);
+  const sha256 = found?.isFile() ? await sumOf(file, signal).catch(() => null) : null;
+  signal.throwIfAborted();
+  if (found === null || sha256 === null) throw new AppError('INVALID_INPUT', { message: `cannot read ${file}`, hint: 'Name a file: no directory, no pipe.' });
+  const sizeBytes = found.size;
+  const told = createProgress(session, sizeBytes);
+  const from = async function* (start: number): AsyncGenerator<Buffer> {
+    let at = start;
+    for await (const piece of start < sizeBytes ? createReadStream(file, { start, end: sizeBytes - 1, highWaterMark: PIECE_BYTES }) : []) {
+      yield piece;
+      at += piece.length;
+      told(at);
+    }
+    if (at < sizeBytes) throw new AppError('INVALID_INPUT', { message: `${file} has become shorter while it was sent` });
+  };
+  return putFile({
+    begin: () => client.ask(FileUploadSchema, (api, at) => api.files.upload.mutate({ name, sizeBytes, sha256 }, at)),
+    send: (to, offset) => {
+      if (offset > 0 && !session.isJson) session.terminal.err(`the cluster has ${bytes(offset)} of it already\n`);
+      return client.putFile(StoredFileSchema, { path: to, body: Readable.from(from(offset), { objectMode: false }), sizeBytes: sizeBytes - offset });
+    },
+    look: async () => (await ask(client, name)).file,
+    sleep: (ms) => systemClock.sleep(ms, signal),
+  });
+};
+
 const putCommand: AddCommand = (run) =>
   verb('put', 'Bring a file to every replica. Ends when a majority has it on disk; repeated, it goes on where it broke off.', [
     'quorate file put debian-13.iso',
@@ -46,34 +79,9 @@ const putCommand: AddCommand = (run) =>
     .option('--name <name>', 'in the cluster; default: its own')
     .action(
       run(async (session, options: { readonly name?: string }, [file = '']) => {
-        const { signal } = session;
         const { name } = checkInput(NamedFileSchema, { name: options.name ?? path.basename(file) });
-        const found = await stat(file).catch(() => null);
-        const client = await session.connect();
-        const sha256 = found?.isFile() ? await sumOf(file, signal).catch(() => null) : null;
-        signal.throwIfAborted();
-        if (found === null || sha256 === null)
-          throw new AppError('INVALID_INPUT', { message: `cannot read ${file}`, hint: 'Name a file: no directory, no pipe.' });
-        const sizeBytes = found.size;
-        const told = createProgress(session, sizeBytes);
-        const from = async function* (start: number): AsyncGenerator<Buffer> {
-          let at = start;
-          for await (const piece of start < sizeBytes ? createReadStream(file, { start, end: sizeBytes - 1, highWaterMark: PIECE_BYTES }) : []) {
-            yield piece;
-            at += piece.length;
-            told(at);
-          }
-          if (at < sizeBytes) throw new AppError('INVALID_INPUT', { message: `${file} has become shorter while it was sent` });
-        };
-        const stored = await putFile({
-          begin: () => client.ask(FileUploadSchema, (api, at) => api.files.upload.mutate({ name, sizeBytes, sha256 }, at)),
-          send: (to, offset) => {
-            if (offset > 0 && !session.isJson) session.terminal.err(`the cluster has ${bytes(offset)} of it already\n`);
-            return client.putFile(StoredFileSchema, { path: to, body: Readable.from(from(offset), { objectMode: false }), sizeBytes: sizeBytes - offset });
-          },
-          look: async () => (await ask(client, name)).file,
-          sleep: (ms) => systemClock.sleep(ms, signal),
-        });
+        const stored = await sendFile(session, await session.connect(), { file, name });
+        const { sizeBytes, sha256 } = stored;
         show(session, stored, () => `${name} is stored: ${bytes(sizeBytes)}, ${stored.copies} of ${stored.replicas.length} copies so far, SHA-256 ${sha256}\n`);
       }),
     );

@@ -4,7 +4,7 @@ import { type VmTask, VmTaskSchema } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import type { Command } from 'commander';
-import type { Api } from '../client';
+import type { Api, QuorateClient } from '../client';
 import type { Session } from '../session';
 import { oneLine } from '../view/table';
 import { show, verb } from './command';
@@ -27,16 +27,22 @@ export const runTask = async (session: Session, { ask, done, wait }: Tasking): P
   const client = await session.connect();
   const task = await client.ask(VmTaskSchema, ask);
   if (!wait) return show(session, task, () => `${task.jobId}\n`);
+  await followTask(session, client, task.jobId);
+  show(session, task, () => `${done(task)}\n`);
+};
+
+/** Tells how far a job is, and resolves to it when it has succeeded. Throws what it failed with, by its own code. */
+export const followTask = async (session: Session, client: QuorateClient, jobId: string): Promise<Job> => {
   let [last, told]: [Job | null, string] = [null, ''];
-  for await (const job of followJob(session, { client, id: task.jobId, deadline: null })) {
+  for await (const job of followJob(session, { client, id: jobId, deadline: null })) {
     last = job;
     const news = newsOf(job);
     if (news !== '' && news !== told && !session.isJson) session.terminal.err(`${oneLine(news)}\n`);
     told = news || told;
   }
-  if (last?.phase === 'succeeded') return show(session, task, () => `${done(task)}\n`);
+  if (last?.phase === 'succeeded') return last;
   const code = last?.phase === 'cancelled' ? 'JOB_CANCELLED' : (last?.error?.code ?? '');
-  throw new AppError(isErrorCode(code) ? code : 'JOB_FAILED', { message: last?.error?.message ?? `the job is ${last?.phase}`, data: { jobId: task.jobId } });
+  throw new AppError(isErrorCode(code) ? code : 'JOB_FAILED', { message: last?.error?.message ?? `the job is ${last?.phase}`, data: { jobId } });
 };
 
 const newsOf = ({ phase, progress, error, waitsFor }: Job): string => {
