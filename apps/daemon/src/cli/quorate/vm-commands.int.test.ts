@@ -1,0 +1,159 @@
+/** Machines from the command line down to QEMU, on one real replica that is a node. */
+import { appendFile, readdir } from 'node:fs/promises';
+import { get } from 'node:http';
+import { text } from 'node:stream/consumers';
+import { join } from 'node:path';
+import type { Vm, VmTask } from '@quorate/core/api/vms';
+import type { QuorateEvent } from '@quorate/core/events/event';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { killQemusBelow, qemusBelow } from '../../agent/testing/machines';
+import { requestJson } from '../../kit/http-json';
+import { qemuHere } from '../../qemu/testing/installed';
+import { TINY_GREETING } from '../../qemu/tiny-guest';
+import { createHost, type Daemon, type Host, openQuorated, type Quorated } from '../quorated/testing/quorated';
+import { runCommand } from './testing/run-command';
+
+let quorated: Quorated;
+let host: Host;
+let daemon: Daemon;
+
+const quorate = (line: string, input = '') => runCommand(['--socket', join(host.dataDir, 's'), ...line.split(' ')], { now: Date.now, input });
+const said = async (line: string, input = ''): Promise<string> => {
+  const { status, out, err } = await quorate(line, input);
+  if (status !== 0) throw new Error(`quorate ${line} ended with ${status}: ${err}`);
+  return out;
+};
+const refused = async (line: string): Promise<string> => (await quorate(line)).err;
+const shown = async (name: string): Promise<Vm> => JSON.parse(await said(`vm show ${name} --json`));
+const names = async (): Promise<string[]> => JSON.parse(await said('vm list --json')).vms.map(({ name }: Vm) => name);
+const volumes = async (name: string) =>
+  (await readdir(host.dataDir, { recursive: true })).filter((file) => new RegExp(`/${name}-[0-9a-f]{8}-`).test(file)).length;
+const eventsOf = async (subject: string) =>
+  ((await host.call('query', 'events.list', { subject })) as { events: QuorateEvent[] }).events.map(({ type }) => type);
+const greetings = async (name: string) => ((await host.call('query', 'vms.consoleLog', { name })) as { text: string }).text.split(TINY_GREETING).length - 1;
+const rest = (method: 'POST' | 'DELETE', path: string, { body, key }: { body?: object; key?: string } = {}) =>
+  requestJson({
+    method,
+    url: `http://localhost${path}`,
+    socketPath: join(host.dataDir, 's'),
+    body,
+    timeoutMs: 20_000,
+    headers: key ? { 'idempotency-key': key } : {},
+  });
+const SMALL = '--image tiny --memory 16M --network none';
+
+describe.skipIf(qemuHere === null)('quorate vm', () => {
+  beforeAll(async () => {
+    quorated = await openQuorated();
+    host = await createHost(quorated.directory, { name: 'n1', address: '127.0.52.10' });
+    await appendFile(host.configFile, 'node: { enabled: true, accel: tcg }\nvms: { quota_cpus: 4 }\n');
+    daemon = quorated.serve(host.configFile);
+    await daemon.ready();
+  });
+  afterAll(async () => {
+    killQemusBelow(quorated.directory);
+    await quorated.remove();
+  });
+
+  it('makes a machine whose process runs and speaks, and keeps its password nowhere', async () => {
+    await expect.poll(() => said('node list')).toMatch(/n1 +ready/);
+    expect(await said(`vm create web ${SMALL} --user ada --password-stdin`, 'correct-horse\n')).toContain('web runs on n1');
+    expect(await shown('web')).toMatchObject({ state: 'running', pid: qemusBelow(host.dataDir)[0], task: null, failure: null });
+    await expect.poll(() => greetings('web')).toBe(1);
+    expect(await said('vm list')).toMatch(/web +running +n1/);
+    expect((await said('job list --json')) + (await said('audit list --json')) + daemon.stderr()).not.toMatch(/correct-horse|\$6\$/);
+    expect(await said('vm list --search nothing')).toContain('Nothing fits');
+  });
+
+  it.each([
+    ['vm create a,b', 'INVALID_INPUT'],
+    ['vm create web', 'CONFLICT'],
+    ['vm create other --image none', 'NOT_FOUND'],
+    ['vm create other --iso tiny', 'IMAGE_INVALID'],
+    ['vm create other --node n9', 'NOT_FOUND'],
+    ['vm create other --pool none', 'NOT_FOUND'],
+    ['vm create other --network nowhere', 'NOT_FOUND'],
+    ['vm create other --memory 3T', 'NODE_UNFIT'],
+    ['vm create other --memory much', 'INVALID_INPUT'],
+    ['vm create other --cpus 4', 'QUOTA_EXCEEDED'],
+    ['vm create other --ha', 'INVALID_INPUT'],
+    ['vm grow web 1M', 'INVALID_INPUT'],
+    ['vm clone web other', 'VM_STATE'],
+    ['vm edit web --ha', 'VM_STATE'],
+    ['vm snapshot revert web none --yes', 'NOT_FOUND'],
+    ['vm delete web', 'CONFIRMATION_REQUIRED'],
+    ['job enqueue vm.delete --payload {"name":"web"}', 'INVALID_INPUT'],
+  ])('refuses "%s" with %s, and leaves nothing behind', async (line, code) => {
+    expect(await refused(line)).toContain(`error ${code}`);
+    expect([await names(), await volumes('other'), qemusBelow(host.dataDir).length]).toEqual([['web'], 0, 1]);
+  });
+
+  it('pauses, resets, grows and edits it, and brings it back to a snapshot without a boot', async () => {
+    await said('vm pause web');
+    expect((await shown('web')).state).toBe('paused');
+    await said('vm resume web');
+    await said('vm reset web');
+    await expect.poll(() => greetings('web')).toBe(2);
+    await said('vm grow web 8M');
+    await said('vm snapshot create web clean');
+    await said('vm stop web');
+    expect(await shown('web')).toMatchObject({ state: 'stopped', pid: null, snapshots: [{ name: 'clean', hasMemory: true }] });
+    expect(await refused('vm pause web')).toContain('error VM_STATE');
+    expect((await shown('web')).failure).toMatchObject({ kind: 'vm.pause', code: 'VM_STATE' });
+    await said('vm snapshot revert web clean --yes');
+    await said('vm edit web --memory 32M');
+    expect(await shown('web')).toMatchObject({ state: 'running', isRestartNeeded: true, disks: [{ sizeBytes: 8 * 2 ** 20 }], failure: null });
+    expect(await greetings('web')).toBe(2);
+    await said('vm snapshot delete web clean --yes');
+  });
+
+  it('lets one job work on a machine, and a stop by force take over from a stop that waits', async () => {
+    await said('vm create deaf --memory 16M --network none --disk 1M');
+    expect(await refused('vm stop deaf --timeout 100ms')).toContain('error VM_IGNORES_STOP');
+    const waiting = (await said('vm stop deaf --no-wait')).trim();
+    expect(await refused('vm start deaf')).toContain('error VM_BUSY');
+    await said('vm stop deaf --force');
+    await quorate(`job wait ${waiting}`);
+    expect(await shown('deaf')).toMatchObject({ state: 'stopped', task: null, failure: null });
+  });
+
+  it('copies one that is stopped; a request that is repeated makes one machine', async () => {
+    const [first, again] = [
+      await rest('POST', '/v1/vms/deaf/clone', { body: { as: 'copy' }, key: 'k' }),
+      await rest('POST', '/v1/vms/deaf/clone', { body: { as: 'copy' }, key: 'k' }),
+    ];
+    expect([first.status, again.json]).toEqual([202, first.json]);
+    await said(`job wait ${(first.json as VmTask).jobId}`);
+    expect([await shown('copy'), await shown('deaf')]).toMatchObject([
+      { state: 'stopped', task: null },
+      { task: null, failure: null },
+    ]);
+    expect((await rest('DELETE', '/v1/vms/copy')).json).toMatchObject({ code: 'CONFIRMATION_REQUIRED' });
+    for (const name of ['copy', 'deaf']) await said(`vm delete ${name} --yes`);
+    expect([await names(), await volumes('copy'), await volumes('deaf')]).toEqual([['web'], 0, 0]);
+  });
+
+  it('takes out again a machine whose making was cancelled', async () => {
+    await said('queue pause machines');
+    await said(`job cancel ${(await said(`vm create never ${SMALL} --no-wait`)).trim()}`);
+    await said('queue resume machines');
+    await expect.poll(names).toEqual(['web']);
+  });
+
+  it('finds the same process after the daemon was killed, tells when that dies, and leaves nothing when it is deleted', async () => {
+    const { pid } = await shown('web');
+    daemon.signal('SIGKILL');
+    await daemon.ended;
+    daemon = quorated.serve(host.configFile);
+    await daemon.ready();
+    await expect.poll(() => shown('web')).toMatchObject({ state: 'running', pid });
+    process.kill(pid ?? Number.NaN, 'SIGKILL');
+    await expect.poll(() => eventsOf('web')).toContain('vm.failed');
+    expect((await shown('web')).state).toBe('crashed');
+    await said('vm start web');
+    const metrics = () => new Promise<string>((resolve) => get({ socketPath: join(host.dataDir, 's'), path: '/metrics' }, (answer) => resolve(text(answer))));
+    await expect.poll(metrics).toMatch(/quorate_vm_memory_bytes\{vm="web",node="n1"\} [1-9]/);
+    await said('vm delete web --yes');
+    expect([await names(), await volumes('web'), qemusBelow(host.dataDir)]).toEqual([[], 0, []]);
+  });
+});
