@@ -1,13 +1,11 @@
 /** Machines from the command line down to QEMU, on one real replica that is a node. */
-import { appendFile, readdir } from 'node:fs/promises';
-import { get } from 'node:http';
-import { text } from 'node:stream/consumers';
+import { appendFile, mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
 import type { Vm, VmTask } from '@quorate/core/api/vms';
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { killQemusBelow, qemusBelow } from '../../agent/testing/machines';
-import { requestJson } from '../../kit/http-json';
 import { qemuHere } from '../../qemu/testing/installed';
 import { TINY_GREETING } from '../../qemu/tiny-guest';
 import { createHost, type Daemon, type Host, openQuorated, type Quorated } from '../quorated/testing/quorated';
@@ -16,6 +14,7 @@ import { runCommand } from './testing/run-command';
 let quorated: Quorated;
 let host: Host;
 let daemon: Daemon;
+let token: string;
 
 const quorate = (line: string, input = '') => runCommand(['--socket', join(host.dataDir, 's'), ...line.split(' ')], { now: Date.now, input });
 const said = async (line: string, input = ''): Promise<string> => {
@@ -31,14 +30,11 @@ const volumes = async (name: string) =>
 const eventsOf = async (subject: string) =>
   ((await host.call('query', 'events.list', { subject })) as { events: QuorateEvent[] }).events.map(({ type }) => type);
 const greetings = async (name: string) => ((await host.call('query', 'vms.consoleLog', { name })) as { text: string }).text.split(TINY_GREETING).length - 1;
-const rest = (method: 'POST' | 'DELETE', path: string, { body, key }: { body?: object; key?: string } = {}) =>
-  requestJson({
+const rest = (method: string, path: string, { body, key }: { body?: object; key?: string } = {}) =>
+  fetch(`http://${host.address}:8080${path}`, {
     method,
-    url: `http://localhost${path}`,
-    socketPath: join(host.dataDir, 's'),
-    body,
-    timeoutMs: 20_000,
-    headers: key ? { 'idempotency-key': key } : {},
+    headers: { authorization: `Bearer ${token}`, ...(body && { 'content-type': 'application/json' }), ...(key && { 'idempotency-key': key }) },
+    ...(body && { body: JSON.stringify(body) }),
   });
 const SMALL = '--image tiny --memory 16M --network none';
 
@@ -49,6 +45,8 @@ describe.skipIf(qemuHere === null)('quorate vm', () => {
     await appendFile(host.configFile, 'node: { enabled: true, accel: tcg }\nvms: { quota_cpus: 4 }\n');
     daemon = quorated.serve(host.configFile);
     await daemon.ready();
+    await host.call('mutation', 'access.init', { userName: 'ada', password: 'a password that is long enough' });
+    token = CreateApiTokenOutputSchema.parse(await host.call('mutation', 'access.tokens.create', { name: 'script', role: 'operator' })).plaintext;
   });
   afterAll(async () => {
     killQemusBelow(quorated.directory);
@@ -118,22 +116,27 @@ describe.skipIf(qemuHere === null)('quorate vm', () => {
   });
 
   it('copies one that is stopped; a request that is repeated makes one machine', async () => {
-    const [first, again] = [
-      await rest('POST', '/v1/vms/deaf/clone', { body: { as: 'copy' }, key: 'k' }),
-      await rest('POST', '/v1/vms/deaf/clone', { body: { as: 'copy' }, key: 'k' }),
-    ];
-    expect([first.status, again.json]).toEqual([202, first.json]);
-    await said(`job wait ${(first.json as VmTask).jobId}`);
+    const clone = () => rest('POST', '/v1/vms/deaf/clone', { body: { as: 'copy' }, key: 'k' });
+    const first = await clone();
+    const task = (await first.json()) as VmTask;
+    expect([first.status, await (await clone()).json()]).toEqual([202, task]);
+    await said(`job wait ${task.jobId}`);
     expect([await shown('copy'), await shown('deaf')]).toMatchObject([
       { state: 'stopped', task: null },
       { task: null, failure: null },
     ]);
-    expect((await rest('DELETE', '/v1/vms/copy')).json).toMatchObject({ code: 'CONFIRMATION_REQUIRED' });
+    expect(await (await rest('DELETE', '/v1/vms/copy')).json()).toMatchObject({ code: 'CONFIRMATION_REQUIRED' });
     for (const name of ['copy', 'deaf']) await said(`vm delete ${name} --yes`);
     expect([await names(), await volumes('copy'), await volumes('deaf')]).toEqual([['web'], 0, 0]);
   });
 
-  it('takes out again a machine whose making was cancelled', async () => {
+  it('takes out again a machine whose disk is refused, or whose making was cancelled', async () => {
+    const path = join(quorated.directory, 'gone');
+    await mkdir(path);
+    await said(`pool create gone --node n1 --path ${path}`);
+    await rm(path, { recursive: true });
+    expect(await refused('vm create other --pool gone --network none')).toContain('error POOL_UNUSABLE');
+    expect(await names()).toEqual(['web']);
     await said('queue pause machines');
     await said(`job cancel ${(await said(`vm create never ${SMALL} --no-wait`)).trim()}`);
     await said('queue resume machines');
@@ -151,7 +154,7 @@ describe.skipIf(qemuHere === null)('quorate vm', () => {
     await expect.poll(() => eventsOf('web')).toContain('vm.failed');
     expect((await shown('web')).state).toBe('crashed');
     await said('vm start web');
-    const metrics = () => new Promise<string>((resolve) => get({ socketPath: join(host.dataDir, 's'), path: '/metrics' }, (answer) => resolve(text(answer))));
+    const metrics = async () => (await rest('GET', '/metrics')).text();
     await expect.poll(metrics).toMatch(/quorate_vm_memory_bytes\{vm="web",node="n1"\} [1-9]/);
     await said('vm delete web --yes');
     expect([await names(), await volumes('web'), qemusBelow(host.dataDir)]).toEqual([[], 0, []]);

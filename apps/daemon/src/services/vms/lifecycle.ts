@@ -1,18 +1,17 @@
 /** What is done to a machine that is there: each a request that records a task, and the kind of job that does it. */
 import type { DeleteVmInput, EditVmInput, GrowVmInput, StopVmInput, VmSnapshotInput, VmTask } from '@quorate/core/api/vms';
-import { volumeCalls } from '@quorate/core/compute/pool-calls';
-import { ComputeNameSchema, hasProcess, ownVolumesOf, type VmSpec, type VmStatus } from '@quorate/core/compute/vm';
+import { ComputeNameSchema, hasProcess, type VmSpec, type VmStatus } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
-import { commit } from '../../store/txn';
 import type { VmRecord, VmRow } from '../../store/vms-store';
 import type { TaskKindName, VmsDeps } from './deps';
 import { requireImage } from './make';
 import { requireQuota } from './quota';
+import { remove, requireNowhereElse } from './remove';
 import { needsOf, survey } from './survey';
 import { type Asking, beginTask, requireIdle, type TaskKind, type TaskPlan, taskKind, unknownVm, type Working } from './tasks';
-import { askNodes, requireStopped } from './view';
+import { requireStopped } from './view';
 
 const BUTTON_MS = 120_000;
 const SNAPSHOTS_MAX = 32;
@@ -197,34 +196,4 @@ export const wantedBy = ({ state }: VmStatus): VmRow['wanted'] => (hasProcess(st
 const defined = async (at: Working, spec: VmSpec) => {
   await at.call(vmCalls.define, { ...at.fenced, spec });
   return (row: VmRow): VmRow => ({ ...row, spec });
-};
-
-/** A record that was restored may name the node that a machine has left since; on a shared pool it would run twice, or lose its disks while it runs. */
-const requireNowhereElse = async (deps: VmsDeps, { row: { spec, node }, run }: Working): Promise<void> => {
-  if (spec.disks.every(({ volume }) => volume.pool.path === null)) return;
-  const others = deps.links.linked().filter((one) => one !== node);
-  for (const [other, vms] of await askNodes(deps, others, run.signal))
-    if (hasProcess(vms.get(spec.id)?.state ?? 'stopped')) throw new AppError('VM_STATE', { message: `${spec.name} runs on ${other}, not on ${node}` });
-};
-
-/** Process, then volumes, then what the node knows, then the record: cut off anywhere, it is listed until nothing of it is left. */
-const remove = async (deps: VmsDeps, at: Working): Promise<'removed'> => {
-  const { store } = deps;
-  const { row, run, fenced, call } = at;
-  const { spec } = row;
-  await requireNowhereElse(deps, at);
-  const isKnown = (await call(vmCalls.list, {})).vms.some(({ id }) => id === spec.id);
-  if (isKnown) await call(vmCalls.stop, { ...fenced, waitMs: 0, isForced: true });
-  for (const volume of ownVolumesOf(spec)) await call(volumeCalls.remove, { volume });
-  if (isKnown) await call(vmCalls.undefine, fenced);
-  for (;;) {
-    const { vms, turn } = await store.look(run.signal);
-    const found = vms.find(({ value }) => value.spec.id === spec.id);
-    if (found === undefined) return 'removed';
-    const isShared = spec.disks.some(({ volume }) => volume.pool.path !== null);
-    const then = [...turn.then, store.remove(spec.name), ...(isShared ? [store.putDeleted(spec.id)] : [])];
-    if (!(await commit(deps, { compares: [...turn.compares, store.unchanged(spec.name, found.modRevision)], then }, { signal: run.signal })).ok) continue;
-    if (isKnown) deps.events.record({ type: 'vm.deleted', subject: spec.name, detail: `${spec.name} is deleted from ${row.node}` });
-    return 'removed';
-  }
 };

@@ -10,8 +10,9 @@ import { z } from 'zod';
 import type { VmRecord } from '../../store/vms-store';
 import type { TaskKindName, UsableImage, VmsDeps } from './deps';
 import { requireQuota } from './quota';
+import { orNothing } from './remove';
 import { type Survey, survey } from './survey';
-import { type Asking, beginTask, done, findVm, requireIdle, saveUnder, type TaskKind, type TaskPlan, taskKind, type Working } from './tasks';
+import { type Asking, beginTask, done, findVm, requireIdle, saveUnder, type TaskKind, type TaskPlan, type TaskWork, taskKind, type Working } from './tasks';
 import { requireStopped } from './view';
 
 const MIB = 2 ** 20;
@@ -136,8 +137,11 @@ const bringToLife = async ({ events }: VmsDeps, { row, fenced, call }: Working, 
   events.record({ type: 'vm.created', subject: spec.name, detail: `${spec.name} is made on ${row.node}${row.wanted === 'running' ? ', and runs' : ''}` });
 };
 
+const makingKind = <Shape extends z.ZodRawShape>(deps: VmsDeps, { work, ...kind }: TaskWork<Shape, void>): TaskKind =>
+  taskKind(deps, { ...kind, work: (payload, at) => orNothing(deps, at, () => work(payload, at)) });
+
 export const makingKinds = (deps: VmsDeps): readonly TaskKind[] => [
-  taskKind(deps, {
+  makingKind(deps, {
     kind: 'vm.create',
     shape: { iso: z.string().nullable(), user: SeedUserSchema.nullable() },
     work: async ({ iso, user }, at) => {
@@ -151,10 +155,10 @@ export const makingKinds = (deps: VmsDeps): readonly TaskKind[] => [
         await saveUnder(deps, { name: spec.name, run }, (now) => ({ ...now, spec }));
       }
       await writeSeed(at, user);
-      return void (await bringToLife(deps, at, spec));
+      await bringToLife(deps, at, spec);
     },
   }),
-  taskKind(deps, {
+  makingKind(deps, {
     kind: 'vm.clone',
     shape: { from: ComputeNameSchema },
     work: async ({ from }, at) => {
@@ -167,7 +171,7 @@ export const makingKinds = (deps: VmsDeps): readonly TaskKind[] => [
       }
       await writeSeed(at, null);
       await bringToLife(deps, at, row.spec);
-      return void (await saveUnder(deps, { name: from, run }, done));
+      await saveUnder(deps, { name: from, run }, done);
     },
   }),
 ];

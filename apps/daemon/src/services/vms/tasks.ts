@@ -110,12 +110,12 @@ export const saveUnder = async (deps: VmsDeps, { name, run }: { readonly name: s
 /** The record with its task at an end. */
 export const done = (row: VmRow): VmRow => ({ ...row, task: row.task && { ...row.task, isDone: true } });
 
-type TaskWork<Shape extends z.ZodRawShape> = {
+export type TaskWork<Shape extends z.ZodRawShape, Result = Outcome> = {
   readonly kind: TaskKindName;
   /** Of its payload, besides the name of the machine. */
   readonly shape: Shape;
   /** Must bear being repeated from its beginning. */
-  readonly work: (payload: z.output<z.ZodObject<Shape>>, working: Working) => Promise<Outcome>;
+  readonly work: (payload: z.output<z.ZodObject<Shape>>, working: Working) => Promise<Result>;
 };
 export type TaskKind = { readonly kind: TaskKindName; readonly run: (payload: { readonly name: string }, run: JobRun) => Promise<void> };
 
