@@ -4,6 +4,7 @@ import type { Config } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type OtherMember, planRecovery, type RecoveryPlan } from '@quorate/core/recovery/recovery-plan';
 import { type SurvivorReport, SurvivorReportSchema } from '@quorate/core/recovery/survivor-report';
+import { beginningOf, highest } from '@quorate/core/restore/revision-bump';
 import type { ReplicaPaths } from '../config/paths';
 import { readWal } from '../etcd/wal';
 import { findEtcdutl } from '../host/executable';
@@ -22,6 +23,7 @@ import { latestOutlived } from '../services/recovery/quorum-life';
 import type { RecoverDeps } from '../services/recovery/recover-member';
 import { readRecoveryState } from '../services/recovery/recovery-state';
 import { reportSurvivor } from '../services/recovery/survivor';
+import { openJournal } from '../services/restore/journal';
 import { readIdentity, writeIdentity } from '../services/supervisor/identity';
 import { pkiDirOf } from '../services/supervisor/prepare-member';
 import { resolveHost } from './host';
@@ -118,6 +120,15 @@ export const keepDone = async ({ paths }: RecoverHost, { kind, wish }: Done): Pr
   await journal.keep({ kind, by, wish: { memberName, peerUrl, clusterToken, fromGeneration, toGeneration, losses: [...losses] } });
 };
 
+/** Where the revisions of the newest restore or recovery of this host began: the data that are here lie far below, if that was taken back. What is damaged tells nothing. */
+export const reachedHere = async (dataDir: string): Promise<bigint> => {
+  const [journal, recovery] = await Promise.all([
+    openJournal({ dataDir, clock: systemClock, failpoint: () => undefined }).catch(() => null),
+    readRecoveryState(dataDir).catch(() => null),
+  ]);
+  return highest([beginningOf(journal?.current()?.operation), BigInt(recovery?.firstRevision ?? 0)]);
+};
+
 export type Hands = { readonly failpoint: Failpoint; readonly report: (line: string) => void; readonly signal: AbortSignal };
 
 /** Throws ETCD_NOT_FOUND when etcd or etcdutl is missing. */
@@ -134,6 +145,7 @@ export const recoverDeps = async (host: RecoverHost, hands: Hands): Promise<Reco
     clock: systemClock,
     paths: { dataDir: paths.dataDir, etcdDir: paths.etcdDataDir, pkiDir: pkiDirOf(paths.dataDir) },
     peerUrl: urls.peer,
+    reached: await reachedHere(paths.dataDir),
     writeIdentity: (generation) =>
       writeIdentity(paths.dataDir, {
         v: 1,

@@ -1,9 +1,11 @@
 /** Restores a snapshot into this host as its configuration describes it: proven first, then put in place. */
+
 import { basename } from 'node:path';
 import { snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
 import { isVerified, type Verification } from '@quorate/core/backup/verification';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { RecoveryKitContent } from '@quorate/core/recovery/kit';
+import { highest } from '@quorate/core/restore/revision-bump';
 import { readForm } from '../etcd/snapshot-codec';
 import { findEtcdutl } from '../host/executable';
 import { systemClock } from '../kit/clock';
@@ -25,6 +27,7 @@ import {
 import { readIdentity, writeIdentity } from '../services/supervisor/identity';
 import { otherKit } from '../services/supervisor/kit-keys';
 import { type Host, toInstallPaths } from './host';
+import { reachedHere } from './recover-host';
 import type { RunOptions } from './run-options';
 
 export type RestoreOptions = Pick<RunOptions, 'config' | 'paths' | 'searchPath' | 'logger' | 'failpoint'> & {
@@ -87,7 +90,8 @@ export const restoreHere = async (options: RestoreOptions, signal: AbortSignal):
   await requireKeyOf(options, takenAt);
   const verification = await prove(options, signal);
   requireProven(verification, file);
-  return restoreFresh(deps, { ...wanted, revision: verification.found?.revision ?? null }, signal);
+  const reached = highest([options.later?.reached ?? 0n, await reachedHere(options.paths.dataDir)]);
+  return restoreFresh(deps, { ...wanted, reached, revision: verification.found?.revision ?? null }, signal);
 };
 
 /** Ends a restore that was decided and interrupted; on a host without data, restores the snapshot that the configuration names. */

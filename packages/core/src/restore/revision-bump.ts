@@ -10,5 +10,9 @@ export const revisionBump = ({ reached, snapshot }: { readonly reached: bigint |
   return REVISIONS_SKIPPED + (ahead > 0n ? ahead : 0n);
 };
 
+/** Where the revisions of the data of this restore began, also if it was taken back; 0 where there was none, or that is not known. */
+export const beginningOf = (operation: { readonly reachedRevision?: string | undefined } | undefined): bigint =>
+  operation?.reachedRevision === undefined ? 0n : BigInt(operation.reachedRevision) + REVISIONS_SKIPPED;
+
 /** The highest of them. */
 export const highest = (revisions: readonly bigint[]): bigint => revisions.reduce((most, one) => (one - most > 0n ? one : most), 0n);

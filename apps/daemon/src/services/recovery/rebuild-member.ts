@@ -12,6 +12,7 @@ import { constants } from 'node:fs';
 import { cp, mkdir, open, readdir, rm, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import { revisionBump } from '@quorate/core/restore/revision-bump';
 import { restoreSnapshot } from '../../etcd/etcdutl';
 import { reapOrphan } from '../../etcd/orphan';
 import { startPrivateEtcd } from '../../etcd/private-etcd';
@@ -21,8 +22,6 @@ import type { Failpoint } from '../../kit/failpoint';
 import { silentLogger } from '../../kit/logger';
 import type { Proof } from './recovery-state';
 
-/** Far more than a member can have written ahead of another one. */
-const REVISIONS_SKIPPED = 1_000_000_000n;
 /** A new member's log files are preallocated. */
 const NEW_WAL_BYTES = 160 * 1024 * 1024;
 
@@ -42,13 +41,15 @@ export type RebuildInput = {
   readonly name: string;
   readonly peerUrl: string;
   readonly clusterToken: string;
+  /** The highest revision that this host is known to have served from other data than these. */
+  readonly reached: bigint;
 };
 
 /** Where `rebuildMember` leaves what becomes `<etcd data dir>/member`. */
 export const rebuiltMemberDir = (workDir: string): string => join(workDir, 'rebuilt', 'member');
 
 /** Throws NO_SPACE, DATA_DIR_DAMAGED, ETCD_START_FAILED, RECOVERY_REFUSED (what was made is not what was replayed). */
-export const rebuildMember = async (deps: RebuildDeps, input: RebuildInput): Promise<Proof> => {
+export const rebuildMember = async (deps: RebuildDeps, input: RebuildInput): Promise<{ proof: Proof; firstRevision: string }> => {
   const copy = join(input.workDir, 'copy');
   const rebuilt = join(input.workDir, 'rebuilt');
   // What a killed run left: its etcd goes before its files do.
@@ -65,14 +66,16 @@ export const rebuildMember = async (deps: RebuildDeps, input: RebuildInput): Pro
   const replayed = await serve(deps, { ...input, dataDir: copy, forceNewCluster: true });
   deps.report(`replayed the log to index ${lastIndex}: revision ${replayed.revision}, ${replayed.keys} keys`);
   deps.failpoint('recover:replayed');
-  const target = { ...input, file: join(copy, 'member', 'snap', 'db'), dataDir: rebuilt, bumpRevision: REVISIONS_SKIPPED, skipHashCheck: true };
+  const bumpRevision = revisionBump({ reached: input.reached, snapshot: replayed.revision });
+  const firstRevision = String(BigInt(replayed.revision) + bumpRevision);
+  const target = { ...input, file: join(copy, 'member', 'snap', 'db'), dataDir: rebuilt, bumpRevision, skipHashCheck: true };
   await restoreSnapshot({ binary: deps.etcdutl, path: deps.searchPath }, target, deps.signal);
   deps.failpoint('recover:restored');
-  compare(await serve(deps, { ...input, dataDir: rebuilt, forceNewCluster: false }), replayed);
+  compare(await serve(deps, { ...input, dataDir: rebuilt, forceNewCluster: false }), replayed, firstRevision);
   await syncTree(rebuilt);
   await rm(copy, { recursive: true, force: true });
   deps.report('the new member was started once and serves the same keys');
-  return replayed;
+  return { proof: replayed, firstRevision };
 };
 
 /** What etcd serves of these data, alone. It ends in good order: everything it applied is in the database file then. */
@@ -91,8 +94,7 @@ const serve = async (deps: RebuildDeps, on: RebuildInput & { readonly dataDir: s
 };
 
 /** Every key has to be there, and the revision has to be the bumped one, exactly: a write in between would mean that the copy was not alone. */
-const compare = (found: Proof, replayed: Proof): void => {
-  const expected = (BigInt(replayed.revision) + REVISIONS_SKIPPED).toString();
+const compare = (found: Proof, replayed: Proof, expected: string): void => {
   if (found.keys === replayed.keys && found.revision === expected) return;
   throw new AppError('RECOVERY_REFUSED', {
     message: `the new member has ${found.keys} keys at revision ${found.revision}, the replayed log ${replayed.keys} at ${expected}`,

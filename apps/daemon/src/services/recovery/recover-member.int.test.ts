@@ -141,6 +141,14 @@ describe('a survivor that goes on alone', () => {
     await expect(undoRecovery(deps())).rejects.toMatchObject({ code: 'NOT_FOUND' });
   });
 
+  it('gives out no revision of a restore or a recovery that was taken back', async () => {
+    await recoverMember(deps(null, { reached: 1_000_000_020n }), WISH);
+    expect((await serve()).revision).toBe(2_000_000_020n);
+    await undoRecovery(deps());
+    await recoverMember(deps(), { ...WISH, toGeneration: 3 });
+    expect((await serve()).revision).toBe(3_000_000_020n);
+  });
+
   it('whose old data are gone cannot be taken back, and stays as it is', async () => {
     const { folder } = await recoverMember(deps(), WISH);
     await rm(join(dataDir, 'set-aside', folder ?? ''), { recursive: true });

@@ -7,6 +7,7 @@
 import { cp, mkdir, rename, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import { highest } from '@quorate/core/restore/revision-bump';
 import { reapOrphan } from '../../etcd/orphan';
 import { syncDirectory } from '../../kit/atomic-file';
 import type { Clock } from '../../kit/clock';
@@ -17,6 +18,8 @@ import { type RecoveryState, readRecoveryState, recoveryDirOf, writeRecoveryStat
 export type RecoverDeps = RebuildDeps & {
   readonly clock: Pick<Clock, 'now'>;
   readonly paths: { readonly dataDir: string; readonly etcdDir: string; readonly pkiDir: string };
+  /** The highest revision that this host is known to have served from data that were taken back. */
+  readonly reached?: bigint;
   /** Writes identity.json of the new generation. */
   readonly writeIdentity: (generation: number) => Promise<void>;
 };
@@ -111,6 +114,7 @@ const begin = async (deps: RecoverDeps, wish: RecoverWish): Promise<RecoveryStat
     toGeneration,
     losses: [...wish.losses],
     proof: null,
+    firstRevision: found?.firstRevision,
     folder: null,
     undoneFolder: null,
   });
@@ -130,8 +134,9 @@ const refuseOtherVolume = async (dataDir: string, etcdDir: string): Promise<void
 
 const rebuild = async (deps: RecoverDeps, { state, clusterToken }: { state: RecoveryState; clusterToken: string }): Promise<RecoveryState> => {
   const { memberName: name, peerUrl } = state;
-  const proof = await rebuildMember(deps, { etcdDir: deps.paths.etcdDir, workDir: workDirOf(deps), name, peerUrl, clusterToken });
-  const proven = await writeRecoveryState(deps.paths.dataDir, { ...state, phase: 'proven', proof });
+  const reached = highest([deps.reached ?? 0n, BigInt(state.firstRevision ?? 0)]);
+  const made = await rebuildMember(deps, { etcdDir: deps.paths.etcdDir, workDir: workDirOf(deps), name, peerUrl, clusterToken, reached });
+  const proven = await writeRecoveryState(deps.paths.dataDir, { ...state, phase: 'proven', ...made });
   deps.failpoint('recover:proven');
   return proven;
 };

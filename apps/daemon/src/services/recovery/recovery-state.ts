@@ -20,6 +20,11 @@ const RecoveryStateSchema = z.object({
   /** What may have been lost, as it was confirmed. */
   losses: z.array(z.string()),
   proof: ProofSchema.nullable(),
+  /** Where the revisions began that the newest recovery of this host made. It outlasts an undo: they were given out. */
+  firstRevision: z
+    .string()
+    .regex(/^\d{1,19}$/)
+    .optional(),
   /** Folder below set-aside/ that holds the data of the old generation. */
   folder: z.string().nullable(),
   /** The same for what an undo set aside. */

@@ -1,6 +1,6 @@
 /** How far the revisions of this cluster have come, for a restore that must give none out again. */
 import type { RestoreOperation, RestoreVoter } from '@quorate/core/restore/operation';
-import { highest, REVISIONS_SKIPPED } from '@quorate/core/restore/revision-bump';
+import { beginningOf, highest } from '@quorate/core/restore/revision-bump';
 import type { RestoreReadiness } from '@quorate/core/restore/wire';
 import { without } from '@quorate/core/versions/features';
 import type { RestoreStore } from '../../store/restore-store';
@@ -24,6 +24,5 @@ export const reachedNow = async (own: Knowing, voters: readonly RestoreVoter[], 
     ).length > 0
   )
     return {};
-  const before = own.journal.current()?.operation.reachedRevision;
-  return { reachedRevision: String(highest([await own.store.revision(signal), before === undefined ? 0n : BigInt(before) + REVISIONS_SKIPPED])) };
+  return { reachedRevision: String(highest([await own.store.revision(signal), beginningOf(own.journal.current()?.operation)])) };
 };

@@ -1,0 +1,17 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { systemClock } from '../kit/clock';
+import { openJournal } from '../services/restore/journal';
+import { restoreOperation } from '../services/restore/testing/records';
+import { reachedHere } from './recover-host';
+
+it('knows where the revisions of a restore began after it was taken back', async () => {
+  const dataDir = await mkdtemp(join(tmpdir(), 'quorate-reached-'));
+  onTestFinished(() => rm(dataDir, { recursive: true }));
+  expect(await reachedHere(dataDir)).toBe(0n);
+  const journal = await openJournal({ dataDir, clock: systemClock, failpoint: () => undefined });
+  await journal.begin(restoreOperation({ kind: 'undo', source: null, reachedRevision: '50' }));
+  expect(await reachedHere(dataDir)).toBe(1_000_000_050n);
+});
