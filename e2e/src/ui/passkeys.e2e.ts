@@ -122,6 +122,7 @@ describe.runIf(executablePath !== null)('passkeys', () => {
     });
     expect(expectSuccess('list', result).stdout).toMatch(/[0-9a-f]{12} +old laptop +cluster\.localhost +\d{4}-/);
     await press('Remove old laptop');
+    await page.getByRole('alertdialog').getByLabel('Password', { exact: true }).fill(person().password);
     await press('Remove passkey');
     await expectPage(page.getByText('You have none.')).toBeVisible(within);
     await createSignInPage(page).signOut();

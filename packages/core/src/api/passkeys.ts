@@ -24,7 +24,7 @@ export const PasskeySchema = z.object({
 export type Passkey = z.infer<typeof PasskeySchema>;
 export const ListPasskeysOutputSchema = z.object({ passkeys: z.array(PasskeySchema) });
 export const PasskeyOutputSchema = z.object({ passkey: PasskeySchema });
-export const RemovePasskeyInputSchema = z.object({ id: passkeyId });
+export const RemovePasskeyInputSchema = z.object({ id: passkeyId, password: z.string().min(1).max(256) });
 export const RenamePasskeyInputSchema = z.object({ id: passkeyId, name: DisplayNameSchema });
 
 export const PasskeyChallengeSchema = z.object({ ticket: z.string(), challenge: z.string(), rpId: z.string() });

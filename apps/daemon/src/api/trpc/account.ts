@@ -160,11 +160,11 @@ const passkeys = t.router({
     .mutation(async ({ ctx, input, signal }) => ({ passkey: await ctx.services.account.renamePasskey(input, changeOf(ctx, signal)) })),
 
   remove: selfProcedure
-    .meta({ rest: { method: 'DELETE', path: `${PASSKEYS}/{id}`, status: 200, summary: 'Remove an own passkey', tag: 'account' } })
+    .meta({ rest: { method: 'POST', path: `${PASSKEYS}/{id}/remove`, status: 200, summary: 'Remove an own passkey', tag: 'account' } })
     .input(RemovePasskeyInputSchema.strict())
     .output(z.object({}))
     .mutation(async ({ ctx, input, signal }) => {
-      const before = await ctx.services.account.removePasskey(input.id, changeOf(ctx, signal));
+      const before = await ctx.services.account.removePasskey(input, changeOf(ctx, signal));
       if (before !== null) ctx.audit.change({ target: before.name, before });
       return {};
     }),

@@ -160,7 +160,7 @@ describe('quorate account', () => {
     expect((await passkey('rename', '5f1c09a2b7d4', 'old laptop')).out).toBe('the passkey 5f1c09a2b7d4 is called old laptop\n');
     expect((await passkey('remove', '5f1c09a2b7d4')).err).toContain('CONFIRMATION_REQUIRED');
     expect((await passkey('remove', '5f1c09a2b7d4', '--yes')).status).toBe(0);
-    expect(inputOf('removePasskey')).toBe('5f1c09a2b7d4');
+    expect(inputOf('removePasskey')).toEqual({ id: '5f1c09a2b7d4', password: PASSWORD.trim() });
   });
 
   it('does not sign in at an admin socket', async () => {

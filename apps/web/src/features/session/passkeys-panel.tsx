@@ -157,21 +157,36 @@ const NameDialog = ({ passkey, user, onClose }: { readonly passkey: Passkey | nu
 
 const RemoveDialog = ({ passkey, refusal, onClose }: { readonly passkey: Passkey; readonly refusal: string | null; readonly onClose: () => void }) => {
   const { passkeys } = useApi().account;
-  const remove = useChange({ run: (id: string, once) => passkeys.remove.mutate({ id }, once), onSuccess: onClose, onSettled: useRefresh() });
+  const [password, setPassword] = useState('');
+  const remove = useChange({
+    run: (input: { id: string; password: string }, once) => passkeys.remove.mutate(input, once),
+    onSuccess: onClose,
+    onSettled: useRefresh(),
+  });
+  const reason = refusal ?? (password === '' ? 'Type your password.' : null);
+  const confirm = () => remove.mutate({ id: passkey.id, password });
   return (
     <ConfirmDialog
       title={`Remove the passkey ${passkey.name}?`}
       name={null}
       verb="Remove passkey"
       icon={Trash2}
-      refusal={refusal}
+      refusal={reason}
       busy={remove.isPending}
       failure={remove.failure}
       what="The passkey was not removed"
-      onConfirm={() => remove.mutate(passkey.id)}
+      onConfirm={confirm}
       onClose={onClose}
     >
       <p>It opens nothing any more, on any replica. Sessions that began with it go on: if it was lost, end them below.</p>
+      <form
+        onSubmit={(event) => {
+          event.preventDefault();
+          if (reason === null && !remove.isPending) confirm();
+        }}
+      >
+        <TextField label="Password" type="password" name="password" autoComplete="current-password" required value={password} onValue={setPassword} />
+      </form>
     </ConfirmDialog>
   );
 };

@@ -158,7 +158,9 @@ const passkeyRemoveCommand: AddCommand = (run) =>
       run(async (session, options: PersonOptions & { readonly yes?: boolean }, [id = '']) => {
         const { person } = await readPerson(session, options);
         if (!options.yes) await confirm(session, { word: id, doing: 'removing a passkey', act: 'remove this passkey', done: 'removed' });
-        await signInTo(session, person, ({ client }) => client.ask(z.unknown(), (api, at) => api.account.passkeys.remove.mutate({ id }, at)));
+        await signInTo(session, person, ({ client }) =>
+          client.ask(z.unknown(), (api, at) => api.account.passkeys.remove.mutate({ id, password: person.password }, at)),
+        );
         show(session, { removed: true }, () => `the passkey ${id} opens nothing any more; sessions that began with it go on until they are ended\n`);
       }),
     );

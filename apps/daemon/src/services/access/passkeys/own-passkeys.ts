@@ -59,8 +59,9 @@ export const createOwnPasskeys = (deps: OwnDeps) => ({
     return describePasskey({ ...found, name });
   },
 
-  /** As it was; null for a repeated request that finds it gone. Throws NOT_FOUND. */
-  removePasskey: async (id: string, change: ActorChange): Promise<Passkey | null> => {
+  /** As it was; null for a repeated request that finds it gone. Throws SIGN_IN_REFUSED, NOT_FOUND. */
+  removePasskey: async ({ id, password }: { id: string; password: string }, change: ActorChange): Promise<Passkey | null> => {
+    await proveIdentity(deps, { stored: await ownOf(deps, change), password }, change);
     const found = await replace(deps, change, { id, by: () => [] });
     if (found === undefined && !change.once.isRepeat) throw unknownPasskey(id);
     return found === undefined ? null : describePasskey(found);

@@ -116,7 +116,9 @@ describe('a passkey', () => {
   it('opens nothing once it is removed, its user is disabled, or the password is reset', async () => {
     const [removed, kept] = [await add(), await add()];
     const [{ id = '' } = {}] = await list();
-    await one.room.account.removePasskey(id, change(ada));
+    expect(await codeOf(() => one.room.account.removePasskey({ id, password: 'not the password' }, change(ada)))).toBe('SIGN_IN_REFUSED');
+    expect(await list()).toHaveLength(2);
+    await one.room.account.removePasskey({ id, password: PASSWORD }, change(ada));
     expect(await codeOf(() => one.room.account.renamePasskey({ id, name: 'gone' }, change(ada)))).toBe('NOT_FOUND');
     expect(await codeOf(() => finish(prove(removed)))).toBe('SIGN_IN_REFUSED');
     await one.room.users.create({ userName: 'grace', role: 'admin' }, change(HOST));
