@@ -106,6 +106,25 @@ describe.runIf(hasBrowser)('finding things', () => {
     await expectPage(page.getByRole('row', { name: 'thumbnails' })).toContainText('image.thumbnail');
   });
 
+  it.each([
+    { at: '/jobs?tab=workers', command: 'worker', search: 'THUMB', found: 'thumbnails', gone: 'quorate-1', region: 'Workers' },
+    { at: '/jobs?tab=queues', command: 'queue', search: 'paused', found: 'images', gone: 'default', region: 'Queues' },
+    { at: '/alerts', command: 'alert channel', search: 'webhook hooks.', found: 'pager', gone: 'ops@example.net', region: 'Channels' },
+  ])('searches $region, on the page and by command', async ({ at, command, search, found, gone, region }) => {
+    await goAfresh(page, at);
+    const list = page.getByRole('region', { name: region, exact: true }).first();
+    await expectPage(list).toContainText(gone);
+    await list.getByRole('searchbox').fill(search);
+    await expectPage(list).toContainText('1 found');
+    await expectPage(list).toContainText(found);
+    await expectPage(list).not.toContainText(gone);
+    await takePicture(page, `search-${region}`);
+    await list.getByRole('searchbox').fill('nonesuch');
+    await expectPage(list).toContainText('Nothing fits');
+    const { stdout } = await played.quorate([...command.split(' '), 'list', '--search', search]);
+    expect([stdout.includes(found), stdout.includes(gone)]).toEqual([true, false]);
+  });
+
   it('has one banner without a quorum, and does not say "Live" alone', async () => {
     const held = page.getByRole('button', { name: 'Take over…' });
     const hold = { why: 'restored', what: 'restored from a snapshot', sinceMs: Date.now() } as const;

@@ -3,6 +3,9 @@ import { z } from 'zod';
 
 export const SearchSchema = z.string().max(128).optional().describe('Only those in which each of these words occurs, in capitals or not.');
 
+/** Of a list that comes whole; it may be left out. */
+export const SearchInputSchema = z.strictObject({ search: SearchSchema }).optional();
+
 /** How many fit, on all pages together. A replica older than 0.2.5 does not say. */
 export const TotalSchema = z.number().int().nonnegative().optional();
 

@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import { JobIdSchema, JobKindSchema, JobSchema, QueueNameSchema } from './jobs';
+import { SearchSchema, TotalSchema } from './search';
 
 export const WorkerIdSchema = z.string().regex(/^[a-z0-9][a-z0-9-]{7,95}$/, 'the id that the registration answered with');
 const NameSchema = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/, 'a name is 1 to 63 letters, digits, ".", "_" or "-"');
@@ -32,8 +33,9 @@ export type Worker = z.infer<typeof WorkerSchema>;
 export const ListWorkersInputSchema = z.object({
   limit: z.number().int().min(1).max(200).default(100),
   cursor: WorkerIdSchema.optional().describe('`nextCursor` of the page before.'),
+  search: SearchSchema,
 });
-export const ListWorkersOutputSchema = z.object({ workers: z.array(WorkerSchema), nextCursor: z.string().nullable() });
+export const ListWorkersOutputSchema = z.object({ workers: z.array(WorkerSchema), nextCursor: z.string().nullable(), total: TotalSchema });
 export const WorkerInputSchema = z.object({ id: WorkerIdSchema });
 
 /**

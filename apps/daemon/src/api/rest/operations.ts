@@ -41,7 +41,9 @@ export const restOperations = (): readonly RestOperation[] =>
     if (rest === undefined && meta.localOnly === true) return [];
     const output = rest?.events ?? (definition as { output?: unknown }).output;
     const pathParams = rest === undefined ? [] : pathParamsOf(rest.path);
-    const input = definition.type === 'subscription' && pathParams.length === 0 ? filterOf(definition.inputs[0]) : definition.inputs[0];
+    const [declared] = definition.inputs;
+    const isFilter = (definition.type === 'subscription' || declared instanceof z.ZodOptional) && pathParams.length === 0;
+    const input = isFilter ? filterOf(declared) : declared;
     if (rest === undefined || access === undefined || !(output instanceof z.ZodType))
       throw incomplete(procedure, 'needs access, meta.rest and an output schema');
     if (input !== undefined && !(input instanceof z.ZodObject)) throw incomplete(procedure, 'needs an object as input');
@@ -61,7 +63,7 @@ export const restOperations = (): readonly RestOperation[] =>
     return [operation, ...(rest.aliases ?? []).map((path) => aliased(operation, path))];
   });
 
-/** What narrows a stream, if anything does. Where it goes on stands in a header. */
+/** What narrows a stream or a list, if anything does. Where a stream goes on stands in a header. */
 const filterOf = (input: unknown): z.ZodObject | undefined => {
   const given = input instanceof z.ZodOptional ? input.unwrap() : input;
   const fields = given instanceof z.ZodObject ? Object.entries(given.shape).filter(([name]) => name !== 'lastEventId') : [];

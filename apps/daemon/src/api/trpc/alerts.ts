@@ -8,6 +8,7 @@ import {
   PutChannelOutputSchema,
   UnmuteInputSchema,
 } from '@quorate/core/api/alerts';
+import { SearchInputSchema, searched } from '@quorate/core/api/search';
 import { t } from './init';
 import { adminProcedure, changeOf, operatorProcedure, viewerProcedure } from './procedures';
 
@@ -15,9 +16,20 @@ const rest = { status: 200, tag: 'alerts' } as const;
 
 export const alertsRouter = t.router({
   list: viewerProcedure
-    .meta({ rest: { ...rest, method: 'GET', path: '/v1/alerts', summary: 'List the alerts that stand or have passed, the channels, and what is muted' } })
+    .meta({
+      rest: {
+        ...rest,
+        method: 'GET',
+        path: '/v1/alerts',
+        summary: 'List the alerts that stand or have passed, the channels (a search narrows these), and what is muted',
+      },
+    })
+    .input(SearchInputSchema)
     .output(AlertsOutputSchema)
-    .query(({ ctx, signal }) => ctx.services.alerts.list(signal ?? ctx.closing)),
+    .query(async ({ ctx, input, signal }) => {
+      const all = await ctx.services.alerts.list(signal ?? ctx.closing);
+      return { ...all, channels: [...searched(all.channels, input?.search, ({ name, kind, origin, to, severity }) => [name, kind, origin, ...to, severity])] };
+    }),
 
   putChannel: adminProcedure
     .meta({ rest: { ...rest, method: 'PUT', path: '/v1/alerts/channels/{name}', summary: 'Make a channel for alerts, or replace it' } })

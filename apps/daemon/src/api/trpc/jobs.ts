@@ -14,6 +14,7 @@ import {
   ListQueuesOutputSchema,
   WatchJobInputSchema,
 } from '@quorate/core/api/jobs';
+import { SearchInputSchema, searched } from '@quorate/core/api/search';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type TrackedEnvelope, tracked } from '@trpc/server';
 import type { Actor } from '../../services/access/actor';
@@ -137,8 +138,12 @@ const listJobs = viewerProcedure
 
 const listQueues = viewerProcedure
   .meta({ rest: { method: 'GET', path: '/v1/queues', status: 200, summary: 'List queues with their counts per phase', tag: 'jobs' } })
+  .input(SearchInputSchema)
   .output(ListQueuesOutputSchema)
-  .query(async ({ ctx, signal }) => ({ queues: [...(await ctx.services.jobs.queues(signal ?? ctx.closing))] }));
+  .query(async ({ ctx, input, signal }) => {
+    const all = await ctx.services.jobs.queues(signal ?? ctx.closing);
+    return { queues: [...searched(all, input?.search, ({ name, isPaused, idleKinds }) => [name, isPaused ? 'paused' : null, ...idleKinds])] };
+  });
 
 /** One job as it changes. A client that comes back is told the present state first: the ids of events only count. */
 const watchJob = viewerProcedure

@@ -1,4 +1,6 @@
 /** Registrations of workers from outside: each under its own lease, which whatever replica is asked keeps alive. */
+
+import { searched } from '@quorate/core/api/search';
 import type { ListWorkersOutputSchema, Worker } from '@quorate/core/api/workers';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { WorkerRecord } from '@quorate/core/jobs/job-record';
@@ -13,6 +15,7 @@ import { keys } from '../../store/keys';
 
 /** Of one worker; the newest stay. */
 const KINDS_MAX = 256;
+const READ_AT_ONCE = 500;
 
 export type ExternalWorker = {
   readonly registration: Registration;
@@ -30,7 +33,10 @@ export type ExternalRegistry = {
   readonly note: (worker: ExternalWorker, kinds: readonly string[], signal: AbortSignal) => Promise<void>;
   /** Renews the lease. Throws WORKER_UNKNOWN when it has ended. */
   readonly renew: (worker: ExternalWorker, signal: AbortSignal) => Promise<void>;
-  readonly list: (page: { limit: number; cursor?: string | undefined }, signal: AbortSignal) => Promise<z.output<typeof ListWorkersOutputSchema>>;
+  readonly list: (
+    page: { limit: number; cursor?: string | undefined; search?: string | undefined },
+    signal: AbortSignal,
+  ) => Promise<z.output<typeof ListWorkersOutputSchema>>;
 };
 
 export const createExternalRegistry = ({ etcd, clock }: { readonly etcd: JobsEtcd; readonly clock: Pick<Clock, 'now'> }): ExternalRegistry => ({
@@ -56,15 +62,22 @@ export const createExternalRegistry = ({ etcd, clock }: { readonly etcd: JobsEtc
     const { ttlSeconds } = await etcd.leaseKeepAliveOnce(lease, { signal });
     if (ttlSeconds === 0) throw unknownWorker(id);
   },
-  list: async ({ limit, cursor }, signal) => {
-    const prefix = keys.jobs.workers;
-    const from = cursor === undefined ? {} : { from: `${prefix}${cursor}\0` };
-    const { kvs, more } = await confirmedRead(etcd, () => etcd.range({ prefix, limit, ...from }, { signal }));
+  list: async ({ limit, cursor = '', search }, signal) => {
     const { claims } = await readClaims(etcd, {}, signal);
     const running = new Map<string, number>();
     for (const { worker, jobs } of claims) running.set(worker, (running.get(worker) ?? 0) + jobs.length);
-    const workers = kvs.flatMap((kv) => viewOf(kv, running));
-    return { workers, nextCursor: more ? (kvs.at(-1)?.key.slice(prefix.length) ?? null) : null };
+    const workers: Worker[] = [];
+    let total = 0;
+    // Only those that live have a record: all are gone through, and counted.
+    for (let from: string = keys.jobs.workers, more = true; more; ) {
+      const page = await confirmedRead(etcd, () => etcd.range({ prefix: keys.jobs.workers, limit: READ_AT_ONCE, from }, { signal }));
+      const all = page.kvs.flatMap((kv) => viewOf(kv, running));
+      const fitting = searched(all, search, ({ id, name, type, kinds, commands }) => [id, name, type, ...kinds, ...(commands ?? [])]);
+      total += fitting.length;
+      if (workers.length <= limit) workers.push(...fitting.filter(({ id }) => id > cursor));
+      [from, more] = [`${page.kvs.at(-1)?.key}\0`, page.more];
+    }
+    return { workers: workers.slice(0, limit), nextCursor: workers.length > limit ? (workers[limit - 1]?.id ?? null) : null, total };
   },
 });
 

@@ -105,6 +105,15 @@ describe('a worker from outside', () => {
     expect([await rest(keys.jobs.claims), await rest(keys.jobs.wants)]).toEqual([0, 0]);
   });
 
+  it('is found by a search, page by page, and counted', async () => {
+    const n1 = start('n1');
+    const ids = [await register(n1), await register(n1), await register(n1)].sort();
+    const page = (cursor?: string) => n1.workers.list({ limit: 2, search: 'GPU external', cursor }, NEVER);
+    expect(await page()).toMatchObject({ workers: [{ id: ids[0] }, { id: ids[1] }], nextCursor: ids[1], total: 3 });
+    expect(await page(ids[1])).toMatchObject({ workers: [{ id: ids[2] }], nextCursor: null, total: 3 });
+    expect(await n1.workers.list({ limit: 2, search: 'gpu nonesuch' }, NEVER)).toEqual({ workers: [], nextCursor: null, total: 0 });
+  });
+
   it('alone is given the secrets of its job: nobody else sees them, and etcd holds them sealed', async () => {
     const n1 = start('n1');
     const payload = { to: 'ada', pin: 'geheim-1', smtp: { host: 'h', password: 'geheim-2' } };

@@ -5,11 +5,11 @@ import type { ApiClient } from '../../lib/api-context';
 const KEY = ['alerts'];
 const POLL_MS = 5_000;
 
-/** Alerts, channels and mutes. */
-export const alertsQuery = ({ alerts }: ApiClient) =>
+/** Alerts, channels and mutes; a search narrows the channels. */
+export const alertsQuery = ({ alerts }: ApiClient, search = '') =>
   queryOptions({
-    queryKey: KEY,
-    queryFn: ({ signal }) => alerts.list.query(undefined, { signal }),
+    queryKey: [...KEY, search],
+    queryFn: ({ signal }) => alerts.list.query(search === '' ? undefined : { search }, { signal }),
     refetchInterval: POLL_MS,
     refetchIntervalInBackground: false,
   });

@@ -9,6 +9,7 @@ import type { ReactNode } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
+import { ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
 import { TimeText } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
@@ -35,6 +36,9 @@ type Doing =
 export const AlertsPage = () => {
   const { refusalFor } = useFrame();
   const query = useQuery(alertsQuery(useApi()));
+  const search = useSearch();
+  const fitting = useQuery(alertsQuery(useApi(), search));
+  const listed = fitting.data?.channels ?? [];
   const [doing, setDoing] = useDoing<Doing>({ action: 'set', channel: null });
   usePreloadDialogs(channelDialog, deleteDialog, muteDialog);
   const { alerts = [], channels = [], mutes = [] } = query.data ?? {};
@@ -43,6 +47,7 @@ export const AlertsPage = () => {
     <>
       <Panel
         title="Channels"
+        note={fitting.data && `${listed.length} ${search === '' ? 'in all' : 'found'}`}
         actions={
           <Button size="small" look="primary" icon={BellPlus} disabledReason={refusalFor('admin')} onClick={() => setDoing({ action: 'set', channel: null })}>
             New channel
@@ -50,20 +55,25 @@ export const AlertsPage = () => {
         }
         flush
       >
+        <ListSearch what="channels" placeholder="Name, kind or receiver" />
         <ListState
-          query={query}
+          query={fitting}
           what="The channels"
-          isEmpty={channels.length === 0}
+          isEmpty={listed.length === 0}
           empty={
-            <Empty icon={BellOff} title="Nobody is told">
-              <p className="max-w-prose">
-                Add a webhook, a chat, an ntfy topic or mail: it gets one message when a finding appears and one when it has passed, also without a quorum.
-              </p>
-            </Empty>
+            search !== '' ? (
+              <NothingFound search={search} />
+            ) : (
+              <Empty icon={BellOff} title="Nobody is told">
+                <p className="max-w-prose">
+                  Add a webhook, a chat, an ntfy topic or mail: it gets one message when a finding appears and one when it has passed, also without a quorum.
+                </p>
+              </Empty>
+            )
           }
         >
           <ul aria-label="Channels" className="divide-y divide-line">
-            {channels.map((channel) => (
+            {listed.map((channel) => (
               <ChannelItem key={channel.name} channel={channel} onAct={(action) => setDoing({ action, channel })} />
             ))}
           </ul>

@@ -24,10 +24,10 @@ export const jobKeys = {
 } as const;
 
 /** Every queue with its counts per phase. */
-export const queuesQuery = (api: ApiClient) =>
+export const queuesQuery = (api: ApiClient, search = '') =>
   queryOptions({
-    queryKey: jobKeys.queues,
-    queryFn: ({ signal }) => api.jobs.queues.query(undefined, { signal }),
+    queryKey: [...jobKeys.queues, search],
+    queryFn: ({ signal }) => api.jobs.queues.query(search === '' ? undefined : { search }, { signal }),
     refetchInterval: POLL_MS,
     refetchIntervalInBackground: false,
   });

@@ -7,6 +7,7 @@ import { Layers } from 'lucide-react';
 import { useState } from 'react';
 import { useFrame } from '../../components/frame';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
+import { ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
 import { useApi } from '../../lib/api-context';
 import { Button } from '../../ui/button';
@@ -21,7 +22,8 @@ const queueDialog = createLazyDialog(() => import('./queue-dialogs').then((file)
 /** Every queue: what waits and runs in it, how much may run at once, and how to hold it. */
 export const QueuesPanel = () => {
   const { refusalFor } = useFrame();
-  const query = useQuery(queuesQuery(useApi()));
+  const search = useSearch();
+  const query = useQuery(queuesQuery(useApi(), search));
   const [doing, setDoing] = useState<{ readonly action: QueueAction; readonly queue: Queue } | null>(null);
   const [news, setNews] = useState<string | null>(null);
   usePreloadDialogs(queueDialog);
@@ -45,18 +47,23 @@ export const QueuesPanel = () => {
           }
         />
       )}
-      <Panel title="Queues" note={query.data ? noteOf(queues) : undefined} flush>
+      <Panel title="Queues" note={query.data ? noteOf(queues, search) : undefined} flush>
+        <ListSearch what="queues" placeholder="Name, or “paused”" />
         <ListState
           query={query}
           what="The queues"
           isEmpty={queues.length === 0}
           empty={
-            <Empty icon={Layers} title="No queues yet">
-              <p className="max-w-prose">
-                A queue is made by the first job that names it; jobs that name none go to <code className="font-mono text-xs">default</code>. Give work that
-                must not crowd out other work a queue of its own, with a limit on how much of it runs at once.
-              </p>
-            </Empty>
+            search !== '' ? (
+              <NothingFound search={search} />
+            ) : (
+              <Empty icon={Layers} title="No queues yet">
+                <p className="max-w-prose">
+                  A queue is made by the first job that names it; jobs that name none go to <code className="font-mono text-xs">default</code>. Give work that
+                  must not crowd out other work a queue of its own, with a limit on how much of it runs at once.
+                </p>
+              </Empty>
+            )
           }
         >
           <ul aria-label="Queues" className="divide-y divide-line">
@@ -83,7 +90,7 @@ export const QueuesPanel = () => {
   );
 };
 
-const noteOf = (queues: readonly Queue[]): string => {
+const noteOf = (queues: readonly Queue[], search: string): string => {
   const paused = queues.filter(({ isPaused }) => isPaused).length;
-  return `${queues.length} in all${paused === 0 ? '' : `, ${paused} paused`}`;
+  return `${queues.length} ${search === '' ? 'in all' : 'found'}${paused === 0 ? '' : `, ${paused} paused`}`;
 };

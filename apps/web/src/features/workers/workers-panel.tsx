@@ -5,6 +5,7 @@ import { inNaturalOrder } from '@quorate/core/cluster/natural-order';
 import { BUILT_IN_FAMILIES } from '@quorate/core/jobs/job-class';
 import { infiniteQueryOptions, useInfiniteQuery } from '@tanstack/react-query';
 import { Cpu, Plug, Server } from 'lucide-react';
+import { countWords, ListSearch, NothingFound, searchInput, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
 import { TimeText } from '../../components/time-text';
 import { type ApiClient, useApi } from '../../lib/api-context';
@@ -19,10 +20,11 @@ import { ToneMark } from '../../ui/tone-mark';
 const POLL_MS = 2_000;
 const PAGE = 200;
 
-const workersQuery = ({ workers }: ApiClient) =>
+const workersQuery = ({ workers }: ApiClient, search: string) =>
   infiniteQueryOptions({
-    queryKey: ['workers'],
-    queryFn: ({ pageParam, signal }) => workers.list.query({ limit: PAGE, ...(pageParam === null ? {} : { cursor: pageParam }) }, { signal }),
+    queryKey: ['workers', 'list', search],
+    queryFn: ({ pageParam, signal }) =>
+      workers.list.query({ limit: PAGE, ...searchInput(search), ...(pageParam === null ? {} : { cursor: pageParam }) }, { signal }),
     initialPageParam: null as string | null,
     getNextPageParam: ({ nextCursor }) => nextCursor,
     refetchInterval: POLL_MS,
@@ -31,29 +33,37 @@ const workersQuery = ({ workers }: ApiClient) =>
 
 /** Who works: the replicas themselves, and programs of yours. */
 export const WorkersPanel = () => {
-  const query = useInfiniteQuery(workersQuery(useApi()));
+  const search = useSearch();
+  const query = useInfiniteQuery(workersQuery(useApi(), search));
   const workers = (query.data?.pages.flatMap((page) => page.workers) ?? []).sort(byTypeAndName);
   const external = workers.filter(({ type }) => type === 'external');
+  const isWhole = query.data !== undefined && search === '' && !query.hasNextPage;
+  const note = isWhole ? `${workers.length - external.length} built-in, ${external.length} external` : countWords(query.data, { read: workers.length, search });
   return (
     <>
-      <Panel title="Workers" note={query.data ? `${workers.length - external.length} built-in, ${external.length} external` : undefined} flush>
+      <Panel title="Workers" note={note} flush>
+        <ListSearch what="workers" placeholder="Name, id, or what it takes" />
         <ListState
           query={query}
           what="The workers"
           isEmpty={workers.length === 0}
           empty={
-            <Empty icon={Cpu} title="Nobody works">
-              <p>
-                No replica runs jobs: <code className="font-mono text-xs">workers.enabled</code> is off on each, or none is up. Jobs are taken in and wait.
-              </p>
-            </Empty>
+            search !== '' ? (
+              <NothingFound search={search} />
+            ) : (
+              <Empty icon={Cpu} title="Nobody works">
+                <p>
+                  No replica runs jobs: <code className="font-mono text-xs">workers.enabled</code> is off on each, or none is up. Jobs are taken in and wait.
+                </p>
+              </Empty>
+            )
           }
           more="Show more workers"
         >
           <WorkerTable workers={workers} />
         </ListState>
       </Panel>
-      {query.data && external.length === 0 && <OwnWorker />}
+      {isWhole && external.length === 0 && <OwnWorker />}
     </>
   );
 };

@@ -2,6 +2,7 @@
 import type { Job, Queue } from '@quorate/core/api/jobs';
 import type { Schedule } from '@quorate/core/api/schedules';
 import { searched } from '@quorate/core/api/search';
+import type { Worker } from '@quorate/core/api/workers';
 import { AppError } from '@quorate/core/errors/app-error';
 import { JOB_PHASES, type JobPhase } from '@quorate/core/jobs/phase';
 import type { ApiServices } from '../../services';
@@ -27,29 +28,35 @@ export const playWork = (others: Pick<ApiServices, 'jobs' | 'schedules' | 'worke
     },
     workers: {
       ...others.workers,
-      list: async () => ({
+      list: async ({ search }) => ({
         nextCursor: null,
         workers: [
-          ...[0, 1, 2].map((number) => ({
-            id: `quorate-${number}-7f3a`,
-            name: `quorate-${number}`,
-            type: 'replica' as const,
-            startedAt: ago(180 - number),
-            leaseSeconds: null,
-            running: number === 1 ? 1 : 0,
-            kinds: [],
-            commands: ['/usr/local/bin/rotate-logs'],
-          })),
-          {
-            id: 'thumbnails-x1-88c2',
-            name: 'thumbnails',
-            type: 'external',
-            startedAt: ago(42),
-            leaseSeconds: 30,
-            running: 0,
-            kinds: ['image.thumbnail'],
-            commands: null,
-          },
+          ...searched<Worker>(
+            [
+              ...[0, 1, 2].map((number) => ({
+                id: `quorate-${number}-7f3a`,
+                name: `quorate-${number}`,
+                type: 'replica' as const,
+                startedAt: ago(180 - number),
+                leaseSeconds: null,
+                running: number === 1 ? 1 : 0,
+                kinds: [],
+                commands: ['/usr/local/bin/rotate-logs'],
+              })),
+              {
+                id: 'thumbnails-x1-88c2',
+                name: 'thumbnails',
+                type: 'external',
+                startedAt: ago(42),
+                leaseSeconds: 30,
+                running: 0,
+                kinds: ['image.thumbnail'],
+                commands: null,
+              },
+            ],
+            search,
+            ({ name, kinds }) => [name, ...kinds],
+          ),
         ],
       }),
     },

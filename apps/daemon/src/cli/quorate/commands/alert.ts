@@ -16,9 +16,10 @@ import { Option } from 'commander';
 import type { Session } from '../session';
 import { oneLine, table } from '../view/table';
 import { type AddCommand, checkInput, confirm, noun, readSecretLines, show, verb } from './command';
+import { foundView, withSearchAlone } from './paging';
 
-const read = async (session: Session): Promise<AlertsOutput> =>
-  (await session.connect()).ask(AlertsOutputSchema, (api, at) => api.alerts.list.query(undefined, at));
+const read = async (session: Session, search?: string): Promise<AlertsOutput> =>
+  (await session.connect()).ask(AlertsOutputSchema, (api, at) => api.alerts.list.query(search ? { search } : undefined, at));
 
 const NO_CHANNEL = 'There is no channel: nobody is told. Make one with "quorate alert channel set".\n';
 
@@ -119,10 +120,10 @@ const findingOf = (text = ''): ConditionCode => {
 };
 
 const channelListCommand: AddCommand = (run) =>
-  verb('list', 'List the channels.', ['quorate alert channel list']).action(
-    run(async (session) => {
-      const { channels } = await read(session);
-      show(session, { channels }, () => channelsView(channels, session));
+  withSearchAlone('name, kind, receivers or severity', verb('list', 'List the channels.', ['quorate alert channel list'])).action(
+    run(async (session, { search }: { readonly search?: string }) => {
+      const { channels } = await read(session, search);
+      show(session, { channels }, () => foundView(channelsView(channels, session), channels.length, search));
     }),
   );
 

@@ -23,8 +23,15 @@ export const withPaging = (command: Command): Command =>
     .option('--watch', 'go on showing them until interrupted');
 
 /** The same for a list that the replica searches; `where`: "name or role". */
-export const withSearch = (where: string, command: Command): Command =>
-  withPaging(command).option('--search <words>', `only those with each of these words in ${where}`);
+export const withSearch = (where: string, command: Command): Command => withSearchAlone(where, withPaging(command));
+
+/** For one that comes whole. */
+export const withSearchAlone = (where: string, command: Command): Command =>
+  command.option('--search <words>', `only those with each of these words in ${where}`);
+
+/** What is shown of such a list, of which `total` fit. */
+export const foundView = (text: string, total: number, search: string | undefined): string =>
+  search ? searchView(text, { total, nextCursor: null }, search) : text;
 
 /** Shows a list as its options say. `join` puts the entries of the next page behind those before. */
 export const showPages = async <P extends Page>(

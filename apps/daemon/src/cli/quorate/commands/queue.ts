@@ -7,6 +7,7 @@ import { queuesView, queueView } from '../view/queues';
 import { oneLine } from '../view/table';
 import { count } from '../view/words';
 import { type AddCommand, checkInput, noun, show, verb, wholeNumber } from './command';
+import { foundView, type ListOptions, withSearchAlone } from './paging';
 import { watchPoll } from './watch';
 
 /** The queue of this name. Throws NOT_FOUND. */
@@ -53,18 +54,22 @@ const queueDrainCommand: AddCommand = (run) =>
     );
 
 const queueListCommand: AddCommand = (run) =>
-  verb('list', 'List queues with their jobs per phase and their limits.', [
-    'quorate queue list --watch',
-    `quorate queue list --json | jq '.queues[] | {name, waiting: .counts.queued}'`,
-  ])
+  withSearchAlone(
+    'name, "paused" or kinds that no worker takes',
+    verb('list', 'List queues with their jobs per phase and their limits.', [
+      'quorate queue list --watch',
+      `quorate queue list --json | jq '.queues[] | {name, waiting: .counts.queued}'`,
+    ]),
+  )
     .option('--watch', 'go on showing them until interrupted')
     .action(
-      run(async (session, { watch }: { readonly watch?: boolean }) => {
+      run(async (session, { watch, search }: Pick<ListOptions, 'search' | 'watch'>) => {
         const client = await session.connect();
-        const read = () => client.ask(ListQueuesOutputSchema, (api, at) => api.jobs.queues.query(undefined, at));
-        if (watch === true) return watchPoll(session, read, queuesView);
+        const read = () => client.ask(ListQueuesOutputSchema, (api, at) => api.jobs.queues.query(search ? { search } : undefined, at));
+        const view = (list: { readonly queues: readonly Queue[] }): string => foundView(queuesView(list), list.queues.length, search);
+        if (watch === true) return watchPoll(session, read, view);
         const list = await read();
-        return show(session, list, () => queuesView(list));
+        return show(session, list, () => view(list));
       }),
     );
 

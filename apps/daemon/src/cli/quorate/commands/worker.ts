@@ -2,10 +2,13 @@ import { ListWorkersOutputSchema } from '@quorate/core/api/workers';
 import { olderLine } from '../view/table';
 import { workersView } from '../view/workers';
 import { type AddCommand, verb } from './command';
-import { type ListOptions, showPages, withPaging } from './paging';
+import { type ListOptions, showPages, withSearch } from './paging';
 
 const workerListCommand: AddCommand = (run) =>
-  withPaging(verb('list', 'List workers, those of the replicas and those from outside: how many jobs each runs, and how long it may be silent.'))
+  withSearch(
+    'name, id, type, kinds or commands',
+    verb('list', 'List workers, those of the replicas and those from outside: how many jobs each runs, and how long it may be silent.'),
+  )
     .addHelpText(
       'after',
       `
