@@ -10,6 +10,7 @@ import { createProcessGroup } from '../harness/processes';
 import type { Replica } from '../harness/replica';
 import { waitFor } from '../harness/wait-for';
 import { withBenchCluster } from './bench-cluster';
+import { withWeight } from './cpu-weight';
 import { partInTurn } from './in-turn';
 import { formatMs, median } from './stats';
 
@@ -20,6 +21,8 @@ const CHECKS = 40;
 const EVERY_MS = 200;
 const WRITERS = 32;
 const SPINNERS_EACH = 4;
+/** As in deploy/quorated.service. */
+const UNIT_WEIGHT = 1_000;
 
 /** Each writes again as soon as it is answered. A line for every hundred that are acknowledged. */
 const LOAD = `
@@ -61,6 +64,8 @@ const timeChecks = async (leader: Replica): Promise<Timed[]> => {
 };
 
 const answers = (checks: readonly Timed[]): number[] => checks.map(({ answerMs }) => answerMs);
+const late = (checks: readonly Timed[]): number =>
+  checks.filter(({ handshakeMs, answerMs, isRight }) => !isRight || answerMs > LIMIT_MS || handshakeMs > CONNECT_MS).length;
 const figure = (what: string, limit = LIMIT_MS) => ({ what, format: formatMs, limit });
 
 export const healthChecks = partInTurn({
@@ -70,10 +75,13 @@ export const healthChecks = partInTurn({
     writes: figure(`… beside ${WRITERS} writers at that replica, p50`),
     writesWorst: figure('… the slowest'),
     rate: { what: '… writes a second meanwhile', format: (count: number) => count.toFixed(0) },
-    crowded: figure(`… and ${SPINNERS_EACH} spinning processes for each processor, p50`),
+    crowded: figure(`… and ${SPINNERS_EACH} spinning processes for each processor, with the weight of the unit where root can give it, p50`),
     crowdedWorst: figure('… the slowest'),
     handshake: figure('… the slowest TLS handshake before one', CONNECT_MS),
     late: { what: `… checks of ${3 * CHECKS} that failed or took longer`, format: String, limit: 0 },
+    plain: { what: 'the last row without that weight, p50', format: formatMs },
+    plainWorst: { what: '… the slowest', format: formatMs },
+    plainLate: { what: `… checks of ${CHECKS} that failed or took longer`, format: String },
   },
   measure: (scene) =>
     withBenchCluster(scene, { voters: 0, count: 3, founders: 3, config: { advertiseUrl: 'https://quorate.example.net:443' } }, async (cluster) => {
@@ -90,7 +98,10 @@ export const healthChecks = partInTurn({
         const writes = await timeChecks(leader);
         const rate = (100_000 * (hundreds() - before)) / (CHECKS * EVERY_MS);
         for (let count = 0; count < SPINNERS_EACH * availableParallelism(); count += 1) start('sh', '-c', 'while :; do :; done');
-        const crowded = await timeChecks(leader);
+        const pids = cluster.replicas.flatMap((one) => one.pid() ?? []);
+        const weighted = await withWeight(pids, UNIT_WEIGHT, () => timeChecks(leader));
+        const plain = await timeChecks(leader);
+        const crowded = weighted ?? plain;
         const all = [...rest, ...writes, ...crowded];
         return {
           rate,
@@ -100,7 +111,10 @@ export const healthChecks = partInTurn({
           crowded: median(answers(crowded)),
           crowdedWorst: Math.max(...answers(crowded)),
           handshake: Math.max(...all.map(({ handshakeMs }) => handshakeMs)),
-          late: all.filter(({ handshakeMs, answerMs, isRight }) => !isRight || answerMs > LIMIT_MS || handshakeMs > CONNECT_MS).length,
+          late: late(all),
+          plain: median(answers(plain)),
+          plainWorst: Math.max(...answers(plain)),
+          plainLate: late(plain),
         };
       } finally {
         await group.killAll();
