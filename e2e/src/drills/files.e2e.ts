@@ -79,6 +79,21 @@ describe('files on every replica', () => {
     await expect.poll(() => existsSync(copyAt(2, late)) && sumOf(readFileSync(copyAt(2, late))), SOON).toBe(sumOf(late));
   });
 
+  it('are a finding of a replica that cannot get its copy for a minute, until it can', { timeout: 200_000 }, async () => {
+    const bytes = randomBytes(1_000);
+    const obstacle = `${copyAt(2, bytes)}.json`;
+    const found = async () => (await present().status(at(2))).conditions.filter(({ code }) => code === 'FILES_LACKING');
+    mkdirSync(obstacle);
+    await said(0, `file put ${local('blocked', bytes)}`);
+    expect(await found()).toEqual([]);
+    await expect.poll(found, { timeout: 120_000, interval: 1_000 }).toMatchObject([{ evidence: expect.stringContaining('blocked') }]);
+    rmSync(obstacle, { recursive: true });
+    await expect.poll(found, SOON).toEqual([]);
+    expect(await copies(2)).toMatchObject({ blocked: 3 });
+    await said(0, 'file delete blocked --yes');
+    await expect.poll(() => [0, 1, 2].filter((index) => existsSync(copyAt(index, bytes))), SOON).toEqual([]);
+  });
+
   it('are still there after a restore to before they were put', { timeout: 120_000 }, async () => {
     const [snapshot] = JSON.parse(await said(1, 'backup list --json')).snapshots;
     await said(1, `restore apply ${snapshot.name} --yes`);

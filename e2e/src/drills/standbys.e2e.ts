@@ -1,4 +1,6 @@
 /** A replica without a vote, through its life. Meanwhile every replica replaces its issuing CA each ten seconds, which nobody is to notice. */
+import { readFileSync } from 'node:fs';
+import path from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { chromiumPath, launchBrowser, takePicture } from '../harness/browser';
 import { expectPage } from '../harness/expect-page';
@@ -116,5 +118,47 @@ describe('a standby', () => {
     const back = replicas.find((one) => one.name === name) ?? voter;
     await back.waitReady(WAIT);
     expect(await back.ask('kv.get', { key: 'master' })).toMatchObject({ value: 'later' });
+  });
+});
+
+describe('a cluster with a standby', () => {
+  const [from, to] = [otherEtcd('3.6'), otherEtcd('3.7')];
+  const programs = withEtcd(OWN_PROGRAMS, from.dir);
+  const present = useCluster('standbys-renewed', { count: 4, founders: 3, block: 135, story: true, programs, config: { promoteInterval: '1s' } });
+  const run = async (via: Replica, ...args: string[]) => expectSuccess(args.join(' '), await via.quorate(args, { timeoutMs: 240_000 })).stdout;
+  /** All four are what they were, and the standby writes and reads. */
+  const expectWhole = async (value: string): Promise<void> => {
+    const { members, replica } = present();
+    const roles = async () => (await members(replica(3))).members.map(({ role, phase }) => `${role} ${phase}`);
+    await expect.poll(roles, { timeout: WAIT.timeoutMs }).toEqual(['voter ready', 'voter ready', 'voter ready', 'standby ready']);
+    await replica(3).tell('kv.put', { key: 'master', value });
+    expect(await replica(0).ask('kv.get', { key: 'master' })).toMatchObject({ value });
+  };
+
+  it('gets another CA and another cluster key, which the standby holds as the voters do', { timeout: 400_000 }, async () => {
+    const { found, join, replica, replicas, status, waitVoters } = present();
+    const [first, standby] = [await found(), replica(3)];
+    await waitVoters(first, ['quorate-0', 'quorate-1', 'quorate-2']);
+    const { invitation } = JSON.parse(await run(first, 'cluster', 'join-token', 'create', '--standby', '--json'));
+    expectSuccess('join', await join(standby, { invitation }));
+    standby.start();
+    await standby.waitReady(WAIT);
+    await expectWhole('before');
+    const before = (await status(standby)).caFingerprint;
+    await run(first, 'ca', 'rotate', 'start', '--yes');
+    await expectWhole('rotated');
+    await run(standby, 'cluster-key', 'rotate', '--yes');
+    expect((await status(standby)).caFingerprint).not.toBe(before);
+    for (const file of ['ca/cluster-ca.key', 'ca/cluster.key'])
+      await expect.poll(() => new Set(replicas.map(({ dataDir }) => readFileSync(path.join(dataDir, file), 'utf8'))).size, { timeout: 20_000 }).toBe(1);
+  });
+
+  it('goes over to the next etcd, the standby too, and no write fails', { timeout: 400_000 }, async () => {
+    const { replica, replicas, adminToken } = present();
+    const writes = startClientWrites({ replicas, adminToken });
+    await run(replica(0), 'upgrade', 'start', '--etcd', path.join(to.dir, 'etcd'), '--yes');
+    expect((await writes.stop()).failed).toEqual([]);
+    expect(await replica(3).ask('upgrade.status')).toMatchObject({ upgrade: { state: 'done', replicas: replicas.map(() => ({ etcd: to.version })) } });
+    await expectWhole('upgraded');
   });
 });
