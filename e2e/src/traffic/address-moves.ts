@@ -43,38 +43,44 @@ const follow = (cluster: Cluster, command: readonly string[], hear: (line: strin
 
 /** Hears the changes of addresses of all hosts through one socket, so in the order in which they happened, however late it is read. */
 export const watchHolders = (cluster: Cluster, addresses: readonly string[]) => {
-  const holders = new Map(addresses.map((address) => [address, new Set<string>()]));
+  const holders = new Map(addresses.map((address) => [address, new Map<string, Set<string>>()]));
   const seen = { takings: 0, twoHolders: 0 };
   const stop = follow(cluster, ['ip', '-oneline', 'monitor', 'address', 'all-nsid'], (line) => {
-    const [, host = '', isDeleted, address = ''] = /^\[nsid (\d+)\](Deleted)?.* inet6? ([^/]+)\//.exec(line) ?? [];
+    const [, host = '', isDeleted, address = '', prefix = ''] = /^\[nsid (\d+)\](Deleted)?.* inet6? ([^/]+)\/(\d+)/.exec(line) ?? [];
     const hosts = holders.get(address);
-    if (isDeleted !== undefined) hosts?.delete(host);
-    if (hosts === undefined || isDeleted !== undefined || hosts.has(host)) return;
-    hosts.add(host);
-    seen.takings += 1;
-    if (hosts.size > 1) seen.twoHolders += 1;
+    if (hosts === undefined) return;
+    // A host may have it with several prefixes.
+    const prefixes = hosts.get(host) ?? new Set();
+    if (isDeleted !== undefined) {
+      if (prefixes.delete(prefix) && prefixes.size === 0) hosts.delete(host);
+      return;
+    }
+    hosts.set(host, prefixes);
+    if (prefixes.size === 0) seen.takings += 1;
+    if (prefixes.size === 0 && hosts.size > 1) seen.twoHolders += 1;
+    prefixes.add(prefix);
   });
   return { seen, stop };
 };
 
-/** One write after the other, each over a new connection, given up after half a second. Prints the time of each that is acknowledged. */
+/** One write 40 ms after the other, each over a new connection, given up after half a second. Prints the time of each that is acknowledged. */
 const WRITER = `
 const http = require('node:http');
-const [host, token, pauseMs] = process.argv.slice(1);
+const [host, token] = process.argv.slice(1);
 const headers = { authorization: 'Bearer ' + token, 'content-type': 'application/json' };
 const write = () => {
   const options = { host, port: 8080, method: 'POST', path: '/v1/nodes/join-tokens', headers, agent: false, signal: AbortSignal.timeout(500) };
   http
     .request(options, (answer) => answer.resume().statusCode === 201 && console.log(Date.now()))
     .on('error', () => {})
-    .on('close', () => setTimeout(write, Number(pauseMs)))
+    .on('close', () => setTimeout(write, 40))
     .end('{"kind":"cluster","ttl":"1m"}');
 };
 write();`;
 
-export const startWriter = (cluster: Cluster, address: string, pauseMs = 40) => {
+export const startWriter = (cluster: Cluster, address: string) => {
   const times: number[] = [];
-  const stop = follow(cluster, [process.execPath, '--eval', WRITER, address, cluster.adminToken(), String(pauseMs)], (line) => times.push(Number(line)));
+  const stop = follow(cluster, [process.execPath, '--eval', WRITER, address, cluster.adminToken()], (line) => times.push(Number(line)));
   return {
     stop,
     /** Waits for some writes that are acknowledged from now on. Resolves to the longest time without one since `sinceMs`. */

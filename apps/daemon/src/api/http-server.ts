@@ -64,7 +64,6 @@ export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpSer
     const given = deps.services();
     const services = given?.authenticate.isKnown() === true ? given : null;
     const caller = await authenticate(request, services, failures.count);
-    if (caller.actor !== null && request.method !== 'GET') await services?.active.requireActive(request.socket.localAddress ?? '');
     if (caller.actor !== null) app.signedIn(request);
     return {
       services,
@@ -74,6 +73,7 @@ export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpSer
         isOwn(siteOf(request, publicUrls())) ? (services?.authenticate.byCookie(secret, originOf(request)) ?? null) : null,
       ),
       isLocal: false,
+      isAtClusterAddress: services?.active.notice(request.socket) === true,
       ownAddress: ownAddressOf(request),
       pageOrigin: request.headers.origin,
       agent: originOf(request).agent,

@@ -54,7 +54,7 @@ import type { VmsRoom } from '../services/vms/open';
 export type AccessPorts = Pick<AccessRoom, 'account' | 'apiTokens' | 'authenticate' | 'session' | 'sessions' | 'users'>;
 
 export type ApiServices = AccessPorts & {
-  readonly active: Pick<ActiveRoom, 'requireActive'>;
+  readonly active: Pick<ActiveRoom, 'fence' | 'notice' | 'requireActive'>;
   readonly alerts: Omit<AlertsRoom, 'watch'>;
   readonly audit: Pick<AuditRoom, 'export' | 'list' | 'verify'>;
   readonly backupPolicy: PolicyEditor;

@@ -14,6 +14,8 @@ export type ExecOptions = {
   readonly cwd?: string;
   /** What it reads. Default: nothing. */
   readonly input?: string;
+  /** Its input stays open: it goes on until it is cancelled, its time is up, or this process ends. */
+  readonly keepsInputOpen?: boolean;
   /** Kept of each stream, from its beginning; the rest is read and dropped. Default 256 KiB. */
   readonly maxBytes?: number;
   /** Hears all output as it comes, also what is not kept. */
@@ -42,7 +44,9 @@ export const exec = async (file: string, args: readonly string[], options: ExecO
     ...(options.cwd === undefined ? {} : { cwd: options.cwd }),
   });
   // One that does not read closes it.
-  child.stdin?.on('error', () => undefined).end(options.input);
+  child.stdin?.on('error', () => undefined);
+  if (options.keepsInputOpen === true) child.stdin?.write(options.input ?? '');
+  else child.stdin?.end(options.input);
   const stdout = collect(child.stdout, maxBytes);
   const stderr = collect(child.stderr, maxBytes);
   const { onOutput } = options;

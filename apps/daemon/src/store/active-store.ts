@@ -1,6 +1,7 @@
+import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import type { EtcdClient, KeyValue } from '../etcd/api';
-import { type Held, type HoldingEtcd, holdKey } from './held-key';
+import { type HoldingEtcd, holdKey } from './held-key';
 import { keys } from './keys';
 import { createCodec } from './records';
 
@@ -8,6 +9,10 @@ const codec = createCodec(z.object({ v: z.literal(1), by: z.string() }));
 
 /** `claim` tells one time that a replica was active from another. */
 export type Active = { readonly name: string; readonly claim: string; readonly lease: bigint };
+
+/** Of a change that came in at the address of the cluster where that does not belong: a paused machine keeps it for some seconds. */
+export const notActive = (name: string): AppError =>
+  new AppError('NOT_ACTIVE', { message: `${name} cannot confirm that it holds the address of the cluster`, data: { outcome: 'not-applied' } });
 
 /** Which replica is active: one key on its lease. */
 export const createActiveStore = (etcd: HoldingEtcd & Pick<EtcdClient, 'watch'>) => {
@@ -22,7 +27,7 @@ export const createActiveStore = (etcd: HoldingEtcd & Pick<EtcdClient, 'watch'>)
       return kv === null ? null : activeIn(kv);
     },
     /** Null: somebody else is. */
-    take: ({ name, claim }: Omit<Active, 'lease'>, ttlSeconds: number, signal: AbortSignal): Promise<Held | null> =>
+    take: ({ name, claim }: Omit<Active, 'lease'>, ttlSeconds: number, signal: AbortSignal) =>
       holdKey(etcd, { key: keys.active, ttlSeconds, by: `${name} ${claim}` }, signal),
     /** Only for who knows that the address is not there any more. */
     end: ({ lease }: Active, signal: AbortSignal): Promise<void> => etcd.leaseRevoke(lease, { signal }),

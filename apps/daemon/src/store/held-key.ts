@@ -4,6 +4,9 @@ import { commit, grantLease } from './txn';
 
 export type HoldingEtcd = Pick<EtcdClient, 'txn' | 'status' | 'get' | 'leaseGrant' | 'leaseRevoke' | 'leaseKeepAliveOnce'>;
 
+/** A comparison that holds as long as one holding of a key lasts: the key goes with its lease, and whoever takes it next creates it anew. */
+export type Fence = { readonly kind: 'create-revision'; readonly key: string; readonly equals: bigint };
+
 /** `keep` resolves to false when it was lost meanwhile. */
 export type Held = { readonly keep: (signal: AbortSignal) => Promise<boolean>; readonly release: () => Promise<void> };
 
@@ -15,14 +18,15 @@ export const holdKey = async (
   etcd: HoldingEtcd,
   { key, ttlSeconds, by }: { readonly key: string; readonly ttlSeconds: number; readonly by: string },
   signal: AbortSignal,
-): Promise<Held | null> => {
+): Promise<(Held & { readonly fence: Fence }) | null> => {
   const lease = await grantLease({ etcd }, ttlSeconds, { signal });
   const release = (): Promise<void> => etcd.leaseRevoke(lease, { timeoutMs: RELEASE_MS }).catch(() => undefined);
   const value = new TextEncoder().encode(JSON.stringify({ v: 1, by }));
   try {
     const compares = [{ kind: 'create-revision' as const, key, equals: 0n }];
-    const { ok } = await commit({ etcd }, { compares, then: [{ kind: 'put', key, value, lease }] }, { signal });
-    if (ok) return { keep: async (at) => (await etcd.leaseKeepAliveOnce(lease, { signal: at })).ttlSeconds > 0, release };
+    const result = await commit({ etcd }, { compares, then: [{ kind: 'put', key, value, lease }] }, { signal });
+    const keep: Held['keep'] = async (at) => (await etcd.leaseKeepAliveOnce(lease, { signal: at })).ttlSeconds > 0;
+    if (result.ok) return { keep, release, fence: { kind: 'create-revision', key, equals: result.revision } };
   } catch (error) {
     await release();
     throw error;

@@ -1,8 +1,10 @@
 import { AuditEntrySchema } from '@quorate/core/api/audit';
 import { z } from 'zod';
 import type { EtcdClient, KeyValue, Op } from '../etcd/api';
+import { notActive } from './active-store';
 import type { AppendWith } from './audit-store';
 import { confirmedRead } from './confirmed-read';
+import type { Fence } from './held-key';
 import { keys } from './keys';
 import { createCodec, createRecords, createSharedLease, type ReadOptions, type RecordsEtcd, type Stored } from './records';
 import { type CommitOptions, commit, type Txn } from './txn';
@@ -47,6 +49,9 @@ export type Begun =
 /** What becomes of a mutation's row, in the transaction that writes its entry. */
 export type Settlement = { readonly kind: 'answered'; readonly row: AnswerRow } | { readonly kind: 'retry' } | { readonly kind: 'forgotten' };
 
+/** `fence`: what must still be held for a mutation to begin; else NOT_ACTIVE is thrown. */
+type Beginning = CommitOptions & { readonly fence?: Fence | undefined };
+
 type Whole = { readonly id: string | null; readonly change: Txn; readonly answer: AnswerRow | null };
 
 /** Keys are kept for a day; leases are shared by all rows of an hour, so that a mutation costs no grant of its own. */
@@ -65,14 +70,21 @@ export const createOnceStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant
 
   const put = (id: string, row: MutationRow, lease: bigint): Op => ({ kind: 'put', key: keys.onceMutation(id), value: mutations.codec.encode(row), lease });
 
+  const commitBeginning = async (txn: Txn & { readonly reads: readonly string[] }, { replica }: MutationRow, { fence, ...write }: Beginning) => {
+    if (fence === undefined) return commit({ etcd }, txn, write);
+    const result = await commit({ etcd }, { ...txn, compares: [...txn.compares, fence], reads: [...txn.reads, fence.key] }, write);
+    if (!result.ok && result.reads.at(-1)?.createRevision !== fence.equals) throw notActive(replica);
+    return result;
+  };
+
   return {
     /** Writes the row of a new mutation, or tells what is known of the id. One transaction. */
-    begin: async (id: string, row: MutationRow, write: CommitOptions = {}): Promise<Begun> => {
+    begin: async (id: string, row: MutationRow, write: Beginning = {}): Promise<Begun> => {
       for (;;) {
         const lease = await shared.now(write);
         const compares = [keys.onceMutation(id), keys.onceAnswer(id)].map((key) => ({ kind: 'create-revision' as const, key, equals: 0n }));
         const reads = [keys.onceAnswer(id), keys.onceMutation(id)];
-        const result = await commit({ etcd }, { compares, then: [put(id, row, lease)], reads }, write).catch((error: unknown) => {
+        const result = await commitBeginning({ compares, then: [put(id, row, lease)], reads }, row, write).catch((error: unknown) => {
           shared.forget();
           throw error;
         });
@@ -93,10 +105,10 @@ export const createOnceStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant
     takeOver: async (
       id: string,
       { row, next }: { row: Stored<MutationRow>; next: MutationRow },
-      write: CommitOptions = {},
+      write: Beginning = {},
     ): Promise<Stored<MutationRow> | null> => {
       const compares = [{ kind: 'mod-revision' as const, key: keys.onceMutation(id), equals: row.modRevision }];
-      const result = await commit({ etcd }, { compares, then: [put(id, next, row.lease)] }, write);
+      const result = await commitBeginning({ compares, then: [put(id, next, row.lease)], reads: [] }, next, write);
       return result.ok ? { ...row, value: next, modRevision: result.revision } : null;
     },
     /** Forgets a mutation that never began in earnest. */

@@ -150,7 +150,7 @@ type RecordCall = <T>(name: string, args: unknown[], result: T) => T;
 /** What keeps a cluster well, brings it back, or gives it other keys. */
 const fakeSafety = (record: RecordCall) =>
   ({
-    active: { requireActive: async () => undefined },
+    active: { notice: () => false, fence: () => ({ kind: 'create-revision', key: 'active', equals: 0n }), requireActive: async () => undefined },
     alerts: fakeAlerts(),
     diagnostics: fakeDiagnostics(clusterStatus),
     kv: fakeKv(),

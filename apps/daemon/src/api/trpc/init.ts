@@ -32,6 +32,8 @@ export type ApiContext = {
   readonly cookie: SessionCookie;
   /** True on the admin socket. */
   readonly isLocal: boolean;
+  /** True where it came in at the address of the cluster. */
+  readonly isAtClusterAddress?: boolean;
   /** What the caller reached this listener by: "https://n1.example:8080", or below the path of a proxy, "https://example.net/quorate". */
   readonly ownAddress: string;
   /** Of the page that calls, as its browser says. */

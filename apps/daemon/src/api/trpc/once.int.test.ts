@@ -7,12 +7,14 @@ import { z } from 'zod';
 import type { EtcdClient } from '../../etcd/api';
 import { startTestEtcd, type TestEtcd } from '../../etcd/testing/start-test-etcd';
 import { createFakeClock } from '../../kit/testing/fake-clock';
+import { createActiveStore } from '../../store/active-store';
 import { createEventsStore } from '../../store/events-store';
 import { keys } from '../../store/keys';
 import { createLossyEtcd } from '../../store/testing/lossy-etcd';
 import { createRecordingReplica } from '../testing/recording-replica';
 import { t } from './init';
 import { onceMiddleware, recordRefusal } from './procedures';
+import { appRouter } from './router';
 import { appErrorOf } from './trpc-error';
 
 const NEVER = new AbortController().signal;
@@ -54,6 +56,30 @@ const createSlowReplica: typeof createRecordingReplica = (etcd, options = {}) =>
     ...options,
     services: ({ mutations }) => ({ mutations: { ...mutations, run: (mutation, run) => mutations.run({ ...mutation, isOneWrite: false }, run) } }),
   });
+
+describe.each([
+  ['of one write', createRecordingReplica],
+  ['of several', createSlowReplica],
+])('a mutation %s that came in at the address of the cluster', (_way, create) => {
+  it('is written under the lease of its replica, and not once that has ended, although the replica does not know yet', async () => {
+    const store = createActiveStore(server.client);
+    const held = await store.take({ name: 'n1', claim: 'a' }, 60, NEVER);
+    if (held === null) throw new Error('nobody else holds it');
+    const replica = create(server.client);
+    const services = { ...replica.services, active: { ...replica.services.active, fence: () => held.fence } };
+    const make = (idempotencyKey: string) =>
+      t
+        .createCallerFactory(appRouter)(replica.context({ services, idempotencyKey, isAtClusterAddress: true }))
+        .joinTokens.create({ kind: 'cluster' });
+    await make('first');
+    await held.release();
+    expect(await codeOf(make('second'))).toBe('NOT_ACTIVE');
+    await store.take({ name: 'n2', claim: 'b' }, 60, NEVER);
+    const before = await everything();
+    expect(await codeOf(make('second'))).toBe('NOT_ACTIVE');
+    expect([await tokenCount(), await everything()]).toEqual([1, before]);
+  });
+});
 
 describe('a mutation whose replica dies between doing and recording', () => {
   it('is completed by another replica with the same key: one token, one answer, one audit entry', async () => {

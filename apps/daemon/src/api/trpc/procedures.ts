@@ -90,6 +90,7 @@ export const onceMiddleware = t.middleware<Recorded>(async ({ ctx, path, type, m
   const audit = notesInto(noted);
   // What is open to everybody answers with sessions: such an answer is never kept, whoever asks.
   const record = meta?.record ?? (meta?.access === 'open' ? 'audit-only' : 'once');
+  if (type === 'mutation' && record === 'never' && ctx.actor !== null && ctx.isAtClusterAddress === true) await ctx.services?.active.requireActive();
   if (type !== 'mutation' || record === 'never') return next({ ctx: { once: unrecorded(), audit } });
   if (ctx.services === null) throw toTrpcError(ctx.refusal ?? new AppError('STARTING', { message: 'this replica does not serve yet' }));
   const refusal = ctx.services.mutations.refusal?.() ?? null;
@@ -219,8 +220,11 @@ export const recordRefusal = async (ctx: ApiContext, refused: { path: string; ra
 
 type Run = { readonly key: string | null; readonly execute: (once: Once) => Promise<Ran>; readonly signal: AbortSignal; readonly isOneWrite: boolean };
 
-const runRecorded = (call: Call, { execute, ...run }: Run): Promise<Outcome> =>
-  call.mutations.run({ identity: identityOf(call.ctx), rawInput: call.rawInput, entry: plannedOf(call), ...run }, ({ once }) => execute(once));
+const runRecorded = async (call: Call, { execute, ...run }: Run): Promise<Outcome> => {
+  const { ctx, rawInput } = call;
+  const fence = ctx.isAtClusterAddress === true ? ctx.services?.active.fence() : undefined;
+  return call.mutations.run({ identity: identityOf(ctx), rawInput, entry: plannedOf(call), fence, ...run }, ({ once }) => execute(once));
+};
 
 /**
  * Signing in and the like: nobody is known yet, so a key means nothing (two strangers may choose the same one), and an answer, which is a

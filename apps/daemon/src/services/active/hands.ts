@@ -7,7 +7,13 @@ import { createOneAtATime } from '../../kit/one-at-a-time';
 
 /** A provider of a cloud takes seconds. */
 const SCRIPT_MS = 30_000;
-const NOTHING: AddressHands = { arm: async () => undefined, hold: async () => true, drop: async () => undefined, doubt: async () => null };
+const NOTHING: AddressHands = {
+  arm: async () => undefined,
+  hold: async () => true,
+  turnAway: async () => undefined,
+  drop: async () => undefined,
+  doubt: async () => null,
+};
 
 export const handsFor = (virtual: Virtual, { name, searchPath }: { readonly name: string; readonly searchPath: string }): AddressHands => {
   const { interface: device, script } = virtual;

@@ -8,7 +8,7 @@ import { withTimeout } from '../../kit/abort';
 import type { Clock } from '../../kit/clock';
 import { randomHex } from '../../kit/ids';
 import type { ActiveStore } from '../../store/active-store';
-import type { Held } from '../../store/held-key';
+import type { Fence, Held } from '../../store/held-key';
 
 export type HolderDeps = {
   readonly name: string;
@@ -20,6 +20,8 @@ export type HolderDeps = {
   /** Resolves when it is this replica's turn to take what is free. */
   readonly untilTurn?: (signal: AbortSignal) => Promise<void>;
   readonly onTaken: () => void;
+  /** Before the address is given up of its own accord: ends what is under way at it. */
+  readonly seeOff: () => Promise<void>;
 };
 
 /** Within the life of the guard: a later answer is of no use. */
@@ -27,8 +29,8 @@ const ASK_MS = 800;
 /** After this host could not hold it, so that another one does. */
 const STAND_BACK_MS = 10_000;
 
-export const createHolder = ({ name, store, hands, clock, isWilling, untilTurn, onTaken }: HolderDeps) => {
-  let own: { readonly held: Held; readonly claim: string; isTold: boolean } | null = null;
+export const createHolder = ({ name, store, hands, clock, isWilling, untilTurn, onTaken, seeOff }: HolderDeps) => {
+  let own: { readonly held: Held & { readonly fence: Fence }; readonly claim: string; isTold: boolean } | null = null;
   /** Until when the address is here without another renewal; null: it is not. Unknown at first: an earlier run may have left it. */
   let hereUntilMs: number | null = 0;
   let isTried = false;
@@ -45,6 +47,12 @@ export const createHolder = ({ name, store, hands, clock, isWilling, untilTurn, 
     own = null;
     await drop();
     await before?.held.release();
+  };
+
+  /** Once the address has gone nothing can be said to its clients any more, and they would wait in vain. */
+  const handOn = async (): Promise<void> => {
+    if (own !== null) await hands.turnAway().then(seeOff);
+    await letGo();
   };
 
   const take = async (signal: AbortSignal): Promise<void> => {
@@ -92,7 +100,7 @@ export const createHolder = ({ name, store, hands, clock, isWilling, untilTurn, 
     /** Throws what the cluster answers with; what this host cannot do becomes its problem. */
     turn: async (signal: AbortSignal): Promise<void> => {
       try {
-        if (own !== null && !isWilling()) await letGo();
+        if (own !== null && !isWilling()) await handOn();
         // The kernel has done so by now; a script has not.
         if (own === null || (hereUntilMs !== null && clock.monotonic() >= hereUntilMs)) await drop();
         await (own === null ? take(signal) : renew(own, signal));
@@ -102,7 +110,9 @@ export const createHolder = ({ name, store, hands, clock, isWilling, untilTurn, 
         await letGo().catch(() => undefined);
       }
     },
-    letGo,
+    handOn,
+    /** What holds as long as its lease does; null while it has none, as far as it knows. */
+    fence: (): Fence | null => own?.held.fence ?? null,
     /** Null while it does not hold the lease, as far as it knows. */
     claim: (): string | null => own?.claim ?? null,
     /** The name of who was active at the last look, and why this replica could not be when it tried last. */

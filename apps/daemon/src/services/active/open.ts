@@ -3,14 +3,15 @@
  *
  * Owns: the key that says who that is, and the address on this host. Never: holds it without the lease, or lets the lease go before the address.
  */
+import type { Socket } from 'node:net';
 import { virtualAddresses } from '@quorate/core/config/virtual';
-import { AppError } from '@quorate/core/errors/app-error';
 import type { Here } from '../../here';
 import { withTimeout } from '../../kit/abort';
 import { systemClock } from '../../kit/clock';
 import { runLoop } from '../../kit/loop';
 import type { PeerIdentity } from '../../pki/api';
-import { createActiveStore } from '../../store/active-store';
+import { createActiveStore, notActive } from '../../store/active-store';
+import type { Fence } from '../../store/held-key';
 import { handsFor } from './hands';
 import { createHolder } from './holder';
 
@@ -28,7 +29,7 @@ const TURN_MS = { holding: 400, free: 500, waiting: 2_000, retry: 150 };
 const OTHERS_FIRST_MS = 100;
 const CONFIRM_MS = 2_000;
 /** For answers that are under way: once the address has gone, their callers would wait for them in vain. */
-const LAST_ANSWERS_MS = 40;
+const LAST_ANSWERS_MS = { step: 10, most: 80 };
 
 export const openActiveRoom = (here: ActiveHere) => {
   const { virtual } = here.config;
@@ -40,7 +41,16 @@ export const openActiveRoom = (here: ActiveHere) => {
   const untilTurn = async (signal: AbortSignal): Promise<void> => {
     if (leavesItToOthers(here)) await systemClock.sleep(OTHERS_FIRST_MS, signal);
   };
-  const holder = hands && createHolder({ name, store, hands, clock: here.clock, isWilling: () => isWilling(here), untilTurn, onTaken });
+  /** That have carried a request to the address. */
+  const connections = new Set<Socket>();
+  const seeOff = async (): Promise<void> => {
+    const untilMs = systemClock.monotonic() + LAST_ANSWERS_MS.most;
+    // Once at least: a connection that was just accepted is not known yet.
+    do await systemClock.sleep(LAST_ANSWERS_MS.step, new AbortController().signal);
+    while (connections.size > 0 && systemClock.monotonic() < untilMs);
+    for (const one of connections) one.destroy();
+  };
+  const holder = hands && createHolder({ name, store, hands, clock: here.clock, isWilling: () => isWilling(here), untilTurn, onTaken, seeOff });
 
   /** As the cluster confirms it after the question came. */
   const isActive = async (signal: AbortSignal): Promise<boolean> => {
@@ -50,10 +60,21 @@ export const openActiveRoom = (here: ActiveHere) => {
 
   return {
     isActive,
-    /** For a change that came in at this address of the host. Throws NOT_ACTIVE where that is the cluster's, and another replica's by now: a paused machine keeps it for some seconds. */
-    requireActive: async (localAddress: string): Promise<void> => {
-      if (!addresses.includes(localAddress.replace(/^::ffff:/, '')) || (await isActive(here.signal))) return;
-      throw new AppError('NOT_ACTIVE', { message: `${name} cannot confirm that it holds ${localAddress}`, data: { outcome: 'not-applied' } });
+    /** Hears of the connection of each request. True: it leads to the address of the cluster. */
+    notice: (socket: Socket): boolean => {
+      if (!addresses.includes(socket.localAddress?.replace(/^::ffff:/, '') ?? '')) return false;
+      if (!connections.has(socket) && !socket.destroyed) connections.add(socket.once('close', () => connections.delete(socket)));
+      return true;
+    },
+    /** What a change that came in there has to compare. Throws NOT_ACTIVE where this replica knows that it has no lease. */
+    fence: (): Fence => {
+      const fence = holder?.fence() ?? null;
+      if (fence === null) throw notActive(name);
+      return fence;
+    },
+    /** For one that has no transaction to compare it in. Throws NOT_ACTIVE. */
+    requireActive: async (): Promise<void> => {
+      if (!(await isActive(here.signal))) throw notActive(name);
     },
     /** The host of a replica whose daemon has died says that the address is gone there. */
     releaseFor: async ({ memberName }: Pick<PeerIdentity, 'memberName'>, signal: AbortSignal): Promise<{ wasActive: boolean }> => {
@@ -87,16 +108,14 @@ export const openActiveRoom = (here: ActiveHere) => {
         run,
       });
       let leaving: Promise<void> | null = null;
-      const leave = (first: () => Promise<void>): Promise<void> => {
+      const leave = (): Promise<void> => {
         stopping.abort();
-        leaving ??= loop.done.then(first).then(holder.letGo);
+        leaving ??= loop.done.then(holder.handOn);
         return leaving;
       };
       // Else its clients would be refused until it has moved.
-      here.beforeStop(() => leave(async () => undefined));
-      here.closer.push('address of the cluster', (deadline) =>
-        leave(async () => (holder.claim() === null ? undefined : systemClock.sleep(LAST_ANSWERS_MS, deadline))),
-      );
+      here.beforeStop(leave);
+      here.closer.push('address of the cluster', leave);
     },
   };
 };

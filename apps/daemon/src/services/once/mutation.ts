@@ -9,6 +9,7 @@ import type { Failpoint } from '../../kit/failpoint';
 import type { Logger } from '../../kit/logger';
 import type { ClusterKey } from '../../pki/seal';
 import type { Appended, AppendWith } from '../../store/audit-store';
+import type { Fence } from '../../store/held-key';
 import type { AnswerRow, OnceStore, PlannedEntry } from '../../store/once-store';
 import type { CommitOptions, Together } from '../../store/txn';
 
@@ -25,6 +26,8 @@ export type Mutation = {
   readonly signal: AbortSignal;
   /** All that it changes goes through `together`, where it is given one. */
   readonly isOneWrite: boolean;
+  /** The lease of the address at which it came in. Its first transaction compares it: refused with NOT_ACTIVE, it has written nothing. */
+  readonly fence?: Fence | undefined;
 };
 
 /** What the mutation itself is given. `together`: takes its one write, to be committed with entry and answer; without it, it commits by itself. */

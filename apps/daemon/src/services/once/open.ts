@@ -129,7 +129,7 @@ const untilSettled = async (work: Promise<unknown>, signal: AbortSignal): Promis
 /** Holds the mutation for this try, or finds its answer. A try elsewhere gets a moment to end; then it is taken to be dead. */
 const begin = async (deps: OnceDeps, { id, digest, mutation }: Request): Promise<Held | { readonly answer: Outcome }> => {
   const { store, clock } = deps;
-  const { signal } = mutation;
+  const { signal, fence } = mutation;
   const mine: MutationRow = {
     v: 1,
     phase: 'running',
@@ -139,7 +139,7 @@ const begin = async (deps: OnceDeps, { id, digest, mutation }: Request): Promise
     startedAtMs: clock.now(),
     entry: mutation.entry,
   };
-  const first = await store.begin(id, mine, { signal });
+  const first = await store.begin(id, mine, { signal, fence });
   if (first.kind === 'begun') return { id, digest, row: first.row, isRepeat: false };
   let found: typeof first | null = first;
   for (let waitedMs = 0; ; ) {
@@ -147,7 +147,7 @@ const begin = async (deps: OnceDeps, { id, digest, mutation }: Request): Promise
     if (found.kind === 'answered') return { answer: firstAnswer(deps, id, { row: found.row, digest }) };
     if (found.row.value.digest !== digest) throw mismatch();
     if (found.row.value.phase === 'retry' || waitedMs >= WAIT_MS) {
-      const row = await store.takeOver(id, { row: found.row, next: mine }, { signal });
+      const row = await store.takeOver(id, { row: found.row, next: mine }, { signal, fence });
       if (row !== null) return { id, digest, row, isRepeat: true };
       waitedMs = 0;
     }
@@ -242,7 +242,7 @@ const runOneWrite = async (deps: OnceDeps, request: Request, run: Run): Promise<
   // The change goes first: it is there for good, so that an answer that was lost is known by it. That something is gone could be the work of others.
   if (others.length > 0 || change.then[0]?.kind !== 'put')
     throw new AppError('INTERNAL', { message: `${mutation.entry.action} says that it is one write, which must begin with a record of its own` });
-  const whole = { compares: change.compares, then: [...change.then, deps.oweAudit(entryOf(mutation, ran))] };
+  const whole = { compares: [...change.compares, ...(mutation.fence ? [mutation.fence] : [])], then: [...change.then, deps.oweAudit(entryOf(mutation, ran))] };
   const answer = answerToKeep(deps, { id, digest, startedAtMs, outcome });
   const isWritten = await deps.store.whole({ id: digest === null ? null : id, change: whole, answer }, { signal: mutation.signal });
   if (!isWritten) return null;
