@@ -45,7 +45,12 @@ export async function ensureTinyLinux({ say }) {
   if (process.arch !== 'x64' || which('qemu-img') === undefined) throw new SetupProblem('building tiny-linux takes an x86-64 machine with qemu-img');
   say('building the image tiny-linux from the packages of Debian');
   for (const dir of [toolsDir, stampDir]) mkdirSync(dir, { recursive: true });
-  const dir = mkdtempSync(join(toolsDir, 'tiny-linux-'));
+  // What a build has left that was ended.
+  for (const name of readdirSync(toolsDir)) {
+    const pid = /^tiny-linux-(\d+)-/.exec(name)?.[1];
+    if (pid !== undefined && !existsSync(`/proc/${pid}`)) rmSync(join(toolsDir, name), { recursive: true, force: true });
+  }
+  const dir = mkdtempSync(join(toolsDir, `tiny-linux-${process.pid}-`));
   try {
     const tree = join(dir, 'tree');
     await unpackDebianPackages({ suite: ownCodename(), packages, dir: join(dir, 'apt'), target: tree });

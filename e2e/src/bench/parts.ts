@@ -11,6 +11,7 @@ import { healthChecks } from './health-checks';
 import { joinTime } from './join-time';
 import { labGrowth } from './lab-growth';
 import { lighthousePart } from './lighthouse';
+import { machines } from './machines';
 import { pageLoad } from './page-load';
 import { pageMoves } from './page-moves';
 import type { BenchPart } from './part';
@@ -45,6 +46,7 @@ export const PARTS: readonly BenchPart[] = [
   lighthousePart,
   threeReplicas,
   etcdUpgrade,
+  machines,
   setupTime,
   startTime,
 ];

@@ -2,12 +2,15 @@
  * What `npm start` does, below its command line: from nothing to three voters, and back to the same three after a stop, however the last
  * run ended. Then everything that the documents tell people to type there.
  */
+import { ListVmsOutputSchema } from '@quorate/core/api/vms';
 import { describe, expect, it } from 'vitest';
 import { RUNNABLE, runDocument, sendApiExamples } from '../documents/run-document';
+import { hasQemu, nodeProcessesBelow } from '../harness/machines';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { waitFor } from '../harness/wait-for';
 import { bringUp } from '../lab/bring-up';
+import { buildLinux, furnish, makeNodes, powerOffMachines } from '../lab/lab-machines';
 import { createProgress } from '../lab/progress';
 
 describe('the lab', () => {
@@ -18,6 +21,7 @@ describe('the lab', () => {
 
   it('that is killed while it grows leaves nothing that the next start cannot finish', { timeout: 120_000 }, async () => {
     const cluster = present();
+    if (hasQemu()) makeNodes(cluster, 'tcg');
     const killed = bringUp({ cluster, progress }).catch((error: unknown) => error);
     await waitFor(
       () =>
@@ -42,6 +46,24 @@ describe('the lab', () => {
     expect(await cluster.tokens(cluster.replica(0))).toHaveLength(tokens.length);
     expect(lines.filter((line) => line.includes('starting with its data'))).toHaveLength(3);
     expect(lines.at(-1)).toContain('3 voters, all in contact');
+  });
+
+  it.skipIf(!hasQemu())('leaves no process of its machines behind, and brings back those that ran', { timeout: 240_000 }, async () => {
+    const cluster = present();
+    const quorate = async (line: string) => expectSuccess(line, await cluster.replica(0).quorate(line.split(' ')));
+    const states = async () => ListVmsOutputSchema.parse(await cluster.replica(0).ask('vms.list', {})).vms.map(({ name, state }) => `${name} ${state}`);
+    await furnish(cluster, buildLinux(new AbortController().signal));
+    for (const name of ['off', 'on']) await quorate(`vm create ${name} --image tiny --pool shared`);
+    await quorate('vm stop off');
+    await Promise.all(cluster.replicas.map((replica) => replica.stop()));
+    expect(nodeProcessesBelow(cluster.dir).filter(({ isMachine }) => isMachine)).toHaveLength(1);
+    await powerOffMachines(cluster, progress);
+    expect(nodeProcessesBelow(cluster.dir)).toEqual([]);
+    await bringUp({ cluster, progress });
+    await furnish(cluster, Promise.resolve('it is not built twice'));
+    await expect.poll(states).toEqual(['off stopped', 'on running']);
+    for (const name of ['off', 'on']) await cluster.replica(0).tell('vms.delete', { name, confirm: name });
+    await expect.poll(states).toEqual([]);
   });
 
   it('does what the tour says, and comes back as it says', { timeout: 120_000 }, async () => {

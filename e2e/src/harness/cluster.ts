@@ -6,6 +6,7 @@ import { cpSync, existsSync, mkdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { FIRST_HOST, type ReplicaAddress, replicaAddress } from './addresses';
 import { makeAdministrator } from './administrator';
+import { cutPower } from './machines';
 import { createNamespaces, type Namespaces } from './namespaces';
 import { createOperator, type Operator } from './operator';
 import { createProcessGroup } from './processes';
@@ -43,12 +44,12 @@ export type Cluster = Operator & {
   readonly found: () => Promise<Replica>;
   /** The end of every replica's log. */
   readonly logs: (linesEach: number) => string;
-  /** Kills what runs; removes the files unless they are to be kept. */
+  /** Kills what runs, machines too; removes the files unless they are to be kept. */
   readonly close: (options?: { readonly keepFiles?: boolean }) => Promise<void>;
 };
 
 export const createCluster = async (options: ClusterOptions): Promise<Cluster> => {
-  if (!options.resume) rmSync(options.dir, { recursive: true, force: true });
+  if (!options.resume) await cutPower(options.dir).then(() => rmSync(options.dir, { recursive: true, force: true }));
   mkdirSync(options.dir, { recursive: true });
   const group = createProcessGroup();
   const namespaces = options.isolated ? await createNamespaces(group, options) : null;
@@ -97,6 +98,7 @@ export const createCluster = async (options: ClusterOptions): Promise<Cluster> =
     logs: (linesEach) => replicas.map((one) => `===== ${one.name} (${one.logFile})\n${one.logTail(linesEach)}`).join('\n'),
     close: async ({ keepFiles = false } = {}) => {
       await group.killAll();
+      await cutPower(options.dir);
       await namespaces?.close();
       // What a daemon had started ends with it, and may still write for a moment.
       if (!keepFiles) rmSync(options.dir, { recursive: true, force: true, maxRetries: 20, retryDelay: 100 });

@@ -26,6 +26,8 @@ export type ReplicaConfig = {
   readonly timerProfile?: 'default' | 'lan' | 'fast' | 'auto';
   /** The part `workers` of the configuration. */
   readonly workers?: Tree;
+  /** The part `node`. */
+  readonly node?: Tree;
   /** The part `virtual`; with it the public listener is on every address. */
   readonly virtual?: Tree;
   /** Takes backups by itself, as a new installation does; others do so only when `workers` says it. */
@@ -60,6 +62,7 @@ export const configText = (config: ReplicaConfig): string => {
       admin_socket: { path: config.socketPath },
     },
     virtual: config.virtual,
+    node: config.node,
     cluster_ca: config.rotateEvery === undefined ? undefined : { rotate_every: config.rotateEvery },
     membership: {
       evict_after: config.evictAfter,

@@ -11,6 +11,9 @@ export const processorMs = (pid: number): number => {
   return ownMs + endedChildrenMs + childrenOf(pid).reduce((sum, child) => sum + processorMs(child), 0);
 };
 
+/** Milliseconds of a process alone. */
+export const ownProcessorMs = (pid: number): number => timesOf(pid).ownMs;
+
 /** Milliseconds of the commands that this process ran to their end. */
 export const endedCommandsMs = (): number => timesOf(process.pid).endedChildrenMs;
 

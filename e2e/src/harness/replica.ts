@@ -41,6 +41,7 @@ export type ReplicaSpec = {
     | 'timerProfile'
     | 'virtual'
     | 'workers'
+    | 'node'
     | 'isAsShipped'
   >;
 };

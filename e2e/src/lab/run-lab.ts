@@ -8,10 +8,12 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { hasWholeLoopback } from '../harness/addresses';
 import { type Cluster, createCluster } from '../harness/cluster';
+import { cutPower, hasQemu } from '../harness/machines';
 import { repoRoot } from '../harness/paths';
 import { describeExit } from '../harness/replica-process';
 import { bringUp } from './bring-up';
 import { buildDashboard } from './build-dashboard';
+import { buildLinux, furnish, makeNodes, powerOffMachines, SHARED_POOL } from './lab-machines';
 import { DEFAULT_REPLICAS, evenAdvice, type LabOptions, MOST_REPLICAS } from './lab-options';
 import { LabRefusal } from './lab-refusal';
 import { countReplicas, type LabState, lockLab, readLabState, unlockLab, writeLabState } from './lab-state';
@@ -26,6 +28,7 @@ export const runLab = async (options: LabOptions): Promise<number> => {
   const holder = lockLab(dir);
   if (holder !== null) throw new LabRefusal(`another lab runs already (pid ${holder}). Use that one, or stop it with Ctrl-C there or "kill ${holder}".`);
   try {
+    if (options.fresh) await cutPower(dir);
     const state = planState(options, dir);
     const cluster = await createCluster({
       dir,
@@ -46,7 +49,7 @@ export const runLab = async (options: LabOptions): Promise<number> => {
 /** Reads what the last run left and what is wanted now; refuses to shrink. */
 const planState = (options: LabOptions, dir: string): LabState => {
   if (options.fresh)
-    for (const what of ['lab.json', ...Array.from({ length: MOST_REPLICAS }, (_, index) => `quorate-${index}`)])
+    for (const what of ['lab.json', SHARED_POOL, ...Array.from({ length: MOST_REPLICAS }, (_, index) => `quorate-${index}`)])
       rmSync(path.join(dir, what), { recursive: true, force: true });
   const has = countReplicas(dir, MOST_REPLICAS);
   const wanted = options.replicas ?? readLabState(dir)?.wanted ?? DEFAULT_REPLICAS;
@@ -84,7 +87,8 @@ const live = async ({ cluster, state, dir, progress }: Life): Promise<number> =>
     `Quorate lab: ${state.wanted} ${state.wanted === 1 ? 'replica' : 'replicas'} in ${path.relative(process.cwd(), dir) || dir}${advice ? `\n${advice}` : ''}\n`,
   );
   const building = new AbortController();
-  const up = Promise.all([bringUp({ cluster, progress }), buildDashboard(progress, building.signal)]).then(async () => {
+  const grown = growWithMachines({ cluster, progress }, building.signal);
+  const up = Promise.all([grown, buildDashboard(progress, building.signal)]).then(async () => {
     const status = await cluster.status(cluster.replica(0));
     progress.say(labSummary(cluster, { status, seconds: progress.elapsedSeconds() }));
   });
@@ -98,11 +102,24 @@ const live = async ({ cluster, state, dir, progress }: Life): Promise<number> =>
     keyboard.close();
   } else {
     up.catch(() => {});
-    building.abort();
     if (!stopping.isRequested()) progress.say(describeFailure(failure, cluster));
   }
+  building.abort();
   await stopInOrder(cluster, progress);
   return failure === null ? 0 : 1;
+};
+
+/** Resolves when the cluster has grown; what machines need follows, and the lab is of use without it. */
+const growWithMachines = async ({ cluster, progress }: Pick<Life, 'cluster' | 'progress'>, signal: AbortSignal): Promise<void> => {
+  const linux = hasQemu() ? buildLinux(signal) : null;
+  if (linux !== null) makeNodes(cluster);
+  await bringUp({ cluster, progress });
+  if (linux === null)
+    return progress.warn('machines', 'to run virtual machines install QEMU (apt install qemu-system-x86 qemu-utils), and start the lab again');
+  void furnish(cluster, linux).then(
+    (words) => progress.step('machines', words),
+    (error: unknown) => signal.aborted || progress.warn('machines', error instanceof Error ? error.message : String(error)),
+  );
 };
 
 const describeFailure = (failure: unknown, cluster: Cluster): string => {
@@ -139,6 +156,7 @@ const stopInOrder = async (cluster: Cluster, progress: Progress): Promise<void> 
   const running = cluster.replicas.filter((replica) => replica.isRunning()).reverse();
   progress.say(`\nStopping ${running.length} ${running.length === 1 ? 'replica' : 'replicas'} (Ctrl-C again stops at once)`);
   for (const replica of running) progress.step(replica.name, `stopped (${describeExit(await replica.stop())})`);
+  await powerOffMachines(cluster, progress);
   await cluster.close({ keepFiles: true });
   progress.say('Everything is stopped; the data stays for the next npm start.');
 };

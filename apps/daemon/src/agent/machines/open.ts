@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls, vmStreams } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
+import { readFileIfExists } from '../../kit/atomic-file';
 import { processStartTime } from '../../kit/process-info';
 import { diskNode, FILES } from '../../qemu/arguments';
 import type { Qmp } from '../../qemu/qmp';
@@ -35,8 +36,8 @@ export const openMachines = async (here: Here, needs: MachineNeeds): Promise<Mac
   const around: Surroundings = {
     ...needs,
     ...{ logger, clock, signal, ask, records },
-    // The first process as well as the kernel: a container boots without that.
-    boot: (await processStartTime(1)) ?? '',
+    // The first process as well as the kernel: a container boots without that. Whoever only plays a host, as the lab does, tells of a boot in a file.
+    boot: `${(await processStartTime(1)) ?? ''}${(await readFileIfExists(join(here.dir, 'boot'))) ?? ''}`,
     runs: () => [...machines.values()].flatMap(({ live }) => (live === null ? [] : [{ name: live.run.name, startOrder: live.run.spec.startOrder }])),
   };
   for (const record of records.found) machines.set(record.spec.id, new Machine(around, record, true));
@@ -44,6 +45,7 @@ export const openMachines = async (here: Here, needs: MachineNeeds): Promise<Mac
 
   const all = [...machines.values()].sort((one, other) => one.record.spec.startOrder - other.record.spec.startOrder);
   const isDue = await Promise.all(all.map(adopt));
+  if (all.length > 0) logger.info({ adopted: all.filter(({ live }) => live !== null).length, kept: all.length }, 'machines adopted');
   for (const machine of all) machine.tell();
   void (async () => {
     for (const machine of all.filter((_, index) => isDue[index]))
