@@ -1,7 +1,8 @@
 /** Machines on three replicas that are nodes: each exists once, whoever dies, and a restore of the cluster costs none. */
-import { readdirSync, readFileSync } from 'node:fs';
+import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
 import { ListVmsOutputSchema, VmTaskSchema } from '@quorate/core/api/vms';
-import { afterAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
+import { hasQemu, nodeProcessesBelow } from '../harness/machines';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 
@@ -9,7 +10,7 @@ const SOON = { timeout: 60_000, interval: 200 };
 const config = { node: { enabled: true, accel: 'tcg' }, workers: { backup: { enabled: false, copies: false } } };
 const small = { image: 'tiny', memoryBytes: 16 * 2 ** 20, nics: [] };
 
-describe('machines', () => {
+describe.skipIf(!hasQemu())('machines', () => {
   const present = useCluster('machines', { count: 3, founders: 3, block: 181, story: true, config });
   const at = (index: number) => present().replica(index);
   const said = async (index: number, args: string) => expectSuccess(args, await at(index).quorate(args.split(' '))).stdout;
@@ -18,18 +19,15 @@ describe('machines', () => {
   const pids = async (index: number) => (await listed(index)).flatMap(({ pid }) => pid ?? []).sort();
   const done = async (index: number, procedure: string, input: object) =>
     said(index, `job wait ${VmTaskSchema.parse(await at(index).tell(procedure, input)).jobId}`);
-  const processes = (): number[] =>
-    readdirSync('/proc')
-      .filter((pid) => /^\d+$/.test(pid) && commandOf(pid).includes(`\0-pidfile\0${present().dir}/`))
-      .map(Number)
+  const processes = () =>
+    nodeProcessesBelow(present().dir)
+      .flatMap(({ pid, isMachine }) => (isMachine ? [pid] : []))
       .sort();
-  afterAll(() => {
-    for (const pid of processes()) process.kill(pid, 'SIGKILL');
-  });
+  const ready = async () => ListNodesOutputSchema.parse(await at(0).ask('nodes.list', {})).nodes.filter(({ state }) => state === 'ready').length;
 
   it('are spread over the nodes, whichever replica is asked', async () => {
     await present().found();
-    await expect.poll(async () => (await said(0, 'node list')).match(/ ready/g)?.length, SOON).toBe(3);
+    await expect.poll(ready, SOON).toBe(3);
     await Promise.all(['a', 'b', 'c'].map((name, index) => done(index, 'vms.create', { name, ...small })));
     expect((await listed(0)).map(({ node }) => node).sort()).toEqual(['quorate-0', 'quorate-1', 'quorate-2']);
     expect(await pids(1)).toEqual(processes());
@@ -74,11 +72,3 @@ describe('machines', () => {
     expect(await said(0, 'cluster events --json')).toContain('vm.adopted');
   });
 });
-
-const commandOf = (pid: string): string => {
-  try {
-    return readFileSync(`/proc/${pid}/cmdline`, 'utf8');
-  } catch {
-    return '';
-  }
-};
