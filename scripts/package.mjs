@@ -17,7 +17,7 @@ import { printProblem, setup } from './lib/setup.mjs';
 const exitUsage = 64;
 const maintainer = 'Quorate <maintainers@quorate.invalid>';
 const nodeVersion = process.versions.node;
-const units = ['quorated.service', 'quorate-install.service'];
+const units = ['quorated.service', 'quorate-agent.service', 'quorate-install.service'];
 
 /** Whom the daemon runs as in a container. */
 const containerUid = 10_001;

@@ -31,6 +31,7 @@ export type SystemdHosts = { readonly hosts: readonly SystemdHost[]; readonly cl
 
 const TOOLS = ['podman', 'runc', 'debootstrap', 'ip'];
 const PACKAGES = 'ca-certificates,curl,iproute2,jq,libstdc++6,netcat-openbsd,openssh-server,procps,sudo,systemd,systemd-sysv';
+const LIMITS = ['--ulimit', 'nofile=20000:20000', '--ulimit', 'nproc=10000:10000'];
 const BOOT_MS = 120_000;
 
 const command = (args: readonly string[], options: { readonly timeoutMs?: number; readonly stdin?: string } = {}) =>
@@ -48,10 +49,18 @@ export const systemdHostsObstacle = async (): Promise<string | null> => {
 };
 
 /** `suite`: of Debian, "bookworm"; that of this machine where none is named. `packages`: what they find in /packages. `volumes`: more of that, "HERE:THERE". */
-type HostsOptions = { readonly suite?: string; readonly packages?: string; readonly volumes?: readonly string[] };
+type HostsOptions = {
+  readonly suite?: string;
+  readonly packages?: string;
+  readonly volumes?: readonly string[];
+  /** They have QEMU, and their systemd may mount: without that it leaves out the part of a sandbox that is about files. */
+  readonly areNodes?: boolean;
+};
 
 export const createSystemdHosts = async (count: number, say: (line: string) => void, options: HostsOptions = {}): Promise<SystemdHosts> => {
-  const image = await makeImage(say, options.suite);
+  const { areNodes = false } = options;
+  const plain = await makeImage(say, options.suite);
+  const image = areNodes ? await addQemu(say, plain) : plain;
   const packages = options.packages ?? (await makePackages(say));
   const prefix = `qs${randomBytes(2).toString('hex')}`;
   const wire = `${prefix}w`;
@@ -69,7 +78,9 @@ export const createSystemdHosts = async (count: number, say: (line: string) => v
   try {
     const volumes = [`${packages}:/packages:ro`, ...(options.volumes ?? [])];
     // The addresses of the documents.
-    const hosts = await Promise.all(names.map((name, index) => createHost({ name, wire, image, address: `10.0.0.${index + 10}`, volumes, number: index })));
+    const hosts = await Promise.all(
+      names.map((name, index) => createHost({ name, wire, image, address: `10.0.0.${index + 10}`, volumes, number: index, areNodes })),
+    );
     return { hosts, close };
   } catch (error) {
     await close();
@@ -84,9 +95,10 @@ type Making = {
   readonly address: string;
   readonly volumes: readonly string[];
   readonly number: number;
+  readonly areNodes: boolean;
 };
 
-const createHost = async ({ name, wire, image, address, volumes, number }: Making): Promise<SystemdHost> => {
+const createHost = async ({ name, wire, image, address, volumes, number, areNodes }: Making): Promise<SystemdHost> => {
   const inside = (text: string, options = {}) => command(podman('exec', '-i', name, 'sh', '-c', text), options);
   const plugIn = async () => {
     await must(['ip', '-n', name, 'addr', 'replace', `${address}/24`, 'dev', 'eth0']);
@@ -103,10 +115,10 @@ const createHost = async ({ name, wire, image, address, volumes, number }: Makin
   await must(['ip', '-n', wire, 'link', 'set', `p${number}`, 'master', 'br0', 'up']);
   await must(['ip', '-n', name, 'link', 'set', 'eth0', 'up']);
   await plugIn();
-  const limits = ['--ulimit', 'nofile=20000:20000', '--ulimit', 'nproc=10000:10000'];
+  const powers = areNodes ? ['--cap-add', 'SYS_ADMIN', '--device', '/dev/net/tun'] : [];
   await must(
     podman(
-      ...['run', '-d', '--systemd=always', ...limits, '--cap-add', 'NET_ADMIN,AUDIT_WRITE', ...volumes.flatMap((one) => ['-v', one])],
+      ...['run', '-d', '--systemd=always', ...LIMITS, ...powers, '--cap-add', 'NET_ADMIN,AUDIT_WRITE', ...volumes.flatMap((one) => ['-v', one])],
       ...['--hostname', `host-${number}`, '--name', name, '--network', `ns:/run/netns/${name}`, image],
     ),
   );
@@ -164,6 +176,22 @@ const makeImage = async (say: (line: string) => void, wanted?: string): Promise<
     await must(['sh', '-c', `tar -C "$0" -c . | podman import -q --change 'CMD ["/sbin/init"]' - ${image}`, root], { timeoutMs: 300_000 });
   } finally {
     await remove();
+  }
+  return image;
+};
+
+/** Once for each image, too. */
+const addQemu = async (say: (line: string) => void, plain: string): Promise<string> => {
+  const image = `${plain}-qemu`;
+  if ((await command(podman('image', 'exists', image))).code === 0) return image;
+  say('adding QEMU to it (once)');
+  const name = `qs${randomBytes(2).toString('hex')}`;
+  const install = 'apt-get update -q && apt-get install -y -q --no-install-recommends qemu-system-x86 qemu-utils && apt-get clean';
+  try {
+    await must(podman('run', ...LIMITS, '--network', 'host', '--name', name, plain, 'sh', '-c', install), { timeoutMs: 600_000 });
+    await must(podman('commit', '-q', '--change', 'CMD ["/sbin/init"]', name, image), { timeoutMs: 300_000 });
+  } finally {
+    await command(podman('rm', '-f', '-t', '0', name));
   }
   return image;
 };

@@ -29,8 +29,8 @@ describe('the shipped unit', () => {
     ['/var/backups/quorate', 'write', null],
     ['/etc/quorate/quorate.yaml', 'write', null],
     ['/var/backups', 'write', 'ProtectSystem=strict'],
-    ['/mnt/backups', 'write', 'ProtectSystem=strict'],
-    ['/mnt/isos', 'read', null],
+    ['/media/backups', 'write', 'ProtectSystem=strict'],
+    ['/media/isos', 'read', null],
     ['/home/isos', 'read', 'ProtectHome=yes'],
     ['/root/token', 'read', 'ProtectHome=yes'],
     ['/tmp/backups', 'write', 'PrivateTmp=yes'],
@@ -39,10 +39,10 @@ describe('the shipped unit', () => {
   });
 
   it('lets the service do what a drop-in adds, and no more', async () => {
-    const needs = [{ path: '/mnt/backups', access: 'write', why: 'ProtectSystem=strict' }] as const;
-    expect(dropInFor(needs)).toBe('[Service]\nReadWritePaths=/mnt/backups');
+    const needs = [{ path: '/media/backups', access: 'write', why: 'ProtectSystem=strict' }] as const;
+    expect(dropInFor(needs)).toBe('[Service]\nReadWritePaths=/media/backups');
     await dropIn('places.conf', dropInFor(needs));
-    expect([await judge('/mnt/backups/today', 'write'), await judge('/mnt/backups2', 'write')]).toEqual([null, 'ProtectSystem=strict']);
+    expect([await judge('/media/backups/today', 'write'), await judge('/media/backups2', 'write')]).toEqual([null, 'ProtectSystem=strict']);
   });
 
   it('shows a hidden home only where all others stay hidden', async () => {

@@ -17,8 +17,15 @@ export type Launch = {
   readonly others: readonly { readonly name: string; readonly startOrder: number }[];
 };
 
-/** A program that machines need beside them. `name`: of its unit; one of that name runs at a time. */
-export type Helper = { readonly name: string; readonly file: string; readonly args: readonly string[]; readonly cwd: string; readonly logPath: string };
+/** A program that machines need beside them. `name`: a word or two with hyphens, for its unit. `mayKill`: it may send signals to a QEMU. */
+export type Helper = {
+  readonly name: string;
+  readonly file: string;
+  readonly args: readonly string[];
+  readonly cwd: string;
+  readonly logPath: string;
+  readonly mayKill?: boolean;
+};
 
 export type Launcher = {
   /** Resolves to its pid; 0 when it has ended already. It is the agent's user, without privileges, and writes in `cwd` alone. */

@@ -21,14 +21,14 @@ const check = async (text: string, units: readonly string[]) => {
 };
 
 it('judges places as the service will see them, and says what its unit needs', async () => {
-  const text = 'data_dir: /srv/quorate\nworkers:\n  pools: /home/isos,/mnt/isos\n  backup:\n    dir: /mnt/backups\n';
+  const text = 'data_dir: /opt/quorate\nworkers:\n  pools: /home/isos,/media/isos\n  backup:\n    dir: /media/backups\n';
   await expect(check(text, [SHIPPED])).rejects.toMatchObject({
     code: 'CONFIG_INVALID',
     message: expect.stringMatching(
-      /quorate\.yaml:1 data_dir = "\/srv\/quorate": the service may not write there: .*ProtectSystem=strict(.|\n)*:5 workers\.backup\.dir/,
+      /quorate\.yaml:1 data_dir = "\/opt\/quorate": the service may not write there: .*ProtectSystem=strict(.|\n)*:5 workers\.backup\.dir/,
     ),
-    hint: expect.stringContaining('mkdir -p -m 0700 /srv/quorate /mnt/backups'),
-    data: { dropIn: '[Service]\nProtectHome=tmpfs\nReadWritePaths=/srv/quorate\nReadWritePaths=/mnt/backups\nBindReadOnlyPaths=/home/isos' },
+    hint: expect.stringContaining('mkdir -p -m 0700 /opt/quorate /media/backups'),
+    data: { dropIn: '[Service]\nProtectHome=tmpfs\nReadWritePaths=/opt/quorate\nReadWritePaths=/media/backups\nBindReadOnlyPaths=/home/isos' },
   });
 });
 
@@ -38,5 +38,5 @@ it('has nothing against what the shipped unit allows', async () => {
 });
 
 it('asks for no drop-in where no unit is installed', async () => {
-  await check(`data_dir: /srv/quorate\nworkers:\n  backup:\n    dir: ${join(dir, 'new')}\n`, [dir]);
+  await check(`data_dir: /opt/quorate\nworkers:\n  backup:\n    dir: ${join(dir, 'new')}\n`, [dir]);
 });

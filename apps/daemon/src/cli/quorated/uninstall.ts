@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -10,12 +11,13 @@ import { exec } from '../../kit/exec';
 import { type ConfigOptions, loadFrom, withConfigOptions } from './options';
 import { runCommand } from './print-error';
 
+const UNITS = ['quorated', 'quorate-agent', 'quorate-install'];
 /** What `install.sh` writes, beside the directory of the program and that of its runtime. */
-const FILES = ['/etc/systemd/system/quorated.service', '/etc/systemd/system/quorate-install.service', '/usr/bin/quorated', '/usr/bin/quorate'];
+const FILES = [...UNITS.map((unit) => `/etc/systemd/system/${unit}.service`), '/usr/bin/quorated', '/usr/bin/quorate'];
 const PROGRAM_DIR = '/usr/lib/quorate';
 const CONFIG_DIR = '/etc/quorate';
-/** The unit gives the daemon a minute to stop. */
-const STOP_MS = 70_000;
+/** The daemon has a minute to stop; guests have two, one start order after the other. */
+const STOP_MS = 900_000;
 
 type UninstallOptions = ConfigOptions & { readonly purge?: boolean; readonly yes?: boolean };
 
@@ -36,11 +38,14 @@ const uninstall = async (options: UninstallOptions): Promise<void> => {
     });
   if (options.purge === true && options.yes !== true)
     throw new AppError('CONFIRMATION_REQUIRED', {
-      message: 'this deletes the configuration of this replica and its data, and the snapshots that lie among them',
+      message: 'this deletes the configuration of this replica and its data, and the snapshots and disks of machines that lie among them',
       hint: 'Repeat with --yes. To keep them, leave --purge out.',
     });
   const { dataDir } = resolvePaths((await loadFrom(options)).config);
-  await systemctl('disable', '--now', 'quorated', 'quorate-install');
+  await systemctl('stop', 'quorate-vm-*');
+  // An upgrade of the cluster brings no units, so one may be missing.
+  await systemctl('disable', '--now', ...UNITS.filter((unit) => unit === 'quorated' || existsSync(`/etc/systemd/system/${unit}.service`)));
+  await systemctl('stop', 'quorate-helper-*');
   // What a package brought is for the package to take away.
   const runtime = (await isPackage('quorate-runtime')) ? [] : [`${PROGRAM_DIR}-runtime`];
   const gone = [...FILES, PROGRAM_DIR, UPGRADES_DIR, ...runtime, ...(options.purge === true ? [dataDir, CONFIG_DIR] : [])];

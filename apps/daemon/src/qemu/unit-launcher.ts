@@ -1,0 +1,128 @@
+/**
+ * Under systemd each machine is a transient unit of its own: the agent's unit ends all that it has started, and its sandbox has no room for a guest. QEMU opens
+ * its files as root without root's powers, and becomes a user of its own before the guest's first instruction.
+ */
+import { randomBytes } from 'node:crypto';
+import { rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { AppError } from '@quorate/core/errors/app-error';
+import { readFileIfExists } from '../kit/atomic-file';
+import { exec } from '../kit/exec';
+import { FILES } from './arguments';
+import { detachedLauncher, type Launch, type Launcher } from './launcher';
+
+/** A unit waits for the agent's own to have started. */
+const START_MS = 120_000;
+/** What a guest has when its host shuts down. */
+const GUEST_SECONDS = 120;
+/** From here on systemd and the distributions give out no users. */
+const FIRST_UID = 0x7000_0000;
+const NOBODY = 65_534;
+
+const SANDBOX = [
+  ...['NoNewPrivileges', 'LockPersonality', 'RestrictNamespaces', 'RestrictRealtime', 'RestrictSUIDSGID'].map((name) => `${name}=yes`),
+  ...['Clock', 'ControlGroups', 'Hostname', 'KernelLogs', 'KernelModules', 'KernelTunables'].map((name) => `Protect${name}=yes`),
+  ...['ProtectSystem=strict', 'ProtectHome=read-only', 'DevicePolicy=closed', 'SystemCallArchitectures=native', 'LimitNOFILE=65536'],
+];
+
+/** Needs no agent: that may be dead, or of another version. It never resumes a guest: one that stands still may run elsewhere by now. */
+const STOP_SCRIPT = `[ -n "$MAINPID" ] || exit 0
+: > ${FILES.hostStops}
+exec 3<> host.in
+echo '{"execute":"qmp_capabilities"} {"execute":"set-action","arguments":{"shutdown":"poweroff"}} {"execute":"query-status"}' >&3
+grep -m 1 '"running":' host.out | grep -q '"running": true' || exit 0
+while [ -e "/proc/$MAINPID" ]; do
+  echo '{"execute":"system_powerdown"}' >&3
+  for _ in 1 2 3 4 5 6 7 8 9 10; do [ -e "/proc/$MAINPID" ] && sleep 0.2; done
+done
+exit 0
+`;
+
+/** Units where this process is one of Quorate's own, run by the system; else detached processes. `version`: of QEMU. */
+export const chooseLauncher = async ({ searchPath, version }: { readonly searchPath: string; readonly version: string | null }): Promise<Launcher> => {
+  const unit = /\/system\.slice\/(quorate[\w-]*\.service)$/m.exec((await readFileIfExists('/proc/self/cgroup')) ?? '')?.[1];
+  if (unit === undefined || process.getuid?.() !== 0) return detachedLauncher(searchPath);
+  const hasAllUsers = /^\s*0\s+0\s+4294967295$/m.test((await readFileIfExists('/proc/self/uid_map')) ?? '');
+  return unitLauncher({ searchPath, version: version ?? '', unit, hasAllUsers });
+};
+
+type Host = { readonly searchPath: string; readonly version: string; readonly unit: string; readonly hasAllUsers: boolean };
+type Unit = { readonly name: string; readonly dir: string; readonly log: string; readonly properties: readonly string[]; readonly command: readonly string[] };
+
+const writable = (paths: readonly string[]): string[] => paths.map((path) => `ReadWritePaths=${JSON.stringify(`-${path}`)}`);
+
+const unitLauncher = (host: Host): Launcher => {
+  const run = (file: string, args: readonly string[]) => exec(file, args, { timeoutMs: START_MS, env: { PATH: host.searchPath } });
+  const start = async ({ name, dir, log, properties, command }: Unit): Promise<number> => {
+    const all = [...SANDBOX, ...writable([dir]), `WorkingDirectory=${dir}`, `StandardOutput=append:${log}`, 'Type=exec', ...properties];
+    // systemd would put variables in.
+    const words = command.map((word) => word.replaceAll('$', '$$$$'));
+    try {
+      const { code, stderr } = await run('systemd-run', ['--quiet', '--collect', `--unit=${name}`, ...all.map((one) => `--property=${one}`), '--', ...words]);
+      if (code !== 0)
+        throw new AppError('NODE_UNFIT', { message: `systemd could not start ${name}: ${stderr.trim()}`, hint: `Look at it there: "journalctl -u ${name}".` });
+      return Number((await run('systemctl', ['show', '--value', '--property=MainPID', name])).stdout);
+    } catch (error) {
+      // It may still be waiting for its turn.
+      await run('systemctl', ['stop', '--no-block', name]).catch(() => undefined);
+      throw error;
+    }
+  };
+  return {
+    helper: ({ name, file, args, cwd, logPath, mayKill = false }) =>
+      start({
+        name: `quorate-helper-${name}-${randomBytes(3).toString('hex')}`,
+        dir: cwd,
+        log: logPath,
+        command: [file, ...args],
+        // So it is stopped after the agent, which is after the machines.
+        properties: [
+          `Description=Quorate: ${name}`,
+          `Before=${host.unit}`,
+          `CapabilityBoundingSet=${mayKill ? 'CAP_KILL' : ''}`,
+          'UMask=0077',
+          'OOMScoreAdjust=-500',
+        ],
+      }),
+    launch: (launch) => {
+      for (const pipe of ['host.in', 'host.out']) rmSync(join(launch.dir, pipe), { force: true });
+      writeFileSync(join(launch.dir, 'host-stops.sh'), STOP_SCRIPT);
+      return start(unitOf(launch, host));
+    },
+    // It is another user by now. A unit that is gone is no failure: whoever asks looks at the process.
+    kill: async ({ name }) => void (await run('systemctl', ['kill', '--signal=KILL', name])),
+  };
+};
+
+const unitOf = ({ spec, name, dir, command, disks, others }: Launch, { version, unit, hasAllUsers }: Host): Unit => {
+  const uid = hasAllUsers ? FIRST_UID + Number.parseInt(spec.id.slice(0, 6), 16) : NOBODY;
+  const [major = 0, minor = 0] = version.split('.').map(Number);
+  const user = major * 100 + minor >= 901 ? ['-run-with', `user=${uid}:${uid}`] : ['-runas', `${uid}:${uid}`];
+  const ordered = others.filter(({ startOrder }) => startOrder !== spec.startOrder);
+  return {
+    name,
+    dir,
+    log: join(dir, FILES.log),
+    command: [
+      ...command,
+      ...user,
+      '-sandbox',
+      'on,obsolete=deny,spawn=deny,resourcecontrol=deny',
+      '-chardev',
+      'pipe,id=host,path=host',
+      '-mon',
+      'host,mode=control',
+    ],
+    properties: [
+      ...[`Description=Quorate machine ${spec.name}`, 'Slice=machine.slice', ...writable(disks), 'DeviceAllow=/dev/kvm rw', 'DeviceAllow=/dev/net/tun rw'],
+      // The last is for forwards of low ports. All go with the change of user.
+      'CapabilityBoundingSet=CAP_SETUID CAP_SETGID CAP_NET_BIND_SERVICE',
+      // The agent has to reach sockets that the other user makes; nobody else gets into the directory.
+      'UMask=0000',
+      ...['ExecStartPre=/usr/bin/mkfifo -m 0600 host.in host.out', 'ExecStop=/bin/sh host-stops.sh', `TimeoutStopSec=${GUEST_SECONDS}`],
+      // Units stop in the reverse of their order: guests first, while their agent, network and pools are there.
+      `After=${unit} network.target remote-fs.target`,
+      ...ordered.map((other) => `${other.startOrder < spec.startOrder ? 'After' : 'Before'}=${other.name}.service`),
+    ],
+  };
+};
