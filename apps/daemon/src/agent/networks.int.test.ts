@@ -72,7 +72,7 @@ describe.skipIf(qemuHere === null || !existsSync(IMAGE))('guests in networks', {
     };
     const make = (volume: Volume, fill: (path: string) => Promise<void>) => fill(pathOf(volume));
     const networks = await openNetworks(link.here, { make, img: qemuHere?.img ?? null, forwardAddress: FORWARDED_AT, launcher });
-    await openMachines(link.here, { qemu: qemuHere, pathOf, networks, launcher });
+    await openMachines(link.here, { qemu: qemuHere, pathOf, removeVolume: async () => undefined, networks, launcher });
     const consoleOf = async ({ id }: VmSpec) => consoleOn(await link.links.open({ node: link.node, stream: vmStreams.serial }, { id }, signal));
     return { ...link, networks, consoleOf, to: <Call>(call: Call) => ({ node: link.node, call }) };
   };

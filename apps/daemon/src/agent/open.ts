@@ -5,8 +5,8 @@
 
 import type { NodeFacts } from '@quorate/core/compute/node';
 import type { Config } from '@quorate/core/config/schema';
-import { detachedLauncher } from '../qemu/launcher';
 import { probeQemu } from '../qemu/probe';
+import { chooseLauncher } from '../qemu/unit-launcher';
 import type { AgentHere } from './here';
 import { openMachines } from './machines/open';
 import { openNetworks } from './networks';
@@ -15,9 +15,9 @@ import { openPools } from './pools';
 /** Opens the parts, each given what it needs of those before it. No replica is dialled before this is done. Resolves to what the node says of its QEMU. */
 export const openParts = async (here: AgentHere, config: Config['node']): Promise<Pick<NodeFacts, 'accel' | 'qemuVersion'>> => {
   const qemu = await probeQemu({ searchPath: here.searchPath, accel: config.accel, dir: here.dir }, here.signal);
-  const launcher = detachedLauncher(here.searchPath);
+  const launcher = await chooseLauncher({ searchPath: here.searchPath, version: qemu?.version ?? null });
   const pools = openPools(here);
   const networks = await openNetworks(here, { make: pools.make, img: qemu?.img ?? null, forwardAddress: config.forward_address, launcher });
-  await openMachines(here, { qemu, launcher, pathOf: pools.pathOf, networks });
+  await openMachines(here, { qemu, launcher, pathOf: pools.pathOf, removeVolume: ({ pool, name }) => pools.driverOf(pool).remove(name), networks });
   return { accel: qemu?.accel ?? null, qemuVersion: qemu?.version ?? null };
 };

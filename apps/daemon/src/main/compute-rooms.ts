@@ -1,4 +1,5 @@
 /** Opens the rooms that are about machines, in this order. They are opened before the queue, which runs their kinds of jobs, and started once it is there. */
+import type { VmTask } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { AnyJobKind } from '../kit/job-kind';
 import { openConsolesRoom } from '../services/consoles/open';
@@ -22,7 +23,7 @@ export const openComputeRooms = (context: ReplicaContext, { files, ...before }: 
   };
   const nodes = openNodesRoom(context, {
     ...before,
-    drain: async () => [],
+    drain: (node, change): Promise<VmTask[]> => machines.drain(node, change),
     poolsOf: (signal): Promise<(node: string) => string[]> => storage.poolsOf(signal),
     networksOf: (signal): Promise<(node: string) => readonly string[]> => networks.networksOf(signal),
   });

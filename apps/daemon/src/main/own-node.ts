@@ -14,7 +14,11 @@ import { leafFiles } from '../pki/leaf-files';
 import type { RunOptions } from './run-options';
 
 /** Where the certificates of this replica lie, and whom to dial first. */
-type Prepared = { readonly pkiDir: string; readonly identity: { readonly generation: number }; readonly known: readonly { readonly replicaUrl: string | null }[] };
+type Prepared = {
+  readonly pkiDir: string;
+  readonly identity: { readonly generation: number };
+  readonly known: readonly { readonly replicaUrl: string | null }[];
+};
 
 const AGAIN_MS = 5_000;
 const CLOSE_MS = 55_000;

@@ -28,13 +28,15 @@ export type Disks = {
 /** The entry of a snapshot in a disk, if that has it. */
 export const snapshotIn = ({ snapshots }: Image, name: string) => snapshots.find((one) => one.name === name);
 
-const failure = (words: string): AppError => new AppError(/No space left|quota exceeded/i.test(words) ? 'POOL_FULL' : 'QEMU_FAILED', { message: words });
+/** What QEMU said of a disk, as an error. */
+export const diskFailure = (words: string): AppError =>
+  new AppError(/No space left|quota exceeded/i.test(words) ? 'POOL_FULL' : 'QEMU_FAILED', { message: words });
 
 /** While no process holds them. */
 export const restingDisks = (img: string, files: readonly { readonly path: string; readonly format: string }[]): Disks => {
   const run = async (...args: string[]): Promise<string> => {
     const { code, stdout, stderr } = await exec(img, args, { timeoutMs: 3_600_000, maxBytes: 4 * 2 ** 20 });
-    if (code !== 0) throw failure(stderr.trim().replaceAll('\n', ' ') || `qemu-img ${args[0]} failed`);
+    if (code !== 0) throw diskFailure(stderr.trim().replaceAll('\n', ' ') || `qemu-img ${args[0]} failed`);
     return stdout;
   };
   // "qemu-img snapshot" has no other way to be told the format.
@@ -78,17 +80,17 @@ const runJob = async (qmp: Qmp, command: string, args: Readonly<Record<string, u
   await finishJob(qmp, 'snapshot');
   await qmp.run(command, { 'job-id': 'snapshot', ...args }, { timeoutMs: null });
   const error = await finishJob(qmp, 'snapshot');
-  if (error !== null) throw failure(`QEMU failed at "${command}": ${error}`);
+  if (error !== null) throw diskFailure(`QEMU failed at "${command}": ${error}`);
 };
 
 /** Waits for the end of a job, if there is one of that name, and dismisses it. Resolves to why it failed; null when it did not. */
-export const finishJob = async (qmp: Qmp, id: string): Promise<string | null> => {
+export const finishJob = async (qmp: Qmp, id: string, signal?: AbortSignal): Promise<string | null> => {
   const { job } = await qmp.until(
     async () => {
-      const found = JobsSchema.parse(await qmp.run('query-jobs', {}, { timeoutMs: null })).find((one) => one.id === id);
+      const found = JobsSchema.parse(await qmp.run('query-jobs', {}, { signal, timeoutMs: null })).find((one) => one.id === id);
       return found === undefined || found.status === 'concluded' ? { job: found } : null;
     },
-    { everyMs: 1_000 },
+    { signal, everyMs: 1_000 },
   );
   if (job !== undefined) await qmp.run('job-dismiss', { id });
   return job?.error ?? null;

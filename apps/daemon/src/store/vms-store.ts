@@ -23,6 +23,10 @@ const RowSchema = z.object({
   wanted: z.enum(['running', 'stopped']),
   /** Of the last state that its node has told unasked: so it is told once. */
   heardSince: z.string().optional(),
+  /** Where a task is moving it: it takes its memory there, too. `attempt`: the only one that may decide that. */
+  move: z.object({ to: z.string(), attempt: z.string().nullable() }).optional(),
+  /** The last move that was decided. */
+  movedBy: z.object({ jobId: z.string(), attempt: z.string() }).optional(),
   /** The newest job that was made for it: it alone may change the machine. `isDone`: it has done so. `asked` tells a repeat of the request from another. */
   task: z.object({ jobId: z.string(), kind: z.string(), isDone: z.boolean(), asked: z.string(), generation: z.number().int() }).nullable(),
 });

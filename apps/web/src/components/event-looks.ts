@@ -67,6 +67,7 @@ export const eventLooks: Readonly<Record<EventType, EventLook>> = {
   'vm.started': { icon: Play, before: 'The machine', after: 'was started' },
   'vm.stopped': { icon: Power, before: 'The machine', after: 'has stopped' },
   'vm.failed': { icon: ShieldAlert, before: 'The machine', after: 'has failed' },
+  'vm.moved': { icon: LifeBuoy, before: 'The machine', after: 'was moved' },
   'vm.adopted': { icon: LifeBuoy, before: 'The machine', after: 'was found on a host' },
   'vm.deleted': { icon: Ban, before: 'The machine', after: 'was deleted' },
   'upgrade.started': { icon: ArrowUpCircle, before: 'The upgrade', after: 'began' },

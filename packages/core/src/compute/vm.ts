@@ -76,6 +76,9 @@ export const ownVolumesOf = ({ disks, seed }: Pick<VmSpec, 'disks' | 'seed'>): r
   ...(seed === null ? [] : [seed]),
 ];
 
+/** Whether one of them is that volume, by pool and name. */
+export const isAmong = (volumes: readonly Volume[], { pool, name }: Volume): boolean => volumes.some((one) => one.pool.name === pool.name && one.name === name);
+
 /**
  * What a node sees. Without a process: `stopped` (it was ended, or never began), `powered-off` (by the guest itself), `crashed` (the process died). With one:
  * `starting`, `running`, `paused`, `out-of-space` and `io-error` (QEMU holds the guest, nothing is lost), `panicked`, `migrating`, `unresponsive` (QEMU does not answer).

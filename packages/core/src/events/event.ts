@@ -48,6 +48,7 @@ export const EVENT_TYPES = [
   'vm.stopped',
   'vm.failed',
   'vm.adopted',
+  'vm.moved',
   'vm.deleted',
   'upgrade.started',
   'upgrade.stopped',

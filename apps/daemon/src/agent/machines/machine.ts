@@ -54,6 +54,8 @@ export class Machine {
   live: Live | null = null;
   /** Said instead of the record's state, while it lasts. */
   passing: 'starting' | 'unresponsive' | null = null;
+  /** Aborted when the move that it is marked for is decided. */
+  moving = new AbortController();
   readonly dir: string;
   readonly serial: Serial;
   readonly around: Surroundings;
@@ -82,7 +84,7 @@ export class Machine {
 
   status(): VmStatus {
     const { spec, state, since, detail, move } = this.record;
-    const shown = this.passing ?? (move !== null && this.live !== null ? 'migrating' : state);
+    const shown = move === null ? (this.passing ?? state) : 'migrating';
     const isRestartNeeded = this.live !== null && !isSameMachine(this.live.run.spec, spec);
     return { id: spec.id, state: shown, since, pid: this.live?.process.pid ?? null, detail: shown === state ? detail : null, isRestartNeeded };
   }
@@ -176,7 +178,7 @@ export class Machine {
 
   /** Brings news to a replica, however long that takes. What was overtaken meanwhile is not told. */
   tell(): void {
-    if (this.isTelling || !this.record.isNews) return;
+    if (this.isTelling || !this.record.isNews || this.record.move !== null) return;
     this.isTelling = true;
     const { ask, clock, signal } = this.around;
     const all = async (): Promise<void> => {
@@ -345,6 +347,7 @@ export class Machine {
     this.live?.over.abort();
     this.live?.qmp?.close();
     this.serial.close();
+    this.moving.abort(this.around.signal.reason);
     await this.turns(async () => this.live?.gone, NEVER);
     await this.note();
   }

@@ -23,6 +23,7 @@ export type MachineNeeds = {
   /** Null: this host has none. */
   readonly qemu: Qemu | null;
   readonly pathOf: (volume: Volume) => string;
+  readonly removeVolume: (volume: Volume) => Promise<void>;
   readonly networks: {
     /** Before each process, which runs in `dir`. It opens all that its arguments name as the agent's user. */
     readonly connect: (spec: VmSpec, where: { readonly dir: string; readonly uid: null }, signal: AbortSignal) => Promise<{ readonly args: readonly string[] }>;

@@ -2,7 +2,6 @@
 import { join } from 'node:path';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls, vmStreams } from '@quorate/core/compute/vm-calls';
-import { AppError } from '@quorate/core/errors/app-error';
 import { readFileIfExists } from '../../kit/atomic-file';
 import { processStartTime } from '../../kit/process-info';
 import { diskNode, FILES } from '../../qemu/arguments';
@@ -10,13 +9,14 @@ import type { Qmp } from '../../qemu/qmp';
 import { connectSocket } from '../../qemu/sockets';
 import type { AgentHere, Run } from '../here';
 import { Machine } from './machine';
+import { handleMoves, keepAsking, settle } from './moves';
 import type { MachineNeeds, Surroundings } from './needs';
 import { adopt, pause, reset, resume, start, startAgain, stop } from './power';
 import { openRecords } from './record';
 import { deleteSnapshot, grow, revert, snapshot } from './snapshots';
+import { createTable, type Fenced, type Table } from './table';
 
 type Here = Pick<AgentHere, 'dir' | 'logger' | 'clock' | 'signal' | 'closer' | 'handle' | 'serve' | 'ask'>;
-type Fenced = { readonly id: string; readonly fence: string };
 
 /** A machine while nothing else changes it. `qmp` null: it has no process. QEMU runs in `dir`, and may be another user who can open nothing else. */
 export type HeldMachine = { readonly spec: VmSpec; readonly qmp: Qmp | null; readonly diskNodes: readonly string[]; readonly dir: string };
@@ -47,14 +47,16 @@ export const openMachines = async (here: Here, needs: MachineNeeds): Promise<Mac
   const isDue = await Promise.all(all.map(adopt));
   if (all.length > 0) logger.info({ adopted: all.filter(({ live }) => live !== null).length, kept: all.length }, 'machines adopted');
   for (const machine of all) machine.tell();
+  for (const machine of all) keepAsking(machine, 0);
   void (async () => {
     for (const machine of all.filter((_, index) => isDue[index]))
       await machine.inTurn(null, signal, (mine) => startAgain(machine, mine)).catch(() => undefined);
   })();
 
-  const table = createTable(around, machines);
+  const table = createTable(around, machines, settle);
   handleChanges(here, table);
   handleLooks(here, table);
+  handleMoves(here, around, table);
   return {
     use: (which, outer, work) =>
       table.change(which, outer, ({ record: { spec }, live, dir }, mine) =>
@@ -62,41 +64,6 @@ export const openMachines = async (here: Here, needs: MachineNeeds): Promise<Mac
       ),
     specs: () => table.kept().map(({ record }) => record.spec),
   };
-};
-
-type Table = ReturnType<typeof createTable>;
-
-const createTable = (around: Surroundings, machines: Map<string, Machine>) => {
-  const unknown = (id: string): AppError => new AppError('NOT_FOUND', { message: `this node has no machine ${id}` });
-  const find = (id: string): Machine | undefined => (machines.get(id)?.isKept === true ? machines.get(id) : undefined);
-  const get = (id: string): Machine => {
-    const machine = find(id);
-    if (machine === undefined) throw unknown(id);
-    return machine;
-  };
-  /** With a spec the machine need not be known yet. */
-  const change = async <T>(
-    { id, fence, spec }: Fenced & { readonly spec?: VmSpec },
-    signal: AbortSignal,
-    work: (machine: Machine, signal: AbortSignal) => Promise<T>,
-  ) => {
-    if (spec !== undefined && spec.id !== id) throw new AppError('INTERNAL', { message: `the spec of ${spec.name} is not that of ${id}` });
-    if (spec !== undefined && !machines.has(id)) {
-      const stopped = { state: 'stopped', since: new Date(around.clock.now()).toISOString(), detail: null, isNews: false } as const;
-      machines.set(id, new Machine(around, { v: 1, spec, fence: around.records.fenceOf(id), run: null, ...stopped, memories: {}, move: null }, false));
-    }
-    const machine = machines.get(id);
-    if (machine === undefined) throw unknown(id);
-    try {
-      return await machine.inTurn(fence, signal, (mine) => {
-        if (spec === undefined && !machine.isKept) throw unknown(id);
-        return work(machine, mine);
-      });
-    } finally {
-      if (!machine.isKept && machine.isIdle) machines.delete(id);
-    }
-  };
-  return { find, get, change, kept: (): Machine[] => [...machines.values()].filter(({ isKept }) => isKept) };
 };
 
 const handleChanges = ({ handle }: Here, { find, get, change }: Table): void => {
@@ -114,6 +81,8 @@ const handleChanges = ({ handle }: Here, { find, get, change }: Table): void => 
       const machine = get(input.id);
       machine.admit(input.fence);
       machine.interrupt('was stopped by force');
+      const { move } = machine.record;
+      if (move !== null) machine.record = { ...machine.record, move: { ...move, isRunning: false } };
       // Out of turn: what has the turn may wait for a QEMU that never answers.
       if (input.waitMs === 0) await machine.end({ state: 'stopped' });
     }

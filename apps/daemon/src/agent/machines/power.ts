@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { VmSpec } from '@quorate/core/compute/vm';
+import type { ProcessState, VmSpec } from '@quorate/core/compute/vm';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
 import { isTimeout, raceAbort, withTimeout } from '../../kit/abort';
 import { FILES, qemuArguments } from '../../qemu/arguments';
@@ -114,7 +114,8 @@ export const adopt = async (machine: Machine): Promise<boolean> => {
     return isDue;
   }
   machine.passing = 'unresponsive';
-  if (run.spec.ha) around.claims?.resume(run.spec, { ...found, name: run.name, dir });
+  // One that is being brought here has no claim yet.
+  if (run.spec.ha && record.move?.role !== 'target') around.claims?.resume(run.spec, { ...found, name: run.name, dir });
   const look = async (): Promise<void> => {
     const qmp = await machine.follow(found, run);
     if (qmp === null) return;
@@ -152,8 +153,10 @@ export const start = async (machine: Machine, spec: VmSpec, signal: AbortSignal)
   await launch(machine, spec, { signal });
 };
 
-export const stop = async (machine: Machine, { waitMs, isForced }: { readonly waitMs: number; readonly isForced: boolean }, signal: AbortSignal) => {
-  const { state } = machine.status();
+/** `state`: what it was doing, where its status does not say. */
+type Stopping = { readonly waitMs: number; readonly isForced: boolean; readonly state?: ProcessState };
+
+export const stop = async (machine: Machine, { waitMs, isForced, state = machine.status().state }: Stopping, signal: AbortSignal): Promise<void> => {
   const canHear = state === 'running' || state === 'paused';
   if (canHear && waitMs > 0) await pressButton(machine, waitMs, signal);
   if (machine.live !== null && !isForced && state !== 'panicked') {

@@ -63,7 +63,14 @@ export const openTestNode = async (given: Partial<MachineNeeds> = {}) => {
       told.push(status);
       return {};
     });
-    await openMachines(link.here, { qemu: qemuHere, pathOf, networks, launcher: detachedLauncher(link.here.searchPath), ...given });
+    await openMachines(link.here, {
+      qemu: qemuHere,
+      pathOf,
+      removeVolume: async (volume) => rmSync(pathOf(volume)),
+      networks,
+      launcher: detachedLauncher(link.here.searchPath),
+      ...given,
+    });
     return link;
   };
   let link = await open();

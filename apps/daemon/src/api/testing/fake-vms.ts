@@ -85,6 +85,10 @@ export const fakeVms = (hasPast = false): ApiServices['vms'] => {
     create: async ({ name, cpus, memoryBytes, ha, start }) => add(name, { cpus, memoryBytes, ha, ...(start ? running : stopped) }),
     clone: async ({ name, as, start }) => add(as, { cpus: get(name).cpus, ...(start ? running : stopped) }),
     edit: change((vm, { cpus = vm.cpus, memoryBytes = vm.memoryBytes, ha = vm.ha }) => ({ cpus, memoryBytes, ha, isRestartNeeded: vm.pid !== null })),
+    move: change((vm, { node = vm.node === 'quorate-1' ? 'quorate-2' : 'quorate-1', pool }) => ({
+      node,
+      disks: vm.disks.map((disk) => ({ ...disk, pool: pool ?? disk.pool })),
+    })),
     start: change(() => running),
     stop: change(() => stopped),
     reset: change(() => running),

@@ -6,6 +6,7 @@ import {
   GrowVmInputSchema,
   ListVmsInputSchema,
   ListVmsOutputSchema,
+  MoveVmInputSchema,
   NamedVmSchema,
   StopVmInputSchema,
   VmConsoleLogSchema,
@@ -58,6 +59,9 @@ export const vmsRouter = t.router({
   clone: task('POST', `${ONE}/clone`, 'Make a copy of a machine that is stopped')
     .input(CloneVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.clone(input, changeOf(ctx, signal))),
+  move: task('POST', `${ONE}/move`, 'Move a machine to another node or pool; one that runs goes on running where that can be done')
+    .input(MoveVmInputSchema.strict())
+    .mutation(({ ctx, input, signal }) => ctx.services.vms.move(input, changeOf(ctx, signal))),
   edit: task('PATCH', ONE, 'Change a machine; one that runs takes it up with its next start')
     .input(EditVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.edit(input, changeOf(ctx, signal))),

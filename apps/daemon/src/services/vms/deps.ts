@@ -23,11 +23,12 @@ export const TASK_KINDS = [
   'vm.snapshot',
   'vm.revert',
   'vm.delete-snapshot',
+  'vm.move',
   'vm.delete',
 ] as const;
 export type TaskKindName = (typeof TASK_KINDS)[number];
 
-export type VmsHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'events' | 'generation' | 'logger' | 'observer' | 'signal' | 'untilServing'>;
+export type VmsHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'events' | 'failpoint' | 'generation' | 'logger' | 'observer' | 'signal' | 'untilServing'>;
 
 export type UsablePool = {
   readonly place: PoolPlace;
@@ -44,6 +45,7 @@ export type Neighbours = {
     readonly usable: (signal: AbortSignal) => Promise<readonly UsablePool[]>;
     /** Throws NOT_FOUND. */
     readonly image: (name: string, signal: AbortSignal) => Promise<UsableImage>;
+    readonly carryVolume: (way: { readonly from: VolumeAt; readonly to: VolumeAt }, run: JobRun) => Promise<void>;
     readonly provideImage: (wish: { readonly image: string; readonly node: string; readonly pool: PoolPlace }, run: JobRun) => Promise<Volume>;
   };
   readonly networks: {
@@ -62,6 +64,7 @@ export type Neighbours = {
   readonly queue: () => Queue;
 };
 
+type VolumeAt = { readonly node: string; readonly volume: Volume };
 type Guard = { readonly compares: readonly Compare[]; readonly ops: (jobId: string) => readonly Op[] };
 type Queue = {
   readonly maker: { readonly prepare: (job: EnqueueJob, by: string) => Promise<{ readonly enqueue: (guard: Guard) => Promise<string | null> }> };

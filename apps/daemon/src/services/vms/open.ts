@@ -3,6 +3,7 @@
  *
  * Owns: where a machine is, and which job may change it. Never: says what state it is in; its node does.
  */
+import { moveAsks } from '@quorate/core/compute/move-calls';
 import { ComputeNameSchema } from '@quorate/core/compute/vm';
 import { vmAsks } from '@quorate/core/compute/vm-calls';
 import { z } from 'zod';
@@ -11,19 +12,36 @@ import { machinesKind } from '../../kit/machines-job';
 import { type Neighbours, TASK_KINDS, type VmsHere } from './deps';
 
 const READS = ['list', 'get', 'figures', 'consoleLog'] as const;
-const CHANGES = ['create', 'clone', 'edit', 'start', 'stop', 'reset', 'pause', 'resume', 'grow', 'snapshot', 'revert', 'deleteSnapshot', 'remove'] as const;
+const CHANGES = [
+  'create',
+  'clone',
+  'move',
+  'edit',
+  'start',
+  'stop',
+  'reset',
+  'pause',
+  'resume',
+  'grow',
+  'snapshot',
+  'revert',
+  'deleteSnapshot',
+  'remove',
+] as const;
 
 export const openVmsRoom = (here: VmsHere, neighbours: Neighbours) => {
   const { links } = neighbours;
   const parts = lazy(async () => (await import('./parts')).createParts(here, neighbours));
-  const { hear, metricsText, runTask } = onceLoaded(parts, ['hear', 'metricsText', 'runTask']);
+  const { drain, hear, judge, metricsText, runTask } = onceLoaded(parts, ['drain', 'hear', 'judge', 'metricsText', 'runTask']);
   const onLinked = (node: string): void => void parts().then(({ reconcile }) => reconcile(node));
   links.onLinked(onLinked);
   for (const node of links.linked()) onLinked(node);
   links.answer(vmAsks.happened, ({ status }, by) => hear({ status, ...by }));
+  links.answer(moveAsks.verdict, (asked, by) => judge({ ...asked, ...by }));
   const task = { schema: z.looseObject({ name: ComputeNameSchema }), instead: 'Jobs of machines are made by "quorate vm …" and /v1/vms.' };
   return {
     kinds: TASK_KINDS.map((kind) => machinesKind({ ...task, kind, run: (payload, run) => runTask(kind, payload, run) })),
+    drain,
     metricsText: async () => (links.linked().length === 0 ? '' : metricsText()),
     vms: onceLoaded(parts, [...READS, ...CHANGES]),
   };

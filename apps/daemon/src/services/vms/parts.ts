@@ -5,6 +5,8 @@ import type { Neighbours, TaskKindName, VmsDeps, VmsHere } from './deps';
 import { vmMetricsText } from './gauges';
 import { createLifecycle, lifecycleKinds } from './lifecycle';
 import { createMaking, makingKinds } from './make';
+import { createMoves, moveKind } from './move';
+import { judge } from './move-verdict';
 import { createReconciling, hear } from './reconcile';
 import { createView } from './view';
 
@@ -12,11 +14,13 @@ export const createParts = (here: VmsHere, neighbours: Neighbours) => {
   const deps: VmsDeps = { ...here, ...neighbours, logger: here.logger.child({ room: 'vms' }), store: createVmsStore(here.etcd) };
   const { soon, watch } = createReconciling(deps);
   const { start, ...lifecycle } = createLifecycle(deps);
-  const kinds = [...makingKinds(deps), ...lifecycleKinds(deps)];
+  const kinds = [...makingKinds(deps), ...lifecycleKinds(deps), moveKind(deps)];
   return {
     ...createView(deps),
     ...createMaking(deps, watch),
     ...lifecycle,
+    ...createMoves(deps, lifecycle.stop),
+    judge: (asked: Parameters<typeof judge>[1]) => judge(deps, asked),
     start: async (...asked: Parameters<typeof start>) => {
       const task = await start(...asked);
       watch(task);

@@ -79,6 +79,8 @@ const reconcile = async (deps: VmsDeps, node: string): Promise<void> => {
 const decide = async (deps: VmsDeps, look: VmsLook, kept: Kept): Promise<Step> => {
   const { generation, signal, store } = deps;
   const { node, spec, status } = kept;
+  // Its node asks by itself what came of the move.
+  if (status.state === 'migrating') return null;
   const isRunning = hasProcess(status.state);
   const found = look.vms.find(({ value }) => value.spec.id === spec.id);
   if (found === undefined) {

@@ -14,7 +14,10 @@ export const survey = async (deps: VmsDeps, signal: AbortSignal) => {
   // Before the rest: who removes a node or a pool afterwards changes the turn.
   const look = await deps.store.look(signal);
   const [nodes, pools] = await Promise.all([deps.nodes(signal), deps.pools.usable(signal)]);
-  const vms = look.vms.map(({ value: { spec, node, wanted } }) => ({ name: spec.name, node, memoryBytes: spec.memoryBytes, isRunning: wanted === 'running' }));
+  const vms = look.vms.flatMap(({ value: { spec, node, wanted, move, task } }) => {
+    const isMoving = move !== undefined && move.to !== node && task?.kind === 'vm.move';
+    return (isMoving ? [node, move.to] : [node]).map((on) => ({ name: spec.name, node: on, memoryBytes: spec.memoryBytes, isRunning: wanted === 'running' }));
+  });
 
   /** Throws NOT_FOUND. */
   const pool = (name: string): UsablePool => {

@@ -5,6 +5,7 @@ import {
   EditVmInputSchema,
   GrowVmInputSchema,
   ListVmsOutputSchema,
+  MoveVmInputSchema,
   NamedVmSchema,
   type NicWish,
   StopVmInputSchema,
@@ -202,6 +203,24 @@ const cloneCommand: AddCommand = (run) =>
       }),
     );
 
+const moveCommand: AddCommand = (run) =>
+  taskVerb('move', 'Move a machine to another node or pool. One that runs goes on running; where it cannot, it is shut down and started again.', [
+    'quorate vm move web1',
+    'quorate vm move web1 --node n2 --pool shared',
+  ])
+    .option('--node <name>', 'where to; default: placed by free capacity')
+    .option('--pool <name>', 'for its disks; default: the one that they are in')
+    .action(
+      run((session, { wait, node, pool }: TaskOptions & { readonly node?: string; readonly pool?: string }, [name = '']) => {
+        const input = checkInput(MoveVmInputSchema, { name, node, pool }, 'vm move');
+        return runTask(session, {
+          wait,
+          ask: (api, at) => api.vms.move.mutate(input, at),
+          done: (task) => `${name} is on ${task.node}${pool ? `, in ${pool}` : ''}`,
+        });
+      }),
+    );
+
 type Sure = TaskOptions & { readonly yes?: boolean };
 
 const deleteCommand: AddCommand = (run) =>
@@ -256,5 +275,6 @@ export const vmCommand = noun('vm', 'Virtual machines: make, run, change and del
   growCommand,
   noun('snapshot', 'States of a machine that it can go back to.', [snapshotCommand('create'), snapshotCommand('revert'), snapshotCommand('delete')]),
   cloneCommand,
+  moveCommand,
   deleteCommand,
 ]);

@@ -1,0 +1,211 @@
+/** A node's part in the move of a machine; the order of the steps is told in core, `compute/move-calls.ts`. */
+import { chmodSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { cpus } from 'node:os';
+import { join } from 'node:path';
+import { Duplex, PassThrough } from 'node:stream';
+import { type MoveMark, type MoveVerdict, moveAsks, moveCalls, moveStreams } from '@quorate/core/compute/move-calls';
+import { isAmong, ownVolumesOf, type Volume } from '@quorate/core/compute/vm';
+import { AppError, errorChain } from '@quorate/core/errors/app-error';
+import { withTimeout } from '../../kit/abort';
+import { joinStreams } from '../../kit/wire-stream';
+import { FILES } from '../../qemu/arguments';
+import { callOff, EXPORT_DIR, EXPORT_SOCKET, expectGuest, mirrorDisks, outSocket, receiveGuest, sendGuest } from '../../qemu/migration';
+import type { Qmp } from '../../qemu/qmp';
+import { connectSocket, listenSocket } from '../../qemu/sockets';
+import type { AgentHere, Run } from '../here';
+import type { Machine } from './machine';
+import type { Surroundings } from './needs';
+import { claim, launch, qemuOf, stop } from './power';
+import type { MachineRecord } from './record';
+import { boardOf } from './snapshots';
+import type { Table } from './table';
+
+const ASK_EVERY_MS = 3_000;
+const ASK_MS = 10_000;
+const LOG_TAKEN_BYTES = 32 * 1_024;
+
+type Mark = NonNullable<MachineRecord['move']>;
+type OfMove = { readonly id: string; readonly fence: string; readonly attempt: string };
+type Here = Pick<AgentHere, 'handle' | 'serve'>;
+
+export const handleMoves = ({ handle, serve }: Here, around: Surroundings, table: Table): void => {
+  const { get, find, change } = table;
+  /** A step of the move that the machine is marked for. It ends when that is decided. */
+  const step = (input: OfMove, run: Run, work: (machine: Machine, signal: AbortSignal) => Promise<void>) => {
+    const machine = get(input.id);
+    return machine.inTurn(input.fence, run.signal, async (signal) => {
+      await work(machine, AbortSignal.any([signal, undecided(machine, input.attempt)]));
+      return {};
+    });
+  };
+  const monitorOf = (machine: Machine): Qmp => machine.monitor('its process has ended while it was moved');
+  const telling =
+    ({ progress }: Run, words: string) =>
+    (percent: number) =>
+      progress({ percent, words });
+
+  handle(moveCalls.host, async () => {
+    const { accel, version } = qemuOf(around);
+    return { accel, version, processor: cpus()[0]?.model ?? '' };
+  });
+  handle(moveCalls.expect, (input, run) =>
+    change(input, run.signal, async (machine) => {
+      if (machine.live !== null) machine.refuse('it has a process on the node that it is to go to');
+      await markAs(machine, { ...input.mark, isRunning: false, isPaused: false }, { spec: input.spec, run: null });
+      return {};
+    }),
+  );
+  handle(moveCalls.leave, ({ mark, isLive, waitMs, ...which }, run) =>
+    change(which, run.signal, async (machine, signal) => {
+      const { state } = machine.status();
+      const isRunning = machine.live !== null;
+      if (isRunning && state !== 'running' && state !== 'paused') machine.refuse('only one that runs, is paused or is stopped can be moved');
+      const isPaused = isLive && state === 'paused';
+      await markAs(machine, { ...mark, isRunning, isPaused }, {});
+      if (isRunning && !isLive) await stop(machine, { waitMs, isForced: false, state }, AbortSignal.any([signal, undecided(machine, mark.attempt)]));
+      const board = machine.live === null ? null : await boardOf(monitorOf(machine));
+      return { isRunning, isPaused, board, memories: machine.record.memories, consoleLog: machine.serial.tail(LOG_TAKEN_BYTES).toString('base64') };
+    }),
+  );
+  handle(moveCalls.prepare, (input, run) =>
+    step(input, run, async (machine, signal) => {
+      const { isRunning, isPaused, board, memories, consoleLog } = input.luggage;
+      const { move, spec } = machine.record;
+      await machine.save({ memories, move: move && { ...move, isRunning, isPaused } });
+      writeFileSync(join(machine.dir, FILES.consoleLog), Buffer.from(consoleLog, 'base64'), { mode: 0o600 });
+      if (board === null || machine.live !== null) return;
+      mkdirSync(join(machine.dir, EXPORT_DIR), { recursive: true });
+      chmodSync(join(machine.dir, EXPORT_DIR), 0o777);
+      await launch(machine, spec, { signal, board, isIncoming: true, andThen: (qmp) => expectGuest(qmp, input.disks) });
+    }),
+  );
+  handle(moveCalls.mirror, (input, run) =>
+    step(input, run, (machine, signal) => mirrorDisks(monitorOf(machine), { ...input, signal, onPercent: telling(run, 'copying its disks while it runs') })),
+  );
+  handle(moveCalls.send, (input, run) =>
+    step(input, run, (machine, signal) => sendGuest(monitorOf(machine), { ...input, signal, onPercent: telling(run, 'sending its memory while it runs') })),
+  );
+  handle(moveCalls.receive, (input, run) => step(input, run, (machine, signal) => receiveGuest(monitorOf(machine), { ...input, signal })));
+  handle(moveCalls.settle, async ({ id }, { signal }) => {
+    const machine = find(id);
+    if (machine !== undefined) await settle(machine, signal);
+    return { isSettled: (machine?.record.move ?? null) === null };
+  });
+
+  serve(moveStreams.in, async ({ id, attempt, disk }) => {
+    const machine = get(id);
+    const signal = undecided(machine, attempt);
+    return endingWith(signal, await connectSocket(join(machine.dir, disk === null ? FILES.incoming : EXPORT_SOCKET)));
+  });
+  serve(moveStreams.out, async ({ id, attempt, disk }) => {
+    const machine = get(id);
+    const signal = undecided(machine, attempt);
+    return endingWith(signal, await awaitQemu(join(machine.dir, outSocket(disk))));
+  });
+};
+
+const endingWith = (signal: AbortSignal, stream: Duplex): Duplex => {
+  if (signal.aborted) stream.destroy();
+  signal.addEventListener('abort', () => stream.destroy(), { once: true });
+  return stream;
+};
+
+/** A stream that is there at once, and leads to the first who connects. */
+const awaitQemu = async (path: string): Promise<Duplex> => {
+  const [up, down] = [new PassThrough(), new PassThrough()];
+  const [near, far] = [Duplex.from({ writable: down, readable: up }), Duplex.from({ writable: up, readable: down })];
+  for (const stream of [up, down, near, far]) stream.on('error', () => undefined);
+  const close = await listenSocket(path, (socket) => {
+    close();
+    joinStreams(socket, far);
+  });
+  return near.once('close', close);
+};
+
+/** Aborts when the move is decided. Throws CLAIM_LOST for one that is, or that the machine is not marked for. */
+const undecided = (machine: Machine, attempt: string): AbortSignal => {
+  if (machine.record.move?.attempt !== attempt || machine.moving.signal.aborted)
+    throw new AppError('CLAIM_LOST', { message: `this move of ${machine.record.spec.name} is over` });
+  return machine.moving.signal;
+};
+
+const markAs = async (machine: Machine, move: Mark, more: Partial<MachineRecord>): Promise<void> => {
+  await machine.save({ ...more, move });
+  machine.moving = new AbortController();
+  keepAsking(machine, ASK_EVERY_MS);
+};
+
+/** For as long as it has its mark: the job may never come back to say. */
+export const keepAsking = (machine: Machine, firstMs: number): void => {
+  const { clock, logger, signal } = machine.around;
+  const attempt = machine.record.move?.attempt;
+  const all = async (): Promise<void> => {
+    await clock.sleep(firstMs, signal);
+    while (machine.record.move?.attempt === attempt) {
+      await settle(machine, signal).catch((err: unknown) => logger.debug({ vm: machine.record.spec.name, err }, 'a move is not settled yet'));
+      await clock.sleep(ASK_EVERY_MS, signal);
+    }
+  };
+  if (attempt !== undefined) void all().catch(() => undefined);
+};
+
+/** Asks what came of the move that a machine is marked for, and does what follows from it. Not to be called in its turn. */
+export const settle = async (machine: Machine, outer: AbortSignal): Promise<void> => {
+  const { move, spec } = machine.record;
+  if (move === null) return;
+  const { ask, signal: agent } = machine.around;
+  const mark: MoveMark = move;
+  const verdict = await ask(moveAsks.verdict, { id: spec.id, mark }, withTimeout(outer, ASK_MS));
+  const isStillMarked = (): boolean => machine.record.move?.attempt === move.attempt;
+  if (verdict.is === 'open' || !isStillMarked()) return;
+  machine.moving.abort(new AppError('CANCELLED', { message: `the move of ${spec.name} is over` }));
+  // Whoever asked may go: a guest that stands still is not left so.
+  await machine.inTurn(null, agent, async (signal) => {
+    if (!isStillMarked()) return;
+    rmSync(join(machine.dir, EXPORT_DIR), { recursive: true, force: true });
+    if (verdict.is === 'here') return keep(machine, verdict, signal);
+    await machine.end({ state: 'stopped' });
+    if (verdict.is === 'promised') return;
+    await removeAll(machine, verdict.unused);
+    await machine.forget();
+  });
+};
+
+const removeAll = async ({ around }: Machine, volumes: readonly Volume[]): Promise<void> => {
+  for (const volume of volumes)
+    await around.removeVolume(volume).catch((err: unknown) => around.logger.warn({ volume: volume.name, err }, 'a move left a volume behind'));
+};
+
+const keep = async (machine: Machine, { spec, isStale }: Extract<MoveVerdict, { is: 'here' }>, signal: AbortSignal): Promise<void> => {
+  const { move, state } = machine.record;
+  if (move === null) return;
+  if (spec !== null) await machine.save({ spec });
+  let failure: unknown = null;
+  if (isStale === true) await machine.end({ state: 'stopped' });
+  else if (machine.live !== null) await goOn(machine, move, signal);
+  else if (move.isRunning && state !== 'powered-off')
+    await launch(machine, machine.record.spec, { signal }).catch((error: unknown) => {
+      if (machine.around.signal.aborted) throw error;
+      failure = error;
+      return machine.become({ state: 'crashed', detail: `it could not start after its move: ${errorChain(error)[0]}`, isNews: true });
+    });
+  const own = ownVolumesOf(machine.record.spec);
+  await removeAll(
+    machine,
+    move.volumes.filter((volume) => !isAmong(own, volume)),
+  );
+  await machine.note({ move: null });
+  machine.tell();
+  if (failure !== null) throw failure;
+};
+
+const goOn = async (machine: Machine, { role, isPaused }: Mark, signal: AbortSignal): Promise<void> => {
+  const qmp = machine.monitor('its process does not answer');
+  await (role === 'target' ? claim(machine, signal) : callOff(qmp, signal));
+  const status = await machine.look(signal);
+  if (status !== 'paused' && status !== 'postmigrate') return;
+  // Also one that is to stay paused: only this gives it its disks.
+  await qmp.run('cont');
+  if (isPaused) await qmp.run('stop');
+  await machine.look(signal);
+};

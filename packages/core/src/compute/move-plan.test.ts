@@ -1,0 +1,33 @@
+import { describe, expect, it } from 'vitest';
+import { whyNotLive } from './move-plan';
+import type { VmSpec } from './vm';
+
+const KVM = { accel: 'kvm', version: '9.2.1', processor: 'one' } as const;
+const plan = { spec: { snapshots: [] } as unknown as VmSpec, copies: [], isSameNode: false, isRestartNeeded: false };
+
+describe('a move while it runs', () => {
+  it.each([
+    [{}, {}, null],
+    [{}, { version: '10.0.0' }, null],
+    [{}, { version: '9.2.0' }, null],
+    [{}, { version: '9.1.5' }, 'QEMU 9.1.5 cannot take over from 9.2.1'],
+    [{}, { processor: 'other' }, 'the two nodes have different processors'],
+    [{}, { accel: 'tcg' }, 'only one of the two nodes has KVM'],
+    [{ accel: 'tcg' }, { accel: 'tcg', processor: 'other' }, null],
+    [{ accel: 'tcg' }, { accel: 'tcg', version: '10.0.0' }, 'QEMU 10.0.0 cannot take over from 9.2.1'],
+  ] as const)('from %j to %j: %s', (from, to, why) => {
+    expect(
+      whyNotLive({
+        ...plan,
+        hosts: [
+          { ...KVM, ...from },
+          { ...KVM, ...to },
+        ],
+      }),
+    ).toBe(why);
+  });
+
+  it('is none for a machine whose process is not what its spec says', () => {
+    expect(whyNotLive({ ...plan, hosts: [KVM, KVM], isRestartNeeded: true })).toBe('it was edited since it started');
+  });
+});

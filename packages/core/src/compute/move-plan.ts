@@ -1,0 +1,45 @@
+/** What a move copies, and whether the guest can run meanwhile. Pure. */
+import { inNaturalOrder } from '../cluster/natural-order';
+import type { MoveHost } from './move-calls';
+import type { PoolPlace, VmSpec, Volume } from './vm';
+
+/** `disk`: its place in the spec; null: the seed. */
+type Copy = { readonly disk: number | null; readonly from: Volume; readonly to: Volume };
+export type MovePlan = { readonly spec: VmSpec; readonly copies: readonly Copy[] };
+
+type Wish = {
+  /** Part of the name of each copy: what an earlier attempt left half written is never taken for one. */
+  readonly attempt: string;
+  readonly isSameNode: boolean;
+  /** Null: each volume stays in its own. */
+  readonly pool: PoolPlace | null;
+  readonly isShared: (pool: string) => boolean;
+};
+
+/** The machine as it is to be afterwards, but for its ISO. */
+export const planMove = (spec: VmSpec, { attempt, isSameNode, pool, isShared }: Wish): MovePlan => {
+  const copies: Copy[] = [];
+  const moved = (from: Volume, disk: number | null): Volume => {
+    const place = pool ?? from.pool;
+    if (place.name === from.pool.name && (isSameNode || isShared(place.name))) return from;
+    const to = { ...from, pool: place, name: `${spec.name}-${spec.id.slice(0, 8)}-${disk === null ? 'seed' : `disk${disk}`}-${attempt}.${from.format}` };
+    copies.push({ disk, from, to });
+    return to;
+  };
+  const disks = spec.disks.map((disk, index) => ({ ...disk, volume: moved(disk.volume, index) }));
+  return { spec: { ...spec, disks, seed: spec.seed && moved(spec.seed, null) }, copies };
+};
+
+type Circumstances = MovePlan & { readonly hosts: readonly [MoveHost, MoveHost]; readonly isSameNode: boolean; readonly isRestartNeeded: boolean };
+
+/** In words; null: it can be moved while it runs. */
+export const whyNotLive = ({ spec, copies, hosts: [from, to], isSameNode, isRestartNeeded }: Circumstances): string | null => {
+  if (isSameNode) return 'it stays on its node';
+  if (isRestartNeeded) return 'it was edited since it started';
+  if (spec.snapshots.length > 0 && copies.length > 0) return 'a copy of disks that are in use would lack their snapshots';
+  if (from.accel !== to.accel) return 'only one of the two nodes has KVM';
+  if (from.accel === 'kvm' && from.processor !== to.processor) return 'the two nodes have different processors';
+  // What an emulated processor can do changes with the version.
+  const order = inNaturalOrder(...([from, to].map(({ version }) => version.replace(/\.\d+$/, '')) as [string, string]));
+  return order > 0 || (order < 0 && from.accel === 'tcg') ? `QEMU ${to.version} cannot take over from ${from.version}` : null;
+};
