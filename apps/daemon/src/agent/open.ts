@@ -7,6 +7,7 @@ import type { NodeFacts } from '@quorate/core/compute/node';
 import type { Config } from '@quorate/core/config/schema';
 import { probeQemu } from '../qemu/probe';
 import { chooseLauncher } from '../qemu/unit-launcher';
+import { openClaims } from './claims';
 import type { AgentHere } from './here';
 import { openMachines } from './machines/open';
 import { openNetworks } from './networks';
@@ -18,6 +19,7 @@ export const openParts = async (here: AgentHere, config: Config['node']): Promis
   const launcher = await chooseLauncher({ searchPath: here.searchPath, version: qemu?.version ?? null });
   const pools = openPools(here);
   const networks = await openNetworks(here, { make: pools.make, img: qemu?.img ?? null, forwardAddress: config.forward_address, launcher });
-  await openMachines(here, { qemu, launcher, pathOf: pools.pathOf, removeVolume: ({ pool, name }) => pools.driverOf(pool).remove(name), networks });
+  const claims = openClaims(here, launcher);
+  await openMachines(here, { qemu, launcher, claims, pathOf: pools.pathOf, removeVolume: ({ pool, name }) => pools.driverOf(pool).remove(name), networks });
   return { accel: qemu?.accel ?? null, qemuVersion: qemu?.version ?? null };
 };

@@ -27,6 +27,10 @@ const RowSchema = z.object({
   move: z.object({ to: z.string(), attempt: z.string().nullable() }).optional(),
   /** The last move that was decided. */
   movedBy: z.object({ jobId: z.string(), attempt: z.string() }).optional(),
+  /** With `ha`: when the cluster has lately started it again by itself, oldest first. */
+  restartsMs: z.array(z.number()).optional(),
+  /** It is to run, no node can take it, and that was told. */
+  isStranded: z.boolean().optional(),
   /** The newest job that was made for it: it alone may change the machine. `isDone`: it has done so. `asked` tells a repeat of the request from another. */
   task: z.object({ jobId: z.string(), kind: z.string(), isDone: z.boolean(), asked: z.string(), generation: z.number().int() }).nullable(),
 });

@@ -66,6 +66,7 @@ export const eventLooks: Readonly<Record<EventType, EventLook>> = {
   'vm.created': { icon: Sparkles, before: 'The machine', after: 'was made' },
   'vm.started': { icon: Play, before: 'The machine', after: 'was started' },
   'vm.stopped': { icon: Power, before: 'The machine', after: 'has stopped' },
+  'vm.restarted': { icon: LifeBuoy, before: 'The machine', after: 'is started again' },
   'vm.failed': { icon: ShieldAlert, before: 'The machine', after: 'has failed' },
   'vm.moved': { icon: LifeBuoy, before: 'The machine', after: 'was moved' },
   'vm.adopted': { icon: LifeBuoy, before: 'The machine', after: 'was found on a host' },

@@ -109,6 +109,8 @@ const KINDS = {
   'compute/deleted': { is: 'own' },
   'compute/turn': { is: 'own' },
   'compute/nodes': { refusal: 'says which key is let in: a node that runs gets its record again by itself', is: 'news' },
+  'compute/claims': { is: 'own', restored: 'goes' },
+  'compute/claims-open': { is: 'own', restored: 'goes' },
   'compute/nodes-alive': { is: 'own', restored: 'goes' },
 
   schedules: { refusal: null },

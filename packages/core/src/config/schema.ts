@@ -198,7 +198,7 @@ export const ConfigSchema = z.strictObject({
       lease: duration('30s')
         .refine((ms) => ms >= 6_000 && ms <= 600_000 && ms % 1_000 === 0, 'is whole seconds between 6s and 10m')
         .describe(
-          'After this long without a word of its node a machine with ha runs elsewhere. It also ends when the cluster has no quorum for half as long. The same on all replicas.',
+          'After this long without a word of its node a machine with ha runs elsewhere. It may also end when the cluster has no quorum for half as long. The same on all replicas.',
         ),
     })
     .prefault({}),

@@ -47,6 +47,7 @@ export const EVENT_TYPES = [
   'vm.started',
   'vm.stopped',
   'vm.failed',
+  'vm.restarted',
   'vm.adopted',
   'vm.moved',
   'vm.deleted',

@@ -8,6 +8,7 @@ import type { Compare, Op } from '../../etcd/api';
 import type { Here, NodeLinks } from '../../here';
 import type { JobRun } from '../../kit/job-kind';
 import type { VmRow, VmsStore } from '../../store/vms-store';
+import type { Claims } from './claims';
 
 /** The kinds of jobs that are tasks. */
 export const TASK_KINDS = [
@@ -28,7 +29,10 @@ export const TASK_KINDS = [
 ] as const;
 export type TaskKindName = (typeof TASK_KINDS)[number];
 
-export type VmsHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'events' | 'failpoint' | 'generation' | 'logger' | 'observer' | 'signal' | 'untilServing'>;
+export type VmsHere = Pick<
+  Here,
+  'clock' | 'config' | 'etcd' | 'events' | 'failpoint' | 'gate' | 'generation' | 'logger' | 'observer' | 'signal' | 'untilServing'
+>;
 
 export type UsablePool = {
   readonly place: PoolPlace;
@@ -40,7 +44,7 @@ export type UsableImage = { readonly name: string; readonly kind: 'disk' | 'iso'
 /** What other rooms do for this one. */
 export type Neighbours = {
   readonly links: NodeLinks;
-  readonly nodes: (signal: AbortSignal) => Promise<readonly PlacedNode[]>;
+  readonly nodes: (signal: AbortSignal) => Promise<readonly (PlacedNode & { readonly isAlive: boolean })[]>;
   readonly pools: {
     readonly usable: (signal: AbortSignal) => Promise<readonly UsablePool[]>;
     /** Throws NOT_FOUND. */
@@ -74,4 +78,4 @@ type Queue = {
   };
 };
 
-export type VmsDeps = VmsHere & Neighbours & { readonly store: VmsStore };
+export type VmsDeps = VmsHere & Neighbours & { readonly store: VmsStore; readonly claims: Claims };

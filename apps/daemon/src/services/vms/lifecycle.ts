@@ -6,6 +6,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import type { VmRecord, VmRow } from '../../store/vms-store';
 import type { TaskKindName, VmsDeps } from './deps';
+import { hasLostItsNode, planElsewhere } from './failover';
 import { requireImage } from './make';
 import { requireQuota } from './quota';
 import { remove, requireNowhereElse } from './remove';
@@ -38,9 +39,11 @@ export const createLifecycle = (deps: VmsDeps) => {
 
   return {
     start: request('vm.start', async (row, _input: Named, signal) => {
+      const wanted: VmRow = { ...row, wanted: 'running', ...(row.spec.ha ? { restartsMs: [], isStranded: false } : {}) };
+      if (await hasLostItsNode(deps, row, signal)) return planElsewhere(deps, { row: wanted, memoryBytes: row.spec.memoryBytes }, signal);
       const { look, place } = await survey(deps, signal);
       await place({ ...needsOf(row.spec), node: row.node });
-      return { row: { ...row, wanted: 'running' }, turn: look.turn };
+      return { row: wanted, turn: look.turn };
     }),
     stop: request('vm.stop', (row, { wait, force }: StopVmInput) => ({
       // Until the guest obeys it runs, and takes its memory.
@@ -75,9 +78,11 @@ export const createLifecycle = (deps: VmsDeps) => {
       return { payload: { snapshot, hasMemory } };
     }),
     deleteSnapshot: request('vm.delete-snapshot', ({ spec }, { snapshot }: VmSnapshotInput) => ({ payload: { snapshot: snapshotOf(spec, snapshot).name } })),
-    remove: request('vm.delete', (row, { name, confirm }: DeleteVmInput) => {
-      if (confirm === name) return { row: { ...row, wanted: 'stopped' } };
-      throw new AppError('CONFIRMATION_REQUIRED', { message: `deleting ${name} destroys its disks and snapshots`, hint: `Repeat with confirm=${name}.` });
+    remove: request('vm.delete', async (found, { name, confirm }: DeleteVmInput, signal) => {
+      if (confirm !== name)
+        throw new AppError('CONFIRMATION_REQUIRED', { message: `deleting ${name} destroys its disks and snapshots`, hint: `Repeat with confirm=${name}.` });
+      const row: VmRow = { ...found, wanted: 'stopped' };
+      return (await hasLostItsNode(deps, row, signal)) ? planElsewhere(deps, { row, memoryBytes: 0 }, signal) : { row };
     }),
   };
 };
@@ -135,7 +140,9 @@ export const lifecycleKinds = (deps: VmsDeps): readonly TaskKind[] => {
       shape: { waitMs: z.number(), isForced: z.boolean() },
       work: async (how, at) => {
         if (how.waitMs > 0) at.run.progress({ percent: null, words: 'waits for the guest to shut down' });
-        await at.call(vmCalls.stop, { ...at.fenced, ...how });
+        // The guard of a lost node has ended it when its claim is over.
+        if (await hasLostItsNode(deps, at.row, at.run.signal)) await deps.claims.requireUnclaimed(at.row, { but: null, signal: at.run.signal });
+        else await at.call(vmCalls.stop, { ...at.fenced, ...how });
         tell('vm.stopped', at.row, how.isForced ? ', by force' : '');
         return (row) => ({ ...row, wanted: 'stopped' });
       },

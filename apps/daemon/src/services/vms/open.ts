@@ -3,6 +3,8 @@
  *
  * Owns: where a machine is, and which job may change it. Never: says what state it is in; its node does.
  */
+
+import { claimAsks } from '@quorate/core/compute/claims';
 import { moveAsks } from '@quorate/core/compute/move-calls';
 import { ComputeNameSchema } from '@quorate/core/compute/vm';
 import { vmAsks } from '@quorate/core/compute/vm-calls';
@@ -38,6 +40,8 @@ export const openVmsRoom = (here: VmsHere, neighbours: Neighbours) => {
   for (const node of links.linked()) onLinked(node);
   links.answer(vmAsks.happened, ({ status }, by) => hear({ status, ...by }));
   links.answer(moveAsks.verdict, (asked, by) => judge({ ...asked, ...by }));
+  links.answer(claimAsks.hold, async (wish, by) => (await parts()).holdClaim(wish, by));
+  links.answer(claimAsks.release, async (wish, by) => (await parts()).releaseClaim(wish, by));
   const task = { schema: z.looseObject({ name: ComputeNameSchema }), instead: 'Jobs of machines are made by "quorate vm …" and /v1/vms.' };
   return {
     kinds: TASK_KINDS.map((kind) => machinesKind({ ...task, kind, run: (payload, run) => runTask(kind, payload, run) })),

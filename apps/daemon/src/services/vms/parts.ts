@@ -1,7 +1,9 @@
 /** The parts of the room, put together. Loaded when the first node links or the first caller asks. */
 import type { JobRun } from '../../kit/job-kind';
 import { createVmsStore } from '../../store/vms-store';
+import { createClaims } from './claims';
 import type { Neighbours, TaskKindName, VmsDeps, VmsHere } from './deps';
+import { superviseClaims } from './failover';
 import { vmMetricsText } from './gauges';
 import { createLifecycle, lifecycleKinds } from './lifecycle';
 import { createMaking, makingKinds } from './make';
@@ -11,7 +13,10 @@ import { createReconciling, hear } from './reconcile';
 import { createView } from './view';
 
 export const createParts = (here: VmsHere, neighbours: Neighbours) => {
-  const deps: VmsDeps = { ...here, ...neighbours, logger: here.logger.child({ room: 'vms' }), store: createVmsStore(here.etcd) };
+  const store = createVmsStore(here.etcd);
+  const claims = createClaims({ ...here, store });
+  const deps: VmsDeps = { ...here, ...neighbours, logger: here.logger.child({ room: 'vms' }), store, claims };
+  superviseClaims(deps);
   const { soon, watch } = createReconciling(deps);
   const { start, ...lifecycle } = createLifecycle(deps);
   const kinds = [...makingKinds(deps), ...lifecycleKinds(deps), moveKind(deps)];
@@ -27,6 +32,8 @@ export const createParts = (here: VmsHere, neighbours: Neighbours) => {
       return task;
     },
     reconcile: soon,
+    holdClaim: claims.hold,
+    releaseClaim: claims.release,
     hear: (told: Parameters<typeof hear>[1]) => hear(deps, told),
     metricsText: () => vmMetricsText(deps),
     runTask: async (kind: TaskKindName, payload: { readonly name: string }, run: JobRun) => {

@@ -10,9 +10,13 @@ import type { Working } from './tasks';
 import { askNodes } from './view';
 
 /** A record that was restored may name the node that a machine has left since; on a shared pool it would run twice, or lose its disks while it runs. */
-export const requireNowhereElse = async (deps: VmsDeps, { row: { spec, node }, run }: Working): Promise<void> => {
+export const requireNowhereElse = async (deps: VmsDeps, { row, run }: Working): Promise<void> => {
+  const { spec, node } = row;
   if (spec.disks.every(({ volume }) => volume.pool.path === null)) return;
-  const others = deps.links.linked().filter((one) => one !== node);
+  if (spec.ha) await deps.claims.requireUnclaimed(row, { but: node, signal: run.signal });
+  // A lost node may still seem linked: it is not waited for where its claim is over.
+  const lost = spec.ha ? (await deps.nodes(run.signal)).flatMap(({ name, isAlive }) => (isAlive ? [] : [name])) : [];
+  const others = deps.links.linked().filter((one) => one !== node && !lost.includes(one));
   for (const [other, vms] of await askNodes(deps, others, run.signal))
     if (hasProcess(vms.get(spec.id)?.state ?? 'stopped')) throw new AppError('VM_STATE', { message: `${spec.name} runs on ${other}, not on ${node}` });
 };

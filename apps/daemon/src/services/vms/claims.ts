@@ -1,0 +1,74 @@
+/** The cluster's side of claims: who is given one, and what must hold before the disks of a machine with `ha` are opened anywhere. */
+import { AppError } from '@quorate/core/errors/app-error';
+import type { Here } from '../../here';
+import { createClaimsStore } from '../../store/claims-store';
+import type { VmRow, VmsStore } from '../../store/vms-store';
+
+type Deps = Pick<Here, 'clock' | 'config' | 'etcd' | 'gate' | 'generation' | 'signal'> & { readonly store: VmsStore };
+type OfRun = { readonly id: string; readonly run: string };
+type By = { readonly node: string; readonly signal: AbortSignal };
+
+export const createClaims = ({ clock, config, etcd, gate, generation, signal: life, store }: Deps) => {
+  const claims = createClaimsStore(etcd);
+  const ttlSeconds = config.node.lease / 1_000;
+  let commandsSinceMs = Number.POSITIVE_INFINITY;
+  let isOpen = generation === 1;
+  gate.opened(life).then(
+    () => {
+      commandsSinceMs = clock.monotonic();
+    },
+    () => undefined,
+  );
+
+  /** Restored and recovered data do not know who has claims, nor even all nodes. So a whole lease is waited for, once in a generation. */
+  const haveFormerRunOut = async (signal: AbortSignal): Promise<boolean> => {
+    isOpen ||= await claims.isOpen(generation, signal);
+    if (isOpen || clock.monotonic() - commandsSinceMs < config.node.lease) return isOpen;
+    await claims.open(generation, signal);
+    isOpen = true;
+    return true;
+  };
+  const requireFormerRunOut = async (name: string, signal: AbortSignal): Promise<void> => {
+    if (!(await haveFormerRunOut(signal))) throw busy(`the cluster was restored or recovered: ${name} may still run somewhere, for ${ttlSeconds} s at most`);
+  };
+
+  /** The record first, then the lease: the read proves that the leader who renews it is not a deposed one. */
+  const hold = async ({ id, run, isHeld }: OfRun & { readonly isHeld: boolean }, { node, signal }: By): Promise<{ ttlSeconds: number }> => {
+    for (;;) {
+      const found = await claims.get(id, signal);
+      if (found !== null && (found.value.node !== node || found.value.run !== run)) throw busy(`${found.value.node} has the claim of this machine`);
+      if (found !== null) {
+        const left = await claims.renew(found.lease, signal);
+        if (left > 0) return { ttlSeconds: left };
+        throw new AppError('CLAIM_LOST', { message: 'the claim has run out' });
+      }
+      const record = (await store.look(signal)).vms.find(({ value }) => value.spec.id === id);
+      if (record?.value.node !== node || (!isHeld && isToStayStopped(record.value)))
+        throw new AppError('CLAIM_LOST', { message: `this machine is not to run on ${node}` });
+      const { name } = record.value.spec;
+      // One that still runs within its time is the former holder, and has answered.
+      if (!isHeld) await requireFormerRunOut(name, signal);
+      if (await claims.take({ id, node, run, ttlSeconds, given: store.unchanged(name, record.modRevision) }, signal)) return { ttlSeconds };
+    }
+  };
+  const release = async ({ id, run }: OfRun, { node, signal }: By): Promise<Record<string, never>> => {
+    const found = await claims.get(id, signal);
+    if (found?.value.node === node && found.value.run === run) await claims.release(found.lease, signal);
+    return {};
+  };
+
+  /** Throws VM_BUSY, which passes, while a process may run it on another node than `but`. QEMU reads the tables of a disk when it opens it, before it has a claim. */
+  const requireUnclaimed = async ({ spec }: VmRow, { but, signal }: { readonly but: string | null; readonly signal: AbortSignal }): Promise<void> => {
+    await requireFormerRunOut(spec.name, signal);
+    const holder = (await claims.get(spec.id, signal))?.value.node;
+    if (holder !== undefined && holder !== but) throw busy(`${spec.name} may still run on ${holder}, whose claim ends within ${ttlSeconds} s unless it is renewed`);
+  };
+  return { hold, release, haveFormerRunOut, requireUnclaimed, claimed: claims.claimed, unclaimed: claims.unclaimed, changes: claims.changes };
+};
+export type Claims = ReturnType<typeof createClaims>;
+
+/** A start that was overtaken may still be on its way to the node. */
+const isToStayStopped = ({ wanted, task }: VmRow): boolean =>
+  wanted === 'stopped' && (task === null || task.isDone || ['vm.stop', 'vm.delete'].includes(task.kind));
+
+const busy = (message: string): AppError => new AppError('VM_BUSY', { message, hint: 'Repeat after that time.', data: { isFinal: false } });
