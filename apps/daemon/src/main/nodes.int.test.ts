@@ -1,27 +1,47 @@
 import { setMaxListeners } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { ListEventsOutputSchema } from '@quorate/core/api/events';
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
 import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
+import { NODE_LINK_PATH, NODE_LINK_PROTOCOL } from '@quorate/core/compute/node-wire';
 import { ConfigSchema } from '@quorate/core/config/schema';
+import { toAppError } from '@quorate/core/errors/app-error';
 import { type Invitation, parseInvitation } from '@quorate/core/join/invitation';
+import { ORIGINAL } from '@quorate/core/outward/lineage';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { z } from 'zod';
+import { createDialler } from '../agent/dial';
 import { type Joined, joinAsNode, ownMembership, readJoined } from '../agent/own-membership';
 import { startAgent } from '../agent/run-agent';
+import { replicaRows } from '../api/access-matrix';
+import { idleReplicaServer } from '../api/testing/idle-replica-server';
+import { createReplicaClient, upgradeAt } from '../host/replica-client';
 import { systemClock } from '../kit/clock';
 import { createCloser } from '../kit/closer';
+import { requestJson } from '../kit/http-json';
 import { silentLogger } from '../kit/logger';
+import { parseClusterCa } from '../pki/ca';
+import { chainIn, identifyPeer } from '../pki/chain';
+import { publicKeyOf } from '../pki/keys';
+import { createLeaf, issueLeaf } from '../pki/leaf';
+import { peerCommonName } from '../pki/names';
+import { pinnedTlsOptions } from '../pki/pinned-tls';
+import { keys, keysIn } from '../store/keys';
 import { createLocalReplica, etcdctlAt, type LocalReplica } from './testing/local-replica';
 
+const ADDRESS = '127.0.91.1';
+const REPLICA_URL = `https://${ADDRESS}:8443`;
 const NODE = { enabled: true, accel: 'tcg', heartbeat: '2s' };
 const PATIENT = { timeout: 30_000, interval: 100 };
 const never = new AbortController().signal;
 let replica: LocalReplica;
 
 beforeAll(async () => {
-  replica = await createLocalReplica('127.0.91.1', 'r0');
+  replica = await createLocalReplica(ADDRESS, 'r0');
   await replica.serve({ node: NODE });
 }, 100_000);
 afterAll(() => replica.remove());
@@ -37,6 +57,15 @@ const eventsOf = async (subject: string) =>
 const invite = async (kind = 'node'): Promise<Invitation> =>
   parseInvitation(CreateJoinTokenOutputSchema.parse(await replica.call('mutation', 'joinTokens.create', { kind })).invitation);
 const findings = async () => JSON.stringify(await replica.call('query', 'cluster.status', undefined));
+
+const codeOf = (attempt: Promise<unknown>) =>
+  attempt.then(
+    () => null,
+    (error: unknown) => toAppError(error).code,
+  );
+const tlsOf = ({ trustPem, certPem, keyPem }: Joined) => ({ ...pinnedTlsOptions(trustPem), cert: certPem, key: keyPem });
+const linkAs = (joined: Joined) =>
+  codeOf(upgradeAt(REPLICA_URL, { path: NODE_LINK_PATH, protocol: NODE_LINK_PROTOCOL, tls: tlsOf(joined) }).then((socket) => socket.destroy()));
 
 const newDir = async (): Promise<string> => {
   const dir = await mkdtemp(join(tmpdir(), 'quorate-node-'));
@@ -75,7 +104,7 @@ describe('nodes of a real replica', { timeout: 60_000 }, () => {
 
   it('tells once that a host has joined, fallen silent and come back, and writes nothing for heartbeats', async () => {
     const { dir, joined, stop } = await joinAndRun('h1');
-    const written = async () => (await etcdctlAt(replica, 'get', '--prefix', '/quorate/v1/compute/nodes-alive/r0', '--print-value-only')).stdout;
+    const written = async () => (await etcdctlAt(replica, 'get', '--prefix', keysIn('compute/nodes-alive').keyOf('r0'), '--print-value-only')).stdout;
     const before = await written();
     await stop();
     await until('h1', 'not-ready');
@@ -99,5 +128,73 @@ describe('nodes of a real replica', { timeout: 60_000 }, () => {
     expect(await joinAsNode({ dir, name: 'h2', invitation }, never)).toMatchObject({ keyPem });
     await expect(joinAsNode({ dir: await newDir(), name: 'h3', invitation }, never)).rejects.toMatchObject({ code: 'JOIN_TOKEN_EXHAUSTED' });
     await expect(joinAsNode({ dir: await newDir(), name: 'h2', invitation: await invite() }, never)).rejects.toMatchObject({ code: 'CONFLICT' });
+  });
+
+  it('gives a node a certificate that opens nothing but its link, whatever name it has chosen, and nothing once it is removed', async () => {
+    const { clusterId } = ClusterStatusSchema.parse(await replica.call('query', 'cluster.status'));
+    // What etcd demands of its peers.
+    const name = peerCommonName(clusterId, 1);
+    const { dir, joined, stop } = await joinAndRun(name);
+    const idle = await idleReplicaServer();
+    const guarded = replicaRows(idle.routes).filter(({ rule }) => rule !== 'anyone' && rule !== 'join token' && rule !== 'node');
+    await idle.close();
+    const client = createReplicaClient(tlsOf(joined));
+    onTestFinished(() => client.close());
+    for (const { route } of guarded) {
+      const [method, path = ''] = route.replaceAll(/\{\w+\}/g, 'a'.repeat(32)).split(' ');
+      const how = method === 'GET' ? ({ method } as const) : ({ method: 'POST', body: { token: null, reason: 'a test' } } as const);
+      expect([route, await codeOf(client.call({ url: REPLICA_URL, path, schema: z.unknown(), ...how }))]).toEqual([route, 'FORBIDDEN']);
+    }
+    const atEtcd = (port: number, tls: object) =>
+      codeOf(requestJson({ method: 'GET', url: `https://${ADDRESS}:${port}/version`, tls: { ...tls, rejectUnauthorized: false } }));
+    const [cert, key] = ['crt', 'key'].map((end) => readFileSync(join(replica.dataDir, 'pki', `peer.${end}`), 'utf8'));
+    const shown = { cert: joined.certPem, key: joined.keyPem };
+    expect([await atEtcd(2380, { cert, key }), await atEtcd(2380, shown), await atEtcd(2379, shown)]).toEqual([
+      null,
+      'DAEMON_UNREACHABLE',
+      'DAEMON_UNREACHABLE',
+    ]);
+
+    await replica.call('mutation', 'nodes.remove', { name });
+    await vi.waitFor(async () => expect(await linkAs(joined)).toBe('CERTIFICATE_ENDED'), PATIENT);
+    expect(await stateOf(name)).toBeUndefined();
+    await stop();
+    expect((await joinAsNode({ dir, name, invitation: await invite() }, never)).keyPem).not.toBe(joined.keyPem);
+  });
+
+  it('knows a node by its key when its certificate has run out, and renews that; but no stranger by such a one', async () => {
+    const dir = await newDir();
+    const joined = await joinAsNode({ dir, name: 'h4', invitation: await invite() }, never);
+    const ca = parseClusterCa({ certPem: joined.trustPem, keyPem: readFileSync(join(replica.dataDir, 'ca', 'cluster-ca.key'), 'utf8') });
+    const over = { kind: 'node', clusterId: ca.clusterId, generation: 1, hosts: [], nowMs: Date.now() - 86_400_000, validForMs: 1_000 } as const;
+    for (const memberName of ['h4', 'r0', 'h5'])
+      expect(await linkAs({ ...joined, ...(await createLeaf(ca, { ...over, memberName })) })).toBe('UNAUTHENTICATED');
+    const certPem = await issueLeaf(ca, { ...over, memberName: 'h4' }, publicKeyOf(joined.keyPem));
+    await run(dir, { ...joined, certPem });
+    await until('h4', 'ready');
+    const kept = async () => (await readJoined(dir))?.certPem ?? '';
+    await vi.waitFor(async () => expect([joined.certPem, certPem]).not.toContain(await kept()), PATIENT);
+    expect(identifyPeer(chainIn(await kept()), joined.trustPem)).toMatchObject({ kind: 'node', memberName: 'h4' });
+  });
+
+  it('is not obeyed by a node that has been with a later generation', async () => {
+    const joined = await joinAsNode({ dir: await newDir(), name: 'h6', invitation: await invite() }, never);
+    const ending = new AbortController();
+    onTestFinished(() => ending.abort());
+    const [credentials, obey] = [vi.fn(async () => ({ ...joined, generation: 2 })), vi.fn(async () => undefined)];
+    const membership = { credentials, obey, hear: async () => undefined };
+    createDialler({ clock: systemClock, logger: silentLogger, signal: ending.signal }, { membership, answer: async () => ({}) }).dial([REPLICA_URL]);
+    await vi.waitFor(() => expect(credentials.mock.calls.length).toBeGreaterThan(2), PATIENT);
+    expect(obey).not.toHaveBeenCalled();
+    credentials.mockResolvedValue(joined);
+    await vi.waitFor(() => expect(obey).toHaveBeenCalledWith(1), PATIENT);
+  });
+
+  it('drops all links while it is held as a copy', async () => {
+    const { joined } = await joinAndRun('h7');
+    const held = { ...ORIGINAL, hold: { why: 'restored', what: 'a test', sinceMs: Date.now() } };
+    await etcdctlAt(replica, 'put', keys.outwardState, JSON.stringify(held));
+    await vi.waitFor(async () => expect(await linkAs(joined)).toBe('OUTWARD_HELD'), PATIENT);
+    expect((await nodes()).filter(({ freeDiskBytes }) => freeDiskBytes !== null)).toEqual([]);
   });
 });

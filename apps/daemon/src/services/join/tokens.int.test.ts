@@ -40,6 +40,12 @@ describe('a new join token', () => {
     expect(Date.parse(created.token.expiresAt) - Date.parse(created.token.createdAt)).toBe(3_600_000);
   });
 
+  it('of the kind node makes no replica', async () => {
+    const { plaintext, joinCommand } = await replica.tokenService.create({ kind: 'node' }, tokenChange());
+    expect(joinCommand).toContain('quorated agent --invite');
+    await expect(prove(plaintext)).rejects.toMatchObject({ code: 'JOIN_TOKEN_INVALID' });
+  });
+
   it('lies in etcd as a digest alone', async () => {
     const { token, plaintext } = await replica.tokenService.create({ kind: 'cluster' }, tokenChange());
     const value = new TextDecoder().decode((await replica.etcd.get(keys.joinToken(token.id)))?.value);
