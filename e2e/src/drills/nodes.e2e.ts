@@ -3,17 +3,17 @@ import { X509Certificate } from 'node:crypto';
 import { mkdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { createNodeHosts, isInstalled, machinesAt, type NodeHost, setNodeTimes } from '../harness/node-host';
+import { hasQemu } from '../harness/machines';
+import { createNodeHosts, machinesAt, type NodeHost } from '../harness/node-host';
 import { isAlive } from '../harness/processes';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 
 const SOON = { timeout: 60_000, interval: 100 };
-const hasQemu = await isInstalled('qemu-system-x86_64');
-if (!hasQemu) process.stderr.write('skipped: the drill of nodes takes QEMU\n');
+if (!hasQemu()) process.stderr.write('skipped: the drill of nodes takes QEMU\n');
 
-describe.runIf(hasQemu)('nodes that are no replicas', { timeout: 180_000 }, () => {
-  const config = { workers: { backup: { enabled: false, copies: false } } };
+describe.runIf(hasQemu())('nodes that are no replicas', { timeout: 180_000 }, () => {
+  const config = { node: { heartbeat: '2s', lease: '24s' }, workers: { backup: { enabled: false, copies: false } } };
   const present = useCluster('nodes', { count: 3, founders: 3, block: 152, story: true, config });
   const world = createNodeHosts();
   afterAll(() => world.close());
@@ -45,7 +45,6 @@ describe.runIf(hasQemu)('nodes that are no replicas', { timeout: 180_000 }, () =
   };
 
   it('are not ready while they are frozen', async () => {
-    setNodeTimes(present().replicas, { heartbeat: '2s', lease: '24s' });
     await present().found();
     await Promise.all(['one', 'other', 'gone'].map(add));
     await freezeAndWake('one', 'at first');

@@ -2,12 +2,13 @@
  * A machine with ha runs elsewhere when its host freezes, dies or is cut off, and never twice. Each host reaches the pool through a FUSE mount of its own, so
  * QEMU's locks do not help. An overlap is two processes of one machine at one moment, whether or not their guests run.
  */
-import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, describe, expect, it } from 'vitest';
+import { hasQemu } from '../harness/machines';
 import { hasNamespaces } from '../harness/namespaces';
-import { createNodeHosts, isInstalled, machinesAt, type NodeHost, setNodeTimes } from '../harness/node-host';
+import { createNodeHosts, machinesAt, type NodeHost } from '../harness/node-host';
 import { childEnv } from '../harness/paths';
 import { isAlive, sendSignal } from '../harness/processes';
 import { useCluster } from '../harness/test-cluster';
@@ -20,7 +21,7 @@ const ROUNDS = 10;
 const FAULTS = ['frozen', 'killed', 'cut off'] as const;
 type Fault = (typeof FAULTS)[number];
 
-const canRun = (await hasNamespaces()) && (await isInstalled('bindfs')) && (await isInstalled('qemu-system-x86_64'));
+const canRun = hasQemu() && ['/usr/bin/bindfs', '/dev/fuse'].every(existsSync) && (await hasNamespaces());
 if (!canRun) process.stderr.write('skipped: vm-ha takes root, network namespaces, bindfs and QEMU\n');
 
 /** Both by the kernel's clock since the boot, to a hundredth of a second. */
@@ -28,7 +29,8 @@ const uptimeMs = (): number => Number.parseFloat(readFileSync('/proc/uptime', 'u
 const bornMs = (pid: number): number => Number(readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ')[19]) * 10;
 
 describe.runIf(canRun)('machines that outlive their host', { timeout: 120_000 }, () => {
-  const present = useCluster('vm-ha', { count: REPLICAS + HOSTS, founders: REPLICAS, block: 151, isolated: true, story: true });
+  const config = { node: { heartbeat: '2s', lease: `${LEASE_MS / 1_000}s` } };
+  const present = useCluster('vm-ha', { count: REPLICAS + HOSTS, founders: REPLICAS, block: 151, isolated: true, story: true, config });
   const world = createNodeHosts();
   afterAll(() => world.close());
   const hosts: NodeHost[] = [];
@@ -71,7 +73,6 @@ describe.runIf(canRun)('machines that outlive their host', { timeout: 120_000 },
 
   it('lie in a pool whose locks do not hold', async () => {
     const cluster = present();
-    setNodeTimes(cluster.replicas.slice(0, REPLICAS), { heartbeat: '2s', lease: `${LEASE_MS / 1_000}s` });
     await cluster.found();
     const [storage, pool] = [path.join(cluster.dir, 'storage'), path.join(cluster.dir, 'pool')];
     for (const dir of [storage, pool]) mkdirSync(dir);

@@ -1,5 +1,5 @@
 /** Hosts that run `quorated agent` for a cluster under the harness. What they start outlives the agent, so it is found by its directory, and killed. */
-import { appendFileSync, readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { ListEventsOutputSchema } from '@quorate/core/api/events';
 import { JobSchema } from '@quorate/core/api/jobs';
@@ -10,17 +10,12 @@ import type { Cluster } from './cluster';
 import { childEnv, executable } from './paths';
 import { type Child, createProcessGroup, sendSignal } from './processes';
 import type { Replica } from './replica';
-import { runCommand } from './run-command';
 import { GaveUp, waitFor } from './wait-for';
 
 const PATIENCE = { timeoutMs: 90_000, everyMs: 200 };
 
-/** Whether a program is on the PATH. */
-export const isInstalled = async (program: string): Promise<boolean> =>
-  (await runCommand(['sh', '-c', `command -v ${program}`], { env: childEnv() })).code === 0;
-
 /** Processes whose command line has all of these. */
-export const processesWith = (...words: readonly string[]): number[] =>
+const processesWith = (...words: readonly string[]): number[] =>
   readdirSync('/proc').flatMap((pid) => {
     try {
       const line = /^\d+$/.test(pid) ? readFileSync(`/proc/${pid}/cmdline`, 'utf8') : '';
@@ -29,14 +24,6 @@ export const processesWith = (...words: readonly string[]): number[] =>
       return [];
     }
   });
-
-/** Gives the replicas that begin a cluster these times; before `found`. */
-export const setNodeTimes = (replicas: readonly Replica[], { heartbeat, lease }: { readonly heartbeat: string; readonly lease: string }): void => {
-  for (const replica of replicas) {
-    replica.ensureConfig();
-    appendFileSync(replica.configFile, `node:\n  heartbeat: ${heartbeat}\n  lease: ${lease}\n`);
-  }
-};
 
 /** What people do and see at one replica. */
 export const machinesAt = (replica: Replica) => {
