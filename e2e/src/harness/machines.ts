@@ -22,7 +22,7 @@ export const nodeProcessesBelow = (root: string): readonly NodeProcess[] => {
   return readdirSync('/proc').flatMap((pid) => {
     try {
       const dir = /^\d+$/.test(pid) ? readlinkSync(`/proc/${pid}/cwd`) : '';
-      if (!dir.startsWith(below) || !/\/node\/(machines|networks|claims)\b/.test(dir)) return [];
+      if (!dir.startsWith(below) || !/\/node\/(machines|networks|claims|proofs)\b/.test(dir)) return [];
       const program = readlinkSync(`/proc/${pid}/exe`);
       const isMachine = path.basename(program).startsWith('qemu-system');
       return isMachine || program === process.execPath ? [{ pid: Number(pid), dir, isMachine }] : [];

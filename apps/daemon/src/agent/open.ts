@@ -7,6 +7,7 @@ import type { NodeFacts } from '@quorate/core/compute/node';
 import type { Config } from '@quorate/core/config/schema';
 import { probeQemu } from '../qemu/probe';
 import { chooseLauncher } from '../qemu/unit-launcher';
+import { openBackups } from './backups';
 import { openClaims } from './claims';
 import type { AgentHere } from './here';
 import { openMachines } from './machines/open';
@@ -20,6 +21,14 @@ export const openParts = async (here: AgentHere, config: Config['node']): Promis
   const pools = openPools(here);
   const networks = await openNetworks(here, { make: pools.make, img: qemu?.img ?? null, forwardAddress: config.forward_address, launcher });
   const claims = openClaims(here, launcher);
-  await openMachines(here, { qemu, launcher, claims, pathOf: pools.pathOf, removeVolume: ({ pool, name }) => pools.driverOf(pool).remove(name), networks });
+  const machines = await openMachines(here, {
+    qemu,
+    launcher,
+    claims,
+    pathOf: pools.pathOf,
+    removeVolume: ({ pool, name }) => pools.driverOf(pool).remove(name),
+    networks,
+  });
+  await openBackups(here, { qemu, launcher, pools, machines });
   return { accel: qemu?.accel ?? null, qemuVersion: qemu?.version ?? null };
 };

@@ -3,7 +3,8 @@ import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { chmod, type FileHandle, open } from 'node:fs/promises';
 import { Duplex, PassThrough, pipeline } from 'node:stream';
-import { HEAD_BYTES, judgeImage } from '@quorate/core/compute/image-header';
+import { buffer } from 'node:stream/consumers';
+import { flawOfHeader, HEAD_BYTES, readQcow2Header } from '@quorate/core/compute/image-header';
 import { volumeStreams } from '@quorate/core/compute/pool-calls';
 import type { PoolPlace, Volume } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
@@ -55,6 +56,12 @@ export const serveVolumes = ({ serve }: Pick<AgentHere, 'serve'>, deps: StreamsD
   });
 };
 
+/** What keeps a qcow2 file from standing alone; null: nothing. No tool opens it before its header is found harmless. */
+export const flawOfStandalone = async (tool: DiskTool, path: string, signal: AbortSignal): Promise<string | null> => {
+  const header = readQcow2Header(await buffer(createReadStream(path, { end: HEAD_BYTES })));
+  return header === null ? 'is no qcow2 file' : (flawOfHeader(header) ?? tool.flawOf(path, signal));
+};
+
 const withDigest = async function* (content: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   const hash = createHash('sha256');
   for await (const piece of content) {
@@ -72,13 +79,10 @@ const write = async ({ driverOf, tool }: StreamsDeps, wanted: Written & { readon
     try {
       await takeIn(file, wanted);
       if (as !== 'sample') await file.sync();
-      if (as === 'disk' || volume.format === 'raw') return;
-      const { buffer, bytesRead } = await file.read(Buffer.alloc(HEAD_BYTES), 0, HEAD_BYTES, 0);
-      judgeImage(buffer.subarray(0, bytesRead), { name: volume.name, sizeBytes, stated: 'qcow2' });
     } finally {
       await file.close();
     }
-    const flaw = await tool.flawOf(path, signal);
+    const flaw = as === 'disk' || volume.format === 'raw' ? null : await flawOfStandalone(tool, path, signal);
     if (flaw !== null) throw new AppError('IMAGE_INVALID', { message: `${volume.name} ${flaw}` });
   };
   await driver.sweep();

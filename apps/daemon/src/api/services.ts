@@ -48,6 +48,7 @@ import type { RecoveryRoom } from '../services/recovery/recovery-room';
 import type { RestoreRoom } from '../services/restore/restore-room';
 import type { Schedules } from '../services/schedules/schedules';
 import type { Upgrades, UpgradesForPeople } from '../services/upgrade/open';
+import type { VmBackupsRoom } from '../services/vm-backups/open';
 import type { VmsRoom } from '../services/vms/open';
 
 /** Who a caller is, how people sign in, who may exist. */
@@ -76,6 +77,7 @@ export type ApiServices = AccessPorts & {
   readonly networks: Pick<NetworksRoom, 'create' | 'get' | 'list' | 'remove'>;
   readonly images: PoolsRoom['images'];
   readonly pools: PoolsRoom['pools'];
+  readonly vmBackups: VmBackupsRoom['forPeople'];
   readonly vms: VmsRoom['vms'];
   readonly health: { readonly check: (signal: AbortSignal) => Promise<Health> };
   /** This replica as a host that another cluster asks to join it. */

@@ -10,7 +10,7 @@ import type { S3Client } from '@aws-sdk/client-s3';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { OutwardPass } from '../kit/outward-gate';
 import { isMissing, toStoreFailure } from './object-store-failure';
-import { type At, type FileToSend, type Sdk, type SendOptions, sendFile } from './send-file';
+import { type At, type FileToSend, type Sdk, type SendOptions, type StreamToSend, sendFile } from './send-file';
 
 export type ObjectStoreOptions = {
   readonly endpoint: string;
@@ -34,6 +34,8 @@ export type ObjectStore = {
    * the file is not the one that was meant, or did not arrive as it was sent.
    */
   readonly putFile: (key: string, file: FileToSend, options: SendOptions) => Promise<void>;
+  /** The same for what lies in no file here. Throws what `content` does. */
+  readonly putStream: (key: string, stream: StreamToSend, options: SendOptions) => Promise<void>;
   /** Null: there is none. */
   readonly getText: (key: string, signal: AbortSignal) => Promise<string | null>;
   /** Throws NOT_FOUND. */
@@ -85,6 +87,7 @@ export const openObjectStore = async (options: ObjectStoreOptions): Promise<Obje
         await client.send(new sdk.PutObjectCommand({ Bucket, Key: key, Body, ContentMD5, ContentType: 'application/json' }), { abortSignal: signal });
       }),
     putFile: (key, file, { pace, signal }) => guarded(signal, () => sender.send(key, file, { pace, signal })),
+    putStream: (key, stream, options) => guarded(options.signal, () => sender.sendStream(key, stream, options)),
     getText: (key, signal) =>
       guarded(signal, async () => {
         const body = await bodyOf(key, signal);

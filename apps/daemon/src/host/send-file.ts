@@ -12,6 +12,7 @@ export type FileToSend = {
   /** What must be in it: what is not the same any more is not sent. */
   readonly sha256: string;
 };
+export type StreamToSend = { readonly content: AsyncIterable<Uint8Array>; readonly sizeBytes: number };
 export type SendOptions = {
   /** Each piece waits for it before the next is sent. */ readonly pace: (bytes: number) => Promise<void>;
   readonly signal: OutwardPass;
@@ -31,12 +32,14 @@ export const sendFile = (at: At) => ({
   send: async (key: string, file: FileToSend, options: SendOptions): Promise<void> => {
     const handle = await open(file.path, 'r').catch((error: unknown) => unreadable(file, error));
     try {
-      const reader = createReader(handle, file);
-      const sums = file.sizeBytes <= PART_BYTES ? await sendWhole(at, { key, file, reader }, options) : await sendParts(at, { key, file, reader }, options);
-      await compare(at, { key, file, sums }, options.signal);
+      await sendAll(at, { key, file, reader: createReader(handle, file) }, options);
     } finally {
       await handle.close();
     }
+  },
+  sendStream: async (key: string, { content, sizeBytes }: StreamToSend, options: SendOptions): Promise<void> => {
+    const pieces = content[Symbol.asyncIterator]();
+    await sendAll(at, { key, file: { sizeBytes }, reader: streamReader(pieces, sizeBytes) }, options).finally(() => pieces.return?.());
   },
   abandon: (prefix: string, wish: { readonly beforeMs: number; readonly signal: AbortSignal }) => abandon(at, prefix, wish),
 });
@@ -46,11 +49,41 @@ const unreadable = ({ path }: FileToSend, cause: unknown): never => {
   throw new AppError('BACKUP_DIR_UNUSABLE', { message: `${path} cannot be read`, cause });
 };
 
-type Reader = ReturnType<typeof createReader>;
-type Sending = { readonly key: string; readonly file: FileToSend; readonly reader: Reader };
+/** `next` fills the buffer as far as there is something. */
+type Reader = { readonly next: (buffer: Buffer) => Promise<Buffer>; readonly requireWhole: () => Promise<void> | void };
+type Sending = { readonly key: string; readonly file: { readonly sizeBytes: number; readonly sha256?: string }; readonly reader: Reader };
+
+const sendAll = async (at: At, sending: Sending, options: SendOptions): Promise<void> => {
+  const sums = await (sending.file.sizeBytes <= PART_BYTES ? sendWhole : sendParts)(at, sending, options);
+  await compare(at, { ...sending, sums }, options.signal);
+};
+
+const metadataOf = ({ sha256 }: Sending['file']): Record<string, string> => (sha256 === undefined ? {} : { sha256 });
+
+/** It is read to its very end before the store keeps it: a stream may fail there. */
+const streamReader = (pieces: AsyncIterator<Uint8Array>, sizeBytes: number): Reader => {
+  let [rest, given]: [Uint8Array, number] = [new Uint8Array(), 0];
+  const next = async (buffer: Buffer): Promise<Buffer> => {
+    let length = 0;
+    while (length < buffer.length) {
+      const piece = rest.length > 0 ? { value: rest, done: false } : await pieces.next();
+      if (piece.done === true) break;
+      const taken = piece.value.subarray(0, buffer.length - length);
+      buffer.set(taken, length);
+      [rest, length] = [piece.value.subarray(taken.length), length + taken.length];
+    }
+    given += length;
+    return buffer.subarray(0, length);
+  };
+  const requireWhole = async (): Promise<void> => {
+    await next(Buffer.alloc(1));
+    if (given !== sizeBytes) throw new AppError('FILE_DAMAGED', { message: `what was to be sent does not have ${sizeBytes} bytes` });
+  };
+  return { next, requireWhole };
+};
 
 /** Reads on, and knows at the end whether it was the file that was meant. */
-const createReader = (handle: FileHandle, file: FileToSend) => {
+const createReader = (handle: FileHandle, file: FileToSend): Reader => {
   const sum = createHash('sha256');
   let at = 0;
   return {
@@ -83,9 +116,9 @@ const sendWhole = async (
   { pace, signal }: SendOptions,
 ): Promise<readonly string[]> => {
   const Body = await reader.next(Buffer.allocUnsafe(file.sizeBytes));
-  reader.requireWhole();
+  await reader.requireWhole();
   const md5 = createHash('md5').update(Body).digest();
-  const Metadata = { sha256: file.sha256 };
+  const Metadata = metadataOf(file);
   await client.send(new sdk.PutObjectCommand({ Bucket, Key, Body, ContentMD5: md5.toString('base64'), ContentType: TYPE, Metadata }), { abortSignal: signal });
   await pace(Body.length);
   return [md5.toString('hex')];
@@ -96,14 +129,14 @@ const sendParts = async (at: At, { key: Key, file, reader }: Sending, options: S
   const abortSignal = options.signal;
   // What an earlier attempt left: nobody else brings this file at the same time.
   await abandon(at, Key, { beforeMs: Number.POSITIVE_INFINITY, signal: abortSignal });
-  const { UploadId } = await client.send(new sdk.CreateMultipartUploadCommand({ Bucket, Key, ContentType: TYPE, Metadata: { sha256: file.sha256 } }), {
+  const { UploadId } = await client.send(new sdk.CreateMultipartUploadCommand({ Bucket, Key, ContentType: TYPE, Metadata: metadataOf(file) }), {
     abortSignal,
   });
   if (UploadId === undefined) throw new AppError('OBJECT_STORE_REFUSED', { message: 'the store gave no id for an upload in parts' });
   const upload = { Bucket, Key, UploadId };
   try {
     const { parts, sums } = await sendEach(at, { upload, file, reader }, options);
-    reader.requireWhole();
+    await reader.requireWhole();
     await client.send(new sdk.CompleteMultipartUploadCommand({ ...upload, MultipartUpload: { Parts: parts } }), { abortSignal });
     return sums;
   } catch (error) {
@@ -142,7 +175,7 @@ const sendEach = async (
 /** A store that encrypts with keys of its own shows other checksums: then each part was compared by the store alone, and here the size. */
 const compare = async (
   { sdk, client, bucket: Bucket }: At,
-  { key: Key, file, sums }: { readonly key: string; readonly file: FileToSend; readonly sums: readonly string[] },
+  { key: Key, file, sums }: Pick<Sending, 'file' | 'key'> & { readonly sums: readonly string[] },
   abortSignal: AbortSignal,
 ): Promise<void> => {
   const head = await client.send(new sdk.HeadObjectCommand({ Bucket, Key }), { abortSignal });

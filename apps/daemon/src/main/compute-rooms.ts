@@ -8,14 +8,18 @@ import type { openJobsRoom } from '../services/jobs/open';
 import { openNetworksRoom } from '../services/networks/open';
 import { openNodesRoom } from '../services/nodes/open';
 import { openPoolsRoom } from '../services/pools/open';
+import { openVmBackupsRoom } from '../services/vm-backups/open';
 import { openVmsRoom } from '../services/vms/open';
 import type { ReplicaContext } from './replica-context';
 
 type Queue = ReturnType<typeof openJobsRoom>;
 
-type Before = Pick<Parameters<typeof openNodesRoom>[1], 'proveToken' | 'trusted'> & { readonly files: FilesRoom['forRooms'] };
+type Before = Pick<Parameters<typeof openNodesRoom>[1], 'proveToken' | 'trusted'> & {
+  readonly files: FilesRoom['forRooms'];
+  readonly policy: Parameters<typeof openVmBackupsRoom>[1]['policy'];
+};
 
-export const openComputeRooms = (context: ReplicaContext, { files, ...before }: Before) => {
+export const openComputeRooms = (context: ReplicaContext, { files, policy, ...before }: Before) => {
   let started: Queue | null = null;
   const queue = (): Queue => {
     if (started === null) throw new AppError('STARTING', { message: 'the queue of jobs is not open yet' });
@@ -29,8 +33,9 @@ export const openComputeRooms = (context: ReplicaContext, { files, ...before }: 
   });
   const storage = openPoolsRoom(context, { links: nodes.links, nodes: nodes.all, files, queue });
   const networks = openNetworksRoom(context, { links: nodes.links });
-  const machines = openVmsRoom(context, { links: nodes.links, nodes: nodes.all, pools: storage, networks, queue });
-  const kinds: readonly AnyJobKind[] = [...storage.kinds, ...machines.kinds];
+  const backups = openVmBackupsRoom(context, { links: nodes.links, nodes: nodes.all, pools: storage, policy, queue });
+  const machines = openVmsRoom(context, { links: nodes.links, nodes: nodes.all, pools: storage, networks, backups: backups.forMachines, queue });
+  const kinds: readonly AnyJobKind[] = [...storage.kinds, ...backups.kinds, ...machines.kinds];
   return {
     nodes,
     kinds,
@@ -44,6 +49,7 @@ export const openComputeRooms = (context: ReplicaContext, { files, ...before }: 
         images: storage.images,
         networks,
         vms: machines.vms,
+        vmBackups: backups.forPeople,
         consoles: openConsolesRoom(context, nodes.links),
       };
     },

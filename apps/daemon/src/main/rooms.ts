@@ -201,7 +201,12 @@ export const startRooms = (context: ReplicaContext, rooms: Rooms, { host, isStop
   const { accessRoom, exposition, observer, recorder } = context;
   const { certs, corruption, join, maintenance, membership, recovery, restore, upgrades } = rooms;
   const backup = openBackupRoom({ ...context, isRestoring: restore.isUnderWay });
-  const compute = openComputeRooms(context, { files: rooms.files.forRooms, proveToken: join.proveNodeToken, trusted: certs.ca.trusted });
+  const compute = openComputeRooms(context, {
+    files: rooms.files.forRooms,
+    policy: backup.forMachines,
+    proveToken: join.proveNodeToken,
+    trusted: certs.ca.trusted,
+  });
   edges.nodes = compute.nodes.door;
   const queue = openJobsRoom(context, backup.work, compute.kinds);
   const schedules = openSchedulesRoom(context, queue);

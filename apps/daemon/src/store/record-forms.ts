@@ -38,6 +38,7 @@ import { sessionCodec } from './sessions-store';
 import { SetupRowSchema } from './setup-store';
 import { accountPauseCodec } from './throttle-store';
 import { adminsCodec, credentialsCodec, idCodec, userCodec } from './users-store';
+import { vmBackupCodec } from './vm-backups-store';
 import { vmCodec } from './vms-store';
 import { pathOf } from './walk-records';
 
@@ -76,6 +77,7 @@ const FORMS: Readonly<Record<ReadableKind, Form> & Partial<Record<StoredKind, Fo
   audit: formOf(AuditEntrySchema),
   'compute/networks': networkCodec.decode,
   'compute/pools': poolCodec.decode,
+  'compute/vm-backups': vmBackupCodec.decode,
   'compute/images': imageCodec.decode,
   'compute/nodes': nodeCodec.decode,
   'compute/vms': vmCodec.decode,

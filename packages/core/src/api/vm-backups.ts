@@ -75,3 +75,6 @@ export type RestoreVmBackupInput = z.output<typeof RestoreVmBackupInputSchema>;
 
 export const DeleteVmBackupInputSchema = OneVmBackupSchema.extend({ confirm: z.string().max(64).optional().describe('The name of its machine.') });
 export type DeleteVmBackupInput = z.output<typeof DeleteVmBackupInputSchema>;
+
+/** 202: its job will run, and says in its result how many were `found`, and how many are `gone`. */
+export const ScanVmBackupsOutputSchema = z.object({ jobId: JobIdSchema });

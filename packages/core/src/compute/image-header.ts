@@ -51,12 +51,13 @@ export const judgeImage = (head: Uint8Array, { name, sizeBytes, stated }: Offere
     );
   if (stated !== null && stated !== format) throw invalid(`is ${format}, and was stated to be ${stated}`);
   if (qcow2 === null) return { format, virtualBytes: format === 'iso' ? null : sizeBytes };
-  const flaw = flawOf(qcow2);
+  const flaw = flawOfHeader(qcow2);
   if (flaw !== null) throw invalid(flaw, 'Make one that stands alone: "qemu-img convert -O qcow2".');
   return { format, virtualBytes: qcow2.virtualBytes };
 };
 
-const flawOf = ({ version, backing, hasDataFile, isEncrypted, isCorrupt, virtualBytes }: Qcow2Header): string | null => {
+/** Why it cannot be used by itself; null: nothing in its header says so. */
+export const flawOfHeader = ({ version, backing, hasDataFile, isEncrypted, isCorrupt, virtualBytes }: Qcow2Header): string | null => {
   if (version !== 2 && version !== 3) return `is of version ${version} of qcow, not 2 or 3`;
   if (backing !== null) return 'names a backing file';
   if (hasDataFile) return 'names a data file';

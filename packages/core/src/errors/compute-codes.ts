@@ -14,5 +14,6 @@ export const computeRows = {
   POOL_FULL: { http: 507, trpc: 'PRECONDITION_FAILED', exit: 73, remedy: 'Make room in the pool, or choose another: "quorate pool list".' },
   POOL_UNUSABLE: { ...refused, exit: 73, remedy: 'See that its directory is there on that host, mounted, and writable for Quorate.' },
   IMAGE_INVALID: { http: 422, trpc: 'BAD_REQUEST', exit: 65, remedy: 'Give a qcow2, raw or ISO file that names no other file.' },
+  BACKUP_UNPROVEN: { ...refused, remedy: 'Read what was seen: "quorate vm backup show". Mend the machine if it is the cause, and take another.' },
   IN_USE: { ...refused, remedy: 'Delete or move what uses it first; the message names it.' },
 } as const satisfies Record<string, ErrorRow>;

@@ -128,6 +128,7 @@ const remedies: Readonly<Record<ErrorCode, string>> = {
   QEMU_FAILED: '',
   VM_BUSY: '',
   VM_STATE: '',
+  BACKUP_UNPROVEN: '',
   VM_IGNORES_STOP: '',
   POOL_FULL: '',
   POOL_UNUSABLE: '',

@@ -14,7 +14,7 @@ import type { MachineNeeds, Surroundings } from './needs';
 import { adopt, pause, reset, resume, start, startAgain, stop } from './power';
 import { openRecords } from './record';
 import { deleteSnapshot, grow, revert, snapshot } from './snapshots';
-import { createTable, type Fenced, type Table } from './table';
+import { createTable, type Fenced, type MaybeFenced, type Table } from './table';
 
 type Here = Pick<AgentHere, 'dir' | 'logger' | 'clock' | 'signal' | 'closer' | 'handle' | 'serve' | 'ask'>;
 
@@ -23,7 +23,7 @@ export type HeldMachine = { readonly spec: VmSpec; readonly qmp: Qmp | null; rea
 
 export type Machines = {
   /** Runs `work` in the turn of a machine; a stop by force aborts its signal. Throws NOT_FOUND, CLAIM_LOST. */
-  readonly use: <T>(which: Fenced, signal: AbortSignal, work: (machine: HeldMachine, signal: AbortSignal) => Promise<T>) => Promise<T>;
+  readonly use: <T>(which: MaybeFenced, signal: AbortSignal, work: (machine: HeldMachine, signal: AbortSignal) => Promise<T>) => Promise<T>;
   /** Of all that the node keeps. */
   readonly specs: () => readonly VmSpec[];
 };

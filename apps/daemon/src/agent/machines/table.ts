@@ -5,6 +5,8 @@ import { Machine } from './machine';
 import type { Surroundings } from './needs';
 
 export type Fenced = { readonly id: string; readonly fence: string };
+/** Null: for what only reads the machine, and must not overtake a job that changes it. */
+export type MaybeFenced = { readonly id: string; readonly fence: string | null };
 export type Table = ReturnType<typeof createTable>;
 
 /** `settle`: asks what came of the move that a machine is marked for. */
@@ -18,7 +20,7 @@ export const createTable = (around: Surroundings, machines: Map<string, Machine>
   };
   /** With a spec the machine need not be known yet. */
   const change = async <T>(
-    { id, fence, spec }: Fenced & { readonly spec?: VmSpec },
+    { id, fence, spec }: MaybeFenced & { readonly spec?: VmSpec },
     signal: AbortSignal,
     work: (machine: Machine, signal: AbortSignal) => Promise<T>,
   ) => {

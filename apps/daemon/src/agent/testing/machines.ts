@@ -12,8 +12,9 @@ import type { z } from 'zod';
 import { detachedLauncher } from '../../qemu/launcher';
 import { qemuHere } from '../../qemu/testing/installed';
 import { TINY_GREETING, tinyGuestImage } from '../../qemu/tiny-guest';
+import type { AgentHere } from '../here';
 import type { MachineNeeds } from '../machines/needs';
-import { openMachines } from '../machines/open';
+import { type Machines, openMachines } from '../machines/open';
 import { linkInMemory } from './link-in-memory';
 
 export const { signal } = new AbortController();
@@ -43,7 +44,7 @@ export const killQemusBelow = (dir: string): void => {
 };
 
 /** Its directory has a comma in its name, and is deeper than the address of a socket is long. All of it goes with the test. */
-export const openTestNode = async (given: Partial<MachineNeeds> = {}) => {
+export const openTestNode = async (given: Partial<MachineNeeds> = {}, openMore?: (here: AgentHere, machines: Machines) => Promise<void>) => {
   const root = mkdtempSync(join(tmpdir(), 'quorate-machines-'));
   const dir = join(root, `a,b $c %d ${'deep'.repeat(25)}`);
   const pathOf = ({ pool, name }: Volume): string => join(dir, pool.name, name);
@@ -63,7 +64,7 @@ export const openTestNode = async (given: Partial<MachineNeeds> = {}) => {
       told.push(status);
       return {};
     });
-    await openMachines(link.here, {
+    const machines = await openMachines(link.here, {
       qemu: qemuHere,
       pathOf,
       removeVolume: async (volume) => rmSync(pathOf(volume)),
@@ -71,6 +72,7 @@ export const openTestNode = async (given: Partial<MachineNeeds> = {}) => {
       launcher: detachedLauncher(link.here.searchPath),
       ...given,
     });
+    await openMore?.(link.here, machines);
     return link;
   };
   let link = await open();

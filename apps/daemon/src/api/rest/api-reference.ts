@@ -163,6 +163,8 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'alerts.putChannel': '{"kind":"webhook","url":"https://example.net/alerts"}',
   'alerts.mute': '{"for":"2h","reason":"the backup disk is being replaced"}',
   'vms.create': '{"name":"web1","image":"tiny","memoryBytes":268435456}',
+  'vmBackups.take': '{"vm":"web1"}',
+  'vmBackups.restore': '{"as":"web1-again"}',
   'vms.clone': '{"as":"web2"}',
   'vms.edit': '{"cpus":2}',
   'vms.stop': '{"wait":"30s","force":true}',
@@ -214,6 +216,7 @@ const EXAMPLE_NAMES: Readonly<Record<string, string>> = {
   snapshots: 'before-upgrade',
   users: 'uk3v7x2m4qd5a7bce',
   vms: 'web1',
+  'vm-backups': '1k2j3h4g5f0a5m9x8c7v6b0001a',
 };
 
 /** The drill `lab` sends each of them to a replica. */

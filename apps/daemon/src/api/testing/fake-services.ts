@@ -28,7 +28,7 @@ import { fakeRecovery } from './fake-recovery';
 import { fakeRecoveryKit } from './fake-recovery-kit';
 import { fakeRejoins } from './fake-rejoins';
 import { fakeRestore } from './fake-restore';
-import { fakeImages, fakePools } from './fake-storage';
+import { fakeStorage } from './fake-storage';
 import { fakeUpgrade } from './fake-upgrade';
 import { fakeVms } from './fake-vms';
 
@@ -158,8 +158,7 @@ const fakeSafety = (record: RecordCall) =>
     networks: fakeNetworks(),
     vms: fakeVms(),
     consoles: fakeConsoles(),
-    images: fakeImages(),
-    pools: fakePools(),
+    ...fakeStorage(),
     nodes: fakeNodes(),
     maxAgeMs: () => 42_000,
     duties: fakeDuties(clusterStatus),

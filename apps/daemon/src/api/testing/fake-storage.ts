@@ -1,5 +1,6 @@
 import type { Image } from '@quorate/core/api/images';
 import type { Pool, PoolVolume } from '@quorate/core/api/pools';
+import type { VmBackup } from '@quorate/core/api/vm-backups';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ApiServices } from '../services';
 
@@ -94,3 +95,39 @@ export const fakeImages = (hasPast = false, job = anyJob): ApiServices['images']
     },
   };
 };
+
+/** Backups of machines in memory; what is taken is there and proven at once. */
+export const fakeVmBackups = (hasPast = false, job = anyJob): ApiServices['vmBackups'] => {
+  const backups = new Map<string, VmBackup>();
+  const proof = (isGood: boolean, words: string) => ({ at: new Date().toISOString(), isGood, words, consoleText: isGood ? 'web1 login: ' : '' });
+  const good = () => proof(true, 'its disks have their SHA-256 and are sound; it booted, and asked for a login on its console');
+  const keep = (vm: string, more: Partial<VmBackup> = {}): string => {
+    const id = `backup${String(backups.size).padStart(6, '0')}`;
+    const disks = [{ sizeBytes: GIB / 2, virtualBytes: 8 * GIB, sha256: '5f1c2d3e4a5b6c7d'.repeat(4) }];
+    const usual = { takenAt: new Date().toISOString(), takenBy: 'ada', wasRunning: true, sizeBytes: GIB / 2, cpus: 1, memoryBytes: GIB / 4, disks };
+    backups.set(id, { id, vm, ...usual, place: { kind: 'node', node: 'quorate-1', pool: 'local' }, proof: good(), ...more });
+    return id;
+  };
+  if (hasPast) {
+    keep('gone', { place: { kind: 'object-store', isSealed: true }, proof: null });
+    keep('web1', { proof: proof(false, 'disk 0 does not have its SHA-256') });
+    keep('web1');
+  }
+  return {
+    list: async ({ vm }) => ({ backups: [...backups.values()].filter((one) => one.vm === (vm ?? one.vm)).toReversed() }),
+    get: async (id) => find(backups, id),
+    take: async ({ vm, prove }) => ({ id: keep(vm, prove ? {} : { proof: null }), jobId: await job('vm.backup', { vm }) }),
+    prove: async (id) => {
+      backups.set(id, { ...find(backups, id), proof: good() });
+      return { id, jobId: await job('vm.backup-prove', { id }) };
+    },
+    scan: async () => ({ jobId: await job('vm.backup-scan', {}) }),
+    remove: async ({ id, confirm }) => {
+      if (confirm !== find(backups, id).vm) throw new AppError('CONFIRMATION_REQUIRED', { message: 'deleting a backup takes the name of its machine' });
+      backups.delete(id);
+      return { id, jobId: await job('vm.backup-delete', { id }) };
+    },
+  };
+};
+
+export const fakeStorage = () => ({ images: fakeImages(), pools: fakePools(), vmBackups: fakeVmBackups() });

@@ -83,6 +83,7 @@ export const fakeVms = (hasPast = false): ApiServices['vms'] => {
     }),
     consoleLog: async (name) => ({ text: `${get(name).name} login: ` }),
     create: async ({ name, cpus, memoryBytes, ha, start }) => add(name, { cpus, memoryBytes, ha, ...(start ? running : stopped) }),
+    restore: async ({ as, start }) => add(as, start ? running : stopped),
     clone: async ({ name, as, start }) => add(as, { cpus: get(name).cpus, ...(start ? running : stopped) }),
     edit: change((vm, { cpus = vm.cpus, memoryBytes = vm.memoryBytes, ha = vm.ha }) => ({ cpus, memoryBytes, ha, isRestartNeeded: vm.pid !== null })),
     move: change((vm, { node = vm.node === 'quorate-1' ? 'quorate-2' : 'quorate-1', pool }) => ({

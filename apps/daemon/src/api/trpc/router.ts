@@ -30,6 +30,7 @@ import { restoreRouter } from './restore';
 import { schedulesRouter } from './schedules';
 import { sessionRouter } from './session';
 import { upgradeRouter } from './upgrade';
+import { vmBackupsRouter } from './vm-backups';
 import { vmsRouter } from './vms';
 import { workersRouter } from './workers';
 
@@ -65,6 +66,7 @@ export const appRouter = t.router({
   pools: poolsRouter,
   images: imagesRouter,
   vms: vmsRouter,
+  vmBackups: vmBackupsRouter,
   nodes: nodesRouter,
   networks: networksRouter,
   diagnostics: diagnosticsRouter,

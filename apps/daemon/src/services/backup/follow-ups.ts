@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { type ContinuousStatus, changesFolderOf, continuousStatusOf } from '@quorate/core/backup/continuous';
 import { NEVER_FOLLOWED } from '@quorate/core/backup/follow-up';
 import { earlierPlaceOf, folderIn, placeOfBucket } from '@quorate/core/backup/off-site-place';
+import { planningPolicyOf } from '@quorate/core/backup/planning-policy';
 import type { BackupConfig } from '@quorate/core/config/backup-schema';
 import type { S3Config } from '@quorate/core/config/off-site-schema';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -147,6 +148,32 @@ export const createFetch =
     const { own, former } = await placesOf(here, s3, run.signal);
     return fetchCopy({ ...bucketOf(here, s3), places: [own, ...former], store: here.stores.backups, retention, verify }, name, run);
   };
+
+/** What backups of machines share with snapshots: their rules, and their bucket, with folders beside theirs. */
+export const sharedWithMachines = (here: BackupHere) => {
+  const runsSinceMs = systemClock.now();
+  const policy = (signal: AbortSignal) => here.backupPolicy.known(signal).then(here.backupPolicy.now);
+  return {
+    rules: async (signal: AbortSignal) => {
+      const now = await policy(signal);
+      return { retention: planningPolicyOf(now, now.dir).retention, isSealed: now.encryption !== 'none', bytesPerSecond: now.rate_limit };
+    },
+    /** Null: there is none. */
+    bucket: async (signal: AbortSignal) => {
+      const { s3 } = await policy(signal);
+      if (s3 === undefined) return null;
+      const { own, former, isContested } = await placesOf(here, s3, signal);
+      const root = folderIn(s3, { clusterId: here.ca().clusterId, lineage: '' });
+      const beside = ({ place, folder }: typeof own) => ({ place, folder: `${root.slice(0, -1)}.machines/${folder.slice(root.length)}` });
+      const owner = { marks: here.stores.outward, onRival: here.outward.meet, replica: here.self().name, clock: here.clock, runsSinceMs, own };
+      const claim = async (objects: ObjectStore, pass: OutwardPass): Promise<void> => {
+        if (isContested) throw new AppError('CONFLICT', { message: `another cluster writes in ${own.place}`, hint: 'See "quorate status".' });
+        await renewOwnership({ ...owner, objects }, pass);
+      };
+      return { own: beside(own), former: former.map(beside), open: () => openStore(here, s3), claim };
+    },
+  };
+};
 
 const bucketOf = (here: BackupHere, s3: S3Config) => ({
   open: () => openStore(here, s3),

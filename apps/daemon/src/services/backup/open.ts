@@ -20,7 +20,7 @@ import { type BackupPolicyStore, createBackupPolicyStore } from '../../store/bac
 import { createBackups, snapshotsNow, statesNow } from './backups';
 import { forgetGone } from './catalogue';
 import { createPolicyEditor } from './edit-policy';
-import { continuousNow, createFetch, followingOf, startFollowUps } from './follow-ups';
+import { continuousNow, createFetch, followingOf, sharedWithMachines, startFollowUps } from './follow-ups';
 import { type BackupHere, lineageNow, removeOpened, replicasNow, verifyJob } from './here';
 import { fetchFromReplica, keepCatalogue } from './keep-catalogue';
 import { createOwnState, type OwnState } from './own-state';
@@ -79,6 +79,7 @@ export const openBackupRoom = (here: BackupHere) => {
   return {
     /** What jobs do with the snapshots of this replica. */
     work: { take, verify: createVerify(here), fetch: createFetch(here, verify) },
+    forMachines: sharedWithMachines(here),
     /** Begins. `given`: has one job done. */
     start: (given: EnqueueOne): void => {
       enqueue = given;

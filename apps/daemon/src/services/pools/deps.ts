@@ -4,6 +4,7 @@ import { LOCAL_POOL } from '@quorate/core/api/pools';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Here, JobQueue, NodeLinks } from '../../here';
 import type { PoolRow, PoolsStore } from '../../store/pools-store';
+import type { VmBackupsStore } from '../../store/vm-backups-store';
 import type { VmsStore } from '../../store/vms-store';
 
 export type PoolsHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'events' | 'gate' | 'observer' | 'signal'>;
@@ -25,7 +26,7 @@ export type Neighbours = {
   readonly queue: () => JobQueue;
 };
 
-export type PoolsDeps = PoolsHere & Neighbours & { readonly store: PoolsStore; readonly vms: VmsStore };
+export type PoolsDeps = PoolsHere & Neighbours & { readonly store: PoolsStore; readonly vms: VmsStore; readonly backups: VmBackupsStore };
 
 /** With a record, or built in. */
 export type KnownPool = Pick<PoolRow, 'place' | 'nodes' | 'isShared' | 'locksHold'> & { readonly createdAt: string | null; readonly createdBy: string | null };

@@ -1,6 +1,7 @@
 /** All that this room does, put together. Loaded when somebody first asks about a pool or an image. */
 import type { JobRun } from '../../kit/job-kind';
 import { createPoolsStore } from '../../store/pools-store';
+import { createVmBackupsStore } from '../../store/vm-backups-store';
 import { createVmsStore } from '../../store/vms-store';
 import { carryVolume, readVolume, writeVolume } from './carry';
 import { knownPools, type Neighbours, type PoolsHere } from './deps';
@@ -11,7 +12,7 @@ import { createProviding } from './provide';
 import { scanPool } from './scan';
 
 export const createParts = (here: PoolsHere, neighbours: Neighbours) => {
-  const deps = { ...here, ...neighbours, store: createPoolsStore(here.etcd), vms: createVmsStore(here.etcd) };
+  const deps = { ...here, ...neighbours, store: createPoolsStore(here.etcd), vms: createVmsStore(here.etcd), backups: createVmBackupsStore(here.etcd) };
   const { links } = deps;
   return {
     ...createProviding(deps),

@@ -150,6 +150,10 @@ const requireUnused = async (deps: PoolsDeps, { name, nodes }: { readonly name: 
   const { vms, turn } = await deps.vms.look(signal);
   const users = usersOf(name, vms).flatMap(({ value: { node, spec } }) => (nodes?.includes(node) === false ? [] : [spec.name]));
   if (users.length > 0) throw new AppError('IN_USE', { message: `the pool ${name} holds the disks of ${some(users)}`, data: { machines: users } });
+  const kept = (await deps.backups.all(signal)).flatMap(({ value: { place, vm } }) =>
+    place.kind === 'node' && place.pool.name === name && nodes?.includes(place.node) !== false ? [vm.name] : [],
+  );
+  if (kept.length > 0) throw new AppError('IN_USE', { message: `the pool ${name} holds backups of ${some([...new Set(kept)])}` });
   return turn;
 };
 

@@ -8,6 +8,7 @@ import type { JobRun } from '../../kit/job-kind';
 import { type ScanRow, scanIdOf } from '../../store/pools-store';
 import type { Stored } from '../../store/records';
 import { commit } from '../../store/txn';
+import { filesOf } from '../../store/vm-backups-store';
 import { askDirectory, type Directory, directoriesOf, findPool, type KnownPool, type PoolsDeps, some } from './deps';
 import { baseNameOf } from './provide';
 
@@ -30,11 +31,18 @@ const TOLD_MAX = 50;
 const PATIENT_ATTEMPTS = 3;
 
 const claimsOf = async (deps: PoolsDeps, pool: string, signal: AbortSignal): Promise<readonly Claim[]> => {
-  const [{ vms }, images] = await Promise.all([deps.vms.look(signal), deps.store.images.all(signal)]);
+  const [{ vms }, images, backups] = await Promise.all([deps.vms.look(signal), deps.store.images.all(signal), deps.backups.all(signal)]);
   const bases = new Map(images.flatMap(({ value: row }) => (row.content === null ? [] : [[row.name, baseNameOf({ ...row, ...row.content })] as const])));
   const ofImage = (image: string, name: string, node: string | null): Claim => ({ name, node, owner: { kind: 'image', name: image }, isNeeded: node !== null });
   return [
     ...[...bases].map(([image, name]) => ofImage(image, name, null)),
+    ...backups.flatMap(({ value: row }) => {
+      const { place, phase, work } = row;
+      const owner = { kind: 'backup', name: row.vm.name } as const;
+      const kept = place.kind === 'node' && place.pool.name === pool ? filesOf(row).map((name) => ({ name, node: place.node })) : [];
+      const passing = (work?.scratch?.volumes ?? []).map(({ name }): Claim => ({ name, node: null, owner, isNeeded: false }));
+      return [...kept.map((file): Claim => ({ ...file, owner, isNeeded: phase === 'kept' })), ...passing];
+    }),
     ...vms.flatMap(({ value: { spec, node, task } }) => {
       // A job may be making them, moving them or taking them away.
       const isNeeded = task === null || task.isDone;

@@ -14,6 +14,7 @@ import type { Claims } from './claims';
 export const TASK_KINDS = [
   'vm.create',
   'vm.clone',
+  'vm.restore',
   'vm.start',
   'vm.stop',
   'vm.reset',
@@ -40,6 +41,13 @@ export type UsablePool = {
   readonly nodes: readonly { readonly node: string; readonly freeBytes: number | null }[];
 };
 export type UsableImage = { readonly name: string; readonly kind: 'disk' | 'iso'; readonly virtualBytes: number | null; readonly sizeBytes: number };
+type BackupShape = {
+  readonly cpus: number;
+  readonly memoryBytes: number;
+  readonly networks: readonly string[];
+  readonly hasSeed: boolean;
+  readonly disks: readonly { readonly sizeBytes: number; readonly virtualBytes: number }[];
+};
 
 /** What other rooms do for this one. */
 export type Neighbours = {
@@ -63,6 +71,12 @@ export type Neighbours = {
       signal: AbortSignal,
     ) => Promise<string | null>;
     readonly seedUserOf: (cloudInit: CloudInit) => Promise<SeedUser>;
+  };
+  readonly backups: {
+    /** What a machine is like that is made of one. Throws NOT_FOUND. */
+    readonly shapeOf: (id: string, signal: AbortSignal) => Promise<BackupShape>;
+    /** Makes these volumes its disks. */
+    readonly fill: (to: { readonly id: string; readonly node: string; readonly volumes: readonly Volume[] }, run: JobRun) => Promise<void>;
   };
   /** Opened after this room, whose kinds it runs. */
   readonly queue: () => Queue;

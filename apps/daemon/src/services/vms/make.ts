@@ -1,5 +1,6 @@
-/** New machines: from an image, empty, or as a copy of another. Everything that can be refused is, before anything is written. */
+/** New machines: from an image, empty, as a copy of another, or from a backup. Everything that can be refused is, before anything is written. */
 import { randomBytes } from 'node:crypto';
+import type { RestoreVmBackupInput } from '@quorate/core/api/vm-backups';
 import type { CloneVmInput, CreateVmInput, VmTask } from '@quorate/core/api/vms';
 import { type SeedUser, SeedUserSchema, seedCalls } from '@quorate/core/compute/network-calls';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
@@ -108,6 +109,25 @@ const planClone = async (deps: VmsDeps, { name, as, start }: CloneVmInput, askin
   return { records: [fresh(spec, node, start), original], payload: { from: name }, turn: now.look.turn };
 };
 
+/** Of a backup alone: the original, its node and its image may be gone. It has addresses of its own, for the original may also be there. */
+const planRestore = async (deps: VmsDeps, input: RestoreVmBackupInput, asking: Asking): Promise<TaskPlan> => {
+  const { signal } = asking;
+  const { id, as: name, start } = input;
+  const now = await survey(deps, signal);
+  const { cpus, memoryBytes, networks, hasSeed, disks: kept } = await deps.backups.shapeOf(id, signal);
+  const wishes = input.nics ?? networks.map((network) => ({ network, forwards: [] }));
+  const nics = [...(await deps.networks.planNics({ wishes, had: [], node: '', others: now.othersThan(name) }, signal))];
+  const pool = now.pool(input.pool ?? 'local').place;
+  const pools = [{ name: pool.name, bytes: kept.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) }];
+  const node = await now.place({ name, memoryBytes: start ? memoryBytes : 0, pools, nics, node: input.node });
+  const { fields, volume } = birthOf(deps, name, asking);
+  const disks = kept.map(({ virtualBytes }, at) => ({ volume: volume(pool, `disk${at}`, 'qcow2'), sizeBytes: virtualBytes, image: null }));
+  const seed = hasSeed ? volume(pool, 'seed', 'raw') : null;
+  const spec = { ...fields, cpus, memoryBytes, disks, iso: null, seed, nics, ha: false, startOrder: 100 };
+  requireQuota(deps.config, now.look, spec);
+  return { records: [fresh(spec, node, start)], payload: { backup: id }, turn: now.look.turn };
+};
+
 /** `watch`: told of each new machine, to take it out again if its job does not make it. */
 export const createMaking = (deps: VmsDeps, watch: (task: VmTask) => void) => {
   const request = async (wish: { readonly name: string; readonly kind: TaskKindName }, plan: () => Promise<TaskPlan>, asking: Asking): Promise<VmTask> => {
@@ -122,6 +142,8 @@ export const createMaking = (deps: VmsDeps, watch: (task: VmTask) => void) => {
   return {
     /** Throws CONFLICT, NOT_FOUND, IMAGE_INVALID, QUOTA_EXCEEDED, and as `placeVm` does. */
     create: (input: CreateVmInput, asking: Asking) => request({ name: input.name, kind: 'vm.create' }, () => planCreate(deps, input, asking), asking),
+    /** Throws as `create` does. */
+    restore: (input: RestoreVmBackupInput, asking: Asking) => request({ name: input.as, kind: 'vm.restore' }, () => planRestore(deps, input, asking), asking),
     /** Throws the same, VM_BUSY and VM_STATE. */
     clone: (input: CloneVmInput, asking: Asking) => request({ name: input.as, kind: 'vm.clone' }, () => planClone(deps, input, asking), asking),
   };
@@ -155,6 +177,16 @@ export const makingKinds = (deps: VmsDeps): readonly TaskKind[] => [
         await saveUnder(deps, { name: spec.name, run }, (now) => ({ ...now, spec }));
       }
       await writeSeed(at, user);
+      await bringToLife(deps, at, spec);
+    },
+  }),
+  makingKind(deps, {
+    kind: 'vm.restore',
+    shape: { backup: z.string() },
+    work: async ({ backup: id }, at) => {
+      const { node, spec } = at.row;
+      await deps.backups.fill({ id, node, volumes: spec.disks.map(({ volume }) => volume) }, at.run);
+      await writeSeed(at, null);
       await bringToLife(deps, at, spec);
     },
   }),

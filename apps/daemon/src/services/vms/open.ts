@@ -17,6 +17,7 @@ const READS = ['list', 'get', 'figures', 'consoleLog'] as const;
 const CHANGES = [
   'create',
   'clone',
+  'restore',
   'move',
   'edit',
   'start',

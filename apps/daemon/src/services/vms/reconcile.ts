@@ -16,7 +16,7 @@ import { askNodes } from './view';
 
 const AGAIN_MS = 2_000;
 const TRIES = 30;
-const MAKING = ['vm.create', 'vm.clone'];
+const MAKING = ['vm.create', 'vm.clone', 'vm.restore'];
 const QUORATE = { name: 'quorate' };
 
 type Kept = { readonly node: string; readonly spec: VmSpec; readonly status: VmStatus };

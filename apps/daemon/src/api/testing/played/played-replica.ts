@@ -15,7 +15,7 @@ import { fakeDiagnostics, fakeKv } from '../fake-looks';
 import { fakeNetworks } from '../fake-networks';
 import { fakeNodes } from '../fake-nodes';
 import { fakeServices } from '../fake-services';
-import { fakeImages, fakePools } from '../fake-storage';
+import { fakeImages, fakePools, fakeVmBackups } from '../fake-storage';
 import { upgradeStatus } from '../fake-upgrade';
 import { fakeVms } from '../fake-vms';
 import { playBrowse } from './played-browse';
@@ -92,6 +92,7 @@ export const startPlayedReplica = async (wishes: PlayedWishes): Promise<PlayedRe
     networks: fakeNetworks(hasPast),
     images: fakeImages(hasPast),
     pools: fakePools(hasPast),
+    vmBackups: fakeVmBackups(hasPast),
     vms: fakeVms(hasPast),
     nodes: fakeNodes(hasPast),
     duties: fakeDuties(status, (duties) => cluster.tell({ duties })),

@@ -18,6 +18,7 @@ import type { Session } from '../session';
 import { vmsView, vmView } from '../view/vms';
 import { type AddCommand, checkInput, confirm, noun, readSecretLines, show, verb, wholeNumber } from './command';
 import { type ListOptions, showPages, withSearch } from './paging';
+import { vmBackupCommand } from './vm-backup';
 import { consoleCommand } from './vm-console';
 import { parseSize, runTask, type TaskOptions, taskVerb } from './vm-task';
 
@@ -274,6 +275,7 @@ export const vmCommand = noun('vm', 'Virtual machines: make, run, change and del
   editCommand,
   growCommand,
   noun('snapshot', 'States of a machine that it can go back to.', [snapshotCommand('create'), snapshotCommand('revert'), snapshotCommand('delete')]),
+  vmBackupCommand,
   cloneCommand,
   moveCommand,
   deleteCommand,

@@ -1,0 +1,52 @@
+import {
+  DeleteVmBackupInputSchema,
+  ListVmBackupsInputSchema,
+  ListVmBackupsOutputSchema,
+  OneVmBackupSchema,
+  RestoreVmBackupInputSchema,
+  ScanVmBackupsOutputSchema,
+  TakeVmBackupInputSchema,
+  VmBackupSchema,
+  VmBackupTaskSchema,
+} from '@quorate/core/api/vm-backups';
+import { VmTaskSchema } from '@quorate/core/api/vms';
+import { type RestMeta, t } from './init';
+import { changeOf, operatorProcedure, viewerProcedure } from './procedures';
+
+const ALL = '/v1/vm-backups';
+const ONE = `${ALL}/{id}`;
+
+const read = (path: RestMeta['path'], summary: string) => viewerProcedure.meta({ rest: { method: 'GET', path, status: 200, tag: 'vms', summary } });
+/** Answers when its job is recorded. */
+const task = (method: RestMeta['method'], path: RestMeta['path'], summary: string) =>
+  operatorProcedure.meta({ rest: { method, path, status: 202, tag: 'vms', summary } });
+
+export const vmBackupsRouter = t.router({
+  list: read(ALL, 'List backups of machines, newest first')
+    .input(ListVmBackupsInputSchema.strict())
+    .output(ListVmBackupsOutputSchema)
+    .query(({ ctx, input, signal }) => ctx.services.vmBackups.list(input, signal ?? ctx.closing)),
+  get: read(ONE, 'Show a backup of a machine, and what its proof has seen')
+    .input(OneVmBackupSchema.strict())
+    .output(VmBackupSchema)
+    .query(({ ctx, input, signal }) => ctx.services.vmBackups.get(input.id, signal ?? ctx.closing)),
+  take: task('POST', ALL, 'Back a machine up, also while it runs')
+    .input(TakeVmBackupInputSchema.strict())
+    .output(VmBackupTaskSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.vmBackups.take(input, changeOf(ctx, signal))),
+  scan: task('POST', `${ALL}/scan`, 'Find the backups that lie in pools and in the object store, and forget those that are gone')
+    .output(ScanVmBackupsOutputSchema)
+    .mutation(({ ctx, signal }) => ctx.services.vmBackups.scan(changeOf(ctx, signal))),
+  prove: task('POST', `${ONE}/prove`, 'Check a backup, and start it in a machine that is thrown away')
+    .input(OneVmBackupSchema.strict())
+    .output(VmBackupTaskSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.vmBackups.prove(input.id, changeOf(ctx, signal))),
+  restore: task('POST', `${ONE}/restore`, 'Make a new machine of a backup')
+    .input(RestoreVmBackupInputSchema.strict())
+    .output(VmTaskSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.vms.restore(input, changeOf(ctx, signal))),
+  delete: task('DELETE', ONE, 'Delete a backup of a machine')
+    .input(DeleteVmBackupInputSchema.strict())
+    .output(VmBackupTaskSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.vmBackups.remove(input, changeOf(ctx, signal))),
+});

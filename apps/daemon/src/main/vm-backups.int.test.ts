@@ -1,0 +1,117 @@
+import { once } from 'node:events';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { GetPoolOutputSchema } from '@quorate/core/api/pools';
+import { ListVmBackupsOutputSchema } from '@quorate/core/api/vm-backups';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { createWebSocketStream, WebSocket } from 'ws';
+import { z } from 'zod';
+import { consoleOn, killQemusBelow, signal } from '../agent/testing/machines';
+import { type ObjectStore, openObjectStore } from '../host/object-store';
+import { startTestStore, type TestStore } from '../host/testing/test-store';
+import { qemuHere } from '../qemu/testing/installed';
+import { TINY_GREETING } from '../qemu/tiny-guest';
+import { keysIn } from '../store/keys';
+import { createLocalReplica, etcdctlAt, type LocalReplica } from './testing/local-replica';
+import { askingOf, PATIENT } from './testing/node-replica';
+
+const ADDRESS = '127.0.143.1';
+const BUCKET = 'machines';
+let [replica, store, objects] = [] as unknown as [LocalReplica, TestStore, ObjectStore];
+const { ask, done, eventsOf, job, tell, untilReady } = askingOf(() => replica);
+
+const backups = async () => (await ask(ListVmBackupsOutputSchema, 'vmBackups.list')).backups;
+const take = async (wish: object) => z.object({ id: z.string() }).parse(await done('vmBackups.take', { vm: 'web1', ...wish })).id;
+const pool = (): string => join(replica.dataDir, 'node', 'pools', 'local');
+const inPool = () => readdirSync(pool()).filter((name) => name.includes('backup-') || name.startsWith('.'));
+const inBucket = async () => (await objects.list('', signal)).map(({ key }) => key).filter((key) => key.includes('.machines/'));
+
+const consoleOf = async (name: string) => {
+  const { path, protocols } = z.object({ path: z.string(), protocols: z.array(z.string()) }).parse(await tell('vms.console', { name, kind: 'serial' }));
+  const socket = new WebSocket(`ws://${ADDRESS}:8080${path}`, protocols);
+  onTestFinished(() => socket.terminate());
+  const terminal = consoleOn(createWebSocketStream(socket));
+  await once(socket, 'open');
+  await terminal.shows(TINY_GREETING);
+  return terminal;
+};
+
+describe.skipIf(qemuHere === null)('backups of a machine', () => {
+  beforeAll(async () => {
+    store = await startTestStore({ address: ADDRESS, bucket: BUCKET });
+    const { endpoint, accessKeyId, secretAccessKey } = store;
+    objects = await openObjectStore({ endpoint, bucket: BUCKET, region: 'us-east-1', accessKeyId, secretAccessKey, pathStyle: true, caPem: null });
+    replica = await createLocalReplica(ADDRESS, 'n1');
+    const s3 = { endpoint, bucket: BUCKET, access_key_id: accessKeyId, secret_access_key: secretAccessKey, path_style: true };
+    await replica.serve({ node: { enabled: true, accel: 'tcg' }, workers: { backup: { s3, retention: 1, encryption: 'cluster-key' } } });
+    await untilReady(1);
+    await done('vms.create', { name: 'web1', image: 'tiny', memoryBytes: 16 * 2 ** 20, nics: [] });
+  }, 100_000);
+  afterAll(async () => {
+    objects?.close();
+    if (replica) killQemusBelow(replica.dataDir);
+    await replica?.remove();
+    await store?.stop();
+  });
+
+  it('go to the object store sealed, are proven from there, and hold what the guest had written by then', async () => {
+    const terminal = await consoleOf('web1');
+    await terminal.type('CCW', 'disk 2');
+    const id = await take({});
+    await terminal.type('CW', 'disk 3');
+    expect(await backups()).toMatchObject([{ id, wasRunning: true, place: { kind: 'object-store', isSealed: true }, proof: { isGood: true } }]);
+    const disk = Buffer.concat(await Readable.from(objects.get((await inBucket()).find((key) => key.endsWith('.qcow2')) ?? '', signal)).toArray());
+    expect([disk.includes('QFI\xfb', 0, 'latin1'), disk.includes(TINY_GREETING), inPool()]).toEqual([false, false, []]);
+
+    await done('vmBackups.restore', { id, as: 'again', start: true });
+    await (await consoleOf('again')).type('D', 'disk 2');
+    await expect(tell('vmBackups.restore', { id, as: 'web1' })).rejects.toThrow(/CONFLICT/);
+  });
+
+  it('leave nothing when the store refuses, and cost none that is there', async () => {
+    const before = [await backups(), await inBucket()];
+    store.refuse({ status: 403, code: 'AccessDenied' });
+    expect((await job('vmBackups.take', { vm: 'web1' })).error).toMatchObject({ code: 'OBJECT_STORE_DENIED' });
+    store.refuse(null);
+    expect([await backups(), await inBucket(), inPool()]).toEqual([...before, []]);
+    await expect.poll(() => eventsOf('web1'), PATIENT).toEqual(expect.arrayContaining(['vm.backed-up', 'vm.backup-failed']));
+  });
+
+  it('are kept as snapshots are, and the newest that was proven in any case', async () => {
+    await expect(tell('vmBackups.take', { vm: 'web1', to: 'node' })).rejects.toThrow(/NODE_UNFIT/);
+    await done('vms.stop', { name: 'web1' });
+    const [outside] = await backups();
+    const proven = await take({ node: 'n1' });
+    await take({ node: 'n1', prove: false });
+    const newest = await take({ node: 'n1', prove: false });
+    expect((await backups()).map(({ id, wasRunning }) => [id, wasRunning])).toEqual([
+      [newest, false],
+      [proven, false],
+      [outside?.id, true],
+    ]);
+    const { volumes } = await ask(GetPoolOutputSchema, 'pools.get', { name: 'local' });
+    expect([inPool().length, volumes.filter(({ owner }) => owner?.kind === 'backup').length]).toEqual([4, 4]);
+  });
+
+  it('fail their proof when a byte is another, and make no machine then', async () => {
+    const { id = '' } = (await backups())[0] ?? {};
+    const path = join(pool(), inPool().find((name) => name.includes(id) && name.endsWith('.qcow2')) ?? '');
+    const bytes = readFileSync(path);
+    writeFileSync(path, bytes.fill(0x58, bytes.indexOf(TINY_GREETING), bytes.indexOf(TINY_GREETING) + 1));
+    expect((await job('vmBackups.prove', { id })).error).toMatchObject({ code: 'BACKUP_UNPROVEN', message: expect.stringContaining('SHA-256') });
+    expect((await job('vmBackups.restore', { id, as: 'bad' })).error).toMatchObject({ code: 'FILE_DAMAGED' });
+    await expect.poll(async () => JSON.stringify(await replica.call('query', 'vms.list')), PATIENT).not.toContain('"bad"');
+  });
+
+  it('are found again without their records, outlive their machine, and go when they are deleted', async () => {
+    const ids = (await backups()).map(({ id }) => id);
+    await done('vms.delete', { name: 'web1', confirm: 'web1' });
+    await etcdctlAt(replica, 'del', '--prefix', keysIn('compute/vm-backups').prefix);
+    expect(await done('vmBackups.scan', {})).toEqual({ found: 3, gone: 0, unanswered: [] });
+    await done('vmBackups.restore', { id: ids[2], as: 'web1' });
+    await expect(tell('vmBackups.delete', { id: ids[0] })).rejects.toThrow(/CONFIRMATION_REQUIRED/);
+    for (const id of ids) await done('vmBackups.delete', { id, confirm: 'web1' });
+    expect([await backups(), await inBucket(), inPool()]).toEqual([[], [], []]);
+  });
+});

@@ -1,0 +1,148 @@
+/** Which backups stay, and that nothing else does: of an attempt that failed, of a deletion that was cut off, of a proof. */
+import { planPrune } from '@quorate/core/backup/retention';
+import { snapshotNameAt } from '@quorate/core/backup/snapshot-name';
+import { volumeCalls } from '@quorate/core/compute/pool-calls';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import type { JobRun } from '../../kit/job-kind';
+import { commit } from '../../store/txn';
+import { filesOf, manifestFileOf, VmBackupManifestSchema, type VmBackupRow } from '../../store/vm-backups-store';
+import type { BackupsDeps } from './deps';
+import { inWords, type Place, shelfAt } from './shelf';
+
+export const unknownBackup = (id: string): AppError =>
+  new AppError('NOT_FOUND', { message: `there is no backup ${id}`, hint: '"quorate vm backup list" shows those that there are.', data: { id } });
+
+/** Throws NOT_FOUND. */
+export const findKept = async ({ store }: BackupsDeps, id: string, signal: AbortSignal): Promise<VmBackupRow> => {
+  const row = (await store.get(id, signal))?.value;
+  return row?.phase === 'kept' ? row : Promise.reject(unknownBackup(id));
+};
+
+/** Changes the record of this very taking; null takes it out. Resolves to what was written; undefined: it is gone, or `change` has left it alone. */
+export const changeRow = async <R extends VmBackupRow | null>(
+  deps: BackupsDeps,
+  { row: { id, fence }, change }: { readonly row: VmBackupRow; readonly change: (now: VmBackupRow) => R | undefined },
+  signal: AbortSignal,
+): Promise<R | undefined> => {
+  const { store } = deps;
+  for (;;) {
+    const found = await store.get(id, signal);
+    const next = found?.value.fence === fence ? change(found.value) : undefined;
+    if (found === null || next === undefined) return undefined;
+    const then = [next === null ? store.remove(id) : store.put(id, next)];
+    if ((await commit(deps, { compares: [store.unchanged(id, found.modRevision)], then }, { signal })).ok) return next;
+  }
+};
+
+const removeScratch = async ({ links, nodes }: BackupsDeps, { work }: VmBackupRow, signal: AbortSignal): Promise<void> => {
+  const { node, volumes = [] } = work?.scratch ?? {};
+  if (node === undefined || !(await nodes(signal)).some(({ name }) => name === node)) return;
+  for (const volume of volumes) await links.call({ node, call: volumeCalls.remove }, { volume }, { signal });
+};
+
+/** The work that this row names is at an end. */
+export const endWork = async (deps: BackupsDeps, row: VmBackupRow, signal: AbortSignal): Promise<void> => {
+  await removeScratch(deps, row, signal);
+  await changeRow(deps, { row, change: (now) => (JSON.stringify(now.work) === JSON.stringify(row.work) ? { ...now, work: null } : undefined) }, signal);
+};
+
+/** Of one that is not kept: its files, and then its record. Either node may be away; what the other has goes all the same. */
+export const discard = async (deps: BackupsDeps, row: VmBackupRow, signal: AbortSignal): Promise<void> => {
+  const ends = await Promise.allSettled([removeScratch(deps, row, signal), shelfAt(deps, row.place).remove(filesOf(row), signal)]);
+  for (const end of ends) if (end.status === 'rejected') throw end.reason;
+  await changeRow(deps, { row, change: () => null }, signal);
+};
+
+/** The work of `vm.backup-delete`. */
+export const deleteBackup = async (deps: BackupsDeps, id: string, { signal }: JobRun) => {
+  const row = (await deps.store.get(id, signal))?.value;
+  if (row?.phase !== 'deleting') return { id };
+  await discard(deps, row, signal);
+  deps.events.record({ type: 'vm.backup-deleted', subject: row.vm.name, detail: `${id}, in ${inWords(row.place)}` });
+  return { id };
+};
+
+/** By the rules of snapshots, for each machine, and apart for nodes and for the object store. The newest that was proven stays in any case. */
+const superfluousOf = async ({ clock, policy }: BackupsDeps, { rows, like }: { rows: readonly VmBackupRow[]; like: VmBackupRow }, signal: AbortSignal) => {
+  const shelfOf = ({ place }: VmBackupRow): string => (place.kind === 'node' ? '' : place.bucket);
+  const nameOf = ({ takenAtMs }: VmBackupRow): string => snapshotNameAt(takenAtMs, String(takenAtMs % 1_000).padStart(8, '0'));
+  const its = rows
+    .filter((row) => row.phase === 'kept' && row.vm.id === like.vm.id && shelfOf(row) === shelfOf(like))
+    .sort((a, b) => b.takenAtMs - a.takenAtMs);
+  const held = new Set([its.find(({ proof }) => proof?.isGood), like].flatMap((row) => (row === undefined ? [] : [nameOf(row)])));
+  const going = new Set(planPrune(its.map(nameOf), (await policy.rules(signal)).retention, { nowMs: clock.now(), held }));
+  return its.filter((row) => going.has(nameOf(row)));
+};
+
+/** After each backup; `like` is that one. What cannot be done now is told in the job's log, and left to the next. */
+export const tidy = async (deps: BackupsDeps, like: VmBackupRow | null, { id: jobId, log, signal }: JobRun): Promise<void> => {
+  const rows = (await deps.store.all(signal)).map(({ value }) => value);
+  const tried = ({ id }: VmBackupRow, step: Promise<unknown>) =>
+    step.catch((error: unknown) => log(`${id} is not cleared away yet: ${toAppError(error).message}`, 'err'));
+  const prune = async (row: VmBackupRow): Promise<void> => {
+    const change = (now: VmBackupRow) => (now.work === null ? ({ ...now, phase: 'deleting', work: { jobId, scratch: null } } as const) : undefined);
+    const marked = await changeRow(deps, { row, change }, signal);
+    if (marked !== undefined) await discard(deps, marked, signal).then(() => log(`${row.id} is not kept any more`, 'note'));
+  };
+  for (const row of rows)
+    if (row.work !== null && (await deps.queue().maker.isOver(row.work.jobId, signal)))
+      await tried(row, (row.phase === 'kept' ? endWork : discard)(deps, row, signal));
+  if (like !== null) for (const row of await superfluousOf(deps, { rows, like }, signal)) await tried(row, prune(row));
+};
+
+const parsed = (text: string | null): unknown => {
+  try {
+    return JSON.parse(text ?? '');
+  } catch {
+    return null;
+  }
+};
+
+const scanPlace = async (deps: BackupsDeps, { place, isHere }: { readonly place: Place; readonly isHere: (other: Place) => boolean }, signal: AbortSignal) => {
+  const { store } = deps;
+  const shelf = shelfAt(deps, place);
+  // Records first: what is taken in between is not missed.
+  const rows = (await store.all(signal)).map(({ value }) => value);
+  const { names, isComplete } = await shelf.list(signal);
+  const [known, there] = [new Set(rows.map(manifestFileOf)), new Set(names)];
+  const tally = { found: 0, gone: 0 };
+  for (const name of names.filter((one) => /^backup-[0-9a-z]{8,48}-\d{1,20}-manifest\.json$/.test(one) && !known.has(one))) {
+    const manifest = VmBackupManifestSchema.safeParse(parsed(await shelf.getText(name, signal))).data;
+    if (manifest === undefined || manifestFileOf(manifest) !== name) continue;
+    const then = [store.put(manifest.id, { ...manifest, phase: 'kept', place, proof: null, work: null })];
+    if ((await commit(deps, { compares: [store.unchanged(manifest.id, 0n)], then }, { signal })).ok) tally.found += 1;
+  }
+  for (const row of rows.filter((one) => isComplete && one.phase === 'kept' && isHere(one.place) && !filesOf(one).some((name) => there.has(name))))
+    if ((await changeRow(deps, { row, change: (now) => (now.work === null ? null : undefined) }, signal)) === null) tally.gone += 1;
+  return tally;
+};
+
+/** The work of `vm.backup-scan`: makes the records agree with what lies in all pools and in the object store, as after a restore of the cluster. */
+export const scanBackups = async (deps: BackupsDeps, run: JobRun) => {
+  const { signal } = run;
+  const [pools, bucket, linked] = [await deps.pools.usable(signal), await deps.policy.bucket(signal), deps.links.linked()];
+  const places = [
+    ...pools.flatMap(({ place: pool, isShared, nodes }) =>
+      (isShared ? [nodes.find(({ node }) => linked.includes(node)) ?? nodes[0]].flatMap((one) => one ?? []) : nodes).map(({ node }) => ({
+        place: { kind: 'node', node, pool } as const,
+        isHere: (other: Place) => other.kind === 'node' && other.pool.name === pool.name && (isShared || other.node === node),
+      })),
+    ),
+    ...(bucket === null ? [] : [bucket.own, ...bucket.former]).map(({ place }) => ({
+      place: { kind: 'object-store', bucket: place } as const,
+      isHere: (other: Place) => other.kind === 'object-store' && other.bucket === place,
+    })),
+  ];
+  const result = { found: 0, gone: 0, unanswered: [] as string[] };
+  for (const one of places) {
+    run.progress({ percent: null, words: `looking into ${inWords(one.place)}` });
+    const { found, gone } = await scanPlace(deps, one, signal).catch((error: unknown) => {
+      signal.throwIfAborted();
+      result.unanswered.push(`${inWords(one.place)}: ${toAppError(error).message}`);
+      return { found: 0, gone: 0 };
+    });
+    [result.found, result.gone] = [result.found + found, result.gone + gone];
+  }
+  await tidy(deps, null, run);
+  return result;
+};

@@ -1,0 +1,94 @@
+/** What people do with backups of machines, and the parts of this room put together. Loaded when somebody first asks. */
+import {
+  type DeleteVmBackupInput,
+  type ListVmBackupsInput,
+  type ListVmBackupsOutput,
+  type TakeVmBackupInput,
+  VM_BACKUP_KIND,
+  type VmBackup,
+  type VmBackupTask,
+} from '@quorate/core/api/vm-backups';
+import type { Volume } from '@quorate/core/compute/vm';
+import { AppError } from '@quorate/core/errors/app-error';
+import { requireFeature } from '@quorate/core/versions/features';
+import type { JobRun } from '../../kit/job-kind';
+import { machinesJob } from '../../kit/machines-job';
+import type { AuditedChange } from '../../store/txn';
+import { createVmBackupsStore, type VmBackupRow } from '../../store/vm-backups-store';
+import { createVmsStore } from '../../store/vms-store';
+import type { BackupsDeps, BackupsHere, Neighbours } from './deps';
+import { deleteBackup, findKept, scanBackups, unknownBackup } from './keep';
+import { bringDisks } from './shelf';
+import { choosePlace, proveBackup, takeBackup, unknownVm } from './take';
+
+export const createParts = (here: BackupsHere, neighbours: Neighbours) => {
+  const deps: BackupsDeps = { ...here, ...neighbours, store: createVmBackupsStore(here.etcd), vms: createVmsStore(here.etcd) };
+  const enqueue = async (job: ReturnType<typeof machinesJob>, { actor, once, signal }: AuditedChange): Promise<string> => {
+    requireFeature('machines', deps.observer.feed.get().members);
+    return (await deps.queue().maker.enqueue(job, { by: actor.name, idempotencyKey: once.seed(job.kind).toString('hex'), signal })).job.id;
+  };
+  return {
+    list: async ({ vm }: ListVmBackupsInput, signal: AbortSignal): Promise<ListVmBackupsOutput> => {
+      const rows = (await deps.store.all(signal)).flatMap(({ value }) => (value.phase === 'kept' && value.vm.name === (vm ?? value.vm.name) ? [value] : []));
+      return { backups: rows.sort((a, b) => b.takenAtMs - a.takenAtMs).map(describe) };
+    },
+    /** Throws NOT_FOUND. */
+    get: async (id: string, signal: AbortSignal): Promise<VmBackup> => describe(await findKept(deps, id, signal)),
+    /** Throws NOT_FOUND, and as `choosePlace` does. */
+    take: async (wish: TakeVmBackupInput, change: AuditedChange): Promise<VmBackupTask> => {
+      const vm = (await deps.vms.get(wish.vm, change.signal))?.value;
+      if (vm === undefined) throw unknownVm(wish.vm);
+      await choosePlace(deps, { wish, vm }, change.signal);
+      change.audit.change({ target: wish.vm });
+      const jobId = await enqueue(machinesJob(VM_BACKUP_KIND, JSON.parse(JSON.stringify(wish))), change);
+      return { id: jobId, jobId };
+    },
+    /** Throws NOT_FOUND. */
+    prove: async (id: string, change: AuditedChange): Promise<VmBackupTask> => {
+      await findKept(deps, id, change.signal);
+      change.audit.change({ target: id });
+      return { id, jobId: await enqueue({ ...machinesJob('vm.backup-prove', { id }), uniqueKey: id }, change) };
+    },
+    scan: async (change: AuditedChange) => ({ jobId: await enqueue(machinesJob('vm.backup-scan', {}), change) }),
+    /** Throws NOT_FOUND, CONFIRMATION_REQUIRED, IN_USE. */
+    remove: (input: DeleteVmBackupInput, change: AuditedChange): Promise<VmBackupTask> => remove(deps, input, change),
+    /** What a machine is like that is made of it. Throws NOT_FOUND. */
+    shapeOf: async (id: string, signal: AbortSignal) => {
+      const { vm, disks } = await findKept(deps, id, signal);
+      return { ...vm, disks };
+    },
+    /** Makes these volumes its disks. */
+    fill: async ({ id, ...to }: { readonly id: string; readonly node: string; readonly volumes: readonly Volume[] }, run: JobRun): Promise<void> =>
+      bringDisks(deps, { row: await findKept(deps, id, run.signal), ...to }, run),
+    takeBackup: takeBackup.bind(null, deps),
+    proveBackup: proveBackup.bind(null, deps),
+    deleteBackup: deleteBackup.bind(null, deps),
+    scanBackups: scanBackups.bind(null, deps),
+  };
+};
+
+const describe = ({ id, vm, takenAtMs, takenBy, wasRunning, place, disks, proof }: VmBackupRow): VmBackup => ({
+  ...{ id, vm: vm.name, takenAt: new Date(takenAtMs).toISOString(), takenBy, wasRunning, cpus: vm.cpus, memoryBytes: vm.memoryBytes, proof },
+  place: place.kind === 'node' ? { ...place, pool: place.pool.name } : { kind: place.kind, isSealed: disks.every(({ key }) => key !== null) },
+  sizeBytes: disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
+  disks: disks.map(({ sizeBytes, virtualBytes, sha256 }) => ({ sizeBytes, virtualBytes, sha256 })),
+});
+
+const remove = async ({ queue, store }: BackupsDeps, { id, confirm }: DeleteVmBackupInput, { actor, audit, signal }: AuditedChange): Promise<VmBackupTask> => {
+  const { maker } = queue();
+  for (;;) {
+    const found = await store.get(id, signal);
+    if (found === null || found.value.phase === 'taking') throw unknownBackup(id);
+    const { value: row, modRevision } = found;
+    if (confirm !== row.vm.name) throw new AppError('CONFIRMATION_REQUIRED', { message: `deleting a backup takes the name of its machine, ${row.vm.name}` });
+    audit.change({ target: id, before: describe({ ...row, proof: null }) });
+    if (row.work !== null && !(await maker.isOver(row.work.jobId, signal))) {
+      if (row.phase === 'deleting') return { id, jobId: row.work.jobId };
+      throw new AppError('IN_USE', { message: `the job ${row.work.jobId} works on this backup`, hint: 'Wait for it, or cancel it.' });
+    }
+    const { enqueue } = await maker.prepare(machinesJob('vm.backup-delete', { id }), actor.name);
+    const marked = (jobId: string) => [store.put(id, { ...row, phase: 'deleting', work: { jobId, scratch: row.work?.scratch ?? null } })];
+    const jobId = await enqueue({ compares: [store.unchanged(id, modRevision)], ops: marked });
+    if (jobId !== null) return { id, jobId };
+  }
+};

@@ -1,0 +1,55 @@
+/** Records of the backups of machines, by the id of the job that took each. A record is there before its first byte, and goes after its last. */
+import { JobIdSchema } from '@quorate/core/api/jobs';
+import { VmBackupProofSchema } from '@quorate/core/api/vm-backups';
+import { ComputeNameSchema, PoolPlaceSchema, VmSpecSchema, VolumeSchema } from '@quorate/core/compute/vm';
+import { z } from 'zod';
+import { recordsOf } from './pools-store';
+import { createCodec, type RecordsEtcd } from './records';
+
+/** What a backup is. It also lies beside the disks, so that it can be found without a record. */
+export const VmBackupManifestSchema = z.object({
+  v: z.literal(1),
+  id: JobIdSchema,
+  /** Of the attempt that took it: part of the names of its files, so that no two attempts meet. */
+  fence: z.string().regex(/^\d{1,20}$/),
+  vm: VmSpecSchema.pick({ id: true, name: true, cpus: true, memoryBytes: true }).extend({ networks: z.array(ComputeNameSchema), hasSeed: z.boolean() }),
+  takenAtMs: z
+    .number()
+    .min(0)
+    .max(2 ** 47),
+  takenBy: z.string().max(256),
+  wasRunning: z.boolean(),
+  /** `sizeBytes` and `sha256`: before sealing. `key`: that it is sealed with, itself sealed with the cluster key. */
+  disks: z.array(
+    z.object({
+      sizeBytes: z.number().int().min(0),
+      virtualBytes: z.number().int().positive(),
+      sha256: z.string().max(64),
+      key: z.object({ keyId: z.string(), wrapped: z.string() }).nullable(),
+    }),
+  ),
+});
+
+const RowSchema = VmBackupManifestSchema.extend({
+  /** Only one that is `kept` is a backup. */
+  phase: z.enum(['taking', 'kept', 'deleting']),
+  place: z.discriminatedUnion('kind', [
+    z.object({ kind: z.literal('node'), node: z.string(), pool: PoolPlaceSchema }),
+    z.object({ kind: z.literal('object-store'), bucket: z.string() }),
+  ]),
+  proof: VmBackupProofSchema.nullable(),
+  /** The job that works on it, and what that has put on a node for the while. When the job is over, any other may clear that away. */
+  work: z.object({ jobId: z.string(), scratch: z.object({ node: z.string(), volumes: z.array(VolumeSchema) }).nullable() }).nullable(),
+});
+export type VmBackupRow = z.infer<typeof RowSchema>;
+export const vmBackupCodec = createCodec(RowSchema);
+
+export const createVmBackupsStore = (etcd: RecordsEtcd) => recordsOf(etcd, { schema: RowSchema, kind: 'compute/vm-backups' });
+export type VmBackupsStore = ReturnType<typeof createVmBackupsStore>;
+
+type Named = Pick<VmBackupRow, 'fence' | 'id'>;
+export const backupFileOf = ({ id, fence }: Named, part: string): string => `backup-${id}-${fence}-${part}`;
+export const manifestFileOf = (row: Named): string => backupFileOf(row, 'manifest.json');
+export const diskFileOf = (row: Named, index: number): string => backupFileOf(row, `disk${index}.qcow2`);
+/** The manifest first. */
+export const filesOf = (row: VmBackupRow): readonly string[] => [manifestFileOf(row), ...row.disks.map((_, index) => diskFileOf(row, index))];
