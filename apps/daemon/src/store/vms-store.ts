@@ -48,6 +48,12 @@ export type VmsLook = {
   readonly revision: bigint;
 };
 
+/** The turn of one who knows everything up to the change that took it at this revision. */
+const turnAfter = (revision: bigint): Txn => ({
+  compares: [{ kind: 'mod-revision', key: TURN, equals: revision }],
+  then: [{ kind: 'put', key: TURN, value: Buffer.from(JSON.stringify({ v: 1, by: randomUUID() })) }],
+});
+
 export const createVmsStore = (etcd: RecordsEtcd) => {
   const records = createRecords(etcd, { schema: RowSchema, ...VMS });
   return {
@@ -64,12 +70,10 @@ export const createVmsStore = (etcd: RecordsEtcd) => {
         vms: read.flatMap(({ kv, value }) => (value === null ? [] : [{ value, modRevision: kv.modRevision }])),
         unreadable: read.flatMap(({ kv, value }) => (value === null ? [kv.key.slice(VMS.prefix.length)] : [])),
         revision,
-        turn: {
-          compares: [{ kind: 'mod-revision', key: TURN, equals: turn?.modRevision ?? 0n }],
-          then: [{ kind: 'put', key: TURN, value: Buffer.from(JSON.stringify({ v: 1, by: randomUUID() })) }],
-        },
+        turn: turnAfter(turn?.modRevision ?? 0n),
       };
     },
+    turnAfter,
     /** Parts of transactions. 0: there is none. */
     unchanged: (name: string, equals: bigint): Compare => ({ kind: 'mod-revision', key: VMS.keyOf(name), equals }),
     put: (row: VmRow): Op => ({ kind: 'put', key: VMS.keyOf(row.spec.name), value: vmCodec.encode(row) }),

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { type PlacedNode, type PlacedVm, type PlacementWish, placeVm } from './placement';
+import { type PlacedNode, type PlacedVm, type PlacementWish, placeVm, whyPinned } from './placement';
+import { NetworkPlaceSchema, type VmSpec } from './vm';
 
 const GIB = 2 ** 30;
 const node = (name: string, more: Partial<PlacedNode> = {}): PlacedNode => ({ name, state: 'ready', memoryBytes: 8 * GIB, qemuVersion: '7.2.0', ...more });
@@ -36,5 +37,31 @@ describe('placing a machine', () => {
     expect(placeVm(wish({ pools: [{ pool, bytes: null }] }), { nodes: three, vms: [] })).toBe('n1');
     expect(() => placeVm(wish({ node: 'n9' }), { nodes: three, vms: [] })).toThrow(refusal('NOT_FOUND', 'no node n9'));
     expect(() => placeVm(wish({ notOn: ['n1'] }), { nodes: [node('n1')], vms: [] })).toThrow(refusal('NODE_UNFIT', 'no other node'));
+  });
+});
+
+describe('a machine whose spec its node has told', () => {
+  const place = { name: 'shared', type: 'dir', path: '/srv/vms' } as const;
+  const network = { name: 'lan', type: 'bridge', bridge: 'br0', cidr: null, gateway: null } as const;
+  const known = { pools: [{ place, nodes: [{ node: 'n1' }] }], networks: [network] };
+  const specWith = (pool: object, other: object) =>
+    ({
+      name: 'web',
+      ha: true,
+      iso: null,
+      seed: null,
+      disks: [{ volume: { pool: { ...place, ...pool } } }],
+      nics: [{ network: { ...network, ...other } }],
+    }) as unknown as VmSpec;
+
+  it('may leave it only with pools and networks that the cluster knows, and that this node has', () => {
+    expect(whyPinned({ spec: specWith({}, {}), node: 'n1' }, known)).toBeNull();
+    expect(whyPinned({ spec: specWith({ path: '/srv/other' }, {}), node: 'n1' }, known)).toContain('its pool shared');
+    expect(whyPinned({ spec: specWith({}, {}), node: 'n2' }, known)).toContain('its pool shared');
+    expect(whyPinned({ spec: specWith({}, { bridge: 'br1' }), node: 'n1' }, known)).toContain('its network lan');
+  });
+
+  it('has nothing but addresses where QEMU is given addresses', () => {
+    expect(NetworkPlaceSchema.safeParse({ ...network, cidr: '10.0.0.0/16,more' }).success).toBe(false);
   });
 });

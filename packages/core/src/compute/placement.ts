@@ -2,6 +2,7 @@
 import { inNaturalOrder } from '../cluster/natural-order';
 import { AppError } from '../errors/app-error';
 import type { ErrorCode } from '../errors/codes';
+import { type NetworkPlace, ownVolumesOf, type PoolPlace, type VmSpec } from './vm';
 
 const MIB = 2 ** 20;
 /** What is left to the host itself, Quorate and etcd: this, or a quarter of a small one. */
@@ -85,3 +86,25 @@ const noNode = ({ name, node }: PlacementWish, nodes: readonly PlacedNode[]): Ap
 };
 
 const mib = (bytes: number): string => `${Math.floor(bytes / MIB)} MiB`;
+
+/** What the cluster itself has recorded. */
+type Known = {
+  readonly pools: readonly { readonly place: PoolPlace; readonly nodes: readonly { readonly node: string }[] }[];
+  readonly networks: readonly NetworkPlace[];
+};
+
+/**
+ * Why a machine must stay on its node; null: it may leave. Its spec may be what that node told after a restore, and no other node opens a path or joins a
+ * bridge on a node's word: each has to be the cluster's own, and one that this node has itself.
+ */
+export const whyPinned = ({ spec, node }: { readonly spec: VmSpec; readonly node: string }, { pools, networks }: Known): string | null => {
+  const isKnown = ({ name, path }: PoolPlace) =>
+    pools.some(({ place, nodes }) => place.name === name && place.path === path && (path === null || nodes.some((one) => one.node === node)));
+  const volume = [...ownVolumesOf(spec), ...(spec.iso === null ? [] : [spec.iso.volume])].find(({ pool }) => !isKnown(pool));
+  if (volume !== undefined) return `${spec.name} stays on ${node}: the cluster does not know its pool ${volume.pool.name} there`;
+  // The own pool of another node holds other machines' disks.
+  if (spec.ha && ownVolumesOf(spec).some(({ pool }) => pool.path === null)) return `${spec.name} stays on ${node}: it has ha without a shared pool`;
+  const isSame = (one: NetworkPlace, other: NetworkPlace) => (['name', 'type', 'bridge', 'cidr'] as const).every((field) => one[field] === other[field]);
+  const nic = spec.nics.find(({ network }) => !networks.some((known) => isSame(known, network)));
+  return nic === undefined ? null : `${spec.name} stays on ${node}: the cluster does not know its network ${nic.network.name}`;
+};

@@ -9,8 +9,11 @@ export const ComputeNameSchema = z
 export const VmIdSchema = z.string().regex(/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/);
 export const VolumeNameSchema = z.string().regex(/^\w[\w.+@-]{0,127}$/, 'must be the name of a volume');
 
+/** A node tells its specs, and one may be recorded as it is told: so all of it is bounded. */
+const Words = z.string().max(256);
+
 /** All that a node needs to find a pool. `path` null: the directory that each node has for it below its data. */
-export const PoolPlaceSchema = z.object({ name: ComputeNameSchema, type: z.literal('dir'), path: z.string().nullable() });
+export const PoolPlaceSchema = z.object({ name: ComputeNameSchema, type: z.literal('dir'), path: z.string().max(1_024).nullable() });
 export type PoolPlace = z.infer<typeof PoolPlaceSchema>;
 
 /** The format is always stated: one that is guessed from the content is the guest's to choose. */
@@ -18,7 +21,7 @@ export const VolumeSchema = z.object({ pool: PoolPlaceSchema, name: VolumeNameSc
 export type Volume = z.infer<typeof VolumeSchema>;
 
 /** `image`: what it began as, and still reads from; null: it stands alone. */
-export const VmDiskSchema = z.object({ volume: VolumeSchema, sizeBytes: z.number().int().positive(), image: z.string().nullable() });
+export const VmDiskSchema = z.object({ volume: VolumeSchema, sizeBytes: z.number().int().positive(), image: Words.nullable() });
 export type VmDisk = z.infer<typeof VmDiskSchema>;
 
 const PortSchema = z.number().int().min(1).max(65_535);
@@ -29,11 +32,14 @@ export type Forward = z.infer<typeof ForwardSchema>;
 export const NetworkPlaceSchema = z.object({
   name: ComputeNameSchema,
   type: z.enum(['nat', 'bridge']),
-  bridge: z.string().nullable(),
-  cidr: z.string().nullable(),
-  gateway: z.string().nullable(),
+  bridge: z
+    .string()
+    .regex(/^[\w.-]{1,15}$/)
+    .nullable(),
+  cidr: z.cidrv4().nullable(),
+  gateway: z.ipv4().nullable(),
   /** Name servers, of a bridge that has a `cidr`. */
-  dns: z.array(z.string()).optional(),
+  dns: z.array(z.ipv4()).max(8).optional(),
 });
 export type NetworkPlace = z.infer<typeof NetworkPlaceSchema>;
 
@@ -41,11 +47,11 @@ export const VmNicSchema = z.object({
   network: NetworkPlaceSchema,
   mac: z.string().regex(/^[0-9a-f]{2}(:[0-9a-f]{2}){5}$/),
   address: z.ipv4().nullable(),
-  forwards: z.array(ForwardSchema),
+  forwards: z.array(ForwardSchema).max(32),
 });
 export type VmNic = z.infer<typeof VmNicSchema>;
 
-export const VmSnapshotSchema = z.object({ name: ComputeNameSchema, createdAt: z.string(), hasMemory: z.boolean() });
+export const VmSnapshotSchema = z.object({ name: ComputeNameSchema, createdAt: Words, hasMemory: z.boolean() });
 export type VmSnapshot = z.infer<typeof VmSnapshotSchema>;
 
 /** Its node keeps a copy: from that it starts after a power cut without asking anybody, and gets a record again after a restore. Holds no secret. */
@@ -55,18 +61,18 @@ export const VmSpecSchema = z.object({
   cpus: z.number().int().positive(),
   memoryBytes: z.number().int().positive(),
   /** It boots from the first, and from the ISO while that has nothing to boot. */
-  disks: z.array(VmDiskSchema),
-  iso: z.object({ image: z.string(), volume: VolumeSchema }).nullable(),
+  disks: z.array(VmDiskSchema).max(16),
+  iso: z.object({ image: Words, volume: VolumeSchema }).nullable(),
   /** What cloud-init reads: written once, when the machine is made. */
   seed: VolumeSchema.nullable(),
-  nics: z.array(VmNicSchema),
+  nics: z.array(VmNicSchema).max(8),
   /** Runs only under a claim, and elsewhere when its node is lost. */
   ha: z.boolean(),
   /** Lower ones start first and stop last. */
   startOrder: z.number().int(),
-  snapshots: z.array(VmSnapshotSchema),
-  createdAt: z.string(),
-  createdBy: z.string(),
+  snapshots: z.array(VmSnapshotSchema).max(64),
+  createdAt: Words,
+  createdBy: Words,
 });
 export type VmSpec = z.infer<typeof VmSpecSchema>;
 
@@ -108,7 +114,7 @@ export const VmStatusSchema = z.object({
   id: VmIdSchema,
   state: z.enum(PROCESS_STATES),
   /** ISO 8601, by the clock of its node. */
-  since: z.string(),
+  since: Words,
   pid: z.number().int().nullable(),
   /** Why, in words: the pool that is full, QEMU's last line. */
   detail: z.string().nullable(),

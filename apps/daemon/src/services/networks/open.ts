@@ -111,6 +111,7 @@ export const openNetworksRoom = ({ clock, etcd, events, observer }: NetworksHere
       const missing = needed.find((bridge) => !bridges.includes(bridge));
       return missing === undefined ? clashOfForwards({ node, nics }, others.map(neighbour)) : `${node} has no bridge ${missing}`;
     },
+    places: async (signal: AbortSignal): Promise<readonly NetworkPlan[]> => [DEFAULT_NETWORK, ...(await store.all(signal)).rows],
     /** What a seed is given in the place of a password. Throws INVALID_INPUT. */
     seedUserOf: async ({ user, password, sshKeys }: CloudInit): Promise<SeedUser> => ({
       user,

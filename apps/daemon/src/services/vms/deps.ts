@@ -3,7 +3,7 @@ import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
 import type { CloudInit, NicWish } from '@quorate/core/api/vms';
 import type { SeedUser } from '@quorate/core/compute/network-calls';
 import type { PlacedNode } from '@quorate/core/compute/placement';
-import type { PoolPlace, VmNic, Volume } from '@quorate/core/compute/vm';
+import type { NetworkPlace, PoolPlace, VmNic, Volume } from '@quorate/core/compute/vm';
 import type { Compare, Op } from '../../etcd/api';
 import type { Here, NodeLinks } from '../../here';
 import type { JobRun } from '../../kit/job-kind';
@@ -70,6 +70,8 @@ export type Neighbours = {
       at: { readonly nics: readonly VmNic[]; readonly node: string; readonly others: readonly VmRow[] },
       signal: AbortSignal,
     ) => Promise<string | null>;
+    /** As recorded; no node is asked. */
+    readonly places: (signal: AbortSignal) => Promise<readonly NetworkPlace[]>;
     readonly seedUserOf: (cloudInit: CloudInit) => Promise<SeedUser>;
   };
   readonly backups: {

@@ -1,5 +1,6 @@
 /** The parts of the room, put together. Loaded when the first node links or the first caller asks. */
 import type { JobRun } from '../../kit/job-kind';
+import { createRateLimit } from '../../kit/rate-limit';
 import { createVmsStore } from '../../store/vms-store';
 import { createClaims } from './claims';
 import type { Neighbours, TaskKindName, VmsDeps, VmsHere } from './deps';
@@ -12,6 +13,9 @@ import { judge } from './move-verdict';
 import { createReconciling, hear } from './reconcile';
 import { createView } from './view';
 
+/** Of one node: each costs a look, a write and an event. */
+const NEWS_A_SECOND = 20;
+
 export const createParts = (here: VmsHere, neighbours: Neighbours) => {
   const store = createVmsStore(here.etcd);
   const claims = createClaims({ ...here, store });
@@ -19,6 +23,7 @@ export const createParts = (here: VmsHere, neighbours: Neighbours) => {
   superviseClaims(deps);
   const { soon, watch } = createReconciling(deps);
   const { start, ...lifecycle } = createLifecycle(deps);
+  const limits = new Map<string, ReturnType<typeof createRateLimit>>();
   const kinds = [...makingKinds(deps), ...lifecycleKinds(deps), moveKind(deps)];
   return {
     ...createView(deps),
@@ -34,7 +39,12 @@ export const createParts = (here: VmsHere, neighbours: Neighbours) => {
     reconcile: soon,
     holdClaim: claims.hold,
     releaseClaim: claims.release,
-    hear: (told: Parameters<typeof hear>[1]) => hear(deps, told),
+    hear: async (told: Parameters<typeof hear>[1]) => {
+      const limit = limits.get(told.node) ?? createRateLimit(NEWS_A_SECOND, here.clock);
+      limits.set(told.node, limit);
+      await limit(1, told.signal);
+      return hear(deps, told);
+    },
     metricsText: () => vmMetricsText(deps),
     runTask: async (kind: TaskKindName, payload: { readonly name: string }, run: JobRun) => {
       await kinds.find((one) => one.kind === kind)?.run(payload, run);

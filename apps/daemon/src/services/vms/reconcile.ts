@@ -5,8 +5,8 @@
 import type { VmTask } from '@quorate/core/api/vms';
 import { hasProcess, type VmSpec, type VmStatus } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
-import { errorChain } from '@quorate/core/errors/app-error';
-import { createOneAtATime } from '../../kit/one-at-a-time';
+import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
+import { withTimeout } from '../../kit/abort';
 import { commit } from '../../store/txn';
 import type { VmRecord, VmRow, VmsLook } from '../../store/vms-store';
 import type { VmsDeps } from './deps';
@@ -16,34 +16,42 @@ import { askNodes } from './view';
 
 const AGAIN_MS = 2_000;
 const TRIES = 30;
+const CALL_MS = 15_000;
+/** However many a node tells of, it gets no more records. */
+const NODE_VMS_MAX = 1_000;
 const MAKING = ['vm.create', 'vm.clone', 'vm.restore'];
 const QUORATE = { name: 'quorate' };
 
 type Kept = { readonly node: string; readonly spec: VmSpec; readonly status: VmStatus };
-/** `forget`: what the node keeps is left over from before the machine went elsewhere. */
-type Step = { readonly row: VmRow; readonly modRevision: bigint; readonly told?: string } | 'forget' | null;
+/** `forget`: what the node keeps is left over from before the machine went elsewhere. `later`: the node that its record names is silent. */
+type Step = { readonly row: VmRow; readonly modRevision: bigint; readonly told?: string } | 'forget' | 'later' | null;
 
 export const createReconciling = (deps: VmsDeps) => {
   const { clock, links, logger, signal } = deps;
-  const inTurn = createOneAtATime();
-  const waiting = new Set<string>();
+  /** Nodes that are being looked at, each by itself; true: once more after that. */
+  const busy = new Map<string, boolean>();
 
-  const soon = (node: string): void => {
-    if (waiting.has(node)) return;
-    waiting.add(node);
-    void inTurn(async () => {
-      await deps.untilServing(signal);
-      waiting.delete(node);
-      for (let tries = 1; links.linked().includes(node); tries += 1) {
-        const error = await reconcile(deps, node).then(
-          () => null,
-          (thrown: unknown) => thrown,
-        );
-        if (error === null || signal.aborted) return;
-        if (tries === TRIES) return logger.warn({ node, chain: errorChain(error) }, 'the machines of a node could not be compared with their records');
-        await clock.sleep(AGAIN_MS, signal);
+  const untilDone = async (node: string): Promise<void> => {
+    await deps.untilServing(signal);
+    for (let tries = 1; busy.get(node) && links.linked().includes(node); ) {
+      busy.set(node, false);
+      try {
+        await reconcile(deps, node);
+      } catch (error) {
+        signal.throwIfAborted();
+        // Somebody else got further.
+        if (!isAppError(error, 'CONFLICT')) tries += 1;
+        if (tries > TRIES) return logger.warn({ node, chain: errorChain(error) }, 'the machines of a node could not be compared with their records');
+        busy.set(node, true);
+        await clock.sleep(AGAIN_MS * (0.5 + Math.random()), signal);
       }
-    }, signal).catch(() => undefined);
+    }
+  };
+  const soon = (node: string): void => {
+    const isLookedAt = busy.has(node);
+    busy.set(node, true);
+    const over = () => void busy.delete(node);
+    if (!isLookedAt) void untilDone(node).then(over, over);
   };
   /** Looks at its node when the job is over without having done its work. */
   const watch = ({ jobId, node }: VmTask): void => {
@@ -55,25 +63,23 @@ export const createReconciling = (deps: VmsDeps) => {
   return { soon, watch };
 };
 
-const reconcile = async (deps: VmsDeps, node: string): Promise<void> => {
+/** One step for each machine at most. Throws CONFLICT when a record changed under it: it is to be repeated then. */
+export const reconcile = async (deps: VmsDeps, node: string): Promise<void> => {
   const { links, signal, store } = deps;
-  for (let isChanged = true; isChanged; ) {
-    isChanged = false;
-    // Records first: a machine that is made or deleted meanwhile changes the turn.
-    const look = await store.look(signal);
-    const { vms } = await links.call({ node, call: vmCalls.specs }, {}, { signal });
-    for (const kept of vms) {
-      const step = await decide(deps, look, { ...kept, node });
-      if (step === null) continue;
-      isChanged = true;
-      if (step === 'forget') await links.call({ node, call: vmCalls.undefine }, { id: kept.spec.id, fence: String(look.revision) }, { signal });
-      else await write(deps, look, step);
-      break;
-    }
-    if (isChanged) continue;
-    const known = new Set(vms.map(({ spec }) => spec.id));
-    for (const record of look.vms) if (record.value.node === node && !known.has(record.value.spec.id)) await takeOutUnmade(deps, record);
+  const calling = () => ({ signal: withTimeout(signal, CALL_MS) });
+  // Records first: a machine that is made or deleted meanwhile changes the turn.
+  let look = await store.look(signal);
+  const { vms } = await links.call({ node, call: vmCalls.specs }, {}, calling());
+  const undecided: string[] = [];
+  for (const kept of vms.slice(0, NODE_VMS_MAX)) {
+    const step = await decide(deps, look, { ...kept, node });
+    if (step === 'later') undecided.push(kept.spec.name);
+    else if (step === 'forget') await links.call({ node, call: vmCalls.undefine }, { id: kept.spec.id, fence: String(look.revision) }, calling());
+    else if (step !== null) look = await write(deps, look, step);
   }
+  const known = new Set(vms.map(({ spec }) => spec.id));
+  for (const record of look.vms) if (record.value.node === node && !known.has(record.value.spec.id)) await takeOutUnmade(deps, record);
+  if (undecided.length > 0) throw new AppError('NODE_UNREACHABLE', { message: `${node} has ${undecided[0]}, whose record names a node that does not answer` });
 };
 
 const decide = async (deps: VmsDeps, look: VmsLook, kept: Kept): Promise<Step> => {
@@ -97,21 +103,34 @@ const decide = async (deps: VmsDeps, look: VmsLook, kept: Kept): Promise<Step> =
   }
   const there = (await askNodes(deps, [row.node], signal)).get(row.node);
   if (row.spec.ha || there?.has(spec.id)) return isRunning ? null : 'forget';
-  return there === undefined && !isRunning ? null : { row: followed, modRevision, told: `${spec.name} is on ${node}, not on ${row.node} as its record said` };
+  // Only a restore makes a record name the wrong node, and no node takes a machine from another on its own word.
+  if (row.task?.generation === generation) return null;
+  if (there === undefined) return 'later';
+  return { row: followed, modRevision, told: `${spec.name} is on ${node}, not on ${row.node} as its record said` };
 };
 
-const adoption = ({ vms }: VmsLook, { node, spec, status }: Kept): Step => {
+const adoption = ({ vms, unreadable }: VmsLook, { node, spec, status }: Kept): Step => {
   const isTaken = vms.some(({ value }) => value.spec.name === spec.name);
   const name = isTaken ? `${spec.name.slice(0, 30)}-${spec.id.slice(0, 8)}` : spec.name;
+  if (vms.filter(({ value }) => value.node === node).length >= NODE_VMS_MAX) return null;
+  if (unreadable.includes(name) || vms.some(({ value }) => value.spec.name === name)) return null;
   const row: VmRow = { v: 1, spec: { ...spec, name }, node, wanted: wantedBy(status), task: null };
   return { row, modRevision: 0n, told: `${node} has ${spec.name}, of which there was no record${isTaken ? `; that name is taken, it is called ${name}` : ''}` };
 };
 
-const write = async (deps: VmsDeps, { turn }: VmsLook, { row, modRevision, told }: Exclude<Step, 'forget' | null>): Promise<void> => {
+/** Resolves to the look as it is after that write, and before any other. */
+const write = async (deps: VmsDeps, look: VmsLook, { row, modRevision, told }: Exclude<Step, string | null>): Promise<VmsLook> => {
   const { events, signal, store } = deps;
-  const { name } = row.spec;
+  const [{ name }, { turn }] = [row.spec, look];
   const event = told === undefined ? [] : [await events.toPut({ type: 'vm.adopted', subject: name, detail: told }, signal)];
-  await commit(deps, { compares: [...turn.compares, store.unchanged(name, modRevision)], then: [...turn.then, store.put(row), ...event] }, { signal });
+  const written = await commit(
+    deps,
+    { compares: [...turn.compares, store.unchanged(name, modRevision)], then: [...turn.then, store.put(row), ...event] },
+    { signal },
+  );
+  if (!written.ok) throw new AppError('CONFLICT', { message: `${name} was changed meanwhile` });
+  const vms = [...look.vms.filter(({ value }) => value.spec.name !== name), { value: row, modRevision: written.revision }];
+  return { ...look, vms, turn: store.turnAfter(written.revision) };
 };
 
 /** A machine whose making failed before any node knew it goes again, with what was made of its disks. */
@@ -123,7 +142,7 @@ const takeOutUnmade = async (deps: VmsDeps, record: VmRecord): Promise<void> => 
   // The original of a clone names that job as well.
   if (job?.payload['name'] !== spec.name || isAlive(job)) return;
   const plan = async (found: VmRecord | null) => {
-    if (found?.modRevision !== record.modRevision) throw new Error('it was changed meanwhile');
+    if (found?.modRevision !== record.modRevision) throw new AppError('CONFLICT', { message: `${spec.name} was changed meanwhile` });
     return { records: [{ ...found, value: { ...found.value, wanted: 'stopped' } }] } as const;
   };
   await beginTask(deps, { name: spec.name, kind: 'vm.delete', plan }, { actor: QUORATE, signal });

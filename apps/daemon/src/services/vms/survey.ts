@@ -1,5 +1,5 @@
 /** One look at machines, nodes and pools: all that is needed to decide where a machine may be. */
-import { type PlacementWish, placeVm } from '@quorate/core/compute/placement';
+import { type PlacementWish, placeVm, whyPinned } from '@quorate/core/compute/placement';
 import type { VmNic, VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { UsablePool, VmsDeps } from './deps';
@@ -39,6 +39,9 @@ export const survey = async (deps: VmsDeps, signal: AbortSignal) => {
       const lacking = new Map(
         await Promise.all(asked.map(async ({ name }) => [name, await deps.networks.lacks({ nics, node: name, others }, signal)] as const)),
       );
+      const row = look.vms.find(({ value }) => value.spec.name === wish.name)?.value;
+      const pinned = row === undefined || wish.node === row.node ? null : whyPinned(row, { pools, networks: await deps.networks.places(signal) });
+      if (pinned !== null) for (const { name } of asked) if (name !== row?.node) lacking.set(name, pinned);
       const wanted = wish.pools.map(({ name, bytes }) => ({ pool: { name, nodes: pool(name).nodes }, bytes }));
       return placeVm({ ...wish, pools: wanted, lacks: (node) => lacking.get(node) ?? null }, { nodes, vms });
     },

@@ -1,0 +1,71 @@
+/** What records become of what nodes tell, against a real etcd. */
+import { randomUUID } from 'node:crypto';
+import type { VmSpec } from '@quorate/core/compute/vm';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { startTestEtcd, type TestEtcd } from '../../etcd/testing/start-test-etcd';
+import { createVmsStore, type VmRow } from '../../store/vms-store';
+import type { VmsDeps } from './deps';
+import { reconcile } from './reconcile';
+
+const { signal } = new AbortController();
+const GENERATION = 2;
+let server: TestEtcd;
+beforeAll(async () => {
+  server = await startTestEtcd({ address: '127.0.52.11' });
+});
+afterAll(() => server?.stop());
+
+const specOf = (name: string): VmSpec => {
+  const rest = { iso: null, seed: null, nics: [], ha: false, startOrder: 100, snapshots: [], createdAt: '2026-01-01T00:00:00.000Z', createdBy: 'ada' };
+  return { id: randomUUID(), name, cpus: 1, memoryBytes: 2 ** 24, disks: [], ...rest };
+};
+const record = (spec: VmSpec, node: string, generation: number) => {
+  const row: VmRow = { v: 1, spec, node, wanted: 'running', task: { jobId: 'a', kind: 'vm.start', isDone: true, asked: '', generation } };
+  return server.client.txn({ compares: [], then: [createVmsStore(server.client).put(row)] }, { signal });
+};
+
+/** Compares `node` with the records, where each node has these machines and never forgets one; others are silent. Resolves to who was told to forget what. */
+const compare = async (node: string, has: Readonly<Record<string, readonly VmSpec[]>>, state = 'running'): Promise<string[]> => {
+  const forgotten: string[] = [];
+  const call = async (to: { node: string; call: { name: string } }, { id }: { id?: string }) => {
+    const kept = has[to.node]?.map((spec) => ({ spec, status: { id: spec.id, state } }));
+    if (kept === undefined) throw new Error('silent');
+    if (to.call.name === 'vm.undefine') forgotten.push(`${to.node} ${id}`);
+    return { vms: to.call.name === 'vm.list' ? kept.map(({ status }) => status) : kept };
+  };
+  const events = { toPut: async () => ({ kind: 'put', key: 'told', value: Buffer.alloc(0) }) };
+  const deps = { etcd: server.client, store: createVmsStore(server.client), generation: GENERATION, signal, events, links: { call } };
+  await reconcile(deps as unknown as VmsDeps, node);
+  return forgotten;
+};
+const nodeOf = async (name: string) => (await createVmsStore(server.client).get(name, signal))?.value.node;
+
+describe('the machines that a node tells of', () => {
+  it('get records, each under a name of its own', async () => {
+    const [first, second] = [specOf('twin'), specOf('twin')];
+    await compare('n1', { n1: [first, second] });
+    expect([await nodeOf('twin'), await nodeOf(`twin-${second.id.slice(0, 8)}`)]).toEqual(['n1', 'n1']);
+  });
+
+  it('are not taken from another node on its word', async () => {
+    const spec = specOf('theirs');
+    await record(spec, 'n1', GENERATION);
+    await compare('n2', { n1: [], n2: [spec] });
+    expect(await nodeOf('theirs')).toBe('n1');
+  });
+
+  it('are followed by a restored record once the node that it names has said that it lacks them; others do not wait for that', async () => {
+    const spec = specOf('moved');
+    await record(spec, 'n1', GENERATION - 1);
+    await expect(compare('n2', { n2: [spec, specOf('new')] })).rejects.toMatchObject({ code: 'NODE_UNREACHABLE' });
+    expect([await nodeOf('moved'), await nodeOf('new')]).toEqual(['n1', 'n2']);
+    await compare('n2', { n1: [], n2: [spec] });
+    expect(await nodeOf('moved')).toBe('n2');
+  });
+
+  it('are to be forgotten where they are left over, and the node is told so once', async () => {
+    const spec = specOf('left');
+    await record(spec, 'n1', GENERATION);
+    expect(await compare('n2', { n1: [spec], n2: [spec] }, 'stopped')).toEqual([`n2 ${spec.id}`]);
+  });
+});
