@@ -44,8 +44,8 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
       const { first } = JSON.parse(await said(round % 3, 'pool scan fast --wait --json'));
       expect(first).toEqual({ appeared: [`${round}.raw`], missing: round === 0 ? [] : [`${round - 1}.raw`] });
     }
-    expect(await said(2, 'pool show fast')).toMatch(/8\.raw +quorate-1 +missing/);
-    expect(await said(2, 'pool list')).toMatch(/fast +quorate-1 .*ready/);
+    await expect.poll(() => said(2, 'pool show fast'), SOON).toMatch(/8\.raw +quorate-1 +missing/);
+    await expect.poll(() => said(2, 'pool list'), SOON).toMatch(/fast +quorate-1 .*ready/);
   });
 
   it('tries a shared pool, and says what it has found', async () => {

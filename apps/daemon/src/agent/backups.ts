@@ -9,6 +9,7 @@ import type { VmDisk, VmSpec, Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { z } from 'zod';
 import { createOneAtATime } from '../kit/one-at-a-time';
+import { requireHarmless } from '../qemu/disk-header';
 import { heldDisks } from '../qemu/disks';
 import type { Launcher } from '../qemu/launcher';
 import { copyLive } from '../qemu/live-backup';
@@ -60,6 +61,7 @@ const take = async ({ pools, searchPath }: Deps, { machine, volumes }: { readonl
     const sizes = qmp && (await heldDisks(qmp, targets.length).look()).map((image) => image['virtual-size']);
     for (const [index, { volume }] of spec.disks.entries()) {
       const to = { path: targets[index] ?? '', format: 'qcow2' } as const;
+      if (sizes === null) await requireHarmless({ ...volume, path: pools.pathOf(volume) });
       if (sizes !== null) await pools.tool.create({ ...to, sizeBytes: sizes[index] ?? 0, base: null }, signal);
       else await pools.tool.convert({ from: { path: pools.pathOf(volume), format: volume.format }, to, base: null }, { signal, onPercent });
     }

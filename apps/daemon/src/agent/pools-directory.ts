@@ -90,7 +90,12 @@ export const directoryPool = (pool: PoolPlace, { dir, nowMs }: { readonly dir: s
     unmark: () => told(async () => ((await owner()) === pool.name ? removeFile(pathOf(MARK)) : undefined)),
     space: () => within(space),
     names: () => within(async () => (await readdir(root, { withFileTypes: true })).flatMap((one) => (one.isDirectory() ? [] : [one.name])).sort()),
-    lengthOf: (name) => within(async () => (await unlessMissing(stat(pathOf(name))))?.size ?? null),
+    lengthOf: (name) =>
+      within(async () => {
+        const found = await unlessMissing(lstat(pathOf(name)));
+        if (found === null || found.isFile()) return found?.size ?? null;
+        throw new AppError('POOL_UNUSABLE', { message: `${pathOf(name)} is no plain file`, hint: 'Remove it by hand: no link is followed in a pool.' });
+      }),
     describe: (name) => describeFile(pathOf(name), name),
     make: (name, fill, needsBytes) =>
       within(async () => {
@@ -126,11 +131,11 @@ const giveName = async (from: string, to: string): Promise<void> => {
 };
 
 const describeFile = async (path: string, name: string): Promise<FoundVolume | null> => {
-  const found = await stat(path).catch(() => null);
+  const found = await lstat(path).catch(() => null);
   if (found?.isFile() !== true) return null;
   const sizeBytes = found.blocks * 512;
   // It may have become a pipe since.
-  const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK).catch(() => null);
+  const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOFOLLOW).catch(() => null);
   const unread = { name, format: null, sizeBytes, virtualBytes: null, base: null };
   if (file === null) return unread;
   const read = async (offset: number, bytes: number): Promise<Buffer> => {

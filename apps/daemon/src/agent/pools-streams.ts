@@ -1,14 +1,13 @@
 /** The bytes of a volume, out of this node and into it. Their SHA-256 follows them, so that nobody takes a part for the whole. */
 import { createHash } from 'node:crypto';
-import { createReadStream } from 'node:fs';
+import { constants } from 'node:fs';
 import { chmod, type FileHandle, open } from 'node:fs/promises';
-import { Duplex, PassThrough, pipeline } from 'node:stream';
-import { buffer } from 'node:stream/consumers';
-import { flawOfHeader, HEAD_BYTES, readQcow2Header } from '@quorate/core/compute/image-header';
+import { addAbortSignal, Duplex, PassThrough, pipeline } from 'node:stream';
 import { volumeStreams } from '@quorate/core/compute/pool-calls';
 import type { PoolPlace, Volume } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { z } from 'zod';
+import { flawOfAlone, requireHarmless } from '../qemu/disk-header';
 import type { DiskTool } from '../qemu/disk-tool';
 import type { AgentHere } from './here';
 import type { PoolDriver } from './pools-directory';
@@ -36,10 +35,11 @@ export const serveVolumes = ({ serve }: Pick<AgentHere, 'serve'>, deps: StreamsD
     if (length === null) throw new AppError('NOT_FOUND', { message: `the pool ${volume.pool.name} has no volume ${volume.name}` });
     if (length !== sizeBytes) throw new AppError('FILE_DAMAGED', { message: `the volume ${volume.name} has ${length} bytes, not ${sizeBytes}` });
     await deps.requireIdle(volume, signal);
+    const file = await open(driver.pathOf(volume.name), constants.O_RDONLY | constants.O_NOFOLLOW);
     const { stream, input, output } = duplexOf();
     input.resume();
     // A failure cuts the stream: the other end misses the digest.
-    pipeline(withDigest(createReadStream(driver.pathOf(volume.name), { highWaterMark: PIECE_BYTES, signal })), output, () => undefined);
+    pipeline(withDigest(addAbortSignal(signal, file.createReadStream({ highWaterMark: PIECE_BYTES }))), output, () => undefined);
     return stream;
   });
   serve(volumeStreams.write, async (wanted, signal) => {
@@ -57,10 +57,8 @@ export const serveVolumes = ({ serve }: Pick<AgentHere, 'serve'>, deps: StreamsD
 };
 
 /** What keeps a qcow2 file from standing alone; null: nothing. No tool opens it before its header is found harmless. */
-export const flawOfStandalone = async (tool: DiskTool, path: string, signal: AbortSignal): Promise<string | null> => {
-  const header = readQcow2Header(await buffer(createReadStream(path, { end: HEAD_BYTES })));
-  return header === null ? 'is no qcow2 file' : (flawOfHeader(header) ?? tool.flawOf(path, signal));
-};
+export const flawOfStandalone = async (tool: DiskTool, path: string, signal: AbortSignal): Promise<string | null> =>
+  (await flawOfAlone(path)) ?? tool.flawOf(path, signal);
 
 const withDigest = async function* (content: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   const hash = createHash('sha256');
@@ -82,7 +80,8 @@ const write = async ({ driverOf, tool }: StreamsDeps, wanted: Written & { readon
     } finally {
       await file.close();
     }
-    const flaw = as === 'disk' || volume.format === 'raw' ? null : await flawOfStandalone(tool, path, signal);
+    if (as === 'disk') return void (await requireHarmless({ ...volume, path }));
+    const flaw = volume.format === 'raw' ? null : await flawOfStandalone(tool, path, signal);
     if (flaw !== null) throw new AppError('IMAGE_INVALID', { message: `${volume.name} ${flaw}` });
   };
   await driver.sweep();

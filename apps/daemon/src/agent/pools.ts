@@ -4,11 +4,11 @@
  * Never: overwrites a volume, removes or reads one that a process has locked, or lets QEMU guess a format.
  */
 import { open } from 'node:fs/promises';
-import { basename } from 'node:path';
 import { type FoundVolume, poolCalls, poolStreams, VOLUMES_MAX, volumeCalls } from '@quorate/core/compute/pool-calls';
 import type { PoolPlace, Volume } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { untilAborted } from '../kit/abort';
+import { requireHarmless } from '../qemu/disk-header';
 import { createDiskTool, type DiskTool } from '../qemu/disk-tool';
 import type { AgentHere, Run } from './here';
 import { directoryPool, type PoolDriver } from './pools-directory';
@@ -135,11 +135,8 @@ const describeAll = async (driver: PoolDriver, names: readonly string[], signal:
 const copy = async ({ driverOf, tool }: Hands, { from, to }: { readonly from: Volume; readonly to: Volume }, { signal, progress }: Run) => {
   const source = driverOf(from.pool);
   const fill = async (path: string): Promise<void> => {
-    const found = (await source.lengthOf(from.name)) === null ? null : await source.describe(from.name);
-    if (found === null) throw new AppError('NOT_FOUND', { message: `the pool ${from.pool.name} has no volume ${from.name}` });
-    // Bases are named by Quorate, with their format as the ending.
-    const name = from.format === 'qcow2' && found.base !== null ? basename(found.base) : null;
-    const base = name === null ? null : { name, format: name.endsWith('.qcow2') ? 'qcow2' : 'raw' };
+    if ((await source.lengthOf(from.name)) === null) throw new AppError('NOT_FOUND', { message: `the pool ${from.pool.name} has no volume ${from.name}` });
+    const base = await requireHarmless({ ...from, path: source.pathOf(from.name) });
     const onPercent = (percent: number) => progress({ percent, words: `copying ${from.name}` });
     await tool.convert({ from: { path: source.pathOf(from.name), format: from.format }, to: { path, format: to.format }, base }, { signal, onPercent });
   };

@@ -54,6 +54,7 @@ describe.skipIf(qemuHere === null)('pools and images of a replica that is a node
     await once(server.listen(8099, ADDRESS), 'listening');
     replica = await createLocalReplica(ADDRESS, 'n1');
     await replica.serve({ node: { enabled: true, accel: 'tcg' }, workers: { http_allow_local: true, pools: path } });
+    await tell('access.init', { userName: 'ada', password: 'a password that is long enough' });
     await untilReady(1);
   }, 100_000);
   afterAll(async () => {
@@ -108,6 +109,19 @@ describe.skipIf(qemuHere === null)('pools and images of a replica that is a node
     const { error } = await job('images.add', { name: 'bad', file: await upload('bad.image', bytes()) });
     expect(error).toMatchObject({ code: 'IMAGE_INVALID', message: expect.stringContaining(`bad ${why}`) });
     expect([await images(), await files()]).toEqual([['tiny ready'], []]);
+  });
+
+  it('makes no image of a file for a token that may not read files', async () => {
+    const { plaintext } = z
+      .object({ plaintext: z.string() })
+      .parse(await tell('access.tokens.create', { name: 'vms', role: 'operator', scopes: ['machines'] }));
+    const headers = { authorization: `Bearer ${plaintext}`, 'content-type': 'application/json' };
+    const answer = await fetch(`http://${ADDRESS}:8080/v1/images`, {
+      method: 'POST',
+      headers,
+      body: JSON.stringify({ name: 'x', file: 'any', format: 'raw' }),
+    });
+    expect([answer.status, await answer.text()]).toEqual([403, expect.stringContaining('not scoped for files')]);
   });
 
   it('fetches one by its URL when the SHA-256 is right, and shows nobody what opens it', async () => {

@@ -1,7 +1,7 @@
 /** The pools of agents, asked over the real wire: real directories, real mounts, and QEMU's own tools. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
@@ -14,9 +14,11 @@ import type { NodeLinks } from '../here';
 import { systemClock } from '../kit/clock';
 import { qemuHere } from '../qemu/testing/installed';
 import { carryVolume, writeVolume } from '../services/pools/carry';
+import { sampleImage } from '../services/pools/image-jobs';
 import { provePool } from '../services/pools/trial';
 
 const MIB = 2 ** 20;
+const BASE = 'image-base@0123456789abcdef.raw';
 const { signal } = new AbortController();
 const run = { signal, progress: () => undefined };
 const img = (...args: string[]): string => execFileSync('qemu-img', args, { encoding: 'utf8' });
@@ -40,7 +42,7 @@ const twoNodes = () => {
   const two = linkInMemory({ node: 'n2', replica: one.replica });
   const [pools] = [openPools(one.here), openPools(two.here)];
   onTestFinished(async () => void (await Promise.all([one.close(), two.close()])));
-  return { links: one.links, pools, dirOfTwo: two.here.dir };
+  return { links: one.links, replica: one.replica, pools, dirOfTwo: two.here.dir };
 };
 
 const withPool = async (path = newDir()) => {
@@ -58,17 +60,17 @@ const withPool = async (path = newDir()) => {
 describe.skipIf(qemuHere === null)('volumes', () => {
   it('never overwrites, and a copy keeps its base and what was written', async () => {
     const { call, inPool, path, volume, write } = await withPool();
-    await write('base.raw', Buffer.alloc(MIB, 7));
-    await write('base.raw', Buffer.alloc(MIB, 8));
-    const make = () => call(volumeCalls.create, { volume: volume('a.qcow2'), sizeBytes: 2 * MIB, base: volume('base.raw') });
+    await write(BASE, Buffer.alloc(MIB, 7));
+    await write(BASE, Buffer.alloc(MIB, 8));
+    const make = () => call(volumeCalls.create, { volume: volume('a.qcow2'), sizeBytes: 2 * MIB, base: volume(BASE) });
     await make();
     execFileSync('qemu-io', ['-f', 'qcow2', '-c', 'write -P 9 0 512', join(path, 'a.qcow2')]);
     await make();
     await call(volumeCalls.copy, { from: volume('a.qcow2'), to: volume('b.qcow2') });
 
     execFileSync('qemu-io', ['-f', 'qcow2', '-c', 'read -P 9 0 512', '-c', 'read -P 7 512k 512', join(path, 'b.qcow2')]);
-    expect(await call(volumeCalls.clones, { volume: volume('base.raw') })).toEqual({ names: ['a.qcow2', 'b.qcow2'] });
-    expect(inPool()).toEqual(['a.qcow2', 'b.qcow2', 'base.raw']);
+    expect(await call(volumeCalls.clones, { volume: volume(BASE) })).toEqual({ names: ['a.qcow2', 'b.qcow2'] });
+    expect(inPool()).toEqual(['a.qcow2', 'b.qcow2', BASE]);
   });
 
   it('neither removes, copies nor reads one that a process has open', async () => {
@@ -124,6 +126,29 @@ describe.skipIf(qemuHere === null)('volumes', () => {
     expect(inPool()).toEqual([]);
   });
 
+  it('neither takes from another node nor copies a disk that leads to a file of the host', async () => {
+    const { call, dirOfTwo, links, path, volume, write } = await withPool();
+    const secret = join(newDir(), 'secret');
+    const local: PoolPlace = { name: 'local', type: 'dir', path: null };
+    const carry = (name: string, pool = local) =>
+      carryVolume(links, { from: { node: 'n1', volume: volume(name) }, to: { node: 'n2', volume: { ...volume(`new-${name}`), pool } } }, run);
+    writeFileSync(secret, Buffer.alloc(MIB, 1));
+    await write(BASE, Buffer.alloc(MIB, 7));
+    img('create', '-q', '-f', 'qcow2', '-b', secret, '-F', 'raw', join(path, 'backing.qcow2'));
+    img('create', '-q', '-f', 'qcow2', '-o', `data_file=${secret}`, join(path, 'data.qcow2'), '1M');
+    img('create', '-q', '-f', 'qcow2', '-u', '-b', BASE, '-F', 'vmdk', join(path, 'format.qcow2'), '1M');
+    for (const name of ['backing.qcow2', 'data.qcow2', 'format.qcow2']) {
+      await expect(carry(name)).rejects.toMatchObject({ code: 'IMAGE_INVALID' });
+      await expect(call(volumeCalls.copy, { from: volume(name), to: volume('copy.qcow2') })).rejects.toMatchObject({ code: 'IMAGE_INVALID' });
+    }
+    symlinkSync(secret, join(path, 'link.raw'));
+    await expect(carry('link.raw')).rejects.toMatchObject({ code: 'POOL_UNUSABLE' });
+    expect(readdirSync(join(dirOfTwo, 'pools', 'local'))).toEqual([]);
+
+    await call(volumeCalls.create, { volume: volume('good.qcow2'), sizeBytes: MIB, base: volume(BASE) });
+    await carry('good.qcow2', volume('').pool);
+  });
+
   it('writes nothing where the mount is away', async () => {
     const { call, path, volume, write } = await withPool();
     rmSync(path, { recursive: true });
@@ -149,6 +174,36 @@ describe.skipIf(qemuHere === null)('volumes', () => {
     const bytes = { sizeBytes: 2 * MIB, content: content(), sha256: () => '0'.repeat(64) };
     await expect(writeVolume(links, { node: 'n1', volume: volume('a.raw'), as: 'disk', ...bytes }, run)).rejects.toMatchObject({ code: 'POOL_FULL' });
     expect(inPool()).toEqual(['other']);
+  });
+});
+
+describe.skipIf(qemuHere === null)('an image that is added', () => {
+  it('is not refused on the word of one node, nor shown to one under maintenance', async () => {
+    const { links, replica } = twoNodes();
+    const broken = newDir();
+    writeFileSync(join(broken, 'qemu-img'), '#!/bin/sh\nexit 1\n', { mode: 0o755 });
+    const liar = linkInMemory({ node: 'liar', replica, searchPath: broken });
+    onTestFinished(liar.close);
+    openPools(liar.here);
+    img('create', '-q', '-f', 'qcow2', join(broken, 'good'), '1M');
+    const good = readFileSync(join(broken, 'good'));
+    const image = {
+      name: 'good',
+      sha256: createHash('sha256').update(good).digest('hex'),
+      file: 'good',
+      format: 'qcow2',
+      sizeBytes: good.length,
+      virtualBytes: MIB,
+    } as const;
+    const bytes = () => ({ sizeBytes: good.length, content: Readable.from([good]), sha256: () => image.sha256 });
+    const sample = (states: Readonly<Record<string, 'ready' | 'maintenance'>>) => {
+      const nodes = async () => Object.entries(states).map(([name, state]) => ({ name, state, isReplica: false }));
+      return sampleImage({ links, nodes, bytes }, image, { ...run, id: 'job', fence: '1', attempt: 1, log: () => undefined });
+    };
+
+    await expect(sample({ liar: 'ready' })).rejects.toMatchObject({ code: 'IMAGE_INVALID' });
+    await sample({ liar: 'ready', n1: 'ready' });
+    await sample({ liar: 'maintenance' });
   });
 });
 

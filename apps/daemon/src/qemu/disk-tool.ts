@@ -3,6 +3,7 @@ import { basename } from 'node:path';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import { type ExecOptions, type ExecResult, exec } from '../kit/exec';
+import { namesDataFile } from './disk-header';
 
 type Disk = { readonly path: string; readonly format: 'qcow2' | 'raw' };
 /** `name`: of a file beside the one that reads from it, so that the two may lie at another path on another host. */
@@ -47,7 +48,11 @@ export const createDiskTool = (searchPath: string) => {
       return img(args, { signal, timeoutMs: LONG_MS, onOutput });
     },
     /** Whether QEMU is refused because a process writes to it, as far as locks reach. */
-    isLocked: async (disk: Disk, signal: AbortSignal): Promise<boolean> => IS_LOCKED.test((await info(disk, signal)).stderr),
+    isLocked: async (disk: Disk, signal: AbortSignal): Promise<boolean> => {
+      // To tell of a disk QEMU opens the data file that it names.
+      const isHarmless = disk.format === 'raw' || !(await namesDataFile(disk.path));
+      return isHarmless && IS_LOCKED.test((await info(disk, signal)).stderr);
+    },
     /** What is wrong with a qcow2 file that should stand alone; null: nothing. */
     flawOf: async (path: string, signal: AbortSignal): Promise<string | null> => {
       const told = await info({ path, format: 'qcow2' }, signal);

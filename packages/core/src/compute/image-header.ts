@@ -4,7 +4,8 @@ import { AppError } from '../errors/app-error';
 
 /** Enough to tell all formats apart. */
 export const HEAD_BYTES = 0x8006;
-const QCOW2 = { magic: 0x514649fb, headerBytes: 104, isCorrupt: 2n, hasDataFile: 4n };
+const QCOW2 = { magic: 0x514649fb, headerBytes: 104, oldHeaderBytes: 72, backingFormat: 0xe2792aca, isCorrupt: 2n, hasDataFile: 4n };
+const BASE_NAME = /^image-[a-z0-9._-]+@[0-9a-f]{16}\.(qcow2|raw)$/;
 const NAME_MAX = 1_023;
 const DISK_MAX_BYTES = 64 * 2 ** 40;
 
@@ -13,6 +14,8 @@ export type Qcow2Header = {
   readonly virtualBytes: number;
   /** Where in the file the name of its backing file stands; null: it has none. */
   readonly backing: { readonly offset: number; readonly bytes: number } | null;
+  /** As it states it for its backing file; null: QEMU would guess, or it stands further on than was read. */
+  readonly backingFormat: string | null;
   readonly hasDataFile: boolean;
   readonly isEncrypted: boolean;
   readonly isCorrupt: boolean;
@@ -28,10 +31,29 @@ export const readQcow2Header = (head: Uint8Array): Qcow2Header | null => {
     version,
     virtualBytes: Number(view.getBigUint64(24)),
     backing: offset === 0 ? null : { offset, bytes: Math.min(view.getUint32(16), NAME_MAX) },
+    backingFormat: backingFormatOf(head.subarray(0, offset), version >= 3 ? view.getUint32(100) : QCOW2.oldHeaderBytes),
     hasDataFile: (features & QCOW2.hasDataFile) !== 0n,
     isEncrypted: view.getUint32(32) !== 0,
     isCorrupt: (features & QCOW2.isCorrupt) !== 0n,
   };
+};
+
+/** Extensions follow the header, each a type, a length and its padded data; type 0 ends them. QEMU reads none behind the name of the backing file. */
+const backingFormatOf = (head: Uint8Array, from: number): string | null => {
+  const view = new DataView(head.buffer, head.byteOffset, head.byteLength);
+  let format: string | null = null;
+  for (let at = from; at + 8 <= head.length; at += 8 + 8 * Math.ceil(view.getUint32(at + 4) / 8)) {
+    if (view.getUint32(at) === 0) return format;
+    if (view.getUint32(at) === QCOW2.backingFormat) format = String.fromCharCode(...head.subarray(at + 8, at + 8 + Math.min(16, view.getUint32(at + 4))));
+  }
+  return null;
+};
+
+/** What the disk of a machine may read from: the copy of an image that lies beside it, in the format that its name says. Null: it names anything else. */
+export const baseIn = (head: Uint8Array, { backing, backingFormat }: Qcow2Header): { readonly name: string; readonly format: 'qcow2' | 'raw' } | null => {
+  const name = backing === null ? '' : String.fromCharCode(...head.subarray(backing.offset, backing.offset + backing.bytes));
+  const format = name.endsWith('.qcow2') ? 'qcow2' : 'raw';
+  return name.length === backing?.bytes && BASE_NAME.test(name) && backingFormat === format ? { name, format } : null;
 };
 
 type Offered = { readonly name: string; readonly sizeBytes: number; readonly stated: ImageFormat | null };

@@ -56,7 +56,7 @@ export const volumeStreams = {
   /** Throws IN_USE while a process has it. */
   read: nodeStream('volume.read', OfVolume.extend({ sizeBytes: Bytes })),
   /**
-   * Answered by one line, `WrittenSchema`. The volume is there whole or not at all, and one that is there stays. `as`: all but a `disk` are inspected and must
+   * Answered by one line, `WrittenSchema`. The volume is there whole or not at all, and one that is there stays. `as`: a `disk` may name the base beside it; all others are checked and must
    * name no other file; an `image` can only be read afterwards, a `sample` is dropped.
    */
   write: nodeStream('volume.write', OfVolume.extend({ sizeBytes: Bytes, as: z.enum(['disk', 'standalone', 'image', 'sample']) })),

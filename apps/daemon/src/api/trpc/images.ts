@@ -1,4 +1,6 @@
+import { scopeAllows } from '@quorate/core/access/role';
 import { AddImageInputSchema, DeleteImageInputSchema, ImageSchema, ImageTaskSchema, ListImagesOutputSchema, NamedImageSchema } from '@quorate/core/api/images';
+import { AppError } from '@quorate/core/errors/app-error';
 import { t } from './init';
 import { changeOf, operatorProcedure, viewerProcedure } from './procedures';
 
@@ -20,7 +22,13 @@ export const imagesRouter = t.router({
     .meta({ rest: { ...rest, method: 'POST', path: '/v1/images', status: 202, summary: 'Make an image of a file, or of what a URL gives; a job inspects it' } })
     .input(AddImageInputSchema.strict())
     .output(ImageTaskSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.images.add(input, changeOf(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => {
+      const change = changeOf(ctx, signal);
+      // A guest can read any file that is made an image.
+      if (input.file !== undefined && !scopeAllows(change.actor.scopes, 'files'))
+        throw new AppError('FORBIDDEN', { message: `the API token ${change.actor.name} is not scoped for files`, data: { neededScope: 'files' } });
+      return ctx.services.images.add(input, change);
+    }),
 
   delete: operatorProcedure
     .meta({ rest: { ...rest, method: 'DELETE', status: 202, summary: 'Delete an image that nothing reads from, in all pools' } })

@@ -1,6 +1,7 @@
 /** What the parts of this room are given, and what all of them ask first: which pools there are, and on which nodes. */
 import type { FileContent } from '@quorate/core/api/files';
 import { LOCAL_POOL } from '@quorate/core/api/pools';
+import type { NodeInfo } from '@quorate/core/compute/node';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Here, JobQueue, NodeLinks } from '../../here';
 import type { PoolRow, PoolsStore } from '../../store/pools-store';
@@ -12,7 +13,7 @@ export type PoolsHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'events' | 'gat
 /** What other rooms do for this one. */
 export type Neighbours = {
   readonly links: NodeLinks;
-  readonly nodes: (signal: AbortSignal) => Promise<readonly { readonly name: string }[]>;
+  readonly nodes: (signal: AbortSignal) => Promise<readonly Pick<NodeInfo, 'isReplica' | 'name' | 'state'>[]>;
   readonly files: {
     /** `isWhole`: its upload is finished. */
     readonly find: (name: string, signal: AbortSignal) => Promise<(FileContent & { readonly isWhole: boolean }) | null>;

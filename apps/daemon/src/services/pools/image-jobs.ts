@@ -5,18 +5,21 @@ import { LOCAL_POOL } from '@quorate/core/api/pools';
 import { HEAD_BYTES, judgeImage } from '@quorate/core/compute/image-header';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { withTimeout } from '../../kit/abort';
 import type { JobRun } from '../../kit/job-kind';
 import { mayPass } from '../../kit/machines-job';
 import { openDownload } from '../../kit/outgoing-request';
 import type { ImageRow } from '../../store/pools-store';
 import { commit } from '../../store/txn';
-import { writeVolume } from './carry';
+import { type VolumeBytes, writeVolume } from './carry';
 import { askDirectory, directoriesOf, knownPools, type PoolsDeps, some } from './deps';
 import { baseOf, bytesOf, type ReadyImage } from './provide';
 
 type Importing = { readonly name: string; readonly url: string | null; readonly format: ImageFormat | null };
 
 const UNDO_MS = 5_000;
+/** So many nodes are asked at most, each for a minute and a second for every 2 MB. */
+const SAMPLE = { nodes: 3, leastMs: 60_000, bytesPerMs: 2_000 };
 
 const rowOf = async ({ store }: PoolsDeps, name: string, run: JobRun) => {
   const found = await store.images.get(name, run.signal);
@@ -54,7 +57,8 @@ export const importImage = async (deps: PoolsDeps, { name, url, format }: Import
     const head: Uint8Array[] = [];
     for await (const piece of deps.files.read(file, Math.min(HEAD_BYTES, file.sizeBytes), run.signal)) head.push(Buffer.from(piece));
     const content = { ...judgeImage(Buffer.concat(head), { name, sizeBytes: file.sizeBytes, stated: format }), sizeBytes: file.sizeBytes };
-    if (content.format === 'qcow2') await sample(deps, { ...row, ...content }, run);
+    const image = { ...row, ...content };
+    if (image.format === 'qcow2') await sampleImage({ ...deps, bytes: (signal) => bytesOf(deps, image, signal) }, image, run);
     if (!(await settle(deps, { name, row: { ...row, phase: 'ready', content } }, run))) throw deleted;
     deps.events.record({ type: 'image.added', subject: name, detail: `${content.format}, ${content.sizeBytes} bytes, SHA-256 ${row.sha256}` });
     return { name, ...content };
@@ -94,16 +98,25 @@ const download = async (deps: PoolsDeps, { row, url }: { readonly row: ImageRow;
   }
 };
 
-/** Has QEMU check its tables on the first node that can, so that a damaged one is refused now. Each node does so again when it is given the image. */
-const sample = async (deps: PoolsDeps, image: ReadyImage, run: JobRun): Promise<void> => {
+type Sampling = Pick<PoolsDeps, 'links' | 'nodes'> & { readonly bytes: (signal: AbortSignal) => VolumeBytes };
+
+/**
+ * Has QEMU check its tables, so that a damaged one is refused now; each node does so again when it is given the image. Replicas are asked first: they have the
+ * bytes anyway. One node's word does not refuse it where a second can be heard, and one that is silent is passed over. Throws IMAGE_INVALID.
+ */
+export const sampleImage = async ({ links, nodes, bytes }: Sampling, image: ReadyImage, run: JobRun): Promise<void> => {
   const volume = baseOf(image, { name: LOCAL_POOL, type: 'dir', path: null });
-  for (const node of deps.links.linked()) {
-    const error = await writeVolume(deps.links, { node, volume, as: 'sample', ...bytesOf(deps, image, run.signal) }, run).then(() => null, toAppError);
+  const ready = (await nodes(run.signal)).filter(({ state }) => state === 'ready').sort((a, b) => Number(b.isReplica) - Number(a.isReplica));
+  const refusals: string[] = [];
+  for (const { name: node } of ready.slice(0, SAMPLE.nodes)) {
+    const signal = withTimeout(run.signal, SAMPLE.leastMs + image.sizeBytes / SAMPLE.bytesPerMs);
+    const error = await writeVolume(links, { node, volume, as: 'sample', ...bytes(signal) }, { ...run, signal }).then(() => null, toAppError);
     run.signal.throwIfAborted();
     if (error === null) return;
-    if (error.code === 'IMAGE_INVALID') throw new AppError(error.code, { message: error.message.replace(`${node}: ${volume.name}`, image.name) });
-    run.log(`${node} cannot check it: ${error.message}`, 'note');
+    run.log(`checking it on ${node}: ${error.message}`, 'note');
+    if (error.code === 'IMAGE_INVALID' && refusals.push(error.message.replace(`${node}: ${volume.name}`, image.name)) === 2) break;
   }
+  if (refusals[0] !== undefined) throw new AppError('IMAGE_INVALID', { message: refusals[0] });
   run.log('only its header was inspected: no node could check the rest now, and each does before it uses it', 'note');
 };
 
