@@ -94,11 +94,11 @@ export const createProgram = (run: Run, write: { readonly out: (text: string) =>
 };
 
 const takesOne = ({ variadic, required, optional }: Option): boolean => !variadic && (required || optional);
-/** Whoever gives an option twice means both: the last one alone must not count in silence. */
+/** Whoever gives an option twice means both: the last one alone must not count in silence. One that collects a list may be repeated. */
 const oneOf =
   ({ long, defaultValue, parseArg }: Option) =>
   (value: string, before: unknown): unknown => {
-    if (before !== undefined && before !== defaultValue) throw new InvalidArgumentError(`${long} is given twice`);
+    if (before !== undefined && before !== defaultValue && !Array.isArray(before)) throw new InvalidArgumentError(`${long} is given twice`);
     return parseArg === undefined ? value : parseArg(value, before);
   };
 
