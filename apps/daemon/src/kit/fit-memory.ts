@@ -21,6 +21,9 @@ const IDLE_LOOKS = 10;
 /** Less than this is not worth a collection, which takes as long as a second of an idle replica's work. */
 const WORTH_BYTES = 5 * 1024 * 1024;
 
+/** The compiler is in memory by now. And V8 ends a process that is told to collect only once while it is between two such collections. */
+const OF_THE_START = ['--no-turbofan', '--memory-reducer-single-gc'];
+
 /** `steady`: as small, but what is hot is optimized. */
 export type Fit = 'small' | 'steady' | 'quick';
 
@@ -61,8 +64,7 @@ export const fitMemory = (options: { readonly signal: AbortSignal; readonly logg
         await growYoung(options.signal);
       }
       if (now !== 'small') return;
-      // The compiler stays: it is in memory by now.
-      setFlags(...SMALL_MEMORY_FLAGS.filter((flag) => flag !== '--no-turbofan'), '--heap-growing-percent=0');
+      setFlags(...SMALL_MEMORY_FLAGS.filter((flag) => !OF_THE_START.includes(flag)), '--heap-growing-percent=0');
       if (process.memoryUsage().heapUsed - usedAfterBytes < WORTH_BYTES) return;
       await collect();
       usedAfterBytes = process.memoryUsage().heapUsed;
