@@ -21,6 +21,8 @@ const RowSchema = z.object({
   node: z.string(),
   /** What people last asked for, or the guest did. It says what is started after the loss of a node, never what runs. */
   wanted: z.enum(['running', 'stopped']),
+  /** In which it was last known to be true. One of an earlier generation may be older than its machine. */
+  generation: z.number().int().optional(),
   /** Of the last state that its node has told unasked: so it is told once. */
   heardSince: z.string().optional(),
   /** Where a task is moving it: it takes its memory there, too. `attempt`: the only one that may decide that. */

@@ -11,8 +11,12 @@ const OfSnapshot = FencedSchema.extend({ name: ComputeNameSchema });
 export const vmCalls = {
   /** From memory, at once. */
   list: nodeCall('vm.list', z.object({}), z.object({ vms: z.array(VmStatusSchema) })),
-  /** All that the node keeps, for comparing with the records. */
-  specs: nodeCall('vm.specs', z.object({}), z.object({ vms: z.array(z.object({ spec: VmSpecSchema, status: VmStatusSchema })) })),
+  /** All that the node keeps, or one, for comparing with the records. */
+  specs: nodeCall(
+    'vm.specs',
+    One.partial(),
+    z.object({ vms: z.array(z.object({ spec: VmSpecSchema, status: VmStatusSchema, fence: FencedSchema.shape.fence })) }),
+  ),
   /** Keeps the spec, on disk; a process that runs stays as it is. */
   define: nodeCall('vm.define', FencedSchema.extend({ spec: VmSpecSchema }), VmStatusSchema),
   /** Forgets the machine and its console's log; its volumes stay. Throws VM_STATE while it has a process. */

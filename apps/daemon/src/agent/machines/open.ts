@@ -107,7 +107,11 @@ const handleChanges = ({ handle }: Here, { find, get, change }: Table): void => 
 
 const handleLooks = ({ handle, serve }: Here, { get, kept }: Table): void => {
   handle(vmCalls.list, async () => ({ vms: kept().map((machine) => machine.status()) }));
-  handle(vmCalls.specs, async () => ({ vms: kept().map((machine) => ({ spec: machine.record.spec, status: machine.status() })) }));
+  handle(vmCalls.specs, async ({ id }) => ({
+    vms: kept()
+      .filter(({ record }) => record.spec.id === (id ?? record.spec.id))
+      .map((machine) => ({ spec: machine.record.spec, status: machine.status(), fence: machine.record.fence })),
+  }));
   handle(vmCalls.samples, async ({ id }) => ({ samples: get(id).live?.samples.last() ?? [] }));
   handle(vmCalls.counters, async () => ({
     vms: kept().flatMap(({ live, record }) => live?.samples.last(1).map((sample) => ({ ...sample, id: record.spec.id })) ?? []),

@@ -1,10 +1,11 @@
 /** What is done to a machine that is there: each a request that records a task, and the kind of job that does it. */
 import type { DeleteVmInput, EditVmInput, GrowVmInput, StopVmInput, VmSnapshotInput, VmTask } from '@quorate/core/api/vms';
-import { ComputeNameSchema, hasProcess, type VmSpec, type VmStatus } from '@quorate/core/compute/vm';
+import { ComputeNameSchema, type VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import type { VmRecord, VmRow } from '../../store/vms-store';
+import { wantedBy } from './confirm';
 import type { TaskKindName, VmsDeps } from './deps';
 import { hasLostItsNode, planElsewhere } from './failover';
 import { requireImage } from './make';
@@ -181,6 +182,8 @@ export const lifecycleKinds = (deps: VmsDeps): readonly TaskKind[] => {
       shape: { snapshot, hasMemory: z.boolean() },
       work: async ({ snapshot: name, hasMemory }, at) => {
         await requireNowhereElse(deps, at);
+        // An edit whose job was cancelled has not reached the node: with ha it would run without a claim.
+        await defined(at, at.row.spec);
         const status = await at.call(vmCalls.revert, { ...at.fenced, name, hasMemory }, 'revert');
         return (row) => ({ ...row, wanted: wantedBy(status) });
       },
@@ -196,8 +199,6 @@ export const lifecycleKinds = (deps: VmsDeps): readonly TaskKind[] => {
     taskKind(deps, { kind: 'vm.delete', shape: {}, work: (_, at) => remove(deps, at) }),
   ];
 };
-
-export const wantedBy = ({ state }: VmStatus): VmRow['wanted'] => (hasProcess(state) ? 'running' : 'stopped');
 
 /** The node first: what it keeps is never older than the record. */
 const defined = async (at: Working, spec: VmSpec) => {

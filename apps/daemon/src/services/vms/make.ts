@@ -9,6 +9,7 @@ import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import type { VmRecord } from '../../store/vms-store';
+import { confirm, isConfirmed } from './confirm';
 import type { TaskKindName, UsableImage, VmsDeps } from './deps';
 import { requireQuota } from './quota';
 import { orNothing } from './remove';
@@ -94,7 +95,8 @@ const planCreate = async (deps: VmsDeps, input: CreateVmInput, asking: Asking): 
 const planClone = async (deps: VmsDeps, { name, as, start }: CloneVmInput, asking: Asking): Promise<TaskPlan> => {
   const { signal } = asking;
   const now = await survey(deps, signal);
-  const original = await findVm(deps, name, signal);
+  let original = await findVm(deps, name, signal);
+  for (; !isConfirmed(deps, original.value); original = await findVm(deps, name, signal)) await confirm(deps, original, signal);
   const { spec: from, node } = original.value;
   await requireIdle(deps, original.value, signal);
   await requireStopped(deps, { row: original.value, to: 'be cloned' }, signal);

@@ -3,9 +3,11 @@ import { randomUUID } from 'node:crypto';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '../../etcd/testing/start-test-etcd';
+import { createClaimsStore } from '../../store/claims-store';
 import { createVmsStore, type VmRow } from '../../store/vms-store';
 import type { VmsDeps } from './deps';
 import { reconcile } from './reconcile';
+import { beginTask } from './tasks';
 
 const { signal } = new AbortController();
 const GENERATION = 2;
@@ -20,7 +22,7 @@ const specOf = (name: string): VmSpec => {
   return { id: randomUUID(), name, cpus: 1, memoryBytes: 2 ** 24, disks: [], ...rest };
 };
 const record = (spec: VmSpec, node: string, generation: number) => {
-  const row: VmRow = { v: 1, spec, node, wanted: 'running', task: { jobId: 'a', kind: 'vm.start', isDone: true, asked: '', generation } };
+  const row: VmRow = { v: 1, spec, node, wanted: 'running', task: null, generation };
   return server.client.txn({ compares: [], then: [createVmsStore(server.client).put(row)] }, { signal });
 };
 
@@ -28,13 +30,22 @@ const record = (spec: VmSpec, node: string, generation: number) => {
 const compare = async (node: string, has: Readonly<Record<string, readonly VmSpec[]>>, state = 'running'): Promise<string[]> => {
   const forgotten: string[] = [];
   const call = async (to: { node: string; call: { name: string } }, { id }: { id?: string }) => {
-    const kept = has[to.node]?.map((spec) => ({ spec, status: { id: spec.id, state } }));
+    const kept = has[to.node]?.map((spec) => ({ spec, status: { id: spec.id, state }, fence: String(1e9 + spec.cpus) }));
     if (kept === undefined) throw new Error('silent');
     if (to.call.name === 'vm.undefine') forgotten.push(`${to.node} ${id}`);
     return { vms: to.call.name === 'vm.list' ? kept.map(({ status }) => status) : kept };
   };
   const events = { toPut: async () => ({ kind: 'put', key: 'told', value: Buffer.alloc(0) }) };
-  const deps = { etcd: server.client, store: createVmsStore(server.client), generation: GENERATION, signal, events, links: { call } };
+  const deps = {
+    etcd: server.client,
+    store: createVmsStore(server.client),
+    generation: GENERATION,
+    signal,
+    events,
+    claims: createClaimsStore(server.client),
+    nodes: async () => [],
+    links: { call, linked: () => Object.keys(has) },
+  };
   await reconcile(deps as unknown as VmsDeps, node);
   return forgotten;
 };
@@ -54,13 +65,23 @@ describe('the machines that a node tells of', () => {
     expect(await nodeOf('theirs')).toBe('n1');
   });
 
-  it('are followed by a restored record once the node that it names has said that it lacks them; others do not wait for that', async () => {
-    const spec = specOf('moved');
+  it('give a restored record the node and the spec of whoever worked on them last', async () => {
+    const spec = { ...specOf('moved'), ha: true };
     await record(spec, 'n1', GENERATION - 1);
-    await expect(compare('n2', { n2: [spec, specOf('new')] })).rejects.toMatchObject({ code: 'NODE_UNREACHABLE' });
-    expect([await nodeOf('moved'), await nodeOf('new')]).toEqual(['n1', 'n2']);
-    await compare('n2', { n1: [], n2: [spec] });
-    expect(await nodeOf('moved')).toBe('n2');
+    expect(await compare('n1', { n1: [spec], n2: [{ ...spec, cpus: 2 }] }, 'stopped')).toEqual([`n1 ${spec.id}`]);
+    const { value } = (await createVmsStore(server.client).get('moved', signal)) ?? {};
+    expect(value).toMatchObject({ node: 'n2', spec: { cpus: 2 }, generation: GENERATION });
+  });
+
+  it('are waited for: nothing is done on a restored record while a node that may have the machine is silent', async () => {
+    await record(specOf('hidden'), 'n1', GENERATION - 1);
+    const links = { linked: () => ['n1'], call: async ({ node }: { node: string }) => (node === 'n1' ? { vms: [] } : Promise.reject(new Error('silent'))) };
+    const observer = { feed: { get: () => ({ members: [] }) } };
+    const deps = { store: createVmsStore(server.client), generation: GENERATION, links, observer, nodes: async () => [{ name: 'n2' }] };
+    const wish = { name: 'hidden', kind: 'vm.delete', plan: () => Promise.reject(new Error('it was planned')) } as const;
+    await expect(beginTask(deps as unknown as VmsDeps, wish, { actor: { name: 'ada' }, signal })).rejects.toThrow(
+      'n2 has not said since whether it has hidden',
+    );
   });
 
   it('are to be forgotten where they are left over, and the node is told so once', async () => {

@@ -9,8 +9,8 @@ import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error
 import { withTimeout } from '../../kit/abort';
 import { commit } from '../../store/txn';
 import type { VmRecord, VmRow, VmsLook } from '../../store/vms-store';
+import { confirm, isConfirmed, mayKnowBetter, wantedBy } from './confirm';
 import type { VmsDeps } from './deps';
-import { wantedBy } from './lifecycle';
 import { beginTask, isAlive, openJobOf } from './tasks';
 import { askNodes } from './view';
 
@@ -22,9 +22,9 @@ const NODE_VMS_MAX = 1_000;
 const MAKING = ['vm.create', 'vm.clone', 'vm.restore'];
 const QUORATE = { name: 'quorate' };
 
-type Kept = { readonly node: string; readonly spec: VmSpec; readonly status: VmStatus };
-/** `forget`: what the node keeps is left over from before the machine went elsewhere. `later`: the node that its record names is silent. */
-type Step = { readonly row: VmRow; readonly modRevision: bigint; readonly told?: string } | 'forget' | 'later' | null;
+type Kept = { readonly node: string; readonly spec: VmSpec; readonly status: VmStatus; readonly fence: string };
+/** `forget`: what the node keeps is left over from before the machine went elsewhere. */
+type Step = { readonly row: VmRow; readonly modRevision: bigint; readonly told?: string } | 'forget' | 'confirmed' | null;
 
 export const createReconciling = (deps: VmsDeps) => {
   const { clock, links, logger, signal } = deps;
@@ -70,16 +70,17 @@ export const reconcile = async (deps: VmsDeps, node: string): Promise<void> => {
   // Records first: a machine that is made or deleted meanwhile changes the turn.
   let look = await store.look(signal);
   const { vms } = await links.call({ node, call: vmCalls.specs }, {}, calling());
-  const undecided: string[] = [];
+  let isAnyConfirmed = false;
   for (const kept of vms.slice(0, NODE_VMS_MAX)) {
     const step = await decide(deps, look, { ...kept, node });
-    if (step === 'later') undecided.push(kept.spec.name);
+    if (step === 'confirmed') isAnyConfirmed = true;
     else if (step === 'forget') await links.call({ node, call: vmCalls.undefine }, { id: kept.spec.id, fence: String(look.revision) }, calling());
     else if (step !== null) look = await write(deps, look, step);
   }
+  // Those are compared as they are now.
+  if (isAnyConfirmed) return reconcile(deps, node);
   const known = new Set(vms.map(({ spec }) => spec.id));
   for (const record of look.vms) if (record.value.node === node && !known.has(record.value.spec.id)) await takeOutUnmade(deps, record);
-  if (undecided.length > 0) throw new AppError('NODE_UNREACHABLE', { message: `${node} has ${undecided[0]}, whose record names a node that does not answer` });
 };
 
 const decide = async (deps: VmsDeps, look: VmsLook, kept: Kept): Promise<Step> => {
@@ -91,30 +92,23 @@ const decide = async (deps: VmsDeps, look: VmsLook, kept: Kept): Promise<Step> =
   const found = look.vms.find(({ value }) => value.spec.id === spec.id);
   if (found === undefined) {
     if (look.unreadable.includes(spec.name)) return null;
-    return !isRunning && (await store.wasDeleted(spec.id, signal)) ? 'forget' : adoption(look, kept);
+    return !isRunning && (await store.wasDeleted(spec.id, signal)) ? 'forget' : adoption(look, kept, generation);
   }
   const { value: row, modRevision } = found;
-  if (isAlive(await openJobOf(deps, row, signal))) return null;
-  const followed = { ...row, node, spec: { ...spec, name: row.spec.name }, wanted: spec.ha && !isRunning ? row.wanted : wantedBy(status) };
-  if (row.node === node) {
-    // Since a restore the node may know better; one that could not be started takes no memory.
-    const isStale = row.task?.generation !== generation || (!row.task.isDone && !spec.ha && !isRunning);
-    return isStale && JSON.stringify(followed) !== JSON.stringify(row) ? { row: followed, modRevision } : null;
-  }
-  const there = (await askNodes(deps, [row.node], signal)).get(row.node);
-  if (row.spec.ha || there?.has(spec.id)) return isRunning ? null : 'forget';
-  // Only a restore makes a record name the wrong node, and no node takes a machine from another on its own word.
-  if (row.task?.generation === generation) return null;
-  if (there === undefined) return 'later';
-  return { row: followed, modRevision, told: `${spec.name} is on ${node}, not on ${row.node} as its record said` };
+  if (!isConfirmed(deps, row)) return mayKnowBetter(found, kept) ? confirm(deps, found, signal).then(() => 'confirmed') : null;
+  if (isRunning || isAlive(await openJobOf(deps, row, signal))) return null;
+  // One that could not be started takes no memory.
+  if (row.node === node)
+    return row.wanted === 'running' && row.task?.isDone === false && !row.spec.ha ? { row: { ...row, wanted: 'stopped' }, modRevision } : null;
+  return row.spec.ha || (await askNodes(deps, [row.node], signal)).get(row.node)?.has(spec.id) ? 'forget' : null;
 };
 
-const adoption = ({ vms, unreadable }: VmsLook, { node, spec, status }: Kept): Step => {
+const adoption = ({ vms, unreadable }: VmsLook, { node, spec, status }: Kept, generation: number): Step => {
   const isTaken = vms.some(({ value }) => value.spec.name === spec.name);
   const name = isTaken ? `${spec.name.slice(0, 30)}-${spec.id.slice(0, 8)}` : spec.name;
   if (vms.filter(({ value }) => value.node === node).length >= NODE_VMS_MAX) return null;
   if (unreadable.includes(name) || vms.some(({ value }) => value.spec.name === name)) return null;
-  const row: VmRow = { v: 1, spec: { ...spec, name }, node, wanted: wantedBy(status), task: null };
+  const row: VmRow = { v: 1, spec: { ...spec, name }, node, wanted: wantedBy(status), task: null, generation };
   return { row, modRevision: 0n, told: `${node} has ${spec.name}, of which there was no record${isTaken ? `; that name is taken, it is called ${name}` : ''}` };
 };
 

@@ -13,6 +13,7 @@ import type { JobRun } from '../../kit/job-kind';
 import { machinesJob } from '../../kit/machines-job';
 import { type Change, commit, type Txn } from '../../store/txn';
 import type { VmRecord, VmRow } from '../../store/vms-store';
+import { confirm, isConfirmed } from './confirm';
 import type { TaskKindName, VmsDeps } from './deps';
 
 /** Throws NOT_FOUND. */
@@ -72,12 +73,19 @@ export const beginTask = async (deps: VmsDeps, { name, kind, plan }: TaskWish, {
   for (;;) {
     const found = await store.get(name, signal);
     if (asked !== '' && found?.value.task?.asked === asked) return { name, node: found.value.node, jobId: found.value.task.jobId };
+    if (found !== null && !isConfirmed(deps, found.value)) {
+      await confirm(deps, found, signal);
+      continue;
+    }
     const { records, payload, secrets, turn } = await plan(found);
     const job = { ...machinesJob(kind, { ...payload, name }), secrets };
     const { enqueue } = await deps.queue().maker.prepare(job, actor.name);
     const jobId = await enqueue({
       compares: [...records.map(({ value, modRevision }) => store.unchanged(value.spec.name, modRevision)), ...(turn?.compares ?? [])],
-      ops: (id) => [...records.map(({ value }) => store.put({ ...value, task: { jobId: id, kind, isDone: false, asked, generation } })), ...(turn?.then ?? [])],
+      ops: (id) => [
+        ...records.map(({ value }) => store.put({ ...value, generation, task: { jobId: id, kind, isDone: false, asked, generation } })),
+        ...(turn?.then ?? []),
+      ],
     });
     if (jobId !== null) return { name, node: records[0].value.node, jobId };
   }

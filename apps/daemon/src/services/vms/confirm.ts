@@ -1,0 +1,61 @@
+/**
+ * A record that was restored or recovered may be older than its machine, which may have other disks by now, and another node. Nothing is done to a machine
+ * until the nodes have been asked about that.
+ */
+import { hasProcess, type VmStatus } from '@quorate/core/compute/vm';
+import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { AppError } from '@quorate/core/errors/app-error';
+import { withTimeout } from '../../kit/abort';
+import { commit } from '../../store/txn';
+import type { VmRecord, VmRow } from '../../store/vms-store';
+import type { VmsDeps } from './deps';
+
+const ASK_MS = 3_000;
+
+export const wantedBy = ({ state }: VmStatus): VmRow['wanted'] => (hasProcess(state) ? 'running' : 'stopped');
+
+export const isConfirmed = ({ generation }: Pick<VmsDeps, 'generation'>, row: VmRow): boolean => row.generation === generation;
+
+/** What another node keeps from before the record was written is left over. */
+export const mayKnowBetter = ({ value, modRevision }: VmRecord, { node, status, fence }: { node: string; status: VmStatus; fence: string }): boolean =>
+  node === value.node || hasProcess(status.state) || BigInt(fence) > modRevision;
+
+/**
+ * Gives the record the node and the spec of whoever worked on the machine last: fences are revisions, and rise over restores. Read it again afterwards;
+ * somebody else may have been faster.
+ *
+ * @throws AppError NODE_UNREACHABLE when no node has it and one does not answer; VM_BUSY while it is between two nodes.
+ */
+export const confirm = async (deps: VmsDeps, { value: row, modRevision }: VmRecord, signal: AbortSignal): Promise<void> => {
+  const { claims, events, generation, links, store } = deps;
+  const { id, name } = row.spec;
+  const ask = async (node: string) => {
+    const answer = await links.call({ node, call: vmCalls.specs }, { id }, { signal: withTimeout(signal, ASK_MS) }).catch(() => null);
+    return { node, isSilent: answer === null, kept: answer?.vms.find(({ spec }) => spec.id === id) };
+  };
+  const answers = await Promise.all([...new Set([row.node, ...links.linked(), ...(await deps.nodes(signal)).map((node) => node.name)])].map(ask));
+  signal.throwIfAborted();
+  const holders = answers.flatMap(({ node, kept }) =>
+    kept !== undefined && mayKnowBetter({ value: row, modRevision }, { node, ...kept }) ? [{ node, ...kept }] : [],
+  );
+  if (holders.some(({ status }) => status.state === 'migrating'))
+    throw new AppError('VM_BUSY', { message: `${name} is between two nodes`, hint: 'Repeat in a moment.' });
+  const [last] = holders.sort((one, other) => Number(BigInt(other.fence) - BigInt(one.fence)));
+  const silent = answers.flatMap(({ node, isSilent }) => (isSilent ? [node] : []));
+  // With ha its claim keeps it from running twice, and it must not wait for a node that is lost.
+  if (last === undefined && silent.length > 0 && !row.spec.ha)
+    throw new AppError('NODE_UNREACHABLE', {
+      message: `the cluster was restored or recovered, and ${silent.join(', ')} has not said since whether it has ${name}`,
+    });
+
+  const isToRunAgain = last?.spec.ha && !hasProcess(last.status.state);
+  const told = last && { node: last.node, spec: { ...last.spec, name }, wanted: isToRunAgain ? row.wanted : wantedBy(last.status) };
+  const isMoved = told !== undefined && told.node !== row.node;
+  const event = isMoved
+    ? [await events.toPut({ type: 'vm.adopted', subject: name, detail: `${name} is on ${told.node}, not on ${row.node} as its record said` }, signal)]
+    : [];
+  const compares = [store.unchanged(name, modRevision), ...(isMoved ? [claims.unclaimed(id)] : [])];
+  const { ok } = await commit(deps, { compares, then: [store.put({ ...row, ...told, generation }), ...event] }, { signal });
+  if (!ok && (await store.get(name, signal))?.modRevision === modRevision)
+    throw new AppError('VM_BUSY', { message: `${name} still runs under a claim of ${row.node}` });
+};
