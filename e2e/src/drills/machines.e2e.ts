@@ -30,7 +30,7 @@ describe.skipIf(!hasQemu())('machines', () => {
     await expect.poll(ready, SOON).toBe(3);
     await Promise.all(['a', 'b', 'c'].map((name, index) => done(index, 'vms.create', { name, ...small })));
     expect((await listed(0)).map(({ node }) => node).sort()).toEqual(['quorate-0', 'quorate-1', 'quorate-2']);
-    expect(await pids(1)).toEqual(processes());
+    await expect.poll(() => pids(1), SOON).toEqual(processes());
   });
 
   it('are made once when the replica that makes them dies, which is the node of some', async () => {
@@ -42,7 +42,7 @@ describe.skipIf(!hasQemu())('machines', () => {
     expect((await listed(1)).filter(({ node }) => node === 'quorate-0').map(({ state }) => state)).toEqual(['unknown', 'unknown', 'unknown']);
     at(0).start();
     await expect.poll(async () => Object.values(await states(1)), SOON).toEqual(Array(7).fill('running'));
-    expect(await pids(1)).toEqual(processes());
+    await expect.poll(() => pids(1), SOON).toEqual(processes());
     expect(processes()).toEqual(expect.arrayContaining(before));
     for (const name of ['cut1', 'cut2', 'cut3']) await done(1, 'vms.delete', { name, confirm: name });
   });
