@@ -7,6 +7,7 @@ const [GATEWAY, DNS] = ['10.92.0.1', '10.92.0.2'];
 const card: Card = {
   ...blockOf('10.92.0.0/16'),
   mac: Buffer.from(OWN, 'hex'),
+  address: numberOf('10.92.0.3'),
   gateway: numberOf(GATEWAY),
   dns: numberOf(DNS),
   wasAskedFrom: (port) => port === 40_000,
@@ -48,18 +49,30 @@ describe('a frame of a guest', () => {
     ['for a neighbour', ip('10.92.0.4', { mac: NEIGHBOUR })],
     ['that asks who a neighbour is', arp('10.92.0.3', '10.92.0.4')],
     ['for the loopback, sent to all', ip('127.0.0.1', { mac: ALL })],
-    ['of IPv6', frameOf('333300000001', '86dd', Buffer.alloc(40))],
   ])('%s stays in its network', (_, frame) => expect(wayOf(frame, card)).toBe('neighbours'));
 
   it.each<readonly [string, Buffer]>([
-    ...['127.0.0.1', '127.8.9.10', '0.0.0.0', GATEWAY, DNS, '10.92.7.7', '10.92.255.255', '255.255.255.255', '224.0.0.1', '169.254.169.254'].flatMap((to) => [
-      [`that dials ${to}`, ip(to)] as const,
-      [`with a datagram for ${to}`, ip(to, { protocol: 17 })] as const,
-    ]),
+    ...[
+      '127.0.0.1',
+      '127.8.9.10',
+      '0.0.0.0',
+      GATEWAY,
+      DNS,
+      '10.92.7.7',
+      '10.92.255.255',
+      '255.255.255.255',
+      '224.0.0.1',
+      '169.254.169.254',
+      '100.100.100.200',
+    ].flatMap((to) => [[`that dials ${to}`, ip(to)] as const, [`with a datagram for ${to}`, ip(to, { protocol: 17 })] as const]),
     ['that dials the gateway behind options', ip(GATEWAY, { words: 8 })],
     ['for the gateway in fragments', ip(GATEWAY, { flags: ACK, fragment: 0x2000 })],
     ['for the gateway in a later fragment', ip(GATEWAY, { flags: ACK, fragment: 1 })],
     ['of IPv6 for the translator', frameOf(TRANSLATOR, '86dd', Buffer.alloc(40))],
+    ['of IPv6', frameOf('333300000001', '86dd', Buffer.alloc(40))],
+    ['with a VLAN tag', frameOf(ALL, '810000000806', arp(GATEWAY, '10.92.0.4').subarray(14))],
+    ['that poses as a neighbour', arp('10.92.0.5', '10.92.0.4')],
+    ['from the address of the gateway', ip('10.92.0.4', { mac: NEIGHBOUR, from: GATEWAY })],
     ['that poses as the gateway', arp(GATEWAY, '10.92.0.4')],
     ['that gives out addresses', ip('255.255.255.255', { mac: ALL, protocol: 17, port: 68 })],
     ['with the MAC of another', frameOf(NEIGHBOUR, '0800', ip('10.92.0.4').subarray(14), NEIGHBOUR)],

@@ -1,8 +1,10 @@
 /** What becomes of an Ethernet frame that a guest in a nat network sends. Decided on its bytes alone, and denied unless a rule here lets it pass. */
+import { CLOUD_METADATA_ADDRESSES } from '../kit/cloud-metadata';
 
 /** A network card, with addresses as numbers. */
 export type Card = {
   readonly mac: Buffer;
+  readonly address: number;
   /** The block of its network. */
   readonly base: number;
   readonly top: number;
@@ -23,18 +25,23 @@ const TCP_ACK_OR_RST = 0x14;
 const HEADER = 14;
 /** How the MACs begin that QEMU's translator gives itself. */
 const TRANSLATOR_MAC = 0x5255;
+/** Where clouds tell a host its credentials: in 169.254.0.0/16, and at these. */
+const LINK_LOCAL = 0xa9fe;
+const METADATA = CLOUD_METADATA_ADDRESSES.map((address) => Buffer.from(address.split('.').map(Number)).readUInt32BE());
 
 export const wayOf = (frame: Buffer, card: Card): Way => {
   if (frame.length < HEADER + 20 || card.mac.compare(frame, 6, 12) !== 0) return 'nowhere';
   const type = frame.readUInt16BE(12);
   const isForTranslator = frame.readUInt16BE(0) === TRANSLATOR_MAC;
   const isOfNode = (at: number) => frame.readUInt32BE(at) === card.gateway || frame.readUInt32BE(at) === card.dns;
+  // Nobody poses as the gateway, or as a neighbour. 0: it has no address yet.
+  const isOwn = (at: number) => frame.readUInt32BE(at) === card.address || frame.readUInt32BE(at) === 0;
   if (type === ARP) {
-    // Nobody poses as the gateway.
-    if (frame.length < HEADER + 28 || isOfNode(HEADER + 14)) return 'nowhere';
+    if (frame.length < HEADER + 28 || !isOwn(HEADER + 14)) return 'nowhere';
     return isForTranslator || isOfNode(HEADER + 24) ? 'out' : 'neighbours';
   }
-  if (type !== IPV4) return isForTranslator ? 'nowhere' : 'neighbours';
+  // Within a VLAN tag, or by IPv6, it could do so all the same.
+  if (type !== IPV4 || !isOwn(HEADER + 12)) return 'nowhere';
   const packet = packetOf(frame);
   if (packet === null) return 'nowhere';
   if (packet.protocol === UDP && packet.toPort === DHCP_CLIENT) return 'nowhere';
@@ -77,7 +84,6 @@ const mayLeave = ({ to, protocol, toPort, isAnswer }: Packet, card: Card): boole
   if (to === card.gateway)
     return protocol === ICMP || isAnswer || (protocol === UDP && (toPort === null || toPort === DHCP_SERVER || card.wasAskedFrom(toPort)));
   const first = to >>> 24;
-  // Link-local: where the host is a cloud's, its credentials are told there.
-  const isLinkLocal = to >>> 16 === 0xa9fe;
-  return first !== 0 && first !== 127 && first < 224 && !isLinkLocal && (to < card.base || to > card.top);
+  const isOfCloud = to >>> 16 === LINK_LOCAL || METADATA.includes(to);
+  return first !== 0 && first !== 127 && first < 224 && !isOfCloud && (to < card.base || to > card.top);
 };

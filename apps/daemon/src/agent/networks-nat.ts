@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { blockOf, natAddressesOf, numberOf } from '@quorate/core/compute/network';
 import type { Forward, VmNic, VmSpec } from '@quorate/core/compute/vm';
+import type { Config } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import { readFileIfExists } from '../kit/atomic-file';
@@ -42,12 +43,22 @@ export const planNat = (spec: VmSpec, { network, mac, address, forwards }: VmNic
   const sockets = { guest: join(dir, `net${index}.sock`), translator: join(dir, `nat${index}.sock`) };
   return {
     args: netdevs.flatMap((netdev) => ['-netdev', netdev]),
-    plug: { vm: spec.id, network: network.name, mac, base, top, gateway: numberOf(gateway), dns: numberOf(dns), sockets },
+    plug: { vm: spec.id, network: network.name, mac, address: numberOf(address), base, top, gateway: numberOf(gateway), dns: numberOf(dns), sockets },
   };
 };
 
-/** QEMU would only say that it could not. Throws NODE_UNFIT. */
-export const requireFreePort = async ({ protocol, hostPort }: Forward, address: string): Promise<void> => {
+/** Where forwarded ports listen, and which they may be. */
+export type Forwarding = Pick<Config['node'], 'forward_address' | 'forward_ports'>;
+
+/** Of one that is taken QEMU would only say that it could not. Throws NODE_UNFIT. */
+export const requireFreePort = async ({ protocol, hostPort }: Forward, { forward_address: address, forward_ports: ports }: Forwarding): Promise<void> => {
+  const ranges = ports.split(',').map((range) => range.split('-').map(Number));
+  // A machine would keep the port of a service that is down just then, and be asked in its place.
+  if (!ranges.some(([first = 0, last = first]) => hostPort >= first && hostPort <= last))
+    throw new AppError('NODE_UNFIT', {
+      message: `this node does not forward port ${hostPort}, only ${ports || 'none'}`,
+      hint: 'Choose one of these, or have node.forward_ports changed on that host.',
+    });
   const trial = protocol === 'tcp' ? createServer((socket) => socket.destroy()).listen(hostPort, address) : createSocket('udp4').bind(hostPort, address);
   try {
     await once(trial, 'listening');

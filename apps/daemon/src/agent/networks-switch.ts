@@ -10,7 +10,7 @@ import { askingPortOf, type Card, wayOf } from './networks-frames';
 export const SWITCH_FILES = { cards: 'cards', socket: 'switch.sock', program: 'switch.mjs', log: 'switch.log' } as const;
 
 /** What the agent leaves in `cards`, a list for each machine. `sockets`: absolute paths. */
-export type Plug = Pick<Card, 'base' | 'top' | 'gateway' | 'dns'> & {
+export type Plug = Pick<Card, 'address' | 'base' | 'top' | 'gateway' | 'dns'> & {
   readonly vm: string;
   readonly network: string;
   readonly mac: string;
@@ -71,17 +71,19 @@ const startCable = (path: string, on: { readonly frame: (framed: Buffer) => void
       if (wasUp) on.lost();
     });
   };
+  const due: Buffer[] = [];
+  /** All that came in one read leaves in one write; as a copy, or a small frame that has to wait would hold all of its read in memory. */
+  const flush = (): void => {
+    const bytes = Buffer.allocUnsafeSlow(due.reduce((sum, { length }) => sum + length, 0));
+    due.splice(0).reduce((at, framed) => at + framed.copy(bytes, at), 0);
+    socket?.write(bytes);
+  };
   begin();
   return {
     isUp: () => isUp,
     send: (framed: Buffer): boolean => {
       if (socket === null || !isUp || socket.writableLength > MOST_WAITING_BYTES) return false;
-      if (socket.writableCorked === 0) {
-        // All that came in one read leaves in one write.
-        socket.cork();
-        process.nextTick((corked: Socket) => corked.uncork(), socket);
-      }
-      socket.write(framed);
+      if (due.push(framed) === 1) process.nextTick(flush);
       return true;
     },
     end: (): void => {

@@ -71,7 +71,12 @@ describe.skipIf(qemuHere === null || !existsSync(IMAGE))('guests in networks', {
       },
     };
     const make = (volume: Volume, fill: (path: string) => Promise<void>) => fill(pathOf(volume));
-    const networks = await openNetworks(link.here, { make, img: qemuHere?.img ?? null, forwardAddress: FORWARDED_AT, launcher });
+    const networks = await openNetworks(link.here, {
+      make,
+      img: qemuHere?.img ?? null,
+      forwarding: { forward_address: FORWARDED_AT, forward_ports: '80,18000-18099' },
+      launcher,
+    });
     await openMachines(link.here, { qemu: qemuHere, pathOf, removeVolume: async () => undefined, networks, launcher });
     const consoleOf = async ({ id }: VmSpec) => consoleOn(await link.links.open({ node: link.node, stream: vmStreams.serial }, { id }, signal));
     return { ...link, networks, consoleOf, to: <Call>(call: Call) => ({ node: link.node, call }) };
@@ -163,6 +168,8 @@ describe.skipIf(qemuHere === null || !existsSync(IMAGE))('guests in networks', {
 
   it('are told which port cannot be forwarded', async () => {
     await expect(agent.networks.connect({ ...WEB, id: randomUUID() }, { dir }, signal)).rejects.toThrow('port 18081/tcp of this node cannot be forwarded');
+    const nics = WEB.nics.map((nic) => ({ ...nic, forwards: [{ protocol: 'tcp', hostPort: 2_380, guestPort: 80 } as const] }));
+    await expect(agent.networks.connect({ ...WEB, id: randomUUID(), nics }, { dir }, signal)).rejects.toThrow('does not forward port 2380');
   });
 
   it.skipIf(!hasNamespaces)('are on a bridge, which keeps its MAC, by a tap that is put back when it is lost', async () => {

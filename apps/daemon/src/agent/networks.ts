@@ -16,7 +16,7 @@ import { createOneAtATime } from '../kit/one-at-a-time';
 import type { Launcher } from '../qemu/launcher';
 import { writeSeed } from '../qemu/seed';
 import type { AgentHere } from './here';
-import { createSwitchKeeper, planNat, requireFreePort } from './networks-nat';
+import { createSwitchKeeper, type Forwarding, planNat, requireFreePort } from './networks-nat';
 import { SWITCH_FILES } from './networks-switch';
 import { createTaps } from './networks-taps';
 
@@ -26,8 +26,7 @@ type Others = {
   readonly make: (volume: Volume, fill: (path: string) => Promise<void>) => Promise<void>;
   /** Path of qemu-img. */
   readonly img: string | null;
-  /** Where forwarded ports listen. */
-  readonly forwardAddress: string;
+  readonly forwarding: Forwarding;
   readonly launcher: Pick<Launcher, 'helper'>;
 };
 
@@ -38,7 +37,7 @@ type Counters = { readonly receivedBytes: number; readonly sentBytes: number };
 /** All machines are sampled at about the same time: one look serves them. */
 const COUNTED_MS = 1_000;
 
-export const openNetworks = async (here: NetworksHere, { make, img, forwardAddress, launcher }: Others) => {
+export const openNetworks = async (here: NetworksHere, { make, img, forwarding, launcher }: Others) => {
   const { clock, logger, signal } = here;
   const dir = join(here.dir, 'networks');
   const [cards, keeper, taps] = [await openCards(join(dir, SWITCH_FILES.cards)), createSwitchKeeper({ clock, logger, dir }, launcher), createTaps(here)];
@@ -76,11 +75,11 @@ export const openNetworks = async (here: NetworksHere, { make, img, forwardAddre
   return {
     /** Arguments for a QEMU that runs in `dir`. Throws NODE_UNFIT, and then leaves nothing. */
     connect: async (spec: VmSpec, { dir: runDir }: { readonly dir: string }, until: AbortSignal) => {
-      for (const forward of spec.nics.flatMap(({ forwards }) => forwards)) await requireFreePort(forward, forwardAddress);
+      for (const forward of spec.nics.flatMap(({ forwards }) => forwards)) await requireFreePort(forward, forwarding);
       const planned = spec.nics.map((nic, index) => {
         const device = ['-device', `virtio-net-pci,netdev=net${index},mac=${nic.mac},romfile=`];
         const { bridge } = nic.network;
-        if (bridge === null) return { ...planNat(spec, nic, { index, dir: runDir, forwardAddress }), device, tap: null };
+        if (bridge === null) return { ...planNat(spec, nic, { index, dir: runDir, forwardAddress: forwarding.forward_address }), device, tap: null };
         const name = taps.nameOf(spec.id, index);
         return { args: ['-netdev', `tap,id=net${index},ifname=${name},script=no,downscript=no`], device, tap: { name, bridge }, plug: null };
       });

@@ -2,11 +2,13 @@
  * Requests to addresses that somebody else named. What is resolved is what is connected to, so that a name cannot mean one address when it is
  * looked at and another one when it is used; only a download follows redirects.
  */
+
 import { createHmac } from 'node:crypto';
 import { lookup } from 'node:dns/promises';
 import { BlockList, isIP, type LookupFunction } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { AppError } from '@quorate/core/errors/app-error';
+import { CLOUD_METADATA_ADDRESSES } from './cloud-metadata';
 import { sendHttp } from './http-send';
 import type { OutwardPass } from './outward-gate';
 
@@ -38,9 +40,7 @@ local.addSubnet('::ffff:0.0.0.0', 104, 'ipv6');
 for (const [address, family] of [
   ['fd00:ec2::254', 'ipv6'],
   ['fd20:ce::254', 'ipv6'],
-  ['100.100.100.200', 'ipv4'],
-  ['168.63.129.16', 'ipv4'],
-  ['192.0.0.192', 'ipv4'],
+  ...CLOUD_METADATA_ADDRESSES.map((address) => [address, 'ipv4'] as const),
 ] as const) {
   local.addAddress(address, family);
   if (family === 'ipv4') local.addAddress(`::ffff:${address}`, 'ipv6');

@@ -192,6 +192,11 @@ export const ConfigSchema = z.strictObject({
         .default('auto')
         .describe('How this host runs guests: kvm on its processor, tcg emulated and many times slower; auto takes kvm where a trial works.'),
       forward_address: z.ipv4().default('0.0.0.0').describe('The address of this host at which forwarded ports of machines listen; 0.0.0.0: all.'),
+      forward_ports: z
+        .string()
+        .regex(/^(\d{1,5}(-\d{1,5})?(,\d{1,5}(-\d{1,5})?)*)?$/, 'is ports and ranges of them, as 80,443,20000-29999')
+        .default('1024-2378,2381-8079,8081-8442,8444-65535')
+        .describe("The ports of this host that operators may forward to machines. Leave out those of its own services; the default leaves out Quorate's."),
       heartbeat: duration('5s')
         .refine((ms) => ms >= 2_000 && ms <= 60_000, 'is between 2s and 1m')
         .describe('How often nodes give a sign of life; one that misses two is not ready. The same on all replicas.'),

@@ -259,7 +259,8 @@ export class Machine {
     const all = async (): Promise<void> => {
       for (;;) {
         await this.sample(live).catch((err: unknown) => logger.debug({ vm: this.record.spec.name, err }, 'no sample of a machine'));
-        await clock.sleep(SAMPLE_EVERY_MS, live.over.signal);
+        // All machines at the same moment: the agent wakes once, and asks its networks once.
+        await clock.sleep(SAMPLE_EVERY_MS * 1.5 - ((clock.monotonic() + SAMPLE_EVERY_MS / 2) % SAMPLE_EVERY_MS), live.over.signal);
       }
     };
     void all().catch(() => undefined);

@@ -56,6 +56,8 @@ export const createReconciling = (deps: VmsDeps) => {
   /** Looks at its node when the job is over without having done its work. */
   const watch = ({ jobId, node }: VmTask): void => {
     const follow = async (): Promise<void> => {
+      // Most are done by then, and the reads of a watch have not held them up.
+      await deps.clock.sleep(1_000, signal);
       for await (const { phase } of deps.queue().jobs.watch(jobId, signal)) if (phase === 'failed' || phase === 'cancelled') return soon(node);
     };
     void follow().catch(() => undefined);
