@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, describe, expect, it } from 'vitest';
-import { hasQemu } from '../harness/machines';
+import { askMachine, hasQemu } from '../harness/machines';
 import { hasNamespaces } from '../harness/namespaces';
 import { createNodeHosts, machinesAt, type NodeHost } from '../harness/node-host';
 import { childEnv } from '../harness/paths';
@@ -43,6 +43,7 @@ describe.runIf(canRun)('machines that outlive their host', { timeout: 120_000 },
     await at().task('create', { name, node: host.name, image: 'tiny', memoryBytes: 16 * 2 ** 20, nics: [], ha: true, ...more });
     return pidOf(name);
   };
+  const startsOf = async (name: string) => (await at().events(name)).filter(({ type }) => type === 'vm.started').length;
   const remove = (name: string) => at().task('delete', { name, confirm: name });
   const strike = async (host: NodeHost, fault: Fault): Promise<void> => {
     if (fault === 'frozen') host.agent().signal('SIGSTOP');
@@ -55,6 +56,7 @@ describe.runIf(canRun)('machines that outlive their host', { timeout: 120_000 },
 
   /** `gapMs`: from when the first process was seen to be gone to the birth of the second; below 0 they overlap. */
   const failOver = async (name: string, pid: number, fault: () => Promise<void>) => {
+    const starts = await startsOf(name);
     const sinceMs = Date.now();
     await fault();
     let [goneMs, isOver] = [Number.POSITIVE_INFINITY, false];
@@ -63,7 +65,7 @@ describe.runIf(canRun)('machines that outlive their host', { timeout: 120_000 },
       if (!isAlive(pid)) goneMs = uptimeMs();
     })();
     const started = await at()
-      .untilEvent(name, 'vm.started')
+      .untilEvent(name, 'vm.started', starts + 1)
       .finally(() => (isOver = true));
     await watching;
     const now = await at().vm(name);
@@ -161,5 +163,31 @@ describe.runIf(canRun)('machines that outlive their host', { timeout: 120_000 },
     sendSignal(await pidOf('off'), 'SIGKILL');
     await at().untilEvent('off', 'vm.started', 2);
     expect(await at().vm('off')).toMatchObject({ node, state: 'running' });
+  });
+
+  it('take their claim along when they move, and are guarded where they arrive', async () => {
+    const host = hostAt(0);
+    await at().task('move', { name: 'web', node: host.name });
+    const { gapMs, node } = await failOver('web', await pidOf('web'), () => strike(host, 'frozen'));
+    await heal(host, 'frozen');
+    expect([gapMs > 0, node === host.name]).toEqual([true, false]);
+    const told = (await at().events('web')).filter(({ type }) => type === 'vm.moved' || type === 'vm.restarted').map(({ detail }) => detail);
+    expect(told.slice(1)).toEqual([expect.stringContaining('while it ran'), expect.stringContaining(`${host.name} is lost`)]);
+  });
+
+  it('stay off when their guest has powered off, and all end and come back with the quorum', async () => {
+    const { node, id } = await at().vm('zdb');
+    const dir = path.join(present().dir, node, 'node/machines', id);
+    // A guest that still boots does not hear the button.
+    const isOff = async () => (await askMachine(dir, 'system_powerdown').catch(() => null)) === null && (await at().vm('zdb')).state === 'powered-off';
+    await waitFor(isOff, { timeoutMs: 60_000, what: 'the guest to power off' });
+    await at().task('start', { name: 'off' });
+    const [pid, starts] = [await pidOf('off'), await startsOf('off')];
+    const away = [1, 2].map((index) => present().replica(index));
+    for (const replica of away) replica.pause();
+    await waitFor(() => !isAlive(pid), { timeoutMs: 30_000, what: 'the guard to end it' });
+    for (const replica of away) replica.resume();
+    await at().untilEvent('off', 'vm.started', starts + 1);
+    expect([(await at().vm('off')).state, (await at().vm('zdb')).state, await startsOf('zdb')]).toEqual(['running', 'powered-off', 1]);
   });
 });

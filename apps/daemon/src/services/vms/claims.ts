@@ -61,9 +61,19 @@ export const createClaims = ({ clock, config, etcd, gate, generation, signal: li
   const requireUnclaimed = async ({ spec }: VmRow, { but, signal }: { readonly but: string | null; readonly signal: AbortSignal }): Promise<void> => {
     await requireFormerRunOut(spec.name, signal);
     const holder = (await claims.get(spec.id, signal))?.value.node;
-    if (holder !== undefined && holder !== but) throw busy(`${spec.name} may still run on ${holder}, whose claim ends within ${ttlSeconds} s unless it is renewed`);
+    if (holder !== undefined && holder !== but)
+      throw busy(`${spec.name} may still run on ${holder}, whose claim ends within ${ttlSeconds} s unless it is renewed`);
   };
-  return { hold, release, haveFormerRunOut, requireUnclaimed, claimed: claims.claimed, unclaimed: claims.unclaimed, changes: claims.changes };
+  return {
+    hold,
+    release,
+    haveFormerRunOut,
+    requireFormerRunOut,
+    requireUnclaimed,
+    claimed: claims.claimed,
+    unclaimed: claims.unclaimed,
+    changes: claims.changes,
+  };
 };
 export type Claims = ReturnType<typeof createClaims>;
 

@@ -100,7 +100,10 @@ const restart = async (deps: VmsDeps, { record, state, restartsMs }: Restart, si
     const why = state === 'lost' ? `${row.node} is lost, and its claim has run out` : `it is ${state} on ${row.node}`;
     const told = await deps.events.toPut({ type: 'vm.restarted', subject: name, detail: `${name} is started on ${node}: ${why}` }, signal);
     const turn = whileUnclaimed(deps, row, now);
-    return { records: [{ value: { ...row, node, restartsMs, isStranded: false }, modRevision }], turn: { ...turn, then: [...turn.then, told] } } as const;
+    return {
+      records: [{ value: { ...row, node, restartsMs, isStranded: false, move: undefined }, modRevision }],
+      turn: { ...turn, then: [...turn.then, told] },
+    } as const;
   };
   try {
     await beginTask(deps, { name, kind: 'vm.start', plan }, { actor: QUORATE, signal });
@@ -141,5 +144,5 @@ export const planElsewhere = async (deps: VmsDeps, { row, memoryBytes }: { reado
   await deps.claims.requireUnclaimed(row, { but: null, signal });
   const now = await survey(deps, signal);
   const node = await now.place({ ...needsOf(row.spec), memoryBytes, ...(memoryBytes === 0 ? { nics: [] } : {}) });
-  return { row: { ...row, node }, turn: whileUnclaimed(deps, row, now) };
+  return { row: { ...row, node, move: undefined }, turn: whileUnclaimed(deps, row, now) };
 };

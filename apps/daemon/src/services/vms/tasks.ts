@@ -127,6 +127,8 @@ export type TaskWork<Shape extends z.ZodRawShape, Result = Outcome> = {
 };
 export type TaskKind = { readonly kind: TaskKindName; readonly run: (payload: { readonly name: string }, run: JobRun) => Promise<void> };
 
+const OPEN_NO_DISK: readonly TaskKindName[] = ['vm.stop', 'vm.reset', 'vm.pause', 'vm.resume', 'vm.edit'];
+
 /** The handler of a kind of task. */
 export const taskKind = <Shape extends z.ZodRawShape>(deps: VmsDeps, { kind, shape, work }: TaskWork<Shape>): TaskKind => ({
   kind,
@@ -137,6 +139,7 @@ export const taskKind = <Shape extends z.ZodRawShape>(deps: VmsDeps, { kind, sha
     if (row.task.isDone) return;
     // The machine may have lived on since the snapshot: going back to a snapshot of its own, or a stop, is nothing to do twice.
     if (row.task.generation !== deps.generation) throw new AppError('CONFLICT', { message: 'the cluster was restored or recovered since: ask for this anew' });
+    if (row.spec.ha && !OPEN_NO_DISK.includes(kind)) await deps.claims.requireFormerRunOut(name, run.signal);
     const outcome = await work(z.object(shape).parse(payload), workingOn(deps, row, run));
     if (outcome !== 'removed') await saveUnder(deps, { name, run }, (now) => done(outcome?.(now) ?? now));
   },
