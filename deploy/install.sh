@@ -3,12 +3,15 @@
 #
 #   sh install.sh                       systemctl start quorated begins a cluster then
 #   sh install.sh --invite qri_…        makes the host a replica of that cluster
+#   sh install.sh --node --invite qri_… makes it a node, which needs no etcd: what follows --node goes to "quorated agent"
 #
 # Where the system has no Node.js and etcd that will do, they come from the replica that QUORATE_FROM names (https://HOST:8443; its CA is ../ca.pem).
 # Undone by "quorated uninstall".
 set -eu
 from=${QUORATE_FROM:-}
 unset QUORATE_FROM # the programs take each QUORATE_… for a key of the configuration
+as_node=
+if [ "${1:-}" = --node ]; then as_node=yes; shift; fi
 here=$(cd "$(dirname "$0")" && pwd)
 lib=/usr/lib/quorate runtime=/usr/lib/quorate-runtime
 
@@ -21,7 +24,7 @@ at_least() { [ "$(printf '%s\n%s\n' "$1" "$(echo "$2" | grep -oE '[0-9]+(\.[0-9]
 if dpkg -s quorate > /dev/null 2>&1; then fail 'Quorate is installed here as a package: use "quorated join"' 73; fi
 
 PATH=$runtime/bin:$PATH
-if ! at_least 20.19 "$(node --version 2> /dev/null)" || ! at_least 3.5.26 "$(etcd --version 2> /dev/null)"; then
+if ! at_least 20.19 "$(node --version 2> /dev/null)" || { [ -z "$as_node" ] && ! at_least 3.5.26 "$(etcd --version 2> /dev/null)"; }; then
   [ -n "$from" ] || fail 'it needs Node.js 20.19 or newer and etcd 3.5.26 or newer: install them, or the package quorate-runtime' 69
   echo 'fetching Node.js and etcd from the replica'
   mkdir -p "$runtime"
@@ -45,6 +48,7 @@ install -m 0644 "$lib/quorated.service" "$lib/quorate-agent.service" "$lib/quora
 install -d -m 0755 /etc/quorate
 [ -e /etc/quorate/quorate.yaml ] || install -m 0600 /dev/null /etc/quorate/quorate.yaml
 systemctl daemon-reload
+[ -z "$as_node" ] || exec quorated agent "$@"
 systemctl enable --quiet quorated quorate-install
 [ $# -gt 0 ] || { echo 'installed: "systemctl start quorated" begins a cluster, "quorated join --invite …" joins one'; exit 0; }
 quorated join --no-restart --name "$(hostname)" "$@"

@@ -5,6 +5,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { afterAll, describe, expect, it } from 'vitest';
 import { askMachine, hasQemu } from '../harness/machines';
 import { hasNamespaces } from '../harness/namespaces';
@@ -189,5 +190,30 @@ describe.runIf(canRun)('machines that outlive their host', { timeout: 120_000 },
     for (const replica of away) replica.resume();
     await at().untilEvent('off', 'vm.started', starts + 1);
     expect([(await at().vm('off')).state, (await at().vm('zdb')).state, await startsOf('zdb')]).toEqual(['running', 'powered-off', 1]);
+  });
+});
+
+describe.runIf(hasQemu())('three replicas that are nodes', { timeout: 180_000 }, () => {
+  const config = { node: { enabled: true, accel: 'tcg', heartbeat: '2s', lease: `${LEASE_MS / 1_000}s` } };
+  const present = useCluster('vm-ha-replicas', { count: REPLICAS, founders: REPLICAS, block: 153, config });
+
+  it('run the machine of their leader elsewhere when its daemon and its etcd freeze', async () => {
+    const cluster = present();
+    await cluster.found();
+    const [pool, nodes] = [path.join(cluster.dir, 'pool'), cluster.replicas.map(({ name }) => name)];
+    mkdirSync(pool);
+    await Promise.all(nodes.map((name) => machinesAt(cluster.replica(0)).untilNode(name, 'ready')));
+    await machinesAt(cluster.replica(0)).sharePool('shared', { path: pool, nodes });
+    const { leaderId, members } = ClusterStatusSchema.parse(await cluster.replica(0).ask('cluster.status'));
+    const index = nodes.indexOf(members.find(({ id }) => id === leaderId)?.name ?? '');
+    const [leader, at] = [cluster.replica(index), machinesAt(cluster.replica((index + 1) % REPLICAS))];
+    await at.task('create', { name: 'db', node: leader.name, image: 'tiny', memoryBytes: 16 * 2 ** 20, nics: [], ha: true });
+    const [{ pid }, sinceMs] = [await at.vm('db'), Date.now()];
+    leader.pause();
+    await at.untilEvent('db', 'vm.restarted');
+    expect(isAlive(pid ?? process.pid)).toBe(false);
+    const started = await at.untilEvent('db', 'vm.started');
+    expect(await at.vm('db')).toMatchObject({ state: 'running', node: expect.not.stringMatching(leader.name) });
+    process.stderr.write(`the leader frozen: runs elsewhere after ${((Date.parse(started.at) - sinceMs) / 1_000).toFixed(2)} s\n`);
   });
 });

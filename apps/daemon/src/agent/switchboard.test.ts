@@ -2,13 +2,14 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { PassThrough } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import { nodeCall, nodeStream } from '@quorate/core/compute/link';
+import { nodeAsk, nodeCall, nodeStream } from '@quorate/core/compute/link';
 import { AppError } from '@quorate/core/errors/app-error';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
 import { createLatch } from '../kit/abort';
 import { createFakeClock } from '../kit/testing/fake-clock';
 import { openWire } from '../kit/wire';
+import { createWireStream } from '../kit/wire-stream';
 import type { Run } from './here';
 import { linkInMemory, socketPair } from './testing/link-in-memory';
 
@@ -51,6 +52,31 @@ describe('a call', () => {
     await begun();
     await Promise.all([cut(), failed]);
     expect(runs[0]?.signal.aborted).toBe(true);
+  });
+});
+
+describe('what a node asks', () => {
+  const ask = nodeAsk('test.ask', z.object({ text: z.string() }), z.object({}));
+
+  it('is short, and comes no faster than a pace, also when it is cancelled and dialled anew', async () => {
+    const { here, links, cut, mend } = open();
+    const answer = vi.fn(async () => ({}));
+    links.answer(ask, answer);
+    await expect(here.ask(ask, { text: 'a'.repeat(20_000) }, signal)).rejects.toMatchObject({ code: 'INVALID_INPUT' });
+    const flood = async () => {
+      for (let count = 0; count < 500; count += 1) {
+        const leaving = new AbortController();
+        here.ask(ask, { text: '' }, leaving.signal).catch(() => undefined);
+        leaving.abort();
+      }
+      await here.ask(ask, { text: '' }, signal).catch(() => undefined);
+    };
+    await flood();
+    await cut();
+    mend();
+    await flood();
+    expect(answer.mock.calls.length).toBeGreaterThanOrEqual(200);
+    expect(answer.mock.calls.length).toBeLessThan(390);
   });
 });
 
@@ -113,6 +139,12 @@ describe('a stream', () => {
     expect(await Promise.all(read.slice(0, 2))).toEqual(['POOL_FULL', 'CANCELLED']);
     await cut();
     expect(await read[2]).toBe('NODE_UNREACHABLE');
+  });
+
+  it('keeps no more in memory than the bytes that are its own', () => {
+    const { stream: near, receive } = createWireStream({ send: () => undefined, onClosed: () => undefined });
+    receive('data', Buffer.alloc(2 ** 20).subarray(0, 1));
+    expect(near.read().buffer.byteLength).toBe(1);
   });
 
   it('is closed on the node with its reader', async () => {

@@ -24,7 +24,12 @@ export const addUpgradeRoutes = (fastify: FastifyInstance, open: Opening): void 
     socket.on('error', () => undefined);
     if (request.url !== TUNNEL_PATH && request.url !== NODE_LINK_PATH) return void socket.destroy();
     const response = new ServerResponse(request);
-    response.assignSocket(socket as Socket);
+    try {
+      response.assignSocket(socket as Socket);
+    } catch {
+      // It came behind another request, whose answer still has the socket.
+      return void socket.destroy();
+    }
     response.once('finish', () => socket.end(() => socket.destroy()));
     handedOver.add(request);
     fastify.routing(request, response);

@@ -60,7 +60,7 @@ export const createWireStream = ({ send, onClosed }: Ends) => {
     if (type === 'data') {
       owed += body.length;
       if (owed > WINDOW_BYTES || hasEnded) throw new RangeError('more bytes than were granted');
-      if (body.length > 0) stream.push(body);
+      if (body.length > 0) stream.push(alone(body));
     } else if (type === 'credit') {
       credit = Math.min(WINDOW_BYTES, credit + (Number(body.toString()) || 0));
       flush();
@@ -78,6 +78,9 @@ export const createWireStream = ({ send, onClosed }: Ends) => {
   };
   return { stream, receive };
 };
+
+/** A few bytes must not keep all that they came with in memory. */
+const alone = (body: Buffer): Buffer => (body.length * 4 < body.buffer.byteLength ? Buffer.from(Uint8Array.from(body).buffer) : body);
 
 const left = (): AppError => new AppError('CANCELLED', { message: 'the other end has closed the stream' });
 

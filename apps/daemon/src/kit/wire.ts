@@ -12,7 +12,7 @@ import { createWireStream, joinStreams } from './wire-stream';
 
 const RequestSchema = z.object({ name: z.string().max(64), input: z.unknown(), operation: z.string().max(256).optional() });
 export type WireRequest = z.infer<typeof RequestSchema>;
-const ProgressSchema = z.object({ percent: z.number().nullable(), words: z.string() });
+const ProgressSchema = z.object({ percent: z.number().nullable(), words: z.string().transform((words) => words.slice(0, 256)) });
 const AnswerSchema = z.object({ output: z.unknown().optional(), isStream: z.boolean().optional() });
 const FailureSchema = z.object({ code: z.string(), message: z.string(), hint: z.string(), data: z.record(z.string(), z.unknown()) });
 
@@ -44,6 +44,9 @@ type WireOptions = {
 
 /** That the other end has begun, and that are not over. */
 const SERVED_MAX = 1_024;
+/** Of the end that has dialled: it is trusted less. */
+const ASK_MAX_BYTES = 16 * 1_024;
+const WORDS_MAX = 4_096;
 
 type Exchange = { readonly receive: (frame: Frame) => void; readonly fail: (error: AppError) => void };
 type Line = { readonly send: SendFrame; readonly exchanges: Map<number, Exchange> };
@@ -59,6 +62,8 @@ export const openWire = (socket: Duplex, { hasDialled, serve, broken }: WireOpti
     if (type === 'fail') return exchanges.get(id)?.fail(failureIn(body));
     if (type !== 'open') return exchanges.get(id)?.receive(frame);
     if (id % 2 === ownParity || exchanges.has(id)) throw new RangeError(`exchange ${id} is not the other end's to begin`);
+    if (!hasDialled && body.length > ASK_MAX_BYTES)
+      return send('fail', id, failureOf(new AppError('INVALID_INPUT', { message: 'this is too long to be asked' })));
     if (isCrowded()) return send('fail', id, failureOf(new AppError('RATE_LIMITED', { message: 'too much is under way on this link' })));
     const request = RequestSchema.parse(JSON.parse(body.toString()));
     void answer({ send, exchanges }, id, (serving) => serve(request, serving));
@@ -174,8 +179,6 @@ const encode = (value: unknown): Buffer => {
   return body;
 };
 
-const WORDS_MAX = 4_096;
-
 /** Causes do not travel: their words do. */
 const failureOf = (thrown: unknown): Buffer => {
   const error = toAppError(thrown);
@@ -184,7 +187,11 @@ const failureOf = (thrown: unknown): Buffer => {
 
 const failureIn = (body: Buffer): AppError => {
   const { code, message, hint, data } = FailureSchema.parse(JSON.parse(body.toString()));
-  return new AppError(isErrorCode(code) ? code : 'INTERNAL', { message: message.slice(0, WORDS_MAX), hint: hint.slice(0, WORDS_MAX), data });
+  return new AppError(isErrorCode(code) ? code : 'INTERNAL', {
+    message: message.slice(0, WORDS_MAX),
+    hint: hint.slice(0, WORDS_MAX),
+    data: body.length > 4 * WORDS_MAX ? {} : data,
+  });
 };
 
 /** What came over a wire, in its declared form. Throws INVALID_INPUT. */

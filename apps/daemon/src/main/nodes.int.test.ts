@@ -3,11 +3,12 @@ import { readFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { connect } from 'node:tls';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { ListEventsOutputSchema } from '@quorate/core/api/events';
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
 import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
-import { NODE_LINK_PATH, NODE_LINK_PROTOCOL } from '@quorate/core/compute/node-wire';
+import { NODE_LINK_PATH, NODE_LINK_PROTOCOL, nodeAsks } from '@quorate/core/compute/node-wire';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { toAppError } from '@quorate/core/errors/app-error';
 import { type Invitation, parseInvitation } from '@quorate/core/join/invitation';
@@ -16,7 +17,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { z } from 'zod';
 import { createDialler } from '../agent/dial';
 import { type Joined, joinAsNode, ownMembership, readJoined } from '../agent/own-membership';
-import { startAgent } from '../agent/run-agent';
+import { hostFacts, startAgent } from '../agent/run-agent';
 import { replicaRows } from '../api/access-matrix';
 import { idleReplicaServer } from '../api/testing/idle-replica-server';
 import { createReplicaClient, upgradeAt } from '../host/replica-client';
@@ -41,6 +42,7 @@ const never = new AbortController().signal;
 let replica: LocalReplica;
 
 beforeAll(async () => {
+  setMaxListeners(0, never);
   replica = await createLocalReplica(ADDRESS, 'r0');
   await replica.serve({ node: NODE });
 }, 100_000);
@@ -169,12 +171,35 @@ describe('nodes of a real replica', { timeout: 60_000 }, () => {
     const over = { kind: 'node', clusterId: ca.clusterId, generation: 1, hosts: [], nowMs: Date.now() - 86_400_000, validForMs: 1_000 } as const;
     for (const memberName of ['h4', 'r0', 'h5'])
       expect(await linkAs({ ...joined, ...(await createLeaf(ca, { ...over, memberName })) })).toBe('UNAUTHENTICATED');
+    // Nor by a good one without a record, in a cluster that was never restored: whoever has the key of the CA could make that.
+    const forged = await createLeaf(ca, { kind: 'node', clusterId: ca.clusterId, generation: 1, hosts: [], memberName: 'h5' });
+    expect(await linkAs({ ...joined, ...forged })).toBe('UNAUTHENTICATED');
     const certPem = await issueLeaf(ca, { ...over, memberName: 'h4' }, publicKeyOf(joined.keyPem));
     await run(dir, { ...joined, certPem });
     await until('h4', 'ready');
     const kept = async () => (await readJoined(dir))?.certPem ?? '';
     await vi.waitFor(async () => expect([joined.certPem, certPem]).not.toContain(await kept()), PATIENT);
     expect(identifyPeer(chainIn(await kept()), joined.trustPem)).toMatchObject({ kind: 'node', memberName: 'h4' });
+  });
+
+  it('writes what a node says of its host once, however often that changes', async () => {
+    const joined = await joinAsNode({ dir: await newDir(), name: 'h8', invitation: await invite() }, never);
+    const ending = new AbortController();
+    onTestFinished(() => ending.abort());
+    const membership = { credentials: async () => joined, obey: async () => undefined, hear: async () => undefined };
+    const { ask, dial } = createDialler({ clock: systemClock, logger: silentLogger, signal: ending.signal }, { membership, answer: async () => ({}) });
+    dial([REPLICA_URL]);
+    for (let cpus = 1; cpus <= 30; cpus += 1) await ask(nodeAsks.heartbeat, { facts: { ...hostFacts(), cpus } }, ending.signal);
+    const { stdout } = await etcdctlAt(replica, 'get', keysIn('compute/nodes').keyOf('h8'), '--write-out=json');
+    // Its join, its first heartbeat, one change; and some while this replica had not seen those yet.
+    expect(JSON.parse(stdout).kvs[0].version).toBeLessThan(10);
+  });
+
+  it('lives on when a stranger asks for a link behind another request', async () => {
+    const socket = connect({ host: ADDRESS, port: 8443, rejectUnauthorized: false }).on('error', () => undefined);
+    socket.resume().write(`GET /x HTTP/1.1\r\nHost: a\r\n\r\nGET ${NODE_LINK_PATH} HTTP/1.1\r\nHost: a\r\nConnection: upgrade\r\nUpgrade: x\r\n\r\n`);
+    await new Promise((resolve) => socket.once('close', resolve));
+    expect(await stateOf('r0')).toBe('ready');
   });
 
   it('is not obeyed by a node that has been with a later generation', async () => {

@@ -1,8 +1,9 @@
 /**
  * Who is a node. A token buys a record with the host's key in it, and a certificate. The key is what counts from then on: a node that was off while its
- * certificate ran out, or the CA was replaced, is still itself. The certificate alone counts where restored data have no record of it.
+ * certificate ran out, or the CA was replaced, is still itself. The certificate alone counts only where it is older than the data that have no record of it.
  */
 import type { X509Certificate } from 'node:crypto';
+import { BACKDATE_MS } from '@quorate/core/cluster/certificate-life';
 import type { NodeJoinRequest } from '@quorate/core/compute/node-wire';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Here } from '../../here';
@@ -20,9 +21,18 @@ import { commit, type Txn } from '../../store/txn';
 /** `identity` null: the certificate is not a valid one of this cluster. */
 export type Shown = { readonly certificate: X509Certificate; readonly identity: PeerIdentity | null };
 /** `publicKeyPem` null: the replica of this name. `isCertified`: its certificate was a valid one when it dialled. */
-export type Caller = { readonly name: string; readonly publicKeyPem: string | null; readonly serialNumber: string; readonly isCertified: boolean };
+export type Caller = {
+  readonly name: string;
+  readonly publicKeyPem: string | null;
+  readonly serialNumber: string;
+  readonly isCertified: boolean /** It is let in without a record: a replica, or a node of before a restore or a recovery. */;
+  readonly needsNoRecord: boolean;
+};
 
-export type AdmissionHere = Pick<Here, 'ca' | 'clock' | 'clusterId' | 'etcd' | 'events' | 'gate' | 'generation' | 'observer' | 'self' | 'stores'> & {
+export type AdmissionHere = Pick<
+  Here,
+  'ca' | 'clock' | 'clusterId' | 'etcd' | 'events' | 'gate' | 'generation' | 'generationSinceMs' | 'observer' | 'self' | 'stores'
+> & {
   readonly ended: { readonly endedAt: (certificate: { readonly serialNumber: string }) => number | null };
 };
 export type ProveToken = (shown: { readonly plaintext: string; readonly joinId: string }, signal: AbortSignal) => Promise<Stored<JoinTokenRow>>;
@@ -30,10 +40,18 @@ export type ProveToken = (shown: { readonly plaintext: string; readonly joinId: 
 export const serialOfKey = (publicKeyPem: string): string => nodeSerial(publicKeySha256(publicKeyPem));
 
 /** Whom a certificate claims to be for; `refusalOf` judges it. */
-export const callerOf = ({ certificate, identity }: Shown): Caller => {
-  if (identity?.kind === 'replica') return { name: identity.memberName, publicKeyPem: null, serialNumber: certificate.serialNumber, isCertified: true };
+export const callerOf = ({ generation, generationSinceMs }: Pick<Here, 'generation' | 'generationSinceMs'>, { certificate, identity }: Shown): Caller => {
+  if (identity?.kind === 'replica')
+    return { name: identity.memberName, publicKeyPem: null, serialNumber: certificate.serialNumber, isCertified: true, needsNoRecord: true };
   const publicKeyPem = publicKeyOf(certificate.toString());
-  return { name: subjectOf(certificate).UID ?? '', publicKeyPem, serialNumber: serialOfKey(publicKeyPem), isCertified: identity?.kind === 'node' };
+  const isOfBefore = (identity?.generation ?? generation) < generation || Date.parse(certificate.validFrom) + BACKDATE_MS < (generationSinceMs ?? 0);
+  return {
+    name: subjectOf(certificate).UID ?? '',
+    publicKeyPem,
+    serialNumber: serialOfKey(publicKeyPem),
+    isCertified: identity?.kind === 'node',
+    needsNoRecord: isOfBefore,
+  };
 };
 
 /** Why it may not be linked now; null: it may. */
@@ -44,6 +62,7 @@ export const refusalOf = (here: Pick<AdmissionHere, 'ended' | 'gate'>, known: Kn
   if (!isRecorded && !caller.isCertified) return new AppError('UNAUTHENTICATED', { message: 'the certificate is not that of a node of this cluster' });
   if (here.ended.endedAt(caller) !== null) return removed(caller.name);
   if (row !== undefined && !isRecorded) return taken(caller.name);
+  if (row === undefined && !caller.needsNoRecord) return new AppError('UNAUTHENTICATED', { message: `this cluster has no node ${caller.name}` });
   return here.gate.isOpen() ? null : held();
 };
 

@@ -7,12 +7,19 @@ import { openWire, parseMessage, type Wire } from '../../kit/wire';
 /** It may know this replica by several addresses, and dial again before the link of before is known to be dead. */
 const LINKS_PER_NODE = 4;
 
+/** Asks of one node that are worked on at once, whether or not it still waits for them. */
+const ASKS_AT_ONCE = 256;
+/** Of each kind of ask: most may write to etcd. Claims are renewed often, which writes nothing. */
+const PACE = { burst: 200, perSecond: 5 };
+const PACES: Readonly<Record<string, typeof PACE>> = { 'claim.hold': { burst: 1_000, perSecond: 250 }, 'node.renew': { burst: 5, perSecond: 0.2 } };
+
 type Answer = (input: unknown, by: { readonly node: string; readonly signal: AbortSignal }) => Promise<unknown>;
 
 /** `links` is for other rooms. `attach` takes a connection whose other end has proven to be that node; `refusal` is asked before each of its asks. */
 export const createLinks = (here: Pick<Here, 'signal'>) => {
   const wires = new Map<string, readonly Wire[]>();
   const answers = new Map<string, Answer>();
+  const limited = createLimits();
   const listeners: ((node: string) => void)[] = [];
   const wireTo = (node: string): Wire => {
     const wire = wires.get(node)?.at(-1);
@@ -46,7 +53,7 @@ export const createLinks = (here: Pick<Here, 'signal'>) => {
         const answer = answers.get(name);
         const refused = refusal() ?? (answer === undefined ? new AppError('NOT_FOUND', { message: `this replica does not answer ${name}` }) : null);
         if (refused !== null) throw refused;
-        return answer?.(input, { node, signal });
+        return limited({ node, name }, async () => answer?.(input, { node, signal }));
       },
     });
     const all = [...(wires.get(node) ?? []), wire];
@@ -61,6 +68,26 @@ export const createLinks = (here: Pick<Here, 'signal'>) => {
     return wire;
   };
   return { links, attach };
+};
+
+/** By node, not by link: dialling again buys nothing. Throws RATE_LIMITED, after which an agent asks again. */
+const createLimits = () => {
+  const nodes = new Map<string, { working: number; readonly buckets: Map<string, { readonly left: number; readonly atMs: number }> }>();
+  return async ({ node, name }: { readonly node: string; readonly name: string }, work: () => Promise<unknown>): Promise<unknown> => {
+    const own = nodes.get(node) ?? { working: 0, buckets: new Map() };
+    nodes.set(node, own);
+    const [{ burst, perSecond }, atMs] = [PACES[name] ?? PACE, performance.now()];
+    const before = own.buckets.get(name) ?? { left: burst, atMs };
+    const left = Math.min(burst, before.left + ((atMs - before.atMs) * perSecond) / 1_000);
+    if (left < 1 || own.working >= ASKS_AT_ONCE) throw new AppError('RATE_LIMITED', { message: `${node} asks too much` });
+    own.buckets.set(name, { left: left - 1, atMs });
+    own.working += 1;
+    try {
+      return await work();
+    } finally {
+      own.working -= 1;
+    }
+  };
 };
 
 const unreachable = (node: string, what: string, cause?: unknown): AppError =>

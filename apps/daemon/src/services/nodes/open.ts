@@ -67,12 +67,14 @@ export const openNodesRoom = (here: NodesHere, given: Given) => {
   links.answer(nodeAsks.renew, async (_nothing, { node }) => {
     const { publicKeyPem } = callerNamed(node);
     if (publicKeyPem === null) throw new AppError('FORBIDDEN', { message: 'a replica renews its own certificates' });
+    // With a certificate of this generation it would not be let in again without one.
+    if (!presence.known()?.records.has(node)) throw new AppError('STARTING', { message: `${node} has no record yet` });
     return certify(node, publicKeyPem);
   });
 
   /** Throws why not. Else gives what takes the connection. */
   const link = (shown: Shown): ((socket: Duplex) => void) => {
-    const caller = callerOf(shown);
+    const caller = callerOf(here, shown);
     const isDoubled = [...linked.values()].some(({ name, publicKeyPem }) => name === caller.name && publicKeyPem !== caller.publicKeyPem);
     const refused = refusal(caller) ?? (isDoubled ? new AppError('CONFLICT', { message: `another host is linked as ${caller.name}` }) : null);
     if (refused !== null) throw refused;

@@ -14,6 +14,8 @@ export type PresenceHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'events' | '
 };
 
 const FOLLOW_AGAIN_MS = 1_000;
+/** What a host says of itself is written no more often. */
+const FACTS_EVERY_MS = 60_000;
 /** It is woken. */
 const NEVER_MS = 3_600_000;
 
@@ -25,6 +27,7 @@ export const openPresence = (here: PresenceHere, { store, onChange }: { readonly
   const ttlSeconds = Math.floor((2 * everyMs) / 1_000) - 1;
   let known: KnownNodes | null = null;
   let listensSinceMs = 0;
+  const changedAtMs = new Map<string, number>();
 
   const markSilent = async (at: AbortSignal): Promise<void> => {
     const silent = () => [...(known?.records.values() ?? [])].filter(({ value }) => value.isAlive && !known?.leases.has(value.name));
@@ -51,10 +54,18 @@ export const openPresence = (here: PresenceHere, { store, onChange }: { readonly
   };
   runLoop({ name: 'nodes', everyMs: FOLLOW_AGAIN_MS, signal, logger, run: follow });
 
+  /** False: there is something to write. */
+  const renews = async (name: string, facts: NodeFacts, at: AbortSignal): Promise<boolean> => {
+    const [row, lease] = [known?.records.get(name)?.value, known?.leases.get(name)];
+    if (!row?.isAlive || lease === undefined) return false;
+    if (isSame(row.facts, facts) || clock.monotonic() < (changedAtMs.get(name) ?? -FACTS_EVERY_MS) + FACTS_EVERY_MS) return store.keepAlive(lease, at);
+    changedAtMs.set(name, clock.monotonic());
+    return false;
+  };
+
   /** Makes the record, too: of a replica that has become a node, and of a node that restored data do not know. */
   const heartbeat = async ({ name, publicKeyPem }: Caller, facts: NodeFacts, at: AbortSignal): Promise<{ everyMs: number }> => {
-    const [row, lease] = [known?.records.get(name)?.value, known?.leases.get(name)];
-    if (row?.isAlive && lease !== undefined && isSame(row.facts, facts) && (await store.keepAlive(lease, at))) return { everyMs };
+    if (await renews(name, facts, at)) return { everyMs };
     const found = await store.get(name, at);
     if (found === null) requireFeature('machines', here.observer.feed.get().members);
     const before: NodeRow = found?.value ?? { v: 1, name, publicKeyPem, facts, isAlive: false, sinceMs: 0, isDrained: false, joinedAtMs: clock.now() };
