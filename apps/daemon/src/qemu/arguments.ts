@@ -63,7 +63,8 @@ export const qemuArguments = ({ spec, accel, pathOf, network, board, isIncoming 
     ...['-display', 'none', '-vnc', `unix:${FILES.screen},share=force-shared`, '-device', 'VGA'],
     ...['-device', 'qemu-xhci,p2=1,p3=1', '-device', 'usb-tablet', '-device', 'virtio-rng-pci'],
     ...disks,
-    ...(spec.seed === null ? [] : [...blockdev('seed', spec.seed, true), '-device', 'virtio-blk-pci,drive=seed']),
+    // As JSON too: QEMU gives slots to all other devices first, and the seed would be the guest's first disk.
+    ...(spec.seed === null ? [] : [...blockdev('seed', spec.seed, true), ...json('-device', { driver: 'virtio-blk-pci', drive: 'seed' })]),
     ...(spec.iso === null ? [] : [...blockdev('iso', spec.iso.volume, true), '-device', 'ide-cd,drive=iso,bootindex=2']),
     ...(isIncoming ? ['-incoming', `unix:${FILES.incoming}`] : []),
     ...network,

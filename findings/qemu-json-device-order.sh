@@ -1,0 +1,23 @@
+#!/usr/bin/env bash
+# QEMU 7.2 gives PCI slots to all devices that are written as key=value before any that is written as JSON. It takes the QEMU that is installed.
+#
+# Guessed: devices get their slots in the order of the command line, however each is written.
+# Seen:    the second one comes first. With disks the guest then calls the second one /dev/vda, and boots from /dev/vdb.
+# Output:
+#> both as key=value: first second
+#> both as JSON: first second
+#> JSON, then key=value: second first
+set -euo pipefail
+plain() { echo "virtio-rng-pci,id=$1"; }
+json() { echo "{\"driver\":\"virtio-rng-pci\",\"id\":\"$1\"}"; }
+order() {
+  printf 'info pci\nquit\n' | qemu-system-x86_64 -S -nodefaults -display none -monitor stdio -device "$2" -device "$3" |
+    sed -n 's/.* id "\([a-z]\+\)".*/\1/p' | xargs echo "$1:"
+}
+seen=$(
+  order 'both as key=value' "$(plain first)" "$(plain second)"
+  order 'both as JSON' "$(json first)" "$(json second)"
+  order 'JSON, then key=value' "$(json first)" "$(plain second)"
+)
+echo "$seen"
+diff <(sed -n 's/^#> //p' "$0") <(echo "$seen")
