@@ -111,6 +111,22 @@ describe('the console of a machine', () => {
     await vi.waitFor(() => expect(heard().length).toBe(before + count * piece.length), { timeout: 20_000, interval: 200 });
   });
 
+  it('answers pings, but keeps no answers for a viewer that does not read', async () => {
+    const { open, guests } = await serve();
+    const { socket, heard } = await open([], asAdmin);
+    socket.ping();
+    await once(socket, 'pong');
+    const [before, piece, pongs] = [heard().length, Buffer.alloc(32 * 2 ** 20), vi.fn()];
+    socket.on('pong', pongs).pause();
+    guests[0]?.push(piece);
+    for (let sent = 0; sent < 100; sent += 1) socket.ping();
+    socket.send('!');
+    await vi.waitFor(() => expect(guests[0]?.readableLength).toBe(1));
+    socket.resume();
+    await vi.waitFor(() => expect(heard().length).toBe(before + piece.length + 1), { timeout: 20_000, interval: 200 });
+    expect(pongs).not.toHaveBeenCalled();
+  });
+
   it('leaves a request that offers another upgrade as it is, body and all', async () => {
     const { url } = await serve();
     const headers = { ...asAdmin, connection: 'upgrade', upgrade: 'h2c', 'content-type': 'application/json' };

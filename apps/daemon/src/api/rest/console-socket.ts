@@ -60,7 +60,7 @@ export const registerConsoleSocket = (app: App, deps: ConsoleDeps): void => {
     const guest = await services.consoles.open(machine, kind, over.signal);
     reply.hijack();
     heads.delete(request.raw);
-    const options = { noServer: true, clientTracking: false, maxPayload: CONSOLE_MESSAGE_BYTES };
+    const options = { noServer: true, clientTracking: false, autoPong: false, maxPayload: CONSOLE_MESSAGE_BYTES };
     const server = new WebSocketServer({ ...options, handleProtocols: (offered) => offered.has(CONSOLE_PROTOCOL) && CONSOLE_PROTOCOL });
     server.handleUpgrade(request.raw, socket, head, (viewer) => {
       const end = pass(viewer, guest, refusal);
@@ -127,6 +127,8 @@ const pass = (viewer: WebSocket, guest: Duplex, refusal: () => AppError | null):
   viewer.on('message', (bytes) => {
     if (guest.writable && !end() && !guest.write(bytes)) viewer.pause();
   });
+  // Answers to one that does not read would pile up without a bound.
+  viewer.on('ping', (bytes) => viewer.bufferedAmount === 0 && viewer.pong(bytes));
   // It closes itself, and says why.
   viewer.on('error', () => guest.destroy());
   viewer.once('close', () => guest.destroy());
