@@ -2,12 +2,16 @@
  * Programs that people put in front of replicas, with the configurations of docs/tasks/behind-a-proxy.md as they stand there, at the root of a site and
  * below a path. Only addresses, names and files are those of this machine.
  */
+import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import https from 'node:https';
 import path from 'node:path';
+import { VmConsoleSchema } from '@quorate/core/api/vm-console';
 import { afterAll, describe, expect, it } from 'vitest';
 import { blocksOf, readDocuments } from '../../../scripts/lib/documents.mjs';
 import { ADMINISTRATOR, readPassword } from '../harness/administrator';
 import type { Cluster } from '../harness/cluster';
+import { hasQemu } from '../harness/machines';
 import { childEnv } from '../harness/paths';
 import { createProcessGroup } from '../harness/processes';
 import { runCommand } from '../harness/run-command';
@@ -62,7 +66,7 @@ describe.runIf(process.platform === 'linux')('replicas behind one address', () =
     count: 3,
     founders: 3,
     block: 118,
-    config: { advertiseUrl: `https://${SITE}:443/quorate`, workers: { backup: { enabled: true } } },
+    config: { advertiseUrl: `https://${SITE}:443/quorate`, workers: { backup: { enabled: true } }, node: { enabled: hasQemu(), accel: 'tcg' } },
   });
   const group = createProcessGroup();
   afterAll(() => group.killAll());
@@ -72,6 +76,7 @@ describe.runIf(process.platform === 'linux')('replicas behind one address', () =
     it.runIf(isInstalled(program))(`are served whole by ${program.name}, also below a path, and while one of them stops`, { timeout: 240_000 }, async () => {
       const cluster = present();
       if (!isFounded) await cluster.found();
+      if (!isFounded && hasQemu()) await makeMachine(cluster);
       isFounded = true;
       for (const prefix of ['', '/quorate']) {
         const ask = createAsker(cluster, prefix);
@@ -85,6 +90,7 @@ describe.runIf(process.platform === 'linux')('replicas behind one address', () =
           await waitFor(async () => (await ask('/readyz')).status === 200, { timeoutMs: 20_000, what: `${program.name} to serve` });
           await expectPageAndSession(cluster, ask);
           await expectFiles(cluster, ask);
+          if (hasQemu()) await expectConsole(cluster, ask, prefix);
           if (prefix === '') await expectNoGap(cluster, ask);
         } finally {
           await proxy.stop();
@@ -146,6 +152,42 @@ const expectPageAndSession = async (cluster: Cluster, ask: Ask): Promise<void> =
   expect((await ask('/trpc/cluster.status', as(cluster))).status).toBe(200);
   const stream = await ask('/v1/events/watch', [...as(cluster), '--no-buffer', '--max-time', String(STREAM_SECONDS)]);
   expect(stream.text).toContain('"kind":"reset"');
+};
+
+/** On the replica that is never stopped. */
+const makeMachine = async (cluster: Cluster): Promise<void> => {
+  const home = cluster.replica(0);
+  const create = () => home.tell('vms.create', { name: 'tiny', image: 'tiny', node: home.name, memoryBytes: 2 ** 24, nics: [] }).catch(() => null);
+  await waitFor(create, { timeoutMs: 60_000, what: 'a node that takes a machine' });
+};
+
+/** As a page opens it: the ticket from one replica, the WebSocket at whichever comes next. */
+const expectConsole = async (cluster: Cluster, ask: Ask, prefix: string): Promise<void> => {
+  const given = async () => VmConsoleSchema.safeParse(JSON.parse((await ask('/v1/vms/tiny/console', [...as(cluster), ...JSON_BODY, '{}'])).text)).data;
+  const { dataDir, address } = cluster.replica(0);
+  const hear = async (): Promise<boolean> => {
+    const { path: where = '', protocols = [] } = (await given()) ?? {};
+    const site = { host: `${SITE}:${PORT}`, origin: `https://${SITE}:${PORT}` };
+    const upgrade = { connection: 'Upgrade', upgrade: 'websocket', 'sec-websocket-version': '13', 'sec-websocket-key': randomBytes(16).toString('base64') };
+    const headers = { ...site, ...upgrade, 'sec-websocket-protocol': protocols.join(', ') };
+    const ca = readFileSync(path.join(dataDir, 'ca/cluster-ca.crt'));
+    const request = https.get({ host: address.host, port: PORT, servername: SITE, ca, path: prefix + where, headers, agent: false });
+    return new Promise((resolve, reject) => {
+      request.on('error', reject).on('response', (answer) => resolve(answer.destroy() && false));
+      request.on('upgrade', (_answer, socket, head) => {
+        let heard = String(head);
+        const look = (): void => void (heard.includes('tiny guest') && resolve(Boolean(socket.destroy())));
+        socket.setTimeout(10_000, () => socket.destroy());
+        socket.on('error', reject).on('close', () => resolve(false));
+        socket.on('data', (bytes) => {
+          heard += bytes;
+          look();
+        });
+        look();
+      });
+    });
+  };
+  await waitFor(hear, { timeoutMs: 60_000, everyMs: 500, what: 'the greeting of a guest through the proxy' });
 };
 
 /** Each request may reach another replica than the one before. */

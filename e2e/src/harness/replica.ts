@@ -46,7 +46,7 @@ export type ReplicaSpec = {
   >;
 };
 
-export type RunOptions = StartOptions & Pick<CommandOptions, 'interrupt' | 'onStdout' | 'stdin' | 'timeoutMs'>;
+export type RunOptions = StartOptions & Pick<CommandOptions, 'answer' | 'interrupt' | 'onStdout' | 'stdin' | 'timeoutMs'>;
 
 export type Replica = ReplicaProcess & {
   readonly name: string;

@@ -89,6 +89,8 @@ export const eventLooks: Readonly<Record<EventType, EventLook>> = {
   'vm.backed-up': { icon: Archive, before: 'The machine', after: 'was backed up' },
   'vm.backup-failed': { icon: FileX, before: 'A backup of the machine', after: 'failed' },
   'vm.backup-deleted': { icon: Archive, before: 'A backup of the machine', after: 'was deleted' },
+  'network.created': { icon: Sparkles, before: 'The network', after: 'was created' },
+  'network.deleted': { icon: Ban, before: 'The network', after: 'was deleted' },
   'image.added': { icon: Archive, before: 'The image', after: 'was added' },
   'image.refused': { icon: FileX, before: 'The image', after: 'was refused' },
   'image.deleted': { icon: Archive, before: 'The image', after: 'was deleted' },

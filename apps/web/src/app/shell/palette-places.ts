@@ -5,6 +5,10 @@ import type { Role } from '@quorate/core/access/role';
 type Place = readonly [label: string, address: string, words: string, role?: Role];
 
 export const TABS: readonly Place[] = [
+  ['Images', '/machines?tab=images', 'machines iso qcow2 templates'],
+  ['Backups of machines', '/machines?tab=backups', 'vm restore'],
+  ['Storage pools', '/hosts?tab=pools', 'disks volumes scan nfs'],
+  ['Networks', '/hosts?tab=networks', 'machines nat bridge ports'],
   ['Queues', '/jobs?tab=queues', 'jobs pause resume drain limits'],
   ['Schedules', '/jobs?tab=schedules', 'jobs cron'],
   ['Workers', '/jobs?tab=workers', 'jobs kinds'],
@@ -28,6 +32,11 @@ export const ACTIONS: readonly Place[] = [
   ['Invite a replica', '/join', 'add member create join token', 'operator'],
   ['Pull a host in', '/join?way=pull', 'add member replica join', 'operator'],
   ['Plan an upgrade', '/members', 'version etcd update', 'admin'],
+  ['New machine', '/machines?new=1', 'create vm virtual guest', 'operator'],
+  ['Add an image', '/machines?tab=images&new=1', 'upload iso qcow2 url', 'operator'],
+  ['Add a host', '/hosts?new=1', 'node agent machines', 'operator'],
+  ['Add a storage pool', '/hosts?tab=pools&new=1', 'create directory shared', 'admin'],
+  ['Add a network', '/hosts?tab=networks&new=1', 'create nat bridge', 'admin'],
   ['New job', '/jobs?new=1', 'create enqueue task work', 'operator'],
   ['New schedule', '/jobs?tab=schedules&new=1', 'create cron', 'operator'],
   ['New key', '/keys?new=1', 'create kv put value', 'operator'],

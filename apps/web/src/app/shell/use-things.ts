@@ -4,7 +4,7 @@ import type { AccessRule, Role } from '@quorate/core/access/role';
 import { roleAllows } from '@quorate/core/access/role-allows';
 import { parseJobId } from '@quorate/core/jobs/job-id';
 import { useQueries } from '@tanstack/react-query';
-import { Archive, Braces, CalendarClock, File, KeyRound, ListTodo, type LucideIcon, PlugZap, UserRound } from 'lucide-react';
+import { Archive, Braces, CalendarClock, File, KeyRound, ListTodo, type LucideIcon, Monitor, PlugZap, UserRound } from 'lucide-react';
 import { useEffect, useState } from 'react';
 import { describePayload } from '../../components/jobs/describe-payload';
 import { type ApiClient, useApi } from '../../lib/api-context';
@@ -31,6 +31,12 @@ type Kind = {
 const word = encodeURIComponent;
 
 const KINDS: readonly Kind[] = [
+  {
+    group: 'Machines',
+    icon: Monitor,
+    list: '/machines?',
+    find: (api, ...ask) => api.vms.list.query(...ask).then((page) => ({ ...page, things: page.vms.map(({ name }) => [name, `/machines?name=${name}`]) })),
+  },
   {
     group: 'Users',
     icon: UserRound,

@@ -1,0 +1,265 @@
+'use client';
+
+/** What the pages Machines and Hosts are both built from. */
+import type { AccessRule } from '@quorate/core/access/role';
+import type { Job } from '@quorate/core/api/jobs';
+import type { Forward } from '@quorate/core/compute/vm';
+import { LoaderCircle, type LucideIcon } from 'lucide-react';
+import { type ComponentProps, type ReactNode, useEffect, useEffectEvent, useId } from 'react';
+import { useApi } from '../lib/api-context';
+import type { ApiFailure } from '../lib/api-failure';
+import { isJobOver, useComputeChange, useJob, useRefresh } from '../lib/compute-queries';
+import { beginSentence, formatPlural } from '../lib/format';
+import { Button } from '../ui/button';
+import { Dialog } from '../ui/dialog';
+import { Notice } from '../ui/notice';
+import { ProgressBar } from '../ui/progress-bar';
+import { Cell, Head } from '../ui/table';
+import { TextField } from '../ui/text-field';
+import { FailureFacts, FailureNotice } from './failure-notice';
+import { useFrame } from './frame';
+import { PageLink } from './page-link';
+
+export const LINK = 'rounded-sm font-medium text-accent underline underline-offset-4';
+export const INSTALL_QEMU = 'apt install qemu-system-x86 qemu-utils';
+
+/** What to do on the page, where the remedy of a code names a command; a job keeps none at all. */
+const REMEDIES: Readonly<Record<string, string>> = {
+  NODE_UNREACHABLE: 'See under Hosts whether it runs and reaches the replicas.',
+  NODE_UNFIT: 'Choose another host, or give this one what it lacks.',
+  QEMU_MISSING: `Install QEMU on that host: ${INSTALL_QEMU}.`,
+  QEMU_FAILED: 'These are the words of QEMU. Correct what they name, and try again.',
+  VM_BUSY: 'Wait for the job that works on the machine, or cancel it.',
+  VM_IGNORES_STOP: 'Shut it down from its console, give it more time, or pull its plug.',
+  POOL_FULL: 'Make room in the pool, or choose another: Hosts, Storage pools.',
+  POOL_UNUSABLE: 'See that its directory is there on that host, mounted, and writable for Quorate.',
+  IMAGE_INVALID: 'Give a qcow2, raw or ISO file that names no other file.',
+};
+
+export const Code = ({ children }: { readonly children: ReactNode }) => <code className="rounded-sm bg-raised px-1 font-mono text-xs">{children}</code>;
+
+export const machineAddress = (name: string, tab?: string): string => `/machines?name=${encodeURIComponent(name)}${tab ? `&tab=${tab}` : ''}`;
+
+export const MachineLink = ({ name }: { readonly name: string }) => (
+  <PageLink href={machineAddress(name)} className={LINK}>
+    {name}
+  </PageLink>
+);
+
+const MOST_NAMED = 5;
+
+/** The first few, and how many more. */
+export const MachineLinks = ({ names }: { readonly names: readonly string[] }) => (
+  <span className="flex flex-wrap gap-x-2 gap-y-1">
+    {names.length === 0 && <span className="text-faint">none</span>}
+    {names.slice(0, MOST_NAMED).map((name) => (
+      <MachineLink key={name} name={name} />
+    ))}
+    {names.length > MOST_NAMED && <span className="text-soft">and {formatPlural(names.length - MOST_NAMED, 'other')}</span>}
+  </span>
+);
+
+/** "2222:22", "53:53/udp": as it is typed. */
+export const formatForward = ({ protocol, hostPort, guestPort }: Forward): string => `${hostPort}:${guestPort}${protocol === 'udp' ? '/udp' : ''}`;
+
+/** Of a machine, a pool, a network, a snapshot. */
+export const NameField = (props: Pick<ComponentProps<typeof TextField>, 'value' | 'onValue'> & { readonly label?: string }) => (
+  <TextField
+    label="Name"
+    mono
+    required
+    pattern="[a-z]([a-z0-9\-]{0,38}[a-z0-9])?"
+    autoComplete="off"
+    autoCapitalize="none"
+    spellCheck={false}
+    hint="Lower-case letters, digits and -; a letter first."
+    {...props}
+  />
+);
+
+export const ComputeFailure = ({ failure, what }: { readonly failure: ApiFailure | null; readonly what: string }) =>
+  failure && <FailureNotice failure={failure} what={what} hint={REMEDIES[failure.code] ?? null} />;
+
+type FormDialogProps = {
+  readonly title: string;
+  readonly description?: string;
+  readonly verb: string;
+  readonly icon: LucideIcon;
+  readonly isDanger?: boolean;
+  /** Default: operator. */
+  readonly rule?: AccessRule;
+  /** What is still wrong with it. */
+  readonly lack?: string | null;
+  readonly change: { readonly isPending: boolean; readonly failure: ApiFailure | null };
+  /** What did not happen, when it failed. */
+  readonly what: string;
+  readonly onSubmit: () => void;
+  readonly onClose: () => void;
+  readonly children: ReactNode;
+};
+
+/** Fields, and one change that is made of them. */
+export const FormDialog = ({
+  title,
+  description,
+  verb,
+  icon,
+  isDanger,
+  rule = 'operator',
+  lack = null,
+  change,
+  what,
+  onSubmit,
+  onClose,
+  children,
+}: FormDialogProps) => {
+  const formId = useId();
+  const refusal = useFrame().refusalFor(rule) ?? lack;
+  const footer = (
+    <>
+      <Button onClick={onClose}>Cancel</Button>
+      <Button look={isDanger ? 'danger' : 'primary'} type="submit" form={formId} icon={icon} disabledReason={refusal} busy={change.isPending}>
+        {verb}
+      </Button>
+    </>
+  );
+  return (
+    <Dialog open sticky onClose={onClose} title={title} description={description} footer={footer}>
+      <form
+        id={formId}
+        className="flex flex-col gap-3"
+        // A field that is folded away could not be shown with what is wrong with it.
+        onInvalid={({ target }) => (target as HTMLElement).closest('details')?.setAttribute('open', '')}
+        onSubmit={(event) => {
+          event.preventDefault();
+          if (refusal === null && !change.isPending) onSubmit();
+        }}
+      >
+        {children}
+      </form>
+      {change.failure && (
+        <div ref={bringIntoSight}>
+          <ComputeFailure failure={change.failure} what={what} />
+        </div>
+      )}
+    </Dialog>
+  );
+};
+
+const bringIntoSight = (element: HTMLElement | null): void => element?.scrollIntoView({ block: 'nearest' });
+
+type JobFailureProps = { readonly title: string; readonly jobId: string; readonly error: NonNullable<Job['error']>; readonly children?: ReactNode };
+
+/** Why a job did not do its work, and what to do. */
+export const JobFailure = ({ title, jobId, error: { code, message }, children }: JobFailureProps) => (
+  <Notice tone="critical" role="status" title={title}>
+    <p className="wrap-anywhere">
+      {beginSentence(message).replace(/(?<![.!?])$/, '.')} <span className="text-soft">{REMEDIES[code]}</span>
+    </p>
+    <div className="flex flex-wrap items-center gap-x-3 gap-y-2 text-xs">
+      {children}
+      <FailureFacts failure={{ code: code as ApiFailure['code'], message, hint: '', requestId: '' }} />
+      <PageLink href={`/jobs?id=${jobId}`} className="text-soft underline underline-offset-4">
+        Show the job
+      </PageLink>
+    </div>
+  </Notice>
+);
+
+type JobNoticeProps = {
+  readonly jobId: string;
+  /** "Moving web". */
+  readonly doing: string;
+  /** Once it has succeeded; absent: nothing. */
+  readonly done?: (job: Job) => ReactNode;
+  /** Its failure is told elsewhere. */
+  readonly isQuiet?: boolean;
+};
+
+/** A job that somebody waits for: how far it is, a way to cancel it, how it ended. */
+export const JobNotice = ({ jobId, doing, done, isQuiet = false }: JobNoticeProps) => {
+  const api = useApi();
+  const refusal = useFrame().refusalFor('operator');
+  const job = useJob(jobId).data;
+  const cancel = useComputeChange({ run: (_input: undefined, once) => api.jobs.cancel.mutate({ id: jobId }, once) });
+  const isOver = job !== undefined && isJobOver(job);
+  const refresh = useEffectEvent(useRefresh());
+  useEffect(() => {
+    if (isOver) refresh();
+  }, [isOver]);
+  if (job?.phase === 'succeeded') return done?.(job);
+  if (isOver) return !isQuiet && job.phase !== 'cancelled' && job.error && <JobFailure title={`${doing} failed`} jobId={jobId} error={job.error} />;
+  const stop = (
+    <Button size="small" aria-label={`Cancel: ${doing}`} disabledReason={refusal} busy={cancel.isPending} onClick={() => cancel.mutate(undefined)}>
+      Cancel
+    </Button>
+  );
+  return (
+    <Notice tone="info" icon={LoaderCircle} role="status" title={doing} actions={stop}>
+      <p className="wrap-anywhere">{cancel.isSuccess ? 'It was told to stop.' : beginSentence(progressWords(job))}</p>
+      <ProgressBar label={doing} percent={job?.progress?.percent ?? null} />
+      <ComputeFailure failure={cancel.failure} what="The job was not cancelled" />
+    </Notice>
+  );
+};
+
+const progressWords = (job: Job | undefined): string => {
+  if (job?.phase === 'retrying' && job.error) return `${job.error.message}; it is tried again`;
+  if (job?.phase === 'running') return job.progress?.words ?? 'under way';
+  return job?.waitsFor ? `waits for ${job.waitsFor}` : 'waits for its turn';
+};
+
+/** How much of something is taken: in words, and as a bar. */
+export const Meter = ({
+  label,
+  used,
+  all,
+  children,
+}: {
+  readonly label: string;
+  readonly used: number;
+  readonly all: number;
+  readonly children: ReactNode;
+}) => (
+  <div className="flex w-fit min-w-28 flex-col gap-1">
+    <span className="whitespace-nowrap tabular-nums">{children}</span>
+    <ProgressBar label={label} percent={all === 0 ? 0 : Math.min(100, (100 * used) / all)} tone={used > 0.9 * all ? 'warning' : 'accent'} />
+  </div>
+);
+
+type RowButtonProps = {
+  readonly verb: string;
+  /** What it is done to, for who does not see the row. */
+  readonly name: string;
+  readonly refusal: string | null;
+  readonly isDanger?: boolean;
+  readonly onClick: () => void;
+};
+
+/** "Delete…" is read as "Delete web…". */
+export const RowButton = ({ verb, name, refusal, isDanger, onClick }: RowButtonProps) => (
+  <Button size="small" look={isDanger ? 'quiet-danger' : 'quiet'} aria-label={verb.replace(/(…?)$/, ` ${name}$1`)} disabledReason={refusal} onClick={onClick}>
+    {verb}
+  </Button>
+);
+
+/** The heads of a table that needs nothing but their names; `actions`: and the column of what can be done with a row. */
+export const Heads = ({ names, actions = false }: { readonly names: readonly string[]; readonly actions?: boolean }) => (
+  <>
+    {names.map((name) => (
+      <Head key={name}>{name}</Head>
+    ))}
+    {actions && (
+      <Head isKept>
+        <span className="sr-only">Actions</span>
+      </Head>
+    )}
+  </>
+);
+
+/** That column in a row. */
+export const Actions = ({ children }: { readonly children: ReactNode }) => (
+  <Cell align="right" isKept>
+    <span className="-my-1 inline-flex items-end gap-1 max-sm:flex-col">{children}</span>
+  </Cell>
+);

@@ -1,0 +1,132 @@
+'use client';
+
+import type { Node } from '@quorate/core/api/nodes';
+import { Plus, Server } from 'lucide-react';
+import { Actions, Code, ComputeFailure, Heads, INSTALL_QEMU, LINK, Meter, RowButton } from '../../components/compute-parts';
+import { useFrame } from '../../components/frame';
+import { HostsLack } from '../../components/hosts-lack';
+import { ListState } from '../../components/list-state';
+import { PageLink } from '../../components/page-link';
+import { RelativeTime } from '../../components/time-text';
+import { useApi } from '../../lib/api-context';
+import { useComputeChange, useNodes } from '../../lib/compute-queries';
+import { formatBytes, formatPlural } from '../../lib/format';
+import { useDoing } from '../../lib/use-address-query';
+import { Button } from '../../ui/button';
+import { Empty } from '../../ui/empty';
+import { Panel } from '../../ui/panel';
+import { Cell, RowHead, Table } from '../../ui/table';
+import type { Tone } from '../../ui/tone';
+import { ToneMark } from '../../ui/tone-mark';
+import { AddHostDialog, DrainHostDialog, RemoveHostDialog } from './host-dialogs';
+
+const STATES = { ready: ['ready', 'ok'], 'not-ready': ['not ready', 'critical'], maintenance: ['maintenance', 'info'] } as const satisfies Record<
+  Node['state'],
+  readonly [string, Tone]
+>;
+type Deed = 'drain' | 'resume' | 'remove';
+type Doing = { readonly deed: 'add' } | { readonly deed: Deed; readonly node: Node };
+
+/** Every host: whether it answers, what it has, and how much of that is given to machines. */
+export const HostsPanel = () => {
+  const api = useApi();
+  const refusal = useFrame().refusalFor('admission');
+  const query = useNodes();
+  const [doing, setDoing] = useDoing<Doing>({ deed: 'add' });
+  const resume = useComputeChange({ run: (name: string, once) => api.nodes.undrain.mutate({ name }, once) });
+  const nodes = query.data?.nodes ?? [];
+  const onClose = (): void => setDoing(null);
+  const add = (
+    <Button size="small" look="primary" icon={Plus} disabledReason={refusal} onClick={() => setDoing({ deed: 'add' })}>
+      Add a host
+    </Button>
+  );
+  return (
+    <>
+      {query.data && !nodes.some(({ qemuVersion }) => qemuVersion !== null) && <HostsLack nodes={nodes} />}
+      <ComputeFailure failure={resume.failure} what={`${resume.variables} is still under maintenance`} />
+      <Panel
+        title="All hosts"
+        note={nodes.length > 0 && `${nodes.filter(({ state }) => state === 'ready').length} of ${nodes.length} ready`}
+        actions={add}
+        flush
+      >
+        <ListState query={query} what="The hosts" isEmpty={nodes.length === 0} empty={<Empty icon={Server} title="There is no host" />}>
+          <Table label="Hosts" head={<Heads names={['Name', 'State', 'Processors given', 'Memory given', 'Disk', 'Runs machines by']} actions />}>
+            {nodes.map((node) => (
+              <HostRow key={node.name} node={node} onDeed={(deed) => (deed === 'resume' ? resume.mutate(node.name) : setDoing({ deed, node }))} />
+            ))}
+          </Table>
+        </ListState>
+      </Panel>
+      {doing?.deed === 'add' && <AddHostDialog onClose={onClose} />}
+      {doing?.deed === 'drain' && <DrainHostDialog node={doing.node} onClose={onClose} />}
+      {doing?.deed === 'remove' && <RemoveHostDialog node={doing.node} onClose={onClose} />}
+    </>
+  );
+};
+
+const HostRow = ({ node, onDeed }: { readonly node: Node; readonly onDeed: (deed: Deed) => void }) => {
+  const { refusalFor } = useFrame();
+  const { name, used, cpus, memoryBytes, freeMemoryBytes, freeDiskBytes } = node;
+  const [word, tone] = STATES[node.state];
+  return (
+    <tr>
+      <RowHead>
+        <span className="font-semibold whitespace-nowrap">{name}</span>
+        <span className="block text-xs whitespace-nowrap text-soft">
+          {node.isReplica ? 'a replica too' : 'agent'}, {node.quorateVersion}
+        </span>
+      </RowHead>
+      <Cell>
+        <ToneMark tone={tone}>{word}</ToneMark>
+        {!node.isAlive && (
+          <span className="block text-xs whitespace-nowrap text-soft">
+            last heard <RelativeTime at={node.since} />
+          </span>
+        )}
+        <PageLink href={`/machines?host=${encodeURIComponent(name)}`} className={`block w-fit py-1 text-xs whitespace-nowrap ${LINK}`}>
+          {formatPlural(used.vms, 'machine')}
+        </PageLink>
+      </Cell>
+      <Cell>
+        <Meter label={`Processors of ${name} that machines have`} used={used.cpus} all={cpus}>
+          {used.cpus} of {cpus} <span className="text-xs text-soft">{node.arch}</span>
+        </Meter>
+      </Cell>
+      <Cell>
+        <Meter label={`Memory of ${name} that machines have`} used={used.memoryBytes} all={memoryBytes}>
+          {formatBytes(used.memoryBytes)} of {formatBytes(memoryBytes)}
+        </Meter>
+        {freeMemoryBytes !== null && <span className="block pt-1 text-xs text-soft">{formatBytes(freeMemoryBytes)} free now</span>}
+      </Cell>
+      <Cell>
+        <span className="whitespace-nowrap">
+          {freeDiskBytes === null ? <span className="text-faint">not known</span> : `${formatBytes(freeDiskBytes)} free`}
+        </span>
+      </Cell>
+      <Cell>
+        <Engine {...node} />
+      </Cell>
+      <Actions>
+        {node.state === 'maintenance' ? (
+          <RowButton verb="Resume" name={name} refusal={refusalFor('operator')} onClick={() => onDeed('resume')} />
+        ) : (
+          <RowButton verb="Drain…" name={name} refusal={refusalFor('operator')} onClick={() => onDeed('drain')} />
+        )}
+        <RowButton verb="Remove…" name={name} refusal={refusalFor('admin')} isDanger onClick={() => onDeed('remove')} />
+      </Actions>
+    </tr>
+  );
+};
+
+const Engine = ({ accel, qemuVersion }: Pick<Node, 'accel' | 'qemuVersion'>) => (
+  <>
+    <ToneMark tone={accel === 'kvm' ? 'ok' : accel === 'tcg' ? 'info' : 'warning'}>
+      {accel === 'kvm' ? 'KVM' : accel === 'tcg' ? 'emulation' : 'no QEMU'}
+    </ToneMark>
+    <span className="block min-w-32 text-xs text-soft">
+      {qemuVersion === null ? <Code>{INSTALL_QEMU}</Code> : `QEMU ${qemuVersion}${accel === 'tcg' ? '; slow without KVM' : ''}`}
+    </span>
+  </>
+);

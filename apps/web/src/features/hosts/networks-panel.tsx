@@ -1,0 +1,166 @@
+'use client';
+
+import type { Network } from '@quorate/core/api/networks';
+import { Network as NetworkIcon, Plus, Trash2 } from 'lucide-react';
+import { useState } from 'react';
+import { FormDialog, formatForward, Heads, MachineLink, NameField, RowButton } from '../../components/compute-parts';
+import { ConfirmDialog } from '../../components/confirm-dialog';
+import { ReadFailure } from '../../components/failure-notice';
+import { useFrame } from '../../components/frame';
+import { useApi } from '../../lib/api-context';
+import { useComputeChange, useNetworks } from '../../lib/compute-queries';
+import { formatList } from '../../lib/format';
+import { useDoing } from '../../lib/use-address-query';
+import { Button } from '../../ui/button';
+import { Notice } from '../../ui/notice';
+import { Panel } from '../../ui/panel';
+import { SelectField } from '../../ui/select-field';
+import { Skeleton } from '../../ui/skeleton';
+import { Cell, RowHead, Table } from '../../ui/table';
+import { TextField } from '../../ui/text-field';
+
+const TYPES = [
+  { value: 'nat', label: 'NAT: needs no set-up' },
+  { value: 'bridge', label: 'Bridge: one that the hosts have' },
+] as const;
+const MEANINGS = {
+  nat: 'Its machines go out through their host, and are reached by forwarded ports. Those on one host reach each other; those on different hosts do not.',
+  bridge: 'Its machines are in the network of that bridge like any other computer, on whichever host they run.',
+} as const;
+
+/** Each network, with who is on it. */
+export const NetworksPanel = () => {
+  const refusal = useFrame().refusalFor('admin');
+  const query = useNetworks();
+  const [doing, setDoing] = useDoing<Network | 'add'>('add');
+  const onClose = (): void => setDoing(null);
+  return (
+    <>
+      <div className="flex flex-wrap items-center justify-between gap-2">
+        <p className="text-soft">A machine keeps its MAC and its address, also when it moves.</p>
+        <Button size="small" look="primary" icon={Plus} disabledReason={refusal} onClick={() => setDoing('add')}>
+          Add a network
+        </Button>
+      </div>
+      {query.isPending && <Skeleton className="h-32" />}
+      <ReadFailure error={query.error} what="The networks" isShown={query.data !== undefined} />
+      {query.data?.networks.map((network) => (
+        <NetworkPanel key={network.name} network={network} refusal={refusal} onDelete={() => setDoing(network)} />
+      ))}
+      {doing === 'add' ? <AddNetworkDialog onClose={onClose} /> : doing && <DeleteNetworkDialog name={doing.name} onClose={onClose} />}
+    </>
+  );
+};
+
+const NetworkPanel = ({ network, refusal, onDelete }: { readonly network: Network; readonly refusal: string | null; readonly onDelete: () => void }) => {
+  const { name, type, bridge, cidr, gateway, range, machines } = network;
+  const lacking = network.nodes?.filter(({ hasBridge }) => !hasBridge).map(({ node }) => node) ?? [];
+  const facts = [
+    type === 'nat' ? 'NAT' : `bridge ${bridge}`,
+    cidr ?? 'addresses by its own DHCP server',
+    gateway && `gateway ${gateway}`,
+    range && `gives ${range.first} to ${range.last}`,
+  ];
+  const obstacle = network.isBuiltIn ? 'It is built in.' : machines.length > 0 ? 'Machines are on it.' : null;
+  return (
+    <Panel
+      title={name}
+      note={facts.filter(Boolean).join(', ')}
+      actions={<RowButton verb="Delete…" name={name} refusal={refusal ?? obstacle} isDanger onClick={onDelete} />}
+      flush
+    >
+      <div className={`flex flex-col gap-3 px-4 py-3 ${machines.length > 0 ? 'border-b border-line' : ''}`}>
+        <p className="text-soft">
+          {MEANINGS[type]} {machines.length === 0 && 'No machine is on it.'}
+        </p>
+        {lacking.length > 0 && <Notice tone="warning" title={`There is no bridge ${bridge} on ${formatList(lacking)}: its machines cannot run there.`} />}
+      </div>
+      {machines.length > 0 && (
+        <Table label={`Machines on ${name}`} head={<Heads names={['Machine', 'Host', 'Address', 'MAC', 'Forwarded ports']} />}>
+          {machines.map(({ name: machine, node, address, mac, forwards }) => (
+            <tr key={mac} className="whitespace-nowrap">
+              <RowHead>
+                <MachineLink name={machine} />
+              </RowHead>
+              <Cell>{node}</Cell>
+              {Object.entries({ address, mac, forwards: forwards.map(formatForward).join(', ') }).map(([key, text]) => (
+                <Cell key={key}>
+                  <span className="font-mono text-xs">{text || '–'}</span>
+                </Cell>
+              ))}
+            </tr>
+          ))}
+        </Table>
+      )}
+    </Panel>
+  );
+};
+
+const AddNetworkDialog = ({ onClose }: { readonly onClose: () => void }) => {
+  const api = useApi();
+  const [type, setType] = useState<Network['type']>('nat');
+  const [draft, setDraft] = useState({ name: '', bridge: 'br0', cidr: '', gateway: '', dns: '', first: '', last: '' });
+  const field = (key: keyof typeof draft) => ({ mono: true, value: draft[key], onValue: (text: string) => setDraft({ ...draft, [key]: text }) });
+  const { name, bridge, cidr, gateway, dns, first, last } = draft;
+  const isManaged = type === 'bridge' && cidr !== '';
+  const input = {
+    name,
+    type,
+    ...(type === 'bridge' ? { bridge } : {}),
+    ...(cidr === '' ? {} : { cidr }),
+    ...(isManaged ? { range: { first, last }, dns: dns.split(/[\s,]+/).filter(Boolean), ...(gateway === '' ? {} : { gateway }) } : {}),
+  };
+  const add = useComputeChange({ run: (asked: typeof input, once) => api.networks.create.mutate(asked, once), onSuccess: onClose });
+  return (
+    <FormDialog
+      title="Add a network"
+      verb="Add network"
+      icon={NetworkIcon}
+      rule="admin"
+      change={add}
+      what="The network was not added"
+      onSubmit={() => add.mutate(input)}
+      onClose={onClose}
+    >
+      <NameField {...field('name')} />
+      <SelectField label="Type" size="normal" options={TYPES} value={type} onValue={setType} />
+      <p className="text-xs text-soft">{MEANINGS[type]}</p>
+      {type === 'bridge' && <TextField label="Bridge" required hint="Its name on each host." {...field('bridge')} />}
+      <TextField
+        label="Addresses"
+        placeholder="10.93.0.0/24"
+        hint={type === 'nat' ? 'Empty: a block that is free.' : 'Empty: the DHCP server of that network gives them.'}
+        {...field('cidr')}
+      />
+      {isManaged && (
+        <div className="grid grid-cols-2 gap-3">
+          <TextField label="First for machines" required {...field('first')} />
+          <TextField label="Last for machines" required {...field('last')} />
+          <TextField label="Gateway" {...field('gateway')} />
+          <TextField label="Name servers" {...field('dns')} />
+        </div>
+      )}
+    </FormDialog>
+  );
+};
+
+const DeleteNetworkDialog = ({ name, onClose }: { readonly name: string; readonly onClose: () => void }) => {
+  const api = useApi();
+  const remove = useComputeChange({ run: (_input: undefined, once) => api.networks.delete.mutate({ name }, once), onSuccess: onClose });
+  return (
+    <ConfirmDialog
+      title={`Delete ${name}?`}
+      name={name}
+      verb="Delete network"
+      icon={Trash2}
+      refusal={useFrame().refusalFor('admin')}
+      busy={remove.isPending}
+      failure={remove.failure}
+      what="The network was not deleted"
+      onConfirm={() => remove.mutate(undefined)}
+      onClose={onClose}
+    >
+      <p>The cluster forgets it. A bridge stays on the hosts.</p>
+    </ConfirmDialog>
+  );
+};

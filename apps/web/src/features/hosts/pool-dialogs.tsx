@@ -1,0 +1,89 @@
+'use client';
+
+import type { Pool } from '@quorate/core/api/pools';
+import { HardDrive, Trash2 } from 'lucide-react';
+import { useState } from 'react';
+import { FormDialog, NameField } from '../../components/compute-parts';
+import { ConfirmDialog } from '../../components/confirm-dialog';
+import { useFrame } from '../../components/frame';
+import { useApi } from '../../lib/api-context';
+import { useComputeChange, useNodes } from '../../lib/compute-queries';
+import { Checkbox } from '../../ui/checkbox';
+import { TextField } from '../../ui/text-field';
+
+/** Adds a pool (null), or changes which hosts have one. */
+export const PoolDialog = ({ pool, onClose }: { readonly pool: Pool | null; readonly onClose: () => void }) => {
+  const api = useApi();
+  const hosts = useNodes().data?.nodes ?? [];
+  const [draft, setDraft] = useState({ name: '', path: '', shared: false });
+  const [chosen, setChosen] = useState(pool?.nodes.map(({ node }) => node) ?? null);
+  const nodes = chosen ?? hosts.filter(({ isAlive }) => isAlive).map(({ name }) => name);
+  const save = useComputeChange({
+    run: async (input: typeof draft & { nodes: string[] }, once): Promise<unknown> =>
+      pool ? api.pools.edit.mutate({ name: pool.name, nodes: input.nodes }, once) : api.pools.create.mutate(input, once),
+    onSuccess: onClose,
+  });
+  return (
+    <FormDialog
+      title={pool ? `Hosts that have ${pool.name}` : 'Add a storage pool'}
+      description="Each host is asked to write there. Of a shared pool a trial shows whether all see the same files, and whether locks hold between them."
+      verb={pool ? 'Try and save' : 'Try and add'}
+      icon={HardDrive}
+      rule="admin"
+      lack={nodes.length === 0 ? 'Choose at least one host.' : null}
+      change={save}
+      what={pool ? 'The pool was not changed' : 'The pool was not added'}
+      onSubmit={() => save.mutate({ ...draft, path: draft.path.trim().replace(/(?<=.)\/+$/, ''), nodes })}
+      onClose={onClose}
+    >
+      {pool === null && (
+        <>
+          <NameField value={draft.name} onValue={(name) => setDraft({ ...draft, name })} />
+          <TextField
+            label="Directory"
+            mono
+            required
+            pattern="/.+"
+            placeholder="/srv/machines"
+            hint="It must be there on each of the hosts, and writable for Quorate."
+            value={draft.path}
+            onValue={(path) => setDraft({ ...draft, path })}
+          />
+          <Checkbox checked={draft.shared} onChange={(shared) => setDraft({ ...draft, shared })}>
+            It is the same on all of them, as with NFS or CephFS
+            <span className="block text-xs text-soft">Machines then move without a copy, and can outlive their host.</span>
+          </Checkbox>
+        </>
+      )}
+      <fieldset className="flex flex-col gap-2">
+        <legend className="mb-1 text-sm font-medium">Hosts</legend>
+        {[...new Set([...hosts.map(({ name }) => name), ...nodes])].map((name) => (
+          <Checkbox key={name} checked={nodes.includes(name)} onChange={(isOn) => setChosen(isOn ? [...nodes, name] : nodes.filter((one) => one !== name))}>
+            {name}
+          </Checkbox>
+        ))}
+      </fieldset>
+    </FormDialog>
+  );
+};
+
+export const DeletePoolDialog = ({ name, onClose }: { readonly name: string; readonly onClose: () => void }) => {
+  const api = useApi();
+  const remove = useComputeChange({ run: (_input: undefined, once) => api.pools.delete.mutate({ name, confirm: name }, once), onSuccess: onClose });
+  return (
+    <ConfirmDialog
+      title={`Delete ${name}?`}
+      name={name}
+      verb="Delete pool"
+      icon={Trash2}
+      refusal={useFrame().refusalFor('admin')}
+      busy={remove.isPending}
+      failure={remove.failure}
+      what="The pool was not deleted"
+      onConfirm={() => remove.mutate(undefined)}
+      onClose={onClose}
+    >
+      <p>The cluster forgets it. The directory stays, with all that is in it.</p>
+    </ConfirmDialog>
+  );
+};

@@ -1,0 +1,237 @@
+'use client';
+
+import type { Pool, PoolScanResult, PoolTask, PoolVolume } from '@quorate/core/api/pools';
+import { useQuery } from '@tanstack/react-query';
+import { HardDrive, Plus } from 'lucide-react';
+import { useState } from 'react';
+import { Actions, ComputeFailure, Heads, JobNotice, LINK, MachineLink, MachineLinks, Meter, RowButton } from '../../components/compute-parts';
+import { useFrame } from '../../components/frame';
+import { ListState } from '../../components/list-state';
+import { RelativeTime } from '../../components/time-text';
+import { useApi } from '../../lib/api-context';
+import { COMPUTE, useComputeChange, usePools } from '../../lib/compute-queries';
+import { formatBytes, formatCount, formatList, formatPlural } from '../../lib/format';
+import { useAddressQuery, useDoing } from '../../lib/use-address-query';
+import { Button } from '../../ui/button';
+import { Drawer } from '../../ui/drawer';
+import { Empty } from '../../ui/empty';
+import { Notice } from '../../ui/notice';
+import { Panel } from '../../ui/panel';
+import { Cell, RowHead, Table } from '../../ui/table';
+import { ToneMark } from '../../ui/tone-mark';
+import { DeletePoolDialog, PoolDialog } from './pool-dialogs';
+
+type Deed = 'show' | 'scan' | 'edit' | 'delete';
+type Doing = { readonly deed: 'edit'; readonly pool: Pool | null } | { readonly deed: 'delete'; readonly pool: Pool };
+const VOLUMES_SHOWN = 200;
+
+/** Where disks lie: how full each pool is, and whether hosts can share it. */
+export const PoolsPanel = () => {
+  const api = useApi();
+  const refusal = useFrame().refusalFor('admin');
+  const query = usePools();
+  const [address, changeAddress] = useAddressQuery();
+  const [doing, setDoing] = useDoing<Doing>({ deed: 'edit', pool: null });
+  const [scanned, setScanned] = useState<PoolTask | null>(null);
+  const scan = useComputeChange({ run: (name: string, once) => api.pools.scan.mutate({ name }, once), onSuccess: (task) => setScanned(task) });
+  const pools = query.data?.pools ?? [];
+  const shown = address.get('pool');
+  const onClose = (): void => setDoing(null);
+  const act = (pool: Pool, deed: Deed): void => {
+    if (deed === 'show') changeAddress({ pool: pool.name });
+    else if (deed === 'scan') scan.mutate(pool.name);
+    else setDoing({ deed, pool });
+  };
+  const add = (
+    <Button size="small" look="primary" icon={Plus} disabledReason={refusal} onClick={() => setDoing({ deed: 'edit', pool: null })}>
+      Add a pool
+    </Button>
+  );
+  return (
+    <>
+      {scanned && (
+        <JobNotice
+          key={scanned.jobId}
+          jobId={scanned.jobId}
+          doing={`Scanning ${scanned.name}`}
+          done={({ result }) => <Scanned {...(result as PoolScanResult)} />}
+        />
+      )}
+      <ComputeFailure failure={scan.failure} what={`${scan.variables} is not scanned`} />
+      <Panel title="Storage pools" note="Directories that the disks of machines lie in." actions={add} flush>
+        <ListState query={query} what="The pools" isEmpty={pools.length === 0}>
+          <Table label="Storage pools" head={<Heads names={['Name', 'Shared', 'Room', 'Machines', 'Last scan']} actions />}>
+            {pools.map((pool) => (
+              <PoolRow key={pool.name} pool={pool} onDeed={(deed) => act(pool, deed)} />
+            ))}
+          </Table>
+        </ListState>
+      </Panel>
+      {shown && <VolumesDrawer name={shown} onClose={() => changeAddress({ pool: null })} />}
+      {doing?.deed === 'edit' && <PoolDialog pool={doing.pool} onClose={onClose} />}
+      {doing?.deed === 'delete' && <DeletePoolDialog name={doing.pool.name} onClose={onClose} />}
+    </>
+  );
+};
+
+const Scanned = ({ pool, volumes, appeared, missing, unanswered }: PoolScanResult) => (
+  <Notice
+    tone={missing > 0 || unanswered.length > 0 ? 'warning' : 'ok'}
+    role="status"
+    title={`${pool} has ${formatPlural(volumes, 'volume')}: ${appeared} appeared, ${missing} missing`}
+  >
+    {unanswered.length > 0 && <p>Left out, for want of an answer: {formatList(unanswered)}.</p>}
+  </Notice>
+);
+
+const PoolRow = ({ pool, onDeed }: { readonly pool: Pool; readonly onDeed: (deed: Deed) => void }) => {
+  const { refusalFor } = useFrame();
+  const { name, path, machines, lastScan } = pool;
+  const fixed = refusalFor('admin') ?? (path === null ? 'It is built in: every host has it.' : null);
+  return (
+    <tr>
+      <RowHead>
+        <button type="button" onClick={() => onDeed('show')} className={`whitespace-nowrap ${LINK}`}>
+          {name}
+        </button>
+        <span className={`block min-w-32 text-xs wrap-anywhere text-soft ${path ? 'font-mono' : ''}`}>{path ?? 'beside the data of each host'}</span>
+      </RowHead>
+      <Cell>
+        <Sharing {...pool} />
+      </Cell>
+      <Cell>
+        <Room {...pool} />
+      </Cell>
+      <Cell>
+        <MachineLinks names={machines} />
+      </Cell>
+      <Cell>
+        {lastScan ? <RelativeTime at={lastScan.at} /> : <span className="text-faint">never</span>}
+        {lastScan && (
+          <span className={`block text-xs ${lastScan.missing > 0 ? 'text-critical' : 'text-soft'}`}>
+            {lastScan.appeared} appeared, {lastScan.missing} missing
+          </span>
+        )}
+      </Cell>
+      <Actions>
+        <RowButton verb="Scan" name={name} refusal={refusalFor('operator')} onClick={() => onDeed('scan')} />
+        <RowButton verb="Edit…" name={name} refusal={fixed} onClick={() => onDeed('edit')} />
+        <RowButton
+          verb="Delete…"
+          name={name}
+          refusal={fixed ?? (machines.length > 0 ? 'Machines have their disks in it.' : null)}
+          isDanger
+          onClick={() => onDeed('delete')}
+        />
+      </Actions>
+    </tr>
+  );
+};
+
+const Sharing = ({ isShared, locksHold }: Pool) => {
+  if (!isShared) return <span className="block min-w-32 text-soft">No: each host has its own</span>;
+  const why = locksHold
+    ? 'A second host was refused a disk that is in use.'
+    : locksHold === null
+      ? 'That takes two hosts.'
+      : 'A second host could open a disk that is in use.';
+  return (
+    <>
+      <ToneMark tone={locksHold ? 'ok' : locksHold === null ? 'neutral' : 'warning'}>
+        {locksHold ? 'Yes, locks hold' : locksHold === null ? 'Yes, locks not tried' : 'Yes, locks do not hold'}
+      </ToneMark>
+      <span className="block max-w-56 text-xs text-soft">{why}</span>
+    </>
+  );
+};
+
+/** Of a shared one once, of any other for each host. */
+const Room = ({ name, isShared, nodes }: Pool) => {
+  const ready = nodes.filter(({ state }) => state === 'ready');
+  return (
+    <div className="flex flex-col gap-2">
+      {nodes.length === 0 && <span className="text-faint">on no host</span>}
+      {(isShared ? ready.slice(0, 1) : ready).map(({ node, freeBytes, totalBytes }) => (
+        <div key={node} className="flex items-start gap-3">
+          <Meter label={`Taken of ${name} on ${node}`} used={(totalBytes ?? 0) - (freeBytes ?? 0)} all={totalBytes ?? 0}>
+            {formatBytes(freeBytes ?? 0)} free
+          </Meter>
+          <span className="min-w-20 text-xs leading-5 text-soft">on {isShared ? formatList(ready.map((one) => one.node)) : node}</span>
+        </div>
+      ))}
+      {nodes
+        .filter(({ state }) => state !== 'ready')
+        .map(({ node, state, problem }) => (
+          <div key={node}>
+            <ToneMark tone={state === 'unusable' ? 'critical' : 'warning'}>{state === 'unusable' ? `unusable on ${node}` : `${node} does not answer`}</ToneMark>
+            {state === 'unusable' && <span className="block text-xs text-soft">{problem}</span>}
+          </div>
+        ))}
+    </div>
+  );
+};
+
+const ORDER = { missing: 0, appeared: 1, present: 2 } as const satisfies Record<PoolVolume['state'], number>;
+
+const VolumesDrawer = ({ name, onClose }: { readonly name: string; readonly onClose: () => void }) => {
+  const api = useApi();
+  const query = useQuery({ queryKey: [COMPUTE, 'pool', name], queryFn: ({ signal }) => api.pools.get.query({ name }, { signal }) });
+  const [most, setMost] = useState(VOLUMES_SHOWN);
+  const volumes = query.data?.volumes.toSorted((one, other) => ORDER[one.state] - ORDER[other.state]) ?? [];
+  const pages = { ...query, hasNextPage: volumes.length > most, fetchNextPage: () => setMost(most + VOLUMES_SHOWN) };
+  return (
+    <Drawer
+      open
+      wide
+      title={`Volumes in ${name}`}
+      description={query.data && `${formatCount(volumes.length)} in all; what is missing or has appeared comes first.`}
+      onClose={onClose}
+    >
+      {query.data?.isComplete === false && <Notice tone="warning" title="There may be more: a host did not answer, or has more than it tells." />}
+      <div>
+        <ListState
+          query={pages}
+          what="The volumes"
+          isEmpty={volumes.length === 0}
+          more="Show more volumes"
+          empty={<Empty icon={HardDrive} title="Nothing lies in it" />}
+        >
+          <Table label="Volumes" head={<Heads names={['Name', 'State', 'Belongs to', 'Host', 'Takes']} />}>
+            {volumes.slice(0, most).map((volume) => (
+              <VolumeRow key={`${volume.node} ${volume.name}`} {...volume} />
+            ))}
+          </Table>
+        </ListState>
+      </div>
+    </Drawer>
+  );
+};
+
+const VolumeRow = ({ name, node, state, owner, sizeBytes, virtualBytes, base }: PoolVolume) => (
+  <tr>
+    <RowHead>
+      <span className="block min-w-48 font-mono text-xs leading-5 wrap-anywhere">{name}</span>
+      {base && <span className="block text-xs wrap-anywhere text-soft">reads from {base}</span>}
+    </RowHead>
+    <Cell>
+      <ToneMark tone={state === 'missing' ? 'critical' : state === 'appeared' ? 'info' : 'ok'}>{state}</ToneMark>
+    </Cell>
+    <Cell>
+      {owner === null ? (
+        <span className="text-faint">nobody known</span>
+      ) : owner.kind === 'machine' ? (
+        <MachineLink name={owner.name} />
+      ) : (
+        `${owner.kind} ${owner.name}`
+      )}
+    </Cell>
+    <Cell>
+      <span className="whitespace-nowrap">{node ?? 'shared'}</span>
+    </Cell>
+    <Cell>
+      <span className="whitespace-nowrap">
+        {sizeBytes !== null && formatBytes(sizeBytes)} {virtualBytes !== null && <span className="text-xs text-soft">of {formatBytes(virtualBytes)}</span>}
+      </span>
+    </Cell>
+  </tr>
+);

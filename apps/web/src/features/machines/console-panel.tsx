@@ -1,0 +1,135 @@
+'use client';
+
+import { roleAllows } from '@quorate/core/access/role-allows';
+import type { VmConsoleInput } from '@quorate/core/api/vm-console';
+import type { Vm } from '@quorate/core/api/vms';
+import { KeyRound, Maximize } from 'lucide-react';
+import { type ComponentProps, type KeyboardEvent, Suspense, useRef, useState } from 'react';
+import { Code } from '../../components/compute-parts';
+import { useFrame } from '../../components/frame';
+import { usePreloadDialogs } from '../../components/lazy-dialog';
+import { createLazyPart } from '../../lib/lazy-part';
+import { Button } from '../../ui/button';
+import { Checkbox } from '../../ui/checkbox';
+import { CopyButton } from '../../ui/copy-button';
+import { Empty } from '../../ui/empty';
+import { IconButton } from '../../ui/icon-button';
+import { Panel } from '../../ui/panel';
+import { ToneMark } from '../../ui/tone-mark';
+import type { Made } from './create-machine-dialog';
+import { doingOf, isOff } from './describe-machine';
+import type { Screen, ScreenConsole } from './screen-console';
+import type { SerialConsole } from './serial-console';
+import type { ConsoleLine } from './use-console';
+
+const serial = createLazyPart<ComponentProps<typeof SerialConsole>>(() => import('./serial-console').then((file) => file.SerialConsole));
+const screen = createLazyPart<ComponentProps<typeof ScreenConsole>>(() => import('./screen-console').then((file) => file.ScreenConsole));
+/** So many attempts may fail before anybody is bothered with why. */
+const QUIET_FAILURES = 2;
+
+type Kind = VmConsoleInput['kind'];
+
+/** Why it cannot be had now; null: it can. */
+const whyNot = (vm: Vm, kind: Kind): string | null => {
+  const isComing = vm.state === 'unknown' || (kind === 'screen' && (isOff(vm) || vm.state === 'starting'));
+  if (!isComing) return null;
+  if (vm.task) return `${doingOf(vm.task.kind)}…`;
+  return vm.state === 'unknown'
+    ? `Waiting for ${vm.node}: this goes on by itself when that host answers.`
+    : `${vm.name} does not run. Start it to see its screen.`;
+};
+
+const troubleOf = ({ failures, failure }: ConsoleLine): string | null => {
+  if (failures <= QUIET_FAILURES) return null;
+  return failure ? `${failure.message} It is tried again.` : 'It does not open, and is tried again. A proxy in between must pass WebSockets.';
+};
+
+const silenceOf = (vm: Vm): string => {
+  if (vm.task) return `${doingOf(vm.task.kind)}…`;
+  if (isOff(vm)) return `${vm.name} does not run. Start it to see what it says.`;
+  return 'The guest has said nothing here yet. Press Enter, or look at its screen: some systems use only that.';
+};
+
+/** Console or screen of a machine: whether it is there, and why not. */
+export const ConsolePanel = ({ vm, kind, signIn }: { readonly vm: Vm; readonly kind: Kind; readonly signIn: Made['signIn'] }) => {
+  const { refusal, refusalFor, reader } = useFrame();
+  usePreloadDialogs(serial, screen);
+  const [line, setLine] = useState<ConsoleLine>({ isOpen: false, failures: 0, failure: null });
+  const [hasSpoken, setHasSpoken] = useState(false);
+  const [isReadAloud, setIsReadAloud] = useState(false);
+  const [viewer, box, wayOut] = [useRef<Screen>(null), useRef<HTMLDivElement>(null), useRef<HTMLParagraphElement>(null)];
+  const title = kind === 'serial' ? 'Serial console' : 'Screen';
+  if (!roleAllows(reader.role, 'operator'))
+    return (
+      <Panel title={title}>
+        <Empty icon={KeyRound} title="It is the keyboard of the machine as well">
+          <p>{refusalFor('operator')}</p>
+        </Empty>
+      </Panel>
+    );
+  const obstacle = whyNot(vm, kind) ?? refusal;
+  const shared = { vm, mayDial: obstacle === null, onLine: setLine };
+  const words = line.isOpen ? (kind === 'serial' && !hasSpoken ? silenceOf(vm) : null) : (obstacle ?? troubleOf(line) ?? 'Connecting…');
+  const leave = (event: KeyboardEvent): void => {
+    if (!event.ctrlKey || event.altKey || (event.key !== ']' && event.code !== 'BracketRight')) return;
+    event.preventDefault();
+    event.stopPropagation();
+    wayOut.current?.focus();
+  };
+  const onSpeech = (): void => {
+    // Not from somebody who is busy elsewhere.
+    if (!hasSpoken && document.activeElement?.matches('body, main')) box.current?.querySelector('textarea')?.focus({ preventScroll: true });
+    setHasSpoken(true);
+  };
+  const actions = (
+    <>
+      {kind === 'serial' ? (
+        <span className="text-xs text-soft">
+          <Checkbox checked={isReadAloud} onChange={setIsReadAloud}>
+            For a screen reader
+          </Checkbox>
+        </span>
+      ) : (
+        <Button size="small" disabledReason={line.isOpen ? null : 'It is not connected.'} onClick={() => viewer.current?.sendCtrlAltDel()}>
+          Send Ctrl-Alt-Del
+        </Button>
+      )}
+      <IconButton icon={Maximize} label="Fill the screen" onClick={() => void box.current?.requestFullscreen?.().catch(() => undefined)} />
+    </>
+  );
+  return (
+    <Panel title={title} note={<LineMark isOpen={line.isOpen} />} actions={actions} flush>
+      {signIn && <SignIn {...signIn} />}
+      <div
+        ref={box}
+        onKeyDownCapture={leave}
+        className="relative h-[max(22rem,100dvh-23rem)] overflow-hidden bg-[#000] p-2 -outline-offset-2 outline-accent focus-within:outline-2"
+      >
+        <Suspense>
+          {kind === 'serial' ? <serial.Part {...shared} isReadAloud={isReadAloud} onSpeech={onSpeech} /> : <screen.Part {...shared} ref={viewer} />}
+        </Suspense>
+        <div role="status" className="pointer-events-none absolute inset-0 z-10 grid items-start justify-items-center px-6 pt-16">
+          {words && <p className="max-w-md rounded-lg border border-line bg-surface px-4 py-3 text-center shadow-float">{words}</p>}
+        </div>
+      </div>
+      <p ref={wayOut} tabIndex={-1} className="rounded-b-xl px-4 py-2 text-xs text-faint focus-visible:-outline-offset-2">
+        Click into it to type. All keys then go to the guest, but <Code>Ctrl ]</Code>, which gives the keyboard back to the page.
+      </p>
+    </Panel>
+  );
+};
+
+const LineMark = ({ isOpen }: { readonly isOpen: boolean }) => (
+  <span role="status" aria-label="Connection" className="flex">
+    <ToneMark tone={isOpen ? 'ok' : 'neutral'}>{isOpen ? 'connected' : 'not connected'}</ToneMark>
+  </span>
+);
+
+const SignIn = ({ user, password }: NonNullable<Made['signIn']>) =>
+  password !== undefined && (
+    <p className="flex flex-wrap items-center gap-x-1.5 border-b border-line px-4 py-2">
+      <KeyRound aria-hidden className="size-4 text-faint" /> Sign in as <Code>{user}</Code> with the password <Code>{password}</Code>
+      <CopyButton text={password} what="the password" />
+      <span className="text-xs text-soft">Keep it: once you leave Machines, nobody can show it again.</span>
+    </p>
+  );

@@ -1,0 +1,130 @@
+'use client';
+
+import type { Image } from '@quorate/core/api/images';
+import type { CloudInit } from '@quorate/core/api/vms';
+import { Plus } from 'lucide-react';
+import { useState } from 'react';
+import { FormDialog, LINK, NameField } from '../../components/compute-parts';
+import { PageLink } from '../../components/page-link';
+import { useApi } from '../../lib/api-context';
+import { useComputeChange, usePools } from '../../lib/compute-queries';
+import { Checkbox } from '../../ui/checkbox';
+import { SelectField } from '../../ui/select-field';
+import { TextArea } from '../../ui/text-area';
+import { TextField } from '../../ui/text-field';
+import { firstDraft, type MachineDraft, nicsLack, sizesFor, takesUser, toCreateInput } from './machine-draft';
+import { HaField, NicFields, PlaceFields, SizeFields } from './machine-fields';
+
+/** What was just made, with what its user signs in with: nobody can tell that again. */
+export type Made = { readonly name: string; readonly jobId: string; readonly signIn: CloudInit | undefined };
+
+type CreateProps = {
+  readonly images: readonly Image[];
+  readonly taken: readonly string[];
+  readonly onMade: (made: Made) => void;
+  readonly onClose: () => void;
+};
+
+const labelOf = ({ name, format }: Image): string => {
+  if (name === 'tiny') return 'tiny: a guest of one sector, to try things with';
+  if (name === 'tiny-linux') return 'tiny-linux: a small Linux, to try things with';
+  return format === 'iso' ? `${name}: install from this CD` : name;
+};
+
+/** Comes filled in. */
+export const CreateMachineDialog = ({ images, taken, onMade, onClose }: CreateProps) => {
+  const api = useApi();
+  const ready = images.filter(({ phase }) => phase === 'ready');
+  const [draft, setDraft] = useState(() => firstDraft(ready, taken));
+  const set = (part: Partial<MachineDraft>): void => setDraft({ ...draft, ...part });
+  const image = ready.find(({ name }) => name === draft.image);
+  const pool = usePools().data?.pools.find(({ name, isShared }) => (draft.pool === '' ? isShared : name === draft.pool));
+  const create = useComputeChange({
+    run: (input: ReturnType<typeof toCreateInput>, once) => api.vms.create.mutate(input, once),
+    onSuccess: ({ name, jobId }, { cloudInit }) => onMade({ name, jobId, signIn: cloudInit }),
+    gcTime: 0,
+  });
+  return (
+    <FormDialog
+      title="New machine"
+      verb={draft.start ? 'Create and start' : 'Create'}
+      icon={Plus}
+      lack={nicsLack(draft.nics)}
+      change={create}
+      what="The machine was not created"
+      onSubmit={() => create.mutate(toCreateInput(draft, image))}
+      onClose={onClose}
+    >
+      <NameField value={draft.name} onValue={(name) => set({ name })} />
+      <div className="flex flex-col gap-1">
+        <SelectField
+          label="Image"
+          size="normal"
+          options={[...ready.map((one) => ({ value: one.name, label: labelOf(one) })), { value: '', label: 'None: an empty disk' }]}
+          value={draft.image}
+          onValue={(chosen) => set(sizesFor(ready.find(({ name }) => name === chosen)))}
+        />
+        <p className="text-xs text-faint">
+          For Debian, Ubuntu or any other system,{' '}
+          <PageLink href="/machines?tab=images&new=1" className={LINK}>
+            add its image
+          </PageLink>{' '}
+          first.
+        </p>
+      </div>
+      <div className="grid grid-cols-3 items-end gap-3">
+        <SizeFields draft={draft} set={set} />
+        <TextField
+          label="Disk, GiB"
+          type="number"
+          min={0.001}
+          step="any"
+          placeholder="as image"
+          value={draft.diskGib}
+          onValue={(diskGib) => set({ diskGib })}
+        />
+      </div>
+      {takesUser(image) && <UserFields draft={draft} set={set} />}
+      <details>
+        <summary className="w-fit rounded-sm font-medium text-accent select-none">Host, storage, network, SSH keys</summary>
+        <div className="mt-3 flex flex-col gap-3">
+          <PlaceFields draft={draft} set={set} anyPool={draft.ha ? 'The shared one with most room' : 'The disk of its host'} />
+          <NicFields draft={draft} set={set} />
+          {takesUser(image) && (
+            <TextArea label="SSH keys" rows={2} hint="Public keys, one a line." value={draft.sshKeys} onValue={(sshKeys) => set({ sshKeys })} />
+          )}
+          <HaField draft={draft} set={set} pool={pool} />
+          <Checkbox checked={draft.start} onChange={(start) => set({ start })}>
+            Start it now
+          </Checkbox>
+        </div>
+      </details>
+    </FormDialog>
+  );
+};
+
+const UserFields = ({ draft, set }: { readonly draft: MachineDraft; readonly set: (part: Partial<MachineDraft>) => void }) => (
+  <div className="grid grid-cols-2 gap-3">
+    <TextField
+      label="User"
+      mono
+      pattern="[a-z_][a-z0-9_\-]{0,31}"
+      autoComplete="off"
+      autoCapitalize="none"
+      hint="Made by cloud-init in the guest."
+      value={draft.user}
+      onValue={(user) => set({ user })}
+    />
+    <TextField
+      label="Password"
+      mono
+      maxLength={128}
+      autoComplete="off"
+      autoCapitalize="none"
+      spellCheck={false}
+      hint="Shown once more, beside the console."
+      value={draft.password}
+      onValue={(password) => set({ password })}
+    />
+  </div>
+);

@@ -1,0 +1,214 @@
+'use client';
+
+import type { Image, ImageTask } from '@quorate/core/api/images';
+import { Disc, Plus, Trash2 } from 'lucide-react';
+import { useState } from 'react';
+import { Actions, FormDialog, Heads, JobNotice, MachineLinks, RowButton } from '../../components/compute-parts';
+import { ConfirmDialog } from '../../components/confirm-dialog';
+import { useFrame } from '../../components/frame';
+import { ListState } from '../../components/list-state';
+import { RelativeTime } from '../../components/time-text';
+import { UploadProgress, useUpload } from '../../components/upload';
+import { useApi } from '../../lib/api-context';
+import { useComputeChange, useImages } from '../../lib/compute-queries';
+import { formatBytes, formatPlural } from '../../lib/format';
+import { useDoing } from '../../lib/use-address-query';
+import { Button } from '../../ui/button';
+import { FileField } from '../../ui/file-field';
+import { Panel } from '../../ui/panel';
+import { Segmented } from '../../ui/segmented';
+import { Cell, RowHead, Table } from '../../ui/table';
+import { TextField } from '../../ui/text-field';
+import type { Tone } from '../../ui/tone';
+import { ToneMark } from '../../ui/tone-mark';
+
+const PHASES = {
+  ready: ['ready', 'ok'],
+  importing: ['being added', 'info'],
+  deleting: ['being deleted', 'info'],
+  failed: ['failed', 'critical'],
+} as const satisfies Record<Image['phase'], readonly [string, Tone]>;
+const SOURCES = [
+  { value: 'file', label: 'Upload a file' },
+  { value: 'url', label: 'Fetch from a URL' },
+] as const;
+
+/** What machines begin as. */
+export const ImagesPanel = () => {
+  const refusal = useFrame().refusalFor('operator');
+  const query = useImages();
+  const [doing, setDoing] = useDoing<Image | 'add'>('add');
+  // One that is refused leaves the list: only its job tells why.
+  const [added, setAdded] = useState<ImageTask | null>(null);
+  const images = query.data?.images ?? [];
+  const underWay = images.flatMap(({ name, jobId, phase }) => (jobId !== null && phase !== 'ready' && jobId !== added?.jobId ? [{ name, jobId, phase }] : []));
+  const onClose = (): void => setDoing(null);
+  const add = (
+    <Button size="small" look="primary" icon={Plus} disabledReason={refusal} onClick={() => setDoing('add')}>
+      Add an image
+    </Button>
+  );
+  return (
+    <>
+      {added && <JobNotice key={added.jobId} jobId={added.jobId} doing={`Adding ${added.name}`} />}
+      {underWay.map(({ name, jobId, phase }) => (
+        <JobNotice key={jobId} jobId={jobId} doing={`${phase === 'deleting' ? 'Deleting' : 'Adding'} ${name}`} />
+      ))}
+      <Panel title="Images" note="What the disk of a machine begins as, or what it is installed from." actions={add} flush>
+        <ListState query={query} what="The images" isEmpty={images.length === 0}>
+          <Table label="Images" head={<Heads names={['Name', 'State', 'Kind', 'Size', 'Used by', 'Added']} actions />}>
+            {images.map((image) => (
+              <ImageRow key={image.name} image={image} refusal={refusal} onDelete={() => setDoing(image)} />
+            ))}
+          </Table>
+        </ListState>
+      </Panel>
+      {doing === 'add' ? <AddImageDialog onBegun={setAdded} onClose={onClose} /> : doing && <DeleteImageDialog name={doing.name} onClose={onClose} />}
+    </>
+  );
+};
+
+const ImageRow = ({ image, refusal, onDelete }: { readonly image: Image; readonly refusal: string | null; readonly onDelete: () => void }) => {
+  const { name, format, sizeBytes, virtualBytes, machines, createdAt } = image;
+  const [word, tone] = PHASES[image.phase];
+  const isBuiltIn = image.file === null && createdAt === null;
+  const obstacle = isBuiltIn ? 'It is built in.' : machines.length > 0 ? `It is used by ${formatPlural(machines.length, 'machine')}.` : null;
+  return (
+    <tr>
+      <RowHead>
+        <span className="font-medium whitespace-nowrap">{name}</span>
+        {image.url && <span className="block max-w-80 truncate text-xs text-soft">{image.url}</span>}
+      </RowHead>
+      <Cell>
+        <ToneMark tone={tone}>{word}</ToneMark>
+      </Cell>
+      <Cell>
+        <span className="whitespace-nowrap">{format === 'iso' ? 'CD' : format && `disk, ${format}`}</span>
+      </Cell>
+      <Cell>
+        <span className="whitespace-nowrap">{sizeBytes !== null && formatBytes(sizeBytes)}</span>
+        {virtualBytes !== null && <span className="block text-xs whitespace-nowrap text-soft">{formatBytes(virtualBytes)} for the guest</span>}
+      </Cell>
+      <Cell>
+        <MachineLinks names={machines} />
+      </Cell>
+      <Cell>
+        <span className="whitespace-nowrap">{createdAt === null ? 'built in' : <RelativeTime at={createdAt} />}</span>
+      </Cell>
+      <Actions>
+        <RowButton verb="Delete…" name={name} refusal={refusal ?? obstacle} isDanger onClick={onDelete} />
+      </Actions>
+    </tr>
+  );
+};
+
+/** Of a file or an address: without its path and its ending. */
+const nameFrom = (text: string): string =>
+  (text.split(/[?#]/)[0]?.split('/').at(-1) ?? '')
+    .toLowerCase()
+    .replace(/\.(qcow2|img|raw|iso)$/, '')
+    .replaceAll(/[^a-z0-9._-]+/g, '-')
+    .replace(/^[^a-z0-9]+/, '')
+    .slice(0, 64);
+
+const AddImageDialog = ({ onBegun, onClose }: { readonly onBegun: (task: ImageTask) => void; readonly onClose: () => void }) => {
+  const api = useApi();
+  const taken = useImages().data?.images.filter(({ phase }) => phase !== 'failed') ?? [];
+  const [source, setSource] = useState<'file' | 'url'>('file');
+  const [file, setFile] = useState<File | null>(null);
+  const [{ url, sha256, typed }, setDraft] = useState({ url: '', sha256: '', typed: null as string | null });
+  const set = (part: object): void => setDraft({ url, sha256, typed, ...part });
+  const name = typed ?? nameFrom(source === 'url' ? url : (file?.name ?? ''));
+  const upload = useUpload(file, () => undefined);
+  const add = useComputeChange({
+    run: async (input: { name: string; file?: string; url?: string; sha256?: string }, once) => {
+      if (input.file !== undefined) await upload.change.mutateAsync(input.file);
+      return api.images.add.mutate(input, once);
+    },
+    onSuccess: onBegun,
+  });
+  const lack =
+    source === 'file' && file === null ? 'Choose a file first.' : taken.some((one) => one.name === name) ? `There is an image ${name} already.` : null;
+  return (
+    <FormDialog
+      title="Add an image"
+      description="A cloud image (qcow2 or raw) gives a machine that is ready to use. An ISO is installed from, on the screen of the machine."
+      verb="Add image"
+      icon={Disc}
+      lack={lack}
+      change={add}
+      what="The image was not added"
+      // A file of this name belongs to the image, and goes with it.
+      onSubmit={() => add.mutate(source === 'file' ? { name, file: `${name}.image` } : { name, url, sha256: sha256.toLowerCase() }, { onSuccess: onClose })}
+      onClose={onClose}
+    >
+      <fieldset disabled={add.isPending} className="flex min-w-0 flex-col gap-3">
+        <div>
+          <Segmented label="Where it comes from" segments={SOURCES} value={source} onChange={setSource} />
+        </div>
+        <div hidden={source !== 'file'}>
+          <FileField
+            label="File"
+            accept=""
+            hint={file ? formatBytes(file.size) : 'An upload that broke off goes on when the same file is chosen again.'}
+            onFile={setFile}
+          />
+        </div>
+        {source === 'url' && (
+          <>
+            <TextField
+              label="URL"
+              type="url"
+              mono
+              required
+              hint="The cluster fetches it, not this browser."
+              value={url}
+              onValue={(text) => set({ url: text })}
+            />
+            <TextField
+              label="SHA-256"
+              mono
+              required
+              pattern="[0-9a-fA-F]{64}"
+              hint="As its publisher lists it: 64 digits."
+              value={sha256}
+              onValue={(text) => set({ sha256: text.trim() })}
+            />
+          </>
+        )}
+        <TextField
+          label="Name"
+          mono
+          required
+          pattern="[a-z0-9][a-z0-9._\-]{0,63}"
+          autoComplete="off"
+          hint="Lower-case letters, digits and . _ -"
+          value={name}
+          onValue={(text) => set({ typed: text })}
+        />
+      </fieldset>
+      {upload.change.isPending && <UploadProgress {...upload.progress} />}
+    </FormDialog>
+  );
+};
+
+const DeleteImageDialog = ({ name, onClose }: { readonly name: string; readonly onClose: () => void }) => {
+  const api = useApi();
+  const remove = useComputeChange({ run: (_input: undefined, once) => api.images.delete.mutate({ name, confirm: name }, once), onSuccess: onClose });
+  return (
+    <ConfirmDialog
+      title={`Delete ${name}?`}
+      name={name}
+      verb="Delete image"
+      icon={Trash2}
+      refusal={useFrame().refusalFor('operator')}
+      busy={remove.isPending}
+      failure={remove.failure}
+      what="The image was not deleted"
+      onConfirm={() => remove.mutate(undefined)}
+      onClose={onClose}
+    >
+      <p>It goes for good, with its copies in all pools.</p>
+    </ConfirmDialog>
+  );
+};

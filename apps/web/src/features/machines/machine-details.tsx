@@ -1,0 +1,224 @@
+'use client';
+
+/** The tabs of a machine that are lists. */
+import type { Vm } from '@quorate/core/api/vms';
+import type { VmSnapshot } from '@quorate/core/compute/vm';
+import { useInfiniteQuery } from '@tanstack/react-query';
+import { Camera, History, Network, Trash2, Undo2 } from 'lucide-react';
+import { useState } from 'react';
+import { Actions, Heads, LINK, RowButton } from '../../components/compute-parts';
+import { ConfirmDialog } from '../../components/confirm-dialog';
+import { eventLooks } from '../../components/event-looks';
+import { useFrame } from '../../components/frame';
+import { ListState } from '../../components/list-state';
+import { PageLink } from '../../components/page-link';
+import { RelativeTime, TimeText } from '../../components/time-text';
+import { useApi } from '../../lib/api-context';
+import { COMPUTE, POLL_MS, useComputeChange, usePools } from '../../lib/compute-queries';
+import { formatBytes } from '../../lib/format';
+import { Button } from '../../ui/button';
+import { Empty } from '../../ui/empty';
+import { Fact } from '../../ui/fact';
+import { Panel } from '../../ui/panel';
+import { Cell, RowHead, Table } from '../../ui/table';
+import { describeFencing, obstacleOf } from './describe-machine';
+import { GrowDialog, SnapshotDialog } from './machine-dialogs';
+
+export const DetailsPanels = ({ vm }: { readonly vm: Vm }) => {
+  const refusal = useFrame().refusalFor('operator') ?? obstacleOf(vm, 'grow');
+  const [growing, setGrowing] = useState<number | null>(null);
+  return (
+    <>
+      <Panel title="Disks" note={vm.iso && `in its CD drive: ${vm.iso}`} flush>
+        <Table label="Disks" head={<Heads names={['Disk', 'Size', 'Pool', 'Image', 'Volume']} actions />}>
+          {vm.disks.map(({ volume, sizeBytes, pool, image }, at) => (
+            <tr key={volume}>
+              <RowHead>{at}</RowHead>
+              <Cell>
+                <span className="whitespace-nowrap">{formatBytes(sizeBytes)}</span>
+              </Cell>
+              <Cell>
+                <PageLink href={`/hosts?tab=pools&pool=${pool}`} className={LINK}>
+                  {pool}
+                </PageLink>
+              </Cell>
+              <Cell>{image ?? <span className="text-faint">none</span>}</Cell>
+              <Cell>
+                <span className="font-mono text-xs whitespace-nowrap">{volume}</span>
+              </Cell>
+              <Actions>
+                <RowButton verb="Grow…" name={`disk ${at}`} refusal={refusal} onClick={() => setGrowing(at)} />
+              </Actions>
+            </tr>
+          ))}
+        </Table>
+      </Panel>
+      <NicsPanel vm={vm} />
+      <FactsPanel vm={vm} />
+      {growing !== null && <GrowDialog vm={vm} disk={growing} onClose={() => setGrowing(null)} />}
+    </>
+  );
+};
+
+const NicsPanel = ({ vm: { nics, node } }: { readonly vm: Vm }) => (
+  <Panel title="Networks" note="Edit… changes them, and forwards ports" flush={nics.length > 0}>
+    {nics.length === 0 ? (
+      <Empty icon={Network} title="It is in no network" />
+    ) : (
+      <Table label="Network cards" head={<Heads names={['Network', 'Address', 'MAC', 'Forwarded ports']} />}>
+        {nics.map(({ network, address, mac, forwards }) => (
+          <tr key={mac}>
+            <RowHead>
+              <PageLink href="/hosts?tab=networks" className={LINK}>
+                {network}
+              </PageLink>
+            </RowHead>
+            <Cell>{address ? <span className="font-mono text-xs">{address}</span> : <span className="text-soft">given by that network</span>}</Cell>
+            <Cell>
+              <span className="font-mono text-xs">{mac}</span>
+            </Cell>
+            <Cell>
+              {forwards.length === 0 && <span className="text-faint">none</span>}
+              {forwards.map(({ protocol, hostPort, guestPort }) => (
+                <span key={protocol + hostPort} className="block whitespace-nowrap">
+                  {protocol.toUpperCase()} port {hostPort} of {node} leads to its port {guestPort}
+                </span>
+              ))}
+            </Cell>
+          </tr>
+        ))}
+      </Table>
+    )}
+  </Panel>
+);
+
+const FactsPanel = ({ vm }: { readonly vm: Vm }) => {
+  const pool = usePools().data?.pools.find(({ name }) => name === vm.disks[0]?.pool);
+  return (
+    <Panel title="Facts">
+      <dl className="grid grid-cols-2 gap-4 lg:grid-cols-4">
+        <Fact name="Created">
+          <RelativeTime at={vm.createdAt} /> <span className="text-soft">({vm.createdBy})</span>
+        </Fact>
+        <Fact name="In its present state">{vm.since ? <RelativeTime at={vm.since} /> : 'not known'}</Fact>
+        <Fact name="Start order">{vm.startOrder}</Fact>
+        <Fact name={`Process on ${vm.node}`}>{vm.pid ?? 'none'}</Fact>
+        <Fact name="When its host is lost" wide>
+          {vm.ha ? `It is started on another. ${pool ? describeFencing(pool) : ''}` : 'It waits for that host, and starts again with it if it ran.'}
+        </Fact>
+        <Fact name="Id" wide>
+          <span className="font-mono text-xs wrap-anywhere">{vm.id}</span>
+        </Fact>
+      </dl>
+    </Panel>
+  );
+};
+
+type SnapshotDeed = { readonly deed: 'revert' | 'deleteSnapshot'; readonly snapshot: VmSnapshot };
+
+export const SnapshotsPanel = ({ vm }: { readonly vm: Vm }) => {
+  const refusal = useFrame().refusalFor('operator') ?? obstacleOf(vm, 'snapshot');
+  const [doing, setDoing] = useState<SnapshotDeed | 'take' | null>(null);
+  const onClose = (): void => setDoing(null);
+  const take = (
+    <Button size="small" look="primary" icon={Camera} disabledReason={refusal} onClick={() => setDoing('take')}>
+      Take a snapshot
+    </Button>
+  );
+  return (
+    <Panel title="Snapshots" note="They lie within its disks, and are lost with them: a backup is not." actions={take} flush={vm.snapshots.length > 0}>
+      {vm.snapshots.length === 0 ? (
+        <Empty icon={Camera} title="There is no snapshot">
+          <p>Take one before a change that you may want to take back.</p>
+        </Empty>
+      ) : (
+        <Table label="Snapshots" head={<Heads names={['Name', 'Taken', 'Holds']} actions />}>
+          {vm.snapshots.toReversed().map((snapshot) => (
+            <tr key={snapshot.name}>
+              <RowHead>
+                <span className="font-medium">{snapshot.name}</span>
+              </RowHead>
+              <Cell>
+                <RelativeTime at={snapshot.createdAt} />
+              </Cell>
+              <Cell>{snapshot.hasMemory ? 'disks and memory' : 'disks'}</Cell>
+              <Actions>
+                <RowButton verb="Go back…" name={`to ${snapshot.name}`} refusal={refusal} onClick={() => setDoing({ deed: 'revert', snapshot })} />
+                <RowButton verb="Delete…" name={snapshot.name} refusal={refusal} isDanger onClick={() => setDoing({ deed: 'deleteSnapshot', snapshot })} />
+              </Actions>
+            </tr>
+          ))}
+        </Table>
+      )}
+      {doing === 'take' ? <SnapshotDialog vm={vm} onClose={onClose} /> : doing && <SnapshotDeedDialog name={vm.name} {...doing} onClose={onClose} />}
+    </Panel>
+  );
+};
+
+const SnapshotDeedDialog = ({ name, deed, snapshot, onClose }: SnapshotDeed & { readonly name: string; readonly onClose: () => void }) => {
+  const api = useApi();
+  const change = useComputeChange({ run: (_input: undefined, once) => api.vms[deed].mutate({ name, snapshot: snapshot.name }, once), onSuccess: onClose });
+  const isBack = deed === 'revert';
+  return (
+    <ConfirmDialog
+      title={isBack ? `Take ${name} back to ${snapshot.name}?` : `Delete ${snapshot.name}?`}
+      name={isBack ? name : snapshot.name}
+      verb={isBack ? 'Go back' : 'Delete snapshot'}
+      icon={isBack ? Undo2 : Trash2}
+      refusal={useFrame().refusalFor('operator')}
+      busy={change.isPending}
+      failure={change.failure}
+      what={isBack ? 'The machine was not taken back' : 'The snapshot was not deleted'}
+      onConfirm={() => change.mutate(undefined)}
+      onClose={onClose}
+    >
+      <p>
+        {isBack
+          ? `All that it has written since is lost, unless another snapshot holds it. Afterwards it ${snapshot.hasMemory ? 'runs as it did then' : 'is stopped'}.`
+          : 'The machine stays as it is, and can no longer go back there.'}
+      </p>
+    </ConfirmDialog>
+  );
+};
+
+export const MachineEvents = ({ name }: { readonly name: string }) => {
+  const api = useApi();
+  const query = useInfiniteQuery({
+    queryKey: [COMPUTE, 'events', name],
+    queryFn: ({ pageParam, signal }) => api.events.list.query({ subject: name, type: 'vm', ...(pageParam === null ? {} : { cursor: pageParam }) }, { signal }),
+    initialPageParam: null as string | null,
+    getNextPageParam: ({ nextCursor }) => nextCursor,
+    refetchInterval: 2 * POLL_MS,
+  });
+  const events = query.data?.pages.flatMap((page) => page.events) ?? [];
+  const jobs = (
+    <PageLink href={`/jobs?queue=machines&search=${name}`} className={`text-xs ${LINK}`}>
+      Its jobs
+    </PageLink>
+  );
+  return (
+    <Panel title="Events" note="newest first" actions={jobs} flush>
+      <ListState
+        query={query}
+        what="The events"
+        isEmpty={events.length === 0}
+        more="Look further back"
+        empty={<Empty icon={History} title="Nothing has happened to it lately" />}
+      >
+        <ul className="divide-y divide-line">
+          {events.map(({ id, at, type, subject, detail }) => (
+            <li key={id} className="flex flex-wrap items-baseline gap-x-3 px-4 py-2">
+              <span className="text-faint">
+                <TimeText at={at} />
+              </span>
+              <span>
+                {eventLooks[type].before} {subject} {eventLooks[type].after}
+              </span>
+              <span className="text-xs wrap-anywhere text-soft">{detail}</span>
+            </li>
+          ))}
+        </ul>
+      </ListState>
+    </Panel>
+  );
+};

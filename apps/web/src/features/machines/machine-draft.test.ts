@@ -1,0 +1,42 @@
+import { CreateVmInputSchema } from '@quorate/core/api/vms';
+import { describe, expect, it } from 'vitest';
+import { firstDraft, GIB, parseForwards, sizesFor, toCreateInput } from './machine-draft';
+
+const [tiny, linux, debian, cd] = [
+  { name: 'tiny', format: 'raw' },
+  { name: 'tiny-linux', format: 'qcow2' },
+  { name: 'debian', format: 'qcow2' },
+  { name: 'installer', format: 'iso' },
+] as const;
+
+describe('the form of a new machine', () => {
+  it('can be sent as it comes: a free name, the small Linux, somebody to sign in as', () => {
+    const input = CreateVmInputSchema.strict().parse(toCreateInput(firstDraft([debian, tiny, linux], ['machine-1']), linux));
+    expect(input).toMatchObject({
+      name: 'machine-2',
+      image: 'tiny-linux',
+      start: true,
+      cloudInit: { user: 'admin', password: expect.stringMatching(/^[a-z]{15}$/) },
+    });
+  });
+
+  it('falls back on the guest that is built in, which has no users', () => {
+    const draft = firstDraft([cd, tiny], []);
+    expect(draft.image).toBe('tiny');
+    expect(toCreateInput(draft, tiny)).not.toHaveProperty('cloudInit');
+  });
+
+  it('puts a CD into the drive, beside an empty disk', () => {
+    const input = toCreateInput({ ...firstDraft([tiny], []), ...sizesFor(cd) }, cd);
+    expect(input).toMatchObject({ iso: 'installer', diskBytes: 16 * GIB });
+    expect(input).not.toHaveProperty('image');
+  });
+
+  it('reads forwarded ports, and nothing that only looks like them', () => {
+    expect(parseForwards(' 2222:22, 5353:53/udp ')).toEqual([
+      { protocol: 'tcp', hostPort: 2222, guestPort: 22 },
+      { protocol: 'udp', hostPort: 5353, guestPort: 53 },
+    ]);
+    for (const text of ['22', '0:22', '70000:22', '1:2/sctp']) expect(parseForwards(text)).toBeNull();
+  });
+});

@@ -1,0 +1,104 @@
+/** What is typed into the forms of a machine, and what is asked for with it. Pure but for the password. */
+import type { Image } from '@quorate/core/api/images';
+import type { CreateVmInput, NicWish, Vm } from '@quorate/core/api/vms';
+import type { Forward } from '@quorate/core/compute/vm';
+import { formatForward } from '../../components/compute-parts';
+
+export const [MIB, GIB] = [2 ** 20, 2 ** 30];
+/** To try things with: the second has nobody to sign in as. */
+const [TINY_LINUX, TINY] = ['tiny-linux', 'tiny'];
+
+export type NicDraft = { readonly key: number; readonly network: string; readonly forwards: string };
+export type MachineDraft = {
+  readonly name: string;
+  /** Empty: an empty disk. */
+  readonly image: string;
+  readonly cpus: string;
+  readonly memoryMib: string;
+  /** Empty: as large as the image. */
+  readonly diskGib: string;
+  readonly user: string;
+  readonly password: string;
+  readonly sshKeys: string;
+  /** Empty: the cluster chooses. */
+  readonly node: string;
+  readonly pool: string;
+  readonly nics: readonly NicDraft[];
+  readonly ha: boolean;
+  readonly start: boolean;
+};
+type Source = Pick<Image, 'name' | 'format'>;
+
+/** What suits an image. */
+export const sizesFor = (image: Source | undefined): Pick<MachineDraft, 'image' | 'memoryMib' | 'diskGib'> => ({
+  image: image?.name ?? '',
+  memoryMib: image?.name === TINY ? '32' : image?.name === TINY_LINUX ? '256' : '1024',
+  diskGib: image === undefined || image.format === 'iso' ? '16' : '',
+});
+
+/** Whether cloud-init may be there to make a user. */
+export const takesUser = (image: Source | undefined): boolean => image !== undefined && image.format !== 'iso' && image.name !== TINY;
+
+/** Everything filled in, so that one press makes a machine that runs. */
+export const firstDraft = (images: readonly Source[], taken: readonly string[]): MachineDraft => ({
+  ...sizesFor(images.find(({ name }) => name === TINY_LINUX) ?? images.find(takesUser) ?? images.find(({ name }) => name === TINY)),
+  name: freeName('machine', taken),
+  cpus: '1',
+  user: 'admin',
+  password: makePassword(),
+  sshKeys: '',
+  node: '',
+  pool: '',
+  nics: [{ key: 0, network: 'default', forwards: '' }],
+  ha: false,
+  start: true,
+});
+
+/** "machine-1", or the first after it that nobody has. */
+export const freeName = (stem: string, taken: readonly string[]): string => {
+  for (let number = 1; ; number += 1) if (!taken.includes(`${stem}-${number}`)) return `${stem}-${number}`;
+};
+
+/** 60 bits, of keys that no two look alike and that most keyboards have in the same place. */
+const makePassword = (): string => [...crypto.getRandomValues(new Uint8Array(15))].map((byte) => 'bcdefghjknprstux'[byte % 16]).join('');
+
+/** Null: that is no list of them. */
+export const parseForwards = (text: string): Forward[] | null => {
+  const forwards = text
+    .split(/[\s,]+/)
+    .filter((word) => word !== '')
+    .map((word): Forward => {
+      const [, host, guest, protocol] = /^(\d{1,5}):(\d{1,5})(?:\/(tcp|udp))?$/.exec(word) ?? [];
+      return { protocol: protocol === 'udp' ? 'udp' : 'tcp', hostPort: Number(host), guestPort: Number(guest) };
+    });
+  return forwards.every(({ hostPort, guestPort }) => [hostPort, guestPort].every((port) => port >= 1 && port <= 65_535)) ? forwards : null;
+};
+
+export const nicsLack = (nics: readonly NicDraft[]): string | null =>
+  nics.some(({ forwards }) => parseForwards(forwards) === null) ? 'Correct the forwarded ports.' : null;
+
+export const nicDrafts = ({ nics }: Pick<Vm, 'nics'>): readonly NicDraft[] =>
+  nics.map(({ network, forwards }, key) => ({ key, network, forwards: forwards.map(formatForward).join(', ') }));
+
+export const nicWishes = (nics: readonly NicDraft[]): NicWish[] => nics.map(({ network, forwards }) => ({ network, forwards: parseForwards(forwards) ?? [] }));
+
+/** In whole MiB. */
+export const bytesOfGib = (text: string): number => Math.ceil((Number(text) * GIB) / MIB) * MIB;
+
+export const toCreateInput = (draft: MachineDraft, image: Source | undefined): Omit<CreateVmInput, 'spread' | 'startOrder'> => {
+  const { name, user, password, node, pool, ha, start } = draft;
+  const sshKeys = draft.sshKeys.split('\n').flatMap((line) => line.trim() || []);
+  return {
+    name,
+    cpus: Number(draft.cpus),
+    memoryBytes: Number(draft.memoryMib) * MIB,
+    nics: nicWishes(draft.nics),
+    ha,
+    start,
+    ...(image === undefined ? {} : image.format === 'iso' ? { iso: image.name } : { image: image.name }),
+    ...(draft.diskGib === '' ? {} : { diskBytes: bytesOfGib(draft.diskGib) }),
+    ...(takesUser(image) && user !== '' ? { cloudInit: { user, sshKeys, ...(password === '' ? {} : { password }) } } : {}),
+    ...(node === '' ? {} : { node }),
+    ...(pool === '' ? {} : { pool }),
+  };
+};

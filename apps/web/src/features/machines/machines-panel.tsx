@@ -1,0 +1,194 @@
+'use client';
+
+import type { ListVmsOutput, Vm } from '@quorate/core/api/vms';
+import { keepPreviousData, useInfiniteQuery, useQueryClient } from '@tanstack/react-query';
+import { Monitor, Play, Plus, Power } from 'lucide-react';
+import { type ReactNode, useState } from 'react';
+import type { BulkAction } from '../../components/bulk/bulk-action';
+import { BulkBar } from '../../components/bulk/bulk-bar';
+import { type Selection, Tick, useSelection } from '../../components/bulk/selection';
+import { Actions, ComputeFailure, Heads, MachineLink, RowButton } from '../../components/compute-parts';
+import { ReadFailure } from '../../components/failure-notice';
+import { useFrame } from '../../components/frame';
+import { HostsLack } from '../../components/hosts-lack';
+import { countWords, ListSearch, NothingFound, searchInput, useSearch } from '../../components/list-search';
+import { ListState } from '../../components/list-state';
+import { type ApiClient, useApi } from '../../lib/api-context';
+import { COMPUTE, POLL_BUSY_MS, POLL_MS, useComputeChange, useImages, useNodes, useRefresh } from '../../lib/compute-queries';
+import { formatBytes, formatPlural } from '../../lib/format';
+import { useAddressFlag, useAddressQuery } from '../../lib/use-address-query';
+import { Button } from '../../ui/button';
+import { Panel } from '../../ui/panel';
+import { SelectField } from '../../ui/select-field';
+import { Cell, RowHead, Table } from '../../ui/table';
+import { CreateMachineDialog, type Made } from './create-machine-dialog';
+import { isOff, obstacleOf } from './describe-machine';
+import { StopDialog } from './machine-dialogs';
+import { canRunMachines } from './machine-fields';
+import { MachineState } from './machine-state';
+
+const useMachines = (search: string, node: string) => {
+  const api = useApi();
+  return useInfiniteQuery({
+    queryKey: [COMPUTE, 'vms', search, node],
+    queryFn: ({ pageParam, signal }) =>
+      api.vms.list.query({ ...searchInput(search), ...(node === '' ? {} : { node }), ...(pageParam === null ? {} : { cursor: pageParam }) }, { signal }),
+    initialPageParam: null as string | null,
+    getNextPageParam: ({ nextCursor }) => nextCursor,
+    placeholderData: keepPreviousData,
+    refetchInterval: ({ state }) => (state.data?.pages.some(({ vms }) => vms.some(({ task }) => task !== null)) ? 2 * POLL_BUSY_MS : POLL_MS),
+  });
+};
+
+const bulkActions = (api: ApiClient): readonly BulkAction<Vm>[] => [
+  {
+    verb: 'Start',
+    done: 'told to start',
+    icon: Play,
+    consequence: 'Each is started on its host.',
+    word: null,
+    isHarmless: true,
+    appliesTo: (vm) => obstacleOf(vm, 'start') === null,
+    run: ({ name }, once) => api.vms.start.mutate({ name }, once),
+  },
+  {
+    verb: 'Shut down',
+    done: 'told to shut down',
+    icon: Power,
+    consequence: 'The power button of each is pressed. One that has not shut down after two minutes goes on running, and says so.',
+    word: null,
+    appliesTo: ({ state, task }) => state === 'running' && task === null,
+    run: ({ name }, once) => api.vms.stop.mutate({ name }, once),
+  },
+];
+
+/** All machines, and the way to the first one. */
+export const MachinesPanel = ({ onMade }: { readonly onMade: (made: Made) => void }) => {
+  const [api, queryClient] = [useApi(), useQueryClient()];
+  const refusal = useFrame().refusalFor('operator');
+  const [address, changeAddress] = useAddressQuery();
+  const [search, host] = [useSearch(), address.get('host') ?? ''];
+  const [query, images, nodes] = [useMachines(search, host), useImages(), useNodes().data?.nodes];
+  const vms = query.data?.pages.flatMap((page) => page.vms) ?? [];
+  const first = query.data?.pages[0];
+  const selection = useSelection(vms, ({ id }) => id);
+  const [isNew, setIsNew] = useAddressFlag('new');
+  const [stopping, setStopping] = useState<Vm | null>(null);
+  const start = useComputeChange({ run: (name: string, once) => api.vms.start.mutate({ name }, once) });
+  const lack = refusal ?? (nodes?.some(canRunMachines) === false ? 'No host is ready to run a machine.' : null);
+  const create = (words: string, size: 'small' | 'normal') => (
+    <Button size={size} look="primary" icon={Plus} disabledReason={lack} onClick={() => setIsNew(true)}>
+      {words}
+    </Button>
+  );
+  const made = (one: Made): void => {
+    // What is remembered of an earlier machine of this name is not this one's.
+    queryClient.removeQueries({ queryKey: [COMPUTE, 'vm', one.name] });
+    onMade(one);
+  };
+  const hosts = [...new Set([...(nodes ?? []).map(({ name }) => name), host, ''])].sort().map((name) => ({ value: name, label: name || 'All' }));
+  const isNarrowed = search !== '' || host !== '';
+  const refresh = useRefresh();
+  return (
+    <>
+      {nodes && <HostsLack nodes={nodes} />}
+      <Panel
+        title="Virtual machines"
+        note={first && first.used.vms > 0 && `${countWords(query.data, { read: vms.length, search: search + host })}; ${usedWords(first)}`}
+        actions={create('New machine', 'small')}
+        flush
+      >
+        {(vms.length > 0 || isNarrowed) && (
+          <ListSearch what="machines" placeholder="Name, host, address">
+            <SelectField label="Host" options={hosts} value={host} onValue={(name) => changeAddress({ host: name })} />
+          </ListSearch>
+        )}
+        <BulkBar
+          selection={selection}
+          noun="machine"
+          nameOf={({ name }) => name}
+          actions={bulkActions(api)}
+          isNarrowed={isNarrowed}
+          refusal={refusal}
+          onSettled={refresh}
+        />
+        <div className="p-4 empty:hidden">
+          <ComputeFailure failure={start.failure} what={`${start.variables} was not started`} />
+          {isNew && <ReadFailure error={images.error} what="The images" />}
+        </div>
+        <ListState
+          query={query}
+          what="The machines"
+          isEmpty={vms.length === 0}
+          more="Show more machines"
+          empty={isNarrowed ? <NothingFound search={search || host} /> : <NoMachine>{create('Create your first machine', 'normal')}</NoMachine>}
+        >
+          <Table label="Machines" head={<Heads names={['Name', 'State', 'Host', 'Size', 'Address']} actions />}>
+            {vms.map((vm) => (
+              <MachineRow key={vm.id} vm={vm} selection={selection} onPower={() => (isOff(vm) ? start.mutate(vm.name) : setStopping(vm))} />
+            ))}
+          </Table>
+        </ListState>
+      </Panel>
+      {isNew && images.data && images.isFetchedAfterMount && query.isFetchedAfterMount && (
+        <CreateMachineDialog images={images.data.images} taken={vms.map(({ name }) => name)} onMade={made} onClose={() => setIsNew(false)} />
+      )}
+      {stopping && <StopDialog vm={stopping} onClose={() => setStopping(null)} />}
+    </>
+  );
+};
+
+const usedWords = ({ used, quota }: ListVmsOutput): string => {
+  const of = (limit: number, format: (value: number) => string): string => (limit === 0 ? '' : ` (at most ${format(limit)})`);
+  const room = quota.vms > 0 && used.vms >= 0.9 * quota.vms ? `there may be ${quota.vms}; ` : '';
+  const all = `${room}together they have ${formatPlural(used.cpus, 'processor')}${of(quota.cpus, String)}`;
+  return `${all}, ${formatBytes(used.memoryBytes)} of memory${of(quota.memoryBytes, formatBytes)}, ${formatBytes(used.diskBytes)} of disks${of(quota.diskBytes, formatBytes)}`;
+};
+
+const NoMachine = ({ children }: { readonly children: ReactNode }) => (
+  <div className="flex flex-col items-center gap-3 py-10 text-center">
+    <Monitor aria-hidden className="size-8 text-faint" />
+    <p className="text-base font-semibold">There is no machine yet</p>
+    <p className="max-w-md text-soft">Everything is filled in: one more press starts it, and you get its console here, in the browser.</p>
+    {children}
+  </div>
+);
+
+const MachineRow = ({ vm, selection, onPower }: { readonly vm: Vm; readonly selection: Selection<Vm>; readonly onPower: () => void }) => {
+  const refusal = useFrame().refusalFor('operator');
+  const deed = isOff(vm) ? 'start' : 'stop';
+  return (
+    <tr className={selection.has(vm) ? 'bg-raised' : ''}>
+      <RowHead>
+        <span className="flex items-center gap-4 whitespace-nowrap">
+          <Tick selection={selection} item={vm} name={vm.name} />
+          <MachineLink name={vm.name} />
+        </span>
+      </RowHead>
+      <Cell>
+        <MachineState vm={vm} />
+      </Cell>
+      <Cell>
+        <span className="whitespace-nowrap">{vm.node}</span>
+        {vm.ha && <span className="block text-xs text-soft">or another, if it is lost</span>}
+      </Cell>
+      <Cell>
+        <span className="whitespace-nowrap">
+          {formatPlural(vm.cpus, 'processor')}, {formatBytes(vm.memoryBytes)}
+        </span>
+        <span className="block text-xs text-soft">{vm.disks.map(({ sizeBytes, pool }) => `${formatBytes(sizeBytes)} in ${pool}`).join(', ')}</span>
+      </Cell>
+      <Cell>
+        {vm.nics.map(({ mac, address, network }) => (
+          <span key={mac} className="block whitespace-nowrap">
+            {address && <span className="font-mono text-xs">{address} </span>}
+            <span className="text-xs text-soft">in {network}</span>
+          </span>
+        ))}
+      </Cell>
+      <Actions>
+        <RowButton verb={deed === 'start' ? 'Start' : 'Stop…'} name={vm.name} refusal={refusal ?? obstacleOf(vm, deed)} onClick={onPower} />
+      </Actions>
+    </tr>
+  );
+};

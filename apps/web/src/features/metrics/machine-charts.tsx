@@ -1,0 +1,42 @@
+'use client';
+
+import type { Vm } from '@quorate/core/api/vms';
+import { useQuery } from '@tanstack/react-query';
+import { Activity } from 'lucide-react';
+import { useMemo } from 'react';
+import { ListState } from '../../components/list-state';
+import { useApi } from '../../lib/api-context';
+import { Empty } from '../../ui/empty';
+import { Panel } from '../../ui/panel';
+import { ChartFigure } from './chart-figure';
+import { buildMachineCharts } from './machine-series';
+
+const POLL_MS = 5_000;
+/** The time axis is never shorter. */
+const LEAST_SECONDS = 300;
+
+/** What a machine takes of its host, over time. */
+export const MachineCharts = ({ vm: { id, name, node, cpus, pid } }: { readonly vm: Vm }) => {
+  const api = useApi();
+  const query = useQuery({ queryKey: ['machine-figures', id], queryFn: ({ signal }) => api.vms.figures.query({ name }, { signal }), refetchInterval: POLL_MS });
+  const charts = useMemo(() => buildMachineCharts(query.data?.samples ?? [], cpus), [query.data, cpus]);
+  const times = charts[0]?.times ?? [];
+  const end = times.at(-1) ?? 0;
+  const range = [Math.min(times[0] ?? end, end - LEAST_SECONDS), end] as const;
+  const empty = (
+    <Empty icon={Activity} title="Nothing has been measured yet">
+      <p>{pid === null ? 'It is measured while it runs.' : 'The first figures come within half a minute.'}</p>
+    </Empty>
+  );
+  return (
+    <Panel title="Over time" note={`as ${node} measures it`} flush>
+      <ListState query={query} what="The figures" isEmpty={times.length === 0} empty={empty}>
+        <div className="grid grid-cols-1 gap-px overflow-hidden rounded-b-xl bg-line lg:grid-cols-2">
+          {charts.map((chart) => (
+            <ChartFigure key={chart.id} chart={pid === null ? { ...chart, isPast: true } : chart} range={range} />
+          ))}
+        </div>
+      </ListState>
+    </Panel>
+  );
+};

@@ -1,0 +1,156 @@
+/** On real replicas with real QEMUs, by the page alone: a first machine, its console and screen, the death of its host's daemon, a move, and its end. */
+import { existsSync } from 'node:fs';
+import path from 'node:path';
+import type { Page } from '@playwright/test';
+import { ListAuditOutputSchema } from '@quorate/core/api/audit';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { ADMINISTRATOR, readPassword } from '../harness/administrator';
+import { type Browser, chromiumPath, launchBrowser, takePicture } from '../harness/browser';
+import { expectPage } from '../harness/expect-page';
+import { hasQemu, nodeProcessesBelow } from '../harness/machines';
+import { repoRoot } from '../harness/paths';
+import { useCluster } from '../harness/test-cluster';
+import { createDashboardPage } from '../pages/dashboard-page';
+import { createMachinesPage, type MachinesPage } from '../pages/machines-page';
+import { createSignInPage } from '../pages/sign-in-page';
+
+const executablePath = chromiumPath();
+const LINUX = path.join(repoRoot(), '.quorate/tools/tiny-linux.qcow2');
+const NAME = 'machine-1';
+/** A guest that is emulated, on a machine that has other things to do. */
+const [slow, patient] = [{ timeout: 400_000 }, { timeout: 180_000 }];
+
+describe.runIf(executablePath !== null && hasQemu() && existsSync(LINUX))('a first machine', () => {
+  const present = useCluster('machines-page', { count: 3, founders: 3, block: 164, story: true, config: { node: { enabled: true, accel: 'tcg' } } });
+  let browser: Browser;
+  let page: Page;
+  let problems: readonly string[];
+  let machines: MachinesPage;
+  beforeAll(async () => {
+    browser = await launchBrowser(executablePath ?? '');
+    ({ page, problems } = await browser.openPage());
+    machines = createMachinesPage(page);
+  }, 60_000);
+  afterAll(() => browser?.close(), 30_000);
+  beforeEach(() => {
+    present();
+  });
+  const follow = (name: string) => page.getByRole('link', { name, exact: true }).first().click();
+  const shows = (text: string | RegExp) => expectPage(machines.terminal).toContainText(text, patient);
+  const qemus = () => nodeProcessesBelow(present().dir).filter(({ isMachine }) => isMachine);
+  /** Only the shell that was given the variable, in the memory of this very guest, can answer so. */
+  const expectSameShell = async (word: string): Promise<void> => {
+    await expectPage(machines.connection).toHaveText('connected', patient);
+    await machines.type(`echo ${word}-$KEPT`);
+    await shows(`${word}-42`);
+  };
+
+  it('is made from an image that was uploaded, and is signed in to on its console', slow, async () => {
+    const home = await present().found();
+    await createSignInPage(page).signIn(home.publicUrl, { name: ADMINISTRATOR, password: readPassword(home) });
+    await createDashboardPage(page).tolerance.waitFor();
+    await follow('Hosts');
+    await expectPage(page.getByText('3 of 3 ready')).toBeVisible(patient);
+    await follow('Machines');
+    await follow('Images');
+    await machines.press('Add an image');
+    await page.getByLabel('File', { exact: true }).setInputFiles(LINUX);
+    await machines.press('Add image');
+    await expectPage(page.getByRole('row', { name: /tiny-linux/ })).toContainText('ready', patient);
+    await takePicture(page, 'first-machine-images');
+    await follow('Machines');
+    await machines.press('Create your first machine');
+    const [user, password] = [await page.getByLabel('User').inputValue(), await page.getByLabel('Password').inputValue()];
+    // On the replica that serves the page: it is to lose both at once.
+    await page.getByText('Host, storage, network, SSH keys').click();
+    await page.getByRole('dialog').getByLabel('Host', { exact: true }).selectOption(home.name);
+    await machines.press('Create and start');
+    await expectPage(page.getByRole('heading', { level: 1, name: NAME })).toBeVisible(patient);
+    await takePicture(page, 'first-machine-coming');
+    await shows(`${NAME} login:`);
+    await machines.type(user);
+    await shows('Password:');
+    await machines.type(password);
+    await shows('$ ');
+    await machines.type('KEPT=$((6 * 7))');
+    await expectSameShell('first');
+    // Its own disk is the first that it sees, not the seed.
+    await machines.type('df /home');
+    await shows(/\/dev\/vda2 +\d+/);
+    await takePicture(page, 'first-machine-console');
+    const audit = ListAuditOutputSchema.parse(await home.ask('audit.list', { limit: 50 }));
+    expect(audit.entries).toContainEqual(expect.objectContaining({ action: 'vms.console', target: NAME }));
+    expect(JSON.stringify(audit) + home.output()).not.toContain(password);
+  });
+
+  it('shows its screen, which takes keys', slow, async () => {
+    await machines.tab('Screen');
+    await expect.poll(machines.litPixels, patient).toBeGreaterThan(0);
+    const before = await machines.litPixels();
+    await machines.screen.click();
+    await page.keyboard.type('somebody-at-the-screen', { delay: 30 });
+    // More than a cursor that blinks.
+    await expect.poll(machines.litPixels, patient).toBeGreaterThan(before + 200);
+    await takePicture(page, 'first-machine-screen');
+    await machines.tab('Figures');
+    await expectPage(page.getByRole('figure', { name: 'Memory' })).toContainText('MiB', patient);
+    await takePicture(page, 'first-machine-figures');
+    await machines.tab('Console');
+    await expectSameShell('again');
+    expect(problems).toEqual([]);
+  });
+
+  it('goes on while the daemon of its host is dead, and its console comes back by itself', slow, async () => {
+    const [host, before] = [present().replica(0), qemus()];
+    await host.kill();
+    await expectPage(page.getByText(`Waiting for ${host.name}`)).toBeVisible(patient);
+    await takePicture(page, 'first-machine-host-away');
+    host.start();
+    await expectSameShell('back');
+    expect(qemus()).toEqual(before);
+  });
+
+  it('is moved while it runs, and its console follows', slow, async () => {
+    await machines.press('Move…');
+    await page.getByRole('dialog').getByLabel('Host', { exact: true }).selectOption('quorate-2');
+    await machines.press('Move');
+    await expectPage(page.getByRole('progressbar', { name: 'Moving' })).toBeVisible(patient);
+    await takePicture(page, 'first-machine-moving');
+    await expectPage(page.getByRole('link', { name: 'quorate-2', exact: true })).toBeVisible(patient);
+    await expectPage(page.getByRole('progressbar')).toHaveCount(0, patient);
+    await expectSameShell('moved');
+    expect(qemus()).toMatchObject([{ dir: expect.stringContaining('/quorate-2/') }]);
+    await takePicture(page, 'first-machine-moved');
+  });
+
+  it('is backed up while it runs, and on a schedule', slow, async () => {
+    await machines.tab('Backups');
+    await machines.press('Schedule…');
+    await machines.press('Save schedule');
+    await expectPage(page.getByRole('link', { name: `the schedule backup-${NAME}` })).toBeVisible(patient);
+    await machines.press('Back up now');
+    await expectPage(page.getByRole('table', { name: 'Backups' })).toContainText('it started', patient);
+    await takePicture(page, 'first-machine-backups');
+    await machines.tab('Console');
+  });
+
+  it('has the same console at a terminal, through a third replica', slow, async () => {
+    const interrupt = new AbortController();
+    const onStdout = (text: string): void => void (text.includes('typed-42') && interrupt.abort());
+    const { stdout } = await present()
+      .replica(1)
+      .quorate(['vm', 'console', NAME], { stdin: 'echo typed-$KEPT\r', onStdout, interrupt: interrupt.signal, timeoutMs: patient.timeout });
+    expect(stdout).toContain('typed-42');
+    await shows('typed-42');
+  });
+
+  it('is deleted by its name, and leaves no process', slow, async () => {
+    await machines.tab('Events');
+    await expectPage(page.getByRole('listitem').first()).toBeVisible();
+    await takePicture(page, 'first-machine-events');
+    await machines.press('Delete…');
+    await machines.confirm(NAME, 'Delete machine');
+    await expectPage(page.getByText('There is no machine yet')).toBeVisible(patient);
+    expect(qemus()).toEqual([]);
+  });
+});

@@ -1,0 +1,235 @@
+/** The pages Machines and Hosts: the way of a newcomer, consoles, and what they say when something is under way or broken. */
+import type { Page } from '@playwright/test';
+import type { Node } from '@quorate/core/api/nodes';
+import type { Vm } from '@quorate/core/api/vms';
+import { beforeAll, describe, expect, it } from 'vitest';
+import { takePicture } from '../harness/browser';
+import { expectPage } from '../harness/expect-page';
+import { goAfresh } from '../pages/all-pages';
+import { expectLooks } from '../pages/expect-page';
+import { createMachinesPage, type MachinesPage } from '../pages/machines-page';
+import { hasBrowser, usePlayedReplica } from './testing/use-played-replica';
+
+/** Of the played replica; the first is at 62 %. */
+const [RUNNING_JOB, FAILED_JOB] = ['01jobofphase2runn', '01jobofphase5fail'];
+
+describe.runIf(hasBrowser)('machines and hosts', () => {
+  /** What the replica says instead, and what it was asked. */
+  const told = { vm: {} as Partial<Vm>, nodes: (all: Node[]) => all, isEmpty: false, isUnmade: false };
+  const asked: unknown[] = [];
+  const guests: { destroy: () => void }[] = [];
+  const noting =
+    <Input, Rest extends unknown[], Output>(call: (input: Input, ...rest: Rest) => Output) =>
+    (input: Input, ...rest: Rest): Output => {
+      asked.push(input);
+      return call(input, ...rest);
+    };
+  const played = usePlayedReplica({
+    services: ({ vms, nodes, consoles, jobs, images, pools, schedules }) => ({
+      vms: {
+        ...vms,
+        create: noting((input, change) => (told.isUnmade ? Promise.resolve({ name: input.name, node: 'n1', jobId: FAILED_JOB }) : vms.create(input, change))),
+        stop: noting(vms.stop),
+        edit: noting(vms.edit),
+        restore: noting(vms.restore),
+        get: async (...ask) => ({ ...(await vms.get(...ask)), ...told.vm }),
+        list: async (...ask) => ({
+          ...(await vms.list(...ask)),
+          ...(told.isEmpty ? { vms: [], total: 0, used: { vms: 0, cpus: 0, memoryBytes: 0, diskBytes: 0 } } : {}),
+        }),
+      },
+      nodes: { ...nodes, list: async (...ask) => ({ nodes: told.nodes((await nodes.list(...ask)).nodes) }) },
+      jobs: { ...jobs, cancel: noting(jobs.cancel) },
+      schedules: { ...schedules, put: noting(schedules.put) },
+      images: { ...images, add: noting(images.add) },
+      pools: { ...pools, create: noting(pools.create) },
+      consoles: {
+        ...consoles,
+        open: async (...ask) => {
+          const guest = await consoles.open(...ask);
+          guests.push(guest);
+          return guest;
+        },
+      },
+    }),
+  });
+  let page: Page;
+  let problems: readonly string[];
+  let machines: MachinesPage;
+  beforeAll(async () => {
+    ({ page, problems } = await played.signIn());
+    machines = createMachinesPage(page);
+  });
+  const show = async (address: string, part: Partial<typeof told> = {}): Promise<void> => {
+    Object.assign(told, { vm: {}, nodes: (all: Node[]) => all, isEmpty: false, isUnmade: false }, part);
+    await goAfresh(page, address);
+  };
+  const sees = (text: string | RegExp) => expectPage(page.getByText(text).first()).toBeVisible();
+
+  it('says how to get a host, and which package it lacks', async () => {
+    await show('/machines', { isEmpty: true, nodes: () => [] });
+    await sees('Machines need a host, and there is none yet');
+    await expectPage(page.getByRole('button', { name: 'Create your first machine' })).toHaveAccessibleDescription(/No host is ready/);
+    await expectLooks(page, 'machines-no-host');
+    await show('/machines', { isEmpty: true, nodes: (all) => all.slice(0, 2).map((node) => ({ ...node, qemuVersion: null, accel: null })) });
+    await sees('QEMU is not installed on quorate-0 and quorate-1');
+    await sees('apt install qemu-system-x86 qemu-utils');
+  });
+
+  it('leads from nothing to a console with two presses, and tells there what to sign in with', async () => {
+    await show('/machines', { isEmpty: true });
+    await machines.press('Create your first machine');
+    const password = await page.getByLabel('Password').inputValue();
+    await page.getByText('Host, storage, network, SSH keys').click();
+    await expectLooks(page, 'machine-new');
+    await machines.press('Create and start');
+    await expectPage(machines.terminal).toContainText('machine-1 login:');
+    expect(asked.at(-1)).toMatchObject({ name: 'machine-1', image: 'debian-13', cloudInit: { user: 'admin', password } });
+    await sees(password);
+    // It has the keyboard without a click, and keys of the page are the guest's.
+    await page.keyboard.type('ge?');
+    await expectPage(machines.terminal).toContainText('login: ge?');
+    await page.keyboard.press('Control+]');
+    await expectPage(page.getByText('gives the keyboard back')).toBeFocused();
+    // Its styles have come past the page's policy.
+    await expectPage(machines.terminal.getByText('OK')).toHaveCSS('color', 'rgb(78, 154, 6)');
+    await expectLooks(page, 'machine-console');
+    expect(problems).toEqual([]);
+  });
+
+  it('opens a console again that has ended, and shows its log once', async () => {
+    await show('/machines?name=web1');
+    await expectPage(machines.terminal).toContainText('web1 login:');
+    await machines.type('before');
+    await expectPage(machines.terminal).toContainText('before');
+    guests.at(-1)?.destroy();
+    await expectPage(machines.terminal).not.toContainText('before');
+    await expectPage(machines.terminal).toContainText('web1 login:');
+    await machines.type('after');
+    await expectPage(machines.terminal).toContainText('login: after');
+  });
+
+  it('shows the screen, and gives the keyboard back', async () => {
+    await machines.tab('Screen');
+    await expect.poll(machines.litPixels).toBe(640 * 400);
+    await machines.screen.click();
+    await page.keyboard.press('Control+]');
+    await expectPage(page.getByText('gives the keyboard back')).toBeFocused();
+    await expectLooks(page, 'machine-screen');
+    await machines.tab('Events');
+    expect(problems).toEqual([]);
+  });
+
+  it('shows the job that works on a machine, refuses all else but its plug meanwhile, and cancels it', async () => {
+    await show('/machines?name=web1&tab=snapshots', { vm: { task: { jobId: RUNNING_JOB, kind: 'vm.move' } } });
+    await expectPage(page.getByRole('progressbar', { name: 'Moving' })).toHaveAttribute('aria-valuenow', '62');
+    await expectPage(page.getByRole('button', { name: 'Delete…' })).toHaveAccessibleDescription(/A job works on it: moving/);
+    await expectLooks(page, 'machine-busy');
+    await machines.press('Cancel: Moving');
+    await expect.poll(() => asked.at(-1)).toBe(RUNNING_JOB);
+  });
+
+  it('stops by the button, and offers the plug when the guest has ignored that', async () => {
+    await show('/machines?name=db1&tab=events');
+    await machines.press('Stop…');
+    await machines.press('Shut down');
+    await expectPage(machines.state).toHaveText('stopped');
+    expect(asked.at(-1)).toEqual({ name: 'db1', force: false, wait: 120_000 });
+    const failure = { jobId: RUNNING_JOB, kind: 'vm.stop', code: 'VM_IGNORES_STOP', message: 'db1 still runs 2m after its power button was pressed' };
+    await show('/machines?name=db1&tab=events', { vm: { state: 'running', failure } });
+    await machines.press('Pull the plug…');
+    await takePicture(page, 'page-machine-stop');
+    await machines.press('Pull the plug');
+    await expect.poll(() => asked.at(-1)).toEqual({ name: 'db1', force: true });
+  });
+
+  it('says what a broken state means, and of a silent host that nothing is known', async () => {
+    await show('/machines?name=logs&tab=details');
+    await sees(/The pool local is full. It is held/);
+    await machines.press('Resume');
+    await expectPage(machines.state).toHaveText('running');
+    await show('/machines?name=old', { vm: { state: 'unknown' } });
+    await sees('Waiting for quorate-2');
+    await sees('Port 2222 is taken.');
+    await expectLooks(page, 'machine-broken');
+  });
+
+  it('tells why a machine was not made, of which nothing is left', async () => {
+    await show('/machines?new=1', { isUnmade: true });
+    await machines.press('Create and start');
+    await sees('There is no machine machine-2');
+    await sees('Creating failed');
+  });
+
+  it('sends of an edit only what was changed, and is honest about fencing', async () => {
+    const disks = [{ pool: 'shared', volume: 'web1.qcow2', sizeBytes: 2 ** 30, image: null }];
+    await show('/machines?name=web1&tab=details', { vm: { ha: true, disks } });
+    await sees(/The locks of shared do not hold between hosts.*Nothing cuts off power or storage/);
+    await machines.press('Edit…');
+    await page.getByLabel('Forwarded ports').fill('22');
+    await expectPage(page.getByRole('button', { name: 'Save' })).toBeDisabled();
+    await page.getByLabel('Forwarded ports').fill('2222:22');
+    await machines.press('Save');
+    await expect
+      .poll(() => asked.at(-1))
+      .toEqual({ name: 'web1', nics: [{ network: 'default', forwards: [{ protocol: 'tcp', hostPort: 2222, guestPort: 22 }] }] });
+  });
+
+  it('finds machines, starts many, and deletes one by its name', async () => {
+    await show('/machines');
+    await page.getByRole('checkbox', { name: /^Select all/ }).check();
+    await machines.press('Start 2 machines…');
+    await machines.press('Start 2 machines');
+    await sees('2 of 2 machines told to start');
+    await machines.press('Done');
+    await page.getByRole('searchbox').fill('old');
+    await sees(/^1 found/);
+    await page.getByRole('link', { name: 'old', exact: true }).click();
+    await machines.press('Delete…');
+    await machines.confirm('old', 'Delete machine');
+    await sees(/^4 in all/);
+  });
+
+  it('schedules backups, and restores one of a machine that is gone', async () => {
+    await show('/machines?name=web1&tab=backups');
+    await machines.press('Schedule…');
+    await page.getByLabel('Time').fill('04:05');
+    await machines.press('Save schedule');
+    await expect
+      .poll(() => asked.at(-1))
+      .toMatchObject({ name: 'backup-web1', timing: { cron: '5 4 * * *' }, job: { kind: 'vm.backup', payload: { vm: 'web1' } } });
+    await show('/machines?tab=backups');
+    await page.getByRole('button', { name: /^Restore the backup of gone/ }).click();
+    await machines.press('Restore');
+    await expectPage(page.getByRole('heading', { level: 1, name: 'gone-restored' })).toBeVisible();
+    expect(asked.at(-1)).toEqual({ id: 'backup000000', as: 'gone-restored', start: false });
+  });
+
+  it('uploads an image as a file of its own', async () => {
+    await show('/machines?tab=images&new=1');
+    await page.getByLabel('File', { exact: true }).setInputFiles({ name: 'My Router.qcow2', mimeType: 'application/octet-stream', buffer: Buffer.from('QFI') });
+    await machines.press('Add image');
+    await expectPage(page.getByRole('rowheader', { name: 'my-router' })).toBeVisible();
+    expect(asked.at(-1)).toEqual({ name: 'my-router', file: 'my-router.image' });
+  });
+
+  it('gives the command for a new host, drains one, and says why a pool was refused', async () => {
+    await show('/hosts');
+    await machines.press('Drain quorate-1…');
+    await machines.press('Drain host');
+    await expectPage(page.getByRole('row', { name: /quorate-1/ })).toContainText('maintenance');
+    await machines.press('Add a host');
+    await machines.press('Make the command');
+    await sees('Waiting for the host');
+    told.nodes = (all) => [...all, ...all.slice(0, 1).map((node) => ({ ...node, name: 'rack-5' }))];
+    await sees('rack-5 has joined');
+    await takePicture(page, 'page-host-add');
+    await show('/hosts?tab=pools&new=1');
+    await page.getByLabel('Name').fill('fast');
+    await page.getByLabel('Directory').fill('/mnt/away/');
+    await page.getByRole('checkbox', { name: 'quorate-1' }).uncheck();
+    await machines.press('Try and add');
+    await expectPage(page.getByRole('dialog').getByRole('alert')).toContainText('there is no directory /mnt/away');
+    expect(asked.at(-1)).toEqual({ name: 'fast', path: '/mnt/away', shared: false, nodes: ['quorate-0', 'quorate-2'] });
+  });
+});
