@@ -8,7 +8,10 @@ import { poolCalls } from '@quorate/core/compute/pool-calls';
 import type { Volume } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { FILES } from '../qemu/arguments';
 import { detachedLauncher } from '../qemu/launcher';
+import { openQmp } from '../qemu/qmp';
+import { connectSocket } from '../qemu/sockets';
 import { qemuHere } from '../qemu/testing/installed';
 import { TINY_GREETING } from '../qemu/tiny-guest';
 import { openBackups } from './backups';
@@ -60,6 +63,18 @@ describe.skipIf(qemuHere === null)('a backup of a machine that runs', () => {
     writeFileSync(join(path, 'a.qcow2'), before[0]?.subarray(0, 200_000) ?? '');
     expect(await prove(volumes)).toMatchObject({ isGood: false, words: expect.stringContaining('disk 0') });
     expect([qemusBelow(node.dir).length, readdirSync(join(node.dir, 'proofs'))]).toEqual([1, []]);
+  });
+
+  it('that an agent has left behind is ended by the next one', async () => {
+    const { node, vm } = await arrange('1M');
+    const qmp = openQmp(await connectSocket(join(vm.dir, FILES.spareMonitor)));
+    onTestFinished(qmp.close);
+    await qmp.run('blockdev-add', { driver: 'null-co', 'node-name': 'backup1', size: 64 * 2 ** 30 });
+    await qmp.run('blockdev-backup', { 'job-id': 'backup1', device: 'disk1', target: 'backup1', sync: 'full', speed: 1, 'auto-dismiss': false });
+    await node.restart();
+
+    await expect.poll(() => qmp.run('query-jobs')).toEqual([]);
+    await expect.poll(async () => JSON.stringify(await qmp.run('query-named-block-nodes'))).not.toContain('backup1');
   });
 
   it('fails when its pool fills or it is cancelled, leaves nothing, and the guest goes on', async ({ skip }) => {

@@ -12,7 +12,7 @@ import { createOneAtATime } from '../kit/one-at-a-time';
 import { requireHarmless } from '../qemu/disk-header';
 import { heldDisks } from '../qemu/disks';
 import type { Launcher } from '../qemu/launcher';
-import { copyLive } from '../qemu/live-backup';
+import { copyLive, endLeftOver } from '../qemu/live-backup';
 import type { Qemu } from '../qemu/probe';
 import { findQemu } from '../qemu/process';
 import { type Started, startOnTrial, trialRunOf } from '../qemu/trial-start';
@@ -21,11 +21,11 @@ import type { HeldMachine, Machines } from './machines/open';
 import type { Pools } from './pools';
 import { flawOfStandalone } from './pools-streams';
 
-type Needs = { readonly qemu: Qemu | null; readonly launcher: Launcher; readonly pools: Pools; readonly machines: Pick<Machines, 'use'> };
+type Needs = { readonly qemu: Qemu | null; readonly launcher: Launcher; readonly pools: Pools; readonly machines: Machines };
 type Deps = Needs & { readonly searchPath: string; readonly proofs: string };
 type Proving = z.output<typeof backupCalls.prove.input>;
 
-export const openBackups = async (here: Pick<AgentHere, 'dir' | 'handle' | 'searchPath'>, needs: Needs): Promise<void> => {
+export const openBackups = async (here: Pick<AgentHere, 'dir' | 'handle' | 'searchPath' | 'signal'>, needs: Needs): Promise<void> => {
   const deps: Deps = { ...needs, searchPath: here.searchPath, proofs: join(here.dir, 'proofs') };
   // Of an agent that died in the middle of one.
   for (const id of await readdir(deps.proofs).catch(() => [])) {
@@ -33,6 +33,8 @@ export const openBackups = async (here: Pick<AgentHere, 'dir' | 'handle' | 'sear
     if (found !== null) await needs.launcher.kill({ name: trialRunOf(id), pid: found.pid });
     await rm(join(deps.proofs, id), { recursive: true, force: true });
   }
+  for (const { id } of needs.machines.specs())
+    needs.machines.use({ id, fence: null }, here.signal, async ({ qmp, ...held }) => qmp && endLeftOver({ qmp, ...held })).catch(() => undefined);
   here.handle(backupCalls.take, ({ id, volumes }, { signal, progress }) =>
     needs.machines.use({ id, fence: null }, signal, (machine, mine) => take(deps, { machine, volumes }, { signal: mine, progress })),
   );

@@ -32,14 +32,12 @@ const nameOf = (index: number): string => `backup${index}`;
 /** Throws POOL_FULL and QEMU_FAILED; the guest goes on in either case. */
 export const copyLive = async ({ qmp, dir, diskNodes, targets, searchPath }: Wish, { signal, onPercent }: Run): Promise<void> => {
   const names = diskNodes.map((_, index) => nameOf(index));
-  // That of an agent which died, perhaps.
-  await endJobs(qmp, names);
+  await endLeftOver({ qmp, dir, diskNodes });
   // Not with the signal: a copy that vanishes under its job would fail the guest's writes.
   const over = new AbortController();
   const servers: Promise<string | null>[] = [];
   try {
     for (const [index, target] of targets.entries()) {
-      await rm(join(dir, `${nameOf(index)}.sock`), { force: true });
       servers.push(serve({ dir, searchPath, target, name: nameOf(index) }, over.signal));
       await connect({ qmp, dir, name: nameOf(index), ended: Promise.race(servers) }, signal);
     }
@@ -58,6 +56,13 @@ export const copyLive = async ({ qmp, dir, diskNodes, targets, searchPath }: Wis
     await Promise.all(servers);
     for (const name of names) await rm(join(dir, `${name}.sock`), { force: true });
   }
+};
+
+/** Ends what an agent that died has left in this QEMU, and lets a guest go on that was held for it. */
+export const endLeftOver = async ({ qmp, dir, diskNodes }: Pick<Wish, 'dir' | 'diskNodes' | 'qmp'>): Promise<void> => {
+  const names = diskNodes.map((_, index) => nameOf(index));
+  await endJobs(qmp, names);
+  for (const name of names) await rm(join(dir, `${name}.sock`), { force: true });
 };
 
 type Serving = Pick<Wish, 'dir' | 'searchPath'> & { readonly target: string; readonly name: string };
