@@ -2,12 +2,12 @@
  * The node's side of claims. A guest runs only behind a guard whose time ends before the lease does: that time is counted from before each renewal was
  * asked for, and once it has passed nothing renews it.
  */
-import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { claimAsks, claimTimes } from '@quorate/core/compute/claims';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
-import { isTimeout, withTimeout } from '../kit/abort';
+import { isTimeout, raceAbort, withTimeout } from '../kit/abort';
 import { FILES } from '../qemu/arguments';
 import type { Launcher } from '../qemu/launcher';
 import { isAlive, type QemuProcess } from '../qemu/process';
@@ -23,6 +23,7 @@ const TAKE_MS = 10_000;
 const HAND_OVER_MS = 2_000;
 const AGAIN_MS = 100;
 const RELEASE_MS = 120_000;
+const LINE_CHARS = 255;
 
 export const openClaims = (here: Here, launcher: Launcher): Claims => {
   const { ask, signal: life } = here;
@@ -116,7 +117,7 @@ const createKeeping = ({ ask, clock, logger }: Here, { launcher, files }: { read
       await clock.sleep(Math.min(restMs, holding.dueMs - sinceBootMs()), over.signal).catch(() => undefined);
       if (over.signal.aborted) return;
       // A refusal may pass: after a restore its record comes back within moments.
-      restMs = await requireGuard(holding)
+      restMs = await raceAbort(requireGuard(holding), withTimeout(over.signal, holding.dueMs - sinceBootMs()))
         .then(() => renew(holding, over.signal))
         .catch((error: unknown) => {
           failure = error;
@@ -137,8 +138,9 @@ const openFiles = (dir: string) => {
   return {
     pathOf,
     write: ({ spec, process, dueMs, guard }: Holding): void => {
-      writeFileSync(`${pathOf(spec.id)}.new`, `${dueWord(dueMs)} ${process.name} ${guard?.pid ?? 0} ${guard?.startTime ?? '-'}\n`, { mode: 0o600 });
-      renameSync(`${pathOf(spec.id)}.new`, pathOf(spec.id));
+      const line = `${dueWord(dueMs)} ${process.name} ${guard?.pid ?? 0} ${guard?.startTime ?? '-'}`;
+      // In place: a renewal must need no room on a disk that guests may fill.
+      writeFileSync(pathOf(spec.id), `${line.padEnd(LINE_CHARS)}\n`, { mode: 0o600, flag: existsSync(pathOf(spec.id)) ? 'r+' : 'w' });
     },
     read: (id: string) => {
       try {

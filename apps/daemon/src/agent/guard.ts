@@ -8,13 +8,13 @@ import { processStartTime } from '../kit/process-info';
 import type { Launcher } from '../qemu/launcher';
 import type { QemuProcess } from '../qemu/process';
 
-/** However the shell ends, the process does not outlive it; and a pid counts only with the time of its start. */
+/** However the shell ends, the process does not outlive it; and a pid counts only with the time of its start. The file may change while it is read. */
 const SCRIPT = `pid=$1 began=$2 file=$3 due=0
 runs() { read -r stat < "/proc/$pid/stat" && set -- \${stat##*) } && [ "\${20}" = "$began" ] && [ "$1" != Z ]; } 2> /dev/null
 trap 'runs && kill -KILL "$pid" && echo "its claim was not renewed in time, so its guard has ended it"' EXIT
 trap exit HUP INT TERM
 while runs; do
-  { read -r told _ < "$file" && due=$told; } 2> /dev/null
+  while read -r told _ < "$file" && read -r again _ < "$file"; do [ "$told" != "$again" ] || { due=$told; break; }; done 2> /dev/null
   read -r up _ < /proc/uptime || exit
   left=$((due - \${up%.*} * 100 - 1\${up#*.} + 100))
   [ "$left" -gt 0 ] || exit 0

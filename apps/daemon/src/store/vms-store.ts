@@ -31,6 +31,8 @@ const RowSchema = z.object({
   movedBy: z.object({ jobId: z.string(), attempt: z.string() }).optional(),
   /** With `ha`: when the cluster has lately started it again by itself, oldest first. */
   restartsMs: z.array(z.number()).optional(),
+  /** With `ha`: its disks are there, also if the job that made them does not come to its end. */
+  isMade: z.boolean().optional(),
   /** It is to run, no node can take it, and that was told. */
   isStranded: z.boolean().optional(),
   /** The newest job that was made for it: it alone may change the machine. `isDone`: it has done so. `asked` tells a repeat of the request from another. */

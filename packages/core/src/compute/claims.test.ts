@@ -23,10 +23,11 @@ describe('a machine without a claim', () => {
     ['that somebody stops', { task: alive('vm.stop') }, 'wait'],
     ['whose start was cancelled', { state: 'stopped', task: { kind: 'vm.start', job: 'cancelled' } }, 'drop'],
     ['that was never made', { task: { kind: 'vm.create', job: 'over' } }, 'leave'],
+    ['that was made by a job that never ended well', { task: { kind: 'vm.create', job: 'cancelled' }, isMade: true }, 'start'],
     ['19 s after its second restart', { restartsMs: [0, 981_000] }, 'wait'],
     ['20 s after it', { restartsMs: [0, 980_000] }, 'start'],
     ['after five', { restartsMs: [1, 2, 3, 4, 5] }, 'give-up'],
   ])('%s', (_, part, decision) => {
-    expect(decideRestart({ task: null, state: 'lost', restartsMs: [], nowMs: 1_000_000, ...part })).toBe(decision);
+    expect(decideRestart({ task: null, state: 'lost', isMade: false, restartsMs: [], nowMs: 1_000_000, ...part })).toBe(decision);
   });
 });

@@ -32,18 +32,21 @@ export type Unclaimed = {
   readonly task: { readonly kind: string; readonly job: 'alive' | 'cancelled' | 'over' } | null;
   /** What its node says of it. `lost`: that has no heartbeat; `silent`: it has one, but does not answer; `absent`: it does not know the machine. */
   readonly state: ProcessState | 'lost' | 'silent' | 'absent';
+  /** Its disks were made, whatever has become of the job that did it. */
+  readonly isMade: boolean;
   /** Those of the last `RESTARTS.withinMs`, oldest first. */
   readonly restartsMs: readonly number[];
   readonly nowMs: number;
 };
 
 /** `leave`: nothing is to be done until its record changes. `wait`: look again. `drop` and `give-up`: it is to stay stopped. */
-export const decideRestart = ({ task, state, restartsMs, nowMs }: Unclaimed): 'leave' | 'wait' | 'drop' | 'give-up' | 'start' => {
-  // Its disks may not be there.
-  if (task?.kind === 'vm.create' || task?.kind === 'vm.clone') return 'leave';
+export const decideRestart = ({ task, state, isMade, restartsMs, nowMs }: Unclaimed): 'leave' | 'wait' | 'drop' | 'give-up' | 'start' => {
+  const isMaking = task?.kind === 'vm.create' || task?.kind === 'vm.clone';
+  // One that its node has never heard of is taken out again.
+  if (isMaking && (!isMade || (state === 'absent' && task.job !== 'alive'))) return 'leave';
   // A stop needs no node; all else would wait for a lost one in vain.
   if (task?.job === 'alive' && (state !== 'lost' || task.kind === 'vm.stop')) return 'wait';
-  if (state === 'powered-off' || (state === 'stopped' && task?.kind === 'vm.start' && task.job === 'cancelled')) return 'drop';
+  if (state === 'powered-off' || (state === 'stopped' && (isMaking || task?.kind === 'vm.start') && task?.job === 'cancelled')) return 'drop';
   if (state === 'silent' || (state !== 'lost' && state !== 'absent' && hasProcess(state))) return 'wait';
   if (restartsMs.length >= RESTARTS.most) return 'give-up';
   return nowMs < (restartsMs.at(-1) ?? 0) + PAUSE_MS * restartsMs.length ** 2 ? 'wait' : 'start';

@@ -69,13 +69,15 @@ const lookAt = async (
   const job = await openJobOf(deps, row, signal);
   const open = row.task?.isDone === false && row.task.generation === deps.generation ? row.task : null;
   const task: Unclaimed['task'] = open && { kind: open.kind, job: job?.phase === 'cancelled' ? 'cancelled' : isAlive(job) ? 'alive' : 'over' };
+  const nowMs = deps.clock.now();
+  // Others wait for a restart alone, and not for ever.
+  const isRestarting = task?.kind === 'vm.start' && nowMs - (row.restartsMs?.at(-1) ?? 0) < deps.config.node.lease;
   // Its node is not asked for nothing.
-  if (isNodeAlive && task?.job === 'alive') return { againMs: SOON_MS, holdsUp: task.kind === 'vm.start' };
+  if (isNodeAlive && task?.job === 'alive') return { againMs: SOON_MS, holdsUp: isRestarting };
   const said = isNodeAlive ? (await askNodes(deps, [row.node], signal)).get(row.node) : null;
   const state = said === null ? 'lost' : said === undefined ? 'silent' : (said.get(row.spec.id)?.state ?? 'absent');
-  const nowMs = deps.clock.now();
   const restartsMs = (row.restartsMs ?? []).filter((atMs) => nowMs - atMs < RESTARTS.withinMs);
-  const decision = decideRestart({ task, state, restartsMs, nowMs });
+  const decision = decideRestart({ task, state, isMade: row.isMade === true, restartsMs, nowMs });
   if (decision === 'leave') return { againMs: NEVER_MS };
   if (decision === 'wait') return { againMs: SOON_MS };
   if (decision === 'start') return restart(deps, { record, state, restartsMs: [...restartsMs, nowMs] }, signal);
@@ -112,6 +114,7 @@ const restart = async (deps: VmsDeps, { record, state, restartsMs }: Restart, si
       if (!row.isStranded) await note(deps, { record, change: { isStranded: true }, told: `waits for a node: ${error.message}` }, signal);
       return { againMs: LATER_MS };
     }
+    if (isAppError(error, 'VM_BUSY')) return { againMs: LATER_MS };
     if (!isAppError(error, 'CONFLICT')) throw error;
   }
   return { againMs: SOON_MS, holdsUp: true };

@@ -156,9 +156,10 @@ const writeSeed = async ({ row: { spec }, call }: Working, cloudInit: SeedUser |
 };
 
 /** From here on its node knows it, and it stays whatever becomes of the job. */
-const bringToLife = async ({ events }: VmsDeps, { row, fenced, call }: Working, spec: VmSpec) => {
+const bringToLife = async (deps: VmsDeps, { row, run, fenced, call }: Working, spec: VmSpec) => {
+  if (spec.ha) await saveUnder(deps, { name: spec.name, run }, (now) => ({ ...now, isMade: true }));
   await call(row.wanted === 'running' ? vmCalls.start : vmCalls.define, { ...fenced, spec });
-  events.record({ type: 'vm.created', subject: spec.name, detail: `${spec.name} is made on ${row.node}${row.wanted === 'running' ? ', and runs' : ''}` });
+  deps.events.record({ type: 'vm.created', subject: spec.name, detail: `${spec.name} is made on ${row.node}${row.wanted === 'running' ? ', and runs' : ''}` });
 };
 
 const makingKind = <Shape extends z.ZodRawShape>(deps: VmsDeps, { work, ...kind }: TaskWork<Shape, void>): TaskKind =>
