@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
-import { afterAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { askMachine, hasQemu } from '../harness/machines';
 import { hasNamespaces } from '../harness/namespaces';
 import { createNodeHosts, machinesAt, type NodeHost } from '../harness/node-host';
@@ -185,9 +185,13 @@ describe.runIf(canRun)('machines that outlive their host', { timeout: 120_000 },
     await at().task('start', { name: 'off' });
     const [pid, starts] = [await pidOf('off'), await startsOf('off')];
     const away = [1, 2].map((index) => present().replica(index));
+    const resume = (): void => {
+      for (const replica of away) replica.resume();
+    };
+    onTestFinished(resume);
     for (const replica of away) replica.pause();
     await waitFor(() => !isAlive(pid), { timeoutMs: 30_000, what: 'the guard to end it' });
-    for (const replica of away) replica.resume();
+    resume();
     await at().untilEvent('off', 'vm.started', starts + 1);
     expect([(await at().vm('off')).state, (await at().vm('zdb')).state, await startsOf('zdb')]).toEqual(['running', 'powered-off', 1]);
   });
@@ -209,6 +213,8 @@ describe.runIf(hasQemu())('three replicas that are nodes', { timeout: 180_000 },
     const [leader, at] = [cluster.replica(index), machinesAt(cluster.replica((index + 1) % REPLICAS))];
     await at.task('create', { name: 'db', node: leader.name, image: 'tiny', memoryBytes: 16 * 2 ** 20, nics: [], ha: true });
     const [{ pid }, sinceMs] = [await at.vm('db'), Date.now()];
+    // A frozen etcd does not hear that its daemon has ended.
+    onTestFinished(() => leader.killAll());
     leader.pause();
     await at.untilEvent('db', 'vm.restarted');
     expect(isAlive(pid ?? process.pid)).toBe(false);
