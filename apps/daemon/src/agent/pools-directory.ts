@@ -41,10 +41,21 @@ const UNFINISHED = '.quorate-part-';
 const ABANDONED_MS = 6 * 3_600_000;
 /** Left to the machines that run: nothing new is begun below it. */
 const RESERVE_BYTES = 16 * 2 ** 20;
+/** The smaller of the two, where etcd may lie on the same disk. */
+const OWN_RESERVE = { bytes: 2 * 2 ** 30, part: 0.05 };
 const HEAD_BYTES = 1_024;
 
-/** `dir`: the agent's, for a pool without a path. */
-export const directoryPool = (pool: PoolPlace, { dir, nowMs }: { readonly dir: string; readonly nowMs: () => number }): PoolDriver => {
+type Around = {
+  /** The agent's, for a pool without a path. */
+  readonly dir: string;
+  readonly nowMs: () => number;
+  /** When this agent began. */
+  readonly sinceMs: number;
+  /** By pool: bytes that what is being made is going to take. */
+  readonly promised: Map<string, number>;
+};
+
+export const directoryPool = (pool: PoolPlace, { dir, nowMs, sinceMs, promised }: Around): PoolDriver => {
   const root = pool.path ?? join(dir, 'pools', pool.name);
   const pathOf = (name: string): string => join(root, name);
   const owner = async (): Promise<string | null> => (await readFileIfExists(pathOf(MARK)))?.trim() ?? null;
@@ -60,15 +71,28 @@ export const directoryPool = (pool: PoolPlace, { dir, nowMs }: { readonly dir: s
     const { bavail, blocks, bsize } = await statfs(root);
     return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
   };
+  const sweep = async (): Promise<void> => {
+    // No other host writes below the data of this one.
+    const beforeMs = pool.path === null ? sinceMs : nowMs() - ABANDONED_MS;
+    for (const name of (await readdir(root)).filter((one) => /^\.quorate-(part|trial)-/.test(one))) {
+      const found = await unlessMissing(lstat(pathOf(name)));
+      if (found !== null && found.mtimeMs < beforeMs) await rm(pathOf(name), { force: true });
+    }
+  };
+  const promise = (bytes: number) => promised.set(pool.name, (promised.get(pool.name) ?? 0) + bytes);
   const scratch = async <T>(use: (path: string) => Promise<T>, needsBytes = 0): Promise<T> => {
-    const { freeBytes } = await space();
-    if (freeBytes < needsBytes + RESERVE_BYTES)
-      throw new AppError('POOL_FULL', { message: `the pool ${pool.name} has ${freeBytes} bytes free, and this takes ${needsBytes + RESERVE_BYTES}` });
+    if (needsBytes > 0) await sweep();
+    const { freeBytes, totalBytes } = await space();
+    const spare = pool.path === null ? Math.max(RESERVE_BYTES, Math.min(OWN_RESERVE.bytes, Math.floor(totalBytes * OWN_RESERVE.part))) : RESERVE_BYTES;
+    const takes = needsBytes === 0 ? RESERVE_BYTES : needsBytes + spare + (promised.get(pool.name) ?? 0);
+    if (freeBytes < takes) throw new AppError('POOL_FULL', { message: `the pool ${pool.name} has ${freeBytes} bytes free, and this takes ${takes}` });
+    promise(needsBytes);
     const path = pathOf(UNFINISHED + randomHex(8));
     try {
       await writeFile(path, '', { flag: 'wx', mode: 0o600 });
       return await use(path);
     } finally {
+      promise(-needsBytes);
       await rm(path, { force: true });
     }
   };
@@ -105,13 +129,7 @@ export const directoryPool = (pool: PoolPlace, { dir, nowMs }: { readonly dir: s
       }),
     scratch: (use, needsBytes) => within(() => scratch(use, needsBytes)),
     remove: (name) => within(() => removeFile(pathOf(name))),
-    sweep: () =>
-      within(async () => {
-        for (const name of (await readdir(root)).filter((one) => /^\.quorate-(part|trial)-/.test(one))) {
-          const found = await unlessMissing(lstat(pathOf(name)));
-          if (found !== null && nowMs() - found.mtimeMs > ABANDONED_MS) await rm(pathOf(name), { force: true });
-        }
-      }),
+    sweep: () => within(sweep),
   };
 };
 

@@ -84,7 +84,6 @@ const write = async ({ driverOf, tool }: StreamsDeps, wanted: Written & { readon
     const flaw = volume.format === 'raw' ? null : await flawOfStandalone(tool, path, signal);
     if (flaw !== null) throw new AppError('IMAGE_INVALID', { message: `${volume.name} ${flaw}` });
   };
-  await driver.sweep();
   if (as === 'sample') return driver.scratch(fill, sizeBytes);
   return driver.make(volume.name, (path) => fill(path).then(() => (as === 'image' ? chmod(path, 0o400) : undefined)), sizeBytes);
 };

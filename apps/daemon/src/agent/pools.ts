@@ -23,7 +23,9 @@ const DRIVERS = { dir: directoryPool } satisfies Record<PoolPlace['type'], unkno
 const AT_ONCE = 16;
 
 export const openPools = (here: PoolsHere) => {
-  const driverOf = (pool: PoolPlace): PoolDriver => DRIVERS[pool.type](pool, { dir: here.dir, nowMs: here.clock.now });
+  // The times of files are a little behind the clock.
+  const around = { dir: here.dir, nowMs: here.clock.now, sinceMs: here.clock.now() - 100, promised: new Map<string, number>() };
+  const driverOf = (pool: PoolPlace): PoolDriver => DRIVERS[pool.type](pool, around);
   const tool = createDiskTool(here.searchPath);
   const hands = { driverOf, tool };
   const pathOf = ({ pool, name }: Volume): string => driverOf(pool).pathOf(name);

@@ -104,6 +104,16 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
     await expect.poll(async () => JSON.stringify(await replica.call('query', 'vms.list')), PATIENT).not.toContain('"bad"');
   });
 
+  it('are kept when their record is of the time when they were being taken, as after a restore of the cluster', async () => {
+    const before = await backups();
+    const key = keysIn('compute/vm-backups').keyOf(before[1]?.id ?? '');
+    const row = JSON.parse((await etcdctlAt(replica, 'get', '--print-value-only', key)).stdout);
+    const disks = [{ ...row.disks[0], sizeBytes: 0, sha256: '' }];
+    await etcdctlAt(replica, 'put', key, JSON.stringify({ ...row, phase: 'taking', disks, work: { jobId: row.id, scratch: null } }));
+    await done('vmBackups.scan', {});
+    expect(await backups()).toEqual(before);
+  });
+
   it('are found again without their records, outlive their machine, and go when they are deleted', async () => {
     const ids = (await backups()).map(({ id }) => id);
     await done('vms.delete', { name: 'web1', confirm: 'web1' });

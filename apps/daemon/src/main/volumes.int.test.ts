@@ -1,7 +1,7 @@
 /** The pools of agents, asked over the real wire: real directories, real mounts, and QEMU's own tools. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
@@ -42,7 +42,7 @@ const twoNodes = () => {
   const two = linkInMemory({ node: 'n2', replica: one.replica });
   const [pools] = [openPools(one.here), openPools(two.here)];
   onTestFinished(async () => void (await Promise.all([one.close(), two.close()])));
-  return { links: one.links, replica: one.replica, pools, dirOfTwo: two.here.dir };
+  return { links: one.links, replica: one.replica, pools, dirOfOne: one.here.dir, dirOfTwo: two.here.dir };
 };
 
 const withPool = async (path = newDir()) => {
@@ -147,6 +147,19 @@ describe.skipIf(qemuHere === null)('volumes', () => {
 
     await call(volumeCalls.create, { volume: volume('good.qcow2'), sizeBytes: MIB, base: volume(BASE) });
     await carry('good.qcow2', volume('').pool);
+  });
+
+  it('does not promise the same room twice, and takes back what a dead agent has left', async () => {
+    const { dirOfOne, pools } = twoNodes();
+    const driver = pools.driverOf({ name: 'local', type: 'dir', path: null });
+    const half = Math.floor((await driver.space()).freeBytes * 0.55);
+    const left = join(dirOfOne, 'pools', 'local', '.quorate-part-0');
+    writeFileSync(left, 'x');
+    utimesSync(left, new Date(Date.now() - 60_000), new Date(Date.now() - 60_000));
+    const use = async () => 'fits';
+
+    await expect(driver.scratch(() => driver.scratch(use, half), half)).rejects.toMatchObject({ code: 'POOL_FULL' });
+    expect([await driver.scratch(use, Math.floor(half / 2)), await driver.names()]).toEqual(['fits', []]);
   });
 
   it('writes nothing where the mount is away', async () => {

@@ -64,8 +64,11 @@ const add = async (deps: PoolsDeps, input: AddImageInput, { actor, audit, once, 
     const found = await images.get(name, signal);
     if (found !== null) {
       const { phase, sha256, jobId } = found.value;
-      if (phase === 'deleting' || sha256 !== source.sha256 || (phase === 'ready' && !once.isRepeat)) throw taken;
-      if (phase === 'ready' || !(await maker.isOver(jobId, signal))) return { name, jobId };
+      if (sha256 !== source.sha256 || (phase === 'ready' && !once.isRepeat)) throw taken;
+      // One whose import or deletion has given up begins anew.
+      const isOpen = phase === 'ready' || !(await maker.isOver(jobId, signal));
+      if (isOpen && phase === 'deleting') throw taken;
+      if (isOpen) return { name, jobId };
     } else if ((await images.all(signal)).length >= IMAGES_MAX)
       throw new AppError('QUOTA_EXCEEDED', { message: `there are ${IMAGES_MAX} images, and may be no more`, hint: 'Delete some.' });
     const row = {

@@ -53,6 +53,22 @@ export const discard = async (deps: BackupsDeps, row: VmBackupRow, signal: Abort
   await changeRow(deps, { row, change: () => null }, signal);
 };
 
+/**
+ * A record that says `taking` may be older than the truth, as after a restore of the cluster. The manifest is written last: where it lies, the backup is whole,
+ * and is kept. Resolves to the record as it is then. Throws when its place does not answer.
+ */
+export const rescue = async (deps: BackupsDeps, row: VmBackupRow, signal: AbortSignal): Promise<VmBackupRow> => {
+  if (row.phase !== 'taking') return row;
+  const text = await shelfAt(deps, row.place)
+    .getText(manifestFileOf(row), signal)
+    .catch((error: unknown) => (['NOT_FOUND', 'NODE_UNFIT'].includes(toAppError(error).code) ? null : Promise.reject(error)));
+  const manifest = VmBackupManifestSchema.safeParse(parsed(text)).data;
+  if (manifest === undefined) return row;
+  const { wasRunning, disks } = manifest;
+  const change = (now: VmBackupRow) => (now.phase === 'taking' ? ({ ...now, phase: 'kept', wasRunning, disks } as const) : now);
+  return (await changeRow(deps, { row, change }, signal)) ?? row;
+};
+
 /** The work of `vm.backup-delete`. */
 export const deleteBackup = async (deps: BackupsDeps, id: string, { signal }: JobRun) => {
   const row = (await deps.store.get(id, signal))?.value;
@@ -69,7 +85,10 @@ const superfluousOf = async ({ clock, policy }: BackupsDeps, { rows, like }: { r
   const its = rows
     .filter((row) => row.phase === 'kept' && row.vm.id === like.vm.id && shelfOf(row) === shelfOf(like))
     .sort((a, b) => b.takenAtMs - a.takenAtMs);
-  const held = new Set([its.find(({ proof }) => proof?.isGood), like].flatMap((row) => (row === undefined ? [] : [nameOf(row)])));
+  // Where none is known to be good and the newest is not, one that was never tried may be the last that is.
+  const best = its.find(({ proof }) => proof?.isGood);
+  const untried = best === undefined && its[0]?.proof?.isGood === false ? its.filter(({ proof }) => proof === null) : [];
+  const held = new Set([best ?? like, like, ...untried].map(nameOf));
   const going = new Set(planPrune(its.map(nameOf), (await policy.rules(signal)).retention, { nowMs: clock.now(), held }));
   return its.filter((row) => going.has(nameOf(row)));
 };
@@ -86,7 +105,10 @@ export const tidy = async (deps: BackupsDeps, like: VmBackupRow | null, { id: jo
   };
   for (const row of rows)
     if (row.work !== null && (await deps.queue().maker.isOver(row.work.jobId, signal)))
-      await tried(row, (row.phase === 'kept' ? endWork : discard)(deps, row, signal));
+      await tried(
+        row,
+        rescue(deps, row, signal).then((now) => (now.phase === 'kept' ? endWork : discard)(deps, now, signal)),
+      );
   if (like !== null) for (const row of await superfluousOf(deps, { rows, like }, signal)) await tried(row, prune(row));
 };
 

@@ -17,7 +17,7 @@ import type { AuditedChange } from '../../store/txn';
 import { createVmBackupsStore, type VmBackupRow } from '../../store/vm-backups-store';
 import { createVmsStore } from '../../store/vms-store';
 import type { BackupsDeps, BackupsHere, Neighbours } from './deps';
-import { deleteBackup, findKept, scanBackups, unknownBackup } from './keep';
+import { changeRow, deleteBackup, endWork, findKept, scanBackups, unknownBackup } from './keep';
 import { bringDisks } from './shelf';
 import { choosePlace, proveBackup, takeBackup, unknownVm } from './take';
 
@@ -58,8 +58,14 @@ export const createParts = (here: BackupsHere, neighbours: Neighbours) => {
       return { ...vm, disks };
     },
     /** Makes these volumes its disks. */
-    fill: async ({ id, ...to }: { readonly id: string; readonly node: string; readonly volumes: readonly Volume[] }, run: JobRun): Promise<void> =>
-      bringDisks(deps, { row: await findKept(deps, id, run.signal), ...to }, run),
+    fill: async ({ id, ...to }: { readonly id: string; readonly node: string; readonly volumes: readonly Volume[] }, run: JobRun): Promise<void> => {
+      const kept = await findKept(deps, id, run.signal);
+      // So it is neither pruned nor deleted meanwhile, also between two attempts.
+      const change = (now: VmBackupRow) => (now.work === null ? { ...now, work: { jobId: run.id, scratch: null } } : undefined);
+      const row = (await changeRow(deps, { row: kept, change }, run.signal)) ?? kept;
+      await bringDisks(deps, { row, ...to }, run);
+      if (row.work?.jobId === run.id) await endWork(deps, row, run.signal);
+    },
     takeBackup: takeBackup.bind(null, deps),
     proveBackup: proveBackup.bind(null, deps),
     deleteBackup: deleteBackup.bind(null, deps),

@@ -12,13 +12,13 @@ import { commit } from '../../store/txn';
 import { backupFileOf, diskFileOf, manifestFileOf, VmBackupManifestSchema, type VmBackupRow } from '../../store/vm-backups-store';
 import type { VmRow } from '../../store/vms-store';
 import type { BackupsDeps } from './deps';
-import { changeRow, discard, endWork, findKept, tidy, unknownBackup } from './keep';
+import { changeRow, discard, endWork, findKept, rescue, tidy, unknownBackup } from './keep';
 import { bringDisks, inWords, nodeFor, type Place, putDisk, shelfAt, volumeIn } from './shelf';
 
 const BACKUPS_MAX = 5_000;
 const UNDO_MS = 4_000;
 /** What says of a backup that it is not as it was. */
-const DAMAGE = ['FILE_DAMAGED', 'SNAPSHOT_BROKEN', 'IMAGE_INVALID', 'NOT_FOUND'];
+const DAMAGE = ['FILE_DAMAGED', 'SNAPSHOT_BROKEN', 'SNAPSHOT_KEY_UNKNOWN', 'IMAGE_INVALID', 'NOT_FOUND'];
 
 /** Of the nodes that are ready and have the pool, those with most room first. Throws NOT_FOUND. */
 const byRoom = async (deps: BackupsDeps, name: string, signal: AbortSignal) => {
@@ -123,7 +123,8 @@ const told = async <T>({ events }: BackupsDeps, { vm, run }: { readonly vm: stri
 export const takeBackup = (deps: BackupsDeps, wish: TakeVmBackupInput, run: JobRun) =>
   told(deps, { vm: wish.vm, run }, async () => {
     const { id, signal } = run;
-    const before = (await deps.store.get(id, signal))?.value;
+    const found = (await deps.store.get(id, signal))?.value;
+    const before = found && (await rescue(deps, found, signal));
     if (before !== undefined && before.phase !== 'kept') {
       if (BigInt(before.fence) > BigInt(run.fence)) throw overtaken();
       if (before.work?.jobId !== id) throw unknownBackup(id);
