@@ -46,18 +46,18 @@ export const MachineView = ({ name, made, charts }: MachineViewProps) => {
   const api = useApi();
   const query = useQuery({
     queryKey: [COMPUTE, 'vm', name],
-    queryFn: ({ signal }) => api.vms.get.query({ name }, { signal }),
+    queryFn: ({ signal }) => api.vms.get.query({ name }, { signal }).catch(nullIfNone),
     refetchInterval: ({ state }) => (state.data?.task && state.status !== 'error' ? POLL_BUSY_MS : POLL_MS),
   });
   const [address] = useAddressQuery();
   const [asked, setAsked] = useState<Asked | null>(null);
   const act = useComputeChange({ run: (deed: AtOnce, once) => api.vms[deed].mutate({ name }, once) });
-  const isGone = query.error !== null && ['NOT_FOUND', 'INVALID_INPUT'].includes(readFailure(query.error).code);
-  const vm = isGone ? undefined : query.data;
+  const [isGone, vm] = [query.data === null, query.data ?? undefined];
   // An installer speaks on the screen.
   const tab = TABS.find(([one]) => one === address.get('tab'))?.[0] ?? (vm?.iso ? 'screen' : 'console');
   // One that could not be made leaves nothing behind: only its job tells why.
-  const lastTask = query.data?.task ?? (made && { jobId: made.jobId, kind: 'vm.create' });
+  const [lastTask, setLastTask] = useState(made && { jobId: made.jobId, kind: 'vm.create' });
+  if (vm?.task && vm.task.jobId !== lastTask?.jobId) setLastTask(vm.task);
   const Dialog = asked && DIALOGS[asked];
   return (
     <>
@@ -96,6 +96,12 @@ export const MachineView = ({ name, made, charts }: MachineViewProps) => {
       )}
     </>
   );
+};
+
+/** That there is none is an answer: as an error it would be forgotten whenever it is asked for again. */
+const nullIfNone = (error: unknown): null => {
+  if (['NOT_FOUND', 'INVALID_INPUT'].includes(readFailure(error).code)) return null;
+  throw error;
 };
 
 const Heading = ({ name, vm }: { readonly name: string; readonly vm: Vm | undefined }) => (
