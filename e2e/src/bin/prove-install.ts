@@ -4,6 +4,7 @@ import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
 import { QUORATE_VERSION } from '@quorate/core/version';
+import { playMachines } from '../checks/machines-under-systemd';
 import { startContainerEngine } from '../harness/container-engine';
 import { makeOtherVersion, makePackages } from '../harness/packages';
 import { createSystemdHosts, type SystemdHost, systemdHostsObstacle } from '../harness/systemd-hosts';
@@ -11,7 +12,7 @@ import { GaveUp, waitFor } from '../harness/wait-for';
 
 const HELP = `npm run prove:install [-- OPTIONS] [SYSTEM…]: installs, grows, upgrades and removes Quorate on hosts with a real systemd, and in containers
 
-  SYSTEM          a suite of Debian, or compose (default: bookworm trixie compose)
+  SYSTEM          a suite of Debian, compose, or machines: virtual machines under systemd; machines:SUITE on that (default: bookworm trixie compose machines)
   --from DIR      packages of an earlier release: the cluster begins with those, and is upgraded
   --packages DIR  made before; without it they are made anew
 `;
@@ -44,8 +45,10 @@ const main = async (): Promise<number> => {
   await makeOtherVersion(packages, { version: QUORATE_VERSION, to: archive('broken'), more: FAILS });
   if (values.from !== undefined) cpSync(values.from, path.join(packages, 'former'), { recursive: true });
   const hasFormer = values.from !== undefined;
-  for (const system of positionals.length === 0 ? ['bookworm', 'trixie', 'compose'] : positionals)
-    await (system === 'compose' ? proveCompose(packages, hasFormer) : prove(system, packages, hasFormer));
+  for (const system of positionals.length === 0 ? ['bookworm', 'trixie', 'compose', 'machines'] : positionals) {
+    if (system.startsWith('machines')) await proveMachines(system.split(':')[1] ?? 'bookworm', packages);
+    else await (system === 'compose' ? proveCompose(packages, hasFormer) : prove(system, packages, hasFormer));
+  }
   return 0;
 };
 
@@ -98,6 +101,20 @@ const prove = async (suite: string, packages: string, hasFormer: boolean): Promi
   takeAway = close;
   try {
     await play(hosts as unknown as Hosts, hasFormer);
+  } finally {
+    await close();
+  }
+};
+
+const proveMachines = async (suite: string, packages: string): Promise<void> => {
+  say(`\nMachines on Debian ${suite}`);
+  const { hosts, close } = await createSystemdHosts(2, say, { suite, packages, areNodes: true });
+  takeAway = close;
+  try {
+    await playMachines(hosts as [SystemdHost, SystemdHost], step);
+  } catch (error) {
+    for (const host of hosts) say((await host.run('journalctl --lines 40 --output cat')).stdout);
+    throw error;
   } finally {
     await close();
   }

@@ -1,0 +1,107 @@
+/** What only a real systemd can show of machines: their units, their user, and what a restart of the daemon and of the host do to them. */
+import { ListVmsOutputSchema } from '@quorate/core/api/vms';
+import { INSTALL, type SystemdHost } from '../harness/systemd-hosts';
+import { waitFor } from '../harness/wait-for';
+
+type Step = (what: string, act: () => Promise<string>) => Promise<void>;
+
+const WAIT = { timeoutMs: 180_000 };
+/** By start order, which is not that of their making. */
+const NAMES = ['db', 'app', 'web'];
+
+const OWN_NODE = 'quorate-0';
+
+const must = (isTrue: boolean, otherwise: string): void => {
+  if (!isTrue) throw new Error(otherwise);
+};
+
+/** `replica` becomes a cluster of one and a node, `agent` a node of it. */
+export const playMachines = async ([replica, agent]: readonly [SystemdHost, SystemdHost], step: Step): Promise<void> => {
+  const quorate = (command: string) => replica.must(`quorate ${command}`, WAIT);
+  /** Without a program that starts: for what is asked again and again. */
+  const ask = async (procedure: string, input: object): Promise<unknown> => {
+    const url = `http://localhost/trpc/${procedure}?input=${encodeURIComponent(JSON.stringify(input))}`;
+    return JSON.parse(await replica.must(`curl -fsS --unix-socket /run/quorate/admin.sock '${url}'`)).result.data;
+  };
+  const until = <T>(what: string, look: () => Promise<T | null>) => waitFor(() => look().catch(() => null), { ...WAIT, everyMs: 1_000, what });
+  const running = () =>
+    until('three machines that run', async () => {
+      const { vms } = ListVmsOutputSchema.parse(await ask('vms.list', {}));
+      return vms.length === NAMES.length && vms.every(({ state }) => state === 'running') ? vms : null;
+    });
+  const pids = async () => (await running()).map(({ pid }) => pid).join(' ');
+  const booted = async (times: number) => {
+    for (const name of NAMES)
+      await until(`boot ${times} of ${name}`, async () => JSON.stringify(await ask('vms.consoleLog', { name })).match(/Hello/g)?.length === times);
+  };
+  const journal = async (verb: string) =>
+    [...(await replica.must('journalctl --output cat')).matchAll(new RegExp(`^${verb} .*Quorate machine (\\w+)`, 'gm'))].map(([, name]) => name);
+  const expectOrder = (seen: readonly unknown[], wanted: readonly string[]): string => {
+    must(seen.slice(-wanted.length).join() === wanted.join(), `the order was ${seen.join(', ')}`);
+    return wanted.join(', ');
+  };
+
+  await step('a replica that is a node, and a host that is only that', async () => {
+    await Promise.all([replica, agent].map((host) => host.must(`${INSTALL} && echo 'node: { accel: tcg }' >> /etc/quorate/quorate.yaml`, WAIT)));
+    await replica.must("sed -i 's/accel:/enabled: true, accel:/' /etc/quorate/quorate.yaml && mkdir /srv/fast && systemctl start quorated", WAIT);
+    await agent.must(`quorated agent --invite ${JSON.parse(await quorate('node token create --json')).invitation}`, WAIT);
+    await until('two nodes', async () => (await quorate('node list')).match(/ ready/g)?.length === 2);
+    const exposures = await replica.must('systemd-analyze security --no-pager quorated quorate-agent | grep -o "level for .*: [0-9.]*"');
+    return exposures.trim().replaceAll('\n', ', ');
+  });
+  await step('three machines, one of them in a pool below /srv', async () => {
+    await quorate(`pool create fast --path /srv/fast --node ${OWN_NODE}`);
+    for (const name of ['app', 'web', 'db']) {
+      const pool = name === 'db' ? '--pool fast --user ada --forward 22222:22' : '';
+      await quorate(`vm create ${name} --image tiny --memory 16M --node ${OWN_NODE} --start-order ${NAMES.indexOf(name)} ${pool}`);
+    }
+    await booted(1);
+    const [{ pid } = { pid: null }] = await running();
+    const seen = (await replica.must(`grep -hE '^(Uid|CapEff|Seccomp):|name=systemd|^0::' /proc/${pid}/status /proc/${pid}/cgroup`)).replaceAll(/\s+/g, ' ');
+    must(/Uid: [1-9].*CapEff: 0+ Seccomp: 2 .*quorate-vm-app-/.test(seen), `QEMU runs as ${seen}`);
+    return seen;
+  });
+  await step('the daemon is restarted, killed, and installed anew', async () => {
+    const before = await pids();
+    for (const command of ['systemctl restart quorated', 'systemctl kill --signal KILL quorated', `${INSTALL} && systemctl restart quorated`]) {
+      await replica.must(command, WAIT);
+      must((await pids()) === before, `other processes after "${command}"`);
+    }
+    return `the same processes, ${before}`;
+  });
+  await step('a snapshot, a larger disk, a frozen QEMU stopped by force, and back to the snapshot', async () => {
+    await quorate('vm snapshot create db warm && quorate vm grow db 2M');
+    await replica.must(`systemctl kill --signal STOP 'quorate-vm-db-*' && quorate vm stop db --force && quorate vm snapshot revert db warm --yes`, WAIT);
+    return `running as ${await pids()}`;
+  });
+  await step('one moves to the other host and back while it runs; that agent is restarted meanwhile', async () => {
+    await quorate(`vm move web --node ${agent.name}`);
+    const before = await pids();
+    await agent.must('systemctl restart quorate-agent', WAIT);
+    must((await pids()) === before, 'it has another process');
+    await quorate(`vm move web --node ${OWN_NODE}`);
+    await booted(1);
+    return 'its guest has booted once';
+  });
+  await step('the host reboots', async () => {
+    await replica.reboot();
+    await booted(2);
+    const unheard = await replica.must('journalctl --output cat | grep -E "quorate-vm-.*(timed out|Killing)" || true');
+    must(unheard === '', unheard);
+    return `shut down: ${expectOrder(await journal('Stopped'), NAMES.toReversed())}; started: ${expectOrder(await journal('Started'), NAMES)}`;
+  });
+  await step('the host reboots while its daemon is stopped, and then loses its power', async () => {
+    await replica.must('systemctl stop quorated', WAIT);
+    await replica.reboot();
+    await booted(3);
+    const order = expectOrder(await journal('Stopped'), NAMES.toReversed());
+    await replica.powerCut();
+    await replica.boot();
+    await booted(4);
+    return `shut down: ${order}; all run again`;
+  });
+  await step('removed', async () => {
+    for (const host of [agent, replica]) await host.must("dpkg --purge quorate quorate-runtime && ! pgrep -a 'qemu-system|^node$'", WAIT);
+    return 'no process is left';
+  });
+};
