@@ -3,7 +3,7 @@ import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { networkInterfaces, tmpdir } from 'node:os';
@@ -83,7 +83,9 @@ describe.skipIf(qemuHere === null || !existsSync(IMAGE))('guests in networks', {
   };
   const boot = async (spec: VmSpec) => {
     const { id, name, nics } = spec;
-    execFileSync(qemuHere?.img ?? '', ['create', '-q', '-f', 'qcow2', '-F', 'qcow2', '-b', IMAGE, join(dir, `${name}.qcow2`)]);
+    const base = 'image-tiny-linux@0123456789abcdef.qcow2';
+    if (!existsSync(join(dir, base))) copyFileSync(IMAGE, join(dir, base));
+    execFileSync(qemuHere?.img ?? '', ['create', '-q', '-f', 'qcow2', '-F', 'qcow2', '-b', base, join(dir, `${name}.qcow2`)]);
     const cloudInit = { user: 'ada', passwordHash: encrypt(PASSWORD), sshKeys: [] };
     await agent.links.call(agent.to(seedCalls.write), { volume: volumeOf(`${name}.seed`, 'raw'), instanceId: id, hostname: name, cloudInit, nics }, { signal });
     await agent.links.call(agent.to(vmCalls.start), { id, fence: '1', spec }, { signal });

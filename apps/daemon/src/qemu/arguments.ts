@@ -28,6 +28,8 @@ type Wish = {
   readonly spec: VmSpec;
   readonly accel: Qemu['accel'];
   readonly pathOf: (volume: Volume) => string;
+  /** Of each disk. Left out, their headers are believed: only for disks that the caller has just made. */
+  readonly bases?: readonly (Volume | null)[];
   /** Of the network cards. */
   readonly network: readonly string[];
   /** Memory that was saved or is brought fits only the board that it ran on. Null: the newest. */
@@ -39,16 +41,15 @@ type Wish = {
 const json = (option: string, value: Readonly<Record<string, unknown>>): string[] => [option, JSON.stringify(value)];
 
 /** It holds its disks, and runs nothing before it is told `cont`. */
-export const qemuArguments = ({ spec, accel, pathOf, network, board, isIncoming }: Wish): string[] => {
-  const blockdev = (node: string, volume: Volume, isReadOnly: boolean): string[] =>
-    json('-blockdev', {
-      'node-name': node,
-      driver: volume.format,
-      ...(isReadOnly ? { 'read-only': true } : { discard: 'unmap' }),
-      file: { driver: 'file', filename: pathOf(volume) },
-    });
+export const qemuArguments = ({ spec, accel, pathOf, bases, network, board, isIncoming }: Wish): string[] => {
+  const fileOf = (volume: Volume, base?: Volume | null): Readonly<Record<string, unknown>> => ({
+    driver: volume.format,
+    file: { driver: 'file', filename: pathOf(volume) },
+    ...(volume.format === 'raw' || base === undefined ? {} : { backing: base && fileOf(base, null) }),
+  });
+  const readOnly = (node: string, volume: Volume): string[] => json('-blockdev', { 'node-name': node, ...fileOf(volume, null), 'read-only': true });
   const disks = spec.disks.flatMap(({ volume }, index) => [
-    ...blockdev(diskNode(index), volume, false),
+    ...json('-blockdev', { 'node-name': diskNode(index), ...fileOf(volume, bases?.[index]), discard: 'unmap' }),
     // A write that fails holds the guest, and is repeated when it goes on.
     ...json('-device', { driver: 'virtio-blk-pci', drive: diskNode(index), werror: 'stop', rerror: 'stop', ...(index === 0 ? { bootindex: 1 } : {}) }),
   ]);
@@ -64,8 +65,8 @@ export const qemuArguments = ({ spec, accel, pathOf, network, board, isIncoming 
     ...['-device', 'qemu-xhci,p2=1,p3=1', '-device', 'usb-tablet', '-device', 'virtio-rng-pci'],
     ...disks,
     // As JSON too: QEMU gives slots to all other devices first, and the seed would be the guest's first disk.
-    ...(spec.seed === null ? [] : [...blockdev('seed', spec.seed, true), ...json('-device', { driver: 'virtio-blk-pci', drive: 'seed' })]),
-    ...(spec.iso === null ? [] : [...blockdev('iso', spec.iso.volume, true), '-device', 'ide-cd,drive=iso,bootindex=2']),
+    ...(spec.seed === null ? [] : [...readOnly('seed', spec.seed), ...json('-device', { driver: 'virtio-blk-pci', drive: 'seed' })]),
+    ...(spec.iso === null ? [] : [...readOnly('iso', spec.iso.volume), '-device', 'ide-cd,drive=iso,bootindex=2']),
     ...(isIncoming ? ['-incoming', `unix:${FILES.incoming}`] : []),
     ...network,
   ];

@@ -1,4 +1,4 @@
-import { appendFileSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { appendFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -28,6 +28,14 @@ describe('a serial console', () => {
     const second = viewer();
     print('three');
     await expect.poll(() => [first(), second()]).toEqual(['one two three', 'one two three']);
+  });
+
+  it('sends its viewers away when the log cannot be read', async () => {
+    const { dir, serial } = open();
+    const viewer = serial.view();
+    rmSync(join(dir, 'console.log'));
+    mkdirSync(join(dir, 'console.log/full'), { recursive: true });
+    await expect.poll(() => viewer.errored).not.toBeNull();
   });
 
   it('keeps its log, and what waits for a viewer that does not read, within bounds', async () => {

@@ -7,6 +7,7 @@ import { closeSync, type FSWatcher, fstatSync, openSync, readSync, statSync, tru
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { Duplex } from 'node:stream';
+import { toAppError } from '@quorate/core/errors/app-error';
 import { FILES } from './arguments';
 import { connectSocket } from './sockets';
 
@@ -70,9 +71,13 @@ export const createSerial = (dir: string): Serial => {
   };
   const follow = (): void => {
     isDue = false;
-    const { bytes, size } = readEnd(log, shown, BEHIND_BYTES);
-    shown = size;
-    show(bytes);
+    try {
+      const { bytes, size } = readEnd(log, shown, BEHIND_BYTES);
+      shown = size;
+      show(bytes);
+    } catch (error) {
+      for (const viewer of [...viewers.keys()]) viewer.destroy(toAppError(error));
+    }
   };
   const withOlder = (newer: Buffer, maxBytes: number): Buffer => Buffer.concat([readEnd(older, 0, maxBytes - newer.length).bytes, newer]);
 
@@ -103,7 +108,7 @@ export const createSerial = (dir: string): Serial => {
     });
     viewers.set(viewer, { isBehind: false });
     viewer.push(withOlder(bytes.subarray(-FIRST_BYTES), FIRST_BYTES));
-    return viewer.once('close', () => leave(viewer));
+    return viewer.on('error', () => undefined).once('close', () => leave(viewer));
   };
 
   return {

@@ -61,7 +61,9 @@ const unitLauncher = (host: Host): Launcher => {
       const { code, stderr } = await run('systemd-run', ['--quiet', '--collect', `--unit=${name}`, ...all.map((one) => `--property=${one}`), '--', ...words]);
       if (code !== 0)
         throw new AppError('NODE_UNFIT', { message: `systemd could not start ${name}: ${stderr.trim()}`, hint: `Look at it there: "journalctl -u ${name}".` });
-      return Number((await run('systemctl', ['show', '--value', '--property=MainPID', name])).stdout);
+      const shown = await run('systemctl', ['show', '--value', '--property=MainPID', name]);
+      if (shown.code !== 0) throw new AppError('TIMEOUT', { message: `systemd does not tell the process of ${name}: ${shown.stderr.trim()}` });
+      return Number(shown.stdout);
     } catch (error) {
       // It may still be waiting for its turn.
       await run('systemctl', ['stop', '--no-block', name]).catch(() => undefined);

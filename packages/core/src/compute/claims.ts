@@ -44,8 +44,8 @@ export const decideRestart = ({ task, state, isMade, restartsMs, nowMs }: Unclai
   const isMaking = task?.kind === 'vm.create' || task?.kind === 'vm.clone';
   // One that its node has never heard of is taken out again.
   if (isMaking && (!isMade || (state === 'absent' && task.job !== 'alive'))) return 'leave';
-  // A stop needs no node; all else would wait for a lost one in vain.
-  if (task?.job === 'alive' && (state !== 'lost' || task.kind === 'vm.stop')) return 'wait';
+  // A stop needs no node, and going back to a snapshot may be writing the disks without a claim; all else would wait for a lost one in vain.
+  if (task?.job === 'alive' && (state !== 'lost' || task.kind === 'vm.stop' || task.kind === 'vm.revert')) return 'wait';
   if (state === 'powered-off' || (state === 'stopped' && (isMaking || task?.kind === 'vm.start') && task?.job === 'cancelled')) return 'drop';
   if (state === 'silent' || (state !== 'lost' && state !== 'absent' && hasProcess(state))) return 'wait';
   if (restartsMs.length >= RESTARTS.most) return 'give-up';

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { nodeAsk, nodeCall, nodeStream } from './link';
-import { VmIdSchema, VmSpecSchema, VolumeSchema } from './vm';
+import { BoardSchema, VmIdSchema, VmSpecSchema, VolumeSchema } from './vm';
 import { FencedSchema } from './vm-calls';
 
 const AttemptSchema = z.string().regex(/^[0-9a-f]{8}$/);
@@ -19,15 +19,11 @@ export const MoveMarkSchema = z.object({
 });
 export type MoveMark = z.infer<typeof MoveMarkSchema>;
 
-/** What the memory in each snapshot fits. */
-export const MemoriesSchema = z.record(z.string(), z.object({ hardware: z.string(), board: z.string().regex(/^[\w.-]+$/) }));
-
 /** What the one node tells the other. `board`: of the process that is moved live; null when there is none. */
 const LuggageSchema = z.object({
   isRunning: z.boolean(),
   isPaused: z.boolean(),
-  board: MemoriesSchema.valueType.shape.board.nullable(),
-  memories: MemoriesSchema,
+  board: BoardSchema.nullable(),
   consoleLog: z.base64().max(65_536),
 });
 

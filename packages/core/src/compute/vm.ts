@@ -51,7 +51,15 @@ export const VmNicSchema = z.object({
 });
 export type VmNic = z.infer<typeof VmNicSchema>;
 
-export const VmSnapshotSchema = z.object({ name: ComputeNameSchema, createdAt: Words, hasMemory: z.boolean() });
+/** The exact version of an emulated board, as "pc-i440fx-7.2". */
+export const BoardSchema = z.string().regex(/^[\w.-]{1,64}$/);
+export const VmSnapshotSchema = z.object({
+  name: ComputeNameSchema,
+  createdAt: Words,
+  hasMemory: z.boolean(),
+  /** The machine that its memory fits. */
+  fits: z.object({ hardware: z.string().max(256), board: BoardSchema }).optional(),
+});
 export type VmSnapshot = z.infer<typeof VmSnapshotSchema>;
 
 /** Its node keeps a copy: from that it starts after a power cut without asking anybody, and gets a record again after a restore. Holds no secret. */

@@ -160,7 +160,7 @@ export class Machine {
     await this.writes(async () => {
       await this.around.records.forget(this.record.spec.id, this.record.fence);
       this.written = null;
-      this.record = { ...this.record, state: 'stopped', detail: null, isNews: false, memories: {}, move: null };
+      this.record = { ...this.record, state: 'stopped', detail: null, isNews: false, move: null };
     }, NEVER);
   }
 
@@ -256,9 +256,18 @@ export class Machine {
     const { live } = this;
     if (live === null) return;
     const { clock, logger } = this.around;
+    const missed = (err: unknown): void => logger.debug({ vm: this.record.spec.name, err }, 'no sample of a machine');
+    let sampling: Promise<void> | null = null;
     const all = async (): Promise<void> => {
       for (;;) {
-        await this.sample(live).catch((err: unknown) => logger.debug({ vm: this.record.spec.name, err }, 'no sample of a machine'));
+        // Not behind the sample, which may wait for ever.
+        await (async () => this.serial.trim())().catch(missed);
+        if (sampling === null)
+          sampling = this.sample(live)
+            .catch(missed)
+            .finally(() => {
+              sampling = null;
+            });
         // All machines at the same moment: the agent wakes once, and asks its networks once.
         await clock.sleep(SAMPLE_EVERY_MS * 1.5 - ((clock.monotonic() + SAMPLE_EVERY_MS / 2) % SAMPLE_EVERY_MS), live.over.signal);
       }
@@ -277,7 +286,6 @@ export class Machine {
     if (this.passing === 'unresponsive') this.lookSoon();
     const [{ receivedBytes, sentBytes }, usage] = [await networks.counters(live.run.spec), usageOf(live.process)];
     if (usage !== null) live.samples.add({ atMs: clock.now(), ...usage, ...disks, networkReceivedBytes: receivedBytes, networkSentBytes: sentBytes });
-    this.serial.trim();
   }
 
   /** Ends its process, if it has one, without asking the guest. QEMU has a moment to write out what it holds. */
@@ -306,7 +314,8 @@ export class Machine {
 
   private bury(live: Live): Promise<void> {
     live.gone ??= (async () => {
-      const seen = live.asked ?? (await this.death());
+      // A start that fails is told to whoever asked for it, and is no news.
+      const seen = live.asked ?? (this.passing === 'starting' ? { state: 'stopped' as const } : await this.death());
       await this.release(live.run.spec);
       this.live = null;
       if (this.passing === 'unresponsive') this.passing = null;

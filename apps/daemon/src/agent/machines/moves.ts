@@ -64,14 +64,14 @@ export const handleMoves = ({ handle, serve }: Here, around: Surroundings, table
       await markAs(machine, { ...mark, isRunning, isPaused }, {});
       if (isRunning && !isLive) await stop(machine, { waitMs, isForced: false, state }, AbortSignal.any([signal, undecided(machine, mark.attempt)]));
       const board = machine.live === null ? null : await boardOf(monitorOf(machine));
-      return { isRunning, isPaused, board, memories: machine.record.memories, consoleLog: machine.serial.tail(LOG_TAKEN_BYTES).toString('base64') };
+      return { isRunning, isPaused, board, consoleLog: machine.serial.tail(LOG_TAKEN_BYTES).toString('base64') };
     }),
   );
   handle(moveCalls.prepare, (input, run) =>
     step(input, run, async (machine, signal) => {
-      const { isRunning, isPaused, board, memories, consoleLog } = input.luggage;
+      const { isRunning, isPaused, board, consoleLog } = input.luggage;
       const { move, spec } = machine.record;
-      await machine.save({ memories, move: move && { ...move, isRunning, isPaused } });
+      await machine.save({ move: move && { ...move, isRunning, isPaused } });
       writeFileSync(join(machine.dir, FILES.consoleLog), Buffer.from(consoleLog, 'base64'), { mode: 0o600 });
       if (board === null || machine.live !== null) return;
       mkdirSync(join(machine.dir, EXPORT_DIR), { recursive: true });

@@ -11,7 +11,7 @@ import type { AgentHere, Run } from '../here';
 import { Machine } from './machine';
 import { handleMoves, keepAsking, settle } from './moves';
 import type { MachineNeeds, Surroundings } from './needs';
-import { adopt, pause, reset, resume, start, startAgain, stop } from './power';
+import { adopt, pause, reset, resume, start, startAllAgain, stop } from './power';
 import { openRecords } from './record';
 import { deleteSnapshot, grow, revert, snapshot } from './snapshots';
 import { createTable, type Fenced, type MaybeFenced, type Table } from './table';
@@ -48,10 +48,8 @@ export const openMachines = async (here: Here, needs: MachineNeeds): Promise<Mac
   if (all.length > 0) logger.info({ adopted: all.filter(({ live }) => live !== null).length, kept: all.length }, 'machines adopted');
   for (const machine of all) machine.tell();
   for (const machine of all) keepAsking(machine, 0);
-  void (async () => {
-    for (const machine of all.filter((_, index) => isDue[index]))
-      await machine.inTurn(null, signal, (mine) => startAgain(machine, mine)).catch(() => undefined);
-  })();
+  const due = all.filter((_, index) => isDue[index]);
+  void startAllAgain(around, due).catch(() => undefined);
 
   const table = createTable(around, machines, settle);
   handleChanges(here, table);

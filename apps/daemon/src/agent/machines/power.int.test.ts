@@ -1,6 +1,6 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -93,6 +93,31 @@ describe.skipIf(qemuHere === null)('a machine', () => {
     await expect(without.call(vmCalls.start, without.make())).rejects.toMatchObject({ code: 'QEMU_MISSING' });
   });
 
+  it('is neither started nor changed when its disk leads to another file than its image', async () => {
+    const node = await openTestNode();
+    const secret = join(node.dir, 'secret');
+    writeFileSync(secret, Buffer.alloc(2 ** 20));
+    const create = (...args: string[]) => execFileSync(qemuHere?.img ?? '', ['create', '-q', '-f', 'qcow2', ...args, '1M'], { cwd: node.dir });
+    const tricks: Record<string, (disk: string) => unknown> = {
+      'no image of its pool': (disk) => create('-b', '../secret', '-F', 'raw', disk),
+      'names a data file': (disk) => create('-o', 'data_file=data', disk),
+      'no plain file': (disk) => symlinkSync(secret, disk),
+      'names a backing file$': (disk) => {
+        create('-b', '../secret', '-F', 'raw', 'local/image-tiny@ffffffffffffffff.qcow2');
+        create('-b', 'image-tiny@ffffffffffffffff.qcow2', '-F', 'qcow2', disk);
+      },
+    };
+    for (const [words, trick] of Object.entries(tricks)) {
+      const vm = node.make();
+      rmSync(vm.disk);
+      trick(vm.disk);
+      await node.call(vmCalls.define, vm);
+      const refusal = { code: 'IMAGE_INVALID', message: expect.stringMatching(words) };
+      await expect(node.call(vmCalls.start, vm)).rejects.toMatchObject(refusal);
+      await expect(node.call(vmCalls.grow, { ...vm, disk: 0, sizeBytes: 2 ** 21 })).rejects.toMatchObject(refusal);
+    }
+  });
+
   it('with ha runs nothing before its claim is held, and not at all without one', async () => {
     const steps: string[] = [];
     const claims: Claims = {
@@ -140,6 +165,7 @@ describe.skipIf(qemuHere === null)('an agent that begins anew', () => {
     await node.restart(async () => {
       rmSync(join(plain.dir, 'qemu.pid'));
       process.kill(frozen.pid, 'SIGSTOP');
+      writeFileSync(join(frozen.dir, 'console.log'), Buffer.alloc(2 ** 21));
       process.kill(killed.pid, 'SIGKILL');
       await askSpare(off.dir, 'system_powerdown');
       await expect.poll(() => askSpare(off.dir, 'query-status')).toMatchObject({ status: 'shutdown' });
@@ -148,6 +174,7 @@ describe.skipIf(qemuHere === null)('an agent that begins anew', () => {
     await (await node.serial(plain)).type('C', 'count 2');
     expect(await node.status(frozen)).toMatchObject({ state: 'unresponsive', pid: frozen.pid });
     await expect.poll(() => node.told.map(({ state }) => state).sort()).toEqual(['crashed', 'powered-off']);
+    await expect.poll(() => readFileSync(join(frozen.dir, 'console.log')).length).toBe(0);
     process.kill(frozen.pid, 'SIGCONT');
     await node.becomes(frozen, 'running');
 
@@ -166,9 +193,15 @@ describe.skipIf(qemuHere === null)('an agent that begins anew', () => {
     await node.restart(async () => {
       killQemusBelow(node.dir);
       await expect.poll(() => qemusBelow(node.dir)).toEqual([]);
+      renameSync(join(node.dir, 'local'), join(node.dir, 'away'));
       for (const file of vms.map(({ dir }) => join(dir, 'machine.json')))
         writeFileSync(file, readFileSync(file, 'utf8').replace('"boot":"', '"boot":"an earlier '));
     });
+    // Its pool comes later than the host.
+    await expect
+      .poll(async () => (await node.call(vmCalls.list, {})).vms.filter(({ detail }) => detail?.includes('is tried again')), { interval: 5 })
+      .toHaveLength(2);
+    renameSync(join(node.dir, 'away'), join(node.dir, 'local'));
     await expect.poll(() => node.told.length).toBe(2);
     expect([...node.connected]).toEqual(['early', 'late']);
     expect(await Promise.all(vms.map(async (vm) => (await node.status(vm))?.state))).toEqual(['running', 'running', 'stopped', 'stopped']);

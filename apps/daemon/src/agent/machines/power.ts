@@ -7,6 +7,7 @@ import type { ProcessState, VmSpec } from '@quorate/core/compute/vm';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
 import { isTimeout, raceAbort, withTimeout } from '../../kit/abort';
 import { FILES, qemuArguments } from '../../qemu/arguments';
+import { basesOf } from '../../qemu/disk-chain';
 import { failedDisk } from '../../qemu/disks';
 import type { Qemu } from '../../qemu/probe';
 import { findQemu, isGoneWithin, lastWords, launchQemu } from '../../qemu/process';
@@ -19,6 +20,8 @@ const LAUNCH_MS = 60_000;
 const ADOPT_MS = 1_000;
 /** A guest that is still booting does not hear the button. */
 const PRESS_EVERY_MS = 2_000;
+const AGAIN_EVERY_MS = 15_000;
+const AGAIN_FOR_MS = 600_000;
 const ROOM_TO_GO_ON_BYTES = 8 * 2 ** 20;
 
 /** Throws QEMU_MISSING. */
@@ -42,6 +45,7 @@ export const launch = async (machine: Machine, spec: VmSpec, { signal, board = n
   if (spec.ha && around.claims === undefined) throw new AppError('NODE_UNFIT', { message: `this node cannot hold the claim that ${spec.name} needs for ha` });
   const run = { name: `quorate-vm-${spec.name}-${randomBytes(3).toString('hex')}`, boot: around.boot, spec };
   const [disks, others] = [spec.disks.map(({ volume }) => around.pathOf(volume)), around.runs()];
+  const bases = await basesOf(spec, around.pathOf);
   machine.passing = 'starting';
   try {
     rmSync(join(dir, FILES.hostStops), { force: true });
@@ -49,7 +53,7 @@ export const launch = async (machine: Machine, spec: VmSpec, { signal, board = n
     await machine.save({ spec, run, ...machine.stated({ state: isIncoming ? 'migrating' : 'running' }) });
     const { args } = await around.networks.connect(spec, { dir, uid: null }, signal);
     signal.throwIfAborted();
-    const command = [system, ...qemuArguments({ spec, accel, pathOf: around.pathOf, network: args, board, isIncoming })];
+    const command = [system, ...qemuArguments({ spec, accel, pathOf: around.pathOf, bases, network: args, board, isIncoming })];
     const found = await launchQemu(around.launcher, { spec, name: run.name, dir, command, disks, others });
     const qmp = found === null ? null : await answering(machine.follow(found, run), signal);
     if (qmp === null) throw new AppError('QEMU_FAILED', { message: 'QEMU has ended' });
@@ -86,7 +90,7 @@ const takeBack = async (machine: Machine, spec: VmSpec, error: unknown): Promise
 };
 
 /** Lets the guest of a new process run, under its claim if it needs one. */
-export const letRun = async (machine: Machine, signal: AbortSignal): Promise<void> => {
+const letRun = async (machine: Machine, signal: AbortSignal): Promise<void> => {
   const qmp = machine.monitor('its process has ended');
   await claim(machine, signal);
   await qmp.run('cont', {}, { signal });
@@ -128,19 +132,34 @@ export const adopt = async (machine: Machine): Promise<boolean> => {
   return false;
 };
 
-/** Starts what ran when the host went down, unless somebody has seen to it since. */
-export const startAgain = async (machine: Machine, signal: AbortSignal): Promise<void> => {
+/** Starts what ran when the host went down, in the order given. A file server or a bridge may come later than the host: what fails is tried again for a while. */
+export const startAllAgain = async ({ clock, signal }: Surroundings, machines: readonly Machine[]): Promise<void> => {
+  const untilMs = clock.monotonic() + AGAIN_FOR_MS;
+  for (let [due, restMs] = [machines, 500]; due.length > 0; restMs = Math.min(2 * restMs, AGAIN_EVERY_MS)) {
+    const isLast = clock.monotonic() > untilMs;
+    const left: Machine[] = [];
+    for (const machine of due) if (!(await machine.inTurn(null, signal, (mine) => startAgain(machine, isLast, mine)).catch(() => true))) left.push(machine);
+    due = left;
+    if (due.length > 0) await clock.sleep(restMs, signal);
+  }
+};
+
+/** False: it is to be tried again. Somebody may have seen to it since. */
+const startAgain = async (machine: Machine, isLast: boolean, signal: AbortSignal): Promise<boolean> => {
   const { run, spec } = machine.record;
-  if (run === null || machine.live !== null) return;
+  if (run === null || machine.live !== null) return true;
   try {
     await launch(machine, spec, { signal });
     await machine.note({ detail: 'it was started again after its host had gone down', isNews: true });
+    machine.tell();
+    return true;
   } catch (error) {
-    if (machine.around.signal.aborted) return machine.note({ run });
     machine.passing = null;
-    await machine.become({ state: 'crashed', detail: `it could not start after its host had gone down: ${errorChain(error)[0]}`, isNews: true }, { run: null });
+    const detail = `it could not start after its host had gone down${isLast ? '' : ', and is tried again'}: ${errorChain(error)[0]}`;
+    if (isLast && !signal.aborted) await machine.become({ state: 'crashed', detail, isNews: true }, { run: null });
+    else await machine.note({ ...machine.stated({ state: 'stopped', detail }), run });
+    return isLast;
   }
-  machine.tell();
 };
 
 export const start = async (machine: Machine, spec: VmSpec, signal: AbortSignal): Promise<void> => {

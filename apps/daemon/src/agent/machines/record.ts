@@ -1,7 +1,7 @@
 /** What a node keeps of its machines: a directory for each, and the fences of those that it has forgotten. */
 import { mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { MemoriesSchema, MoveMarkSchema } from '@quorate/core/compute/move-calls';
+import { MoveMarkSchema } from '@quorate/core/compute/move-calls';
 import { PROCESS_STATES, VmIdSchema, VmSpecSchema } from '@quorate/core/compute/vm';
 import { FencedSchema } from '@quorate/core/compute/vm-calls';
 import { z } from 'zod';
@@ -25,7 +25,6 @@ const RecordSchema = z.object({
   detail: z.string().nullable(),
   /** No replica has heard of it yet. */
   isNews: z.boolean(),
-  memories: MemoriesSchema,
   /** While it is moved from or to this node, only the cluster can say whether it may run here. `isRunning`: whether it is to, where it ends up. */
   move: MoveMarkSchema.extend({ isRunning: z.boolean(), isPaused: z.boolean() }).nullable(),
 });

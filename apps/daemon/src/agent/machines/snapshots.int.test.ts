@@ -17,7 +17,10 @@ describe.skipIf(qemuHere === null)('snapshots', () => {
     const vm = await node.boot();
     const { terminal } = vm;
     await terminal.type('CWC', 'count 2');
-    expect(await node.call(vmCalls.snapshot, { ...vm, name: 'warm' })).toMatchObject({ name: 'warm', hasMemory: true });
+    const warm = await node.call(vmCalls.snapshot, { ...vm, name: 'warm' });
+    expect(warm).toMatchObject({ name: 'warm', hasMemory: true });
+    vm.spec.snapshots.push(warm);
+    await node.call(vmCalls.define, vm);
     await terminal.type('CW', 'disk 3');
     await node.call(vmCalls.grow, { ...vm, disk: 0, sizeBytes: 2 * MIB });
     await node.call(vmCalls.stop, { ...vm, waitMs: 0, isForced: true });

@@ -2,15 +2,20 @@
 import type { VmSnapshot } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { hardwareOf } from '../../qemu/arguments';
+import { basesOf } from '../../qemu/disk-chain';
 import { type Disks, heldDisks, restingDisks, snapshotIn } from '../../qemu/disks';
 import type { Qmp } from '../../qemu/qmp';
 import type { Machine } from './machine';
-import { launch, letRun, qemuOf } from './power';
+import { claim, launch, qemuOf } from './power';
 
-const disksOf = (machine: Machine): Disks => {
+const disksOf = async (machine: Machine): Promise<Disks> => {
   const { around, live, record } = machine;
   const files = record.spec.disks.map(({ volume }) => ({ path: around.pathOf(volume), format: volume.format }));
-  if (live === null) return restingDisks(qemuOf(around).img, files);
+  if (live === null) {
+    // qemu-img, too, opens what a header names.
+    await basesOf(record.spec, around.pathOf);
+    return restingDisks(qemuOf(around).img, files);
+  }
   if (machine.status().state === 'unresponsive') machine.refuse('its disks cannot be reached');
   return heldDisks(machine.monitor('its disks cannot be reached'), live.run.spec.disks.length);
 };
@@ -19,7 +24,7 @@ const disksOf = (machine: Machine): Disks => {
 export const boardOf = async (qmp: Qmp): Promise<string> => String(await qmp.run('qom-get', { path: '/machine', property: 'type' })).replace(/-machine$/, '');
 
 export const grow = async (machine: Machine, { disk, sizeBytes }: { readonly disk: number; readonly sizeBytes: number }): Promise<void> => {
-  const disks = disksOf(machine);
+  const disks = await disksOf(machine);
   const { spec } = machine.record;
   const size = (await disks.look())[disk]?.['virtual-size'];
   if (size === undefined) throw new AppError('NOT_FOUND', { message: `${spec.name} has no disk ${disk}` });
@@ -31,39 +36,36 @@ export const grow = async (machine: Machine, { disk, sizeBytes }: { readonly dis
 export const snapshot = async (machine: Machine, name: string, signal: AbortSignal): Promise<VmSnapshot> => {
   const { live, record, around } = machine;
   const known = record.spec.snapshots.find((one) => one.name === name);
-  const disks = disksOf(machine);
+  const disks = await disksOf(machine);
   if (known !== undefined && (await disks.look()).every((image) => snapshotIn(image, name) !== undefined)) return known;
   if (record.spec.disks.length === 0 || record.spec.disks.some(({ volume }) => volume.format !== 'qcow2'))
     throw new AppError('VM_STATE', { message: `a snapshot of ${record.spec.name} takes disks that are all qcow2` });
   if (live !== null && record.state !== 'running' && record.state !== 'paused') machine.refuse('a snapshot takes one that runs, is paused or is stopped');
   // One that no spec names is what an attempt left behind, of any age.
   await deleteSnapshot(machine, name);
+  const fits = live?.qmp ? { fits: { hardware: hardwareOf(live.run.spec), board: await boardOf(live.qmp) } } : {};
   try {
-    if (live?.qmp)
-      await machine.save({ memories: { ...machine.record.memories, [name]: { hardware: hardwareOf(live.run.spec), board: await boardOf(live.qmp) } } });
     await disks.snapshot(name);
     signal.throwIfAborted();
   } catch (error) {
     await deleteSnapshot(machine, name).catch(() => undefined);
     throw error;
   }
-  return { name, createdAt: new Date(around.clock.now()).toISOString(), hasMemory: live !== null };
+  return { name, createdAt: new Date(around.clock.now()).toISOString(), hasMemory: live !== null, ...fits };
 };
 
 export const deleteSnapshot = async (machine: Machine, name: string): Promise<void> => {
-  const disks = disksOf(machine);
+  const disks = await disksOf(machine);
   if ((await disks.look()).some((image) => snapshotIn(image, name) !== undefined)) await disks.deleteSnapshot(name);
-  const { memories } = machine.record;
-  if (Object.hasOwn(memories, name)) await machine.note({ memories: Object.fromEntries(Object.entries(memories).filter(([one]) => one !== name)) });
 };
 
 /** Always into a new process: the one that runs may have panicked, or be of other hardware. */
 export const revert = async (machine: Machine, { name, hasMemory }: { readonly name: string; readonly hasMemory: boolean }, signal: AbortSignal) => {
-  const { spec, memories } = machine.record;
-  const images = await disksOf(machine).look();
+  const { spec } = machine.record;
+  const images = await (await disksOf(machine)).look();
   if (images.length === 0 || images.some((image) => snapshotIn(image, name) === undefined))
     throw new AppError('NOT_FOUND', { message: `the disks of ${spec.name} hold no snapshot ${name}` });
-  const memory = hasMemory && Object.hasOwn(memories, name) ? memories[name] : undefined;
+  const memory = hasMemory ? spec.snapshots.find((one) => one.name === name)?.fits : undefined;
   // QEMU finds that out only after it has put the disks back.
   if (memory !== undefined && memory.hardware !== hardwareOf(spec))
     throw new AppError('VM_STATE', {
@@ -81,13 +83,15 @@ export const revert = async (machine: Machine, { name, hasMemory }: { readonly n
     }
   };
   if (!hasMemory) {
-    await goBack(disksOf(machine));
+    await goBack(await disksOf(machine));
     machine.passing = null;
     return machine.become({ state: 'stopped' }, { run: null });
   }
   const andThen = async (qmp: Qmp): Promise<void> => {
+    // It writes the disks.
+    await claim(machine, signal);
     await goBack(heldDisks(qmp, spec.disks.length));
-    await letRun(machine, signal);
+    await qmp.run('cont', {}, { signal });
   };
   await launch(machine, spec, { signal, board: memory?.board ?? null, andThen });
 };

@@ -29,7 +29,7 @@ export const createTable = (around: Surroundings, machines: Map<string, Machine>
     if (known?.record.move) await settle(known, signal).catch(() => undefined);
     if (spec !== undefined && !machines.has(id)) {
       const stopped = { state: 'stopped', since: new Date(around.clock.now()).toISOString(), detail: null, isNews: false } as const;
-      machines.set(id, new Machine(around, { v: 1, spec, fence: around.records.fenceOf(id), run: null, ...stopped, memories: {}, move: null }, false));
+      machines.set(id, new Machine(around, { v: 1, spec, fence: around.records.fenceOf(id), run: null, ...stopped, move: null }, false));
     }
     const machine = machines.get(id);
     if (machine === undefined) throw unknown(id);

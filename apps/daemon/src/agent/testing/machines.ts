@@ -1,7 +1,7 @@
 /** A node with real QEMUs and the tiny guest, and nothing else. */
 import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { NodeCall } from '@quorate/core/compute/link';
@@ -17,6 +17,7 @@ import type { MachineNeeds } from '../machines/needs';
 import { type Machines, openMachines } from '../machines/open';
 import { linkInMemory } from './link-in-memory';
 
+const BASE = 'image-tiny@0123456789abcdef.raw';
 export const { signal } = new AbortController();
 
 /** The QEMUs whose command line names something below a directory. */
@@ -91,8 +92,8 @@ export const openTestNode = async (given: Partial<MachineNeeds> = {}, openMore?:
     const spec = specOf(change, pool);
     const disk = join(dir, pool, `${spec.id}.qcow2`);
     mkdirSync(join(dir, pool), { recursive: true });
-    writeFileSync(join(dir, `${spec.id}.raw`), tinyGuestImage());
-    execFileSync(qemuHere?.img ?? '', ['create', '-q', '-f', 'qcow2', '-F', 'raw', '-b', join(dir, `${spec.id}.raw`), disk]);
+    if (!existsSync(join(dir, pool, BASE))) writeFileSync(join(dir, pool, BASE), tinyGuestImage());
+    execFileSync(qemuHere?.img ?? '', ['create', '-q', '-f', 'qcow2', '-F', 'raw', '-b', BASE, disk]);
     return { id: spec.id, fence: '1', spec, disk, dir: join(dir, 'machines', spec.id) };
   };
   const serial = async ({ id }: { readonly id: string }) => consoleOn(await link.links.open({ node: link.node, stream: vmStreams.serial }, { id }, signal));

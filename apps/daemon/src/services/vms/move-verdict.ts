@@ -34,6 +34,7 @@ export const judge = async (deps: VmsDeps, asked: Asked): Promise<MoveVerdict> =
   const { found, isSure } = await recordOf(deps, id, signal);
   const row = found?.value;
   if (row === undefined && !isSure) return OPEN;
+  if (row === undefined && (await deps.store.wasDeleted(id, signal))) return elsewhere(mark, row);
   if (row?.move?.attempt !== mark.attempt) return BY_ROLE[mark.role](deps, asked, row);
   if (row.task?.kind === 'vm.move' && row.task.generation === deps.generation && isAlive(await openJobOf(deps, row, signal))) return OPEN;
   await abandon(deps, { id, attempt: mark.attempt }, signal);
@@ -47,8 +48,8 @@ const elsewhere = ({ volumes }: MoveMark, row: VmRow | undefined): MoveVerdict =
 
 const BY_ROLE = {
   both: ({ generation }, { mark, node }, row) => {
-    if (mark.generation !== generation) return HERE;
-    return row?.node === node ? { is: 'here', spec: row.spec } : elsewhere(mark, row);
+    if (mark.generation !== generation || row === undefined) return HERE;
+    return row.node === node ? { is: 'here', spec: row.spec } : elsewhere(mark, row);
   },
   target: (_, { mark, node }, row) => {
     // With ha the record may have come to name this node by another way.
@@ -56,11 +57,19 @@ const BY_ROLE = {
     return { ...HERE, isStale: row.spec.ha && row.movedBy.jobId !== row.task?.jobId };
   },
   source: async (deps, { id, mark, node, signal }, row) => {
-    if (mark.generation === deps.generation && row?.node !== mark.peer) return row?.node === node ? HERE : elsewhere(mark, row);
+    const isRestored = mark.generation !== deps.generation;
+    if (!isRestored && row !== undefined && row.node !== mark.peer) {
+      if (row.node !== node) return elsewhere(mark, row);
+      // With ha it may be back after it had left, on other volumes.
+      const hasLeft = row.movedBy?.attempt === mark.attempt || mark.volumes.some((volume) => !isAmong(ownVolumesOf(row.spec), volume));
+      return hasLeft ? { is: 'here', spec: row.spec, isStale: true } : HERE;
+    }
     // It keeps its disks until the target has taken the machine up: so one of them has all of it, whatever a restored record says.
     const there = (await askNodes(deps, [mark.peer], signal)).get(mark.peer);
     if ((there?.get(id)?.state ?? 'migrating') !== 'migrating') return elsewhere(mark, row);
     if (row !== undefined && row.node !== node) return { is: 'promised' };
-    return there === undefined ? OPEN : HERE;
+    if (there !== undefined) return HERE;
+    // The target was given up, and the record with it: what is here is all that is left. It stays stopped, and gets a record again.
+    return (await deps.nodes(signal)).some(({ name }) => name === mark.peer) ? OPEN : { ...HERE, isStale: true };
   },
 } satisfies Record<MoveMark['role'], (deps: VmsDeps, asked: Asked, row: VmRow | undefined) => Promise<MoveVerdict> | MoveVerdict>;

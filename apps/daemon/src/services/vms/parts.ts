@@ -15,6 +15,8 @@ import { createView } from './view';
 
 /** Of one node: each costs a look, a write and an event. */
 const NEWS_A_SECOND = 20;
+/** By then a node has done what a verdict told it. */
+const SETTLED_MS = 5_000;
 
 export const createParts = (here: VmsHere, neighbours: Neighbours) => {
   const store = createVmsStore(here.etcd);
@@ -30,7 +32,13 @@ export const createParts = (here: VmsHere, neighbours: Neighbours) => {
     ...createMaking(deps, watch),
     ...lifecycle,
     ...createMoves(deps, lifecycle.stop),
-    judge: (asked: Parameters<typeof judge>[1]) => judge(deps, asked),
+    judge: async (asked: Parameters<typeof judge>[1]) => {
+      const verdict = await judge(deps, asked);
+      const later = () => deps.clock.sleep(SETTLED_MS, deps.signal).then(() => soon(asked.node));
+      // It may have no record.
+      if (verdict.is === 'here' && (verdict.isStale || asked.mark.generation !== deps.generation)) void later().catch(() => undefined);
+      return verdict;
+    },
     start: async (...asked: Parameters<typeof start>) => {
       const task = await start(...asked);
       watch(task);

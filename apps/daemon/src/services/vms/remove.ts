@@ -38,7 +38,7 @@ export const remove = async (deps: VmsDeps, at: Working): Promise<'removed'> => 
     const found = vms.find(({ value }) => value.spec.id === spec.id);
     if (found === undefined) return 'removed';
     const isShared = spec.disks.some(({ volume }) => volume.pool.path !== null);
-    const then = [...turn.then, store.remove(spec.name), ...(isShared ? [store.putDeleted(spec.id)] : [])];
+    const then = [...turn.then, store.remove(spec.name), ...(isShared || found.value.movedBy !== undefined ? [store.putDeleted(spec.id)] : [])];
     if (!(await commit(deps, { compares: [...turn.compares, store.unchanged(spec.name, found.modRevision)], then }, { signal: run.signal })).ok) continue;
     if (isKnown) deps.events.record({ type: 'vm.deleted', subject: spec.name, detail: `${spec.name} is deleted from ${row.node}` });
     return 'removed';
