@@ -156,8 +156,9 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
 
   it('tells why a machine was not made, of which nothing is left', async () => {
     await show('/machines?new=1', { isUnmade: true });
+    await page.getByLabel('Name', { exact: true }).fill('unlucky');
     await machines.press('Create and start');
-    await sees('There is no machine machine-2');
+    await sees('There is no machine unlucky');
     await sees('Creating failed');
   });
 
