@@ -3,7 +3,7 @@
  * its files as root without root's powers, and becomes a user of its own before the guest's first instruction.
  */
 import { randomBytes } from 'node:crypto';
-import { rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { readFileIfExists } from '../kit/atomic-file';
@@ -87,6 +87,8 @@ const unitLauncher = (host: Host): Launcher => {
         ],
       }),
     launch: (launch) => {
+      // The other user may pass through, since it is in there already. The agent's umask would not let it.
+      chmodSync(launch.dir, 0o711);
       for (const pipe of ['host.in', 'host.out']) rmSync(join(launch.dir, pipe), { force: true });
       writeFileSync(join(launch.dir, 'host-stops.sh'), STOP_SCRIPT);
       return start(unitOf(launch, host));

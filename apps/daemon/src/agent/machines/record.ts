@@ -57,8 +57,7 @@ export const openRecords = async (root: string, logger: Logger) => {
     /** The highest fence of a machine that was here. */
     fenceOf: (id: string): string => forgotten.findLast(([one]) => one === id)?.[1] ?? '0',
     write: async (record: MachineRecord): Promise<void> => {
-      // Others may pass through, once they are in it: QEMU, when it has become another user.
-      await mkdir(dirOf(record.spec.id), { recursive: true, mode: 0o711 });
+      await mkdir(dirOf(record.spec.id), { recursive: true, mode: 0o700 });
       await writeFileAtomic(join(dirOf(record.spec.id), FILE), JSON.stringify(record));
     },
     /** Its fence stays, so that a late call cannot bring it back. */
