@@ -136,7 +136,11 @@ describe.runIf(executablePath !== null && hasQemu() && existsSync(LINUX))('a fir
 
   it('has the same console at a terminal, through a third replica', slow, async () => {
     const interrupt = new AbortController();
-    const onStdout = (text: string): void => void (text.includes('typed-42') && interrupt.abort());
+    let heard = '';
+    const onStdout = (piece: string): void => {
+      heard += piece;
+      if (heard.includes('typed-42')) interrupt.abort();
+    };
     const { stdout } = await present()
       .replica(1)
       .quorate(['vm', 'console', NAME], { stdin: 'echo typed-$KEPT\r', onStdout, interrupt: interrupt.signal, timeoutMs: patient.timeout });
