@@ -34,8 +34,14 @@ export const playMachines = async ([replica, agent]: readonly [SystemdHost, Syst
     for (const name of NAMES)
       await until(`boot ${times} of ${name}`, async () => JSON.stringify(await ask('vms.consoleLog', { name })).match(/Hello/g)?.length === times);
   };
-  const journal = async (verb: string) =>
-    [...(await replica.must('journalctl --output cat')).matchAll(new RegExp(`^${verb} .*Quorate machine (\\w+)`, 'gm'))].map(([, name]) => name);
+  /** The journal of these hosts does not outlive a boot: what it says until the end is kept in a file. */
+  const reboot = async (): Promise<string> => {
+    await replica.must(`systemd-run -p DefaultDependencies=no -p StandardOutput=truncate:/root/last-words journalctl --follow --lines 1 --output cat`);
+    await until('the journal to be followed', () => replica.must('test -s /root/last-words && echo yes'));
+    await replica.reboot();
+    return replica.must('cat /root/last-words');
+  };
+  const namesIn = (journal: string, verb: string) => [...journal.matchAll(new RegExp(`^${verb} .*Quorate machine (\\w+)`, 'gm'))].map(([, name]) => name);
   const expectOrder = (seen: readonly unknown[], wanted: readonly string[]): string => {
     must(seen.slice(-wanted.length).join() === wanted.join(), `the order was ${seen.join(', ')}`);
     return wanted.join(', ');
@@ -69,8 +75,8 @@ export const playMachines = async ([replica, agent]: readonly [SystemdHost, Syst
     }
     return `the same processes, ${before}`;
   });
-  await step('a snapshot, a larger disk, a frozen QEMU stopped by force, and back to the snapshot', async () => {
-    await quorate('vm snapshot create db warm && quorate vm grow db 2M');
+  await step('a snapshot, a larger disk, a backup, a frozen QEMU stopped by force, and back to the snapshot', async () => {
+    await quorate('vm snapshot create db warm && quorate vm grow db 2M && quorate vm backup take db');
     await replica.must(`systemctl kill --signal STOP 'quorate-vm-db-*' && quorate vm stop db --force && quorate vm snapshot revert db warm --yes`, WAIT);
     return `running as ${await pids()}`;
   });
@@ -84,17 +90,17 @@ export const playMachines = async ([replica, agent]: readonly [SystemdHost, Syst
     return 'its guest has booted once';
   });
   await step('the host reboots', async () => {
-    await replica.reboot();
+    const down = expectOrder(namesIn(await reboot(), 'Stopped'), NAMES.toReversed());
     await booted(2);
-    const unheard = await replica.must('journalctl --output cat | grep -E "quorate-vm-.*(timed out|Killing)" || true');
-    must(unheard === '', unheard);
-    return `shut down: ${expectOrder(await journal('Stopped'), NAMES.toReversed())}; started: ${expectOrder(await journal('Started'), NAMES)}`;
+    return `shut down: ${down}; started: ${expectOrder(namesIn(await replica.must('journalctl --output cat'), 'Started'), NAMES)}`;
   });
   await step('the host reboots while its daemon is stopped, and then loses its power', async () => {
-    await replica.must('systemctl stop quorated', WAIT);
-    await replica.reboot();
+    await replica.must('systemctl disable --now --quiet quorated', WAIT);
+    const order = expectOrder(namesIn(await reboot(), 'Stopped'), NAMES.toReversed());
+    const said = await replica.must('cat /var/lib/quorate/node/machines/*/qemu.log');
+    must(!said.includes('signal'), `a guest was not shut down by its button: ${said}`);
+    await replica.must('systemctl enable --now --quiet quorated', WAIT);
     await booted(3);
-    const order = expectOrder(await journal('Stopped'), NAMES.toReversed());
     await replica.powerCut();
     await replica.boot();
     await booted(4);
