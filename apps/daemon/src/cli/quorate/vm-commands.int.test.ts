@@ -1,5 +1,5 @@
 /** Machines from the command line down to QEMU, on one real replica that is a node. */
-import { appendFile, mkdir, readdir, rm } from 'node:fs/promises';
+import { appendFile, mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
 import type { Vm, VmTask } from '@quorate/core/api/vms';
@@ -7,7 +7,7 @@ import type { QuorateEvent } from '@quorate/core/events/event';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { killQemusBelow, qemusBelow } from '../../agent/testing/machines';
 import { qemuHere } from '../../qemu/testing/installed';
-import { TINY_GREETING } from '../../qemu/tiny-guest';
+import { TINY_GREETING, tinyGuestImage } from '../../qemu/tiny-guest';
 import { createHost, type Daemon, type Host, openQuorated, type Quorated } from '../quorated/testing/quorated';
 import { runCommand } from './testing/run-command';
 
@@ -30,12 +30,25 @@ const volumes = async (name: string) =>
 const eventsOf = async (subject: string) =>
   ((await host.call('query', 'events.list', { subject })) as { events: QuorateEvent[] }).events.map(({ type }) => type);
 const greetings = async (name: string) => ((await host.call('query', 'vms.consoleLog', { name })) as { text: string }).text.split(TINY_GREETING).length - 1;
-const rest = (method: string, path: string, { body, key }: { body?: object; key?: string } = {}) =>
+const rest = (method: string, path: string, { body, key, as = token }: { body?: object; key?: string; as?: string } = {}) =>
   fetch(`http://${host.address}:8080${path}`, {
     method,
-    headers: { authorization: `Bearer ${token}`, ...(body && { 'content-type': 'application/json' }), ...(key && { 'idempotency-key': key }) },
+    headers: { authorization: `Bearer ${as}`, ...(body && { 'content-type': 'application/json' }), ...(key && { 'idempotency-key': key }) },
     ...(body && { body: JSON.stringify(body) }),
   });
+const tokenFor = async (role: string) => CreateApiTokenOutputSchema.parse(await host.call('mutation', 'access.tokens.create', { name: role, role })).plaintext;
+
+/** The least that firmware boots: ISO 9660's first descriptor, El Torito's record and catalogue, and the tiny guest, in sectors of 2 KiB. */
+const bootableIso = (): Buffer => {
+  const iso = Buffer.alloc(2 ** 20);
+  const sector = (number: number) => iso.subarray(number * 2_048);
+  sector(16).write('\x01CD001\x01');
+  sector(17).write('\x00CD001\x01EL TORITO SPECIFICATION');
+  sector(17).writeUInt32LE(19, 0x47);
+  sector(19).write(`01${'00'.repeat(27)}aa5555aa880000000000010014`, 'hex');
+  tinyGuestImage().copy(sector(20), 0, 0, 512);
+  return iso;
+};
 const SMALL = '--image tiny --memory 16M --network none';
 
 describe.skipIf(qemuHere === null)('quorate vm', () => {
@@ -46,7 +59,7 @@ describe.skipIf(qemuHere === null)('quorate vm', () => {
     daemon = quorated.serve(host.configFile);
     await daemon.ready();
     await host.call('mutation', 'access.init', { userName: 'ada', password: 'a password that is long enough' });
-    token = CreateApiTokenOutputSchema.parse(await host.call('mutation', 'access.tokens.create', { name: 'script', role: 'operator' })).plaintext;
+    token = await tokenFor('operator');
   });
   afterAll(async () => {
     killQemusBelow(quorated.directory);
@@ -130,6 +143,30 @@ describe.skipIf(qemuHere === null)('quorate vm', () => {
     expect([await names(), await volumes('copy'), await volumes('deaf')]).toEqual([['web'], 0, 0]);
   });
 
+  it('boots from an ISO while its disk is empty; the image stays as long as it is in a drive', async () => {
+    const file = join(quorated.directory, 'boot.iso');
+    await writeFile(file, bootableIso());
+    await said(`image add boot --file ${file}`);
+    await said('vm create setup --iso boot --disk 1M --memory 16M --network none');
+    await expect.poll(() => greetings('setup')).toBe(1);
+    expect(await refused('image delete boot --yes')).toContain('error IN_USE');
+    await said('vm edit setup --iso none');
+    expect(await shown('setup')).toMatchObject({ iso: null, isRestartNeeded: true });
+    await said('vm delete setup --yes');
+  });
+
+  it('lets a viewer look and nothing else, and an operator make no pool or network', async () => {
+    const viewer = await tokenFor('viewer');
+    const statusOf = async (...asked: Parameters<typeof rest>) => (await rest(...asked)).status;
+    expect([
+      await statusOf('GET', '/v1/vms/web', { as: viewer }),
+      await statusOf('GET', '/v1/vms/web/console-log', { as: viewer }),
+      await statusOf('POST', '/v1/vms/web/stop', { as: viewer, body: {} }),
+      await statusOf('POST', '/v1/storage-pools', { body: { name: 'mine', path: '/srv/mine', nodes: ['n1'] } }),
+      await statusOf('POST', '/v1/networks', { body: { name: 'mine' } }),
+    ]).toEqual([200, 403, 403, 403, 403]);
+  });
+
   it('takes out again a machine whose disk is refused, or whose making was cancelled', async () => {
     const path = join(quorated.directory, 'gone');
     await mkdir(path);
@@ -156,6 +193,8 @@ describe.skipIf(qemuHere === null)('quorate vm', () => {
     await said('vm start web');
     const metrics = async () => (await rest('GET', '/metrics')).text();
     await expect.poll(metrics).toMatch(/quorate_vm_memory_bytes\{vm="web",node="n1"\} [1-9]/);
+    await expect.poll(metrics, { timeout: 30_000, interval: 500 }).toMatch(/quorate_vm_disk_read_bytes_total\{vm="web",node="n1"\} [1-9]/);
+    expect(await metrics()).toMatch(/quorate_vm_cpu_seconds_total\{vm="web",node="n1"\} [\d.]*[1-9]/);
     await said('vm delete web --yes');
     expect([await names(), await volumes('web'), qemusBelow(host.dataDir)]).toEqual([[], 0, []]);
   });

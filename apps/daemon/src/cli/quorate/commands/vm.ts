@@ -35,7 +35,7 @@ const withShape = (command: Command): Command =>
     .option('--network <name[=address]>', 'one interface for each; "none": no interface', collect)
     .option('--forward <[udp:]host:guest>', 'a port of its node that leads to one of its first interface; may be repeated', collect)
     .option('--start-order <n>', 'lower ones start first and stop last')
-    .option('--ha', 'run it elsewhere when its node is lost; takes a shared pool');
+    .option('--ha', 'run it elsewhere when its node is lost; takes a shared pool. It ends when its node reaches no quorum. Fenced by software alone');
 
 const shapeOf = ({ cpus, memory, startOrder, ha }: Shape) => ({
   cpus: given(cpus, (text) => wholeNumber('--cpus', text)),
@@ -43,6 +43,12 @@ const shapeOf = ({ cpus, memory, startOrder, ha }: Shape) => ({
   startOrder: given(startOrder, (text) => wholeNumber('--start-order', text)),
   ha,
 });
+
+const tellOfHa = ({ terminal, isJson }: Session, { ha }: Shape): void => {
+  if (!ha || isJson) return;
+  terminal.err('With ha it is ended when its node reaches no quorum for most of node.lease. No host is switched off for it: one that stands still whole and\n');
+  terminal.err('wakes up can write to its disk for a moment. Read "Machines that outlive their host" in the documents; "quorate vm edit --no-ha" takes it back.\n');
+};
 
 const forwardOf = (text: string): NicWish['forwards'][number] => {
   const [, protocol, host, guest] = /^(?:(tcp|udp):)?(\d{1,5}):(\d{1,5})$/.exec(text) ?? [];
@@ -107,6 +113,7 @@ const createCommand: AddCommand = (run) =>
         const done = (task: { node: string }) =>
           start ? `${name} runs on ${task.node}. Its console: quorate vm console ${name}` : `${name} is made on ${task.node}`;
         await runTask(session, { wait, ask: (api, at) => api.vms.create.mutate(input, at), done });
+        tellOfHa(session, options);
       }),
     );
 
@@ -130,6 +137,7 @@ const editCommand: AddCommand = (run) =>
         const input = checkInput(EditVmInputSchema, { name, ...changes }, 'vm edit');
         const done = () => `${name} is changed${had.pid === null ? '' : '; stop and start it to take that up'}`;
         await runTask(session, { ...options, ask: (api, at) => api.vms.edit.mutate(input, at), done });
+        tellOfHa(session, options);
       }),
     );
 
