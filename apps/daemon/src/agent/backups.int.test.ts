@@ -15,7 +15,7 @@ import { connectSocket } from '../qemu/sockets';
 import { qemuHere } from '../qemu/testing/installed';
 import { TINY_GREETING } from '../qemu/tiny-guest';
 import { openBackups } from './backups';
-import { openPools } from './pools';
+import { openPools } from './pools/open';
 import { openTestNode, qemusBelow } from './testing/machines';
 
 const MIB = 2 ** 20;

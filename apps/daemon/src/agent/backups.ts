@@ -18,8 +18,8 @@ import { findQemu } from '../qemu/process';
 import { type Started, startOnTrial, trialRunOf } from '../qemu/trial-start';
 import type { AgentHere, Run } from './here';
 import type { HeldMachine, Machines } from './machines/open';
-import type { Pools } from './pools';
-import { flawOfStandalone } from './pools-streams';
+import type { Pools } from './pools/open';
+import { flawOfStandalone } from './pools/streams';
 
 type Needs = { readonly qemu: Qemu | null; readonly launcher: Launcher; readonly pools: Pools; readonly machines: Machines };
 type Deps = Needs & { readonly searchPath: string; readonly proofs: string };

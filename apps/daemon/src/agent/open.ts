@@ -11,8 +11,8 @@ import { openBackups } from './backups';
 import { openClaims } from './claims';
 import type { AgentHere } from './here';
 import { openMachines } from './machines/open';
-import { openNetworks } from './networks';
-import { openPools } from './pools';
+import { openNetworks } from './networks/open';
+import { openPools } from './pools/open';
 
 /** Opens the parts, each given what it needs of those before it. No replica is dialled before this is done. Resolves to what the node says of its QEMU. */
 export const openParts = async (here: AgentHere, config: Config['node']): Promise<Pick<NodeFacts, 'accel' | 'qemuVersion'>> => {

@@ -8,7 +8,7 @@ import { Readable } from 'node:stream';
 import { poolCalls, volumeCalls } from '@quorate/core/compute/pool-calls';
 import type { PoolPlace, Volume } from '@quorate/core/compute/vm';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { openPools } from '../agent/pools';
+import { openPools } from '../agent/pools/open';
 import { linkInMemory } from '../agent/testing/link-in-memory';
 import type { NodeLinks } from '../here';
 import { systemClock } from '../kit/clock';

@@ -68,7 +68,6 @@ export const createNodes = (deps: Deps) => {
     remove: (input: RemoveNodeInput, change: AuditedChange): Promise<RemoveNodeOutput> => remove(deps, input, change),
   };
 };
-export type Nodes = ReturnType<typeof createNodes>;
 
 const recordOf = async (store: NodesStore, name: string, signal: AbortSignal): Promise<NodeRecord> => {
   const found = await store.get(name, signal);

@@ -14,15 +14,15 @@ import type { Forward, VmNic, VmSpec, Volume } from '@quorate/core/compute/vm';
 import { vmCalls, vmStreams } from '@quorate/core/compute/vm-calls';
 import { encrypt } from 'unixcrypt';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { testPath } from '../etcd/testing/etcd-binary';
-import { detachedLauncher, type Launcher } from '../qemu/launcher';
-import { qemuHere } from '../qemu/testing/installed';
-import { openMachines } from './machines/open';
-import { openNetworks } from './networks';
-import { linkInMemory } from './testing/link-in-memory';
-import { consoleOn, killQemusBelow, signal } from './testing/machines';
+import { testPath } from '../../etcd/testing/etcd-binary';
+import { detachedLauncher, type Launcher } from '../../qemu/launcher';
+import { qemuHere } from '../../qemu/testing/installed';
+import { openMachines } from '../machines/open';
+import { openNetworks } from './open';
+import { linkInMemory } from '../testing/link-in-memory';
+import { consoleOn, killQemusBelow, signal } from '../testing/machines';
 
-const IMAGE = join(import.meta.dirname, '../../../../.quorate/tools/tiny-linux.qcow2');
+const IMAGE = join(import.meta.dirname, '../../../../../.quorate/tools/tiny-linux.qcow2');
 const PATH = `${testPath()}:/usr/sbin:/sbin`;
 const UNSHARE = process.getuid?.() === 0 ? ['--net'] : ['--net', '--map-root-user'];
 /** A network namespace stands for a host that has a bridge. */

@@ -1,6 +1,6 @@
 import { blockOf, numberOf } from '@quorate/core/compute/network';
 import { describe, expect, it } from 'vitest';
-import { askingPortOf, type Card, wayOf } from './networks-frames';
+import { askingPortOf, type Card, wayOf } from './frames';
 
 const [OWN, NEIGHBOUR, TRANSLATOR, ALL] = ['525400000003', '525400000004', '52550a5c0001', 'ffffffffffff'];
 const [GATEWAY, DNS] = ['10.92.0.1', '10.92.0.2'];

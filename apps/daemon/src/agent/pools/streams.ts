@@ -7,10 +7,10 @@ import { volumeStreams } from '@quorate/core/compute/pool-calls';
 import type { PoolPlace, Volume } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { z } from 'zod';
-import { flawOfAlone, requireHarmless } from '../qemu/disk-header';
-import type { DiskTool } from '../qemu/disk-tool';
-import type { AgentHere } from './here';
-import type { PoolDriver } from './pools-directory';
+import { flawOfAlone, requireHarmless } from '../../qemu/disk-header';
+import type { DiskTool } from '../../qemu/disk-tool';
+import type { AgentHere } from '../here';
+import type { PoolDriver } from './directory';
 
 type StreamsDeps = {
   readonly driverOf: (pool: PoolPlace) => PoolDriver;

@@ -4,7 +4,7 @@
  */
 import { closeSync, constants, openSync, readdirSync, readFileSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
-import { askingPortOf, type Card, wayOf } from './networks-frames';
+import { askingPortOf, type Card, wayOf } from './frames';
 
 /** In the directory of networks, which is the switch's working directory. */
 export const SWITCH_FILES = { cards: 'cards', socket: 'switch.sock', program: 'switch.mjs', log: 'switch.log' } as const;

@@ -1,5 +1,5 @@
 /** What becomes of an Ethernet frame that a guest in a nat network sends. Decided on its bytes alone, and denied unless a rule here lets it pass. */
-import { CLOUD_METADATA_ADDRESSES } from '../kit/cloud-metadata';
+import { CLOUD_METADATA_ADDRESSES } from '../../kit/cloud-metadata';
 
 /** A network card, with addresses as numbers. */
 export type Card = {

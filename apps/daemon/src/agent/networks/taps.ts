@@ -2,8 +2,8 @@
 import { createHash } from 'node:crypto';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
-import { exec } from '../kit/exec';
-import type { AgentHere } from './here';
+import { exec } from '../../kit/exec';
+import type { AgentHere } from '../here';
 
 const BytesSchema = z.object({ bytes: z.number() });
 const LinksSchema = z.array(

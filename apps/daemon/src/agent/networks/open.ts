@@ -10,15 +10,15 @@ import { networkCalls, seedCalls } from '@quorate/core/compute/network-calls';
 import type { VmSpec, Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
-import { withTimeout } from '../kit/abort';
-import { readFileIfExists } from '../kit/atomic-file';
-import { createOneAtATime } from '../kit/one-at-a-time';
-import type { Launcher } from '../qemu/launcher';
-import { writeSeed } from '../qemu/seed';
-import type { AgentHere } from './here';
-import { createSwitchKeeper, type Forwarding, planNat, requireFreePort } from './networks-nat';
-import { SWITCH_FILES } from './networks-switch';
-import { createTaps } from './networks-taps';
+import { withTimeout } from '../../kit/abort';
+import { readFileIfExists } from '../../kit/atomic-file';
+import { createOneAtATime } from '../../kit/one-at-a-time';
+import type { Launcher } from '../../qemu/launcher';
+import { writeSeed } from '../../qemu/seed';
+import type { AgentHere } from '../here';
+import { createSwitchKeeper, type Forwarding, planNat, requireFreePort } from './nat';
+import { SWITCH_FILES } from './switch';
+import { createTaps } from './taps';
 
 type NetworksHere = Pick<AgentHere, 'clock' | 'closer' | 'dir' | 'handle' | 'logger' | 'searchPath' | 'signal'>;
 type Others = {

@@ -9,8 +9,8 @@ import { readQcow2Header } from '@quorate/core/compute/image-header';
 import type { FoundVolume } from '@quorate/core/compute/pool-calls';
 import type { PoolPlace } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { readFileIfExists, removeFile, syncDirectory, writeFileAtomic } from '../kit/atomic-file';
-import { randomHex } from '../kit/ids';
+import { readFileIfExists, removeFile, syncDirectory, writeFileAtomic } from '../../kit/atomic-file';
+import { randomHex } from '../../kit/ids';
 
 /** One pool on this node. All but `pathOf`, `mark` and `unmark` throw POOL_UNUSABLE when it is not there. */
 export type PoolDriver = {

@@ -7,12 +7,12 @@ import { open } from 'node:fs/promises';
 import { type FoundVolume, poolCalls, poolStreams, VOLUMES_MAX, volumeCalls } from '@quorate/core/compute/pool-calls';
 import type { PoolPlace, Volume } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { untilAborted } from '../kit/abort';
-import { requireHarmless } from '../qemu/disk-header';
-import { createDiskTool, type DiskTool } from '../qemu/disk-tool';
-import type { AgentHere, Run } from './here';
-import { directoryPool, type PoolDriver } from './pools-directory';
-import { duplexOf, serveVolumes } from './pools-streams';
+import { untilAborted } from '../../kit/abort';
+import { requireHarmless } from '../../qemu/disk-header';
+import { createDiskTool, type DiskTool } from '../../qemu/disk-tool';
+import type { AgentHere, Run } from '../here';
+import { directoryPool, type PoolDriver } from './directory';
+import { duplexOf, serveVolumes } from './streams';
 
 type PoolsHere = Pick<AgentHere, 'clock' | 'dir' | 'handle' | 'searchPath' | 'serve'>;
 type Hands = { readonly driverOf: (pool: PoolPlace) => PoolDriver; readonly tool: DiskTool };
