@@ -1,15 +1,15 @@
 // `npm run bench:jobs`: prepares the checkout and the part of the daemon that is measured, then runs the comparison of job queues.
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { root, stateDir } from './lib/paths.mjs';
 import { runProgram } from './lib/program.mjs';
 import { printProblem, setup } from './lib/setup.mjs';
 
-const bundleDaemonParts = async () => {
+const bundleDaemonParts = async (name, checkout) => {
   // Set-up has installed it by now.
   const { build } = await import('esbuild');
   await build({
-    entryPoints: [join(root, 'apps/daemon/src/services/jobs/testing/bench-parts.ts')],
-    outfile: join(stateDir, 'bench-jobs', 'daemon-parts.mjs'),
+    entryPoints: [resolve(checkout, 'apps/daemon/src/services/jobs/testing/bench-parts.ts')],
+    outfile: join(stateDir, 'bench-jobs', `${name}-parts.mjs`),
     bundle: true,
     platform: 'node',
     target: 'node20',
@@ -22,8 +22,12 @@ const bundleDaemonParts = async () => {
 };
 
 try {
+  // Bundled, the part that starts etcd cannot tell from its own place where set-up has put that.
+  process.env.TEST_ETCD_DIR ??= join(stateDir, 'tools', 'bin');
   await setup({ build: false });
-  await bundleDaemonParts();
+  await bundleDaemonParts('ours', root);
+  const besideAt = process.argv.indexOf('--beside');
+  if (besideAt > 0) await bundleDaemonParts('beside', process.argv[besideAt + 1] ?? '');
   process.exitCode = await runProgram({ name: 'bench-jobs', args: process.argv.slice(2), describe: 'The benchmark of the job queue' });
 } catch (error) {
   printProblem(error);

@@ -12,7 +12,7 @@ export type Contender = {
 
 /** What a process of the benchmark is to be. */
 export type Role = {
-  readonly contender: 'ours' | 'bullmq' | 'graphile-worker' | 'pg-boss' | 'raw';
+  readonly contender: 'ours' | 'beside' | 'bullmq' | 'graphile-worker' | 'pg-boss' | 'raw';
   /** Whether it runs jobs, and how many at once. */
   readonly work: boolean;
   readonly concurrency: number;

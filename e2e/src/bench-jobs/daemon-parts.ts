@@ -9,8 +9,17 @@ type OursOptions = EtcdAccess & { readonly replica: string; readonly concurrency
 
 export type DaemonParts = {
   readonly startBenchEtcd: (options: { dir: string; addresses: readonly string[] }) => Promise<BenchEtcd>;
-  readonly connectRaw: (to: EtcdAccess) => { readonly put: (puts: number, value: Uint8Array) => Promise<void>; readonly close: () => Promise<void> };
-  readonly connectOurs: (options: OursOptions, handler: Handler) => Promise<Contender & { readonly owned: () => Promise<number> }>;
+  readonly connectRaw: (to: EtcdAccess) => {
+    readonly put: (puts: number, value: Uint8Array) => Promise<void>;
+    readonly size: () => Promise<{ readonly asIs: number; readonly compacted: number }>;
+    readonly close: () => Promise<void>;
+  };
+  /** Builds before 0.3.0 do not say whether they are ready, but how many shards are owned. */
+  readonly connectOurs: (options: OursOptions, handler: Handler) => Promise<Contender & { isReady?: () => Promise<boolean>; owned?: () => Promise<number> }>;
 };
 
-export const loadDaemonParts = async (): Promise<DaemonParts> => (await import(pathToFileURL(benchJobsDir('daemon-parts.mjs')).href)) as DaemonParts;
+/** This checkout, or the one that it is measured beside. */
+export type Build = 'ours' | 'beside';
+
+export const loadDaemonParts = async (build: Build = 'ours'): Promise<DaemonParts> =>
+  (await import(pathToFileURL(benchJobsDir(`${build}-parts.mjs`)).href)) as DaemonParts;

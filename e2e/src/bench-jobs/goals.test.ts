@@ -5,7 +5,16 @@ import type { Measured } from './team';
 
 const MIB = 1_048_576;
 const measured = (endToEndPerSecond: number | null, part: Partial<Measured> = {}): Measured => ({
-  ...{ enqueuedPerSecond: 2_000, endToEndPerSecond, pickUpP50Ms: 1, pickUpP99Ms: 9, peakRssBytes: 100 * MIB, cpuMicrosPerJob: 5, left: 0 },
+  ...{
+    enqueuedPerSecond: 2_000,
+    endToEndPerSecond,
+    pickUpP50Ms: 1,
+    pickUpP99Ms: 9,
+    peakRssBytes: 100 * MIB,
+    cpuMicrosPerJob: 5,
+    serverMicrosPerJob: 0,
+    left: 0,
+  },
   ...part,
 });
 const raw = { 'one put after the other': 400, 'puts, 120 a transaction': 10_000, 'single puts': 500 };

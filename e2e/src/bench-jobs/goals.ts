@@ -22,6 +22,9 @@ export const goalsOf = (results: Results): readonly Figure[] => {
   const graphile = (workload: Workload) => perSecond(results, 'graphile-worker-sync', workload);
   const pgBoss = perSecond(results, 'pg-boss-sync', 'single');
   return [
+    cheaper(results, { replicas: 1, workload: 'single' }, 0.2),
+    cheaper(results, { replicas: 3, workload: 'single' }, 0.25),
+    cheaper(results, { replicas: 1, workload: 'one caller' }, 1),
     atLeast('end to end, 1 replica, against BullMQ with fsync always', [ours(1, 'single'), always], 3),
     atLeast('end to end, 1 replica, against keys of raw transactions', [ours(1, 'single'), raw1], 0.33),
     atLeast('end to end, 3 replicas, against BullMQ with fsync always on one node', [ours(3, 'single'), always], 1.5),
@@ -45,6 +48,20 @@ const atLeast = (what: string, [value, base]: readonly [number | null, number | 
     measured: `${ratio.toFixed(2)} (${Math.round(value)}/s of ${Math.round(base)}/s${short})`,
     against: `≥ ${goal}`,
     verdict: ratio >= goal ? 'met' : 'missed',
+  };
+};
+
+/** Processor time for a job, that of etcd included, against the build beside. */
+const cheaper = (results: Results, { replicas, workload }: { replicas: 1 | 3; workload: Workload }, goal: number): Figure | null => {
+  const [ours, beside] = ['ours', 'beside']
+    .map((build) => results.get(`${build}-${replicas}`)?.by[workload])
+    .map((one) => one && one.cpuMicrosPerJob + one.serverMicrosPerJob);
+  if (ours === undefined || beside === undefined) return null;
+  return {
+    what: `processor time a job, ${replicas} replica${replicas > 1 ? 's' : ''}${workload === 'single' ? '' : `, ${workload}`}, against the build beside`,
+    measured: `${(ours / beside).toFixed(2)} (${Math.round(ours)} µs of ${Math.round(beside)} µs)`,
+    against: `≤ ${goal}`,
+    verdict: ours / beside <= goal ? 'met' : 'missed',
   };
 };
 

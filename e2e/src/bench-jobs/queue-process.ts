@@ -9,6 +9,7 @@ import { type Load, preciseNow, runLoad } from './load';
 
 const OPEN = {
   ours: openOurs,
+  beside: openOurs,
   raw: openRaw,
   bullmq: openBullMq,
   'graphile-worker': openGraphile,

@@ -32,7 +32,9 @@ const comparison = (results: Results): readonly string[] => {
     const rates = [single?.enqueuedPerSecond, single?.endToEndPerSecond, slow?.endToEndPerSecond, bulk?.enqueuedPerSecond, steady?.endToEndPerSecond];
     const rss = Math.max(0, ...Object.values(result.by).map(({ peakRssBytes }) => peakRssBytes)) / MIB;
     const times = `${cell(pickUp?.pickUpP50Ms, 1)} / ${cell(pickUp?.pickUpP99Ms, 1)}`;
-    return [`| ${[title, ...rates.map((rate) => cell(rate)), times, cell(single?.cpuMicrosPerJob), cell(rss)].join(' | ')} |`];
+    return [
+      `| ${[title, ...rates.map((rate) => cell(rate)), times, `${cell(single?.cpuMicrosPerJob)} + ${cell(single?.serverMicrosPerJob)}`, cell(rss)].join(' | ')} |`,
+    ];
   });
   const raws = MATCHES.flatMap(({ name, title }) => {
     const raw = results.get(name)?.raw ?? {};
@@ -40,7 +42,7 @@ const comparison = (results: Results): readonly string[] => {
     return puts === undefined ? [] : [`| etcd alone below ${title} | ${cell(alone && 1_000 / alone, 2)} | ${cell(puts)} | ${cell(keys)} |`];
   });
   return [
-    '| | single enqueues/s | end to end/s | end to end/s, 5 ms jobs | bulk enqueues/s | bulk end to end/s | pick-up p50 / p99, ms | CPU of its processes, µs a job | largest process, MiB |',
+    '| | single enqueues/s | end to end/s | end to end/s, 5 ms jobs | bulk enqueues/s | bulk end to end/s | pick-up p50 / p99, ms | CPU of its processes + its servers, µs a job | largest process, MiB |',
     '|---|--:|--:|--:|--:|--:|--:|--:|--:|',
     ...rows,
     '',

@@ -7,6 +7,7 @@ import { childEnv } from '../harness/paths';
 import type { Role } from './contender';
 import { type Load, preciseNow } from './load';
 import type { Ask, Seen } from './queue-process';
+import { serversCpuMs } from './servers-cpu';
 
 export type Measured = {
   readonly enqueuedPerSecond: number;
@@ -16,7 +17,9 @@ export type Measured = {
   readonly pickUpP99Ms: number;
   /** Of the largest process. */
   readonly peakRssBytes: number;
+  /** Of the processes that enqueue and work, and of the servers below them. */
   readonly cpuMicrosPerJob: number;
+  readonly serverMicrosPerJob: number;
   /** Jobs that were taken and not run in time. */
   readonly left: number;
 };
@@ -50,6 +53,7 @@ export const startTeam = async (roles: readonly Role[]): Promise<Team> => {
   return {
     measure: async (load) => {
       await all({ kind: 'forget' });
+      const serversMs = serversCpuMs();
       let seen = await all({ kind: 'load', load: shareOf(load, members.length) });
       const deadline = performance.now() + DRAIN_MS;
       const left = (): number => sum(seen, ({ sent, done }) => sent - done);
@@ -57,7 +61,7 @@ export const startTeam = async (roles: readonly Role[]): Promise<Team> => {
         await sleep(20);
         seen = await all({ kind: 'look' });
       }
-      return measuredOf(seen, isWorking);
+      return measuredOf(seen, isWorking, serversCpuMs() - serversMs);
     },
     watch: async (ms) => {
       await all({ kind: 'forget' });
@@ -85,7 +89,7 @@ const shareOf = (load: Load, members: number): Load => {
 
 const sum = <T>(items: readonly T[], of: (item: T) => number): number => items.reduce((total, item) => total + of(item), 0);
 
-const measuredOf = (seen: readonly Seen[], isWorking: boolean): Measured => {
+const measuredOf = (seen: readonly Seen[], isWorking: boolean, serversMs: number): Measured => {
   const startedAt = Math.min(...seen.map((one) => one.startedAt));
   const sent = sum(seen, (one) => one.sent);
   const done = sum(seen, (one) => one.done);
@@ -98,6 +102,7 @@ const measuredOf = (seen: readonly Seen[], isWorking: boolean): Measured => {
     pickUpP99Ms: percentile(pickUps, 0.99),
     peakRssBytes: Math.max(...seen.map(({ peakRssBytes }) => peakRssBytes)),
     cpuMicrosPerJob: (sum(seen, ({ cpuMs }) => cpuMs) * 1_000) / Math.max(1, sent),
+    serverMicrosPerJob: (serversMs * 1_000) / Math.max(1, sent),
     left: isWorking ? sent - done : 0,
   };
 };

@@ -5,15 +5,16 @@ import { parseArgs } from 'node:util';
 import type { Figure } from '../bench/part';
 import { goalsOf } from '../bench-jobs/goals';
 import { measureKilled } from '../bench-jobs/killed';
-import { MATCHES, type Result } from '../bench-jobs/matches';
+import { MATCHES, type Result, WORKLOADS } from '../bench-jobs/matches';
 import { measureMillion } from '../bench-jobs/million';
 import { installPeers } from '../bench-jobs/peers/install-peers';
 import { benchJobsDir } from '../bench-jobs/places';
+import { measureSize } from '../bench-jobs/size';
 import { figuresTables } from '../bench-jobs/tables';
 import { repoRoot } from '../harness/paths';
 
 /** Measured on our own queue alone. */
-const OTHERS = { killed: measureKilled, million: measureMillion } as const;
+const OTHERS = { killed: measureKilled, million: measureMillion, size: measureSize } as const;
 const NAMES = [...MATCHES.map(({ name }) => name), ...Object.keys(OTHERS)];
 const DEFAULT_SECONDS = 5;
 const MARKS = { begin: '<!-- measured: begin -->', end: '<!-- measured: end -->' } as const;
@@ -21,6 +22,8 @@ const MARKS = { begin: '<!-- measured: begin -->', end: '<!-- measured: end -->'
 const HELP = `npm run bench:jobs [-- OPTIONS]: measures the job queue beside others, all in one run on this machine
 
   --only a,b     some of them only: ${NAMES.join(', ')}
+  --loads a+b    some loads only: ${WORKLOADS.join(' + ')}
+  --beside DIR   measures the engine of that checkout too, which has its node modules
   --seconds N    how long each load lasts (default ${DEFAULT_SECONDS})
   --out FILE     where the tables go (default docs/figures-jobs.md for a whole run, else .quorate/bench-jobs/figures.md)
 
@@ -29,18 +32,39 @@ Installs what is missing of the others: redis-server and postgresql with apt-get
 Exit status: 0 all goals met, 1 some missed, 64 wrong options.
 `;
 
-type Wish = { readonly only: readonly string[] | null; readonly seconds: number; readonly out: string };
+type Wish = {
+  readonly only: readonly string[] | null;
+  readonly loads: readonly string[] | null;
+  readonly hasBeside: boolean;
+  readonly seconds: number;
+  readonly out: string;
+};
 
 const readWish = (): Wish | 'help' | 'wrong' => {
   const { values } = parseArgs({
-    options: { only: { type: 'string' }, seconds: { type: 'string' }, out: { type: 'string' }, help: { type: 'boolean', short: 'h' } },
+    options: {
+      only: { type: 'string' },
+      loads: { type: 'string' },
+      beside: { type: 'string' },
+      seconds: { type: 'string' },
+      out: { type: 'string' },
+      help: { type: 'boolean', short: 'h' },
+    },
   });
   if (values.help) return 'help';
   const seconds = Number(values.seconds ?? DEFAULT_SECONDS);
   const only = values.only?.split(',') ?? null;
+  const loads = values.loads?.split('+') ?? null;
+  if (loads?.some((name) => !WORKLOADS.some((one) => one === name))) return 'wrong';
   if (!(seconds > 0) || only?.some((name) => !NAMES.includes(name))) return 'wrong';
   const whole = path.join(repoRoot(), 'docs/figures-jobs.md');
-  return { only, seconds, out: values.out ?? (only === null ? whole : benchJobsDir('figures.md')) };
+  return {
+    only,
+    loads,
+    hasBeside: values.beside !== undefined,
+    seconds,
+    out: values.out ?? (only === null && loads === null ? whole : benchJobsDir('figures.md')),
+  };
 };
 
 const say = (text: string): void => void process.stderr.write(`${text}\n`);
@@ -51,18 +75,19 @@ const main = async (): Promise<number> => {
     (wish === 'help' ? process.stdout : process.stderr).write(HELP);
     return wish === 'help' ? 0 : 64;
   }
-  const { only, seconds, out } = wish;
+  const { only, loads, hasBeside, seconds, out } = wish;
+  const how = { seconds, loads, hasBeside, say };
   const isWanted = (name: string): boolean => only === null || only.includes(name);
-  const wanted = MATCHES.filter(({ name }) => isWanted(name));
-  const present = wanted.some(({ needs }) => needs !== null) ? installPeers(say) : { redis: false, postgres: false };
+  const wanted = MATCHES.filter(({ name, needs }) => isWanted(name) && (needs !== 'beside' || hasBeside));
+  const present = wanted.some(({ needs }) => needs === 'redis' || needs === 'postgres') ? installPeers(say) : { redis: false, postgres: false };
   const results = new Map<string, Result>();
   for (const { name, title, needs, run } of wanted) {
-    if (needs !== null && !present[needs]) continue;
+    if (needs !== null && needs !== 'beside' && !present[needs]) continue;
     say(`bench:jobs  ${title}`);
-    results.set(name, await run({ seconds, say }));
+    results.set(name, await run(how));
   }
   const others: Figure[] = [];
-  for (const [name, measure] of Object.entries(OTHERS)) if (isWanted(name)) others.push(...(await measure({ seconds, say })));
+  for (const [name, measure] of Object.entries(OTHERS)) if (isWanted(name)) others.push(...(await measure(how)));
   const left = wanted.flatMap(({ name, title }) => (results.has(name) ? [] : [title]));
   const text = figuresTables({ results, others, seconds, at: new Date(), left });
   mkdirSync(path.dirname(out), { recursive: true });

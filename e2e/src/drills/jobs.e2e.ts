@@ -1,20 +1,29 @@
 /**
  * Three replicas under constant enqueueing, while one after the other is killed, frozen and cut off. Every acknowledged job reaches its end exactly once
- * in the record; nothing that a lost worker did is accepted: neither in the record, nor by a resource that compares fences.
+ * in the record; nothing that a lost worker did is accepted: neither in the record, nor by a resource that compares fences. Twenty workers from outside
+ * race for one page at each fault, and one page is damaged.
  */
+import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { EnqueuedSchema } from '@quorate/core/api/jobs';
+import { afterAll, describe, expect, it } from 'vitest';
+import { z } from 'zod';
+import { etcdctlFlags } from '../harness/etcdctl';
+import { jsonOf } from '../harness/http';
 import { hasNamespaces } from '../harness/namespaces';
+import { childEnv } from '../harness/paths';
 import type { Replica } from '../harness/replica';
 import { useCluster } from '../harness/test-cluster';
 import { waitFor } from '../harness/wait-for';
 import { createJobTraffic, everyJob, type JobTraffic } from '../traffic/jobs';
+import { OUTSIDE_KIND, startOutsideWorkers } from '../traffic/outside-workers';
 
 const isolated = await hasNamespaces();
 /** Longer than the lease, so that what it had is given away. */
 const LEASE = { text: '3s', ms: 3_000 };
 const FINISHED_WITHIN_MS = 90_000;
+const BulkSchema = z.object({ jobs: z.array(EnqueuedSchema) });
 
 describe(`jobs under constant load (${isolated ? 'cut by pulling its cable' : 'cut by freezing it'})`, () => {
   const present = useCluster('jobs', {
@@ -26,9 +35,27 @@ describe(`jobs under constant load (${isolated ? 'cut by pulling its cable' : 'c
     config: { workers: { commands: '/bin/sh', lease: LEASE.text, concurrency: 12 } },
   });
   let traffic: JobTraffic;
+  let outsiders: ReturnType<typeof startOutsideWorkers> | undefined;
+  const forOutside: string[] = [];
+  let torn = '';
+  afterAll(() => outsiders?.stop(), 30_000);
   const effects = () => path.join(present().dir, 'effects.log');
   const others = (without: Replica) => present().replicas.filter((one) => one !== without);
   const leader = () => present().leader(present().replicas);
+
+  /** One page of jobs for workers from outside; the same however often it has to be asked for. */
+  const enqueuePage = async (): Promise<void> => {
+    const body = { jobs: Array.from({ length: 40 }, (_, n) => ({ kind: OUTSIDE_KIND, queue: 'outside', payload: { n } })) };
+    const call = {
+      method: 'POST' as const,
+      path: '/v1/jobs/bulk',
+      token: present().adminToken(),
+      headers: { 'idempotency-key': `page-of-the-drill-${forOutside.length}` },
+      body,
+    };
+    const taken = async () => BulkSchema.safeParse(jsonOf(await present().replica(0).call(call))).data ?? null;
+    forOutside.push(...(await waitFor(taken, { timeoutMs: 30_000, what: 'a page to be taken in' })).jobs.map(({ job }) => job.id));
+  };
 
   /** Until its jobs were seen to run elsewhere: those that it had are told to be of a lost worker. */
   const lostJobsOf = async (replica: Replica): Promise<void> => {
@@ -46,10 +73,23 @@ describe(`jobs under constant load (${isolated ? 'cut by pulling its cable' : 'c
   it('are taken in and run by all three', { timeout: 120_000 }, async () => {
     const cluster = present();
     await cluster.found();
+    await enqueuePage();
+    const enter = cluster.namespaces?.networkOf(0).enter ?? [];
+    const [program = '', ...flags] = [...enter, 'etcdctl', ...etcdctlFlags(cluster.replica(0))];
+    const etcdctl = (...args: string[]): string => execFileSync(program, [...flags, ...args], { encoding: 'utf8', env: childEnv() }).trim();
+    const key =
+      etcdctl('get', '--prefix', '--keys-only', '/quorate/v1/jobs/pages/')
+        .split('\n')
+        .find((one) => one.endsWith(forOutside[0]?.slice(0, -2) ?? '-')) ?? '';
+    etcdctl('put', key, etcdctl('get', '--print-value-only', key).replace('{"n":7}', '{"n'));
+    torn = forOutside[7] ?? '';
+    outsiders = startOutsideWorkers(cluster.adminToken, { replicas: cluster.replicas, count: 20 });
     traffic = createJobTraffic(cluster.adminToken, { replicas: cluster.replicas, effects: effects() });
     await waitFor(
       async () => {
-        const ran = (await everyJob(cluster.replica(0), cluster.adminToken())).flatMap(({ history }) => history.map(({ replica }) => replica));
+        const ran = (await everyJob(cluster.replica(0), cluster.adminToken())).flatMap(({ kind, history }) =>
+          kind === OUTSIDE_KIND ? [] : history.map(({ replica }) => replica),
+        );
         return new Set(ran).size === 3;
       },
       { timeoutMs: 30_000, everyMs: 300, what: 'every replica to run jobs' },
@@ -59,6 +99,7 @@ describe(`jobs under constant load (${isolated ? 'cut by pulling its cable' : 'c
   it('go on when a replica is killed with its etcd', { timeout: 120_000 }, async () => {
     const cluster = present();
     const victim = others(await leader())[0] ?? cluster.replica(2);
+    await enqueuePage();
     await victim.killAll();
     await lostJobsOf(victim);
     victim.start();
@@ -67,6 +108,7 @@ describe(`jobs under constant load (${isolated ? 'cut by pulling its cable' : 'c
 
   it('are not ended by a replica that was frozen for longer than its lease', { timeout: 120_000 }, async () => {
     const victim = others(await leader())[1] ?? present().replica(2);
+    await enqueuePage();
     victim.pause();
     await lostJobsOf(victim);
     victim.resume();
@@ -77,6 +119,7 @@ describe(`jobs under constant load (${isolated ? 'cut by pulling its cable' : 'c
     const cluster = present();
     const victim = await leader();
     const at = cluster.replicas.indexOf(victim);
+    await enqueuePage();
     await (cluster.namespaces?.cut(at) ?? victim.pause());
     await lostJobsOf(victim);
     await (cluster.namespaces?.heal(at) ?? victim.resume());
@@ -88,13 +131,19 @@ describe(`jobs under constant load (${isolated ? 'cut by pulling its cable' : 'c
     const { acknowledged, refused, unknown } = await traffic.stop();
     expect(acknowledged.length).toBeGreaterThan(50);
     const via = cluster.replica(0);
-    const jobs = await waitFor(
+    const over = await waitFor(
       async () => {
         const all = await everyJob(via, cluster.adminToken());
-        return all.every(({ phase }) => phase === 'succeeded') ? all : null;
+        return all.every(({ id, phase }) => phase === (id === torn ? 'quarantined' : 'succeeded')) ? all : null;
       },
       { timeoutMs: FINISHED_WITHIN_MS, everyMs: 1_000, what: 'every job to be over' },
     );
+    const { highest, shared } = (await outsiders?.stop()) ?? {};
+    const outside = over.filter(({ kind }) => kind === OUTSIDE_KIND);
+    expect([outside.map(({ id }) => id).sort(), shared]).toEqual([forOutside.toSorted(), []]);
+    const unlike = outside.filter(({ id, result }) => result !== String(highest?.get(id)));
+    expect(unlike.map(({ id, error }) => [id, error?.code])).toEqual([[torn, 'RECORD_UNREADABLE']]);
+    const jobs = over.filter(({ kind }) => kind !== OUTSIDE_KIND);
     const ids = jobs.map(({ id }) => id);
     expect(new Set(ids).size).toBe(ids.length);
     expect(acknowledged.filter((id) => !ids.includes(id))).toEqual([]);

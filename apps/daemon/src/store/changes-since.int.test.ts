@@ -1,3 +1,4 @@
+import { pageOf } from '@quorate/core/jobs/job-id';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '../etcd/testing/start-test-etcd';
 import { createBookkeepingTest, lookForChanges } from './changes-since';
@@ -68,6 +69,8 @@ describe('bookkeeping', () => {
       true,
     ],
     ['jobs of the backups themselves', [keys.jobs.live(own), keys.jobs.waiting(own), keys.jobs.over('succeeded', targeted), keys.jobs.logs(targeted)], true],
+    ['their pages', [keys.jobs.page(pageOf(own)), `${keys.jobs.ends(pageOf(own))}0`, keys.jobs.own(own), keys.jobs.open(own)], true],
+    ['a page of others', [keys.jobs.page(pageOf(foreign))], false],
     ['the queue of the backups', [keys.jobs.queue(own.slice(0, 7)), keys.jobs.queue(targeted.slice(0, 7))], true],
     ['jobs of others', [keys.jobs.live(foreign), keys.jobs.over('failed', foreign)], false],
     ['jobs for replicas that nobody knows', [keys.jobs.live(elsewhere)], false],

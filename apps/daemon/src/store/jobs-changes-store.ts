@@ -1,49 +1,56 @@
 /** What people change of a job that does not run: each one transaction that compares the record that was read. */
-import { queueIdIn } from '@quorate/core/jobs/job-id';
+import { pageOf, queueIdIn, slotOf } from '@quorate/core/jobs/job-id';
 import type { JobRecord, OverRecord } from '@quorate/core/jobs/job-record';
+import { listSlots, runsOf } from '@quorate/core/jobs/slots';
 import { z } from 'zod';
-import type { Compare, Op } from '../etcd/api';
+import type { Op } from '../etcd/api';
 import { bucketName } from './jobs-buckets';
-import type { Bucket, CountChange, Lane, LaneResult } from './jobs-lane';
-import type { FoundJob } from './jobs-read-store';
-import { dropWaiting, encodeJson, join, putLive, putOver, type Step, uniqueKeyOf } from './jobs-records';
-import { cancelledRecord } from './jobs-tend-store';
+import type { Bucket, LaneWrite } from './jobs-lane';
+import { entryOf, liveEntryOf, takeFrom } from './jobs-open-store';
+import { homeKeyOf, pageWithout } from './jobs-pages';
+import type { JobNow } from './jobs-read-store';
+import { cancelledRecord, drop, dropWaiting, encodeJson, endsCodec, joinWrites, type OwnHome, putOver, putReady, unchanged, uniqueKeyOf } from './jobs-records';
 import { absent, type JobsEtcd } from './jobs-worker-store';
 import { keys } from './keys';
 import { createCodec } from './records';
 
-/** Takes a job from where it rests: waiting, set aside, or over. */
-const takeAway = ({ id, phase, record, over, kv }: FoundJob): Step => {
-  if (phase === 'scheduled' || phase === 'retrying') return dropWaiting(id, record);
+/** Takes a job from where it rests: queued, waiting, set aside, or over. Holds while it is there as it was read. */
+const takeAway = ({ id, phase, record, over, kv, home, revision }: JobNow): LaneWrite => {
+  const compares = [unchanged(kv)];
+  if (phase === 'scheduled' || phase === 'retrying') return { compares, ...dropWaiting(id, record) };
   const bucket = over === null ? {} : { bucket: { name: bucketName(over.phase, over.endedAtMs), lease: kv.lease } };
-  const left: CountChange = { queueId: queueIdIn(id), phase, by: -1, ...bucket };
-  return { ops: [{ kind: 'delete', key: kv.key }], counts: [left] };
+  const counts = [{ queueId: queueIdIn(id), phase, by: -1, ...bucket }];
+  if (home === undefined) return { compares, counts, ops: [drop(kv.key)] };
+  if (over !== null) {
+    const ends = endsCodec.decode(kv).value;
+    const jobs = ends.jobs.filter(([slot]) => slot !== slotOf(id));
+    return { compares, counts, ops: [jobs.length === 0 ? drop(kv.key) : { kind: 'put', key: kv.key, value: encodeJson({ ...ends, jobs }), lease: kv.lease }] };
+  }
+  const entry = home === 'live' ? liveEntryOf(kv, revision) : entryOf(kv);
+  const rest = home === 'page' ? runsOf(listSlots(entry?.slots ?? []).filter((slot) => slot !== slotOf(id))) : [];
+  return joinWrites([takeFrom(entry === null ? [] : [{ entry, rest }]), { counts, ops: home === 'page' ? [] : [drop(homeKeyOf({ id, home }))] }]);
 };
 
-const unchanged = ({ kv }: FoundJob): Compare => ({ kind: 'mod-revision', key: kv.key, equals: kv.modRevision });
-const writeOf = (compares: readonly Compare[], steps: readonly Step[]): Parameters<Lane['write']>[0] => ({ compares, ...join(steps) });
+/** Cancels a job that does not run; a wish for that is done with. */
+export const cancelResting = (job: JobNow, at: { nowMs: number; bucket: Bucket }): LaneWrite =>
+  joinWrites([takeAway(job), putOver(job.id, cancelledRecord(job.record, at.nowMs), at.bucket), { ops: [drop(keys.jobs.cancel(job.id))] }]);
 
-/** Cancels a job that waits or is set aside. */
-export const cancelResting = (lane: Lane, job: FoundJob, at: { nowMs: number; bucket: Bucket; signal: AbortSignal }): Promise<LaneResult> =>
-  lane.write(writeOf([unchanged(job)], [takeAway(job), putOver(job.id, cancelledRecord(job.record, at.nowMs), at.bucket)]), {
-    signal: at.signal,
-    untilSure: false,
-  });
-
-/** Queues a job again as if it had never been tried; its history stays. `ok: false`: it changed, or another job with its unique key is alive. */
-export const retryResting = (lane: Lane, job: FoundJob, signal: AbortSignal): Promise<LaneResult> => {
+/** Queues a job again as if it had never been tried; its history stays. Does not hold while another job with its unique key is alive. */
+export const retryResting = (job: JobNow, home: OwnHome): LaneWrite => {
   const { id, record, over } = job;
-  const isUniqueAgain = over !== null && record.uniqueKey !== undefined;
-  const unique: Op = { kind: 'put', key: uniqueKeyOf(record), value: encodeUnique(id) };
-  const steps = [takeAway(job), putLive(id, encodeJson(asNew(record))), { ops: isUniqueAgain ? [unique] : [], counts: [] }];
-  const compares = [unchanged(job), ...(isUniqueAgain ? [absent(unique.key)] : [])];
-  return lane.write(writeOf(compares, steps), { signal, untilSure: false });
+  const key = uniqueKeyOf(record);
+  const unique =
+    over !== null && record.uniqueKey !== undefined ? [{ compares: [absent(key)], ops: [{ kind: 'put' as const, key, value: encodeUnique(id) }] }] : [];
+  return joinWrites([takeAway(job), putReady(id, asNew(record), home), { ops: [drop(keys.jobs.cancel(id))] }, ...unique]);
 };
 
-/** Removes the record of a job that is over or set aside, and what else goes with it. */
-export const removeResting = (lane: Lane, { job, drops }: { job: FoundJob; drops: readonly Op[] }, signal: AbortSignal): Promise<LaneResult> => {
-  const unique: Op[] = job.over === null && job.record.uniqueKey !== undefined ? [{ kind: 'delete', key: uniqueKeyOf(job.record) }] : [];
-  return lane.write(writeOf([unchanged(job)], [takeAway(job), { ops: [...unique, ...drops], counts: [] }]), { signal, untilSure: false });
+/** Removes the record of a job that is over or set aside, and its payload from the page that it came in. */
+export const removeResting = async (etcd: Pick<JobsEtcd, 'get'>, job: JobNow, signal: AbortSignal): Promise<LaneWrite> => {
+  const unique = { ops: job.over === null && job.record.uniqueKey !== undefined ? [drop(uniqueKeyOf(job.record))] : [] };
+  const page = await etcd.get(keys.jobs.page(pageOf(job.id)), { signal });
+  if (page === null) return joinWrites([takeAway(job), unique]);
+  const value = pageWithout(page.value, slotOf(job.id));
+  return joinWrites([takeAway(job), { compares: [unchanged(page)], ops: [value === null ? drop(page.key) : { kind: 'put', key: page.key, value }] }]);
 };
 
 const asNew = (record: JobRecord | OverRecord): JobRecord => {
@@ -81,9 +88,28 @@ export const findOnce = async (etcd: Pick<JobsEtcd, 'get'>, key: string, signal:
   return kv === null ? null : onceCodec.decode(kv).value;
 };
 
-/** A wish to cancel a job that a worker has, or may get: the owner of its shard, or whoever runs it, hears it. */
-export const wishCancel = async (lane: Lane, id: string, at: { nowMs: number; bucket: Bucket; signal: AbortSignal }): Promise<void> => {
-  const value = encodeJson({ v: 1, atMs: at.nowMs });
-  const ops: Op[] = [{ kind: 'put', key: keys.jobs.cancel(id), value, lease: at.bucket.lease }];
-  await lane.write({ compares: [], ops, counts: [] }, { signal: at.signal, untilSure: false });
+/** A wish to cancel a job that a worker has, or may get: whoever runs it hears it. */
+export const wishCancel = (id: string, at: { nowMs: number; bucket: Bucket }): LaneWrite =>
+  joinWrites([{ ops: [{ kind: 'put', key: keys.jobs.cancel(id), value: encodeJson({ v: 1, atMs: at.nowMs }), lease: at.bucket.lease }] }]);
+
+/** Which of these jobs somebody wishes to cancel. */
+export const readWishedCancels = async (etcd: Pick<JobsEtcd, 'range'>, ids: readonly string[], signal: AbortSignal): Promise<readonly string[]> => {
+  const { kvs } = await etcd.range({ prefix: keys.jobs.cancels, keysOnly: true }, { signal });
+  const wished = new Set(kvs.map(({ key }) => key));
+  return ids.filter((id) => wished.has(keys.jobs.cancel(id)));
+};
+
+/** The wishes that stand, by the id of their job with the revision of each: at once and after each change, until the signal aborts. */
+export const followCancels = async function* (etcd: Pick<JobsEtcd, 'range' | 'watch'>, signal: AbortSignal): AsyncGenerator<ReadonlyMap<string, bigint>> {
+  const prefix = keys.jobs.cancels;
+  const first = await etcd.range({ prefix, keysOnly: true }, { signal });
+  const wishes = new Map(first.kvs.map(({ key, modRevision }) => [key.slice(prefix.length), modRevision]));
+  yield wishes;
+  for await (const { events } of etcd.watch({ prefix, fromRevision: first.revision + 1n, signal })) {
+    for (const { kind, kv } of events) {
+      if (kind === 'put') wishes.set(kv.key.slice(prefix.length), kv.modRevision);
+      else wishes.delete(kv.key.slice(prefix.length));
+    }
+    yield wishes;
+  }
 };

@@ -44,13 +44,13 @@ describe('a job that waits for others', () => {
   });
 
   it('goes on waiting for the others when one has succeeded', () => {
-    const write = meetDependencies(waiting(), [A], 100);
+    const write = meetDependencies(waiting(), [A], { nowMs: 100, home: 'live' });
     expect(write.compares).toEqual(AS_READ);
     expect(seen(write)).toEqual({ puts: { [keys.jobs.waiting(ID)]: { ...record, awaits: [B] } }, deletes: edgesOf(A), counts: [] });
   });
 
   it('may run when all have, and remembers what it came after', () => {
-    const write = meetDependencies(waiting(), [B, A], 100);
+    const write = meetDependencies(waiting(), [B, A], { nowMs: 100, home: 'live' });
     expect(write.compares).toEqual(AS_READ);
     const { puts, deletes, counts } = seen(write);
     const { awaits: _awaits, ...live } = record;
@@ -63,12 +63,12 @@ describe('a job that waits for others', () => {
   });
 
   it('waits for its time when that is still to come, in the same place and counted as before', () => {
-    const { puts, deletes, counts } = seen(meetDependencies(waiting({ runAtMs: 500 }), [A, B], 100));
+    const { puts, deletes, counts } = seen(meetDependencies(waiting({ runAtMs: 500 }), [A, B], { nowMs: 100, home: 'live' }));
     expect(Object.keys(puts)).toEqual([keys.jobs.waiting(ID), keys.jobs.due(500, ID)]);
     expect(puts[keys.jobs.waiting(ID)]).not.toHaveProperty('awaits');
     expect(deletes).toEqual(edgesOf(A, B));
     expect(counts).toEqual([]);
-    expect(Object.keys(seen(meetDependencies(waiting({ runAtMs: 50 }), [A, B], 100)).puts)).toEqual([keys.jobs.live(ID)]);
+    expect(Object.keys(seen(meetDependencies(waiting({ runAtMs: 50 }), [A, B], { nowMs: 100, home: 'live' })).puts)).toEqual([keys.jobs.live(ID)]);
   });
 
   it('that is given up says why, leaves no edge, and frees its unique key', () => {

@@ -2,13 +2,26 @@
 import type { OverRecord } from '@quorate/core/jobs/job-record';
 import type { KeyValue, Op } from '../etcd/api';
 import type { Bucket, LaneWrite } from './jobs-lane';
-import { decodeJob, dropWaiting, encodeJson, join, putLive, putOver, putWaiting, type Step } from './jobs-records';
-import { cancelledRecord } from './jobs-tend-store';
+import { atOneRevision, locateJobs } from './jobs-read-store';
+import {
+  cancelledRecord,
+  decodeJob,
+  dropWaiting,
+  encodeJson,
+  joinWrites,
+  type OwnHome,
+  putOver,
+  putReady,
+  putWaiting,
+  readOrNull,
+  type Step,
+  unchanged,
+} from './jobs-records';
 import type { JobsEtcd } from './jobs-worker-store';
 import { keys } from './keys';
 
 const OVER = ['succeeded', 'failed', 'cancelled'] as const;
-/** Jobs looked at in one read: each has six places, and a record of up to half a megabyte in one of them. */
+/** Jobs looked at in one read: each has eight places, and a record of up to half a megabyte in one of them. */
 const LOOK_TOGETHER = 5;
 const EDGES_AT_ONCE = 1_000;
 
@@ -16,26 +29,14 @@ const EDGES_AT_ONCE = 1_000;
 export type DependencyState = 'open' | 'succeeded' | 'failed' | 'cancelled' | 'gone';
 
 /** As of one revision for each part. */
-export const readStates = async (etcd: Pick<JobsEtcd, 'txn'>, ids: readonly string[], signal: AbortSignal): Promise<ReadonlyMap<string, DependencyState>> => {
+export const readStates = async (
+  etcd: Pick<JobsEtcd, 'txn' | 'range'>,
+  ids: readonly string[],
+  signal: AbortSignal,
+): Promise<ReadonlyMap<string, DependencyState>> => {
   const parts = Array.from({ length: Math.ceil(ids.length / LOOK_TOGETHER) }, (_, at) => ids.slice(at * LOOK_TOGETHER, (at + 1) * LOOK_TOGETHER));
-  const states = await Promise.all(
-    parts.map(async (part) => {
-      const places = part.flatMap((id) => [
-        ...OVER.map((phase) => keys.jobs.over(phase, id)),
-        keys.jobs.live(id),
-        keys.jobs.waiting(id),
-        keys.jobs.quarantined(id),
-      ]);
-      const { gets } = await etcd.txn({ compares: [], then: places.map((key): Op => ({ kind: 'get', key })) }, { signal });
-      return part.map((id, at) => [id, stateOf(gets.slice(at * 6, at * 6 + 6))] as const);
-    }),
-  );
-  return new Map(states.flat());
-};
-
-const stateOf = (places: readonly (KeyValue | null)[]): DependencyState => {
-  const over = OVER.find((_, at) => places[at] != null);
-  return over ?? (places.some((kv) => kv !== null) ? 'open' : 'gone');
+  const spots = (await Promise.all(parts.map((part) => atOneRevision(() => locateJobs(etcd, part, signal))))).flatMap((found) => found.spots);
+  return new Map(ids.map((id, at) => [id, OVER.find((phase) => phase === spots[at]?.place) ?? (spots[at] ? 'open' : 'gone')]));
 };
 
 /** Who waits for this job. */
@@ -85,16 +86,8 @@ export type Waiting = {
 export const readWaiting = async (etcd: Pick<JobsEtcd, 'get'>, id: string, signal: AbortSignal): Promise<Waiting | null> => {
   const kv = await etcd.get(keys.jobs.waiting(id), { signal });
   if (kv === null) return null;
-  const record = readable(kv);
+  const record = readOrNull(kv, decodeJob);
   return record?.awaits === undefined ? null : { id, kv, record, awaits: record.awaits };
-};
-
-const readable = (kv: KeyValue) => {
-  try {
-    return decodeJob(kv).value;
-  } catch {
-    return null;
-  }
 };
 
 /** Takes away an edge whose job waits no more: it was set aside, or its record was taken away by hand. */
@@ -105,7 +98,7 @@ export const dropEdge = ({ dependency, id }: Edge): LaneWrite => ({
 });
 
 /** Of what it waits for these have succeeded. It goes on waiting for the others or for its time, or may run. Holds while it is as it was read. */
-export const meetDependencies = ({ id, kv, record, awaits }: Waiting, met: readonly string[], nowMs: number): LaneWrite => {
+export const meetDependencies = ({ id, kv, record, awaits }: Waiting, met: readonly string[], { nowMs, home }: { nowMs: number; home: OwnHome }): LaneWrite => {
   const { awaits: _awaits, ...rest } = record;
   const left = awaits.filter((dependency) => !met.includes(dependency));
   if (left.length > 0) {
@@ -119,7 +112,7 @@ export const meetDependencies = ({ id, kv, record, awaits }: Waiting, met: reado
     return write(kv, [{ ops: [...ops, ...edges], counts: [] }]);
   }
   const { runAtMs: _runAtMs, ...live } = rest;
-  return write(kv, [dropWaiting(id, record), putLive(id, encodeJson({ ...live, readyAtMs: nowMs }))]);
+  return write(kv, [dropWaiting(id, record), putReady(id, { ...live, readyAtMs: nowMs }, home)]);
 };
 
 /** It will never run: one that it comes after has not succeeded. */
@@ -128,7 +121,4 @@ export const giveUpWaiting = ({ id, kv, record }: Waiting, why: { error: OverRec
   return write(kv, [dropWaiting(id, record), putOver(id, why.error === undefined ? over : { ...over, error: why.error }, why.bucket)]);
 };
 
-const write = (kv: KeyValue, steps: readonly Step[]): LaneWrite => ({
-  compares: [{ kind: 'mod-revision', key: kv.key, equals: kv.modRevision }],
-  ...join(steps),
-});
+const write = (kv: KeyValue, steps: readonly Step[]): LaneWrite => joinWrites([{ compares: [unchanged(kv)] }, ...steps]);

@@ -1,12 +1,16 @@
-import { endAttempt } from '@quorate/core/jobs/end-attempt';
-import { makeJobId, queueIdIn } from '@quorate/core/jobs/job-id';
+import { makeJobId } from '@quorate/core/jobs/job-id';
 import type { JobRecord } from '@quorate/core/jobs/job-record';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '../etcd/testing/start-test-etcd';
-import { createLane } from './jobs-lane';
-import { encodeJson, leaveRunning, putLive } from './jobs-records';
-import { cancelUnowned, readLostClaims, recoverClaim } from './jobs-tend-store';
-import { type ClaimHandle, claimJobs, readCrew, registerWorker, releaseShard, settleJobs, takeShards, unregisterWorker } from './jobs-worker-store';
+import { createBuckets } from './jobs-buckets';
+import { cancelResting } from './jobs-changes-store';
+import { endJobs } from './jobs-end-store';
+import { createLane, type LaneWrite } from './jobs-lane';
+import { entryOf, heldOf, readLive, takeFrom } from './jobs-open-store';
+import { findJob } from './jobs-read-store';
+import { joinWrites, type OwnHome, putReady } from './jobs-records';
+import { readLostClaims, recoverClaim } from './jobs-tend-store';
+import { putClaim, readClaims, registered, registerWorker, unregisterWorker } from './jobs-worker-store';
 import { keys } from './keys';
 
 const NEVER = new AbortController().signal;
@@ -18,98 +22,76 @@ beforeAll(async () => {
 afterAll(async () => {
   await server?.stop();
 });
+afterEach(() => server.clear());
 
 const record: JobRecord = {
-  v: 1,
-  kind: 'test.run',
-  queue: 'default',
-  payload: {},
-  createdAtMs: 0,
-  createdBy: 'ada',
-  attempts: 0,
+  ...{ v: 1, kind: 'test.run', queue: 'default', payload: {}, createdAtMs: 0, createdBy: 'ada', attempts: 0 },
   retry: { attempts: 25, first: 1_000, factor: 2, cap: 300_000 },
 };
+const ID = makeJobId({ queueId: 'abc1234', shard: '04', priority: 5, nowMs: 1, tail: '00000000' });
 const lane = (name: string) => createLane(server.client, name);
-const live = async (id: string) => (await server.client.get(keys.jobs.live(id)))?.modRevision ?? null;
-
-/** A worker with one shard and one claimed job. */
-const claimOne = async (worker: string, shard: string) => {
-  const id = makeJobId({ queueId: 'abc1234', shard, priority: 5, nowMs: 1, tail: '00000000' });
-  await lane(`${worker}-e`).write({ compares: [], ...putLive(id, encodeJson(record)) }, SURE);
-  const registration = await registerWorker(server.client, { id: worker, ttlSeconds: 60, record: { v: 1, replica: 'n1', startedAtMs: 0 } }, NEVER);
-  await takeShards(server.client, { worker: registration, shards: [shard] }, NEVER);
-  const fence = (await readCrew(server.client, NEVER)).fences.get(shard) ?? 0n;
-  const jobs = new Map([[id, 1]]);
-  const wish = { worker: registration, replica: 'n1', seq: 1, nowMs: 5, shards: [{ shard, fence }], jobs, guard: { compares: [], ops: [] } };
-  const claimed = await claimJobs(lane(`${worker}-c`), wish, NEVER);
-  const claim: ClaimHandle = { seq: 1, claimedAtMs: 5, modRevision: claimed.ok ? claimed.revision : 0n, jobs: new Map(jobs) };
-  const attempt = { number: 1, replica: 'n1', worker, startedAtMs: 5 };
-  const ended = endAttempt(record, { attempt, end: { kind: 'failed', error: { code: 'X', message: 'no' }, isFinal: false }, nowMs: 9 }, 0.5);
-  const settle = () =>
-    settleJobs(lane(`${worker}-s`), { worker: registration, replica: 'n1', claims: new Map([[claim, [id]]]), steps: [leaveRunning(id, ended, null)] }, NEVER);
-  return { id, registration, wish, claim, settle };
+const write = async (...parts: Partial<LaneWrite>[]): Promise<boolean> => (await lane('any').write(joinWrites(parts), SURE)).ok;
+const endDeps = () => ({ buckets: createBuckets(server.client), random: () => 0.5, signal: NEVER });
+const never = (): never => {
+  throw new Error('it is not there');
 };
 
-describe('a worker whose lease has ended', () => {
-  it('can neither claim nor record anything, before anybody has recovered its jobs and after', async () => {
-    const { id, registration, wish, claim, settle } = await claimOne('w1', '01');
-    await unregisterWorker(server.client, registration, NEVER);
-    expect((await settle()).ok).toBe(false);
-    expect((await claimJobs(lane('w1-c'), { ...wish, seq: 2 }, NEVER)).ok).toBe(false);
-    const before = await live(id);
+/** A job as whoever would claim it has seen it, and its claim by a worker. */
+const seeOne = async (home: OwnHome) => {
+  await write(putReady(ID, record, home));
+  const open = await server.client.get(keys.jobs.open(ID));
+  const entry = (open === null ? (await readLive(server.client, NEVER)).get('abc1234')?.[0] : entryOf(open)) ?? never();
+  return async (id: string) => {
+    const worker = await registerWorker(server.client, { id, ttlSeconds: 60, record: { v: 2, replica: 'n1', startedAtMs: 0 } }, NEVER);
+    const key = keys.jobs.claim(id, 1, home === 'live');
+    const claim = { compares: [registered(worker)], ops: [putClaim({ key, replica: 'n1', claimedAtMs: 5 }, heldOf(entry, [0]))] };
+    return { worker, isClaimed: await write(claim, takeFrom([{ entry, rest: [] }])) };
+  };
+};
 
-    const { lost } = await readLostClaims(server.client, NEVER);
-    const recover = (name: string) =>
-      recoverClaim({ etcd: server.client, lane: lane(name) }, lost.find(({ worker }) => worker === 'w1') ?? lost[0] ?? never(), {
-        nowMs: 10,
-        wasClusterAway: false,
-        signal: NEVER,
-      });
-    const recovered = await Promise.all([recover('w2-t'), recover('w3-t')]);
-    expect(recovered.sort()).toEqual([0, 1]);
-    expect(await live(id)).toBeGreaterThan(before ?? 0n);
-    expect((await settle()).ok).toBe(false);
-    expect(await server.client.get(keys.jobs.claim('w1', claim.seq))).toBeNull();
-    expect(queueIdIn(id)).toBe('abc1234');
+describe.each(['own', 'live'] as const)('a job in %s/', (home) => {
+  it('is claimed by one of two who have seen it', async () => {
+    const claimAs = await seeOne(home);
+    expect([(await claimAs('w1')).isClaimed, (await claimAs('w2')).isClaimed]).toEqual([true, false]);
+  });
+
+  it('is not cancelled by who has looked right before its claim', async () => {
+    const claimAs = await seeOne(home);
+    const job = (await findJob(server.client, ID, NEVER)) ?? never();
+    await claimAs('w1');
+    expect(await write(cancelResting(job, { nowMs: 9, bucket: { name: 'cancelled-0', lease: 0n } }))).toBe(false);
+  });
+
+  it('is recovered once when its worker is gone, and not before; that worker records nothing after it', async () => {
+    const { worker } = await (await seeOne(home))('w1');
+    const claim = (await readClaims(server.client, {}, NEVER)).claims[0] ?? never();
+    const recover = (name: string) => recoverClaim({ etcd: server.client, lane: lane(name), ...endDeps() }, claim, { nowMs: 10, wasClusterAway: false });
+    expect([(await readLostClaims(server.client, NEVER)).lost, await recover('w2')]).toEqual([[], 0]);
+    await unregisterWorker(server.client, worker, NEVER);
+    expect((await readLostClaims(server.client, NEVER)).lost).toEqual([claim]);
+    expect((await Promise.all([recover('w2'), recover('w3')])).sort()).toEqual([0, 1]);
+    const job = { id: ID, home, attempt: 1, record, sizeBytes: 0, rest: null };
+    expect(await write((await endJobs(endDeps(), claim, [{ job, end: { kind: 'succeeded', result: null }, endedAtMs: 9 }])).write)).toBe(false);
+    expect(await findJob(server.client, ID, NEVER)).toMatchObject({ phase: 'queued', home, record: { attempts: 1, lost: 1 } });
   });
 });
 
-describe('a claim', () => {
-  it('from a shard that has changed hands is refused', async () => {
-    const { wish } = await claimOne('w4', '04');
-    await server.client.txn({ compares: [], then: [{ kind: 'delete', key: keys.jobs.owner('04') }] });
-    expect((await claimJobs(lane('w4-c'), { ...wish, seq: 2 }, NEVER)).ok).toBe(false);
-  });
-
-  it('outlives the ownership of its shard: nobody cancels the job beside its attempt', async () => {
-    const { id, wish, settle } = await claimOne('w6', '06');
-    const kv = (await server.client.get(keys.jobs.live(id))) ?? never();
-    for (const shard of wish.shards) await releaseShard(server.client, shard, NEVER);
-    // As whoever cancels has looked right before the claim.
-    const job = { id, shard: '06', kv, revision: kv.modRevision, nowMs: 9, bucket: { name: 'cancelled-0', lease: 0n } };
-    expect(await cancelUnowned(lane('people'), job, NEVER)).toEqual({ ok: false });
-    expect((await settle()).ok).toBe(true);
-    expect(await server.client.get(keys.jobs.over('cancelled', id))).toBeNull();
-  });
-
-  it('of a living worker is nobody else to recover', async () => {
-    await claimOne('w5', '05');
-    const { lost } = await readLostClaims(server.client, NEVER);
-    expect(lost.map(({ worker }) => worker)).not.toContain('w5');
+describe('a worker of an older version', () => {
+  it('loses the shard that a job is claimed from, so that its own claim of it is refused', async () => {
+    const claimAs = await seeOne('live');
+    await write({ ops: ['04', '05'].map((shard) => ({ kind: 'put', key: keys.jobs.owner(shard), value: Buffer.from('{"v":1,"worker":"old"}') })) });
+    await claimAs('w1');
+    expect([await server.client.get(keys.jobs.owner('04')), await server.client.get(keys.jobs.owner('05'))]).toEqual([null, expect.anything()]);
   });
 });
 
 describe('a lane', () => {
   it('knows that another process of its name has written, and goes on behind it', async () => {
     const [one, other] = [lane('twin'), lane('twin')];
-    const put = (at: ReturnType<typeof lane>, id: string) => at.write({ compares: [], ...putLive(id, encodeJson(record)) }, SURE);
+    const put = (at: ReturnType<typeof lane>, id: string) => at.write({ compares: [], ...putReady(id, record, 'own') }, SURE);
     const ids = ['1', '2', '3', '4'].map((digit) => makeJobId({ queueId: 'qqqqqqq', shard: '09', priority: 5, nowMs: 1, tail: `0000000${digit}` }));
     for (const [at, id] of ids.entries()) expect((await put(at % 2 === 0 ? one : other, id)).ok).toBe(true);
     const { kvs } = await server.client.range({ prefix: keys.jobs.countsOf('twin') });
     expect(kvs.map(({ value }) => JSON.parse(new TextDecoder().decode(value)))).toEqual([{ queued: 4 }]);
   });
 });
-
-const never = (): never => {
-  throw new Error('no claim was found');
-};

@@ -14,7 +14,7 @@ import { systemClock } from '../kit/clock';
 import { randomHex } from '../kit/ids';
 import { keys } from './keys';
 import { createCodec } from './records';
-import { commit } from './txn';
+import { type CommitResult, commit } from './txn';
 
 /** Operations in one transaction: etcd takes 128, the lane's own keys among them. */
 export const LANE_OPS_MAX = 118;
@@ -28,7 +28,7 @@ export type Bucket = { readonly name: string; readonly lease: bigint };
 /** `by` jobs more (or fewer) in this phase. Jobs that are over are counted in the bucket whose lease takes them away. */
 export type CountChange = { readonly queueId: string; readonly phase: JobPhase; readonly by: number; readonly bucket?: Bucket };
 export type LaneWrite = { readonly compares: readonly Compare[]; readonly ops: readonly Op[]; readonly counts: readonly CountChange[] };
-export type LaneResult = { readonly ok: true; readonly revision: bigint } | { readonly ok: false };
+export type LaneResult = Extract<CommitResult, { ok: true }> | { readonly ok: false };
 
 export type Lane = {
   /**
@@ -36,7 +36,6 @@ export type Lane = {
    * unknown, until the signal aborts; else throws what `commit` throws. Never called while a write is under way.
    */
   readonly write: (write: LaneWrite, options: { readonly signal: AbortSignal; readonly untilSure: boolean }) => Promise<LaneResult>;
-  readonly isBusy: () => boolean;
 };
 
 const CountSchema = z.record(z.string(), z.number().int());
@@ -69,7 +68,7 @@ export const createLane = (etcd: LaneEtcd, name: string): Lane => {
       if (!isSame(found, mark)) throw error;
       return { ok: true as const, revision: found?.modRevision ?? 0n };
     });
-    if (result.ok) return applied(result.revision);
+    if (result.ok) return { ...result, ...applied(result.revision) };
     const found = result.reads[0] ?? null;
     if (isSame(found, mark)) return applied(found?.modRevision ?? 0n);
     if ((found?.modRevision ?? 0n) === at.modRevision) return { ok: false };
@@ -79,7 +78,6 @@ export const createLane = (etcd: LaneEtcd, name: string): Lane => {
   };
 
   return {
-    isBusy: () => isBusy,
     write: async (write, { signal, untilSure }) => {
       if (isBusy) throw new AppError('INTERNAL', { message: 'a lane takes one write at a time' });
       isBusy = true;

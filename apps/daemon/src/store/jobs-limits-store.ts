@@ -1,14 +1,17 @@
 /**
  * The cluster-wide limit of a queue. Jobs of it begin only by claims, and each claim of a limited queue compares and changes one key, the guard. So
  * what was counted after the guard was read is an upper bound for as long as the guard stays as it was: the limit is never exceeded, however many
- * owners claim at the same moment. Ends only subtract and need not compare anything.
+ * workers claim at the same moment. Ends only subtract and need not compare anything.
  */
 import { queueIdIn } from '@quorate/core/jobs/job-id';
 import type { Compare, KeyValue, Op } from '../etcd/api';
 import { type KnownQueue, queueIdOfName } from './jobs-queues-store';
 import { encodeJson, queueCodec, type Step } from './jobs-records';
-import { type ClaimGuard, type JobsEtcd, readClaims } from './jobs-worker-store';
+import { type JobsEtcd, readClaims } from './jobs-worker-store';
 import { keys } from './keys';
+
+/** What must hold for a claim besides its own comparisons, and what it writes so that it goes on holding. */
+export type ClaimGuard = { readonly compares: readonly Compare[]; readonly ops: readonly Op[] };
 
 /** What runs of some queues, all their classes and all workers together, and the guards that were read before it was counted. */
 export type Running = { readonly counts: ReadonlyMap<string, number>; readonly guards: ReadonlyMap<string, bigint>; readonly revision: bigint };

@@ -1,4 +1,5 @@
 /** The places that one job can be in, and what tells that it has moved or gone on. */
+import { pageOf } from '@quorate/core/jobs/job-id';
 import type { JobsEtcd } from './jobs-worker-store';
 import { keys } from './keys';
 
@@ -12,6 +13,8 @@ export const watchPlaces = async (etcd: Pick<JobsEtcd, 'range' | 'watch'>, id: s
   const { revision } = await etcd.range({ prefix: keys.jobs.waiting(id), keysOnly: true, limit: 1 }, { signal });
   const places = [
     keys.jobs.live(id),
+    keys.jobs.own(id),
+    keys.jobs.ends(pageOf(id)),
     keys.jobs.waiting(id),
     keys.jobs.quarantined(id),
     ...(['succeeded', 'failed', 'cancelled'] as const).map((phase) => keys.jobs.over(phase, id)),

@@ -45,10 +45,6 @@ export const ensureQueue = async (etcd: Pick<JobsEtcd, 'txn' | 'status' | 'get'>
   return queueId;
 };
 
-/** Ids of all queues as of a revision. */
-export const readQueueIds = async (etcd: Pick<JobsEtcd, 'range'>, revision: bigint, signal: AbortSignal): Promise<readonly string[]> =>
-  (await etcd.range({ prefix: keys.jobs.queues, keysOnly: true, revision }, { signal })).kvs.map(({ key }) => key.slice(keys.jobs.queues.length));
-
 /** All queues at once, then again after each change, until the signal aborts. An unreadable record counts as one without wishes: it holds nothing up. */
 export const followQueues = async function* (etcd: Pick<JobsEtcd, 'range' | 'watch'>, signal: AbortSignal): AsyncGenerator<ReadonlyMap<string, KnownQueue>> {
   const first = await etcd.range({ prefix: keys.jobs.queues }, { signal });

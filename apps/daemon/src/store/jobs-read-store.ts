@@ -1,21 +1,33 @@
-/** Reads of the job queue: one job by its id, pages of a phase, counts. Bounded, never a scan. */
+/** Reads of the job queue: one job by its id, and counts. Bounded, never a scan. */
 
-import { parseJobId, queueIdIn } from '@quorate/core/jobs/job-id';
-import type { JobRecord, OverRecord, QueueRecord } from '@quorate/core/jobs/job-record';
+import { endAttempt } from '@quorate/core/jobs/end-attempt';
+import { idInPage, pageOf, slotOf } from '@quorate/core/jobs/job-id';
+import { type EndsRecord, type JobRecord, type OverRecord, overRecordOf, type QueueRecord } from '@quorate/core/jobs/job-record';
 import { JOB_PHASES, type JobPhase } from '@quorate/core/jobs/phase';
-import { ALL_SHARDS } from '@quorate/core/jobs/shards';
+import { listSlots } from '@quorate/core/jobs/slots';
 import { z } from 'zod';
-import type { KeyValue, RangeResult } from '../etcd/api';
+import type { KeyValue } from '../etcd/api';
+import { isEtcdFailure } from '../etcd/errors';
 import { confirmedRead } from './confirmed-read';
-import { queueCodec, seeJob, seeOver, waitingPhase } from './jobs-records';
-import type { FoundClaim, JobsEtcd } from './jobs-worker-store';
-import { readClaims } from './jobs-worker-store';
+import { entryOf } from './jobs-open-store';
+import { createLoader, type Loaded } from './jobs-pages';
+import { asStored, endsCodec, type Home, jsonOf, queueCodec, readOrNull, seeJob, seeOver, waitingPhase } from './jobs-records';
+import { type FoundClaim, type Held, type JobsEtcd, readClaims, readHomes } from './jobs-worker-store';
 import { keys } from './keys';
 
-const OVER_PHASES = ['succeeded', 'failed', 'cancelled'] as const;
-
-export type FoundJob = {
+/** Where a job is. */
+export type Spot = {
   readonly id: string;
+  readonly place: Exclude<JobPhase, 'scheduled' | 'retrying'> | 'waiting';
+  /** What says so, for the next write to compare: its record, its entry in `open/`, its claim, or the ends of its page. */
+  readonly kv: KeyValue;
+  /** Where its record lies; absent: in `kv`. */
+  readonly home?: Home;
+  readonly claim?: FoundClaim;
+  readonly ends?: EndsRecord;
+};
+
+export type FoundJob = Pick<Spot, 'id' | 'kv' | 'home'> & {
   readonly phase: JobPhase;
   readonly record: JobRecord;
   /** False: of the record there is only what can be told of it. */
@@ -23,103 +35,113 @@ export type FoundJob = {
   readonly over: OverRecord | null;
   /** Of a running job: who runs it. */
   readonly claim: FoundClaim | null;
-  /** Where it is stored, for the next write. */
-  readonly kv: KeyValue;
 };
 
 /** `revision`: when it was read. Of the claims made until then none but `claim` names it. */
 export type JobNow = FoundJob & { readonly revision: bigint };
 
-/** However many queues there are: so many calls of one list are under way at once, those of eight queues. */
-const RANGES_AT_ONCE = 256;
-/** Below the 128 operations that etcd takes in a transaction. */
-const GETS_AT_ONCE = 100;
-
 type ReadEtcd = Pick<JobsEtcd, 'txn' | 'status' | 'range'>;
 
+const RESTING = ['waiting', 'quarantined', 'succeeded', 'failed', 'cancelled'] as const;
+const placesOf = (id: string): readonly string[] => [
+  keys.jobs.live(id),
+  keys.jobs.open(id),
+  keys.jobs.open(pageOf(id)),
+  ...RESTING.map((place) => (place === 'waiting' || place === 'quarantined' ? keys.jobs[place](id) : keys.jobs.over(place, id))),
+];
+
+export const runningSpot = (claim: FoundClaim, { id, home }: Held): Spot => ({ id, place: 'running', home, claim, kv: asStored(claim.key, new Uint8Array()) });
+
+/** The jobs that a record in `ends/` tells of. */
+export const endedSpots = (kv: KeyValue): readonly Spot[] => {
+  const [page = '', ends] = [kv.key.split('/').at(-2), readOrNull(kv, endsCodec.decode)];
+  return ends === null ? [] : ends.jobs.map(([slot]) => ({ id: idInPage(page, slot), place: 'succeeded', home: 'page', ends, kv }));
+};
+
+/** Where these few jobs are, all as of one revision: one that is on its way from one place to the next is seen in one of them. Null: nowhere. */
+export const locateJobs = async (
+  etcd: Pick<JobsEtcd, 'txn' | 'range'>,
+  ids: readonly string[],
+  signal: AbortSignal,
+): Promise<{ readonly spots: readonly (Spot | null)[]; readonly revision: bigint }> => {
+  const { gets, revision } = await etcd.txn({ compares: [], then: ids.flatMap(placesOf).map((key) => ({ kind: 'get', key })) }, { signal });
+  let claims: ReturnType<typeof readClaims> | null = null;
+  const running = async (id: string): Promise<Spot | null> => {
+    claims ??= readClaims(etcd, { revision }, signal);
+    for (const claim of (await claims).claims) for (const job of claim.jobs) if (job.id === id) return runningSpot(claim, job);
+    return null;
+  };
+  const ended = new Map<string, Promise<readonly Spot[]>>();
+  const each = gets.length / ids.length;
+  const locate = async (id: string, at: number): Promise<Spot | null> => {
+    const [live, own, page, ...resting] = gets.slice(at * each, (at + 1) * each);
+    if (live) return (await running(id)) ?? { id, place: 'queued', home: 'live', kv: live };
+    if (own) return { id, place: 'queued', home: 'own', kv: own };
+    for (const [index, place] of RESTING.entries()) if (resting[index]) return { id, place, kv: resting[index] };
+    if (page && listSlots(entryOf(page)?.slots ?? []).includes(slotOf(id))) return { id, place: 'queued', home: 'page', kv: page };
+    const prefix = keys.jobs.ends(pageOf(id));
+    if (!ended.has(prefix))
+      ended.set(
+        prefix,
+        etcd.range({ prefix, revision }, { signal }).then(({ kvs }) => kvs.flatMap(endedSpots)),
+      );
+    return (await ended.get(prefix))?.find((spot) => spot.id === id) ?? running(id);
+  };
+  return { spots: await Promise.all(ids.map(locate)), revision };
+};
+
+/** The jobs with their records. Without a revision those are left out whose record has moved on meanwhile. */
+export const readSpots = async (
+  etcd: Pick<JobsEtcd, 'range'>,
+  { spots, revision }: { spots: readonly Spot[]; revision?: bigint },
+  signal: AbortSignal,
+): Promise<FoundJob[]> => {
+  const jobs = spots.flatMap(({ id, home }) => (home === undefined ? [] : [{ id, home }]));
+  const load = createLoader(await readHomes(etcd, { jobs, revision }, signal));
+  return spots.flatMap((spot) => {
+    const loaded = spot.home === undefined ? null : load({ id: spot.id, home: spot.home });
+    return revision === undefined && loaded?.record === null && loaded.rest === null ? [] : [foundAt(spot, loaded)];
+  });
+};
+
+const foundAt = ({ id, place, kv, home, claim, ends }: Spot, loaded: Loaded | null): FoundJob => {
+  const at = { id, kv, claim: claim ?? null, over: null, ...(home === undefined ? {} : { home }) };
+  if (loaded === null && (place === 'succeeded' || place === 'failed' || place === 'cancelled')) {
+    const seen = seeOver(id, place, kv);
+    return { ...at, ...seen, phase: place, over: seen.record };
+  }
+  const seen = loaded?.record ? { record: loaded.record, isReadable: true } : seeJob(id, loaded === null ? kv : asStored(id, loaded.rest ?? new Uint8Array()));
+  if (ends === undefined) return { ...at, ...seen, phase: place === 'waiting' ? waitingPhase(seen.record) : place };
+  const { replica, worker, fence, startedAtMs } = ends;
+  const [, tookMs = 0, result = null] = ends.jobs.find(([slot]) => slot === slotOf(id)) ?? [];
+  const ending = { attempt: { number: 1, replica, worker, startedAtMs, fence }, end: { kind: 'succeeded' as const, result }, nowMs: startedAtMs + tookMs };
+  const over = overRecordOf(endAttempt(seen.record, ending, 0).record, { phase: 'succeeded', startedAtMs, endedAtMs: ending.nowMs, result, fence });
+  return { ...at, ...seen, phase: 'succeeded', record: over, over };
+};
+
+/** Reads of one revision, begun anew when the history is compacted between them. */
+export const atOneRevision = <T>(read: () => Promise<T>): Promise<T> =>
+  read().catch((error: unknown) => {
+    if (isEtcdFailure(error, 'compacted')) return read();
+    throw error;
+  });
+
+/** Jobs looked for in one read: each has eight places. */
+const FIND_TOGETHER = 15;
+
+/** In order; those that are not there, or not any more, are left out. */
+export const findJobs = async (etcd: ReadEtcd, ids: readonly string[], signal: AbortSignal): Promise<readonly JobNow[]> => {
+  const found: JobNow[] = [];
+  for (let at = 0; at < ids.length; at += FIND_TOGETHER)
+    await atOneRevision(async () => {
+      const { spots, revision } = await confirmedRead(etcd, () => locateJobs(etcd, ids.slice(at, at + FIND_TOGETHER), signal));
+      for (const job of await readSpots(etcd, { spots: spots.filter((spot) => spot !== null), revision }, signal)) found.push({ ...job, revision });
+    });
+  return found;
+};
+
 /** Null: no such job, or its record has been taken away. */
-export const findJob = async (etcd: ReadEtcd, id: string, signal: AbortSignal): Promise<JobNow | null> => {
-  const places = [keys.jobs.live(id), keys.jobs.waiting(id), keys.jobs.quarantined(id), ...OVER_PHASES.map((phase) => keys.jobs.over(phase, id))];
-  // One transaction, so that a job on its way from one place to the next is seen in one of them.
-  const { gets, revision } = await confirmedRead(etcd, () => etcd.txn({ compares: [], then: places.map((key) => ({ kind: 'get', key })) }, { signal }));
-  const [live, waiting, quarantined, ...overs] = gets;
-  const over = overs.find((kv) => kv != null);
-  if (live) return { ...withClaim(id, live, (await readClaims(etcd, {}, signal)).claims), revision };
-  if (waiting) return { ...found(id, 'waiting', waiting), revision };
-  if (quarantined) return { ...found(id, 'quarantined', quarantined), revision };
-  return over ? { ...found(id, OVER_PHASES[overs.indexOf(over)] ?? 'failed', over), revision } : null;
-};
-
-const withClaim = (id: string, kv: KeyValue, claims: readonly FoundClaim[]): FoundJob => {
-  const claim = claims.find(({ jobs }) => jobs.some((job) => job.id === id)) ?? null;
-  return { id, phase: claim === null ? 'queued' : 'running', ...seeJob(id, kv), over: null, claim, kv };
-};
-
-const found = (id: string, place: 'waiting' | 'quarantined' | OverRecord['phase'], kv: KeyValue): FoundJob => {
-  if (place !== 'waiting' && place !== 'quarantined') {
-    const { record: over, isReadable } = seeOver(id, place, kv);
-    return { id, phase: place, record: over, isReadable, over, claim: null, kv };
-  }
-  const seen = seeJob(id, kv);
-  return { id, phase: place === 'waiting' ? waitingPhase(seen.record) : 'quarantined', ...seen, over: null, claim: null, kv };
-};
-
-export type JobsPageWish = { readonly phase: JobPhase; readonly queueIds: readonly string[]; readonly limit: number; readonly after: string | null };
-
-/**
- * Ids and records of one phase: newest first where jobs are over, in the order of their time where they wait, in the order they are claimed in
- * where they are queued or run. `next` is the place to go on from; null at the end.
- */
-export const readPage = async (etcd: ReadEtcd, wish: JobsPageWish, signal: AbortSignal): Promise<JobsPage> => {
-  if (wish.phase === 'running') return readClaimed(etcd, wish, signal);
-  if (wish.phase === 'queued') return readLive(etcd, wish, signal);
-  const place = wish.phase === 'scheduled' || wish.phase === 'retrying' ? 'waiting' : wish.phase;
-  const prefix = place === 'waiting' ? keys.jobs.waitings : place === 'quarantined' ? keys.jobs.quarantines : keys.jobs.overs(place);
-  const from = wish.after === null ? {} : { from: `${prefix}${wish.after}\0` };
-  const { kvs, more } = await confirmedRead(etcd, () => etcd.range({ prefix, limit: wish.limit, ...from }, { signal }));
-  const jobs = kvs.map((kv) => found(kv.key.split('/').at(-1) ?? '', place, kv)).filter(({ phase }) => phase === wish.phase);
-  return { jobs, next: more ? (kvs.at(-1)?.key.slice(prefix.length) ?? null) : null };
-};
-
-/** What the claims name: a few, however many wait. */
-const readClaimed = async (etcd: ReadEtcd, { queueIds, limit, after }: JobsPageWish, signal: AbortSignal): Promise<JobsPage> => {
-  const { claims } = await readClaims(etcd, {}, signal);
-  const wanted = new Set(queueIds);
-  const ranked = claims
-    .flatMap((claim) => claim.jobs.map(({ id }) => ({ id, claim, rank: parseJobId(id)?.rank ?? '' })))
-    .filter(({ id, rank }) => wanted.has(queueIdIn(id)) && (after === null || rank > after))
-    .sort((one, other) => (one.rank < other.rank ? -1 : 1));
-  const page = ranked.slice(0, limit);
-  const jobs: FoundJob[] = [];
-  for (let at = 0; at < page.length; at += GETS_AT_ONCE) {
-    const part = page.slice(at, at + GETS_AT_ONCE);
-    const { gets } = await etcd.txn({ compares: [], then: part.map(({ id }) => ({ kind: 'get', key: keys.jobs.live(id) })) }, { signal });
-    // Gone: over by now.
-    for (const [index, { id, claim }] of part.entries()) {
-      const kv = gets[index] ?? null;
-      if (kv !== null) jobs.push(withClaim(id, kv, [claim]));
-    }
-  }
-  return { jobs, next: ranked.length > page.length ? (page.at(-1)?.rank ?? null) : null };
-};
-
-/** `fetched`: records that were read for it, where those are more than it holds. */
-type JobsPage = { jobs: FoundJob[]; next: string | null; fetched?: number };
-
-/** A page over all shards: each gives its first ones, and the smallest ranks win. */
-const readLive = async (etcd: ReadEtcd, { phase, queueIds, limit, after }: JobsPageWish, signal: AbortSignal): Promise<JobsPage> => {
-  const { claims } = await readClaims(etcd, {}, signal);
-  const prefixes = queueIds.flatMap((queueId) => ALL_SHARDS.map((shard) => keys.jobs.shardQueue(shard, queueId)));
-  const read = (prefix: string): Promise<RangeResult> => etcd.range({ prefix, limit, ...(after === null ? {} : { from: `${prefix}${after}\0` }) }, { signal });
-  const ranges: RangeResult[] = [];
-  for (let at = 0; at < prefixes.length; at += RANGES_AT_ONCE) ranges.push(...(await Promise.all(prefixes.slice(at, at + RANGES_AT_ONCE).map(read))));
-  const rankOf = (key: string): string => key.slice(key.lastIndexOf('/') + 1);
-  const all = ranges.flatMap(({ kvs }) => kvs).sort((one, other) => (rankOf(one.key) < rankOf(other.key) ? -1 : 1));
-  const page = all.slice(0, limit);
-  const jobs = page.map((kv) => withClaim(keys.jobs.idOfLive(kv.key), kv, claims)).filter((job) => job.phase === phase);
-  const last = page.at(-1);
-  return { jobs, next: last !== undefined && (all.length > limit || ranges.some(({ more }) => more)) ? rankOf(last.key) : null, fetched: all.length };
-};
+export const findJob = async (etcd: ReadEtcd, id: string, signal: AbortSignal): Promise<JobNow | null> => (await findJobs(etcd, [id], signal))[0] ?? null;
 
 export type QueueCounts = { readonly queueId: string; readonly record: QueueRecord; readonly counts: Readonly<Record<JobPhase, number>> };
 
@@ -131,7 +153,7 @@ export const readQueues = async (etcd: ReadEtcd, signal: AbortSignal): Promise<r
   for (const kv of counted.kvs) {
     const queueId = kv.key.split('/').at(-2) ?? '';
     const sum = sums.get(queueId) ?? {};
-    for (const [phase, count] of Object.entries(CountsSchema.safeParse(textOf(kv)).data ?? {})) sum[phase] = (sum[phase] ?? 0) + count;
+    for (const [phase, count] of Object.entries(CountsSchema.safeParse(jsonOf(textOf(kv))).data ?? {})) sum[phase] = (sum[phase] ?? 0) + count;
     sums.set(queueId, sum);
   }
   return queues.kvs.map((kv) => {
@@ -158,16 +180,6 @@ export const sumClasses = (queues: readonly QueueCounts[]): readonly QueueCounts
   return [...sums.values()];
 };
 
-const CountsSchema = z
-  .string()
-  .transform((text, context): unknown => {
-    try {
-      return JSON.parse(text);
-    } catch {
-      context.addIssue({ code: 'custom', message: 'not JSON' });
-      return z.NEVER;
-    }
-  })
-  .pipe(z.record(z.string(), z.number()));
+const CountsSchema = z.record(z.string(), z.number());
 
 const textOf = (kv: KeyValue): string => new TextDecoder().decode(kv.value);

@@ -1,9 +1,7 @@
-import { createTails, makeJobId } from '@quorate/core/jobs/job-id';
 import { changeJob, overRecordOf } from '@quorate/core/jobs/job-record';
 import { describe, expect, it } from 'vitest';
 import { text } from '../etcd/testing/bytes';
-import { decodeJob, encodeJson, joinDrops } from './jobs-records';
-import { keys } from './keys';
+import { decodeJob, encodeJson } from './jobs-records';
 
 const fresh = {
   v: 1,
@@ -51,19 +49,5 @@ describe('the record of a job', () => {
 
   it('is refused when it is no JSON', () => {
     expect(() => decodeJob(kvOf(new TextEncoder().encode('{broken')))).toThrow('/k');
-  });
-});
-
-describe('live keys that go together', () => {
-  const tails = createTails(() => 0.5);
-  const ids = Array.from({ length: 5 }, () => makeJobId({ queueId: 'abc1234', shard: '01', priority: 5, nowMs: 9, tail: tails() }));
-  const drop = (at: number) => ({ kind: 'delete' as const, key: keys.jobs.live(ids[at] ?? '') });
-
-  it('are one operation for neighbours, and one each for the others; all else stays as it is', () => {
-    const others = [
-      { kind: 'put' as const, key: keys.jobs.live(ids[3] ?? ''), value: new Uint8Array() },
-      { kind: 'delete' as const, key: keys.jobs.waiting('x') },
-    ];
-    expect(joinDrops([drop(1), ...others, drop(0), drop(2), drop(4)])).toEqual([...others, { ...drop(0), through: keys.jobs.live(ids[2] ?? '') }, drop(4)]);
   });
 });

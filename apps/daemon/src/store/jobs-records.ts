@@ -2,21 +2,22 @@
 import { createHash } from 'node:crypto';
 import { isTooDeep } from '@quorate/core/api/depth';
 import { isAppError } from '@quorate/core/errors/app-error';
-import type { EndedJob } from '@quorate/core/jobs/end-attempt';
-import { parseJobId, queueIdIn, runsOfIds, TIME_CHARS, timeOfText } from '@quorate/core/jobs/job-id';
+import { enqueuedAtOf, queueIdIn } from '@quorate/core/jobs/job-id';
 import {
   ClaimRecordSchema,
+  EndsRecordSchema,
   type JobRecord,
   JobRecordSchema,
+  type OpenRecord,
+  OpenRecordSchema,
   type OverRecord,
   OverRecordSchema,
   QueueRecordSchema,
-  WantRecordSchema,
   WorkerRecordSchema,
 } from '@quorate/core/jobs/job-record';
 import { withUnknown } from '@quorate/core/versions/unknown-fields';
-import type { KeyValue, Op } from '../etcd/api';
-import type { Bucket, CountChange } from './jobs-lane';
+import type { Compare, KeyValue, Op } from '../etcd/api';
+import type { Bucket, CountChange, LaneWrite } from './jobs-lane';
 import { keys } from './keys';
 import { createCodec, type Stored } from './records';
 
@@ -26,10 +27,7 @@ export const encodeJson = (record: object): Uint8Array => Buffer.from(JSON.strin
 const jobCodec = createCodec(JobRecordSchema);
 const overCodec = createCodec(OverRecordSchema);
 /** Each throws RECORD_UNREADABLE. */
-export const decodeJob = (kv: KeyValue): Stored<JobRecord> => {
-  const fresh = freshJob(kv.value);
-  return fresh === null ? jobCodec.decode(kv) : { value: fresh, modRevision: kv.modRevision, createRevision: kv.createRevision, lease: kv.lease };
-};
+export const decodeJob = (kv: KeyValue): Stored<JobRecord> => jobCodec.decode(kv);
 export const decodeOver = (kv: KeyValue): Stored<OverRecord> => overCodec.decode(kv);
 
 /** `isReadable` false: it does not have the form that this version reads, and only what of it does is there. */
@@ -59,7 +57,7 @@ const least = (id: string) => ({
   kind: 'unknown',
   queue: 'unknown',
   payload: {},
-  createdAtMs: timeOfText(parseJobId(id)?.rank.slice(1, 1 + TIME_CHARS) ?? '0'),
+  createdAtMs: enqueuedAtOf(id),
   createdBy: 'unknown',
   attempts: 0,
   retry: { attempts: 1, first: 0, factor: 1, cap: 0 },
@@ -67,7 +65,7 @@ const least = (id: string) => ({
 
 /** Those fields that have the form they should, each by itself. */
 const fitting = (schema: typeof JobRecordSchema | typeof OverRecordSchema, { value }: KeyValue): Readonly<Record<string, unknown>> => {
-  const raw = jsonOf(value);
+  const raw = jsonOf(new TextDecoder().decode(value));
   if (!isRecord(raw)) return {};
   return Object.fromEntries(
     Object.entries(schema.shape).flatMap(([name, field]) => {
@@ -76,36 +74,33 @@ const fitting = (schema: typeof JobRecordSchema | typeof OverRecordSchema, { val
     }),
   );
 };
-/**
- * A job as it was taken in and nobody has tried it yet: what claims read by the ten thousand. Null for everything else, that the schema has to
- * look at: more fields, other types, no JSON. A payload is JSON because the whole is.
- */
-const freshJob = (value: Uint8Array): JobRecord | null => {
-  const record = jsonOf(value);
-  return isFresh(record) && !isTooDeep(record.payload) ? record : null;
-};
+
 /** Undefined: it is none. */
-const jsonOf = (value: Uint8Array): unknown => {
+export const jsonOf = (text: string): unknown => {
   try {
-    return JSON.parse(new TextDecoder().decode(value));
+    return JSON.parse(text);
   } catch {
     return undefined;
   }
 };
-const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> => typeof value === 'object' && value !== null && !Array.isArray(value);
-const FRESH_FIELDS = 8;
-const isFresh = (record: unknown): record is JobRecord => {
-  if (!isRecord(record) || Object.keys(record).length !== FRESH_FIELDS) return false;
-  const { v, kind, queue, payload, createdAtMs, createdBy, attempts, retry } = record;
-  const areTexts = typeof kind === 'string' && typeof queue === 'string' && typeof createdBy === 'string';
-  return v === 1 && areTexts && isRecord(payload) && typeof createdAtMs === 'number' && attempts === 0 && isRetry(retry);
+export const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> => typeof value === 'object' && value !== null && !Array.isArray(value);
+
+/** Null where there is none, or it cannot be read. */
+export const readOrNull = <T>(kv: KeyValue | null | undefined, decode: (kv: KeyValue) => Stored<T>): T | null => {
+  try {
+    return kv == null ? null : decode(kv).value;
+  } catch {
+    return null;
+  }
 };
-const isRetry = (retry: unknown): boolean =>
-  isRecord(retry) && ['attempts', 'first', 'factor', 'cap'].every((field) => typeof retry[field] === 'number') && Object.keys(retry).length === 4;
+
+/** Bytes as if they were read. */
+export const asStored = (key: string, value: Uint8Array): KeyValue => ({ key, value, createRevision: 0n, modRevision: 0n, lease: 0n });
 
 export const claimCodec = createCodec(ClaimRecordSchema);
 export const queueCodec = createCodec(QueueRecordSchema);
-export const wantCodec = createCodec(WantRecordSchema);
+export const openCodec = createCodec(OpenRecordSchema);
+export const endsCodec = createCodec(EndsRecordSchema);
 export const workerCodec = createCodec(WorkerRecordSchema);
 
 /** The key that says which job with this unique key is alive. */
@@ -118,9 +113,19 @@ export const uniqueKeyOf = ({ kind, uniqueKey = '' }: Pick<JobRecord, 'kind' | '
 
 export type Step = { readonly ops: readonly Op[]; readonly counts: readonly CountChange[] };
 
-/** A new job that may be claimed at once. */
-export const putLive = (id: string, value: Uint8Array): Step => ({
-  ops: [{ kind: 'put', key: keys.jobs.live(id), value }],
+/** Where a job lies that is queued or runs: in its page, in a record of its own, or where versions before 0.3.0 keep it. */
+export type Home = 'page' | OwnHome;
+export type OwnHome = 'own' | 'live';
+
+/** Lets a page or a job be claimed. */
+export const putOpen = (id: string, open: OpenRecord): Op => ({ kind: 'put', key: keys.jobs.open(id), value: encodeJson(open) });
+
+/** A job with a record of its own that may be claimed from now on. */
+export const putReady = (id: string, record: JobRecord, home: OwnHome): Step => ({
+  ops: [
+    { kind: 'put', key: keys.jobs[home](id), value: encodeJson(record) },
+    ...(home === 'own' ? [putOpen(id, { v: 1, kind: record.kind, timeoutMs: record.timeoutMs, attempt: record.attempts + 1 })] : []),
+  ],
   counts: [{ queueId: queueIdIn(id), phase: 'queued', by: 1 }],
 });
 
@@ -155,37 +160,24 @@ export const putOver = (id: string, over: OverRecord, bucket: Bucket): Step => (
   counts: [{ queueId: queueIdIn(id), phase: over.phase, by: 1, bucket }],
 });
 
-/** The end of an attempt: the job leaves `running`. `bucket` is needed for jobs that are over. */
-export const leaveRunning = (id: string, ended: EndedJob, over: { record: OverRecord; bucket: Bucket } | null): Step => {
-  const queueId = queueIdIn(id);
-  const left: CountChange = { queueId, phase: 'running', by: -1 };
-  const drop: Op = { kind: 'delete', key: keys.jobs.live(id) };
-  if (over !== null) {
-    const { ops, counts } = putOver(id, over.record, over.bucket);
-    return { ops: [drop, ...ops], counts: [left, ...counts] };
-  }
-  if (ended.phase === 'retrying') return join([{ ops: [drop], counts: [left] }, putWaiting(id, ended.record, 'retrying')]);
-  if (ended.phase !== 'quarantined') return join([{ ops: [], counts: [left] }, putLive(id, encodeJson(ended.record))]);
-  return {
-    ops: [drop, { kind: 'put', key: keys.jobs.quarantined(id), value: encodeJson(ended.record) }],
-    counts: [left, { queueId, phase: 'quarantined', by: 1 }],
-  };
+/** The record of a job that was cancelled while it did not run. */
+export const cancelledRecord = (record: JobRecord, nowMs: number): OverRecord => {
+  const { runAtMs: _runAtMs, awaits: _awaits, ...rest } = record;
+  return { ...rest, phase: 'cancelled', startedAtMs: null, endedAtMs: nowMs, result: null, fence: null };
 };
 
-/** The same operations, with the live keys of neighbours taken away by one each: nothing else can be stored between them. */
-export const joinDrops = (ops: readonly Op[]): Op[] => {
-  const ids: string[] = [];
-  const others: Op[] = [];
-  for (const op of ops) {
-    if (op.kind === 'delete' && op.through === undefined && op.key.startsWith(keys.jobs.lives)) ids.push(keys.jobs.idOfLive(op.key));
-    else others.push(op);
-  }
-  const runs = runsOfIds(ids);
-  const drops = runs.map((run): Op => {
-    const [key, through] = [keys.jobs.live(run[0] ?? ''), keys.jobs.live(run.at(-1) ?? '')];
-    return run.length === 1 ? { kind: 'delete', key } : { kind: 'delete', key, through };
-  });
-  return [...others, ...drops];
-};
+/** A job that a person has to decide about. */
+export const putAside = (id: string, value: Uint8Array): Step => ({
+  ops: [{ kind: 'put', key: keys.jobs.quarantined(id), value }],
+  counts: [{ queueId: queueIdIn(id), phase: 'quarantined', by: 1 }],
+});
 
-export const join = (steps: readonly Step[]): Step => ({ ops: steps.flatMap((step) => step.ops), counts: steps.flatMap((step) => step.counts) });
+export const drop = (key: string): Op => ({ kind: 'delete', key });
+export const unchanged = ({ key, modRevision }: Pick<KeyValue, 'key' | 'modRevision'>): Compare => ({ kind: 'mod-revision', key, equals: modRevision });
+
+/** Several as one transaction. */
+export const joinWrites = (writes: readonly Partial<LaneWrite>[]): LaneWrite => ({
+  compares: writes.flatMap(({ compares = [] }) => compares),
+  ops: writes.flatMap(({ ops = [] }) => ops),
+  counts: writes.flatMap(({ counts = [] }) => counts),
+});

@@ -1,18 +1,19 @@
-/** What keeps the queue in order: jobs of lost workers, jobs whose time has come, wishes to cancel, what cannot be read. */
-import { endAttempt } from '@quorate/core/jobs/end-attempt';
-import { queueIdIn, timeOfText } from '@quorate/core/jobs/job-id';
-import type { JobRecord, OverRecord } from '@quorate/core/jobs/job-record';
-import type { Compare, EtcdClient, KeyValue } from '../etcd/api';
-import type { Bucket, Lane, LaneResult } from './jobs-lane';
+/** What keeps the queue in order: jobs of lost workers, jobs whose time has come, pages that nobody needs any more. */
+import { AppError } from '@quorate/core/errors/app-error';
+import { pageOf, timeOfText, timeText } from '@quorate/core/jobs/job-id';
+import type { KeyValue, Op } from '../etcd/api';
+import { type EndDeps, endJobs, fitEndings, roomOf } from './jobs-end-store';
+import { LANE_BYTES_MAX, LANE_OPS_MAX, type Lane, type LaneWrite } from './jobs-lane';
 import { readFreedStep } from './jobs-limits-store';
-import { decodeJob, dropWaiting, encodeJson, leaveRunning, putLive, putOver, type Step, seeJob } from './jobs-records';
-import { absent, createdAt, type FoundClaim, type JobsEtcd, type OwnedShard, readClaims, readCrew, takeOverClaim } from './jobs-worker-store';
+import { createLoader } from './jobs-pages';
+import { decodeJob, drop, dropWaiting, joinWrites, type OwnHome, putAside, putReady, readOrNull, unchanged } from './jobs-records';
+import { absent, type FoundClaim, type JobsEtcd, readClaims, readCrew, readHomes } from './jobs-worker-store';
 import { keys } from './keys';
 
-/** Jobs in one transaction; each takes up to three operations. */
-const TOGETHER = 30;
+/** Jobs in one transaction; each takes up to five operations, its count among them. */
+const TOGETHER = 23;
 
-type TendEtcd = Pick<EtcdClient, 'txn' | 'range' | 'status' | 'get'>;
+type TendDeps = { readonly etcd: JobsEtcd; readonly lane: Lane };
 
 /** Claims of workers that are not registered any more, and the built-in workers that are. */
 export const readLostClaims = async (
@@ -22,123 +23,58 @@ export const readLostClaims = async (
   // Claims first: a worker that registers and claims in between must not look lost.
   const { claims } = await readClaims(etcd, {}, signal);
   if (claims.length === 0) return { lost: [], workers: [] };
-  const { workers, external } = await readCrew(etcd, signal);
-  const present = new Set([...workers, ...external]);
+  const { workers, older, external } = await readCrew(etcd, signal);
+  const present = new Set([...workers, ...older, ...external.keys()]);
   return { lost: claims.filter(({ worker }) => !present.has(worker)), workers };
 };
 
-/**
- * Gives the jobs of a lost worker back to their queues; resolves to how many. Several workers may try at once: of them one writes. A job whose
- * record is gone was over before its worker was lost; one that cannot be read is set aside.
- */
-export const recoverClaim = async (
-  deps: { etcd: TendEtcd; lane: Lane },
-  found: FoundClaim,
-  at: { nowMs: number; wasClusterAway: boolean; signal: AbortSignal },
-): Promise<number> => {
-  const { etcd, lane } = deps;
+/** Gives the jobs of a lost worker back to their queues; resolves to how many. Several workers may try at once: of them one writes. */
+export const recoverClaim = async (deps: TendDeps & EndDeps, found: FoundClaim, at: { nowMs: number; wasClusterAway: boolean }): Promise<number> => {
+  const { etcd, lane, signal } = deps;
+  const end = { kind: 'worker-lost' as const, wasClusterAway: at.wasClusterAway };
   let claim = found;
-  let recovered = 0;
   while (claim.jobs.length > 0) {
-    const part = claim.jobs.slice(0, TOGETHER);
-    const { gets } = await etcd.txn({ compares: [], then: part.map(({ id }) => ({ kind: 'get', key: keys.jobs.live(id) })) }, { signal: at.signal });
-    const steps = part.flatMap(({ id, attempt }, index): Step[] => {
-      const kv = gets[index];
-      if (!kv) return [];
-      const startedAtMs = claim.claimedAtMs;
-      const ending = {
-        attempt: { number: attempt, replica: claim.replica, worker: claim.worker, startedAtMs },
-        end: { kind: 'worker-lost' as const, wasClusterAway: at.wasClusterAway },
-        nowMs: at.nowMs,
-      };
-      return [readOr(kv, (record) => leaveRunning(id, endAttempt(record, ending, 0), null)) ?? setAside(id, kv, 'running')];
-    });
-    const rest = claim.jobs.slice(part.length);
-    const freed = await readFreedStep(etcd, gets.flatMap(queueNameIn), at.signal);
-    const result = await takeOverClaim(lane, { claim, steps: [...steps, freed], rest }, at.signal);
+    const jobs = claim.jobs.slice(0, TOGETHER);
+    const load = createLoader(await readHomes(etcd, { jobs }, signal));
+    const all = jobs.map((job) => ({ job: { ...job, ...load(job) }, end, endedAtMs: at.nowMs }));
+    const endings = fitEndings(all, roomOf(LANE_OPS_MAX));
+    const { write, rest } = await endJobs(deps, claim, endings);
+    const queues = endings.flatMap(({ job }) => job.record?.queue ?? []);
+    const gone = { compares: [absent(keys.jobs.worker(claim.worker))] };
+    const result = await lane.write(joinWrites([gone, write, await readFreedStep(etcd, queues, signal)]), { signal, untilSure: false });
     if (!result.ok) break;
-    recovered += steps.length;
     claim = { ...claim, jobs: rest, modRevision: result.revision };
   }
-  return recovered;
+  return found.jobs.length - claim.jobs.length;
 };
 
-const readOr = (kv: KeyValue, make: (record: JobRecord) => Step): Step | null => {
-  let record: JobRecord;
-  try {
-    record = decodeJob(kv).value;
-  } catch {
-    return null;
-  }
-  return make(record);
-};
-
-/** The name of the queue of a stored job; none when it is gone or cannot be read. */
-const queueNameIn = (kv: KeyValue | null): string[] => {
-  try {
-    return kv === null ? [] : [decodeJob(kv).value.queue];
-  } catch {
-    return [];
-  }
-};
-
-/** A live job whose record cannot be read goes, as it is, where a person finds it. */
-const setAside = (id: string, kv: KeyValue, phase: 'queued' | 'running'): Step => ({
-  ops: [
-    { kind: 'delete', key: keys.jobs.live(id) },
-    { kind: 'put', key: keys.jobs.quarantined(id), value: kv.value },
-  ],
-  counts: [
-    { queueId: queueIdIn(id), phase, by: -1 },
-    { queueId: queueIdIn(id), phase: 'quarantined', by: 1 },
-  ],
-});
-
-/** Sets a queued job aside, as the owner of its shard. */
-export const setAsideQueued = (
-  lane: Lane,
-  job: { shard: OwnedShard; id: string; value: Uint8Array; modRevision: bigint },
-  signal: AbortSignal,
-): Promise<LaneResult> => {
-  const kv = { key: keys.jobs.live(job.id), value: job.value, createRevision: 0n, modRevision: job.modRevision, lease: 0n };
-  const compares = [createdAt(keys.jobs.owner(job.shard.shard), job.shard.fence), { kind: 'mod-revision' as const, key: kv.key, equals: job.modRevision }];
-  return lane.write({ compares, ...setAside(job.id, kv, 'queued') }, { signal, untilSure: false });
-};
-
-/** Moves jobs whose time has come to where they may be claimed; resolves to how many, and to when the next may be due. Null: none waits. */
+/** Moves jobs whose time has come to where they may be claimed; resolves to when the next may be due. Null: none waits. */
 export const releaseDue = async (
-  deps: { etcd: TendEtcd; lane: Lane },
-  at: { nowMs: number; signal: AbortSignal },
-): Promise<{ readonly moved: number; readonly nextAtMs: number | null }> => {
-  const { etcd, lane } = deps;
-  const { kvs } = await etcd.range({ prefix: keys.jobs.dues, limit: TOGETHER }, { signal: at.signal });
+  { etcd, lane }: TendDeps,
+  { nowMs, home, signal }: { nowMs: number; home: OwnHome; signal: AbortSignal },
+): Promise<number | null> => {
+  const { kvs } = await etcd.range({ prefix: keys.jobs.dues, limit: TOGETHER }, { signal });
   const waiting = kvs.map(({ key }) => ({ key, ...dueIn(key) }));
-  const due = waiting.filter(({ atMs }) => atMs <= at.nowMs);
-  if (due.length === 0) return { moved: 0, nextAtMs: waiting[0]?.atMs ?? null };
-  const { gets } = await etcd.txn({ compares: [], then: due.map(({ id }) => ({ kind: 'get', key: keys.jobs.waiting(id) })) }, { signal: at.signal });
-  const steps = due.map(({ key, id }, index): Step => {
-    const kv = gets[index];
-    const isOf = (record: JobRecord): boolean => keys.jobs.due(record.runAtMs ?? 0, id) === key;
-    const orphan: Step = { ops: [{ kind: 'delete', key }], counts: [] };
-    if (!kv) return orphan;
-    const step = readOr(kv, (record) => (isOf(record) ? joinDue(id, record) : orphan));
-    return (
-      step ?? {
-        ops: [
-          { kind: 'delete', key },
-          { kind: 'delete', key: kv.key },
-          { kind: 'put', key: keys.jobs.quarantined(id), value: kv.value },
-        ],
-        counts: [],
-      }
-    );
+  const due = waiting.filter(({ atMs }) => atMs <= nowMs);
+  if (due.length === 0) return waiting[0]?.atMs ?? null;
+  const { gets } = await etcd.txn({ compares: [], then: due.map(({ id }) => ({ kind: 'get', key: keys.jobs.waiting(id) })) }, { signal });
+  let bytes = 0;
+  const writes = due.flatMap(({ key, id }, index) => {
+    const kv = gets[index] ?? null;
+    bytes += kv?.value.length ?? 0;
+    const asRead = { compares: [unchanged({ key: keys.jobs.waiting(id), modRevision: kv?.modRevision ?? 0n })] };
+    return index > 0 && bytes > LANE_BYTES_MAX ? [] : [asRead, dueStep({ key, id, home }, kv)];
   });
-  const compares = due.map(({ id }, index) => ({ kind: 'mod-revision' as const, key: keys.jobs.waiting(id), equals: gets[index]?.modRevision ?? 0n }));
-  const result = await lane.write(
-    { compares, ops: steps.flatMap(({ ops }) => ops), counts: steps.flatMap(({ counts }) => counts) },
-    { signal: at.signal, untilSure: false },
-  );
-  return { moved: result.ok ? due.length : 0, nextAtMs: at.nowMs };
+  await lane.write(joinWrites(writes), { signal, untilSure: false });
+  return nowMs;
+};
+
+const dueStep = ({ key, id, home }: { key: string; id: string; home: OwnHome }, kv: KeyValue | null): Partial<LaneWrite> => {
+  const record = readOrNull(kv, decodeJob);
+  if (kv !== null && record === null) return { ops: [drop(key), drop(kv.key), ...putAside(id, kv.value).ops] };
+  if (record === null || keys.jobs.due(record.runAtMs ?? 0, id) !== key) return { ops: [drop(key)] };
+  const { runAtMs, ...rest } = record;
+  return joinWrites([dropWaiting(id, record), putReady(id, runAtMs === undefined ? rest : { ...rest, readyAtMs: runAtMs }, home)]);
 };
 
 const dueIn = (key: string): { readonly id: string; readonly atMs: number } => {
@@ -154,70 +90,34 @@ export const followDue = async function* (etcd: Pick<JobsEtcd, 'watch'>, signal:
   }
 };
 
-const joinDue = (id: string, record: JobRecord): Step => {
-  const { runAtMs, ...rest } = record;
-  const live = runAtMs === undefined ? rest : { ...rest, readyAtMs: runAtMs };
-  const [from, to] = [dropWaiting(id, record), putLive(id, encodeJson(live))];
-  return { ops: [...from.ops, ...to.ops], counts: [...from.counts, ...to.counts] };
-};
-
-/** Where a wish to cancel is heard: at the owner of the shard, and at the worker that runs the job. */
-export const followCancels = async function* (
-  etcd: Pick<JobsEtcd, 'range' | 'watch'>,
-  signal: AbortSignal,
-): AsyncGenerator<{ readonly id: string; readonly isWished: boolean }> {
-  const first = await etcd.range({ prefix: keys.jobs.cancels, keysOnly: true }, { signal });
-  const idOf = (key: string): string => key.slice(keys.jobs.cancels.length);
-  for (const { key } of first.kvs) yield { id: idOf(key), isWished: true };
-  for await (const { events } of etcd.watch({ prefix: keys.jobs.cancels, fromRevision: first.revision + 1n, signal }))
-    for (const { kind, kv } of events) yield { id: idOf(kv.key), isWished: kind === 'put' };
-};
-
-export type CancelQueued = { readonly shard: OwnedShard; readonly id: string; readonly nowMs: number; readonly bucket: Bucket };
+const SWEEP_READ = 2_000;
+const SWEEP_TOGETHER = 50;
 
 /**
- * Carries out a wish to cancel a queued job, as the owner of its shard: no claim can come between, because only the owner claims, and it must not while
- * this is under way: the claim would name a job that is gone. `ok`: the wish is done with (also when the job is gone).
+ * Takes away the pages from before a time that nothing names: no entry in `open/`, no claim, no ends. Seen so at one revision it stays so, because each step
+ * names only what was named before. So a clock that is wrong costs no job.
  */
-export const cancelQueued = async (deps: { etcd: TendEtcd; lane: Lane }, wish: CancelQueued, signal: AbortSignal): Promise<LaneResult> => {
-  const key = keys.jobs.live(wish.id);
-  const kv = await deps.etcd.get(key, { signal });
-  const fence = createdAt(keys.jobs.owner(wish.shard.shard), wish.shard.fence);
-  const unwish: Step = { ops: [{ kind: 'delete', key: keys.jobs.cancel(wish.id) }], counts: [] };
-  const step = kv === null ? null : cancelStep(wish.id, seeJob(wish.id, kv).record, wish);
-  const compares = [fence, { kind: 'mod-revision' as const, key, equals: kv?.modRevision ?? 0n }];
-  const write = { compares, ops: [...unwish.ops, ...(step?.ops ?? [])], counts: step?.counts ?? [] };
-  return deps.lane.write(write, { signal, untilSure: true });
-};
-
-const cancelStep = (id: string, record: JobRecord, { nowMs, bucket }: Pick<CancelQueued, 'nowMs' | 'bucket'>): Step => {
-  const over = putOver(id, cancelledRecord(record, nowMs), bucket);
-  return {
-    ops: [{ kind: 'delete', key: keys.jobs.live(id) }, ...over.ops],
-    counts: [{ queueId: queueIdIn(id), phase: 'queued', by: -1 }, ...over.counts],
-  };
-};
-
-/** The record of a job that was cancelled while it did not run. */
-export const cancelledRecord = (record: JobRecord, nowMs: number): OverRecord => {
-  const { runAtMs: _runAtMs, awaits: _awaits, ...rest } = record;
-  return { ...rest, phase: 'cancelled', startedAtMs: null, endedAtMs: nowMs, result: null, fence: null };
-};
-
-/**
- * Cancels a queued job of a shard that nobody owns. `revision`: when it was looked at, and no claim named it. `ok: false`: somebody owns the shard by now, or
- * may have claimed the job since: whoever gives a shard up goes on with what it has claimed from it, and a claim leaves the job's own key as it is.
- */
-export const cancelUnowned = (
-  lane: Lane,
-  job: { id: string; shard: string; kv: KeyValue; revision: bigint; nowMs: number; bucket: Bucket },
+export const sweepPages = async (
+  etcd: JobsEtcd,
+  at: { beforeMs: number; write: (write: LaneWrite) => Promise<unknown> },
   signal: AbortSignal,
-): Promise<LaneResult> => {
-  const step = cancelStep(job.id, seeJob(job.id, job.kv).record, job);
-  const compares: Compare[] = [
-    absent(keys.jobs.owner(job.shard)),
-    { kind: 'mod-revision', key: job.kv.key, equals: job.kv.modRevision },
-    { kind: 'none-created-after', prefix: keys.jobs.claims, revision: job.revision },
-  ];
-  return lane.write({ compares, ...step }, { signal, untilSure: false });
+): Promise<void> => {
+  const [prefix, before] = [keys.jobs.pages, `${keys.jobs.pages}${timeText(at.beforeMs)}`];
+  for (let [from, more] = [prefix as string, true]; more; ) {
+    const range = await etcd.range({ prefix, from, before, limit: SWEEP_READ, keysOnly: true }, { signal });
+    [from, more] = [`${range.kvs.at(-1)?.key}\0`, range.more];
+    for (let next = 0; next < range.kvs.length; next += SWEEP_TOGETHER) {
+      const pages = range.kvs.slice(next, next + SWEEP_TOGETHER).map(({ key }) => key.slice(key.lastIndexOf('/') + 1));
+      const then = pages.flatMap((page): Op[] => [
+        { kind: 'get', key: keys.jobs.open(page) },
+        { kind: 'get', key: keys.jobs.ends(page), through: `${keys.jobs.ends(page)}~` },
+      ]);
+      const { gets, revision } = await etcd.txn({ compares: [], then }, { signal });
+      const { claims, isWhole } = await readClaims(etcd, { revision }, signal);
+      if (!isWhole) throw new AppError('RECORD_UNREADABLE', { message: `no page is swept while a claim below ${keys.jobs.claims} cannot be read` });
+      const claimed = new Set(claims.flatMap(({ jobs }) => jobs.map(({ id }) => pageOf(id))));
+      const unnamed = pages.filter((page, index) => !gets[2 * index] && !gets[2 * index + 1] && !claimed.has(page));
+      if (unnamed.length > 0) await at.write(joinWrites([{ ops: unnamed.map((page) => drop(keys.jobs.page(page))) }]));
+    }
+  }
 };

@@ -21,8 +21,9 @@ describe('keys', () => {
 
   it('belong to kinds that stand in the table of what is stored', () => {
     const kinds = all.map((key) => kindOf(pathOf(key)));
-    // "access/" is where several kinds lie.
-    const isFamily = (kind: string) => kind === '' || (kind.endsWith('/') && kindsThat(() => true).some((one) => one.startsWith(kind)));
+    // "access/" is where several kinds lie, and so is "jobs/claim".
+    const isFamily = (kind: string) =>
+      kind === '' || ((kind.endsWith('/') || kind === 'jobs/claim') && kindsThat(() => true).some((one) => one.startsWith(kind)));
     expect(kinds.filter((kind) => !isFamily(kind) && !isStoredKind(kind))).toEqual([]);
   });
 

@@ -3,7 +3,7 @@
  * them stand in one table (`browse/kinds.ts` in core).
  */
 import type { StoredKind } from '@quorate/core/browse/kinds';
-import { newestFirst, parseJobId, timeText } from '@quorate/core/jobs/job-id';
+import { newestFirst, parseJobId, queueIdIn, rankOf, timeText } from '@quorate/core/jobs/job-id';
 
 const ROOT = '/quorate/v1';
 const JOBS = `${ROOT}/jobs`;
@@ -132,8 +132,19 @@ export const keys = {
   /** The job queue; what each key means is told in services/jobs/DESIGN.md. */
   jobs: {
     root: `${JOBS}/`,
+    pages: `${JOBS}/pages/`,
+    /** Oldest first. */
+    page: (page: string) => `${JOBS}/pages/${page.slice(10)}/${queueIdIn(page)}/${page}`,
+    opens: `${JOBS}/open/`,
+    opensOf: (queueId: string) => `${JOBS}/open/${queueId}/`,
+    /** Of a page or a job, in the order of claiming. */
+    open: (id: string) => `${JOBS}/open/${queueIdIn(id)}/${rankOf(id)}/${id}`,
+    endings: `${JOBS}/ends/`,
+    /** Newest first, as `over`; below it each under its first slot. */
+    ends: (page: string) => `${JOBS}/ends/${newestFirst(page.slice(10))}/${queueIdIn(page)}/${page}/`,
+    own: (id: string) => `${JOBS}/own/${id}`,
+    /** Where versions before 0.3.0 keep jobs that may be claimed or run, by shard, queue and rank. */
     lives: `${JOBS}/live/`,
-    /** Jobs that may be claimed or run, by shard, queue and rank. */
     shard: (shard: string) => `${JOBS}/live/${shard}/`,
     shardQueue: (shard: string, queueId: string) => `${JOBS}/live/${shard}/${queueId}/`,
     live: (id: string) => {
@@ -154,17 +165,15 @@ export const keys = {
     over: (phase: string, id: string) => `${JOBS}/over/${phase}/${newestFirst(id.slice(10))}/${id}`,
     quarantines: `${JOBS}/quarantined/`,
     quarantined: (id: string) => `${JOBS}/quarantined/${id}`,
-    owners: `${JOBS}/owners/`,
     owner: (shard: string) => `${JOBS}/owners/${shard}`,
     workers: `${JOBS}/workers/`,
     worker: (id: string) => `${JOBS}/workers/${id}`,
-    claims: `${JOBS}/claims/`,
-    claimsOf: (worker: string) => `${JOBS}/claims/${worker}/`,
-    claim: (worker: string, seq: number) => `${JOBS}/claims/${worker}/${timeText(seq)}`,
-    wants: `${JOBS}/wants/`,
-    wantsOf: (worker: string) => `${JOBS}/wants/${worker}/`,
-    /** Its number is that of the claim that fulfils it. */
-    want: (worker: string, seq: number) => `${JOBS}/wants/${worker}/${timeText(seq)}`,
+    /** Claims of both sorts. */
+    claims: `${JOBS}/claim`,
+    claimed: `${JOBS}/claimed/`,
+    /** Of jobs in `live/`, as versions before 0.3.0 read and write them. */
+    olderClaims: `${JOBS}/claims/`,
+    claim: (worker: string, seq: number, isOlder = false) => `${JOBS}/${isOlder ? 'claims' : 'claimed'}/${worker}/${timeText(seq)}`,
     cancels: `${JOBS}/cancels/`,
     cancel: (id: string) => `${JOBS}/cancels/${id}`,
     queues: `${JOBS}/queues/`,

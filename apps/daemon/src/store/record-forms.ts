@@ -23,7 +23,8 @@ import { CorruptRowSchema } from './corrupt-store';
 import { EndedSchema } from './ended-certificates-store';
 import { fileCodec } from './files-store';
 import { logChunkCodec } from './jobs-log-plan';
-import { claimCodec, decodeJob, decodeOver, queueCodec, wantCodec, workerCodec } from './jobs-records';
+import { checkPage } from './jobs-pages';
+import { claimCodec, decodeJob, decodeOver, endsCodec, openCodec, queueCodec, workerCodec } from './jobs-records';
 import { JoinTokenRowSchema } from './join-tokens-store';
 import { kvCodec } from './kv-store';
 import { networkCodec } from './networks-store';
@@ -88,6 +89,9 @@ const FORMS: Readonly<Record<ReadableKind, Form> & Partial<Record<StoredKind, Fo
   'backups/policy': formOf(BackupPolicyRowSchema),
   'backups/deletions': formOf(DeletionSchema),
   'backups/states': formOf(BackupStateSchema),
+  'jobs/pages': checkPage,
+  'jobs/ends': endsCodec.decode,
+  'jobs/own': decodeJob,
   'jobs/live': decodeJob,
   'jobs/waiting': decodeJob,
   'jobs/quarantined': decodeJob,
@@ -96,7 +100,8 @@ const FORMS: Readonly<Record<ReadableKind, Form> & Partial<Record<StoredKind, Fo
   'jobs/queues': queueCodec.decode,
   'jobs/workers': workerCodec.decode,
   'jobs/claims': claimCodec.decode,
-  'jobs/wants': wantCodec.decode,
+  'jobs/claimed': claimCodec.decode,
+  'jobs/open': openCodec.decode,
 };
 
 /** Why this version cannot read it; null: it can, or nothing is known of the form of this kind. */

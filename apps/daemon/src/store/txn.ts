@@ -10,12 +10,13 @@
  * Most records carry an id or a time that no other writer has, so "exactly what this transaction puts there" is not true by accident.
  */
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import type { Compare, EtcdClient, KeyValue, Op } from '../etcd/api';
+import type { Compare, EtcdClient, KeyValue, Op, TxnResult } from '../etcd/api';
 import { systemClock } from '../kit/clock';
 import { keys } from './keys';
 
 export type CommitResult =
-  | { readonly ok: true; readonly revision: bigint }
+  /** `gets`: what its own reads found; absent when it has none, or its answer was lost. */
+  | { readonly ok: true; readonly revision: bigint; readonly gets?: TxnResult['gets'] }
   /** `reads`: what the keys that were asked for held when the comparison failed, in order. */
   | { readonly ok: false; readonly reads: readonly (KeyValue | null)[] };
 
@@ -65,7 +66,7 @@ export const commit = async (
   if (!witness || txn.compares.length === 0) throw new AppError('INTERNAL', { message: 'a transaction needs a comparison and a write' });
   const otherwise: Op[] = [witness.key, ...reads].map((key) => ({ kind: 'get', key }));
   const { result, copies } = await repeat(deps, (call) => deps.etcd.txn({ ...txn, otherwise }, call), options);
-  if (result.succeeded) return { ok: true, revision: result.revision };
+  if (result.succeeded) return { ok: true, revision: result.revision, ...(result.gets.length === 0 ? {} : { gets: result.gets }) };
   const answers = await Promise.allSettled(copies);
   for (const answer of answers) if (answer.status === 'fulfilled' && answer.value.succeeded) return { ok: true, revision: answer.value.revision };
   const found = result.gets[0] ?? null;

@@ -4,11 +4,11 @@ import { type EtcdAccess, loadDaemonParts } from '../daemon-parts';
 
 const SHARDS = 32;
 
-/** The engine of one replica, in this process. Ready when the workers have shared out all shards. */
-export const openOurs: Open = async ({ target, concurrency, work }, handler) => {
-  const parts = await loadDaemonParts();
+/** The engine of one replica, in this process. Ready when its worker is. */
+export const openOurs: Open = async ({ contender, target, concurrency, work }, handler) => {
+  const parts = await loadDaemonParts(contender === 'beside' ? contender : 'ours');
   const queue = await parts.connectOurs({ ...(target as EtcdAccess & { replica: string }), concurrency, work }, handler);
-  while (work && (await queue.owned()) < SHARDS) await sleep(50);
+  while (work && !(await queue.isReady?.()) && (await queue.owned?.()) !== SHARDS) await sleep(50);
   return queue;
 };
 

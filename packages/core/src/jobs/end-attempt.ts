@@ -26,7 +26,6 @@ export type Attempt = {
   readonly replica: string;
   readonly worker: string;
   readonly startedAtMs: number;
-  /** Kept with attempts of workers from outside. */
   readonly fence?: string;
 };
 

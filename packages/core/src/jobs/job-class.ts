@@ -13,6 +13,6 @@ export const isBuiltInKind = (kind: string): boolean => BUILT_IN_FAMILIES.includ
 
 export const isSameClass = (one: JobClass, other: JobClass): boolean => one.queue === other.queue && one.kind === other.kind && one.replica === other.replica;
 
-/** True when the built-in worker of this replica may claim jobs of the class from its own shards. */
+/** True when the built-in worker of this replica may claim jobs of the class. */
 export const isOwnClass = ({ kind, replica }: Pick<JobClass, 'kind' | 'replica'>, self: string): boolean =>
   kind === null && (replica === null || replica === self);

@@ -1,54 +1,45 @@
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { createTails, idBefore, makeJobId, runsOfIds } from './job-id';
+import { createPageNames, enqueuedAtOf, idInPage, newestFirst, pageOf, parseJobId, queueIdOf, rankOf, slotOf } from './job-id';
+import { chooseByWeight } from './rendezvous';
+import { countSlots, listSlots, runsOf } from './slots';
 
-/** Ids of one process, made for the same moment and shard unless `parts` says otherwise. */
-const maker = (random: number) => {
-  const tails = createTails(() => random);
-  return (parts: { shard?: string; nowMs?: number; queueId?: string; priority?: number } = {}): string =>
-    makeJobId({ queueId: 'abc1234', shard: '0v', priority: 5, nowMs: 1_000, ...parts, tail: tails() });
-};
+const queueId = queueIdOf('ab'.repeat(32));
 
-describe('runs of ids', () => {
-  it('join what one process made in a row for one moment, queue, shard and priority', () => {
-    const make = maker(0.5);
-    const ids = [make(), make(), make()];
-    expect(runsOfIds([...ids].reverse())).toEqual([ids]);
-    expect(idBefore(ids[1] ?? '')).toBe(ids[0]);
+describe('a job id', () => {
+  it('tells its queue, its time, its page and its slot', () => {
+    const page = createPageNames(() => 0.5)({ queueId, priority: 5, nowMs: 1_000 });
+    const id = idInPage(page, 249);
+    expect([parseJobId(id)?.queueId, enqueuedAtOf(id), pageOf(id), slotOf(id)]).toEqual([queueId, 1_000, page, 249]);
   });
 
-  it('end where an id is missing', () => {
-    const make = maker(0.5);
-    const [one, , three, four] = [make(), make(), make(), make()];
-    expect(runsOfIds([one, three, four])).toEqual([[one], [three, four]]);
+  it('sorts by priority, then by age, then as it was taken in', () => {
+    const nameOf = createPageNames(() => 0.5);
+    const make = (priority: number, nowMs: number) => nameOf({ queueId, priority, nowMs });
+    const [late, first, second, urgent] = [make(5, 2_000), make(5, 1_000), make(5, 1_000), make(0, 3_000)];
+    const ranks = [idInPage(urgent, 0), idInPage(first, 9), idInPage(first, 36), idInPage(second, 0), idInPage(late, 0)].map(rankOf);
+    expect(ranks.toSorted()).toEqual(ranks);
+    expect(ranks.map(newestFirst).sort()).toEqual(ranks.map(newestFirst).reverse());
   });
 
-  it('never cross moments, queues, shards, priorities or processes', () => {
-    const [make, other] = [maker(0.5), maker(0.25)];
-    const ids = [make(), make({ nowMs: 1_001 }), make({ shard: '01' }), make({ queueId: 'abc1235' }), make({ priority: 4 }), other()];
-    expect(runsOfIds(ids)).toHaveLength(ids.length);
+  it('is never made twice, although the clock stands still', () => {
+    const nameOf = createPageNames(Math.random);
+    expect(new Set(Array.from({ length: 3_000 }, () => nameOf({ queueId, priority: 5, nowMs: 1 }))).size).toBe(3_000);
   });
 
-  it('are empty for no ids, and end where the count begins again', () => {
-    expect(runsOfIds([])).toEqual([]);
-    const [last, first] = ['abc12340v5000000000aaaazzzz', 'abc12340v5000000000aaaa0000'];
-    expect(runsOfIds([last, first])).toEqual([[first], [last]]);
+  it('is told from other texts', () => {
+    for (const text of ['', 'job', 'abc12340w5000000001aaaabbbb', 'abc12340v5000000001aaaabb']) expect(parseJobId(text)).toBeNull();
   });
+});
 
-  it('hold between their first and last id nothing but themselves, whoever made ids meanwhile', () => {
-    const pick = fc.record({ by: fc.nat(2), isGone: fc.boolean(), later: fc.nat(1) });
-    fc.assert(
-      fc.property(fc.array(pick, { minLength: 1, maxLength: 60 }), (picks) => {
-        const makers = [maker(0.1), maker(0.1000001), maker(0.9)];
-        const made = picks.map(({ by, later, isGone }) => ({ id: makers[by]?.({ nowMs: 1_000 + later }) ?? '', isGone }));
-        const gone = made.filter(({ isGone }) => isGone).map(({ id }) => id);
-        const runs = runsOfIds(gone);
-        expect(runs.flat().sort()).toEqual([...gone].sort());
-        for (const run of runs) {
-          const inside = made.filter(({ id }) => id >= (run[0] ?? '') && id <= (run.at(-1) ?? '')).map(({ id }) => id);
-          expect([...new Set(inside)].sort()).toEqual([...run]);
-        }
-      }),
-    );
+describe('slots', () => {
+  it('are kept as runs', () => {
+    const runs = runsOf([0, 1, 2, 7, 9, 10]);
+    expect([runs.length, countSlots(runs), listSlots(runs)]).toEqual([3, 6, [0, 1, 2, 7, 9, 10]]);
+  });
+});
+
+describe('who goes first', () => {
+  it('is the same whatever the order the workers are known in', () => {
+    expect(chooseByWeight('it', ['a', 'b', 'c'])).toBe(chooseByWeight('it', ['c', 'a', 'b']));
   });
 });

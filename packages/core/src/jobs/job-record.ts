@@ -1,6 +1,7 @@
 /** What is stored of a job. One record holds everything while it is alive; the record of one that is over adds how it ended. */
 import { z } from 'zod';
 import { takeUnknown } from '../versions/unknown-fields';
+import { SlotsSchema } from './slots';
 
 const ErrorSchema = z.object({ code: z.string(), message: z.string() });
 
@@ -12,7 +13,7 @@ export const AttemptRecordSchema = z.object({
   endedAtMs: z.number(),
   outcome: z.enum(['succeeded', 'failed', 'cancelled', 'handed-back', 'worker-lost']),
   error: ErrorSchema.nullable(),
-  /** Of an attempt of a worker from outside: tells a repeated answer from a late one. */
+  /** Tells a repeated answer of a worker from outside from a late one. */
   fence: z.string().optional(),
 });
 export type AttemptRecord = z.infer<typeof AttemptRecordSchema>;
@@ -125,31 +126,63 @@ export const ClaimRecordSchema = z.object({
   v: z.literal(1),
   replica: z.string(),
   claimedAtMs: z.number(),
-  /** Revision at which it was made; null until it was written again. */
+  /** Those with a record of their own. */
   jobs: z.array(
     z.object({
       id: z.string(),
       attempt: z.number().int().positive(),
-      /** Of jobs that were claimed for a worker from outside: whoever tends the queue ends the attempt. */
+      /** For a worker from outside whoever tends the queue ends the attempt. */
       timeoutMs: z.number().optional(),
     }),
   ),
+  /** Those that lie in pages: each is in its first attempt. */
+  pages: z.array(z.object({ page: z.string(), slots: SlotsSchema, timeoutMs: z.number().optional() })).optional(),
 });
-export type ClaimRecord = z.infer<typeof ClaimRecordSchema>;
+
+/** What the jobs of a page have in common. */
+export const PageHeadSchema = JobRecordSchema.pick({ v: true, kind: true, queue: true, createdBy: true, retry: true, timeoutMs: true, replica: true });
+export type PageHead = z.infer<typeof PageHeadSchema>;
+
+/** What may be claimed: slots of a page, or one job with a record of its own. It tells all that a claim needs to know. */
+export const OpenRecordSchema = z.object({
+  v: z.literal(1),
+  kind: z.string(),
+  timeoutMs: z.number().optional(),
+  /** Of a page. */
+  slots: SlotsSchema.optional(),
+  /** Of a job: the number of its next one. */
+  attempt: z.number().int().positive().optional(),
+});
+export type OpenRecord = z.infer<typeof OpenRecordSchema>;
+
+/** Jobs of one page that succeeded under one claim, and were written down together. */
+export const EndsRecordSchema = z.object({
+  v: z.literal(1),
+  replica: z.string(),
+  worker: z.string(),
+  fence: z.string(),
+  startedAtMs: z.number(),
+  /** Slot, the milliseconds that it took, result. */
+  jobs: z.array(z.tuple([z.number().int(), z.number(), z.json()])),
+});
+export type EndsRecord = z.infer<typeof EndsRecordSchema>;
 
 export const WorkerRecordSchema = z.object({
-  v: z.literal(1),
+  /** 2: a built-in worker that reads pages. Versions before 0.3.0 cannot read that, and so keep no shards free for it. */
+  v: z.union([z.literal(1), z.literal(2)]),
   /** Where it runs; of a worker from outside, its name. */
   replica: z.string(),
   startedAtMs: z.number(),
   /** Of a built-in worker: what `command.run` may run there. */
   commands: z.array(z.string()).optional(),
-  /** Only of a worker from outside: it owns no shards, and tends nothing. */
+  /** Only of a worker from outside: it tends nothing. */
   external: z
     .object({
       leaseSeconds: z.number().int().positive(),
       /** All that it has asked for. */
       kinds: z.array(z.string()).optional(),
+      /** Random with each call for jobs: two never write the same bytes. */
+      mark: z.string().optional(),
     })
     .optional(),
 });
@@ -172,20 +205,3 @@ export const QueueRecordSchema = z.object({
   mark: z.string().optional(),
 });
 export type QueueRecord = z.infer<typeof QueueRecordSchema>;
-
-/** What a worker wants that others own: jobs of classes that only it may run. The owner of a shard claims them for it, and takes the want away. */
-export const WantRecordSchema = z.object({
-  v: z.literal(1),
-  /** Shown with the attempts: where the worker runs. */
-  replica: z.string(),
-  /** Create revision of the registration of the worker. */
-  fence: z.string(),
-  /** Kinds that a worker from outside runs; null: jobs that name its replica. */
-  kinds: z.array(z.string()).nullable(),
-  /** Only of these queues; null: of all. */
-  queues: z.array(z.string()).nullable(),
-  max: z.number().int().positive(),
-  /** Of these kinds at most so many; those that are not named have no limit of their own. */
-  kindRoom: z.record(z.string(), z.number().int()).optional(),
-});
-export type WantRecord = z.infer<typeof WantRecordSchema>;

@@ -32,6 +32,8 @@ export const features = {
   'rising-revisions': '0.2.5',
   /** Nodes and machines: an older replica would fail their jobs, and cannot read an API token with their scope. */
   machines: '0.3.0',
+  /** Jobs in pages: an older replica would not find them, and cancel those that come after them. */
+  'job-pages': '0.3.0',
 } as const satisfies Record<string, string>;
 export type Feature = keyof typeof features;
 

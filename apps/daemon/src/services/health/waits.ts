@@ -4,7 +4,7 @@ import type { RejoinRow } from '@quorate/core/join/rejoin';
 import type { Here } from '../../here';
 import { runLoop } from '../../kit/loop';
 import { type QueueCounts, readQueues } from '../../store/jobs-read-store';
-import { readTakenKinds } from '../../store/jobs-wants-store';
+import { readCrew } from '../../store/jobs-worker-store';
 import type { SchedulesStore } from '../../store/schedules-store';
 
 export type WaitsDeps = {
@@ -105,7 +105,7 @@ export const openWaits = ({ etcd, stores }: Pick<Here, 'etcd' | 'stores'>): Wait
     schedules: stores.schedules,
     queues: (signal) => readQueues(etcd, signal),
     rejoins: (signal) => stores.rejoins.list({ signal }),
-    takenKinds: (signal) => readTakenKinds(etcd, signal),
+    takenKinds: async (signal) => (await readCrew(etcd, signal)).kinds,
   });
 
 /** Looks from now on; ends with this run. */

@@ -8,7 +8,7 @@ import { withShownPayload } from '@quorate/core/jobs/payload-secrets';
 import type { Clock } from '../../kit/clock';
 import type { Buckets } from '../../store/jobs-buckets';
 import { encodeUnique, findOnce, findUnique, putOnce } from '../../store/jobs-changes-store';
-import { findJob } from '../../store/jobs-read-store';
+import { findJobs } from '../../store/jobs-read-store';
 import { uniqueKeyOf } from '../../store/jobs-records';
 import { absent, type JobsEtcd } from '../../store/jobs-worker-store';
 import { keys } from '../../store/keys';
@@ -36,13 +36,13 @@ export const createAcceptJobs =
   (deps: AcceptDeps) =>
   async (inputs: readonly AskedJob[], asking: Asking): Promise<readonly Accepted[]> => {
     const jobs = await Promise.all(inputs.map((input) => newJobOf(deps, input, asking.by)));
-    const parts = partsOf(jobs);
+    const parts = partsOf(jobs, asking.idempotencyKey !== null);
     const accepted = await Promise.all(parts.map((part, at) => acceptPart(deps, { part, at, inputs }, asking)));
     return accepted.flat();
   };
 
-/** What goes into one transaction: jobs with a unique key or dependencies each alone, the others together. The same parts for the same request. */
-const partsOf = (jobs: readonly NewJob[]): readonly (readonly NewJob[])[] => {
+/** What goes into one transaction: jobs with a unique key or dependencies each alone, the others together. `isKeyed`: a repeat must come to the same parts, also at an older version. */
+const partsOf = (jobs: readonly NewJob[], isKeyed: boolean): readonly (readonly NewJob[])[] => {
   const parts: NewJob[][] = [];
   let load = createLoad();
   let bytes = 0;
@@ -50,7 +50,8 @@ const partsOf = (jobs: readonly NewJob[]): readonly (readonly NewJob[])[] => {
     const last = parts.at(-1);
     const size = JSON.stringify(job.record.payload).length;
     const isAlone = hasKeysOfItsOwn(job) || (last?.[0] !== undefined && hasKeysOfItsOwn(last[0]));
-    if (last === undefined || isAlone || load.add(job) > ENQUEUE_OPS_MAX || bytes + size > PART_BYTES) {
+    const ops = load.add(job);
+    if (last === undefined || isAlone || (isKeyed ? load.of('live') : ops) > ENQUEUE_OPS_MAX || bytes + size > PART_BYTES) {
       parts.push([job]);
       load = createLoad();
       load.add(job);
@@ -100,7 +101,7 @@ const findKnown = async (
   if (first !== null && first.digest !== once?.digest)
     throw new AppError('IDEMPOTENCY_MISMATCH', { message: 'this idempotency key belongs to another request' });
   const known = first?.ids ?? [unique === null ? null : await findUnique(etcd, unique, signal)].filter((id) => id !== null);
-  const found = (await Promise.all(known.map((id) => findJob(etcd, id, signal)))).filter((job) => job !== null);
+  const found = await findJobs(etcd, known, signal);
   const isWhole = found.length > 0 && found.length === known.length;
   return { jobs: isWhole ? found.map((job) => ({ job: toJob(job), isNew: false })) : null, isForgotten: first !== null };
 };

@@ -2,16 +2,16 @@
 import type { Job } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
 import { parseJobId } from '@quorate/core/jobs/job-id';
-import { isJobOver, type JobPhase, jobCan } from '@quorate/core/jobs/phase';
+import { type JobPhase, jobCan } from '@quorate/core/jobs/phase';
 import type { Clock } from '../../kit/clock';
 import type { Buckets } from '../../store/jobs-buckets';
 import { cancelResting, removeResting, retryResting, wishCancel } from '../../store/jobs-changes-store';
-import { createLane } from '../../store/jobs-lane';
+import { createLane, LANE_OPS_MAX, type LaneWrite } from '../../store/jobs-lane';
+import { dropLog } from '../../store/jobs-log-store';
 import { type FoundJob, findJob, type JobNow } from '../../store/jobs-read-store';
-import { cancelUnowned } from '../../store/jobs-tend-store';
+import { joinWrites, unchanged } from '../../store/jobs-records';
 import type { JobsEtcd } from '../../store/jobs-worker-store';
 import type { JobsEngine } from './engine';
-import { removeWithLog } from './job-log';
 import { toJob } from './job-view';
 import { createTurns } from './turns';
 
@@ -20,7 +20,14 @@ type ChangeDeps = { readonly etcd: JobsEtcd; readonly clock: Clock; readonly eng
 /** How long an answer to a cancellation waits for it to be carried out. */
 const CANCEL_WAIT_MS = 1_500;
 const CANCEL_LOOK_MS = 25;
-const TRIES = 5;
+const TRIES = 20;
+/** Tries to take a queued job from those who claim beside it. */
+const CANCEL_TRIES = 3;
+/** Chunks of a log that one transaction deletes: the record of the job goes with the last ones. */
+const DROPS_AT_ONCE = LANE_OPS_MAX - 18;
+
+/** False: something has changed since the job was read. */
+type Write = (write: LaneWrite) => Promise<boolean>;
 
 export const createChangeJobs = ({ etcd, clock, engine, replica, buckets }: ChangeDeps) => {
   const withLane = createTurns(createLane(etcd, `${replica}-a0`));
@@ -31,55 +38,64 @@ export const createChangeJobs = ({ etcd, clock, engine, replica, buckets }: Chan
     return job;
   };
 
-  /** Repeats a change of a resting job while it moves under our hands. */
+  /** Repeats a change while the job moves under our hands; resolves to the job as it was before. Reads in its turn: jobs of one page share their keys. */
   const change = async (
-    id: string,
-    action: keyof typeof jobCan,
-    { once, signal }: { once: (job: JobNow) => Promise<boolean>; signal: AbortSignal },
-  ): Promise<Job> => {
+    { id, action, signal }: { id: string; action: keyof typeof jobCan; signal: AbortSignal },
+    once: (job: JobNow, write: Write, tries: number) => Promise<boolean>,
+  ): Promise<JobNow> => {
     for (let tries = 0; tries < TRIES; tries += 1) {
-      const job = await find(id, signal);
-      if (!(jobCan[action] as readonly JobPhase[]).includes(job.phase)) throw notAllowed(job, action);
-      if (action === 'retry' && !job.isReadable)
-        throw new AppError('JOB_NOT_ALLOWED', {
-          message: `the record of the job ${id} cannot be read`,
-          hint: 'It can be cancelled and deleted, not run: enqueue it anew.',
-        });
-      if (await once(job)) return toJob((await findJob(etcd, id, signal)) ?? job);
+      const changed = await withLane(async (lane) => {
+        const job = await find(id, signal);
+        if (!(jobCan[action] as readonly JobPhase[]).includes(job.phase)) throw notAllowed(job, action);
+        return (await once(job, async (write) => (await lane.write(write, { signal, untilSure: false })).ok, tries)) ? job : null;
+      });
+      if (changed !== null) return changed;
     }
     throw new AppError('CONFLICT', { message: `the job ${id} changed again and again` });
   };
 
-  const cancelOnce = async (job: JobNow, signal: AbortSignal): Promise<boolean> => {
-    const nowMs = clock.now();
-    const at = { nowMs, bucket: await buckets('cancelled', nowMs, signal), signal };
-    if (job.phase !== 'queued' && job.phase !== 'running') return (await withLane((lane) => cancelResting(lane, job, at))).ok;
-    const { shard = '' } = parseJobId(job.id) ?? {};
-    if (job.phase === 'queued' && (await withLane((lane) => cancelUnowned(lane, { ...job, ...at, shard }, signal))).ok) return true;
-    await withLane((lane) => wishCancel(lane, job.id, at));
+  const cancel = async (id: string, signal: AbortSignal): Promise<Job> => {
+    const before = await change({ id, action: 'cancel', signal }, async (job, write, tries) => {
+      const nowMs = clock.now();
+      const at = { nowMs, bucket: await buckets('cancelled', nowMs, signal) };
+      return write(job.phase === 'running' || (job.phase === 'queued' && tries >= CANCEL_TRIES) ? wishCancel(id, at) : cancelResting(job, at));
+    });
     const until = clock.monotonic() + CANCEL_WAIT_MS;
-    for (let now: FoundJob | null = job; clock.monotonic() < until; now = await findJob(etcd, job.id, signal)) {
-      if (now === null || isJobOver(now.phase)) return true;
-      // It failed meanwhile and waits for its next attempt: cancelled there.
-      if (now.phase === 'retrying' || now.phase === 'quarantined') return false;
+    let now = await findJob(etcd, id, signal);
+    while (jobCan.cancel.some((phase) => phase === now?.phase) && clock.monotonic() < until) {
       await clock.sleep(CANCEL_LOOK_MS, signal);
+      now = await findJob(etcd, id, signal);
     }
-    return true;
-  };
-
-  const removeOnce = (job: FoundJob, signal: AbortSignal): Promise<boolean> =>
-    removeWithLog({ etcd, withLane }, { job, remove: (lane, drops) => removeResting(lane, { job, drops }, signal) }, signal);
-
-  /** Who waits for it is told in the same call, so that nobody sees it wait for what has ended. */
-  const ending = async (id: string, changed: Promise<Job>, signal: AbortSignal): Promise<Job> => {
-    const job = await changed;
+    // Who waits for it is told in the same call, so that nobody sees it wait for what has ended.
     await engine.dependents.settle(id, signal);
-    return job;
+    return toJob(now ?? before);
   };
 
-  const retryOnce = async (job: FoundJob, signal: AbortSignal): Promise<boolean> => (await withLane((lane) => retryResting(lane, job, signal))).ok;
+  const retry = async (id: string, signal: AbortSignal): Promise<Job> => {
+    await engine.board.knowCrew();
+    const before = await change({ id, action: 'retry', signal }, (job, write) => {
+      if (job.isReadable) return write(retryResting(job, engine.home()));
+      throw new AppError('JOB_NOT_ALLOWED', {
+        message: `the record of the job ${id} cannot be read`,
+        hint: 'It can be cancelled and deleted, not run: enqueue it anew.',
+      });
+    });
+    return toJob((await findJob(etcd, id, signal)) ?? before);
+  };
 
-  return { find, change, cancelOnce, retryOnce, removeOnce, ending };
+  /** With its log. One of too many chunks for a transaction goes in steps, the oldest lines first: cut short, the job is still there and can be deleted again. */
+  const remove = async (id: string, signal: AbortSignal): Promise<Job> => {
+    const before = await change({ id, action: 'delete', signal }, async (job, write) => {
+      let drops = await dropLog(etcd, id, signal);
+      for (; drops.length > DROPS_AT_ONCE; drops = drops.slice(DROPS_AT_ONCE))
+        if (!(await write({ compares: [unchanged(job.kv)], ops: drops.slice(0, DROPS_AT_ONCE), counts: [] }))) return false;
+      return write(joinWrites([await removeResting(etcd, job, signal), { ops: drops }]));
+    });
+    await engine.dependents.settle(id, signal);
+    return toJob(before);
+  };
+
+  return { find, cancel, retry, remove };
 };
 
 const notAllowed = (job: FoundJob, action: keyof typeof jobCan): AppError =>

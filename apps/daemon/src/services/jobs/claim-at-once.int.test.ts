@@ -13,8 +13,11 @@ import { silentLogger } from '../../kit/logger';
 import { openPass } from '../../kit/testing/open-pass';
 import { changeQueue, findQueue } from '../../store/jobs-queues-store';
 import { findJob, readQueues } from '../../store/jobs-read-store';
+import { absent } from '../../store/jobs-worker-store';
 import { keys } from '../../store/keys';
 import { createJobsEngine, type JobsEngine } from './engine';
+import type { Guard } from './enqueue';
+import { workersAre } from './testing/workers-are';
 
 const NEVER = new AbortController().signal;
 let server: TestEtcd;
@@ -39,27 +42,26 @@ type Seen = {
   count: number;
   held: number;
   claims: number;
-  before: (live: string) => Promise<unknown> | undefined;
-  after: (live: string) => Promise<unknown> | undefined;
+  before: () => Promise<unknown> | undefined;
+  after: () => Promise<unknown> | undefined;
 };
 
-const firstPut = (ops: readonly Op[], prefix: string): string | null => ops.find(({ kind, key }) => kind === 'put' && key.startsWith(prefix))?.key ?? null;
+const hasPut = (ops: readonly Op[], prefix: string): boolean => ops.some(({ kind, key }) => kind === 'put' && key.startsWith(prefix));
 
 /** The real client, looked at on the way. */
 const watched = (client: EtcdClient, seen: Seen): EtcdClient => ({
   ...client,
   txn: async (txn, options) => {
-    const live = firstPut(txn.then, keys.jobs.lives);
-    if (firstPut(txn.then, keys.jobs.claims) === null) return client.txn(txn, options);
-    if (live === null) {
-      seen.claims += 1;
+    if (!hasPut(txn.then, keys.jobs.claims)) return client.txn(txn, options);
+    if (!hasPut(txn.then, keys.jobs.pages) || hasPut(txn.then, keys.jobs.opens)) {
+      if (txn.then.some(({ kind }) => kind === 'get')) seen.claims += 1;
       return client.txn(txn, options);
     }
     seen.count += 1;
-    await seen.before(live);
+    await seen.before();
     const result = await client.txn(txn, options);
     if (result.succeeded) seen.held += 1;
-    await seen.after(live);
+    await seen.after();
     return result;
   },
 });
@@ -103,7 +105,7 @@ const countsOf = async () => (await readQueues(server.client, NEVER))[0]?.counts
 const claimsNow = async () => (await server.client.range({ prefix: keys.jobs.claims })).kvs;
 const poll = { timeout: 20_000, interval: 20 };
 
-/** Jobs go through until one is claimed at once: then the worker knows its shards and its queues. Gives how many went. */
+/** Jobs go through until one is claimed at once: then the worker knows its queues and what waits. Gives how many went. */
 const warm = async ({ engine, seen }: ReturnType<typeof start>): Promise<number> => {
   let sent = 0;
   await expect
@@ -145,7 +147,7 @@ describe('jobs that are claimed in the transaction that writes them', () => {
   it('run once each, two thousand of them from three replicas, among others that wait', async () => {
     const seen: number[] = [];
     const replicas = ['n1', 'n2', 'n3'].map((name) => start(name, async ({ n }) => void (n >= 0 && seen.push(n)), 50));
-    await expect.poll(async () => (await server.client.range({ prefix: keys.jobs.owners })).kvs.length, poll).toBe(32);
+    await workersAre(server, 3);
     let sent = 0;
     for (const replica of replicas) sent += await warm(replica);
     const callers = Array.from({ length: 40 }, async (_, caller) => {
@@ -160,33 +162,28 @@ describe('jobs that are claimed in the transaction that writes them', () => {
     for (const replica of replicas) expect(replica.seen.held).toBeGreaterThan(0);
   });
 
-  it('are not claimed again when the event of the put comes before the answer', async () => {
-    const runs: number[] = [];
-    const replica = start('n1', async ({ n }) => void runs.push(n));
+  it('begin with what their caller writes beside them, in one commit, and not at all where its condition does not hold', async () => {
+    const fences: string[] = [];
+    const replica = start('n1', async (_, { fence }) => void fences.push(fence));
     await warm(replica);
-    const { seen, engine } = replica;
-    runs.length = 0;
-    seen.after = async (live) => {
-      // Comes by the same watch, behind the put: once it is set aside the put was heard.
-      const broken = `${live.slice(0, -1)}${live.endsWith('0') ? '1' : '0'}`;
-      await server.client.txn({ compares: [], then: [{ kind: 'put', key: broken, value: new TextEncoder().encode('{broken') }] });
-      await expect.poll(async () => (await server.client.get(broken)) === null, poll).toBe(true);
-    };
-    const id = await enqueue(engine, 1);
+    fences.length = 0;
+    const key = `${keys.root}other/thing`;
+    const guard: Guard = { compares: [absent(key)], ops: ([id = '']) => [{ kind: 'put', key, value: Buffer.from(id) }] };
+    const [id = ''] = (await replica.engine.enqueuer.enqueue([await newJob(replica.engine, 1)], guard)) ?? [];
+    expect(await replica.engine.enqueuer.enqueue([await newJob(replica.engine, 2)], guard)).toBeNull();
     await expect.poll(() => phaseOf(id), poll).toBe('succeeded');
-    expect([runs, seen.held, seen.claims]).toEqual([[1], 1, 0]);
-    seen.after = () => undefined;
+    expect(fences).toEqual([String((await server.client.get(key))?.createRevision)]);
+    expect(await countsOf()).toMatchObject({ queued: 0, running: 0 });
   });
 
-  it('run once although their shard has lost its owner before the commit', async () => {
+  it('run once although their worker has lost its lease before the commit', async () => {
     const runs: number[] = [];
     const replica = start('n1', async ({ n }, { attempt }) => void runs.push(n, attempt));
     await warm(replica);
     const { seen, engine } = replica;
     runs.length = 0;
-    seen.before = async (live) => {
-      const shard = live.slice(keys.jobs.lives.length).split('/')[0] ?? '';
-      await server.client.txn({ compares: [], then: [{ kind: 'delete', key: keys.jobs.owner(shard) }] });
+    seen.before = async () => {
+      for (const { lease } of (await server.client.range({ prefix: keys.jobs.workers })).kvs) await server.client.leaseRevoke(lease);
     };
     const id = await enqueue(engine, 1);
     seen.before = () => undefined;

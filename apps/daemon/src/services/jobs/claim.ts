@@ -1,188 +1,109 @@
-/** Claims jobs from the shards of this worker: up to a hundred and more in one transaction, with one fence for each shard. */
-import { isAppError } from '@quorate/core/errors/app-error';
+/** One claim, for any worker: takes what was picked out of its entries, names it in a record of the worker, and reads it, all in one transaction. */
+import type { QueueRecord } from '@quorate/core/jobs/job-record';
+import { listSlots, runsOf } from '@quorate/core/jobs/slots';
+import type { Compare, Op } from '../../etcd/api';
+import { mayPass } from '../../etcd/errors';
 import { createBackoff } from '../../kit/backoff';
 import type { Clock } from '../../kit/clock';
 import type { Lane } from '../../store/jobs-lane';
-import { decodeJob } from '../../store/jobs-records';
-import { type ClaimHandle, claimJobs, type Registration } from '../../store/jobs-worker-store';
+import { heldOf, takeFrom } from '../../store/jobs-open-store';
+import { createLoader, homeKeyOf, type Loaded } from '../../store/jobs-pages';
+import { joinWrites } from '../../store/jobs-records';
+import { absent, type FoundClaim, type Held, type JobsEtcd, putClaim, readHomes } from '../../store/jobs-worker-store';
 import { keys } from '../../store/keys';
-import type { Admitted, Limits } from './limits';
-import { type Picked, pickJobs } from './pick-jobs';
-import { createPump } from './pump';
-import type { ReadyJob } from './ready-window';
-import type { RunningJob } from './run-attempt';
-import type { ShardView } from './shard';
-import { createStopper } from './stopper';
+import type { Board } from './board';
+import type { Admission } from './limits';
+import type { Picked } from './pick-jobs';
 
-/** Jobs in one claim: its record stays small, and its end takes two transactions at most. */
-const TOGETHER_MAX = 100;
-/** Pauses after a claim that others were faster with, milliseconds; spread widely, so that they do not meet again. */
+/** Pauses after a claim that others were faster with, milliseconds: the news of it arrives, and they do not meet again. */
 const CONFLICT = { baseMs: 2, maxMs: 32, jitter: 0.9 } as const;
-/** So many in a row, and the reason may be another: the shards are looked at anew. */
-const CONFLICTS_MAX = 4;
-/** Between tries while the database is full. */
-export const FULL_PAUSE_MS = 1_000;
+const READ_AGAIN_MS = 200;
 
-export type ClaimDeps = {
-  /** Number of the next claim of this worker. */
-  readonly nextSeq: () => number;
-  /** More than one: the next claim need not wait until this process has time for the answer to the last. */
-  readonly lanes: readonly Lane[];
-  /** For queues with a cluster-wide limit: what they wait for holds up no other. */
-  readonly limitedLane: Lane;
-  readonly limits: Pick<Limits, 'isLimited' | 'admit'>;
-  readonly worker: Registration;
-  readonly replica: string;
-  readonly clock: Pick<Clock, 'now' | 'sleep'>;
-  readonly random: () => number;
-  readonly signal: AbortSignal;
-  readonly views: () => readonly ShardView[];
-  /** Jobs that this worker may still begin. */
-  readonly free: () => number;
-  /** Jobs that may still begin from a queue here. */
-  readonly room: (queueId: string) => number;
-  /** For one look: says whether the kind of a job has room, beside these that are about to begin; null: all have. */
-  readonly fits: (underWay: Iterable<string>) => ((job: ReadyJob) => boolean) | null;
-  /** Not to be claimed: somebody wishes to cancel it. */
-  readonly isCancelled: (id: string) => boolean;
-  readonly begin: (jobs: readonly RunningJob[]) => void;
-  readonly setAside: (picked: Picked) => void;
-  readonly cancel: (picked: Picked) => void;
-  /** A claim did not hold: resolves when the shards were looked at anew. Never rejects. */
-  readonly refused: () => Promise<void>;
-  readonly lost: (error: unknown) => void;
-};
+/** `compares`: it is registered. */
+export type Claimant = { readonly worker: string; readonly replica: string; readonly compares: readonly Compare[] };
+export type Claimed = { readonly claim: FoundClaim; readonly jobs: readonly (Held & Loaded)[] };
+type ClaimDeps = { readonly etcd: JobsEtcd; readonly board: Board; readonly clock: Clock; readonly random: () => number; readonly signal: AbortSignal };
 
-export type Chosen = { readonly picked: Picked; readonly job: Omit<RunningJob, 'claim' | 'fence' | 'stopper'> };
-
-export type Claimer = {
-  readonly poke: () => void;
-  /** Jobs that are about to begin. */
-  readonly underWay: () => number;
-  readonly drained: () => Promise<void>;
-};
-
-export const createClaimer = (deps: ClaimDeps): Claimer => {
-  let isStopped = false;
-  /** Begun but not counted by `free` yet. */
-  const underWay = new Set<Chosen>();
-  const backoff = createBackoff({ ...CONFLICT, random: deps.random });
-  const { limits } = deps;
-
-  const next = (isLimited: boolean): readonly Chosen[] | null => {
-    if (isStopped || deps.signal.aborted) return null;
-    const room = (queueId: string): number => (limits.isLimited(queueId) === isLimited ? deps.room(queueId) : 0);
-    const kinds = function* () {
-      for (const { job } of underWay) yield job.record.kind;
-    };
-    const picked = pickJobs(deps.views(), { limit: Math.min(TOGETHER_MAX, deps.free() - underWay.size), room, fits: deps.fits(kinds()) });
-    for (const { view, queueId } of picked) view.refill(queueId);
-    const chosen = picked.flatMap((one) => choose(deps, one));
-    if (chosen.length === 0) return null;
-    for (const one of chosen) underWay.add(one);
-    return chosen;
-  };
-
-  /** They may be picked again. */
-  const restore = (chosen: readonly Chosen[]): void => {
-    for (const one of chosen) {
-      underWay.delete(one);
-      const { window, view, queueId, job } = one.picked;
-      window.restore([job]);
-      // The shard was read anew meanwhile: the window in its place took over what was taken.
-      const present = view.windows.get(queueId);
-      if (present !== window) present?.restore([job]);
-    }
-  };
-
-  /** What there is room for, and what the claim must compare; null when that could not be read: nothing was claimed. */
-  const admit = async (chosen: readonly Chosen[]): Promise<Admitted<Chosen> | null> => {
-    try {
-      const answer = await limits.admit(chosen, ({ picked }) => picked.queueId);
-      restore(answer.refused);
-      return answer;
-    } catch {
-      restore(chosen);
-      await pause();
-      return null;
-    }
-  };
-  const pause = (): Promise<void> => deps.clock.sleep(backoff.next(), deps.signal).catch(() => undefined);
-
-  const send = async (lane: Lane, wished: readonly Chosen[]): Promise<void> => {
-    const answer = await admit(wished);
-    if (answer === null || answer.admitted.length === 0) return;
-    const { admitted: chosen, guard } = answer;
-    const seq = deps.nextSeq();
-    const views = [...new Set(chosen.map(({ picked }) => picked.view))];
-    const claim: ClaimHandle = { seq, claimedAtMs: deps.clock.now(), modRevision: 0n, jobs: new Map(chosen.map(({ job }) => [job.id, job.number])) };
-    const { worker, replica, signal } = deps;
-    try {
-      const result = await claimJobs(lane, { worker, replica, seq, nowMs: claim.claimedAtMs, shards: views, jobs: claim.jobs, guard }, signal);
-      if (!result.ok) return await refuse(lane, chosen);
-      backoff.reset();
-      for (const one of chosen) underWay.delete(one);
-      claim.modRevision = result.revision;
-      deps.begin(runningOf(chosen, claim));
-    } catch (error) {
-      if (isAppError(error, 'NO_SPACE')) {
-        restore(chosen);
-        return await deps.clock.sleep(FULL_PAUSE_MS, signal).catch(() => undefined);
-      }
-      for (const one of chosen) underWay.delete(one);
-      deps.lost(error);
-    }
-  };
-
-  let conflicts = 0;
-  const refuse = async (lane: Lane, chosen: readonly Chosen[]): Promise<void> => {
-    restore(chosen);
-    // Of a limited queue it was nearly always another owner that was faster.
-    conflicts = lane === deps.limitedLane ? conflicts + 1 : CONFLICTS_MAX;
-    if (conflicts >= CONFLICTS_MAX) {
-      conflicts = 0;
-      await deps.refused();
-    }
-    if (lane === deps.limitedLane) await pause();
-  };
-
-  const pumps = [createPump(deps.lanes, { next: () => next(false), send }), createPump([deps.limitedLane], { next: () => next(true), send })];
+/** A claim as it will be written. Its number is drawn, because any replica may claim for a worker from outside. */
+export const newClaim = ({ clock, random }: Pick<ClaimDeps, 'clock' | 'random'>, { worker, replica, compares }: Claimant, jobs: readonly Held[]) => {
+  const key = keys.jobs.claim(worker, Math.floor(random() * 36 ** 9), jobs[0]?.home === 'live');
+  const named = { key, worker, replica, claimedAtMs: clock.now(), jobs };
   return {
-    poke: () => {
-      for (const pump of pumps) pump.poke();
-    },
-    underWay: () => underWay.size,
-    drained: async () => {
-      isStopped = true;
-      await Promise.all(pumps.map((pump) => pump.drained()));
-    },
+    write: { compares: [...compares, absent(key)], ops: [putClaim(named, jobs)] },
+    /** It was written at this revision. `values`: what holds its jobs, by key. */
+    stands: (revision: bigint, values: ReadonlyMap<string, Uint8Array>): Claimed =>
+      claimedOf({ ...named, modRevision: revision, createRevision: revision }, values),
   };
 };
 
-/** Claimed, and about to begin. */
-const runningOf = (chosen: readonly Chosen[], claim: ClaimHandle): readonly RunningJob[] => {
-  const fence = String(claim.modRevision);
-  return chosen.map(({ job: { id, record, sizeBytes, number, startedAtMs } }) => {
-    return { id, record, sizeBytes, number, startedAtMs, claim, fence, stopper: createStopper() };
-  });
+/** What the ids of all workers begin with that may run jobs of these classes: claims of others do not stand in the way. */
+const rivalsFor = (classes: readonly (Pick<QueueRecord, 'kind' | 'replica'> | undefined)[]): string => {
+  const [one = '', other] = new Set(classes.map((record) => (record?.kind !== undefined ? 'x-' : record?.replica === undefined ? '' : `${record.replica}-`)));
+  return other === undefined ? one : '';
 };
 
-export type ChooseDeps = Pick<ClaimDeps, 'clock' | 'isCancelled' | 'cancel' | 'setAside'>;
+/** A claim with the records of its jobs. */
+export const claimedOf = (claim: FoundClaim, values: ReadonlyMap<string, Uint8Array>): Claimed => {
+  const load = createLoader(values);
+  const jobs = claim.jobs.map((job) => {
+    const { record, sizeBytes, rest } = load(job);
+    return { id: job.id, home: job.home, attempt: job.attempt, record, sizeBytes, rest };
+  });
+  return { claim, jobs };
+};
 
-/** None for a job that is not to be claimed: it is put away instead. */
-export const choose = (deps: ChooseDeps, picked: Picked): Chosen[] => {
-  const { key, value, modRevision } = picked.job;
-  const id = keys.jobs.idOfLive(key);
-  if (deps.isCancelled(id)) {
-    deps.cancel(picked);
-    return [];
-  }
-  try {
-    const record = decodeJob({ key, value, modRevision, createRevision: 0n, lease: 0n }).value;
-    return [{ picked, job: { id, record, sizeBytes: value.length, number: record.attempts + 1, startedAtMs: deps.clock.now() } }];
-  } catch (error) {
-    if (!isAppError(error, 'RECORD_UNREADABLE')) throw error;
-    deps.setAside(picked);
-    return [];
-  }
+/**
+ * The claim resolves to null when nothing came of it: others were faster, rules have changed, or there is no place. It goes on until it is known whether it
+ * was written; when it throws anything but NO_SPACE, it may have been.
+ */
+export const createClaim = (deps: ClaimDeps) => {
+  const { etcd, board, clock, signal } = deps;
+  const backoff = createBackoff({ ...CONFLICT, random: deps.random });
+
+  /** What was claimed must be begun: nobody else will, while the lease of its worker holds. */
+  const readAgain = async (jobs: readonly Held[]): Promise<ReadonlyMap<string, Uint8Array>> => {
+    try {
+      return await readHomes(etcd, { jobs }, signal);
+    } catch (error) {
+      if (!mayPass(error)) throw error;
+      return clock.sleep(READ_AGAIN_MS, signal).then(() => readAgain(jobs));
+    }
+  };
+
+  const write = async (lane: Lane, admission: Admission<Picked>, claimant: Claimant): Promise<Claimed | null> => {
+    const takings = admission.admitted.map(({ entry, count, queueId }) => {
+      const slots = listSlots(entry.slots);
+      return { entry, queueId, jobs: heldOf(entry, slots.slice(0, count)), rest: runsOf(slots.slice(count)) };
+    });
+    const jobs = takings.flatMap((taking) => taking.jobs);
+    const claim = newClaim(deps, claimant, jobs);
+    const rivals = rivalsFor(takings.map(({ queueId }) => board.classes().get(queueId)));
+    const reads = takings.map(({ entry }): Op => ({ kind: 'get', key: homeKeyOf(entry) }));
+    const counts = takings.flatMap(({ queueId, jobs: { length } }) => [
+      { queueId, phase: 'queued' as const, by: -length },
+      { queueId, phase: 'running' as const, by: length },
+    ]);
+    const result = await lane.write(joinWrites([claim.write, admission.guard, takeFrom(takings, rivals), { ops: reads, counts }]), { signal, untilSure: true });
+    (jobs[0]?.home === 'live' ? board.live : board.open).took(takings, result.ok ? result.revision : null);
+    if (!result.ok) return null;
+    // It may be known that it was written without its answer.
+    const values = result.gets === undefined ? await readAgain(jobs) : new Map(result.gets.flatMap((kv) => (kv === null ? [] : [[kv.key, kv.value]])));
+    return claim.stands(result.revision, values);
+  };
+
+  return async (lane: Lane, picked: readonly Picked[], claimant: Claimant): Promise<Claimed | null> => {
+    for (const { offer } of picked) offer.isBusy = true;
+    try {
+      const admission = await board.limits.admit(picked).catch(() => null);
+      // Its queue is held until a place is free.
+      if (admission?.admitted.length === 0) return null;
+      const claimed = admission && (await write(lane, admission, claimant));
+      if (claimed === null) await clock.sleep(backoff.next(), signal).catch(() => undefined);
+      else backoff.reset();
+      return claimed;
+    } finally {
+      for (const { offer } of picked) offer.isBusy = false;
+      board.changed();
+    }
+  };
 };

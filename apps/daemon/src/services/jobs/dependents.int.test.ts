@@ -11,7 +11,7 @@ import { createQuickClock } from '../../kit/testing/quick-clock';
 import { createBuckets } from '../../store/jobs-buckets';
 import { createLane } from '../../store/jobs-lane';
 import { findJob } from '../../store/jobs-read-store';
-import { join, putOver } from '../../store/jobs-records';
+import { joinWrites, putOver } from '../../store/jobs-records';
 import { keys } from '../../store/keys';
 import { createJobsEngine } from './engine';
 import { createJobsService, type JobsService } from './jobs-service';
@@ -205,8 +205,8 @@ describe('a release', () => {
     if (found === null) throw new Error('no such job');
     const bucket = await createBuckets(server.client)(phase, Date.now(), NEVER);
     const over = { ...found.record, phase, startedAtMs: 1, endedAtMs: Date.now(), result: null, fence: '1' };
-    const step = join([{ ops: [{ kind: 'delete', key: found.kv.key }], counts: [] }, putOver(id, over, bucket)]);
-    await createLane(server.client, `dead-${id}`).write({ compares: [], ...step }, { signal: NEVER, untilSure: false });
+    const step = joinWrites([{ ops: [{ kind: 'delete', key: found.kv.key }], counts: [] }, putOver(id, over, bucket)]);
+    await createLane(server.client, `dead-${id}`).write(step, { signal: NEVER, untilSure: false });
   };
 
   it('takes place once when the worker dies between the end and the release, whoever sweeps', async () => {

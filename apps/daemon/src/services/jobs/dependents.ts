@@ -20,6 +20,7 @@ import {
   readWaiting,
 } from '../../store/jobs-dependents-store';
 import { LANE_OPS_MAX, type Lane, type LaneWrite } from '../../store/jobs-lane';
+import { joinWrites, type OwnHome } from '../../store/jobs-records';
 import type { JobsEtcd } from '../../store/jobs-worker-store';
 
 export type Dependents = {
@@ -38,6 +39,7 @@ type DependentsDeps = {
   readonly buckets: Buckets;
   readonly clock: Clock;
   readonly logger: Pick<Logger, 'warn'>;
+  readonly home: () => OwnHome;
   readonly withLane: <T>(work: (lane: Lane) => Promise<T>) => Promise<T>;
 };
 
@@ -178,11 +180,7 @@ const decide = async (deps: DependentsDeps, ids: readonly string[], signal: Abor
     const failed: string[] = [];
     // After a conflict each goes alone, so that one that changes holds up no other.
     for (const part of tries === 0 ? partsOf(decisions) : decisions.map((one) => [one])) {
-      const write = {
-        compares: part.flatMap((one) => one.write.compares),
-        ops: part.flatMap((one) => one.write.ops),
-        counts: part.flatMap((one) => one.write.counts),
-      };
+      const write = joinWrites(part.map((one) => one.write));
       const { ok } = await deps.withLane((lane) => lane.write(write, { signal, untilSure: false }));
       for (const { id, isGivenUp } of part) {
         if (!ok) failed.push(id);
@@ -195,7 +193,7 @@ const decide = async (deps: DependentsDeps, ids: readonly string[], signal: Abor
 };
 
 /** Null: it does not wait, or nothing has happened to what it waits for. */
-const decisionOf = async ({ etcd, buckets, clock }: DependentsDeps, id: string, signal: AbortSignal): Promise<Decision | null> => {
+const decisionOf = async ({ etcd, buckets, clock, home }: DependentsDeps, id: string, signal: AbortSignal): Promise<Decision | null> => {
   const waiting = await readWaiting(etcd, id, signal);
   if (waiting === null) return null;
   const states = await readStates(etcd, waiting.awaits, signal);
@@ -206,7 +204,7 @@ const decisionOf = async ({ etcd, buckets, clock }: DependentsDeps, id: string, 
     return { id, isGivenUp: true, write: giveUpWaiting(waiting, { error, nowMs, bucket: await buckets('cancelled', nowMs, signal) }) };
   }
   const met = waiting.awaits.filter((dependency) => states.get(dependency) === 'succeeded');
-  return met.length === 0 ? null : { id, isGivenUp: false, write: meetDependencies(waiting, met, nowMs) };
+  return met.length === 0 ? null : { id, isGivenUp: false, write: meetDependencies(waiting, met, { nowMs, home: home() }) };
 };
 
 const hasFailed = (state: DependencyState | undefined): boolean => state === 'failed' || state === 'cancelled' || state === 'gone';

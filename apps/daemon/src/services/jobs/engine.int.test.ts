@@ -12,6 +12,7 @@ import { openPass } from '../../kit/testing/open-pass';
 import { findJob, readQueues } from '../../store/jobs-read-store';
 import { keys } from '../../store/keys';
 import { createJobsEngine, type JobsEngine } from './engine';
+import { workersAre } from './testing/workers-are';
 
 const NEVER = new AbortController().signal;
 let server: TestEtcd;
@@ -95,7 +96,7 @@ describe('the engine of the job queue', () => {
       async ({ n }) =>
         void seen.push(`${n} ${name}`);
     const replicas = ['n1', 'n2', 'n3'].map((name) => start(name, handler(name), { concurrency: 20 }));
-    await expect.poll(async () => (await server.client.range({ prefix: keys.jobs.owners })).kvs.length, poll).toBe(32);
+    await workersAre(server, 3);
     await Promise.all(Array.from({ length: 900 }, async (_, n) => enqueue(replicas[n % 3]?.engine as JobsEngine, n)));
     await expect.poll(async () => (await countsOf())?.succeeded, poll).toBe(900);
     expect(seen).toHaveLength(900);
@@ -157,12 +158,12 @@ describe('the engine of the job queue', () => {
 
   it('sets a record aside that cannot be read, and goes on', async () => {
     const { engine } = start('n1', async () => 'done', { works: false });
-    const id = await enqueue(engine, 1);
+    const id = await enqueue(engine, 1, { uniqueKey: 'a record of its own' });
     const other = await enqueue(engine, 2);
-    await server.client.txn({ compares: [], then: [{ kind: 'put', key: keys.jobs.live(id), value: new TextEncoder().encode('{broken') }] });
+    await server.client.txn({ compares: [], then: [{ kind: 'put', key: keys.jobs.own(id), value: new TextEncoder().encode('{broken') }] });
     start('n2', async () => 'done');
     await expect.poll(() => phaseOf(other), poll).toBe('succeeded');
-    await expect.poll(async () => (await server.client.get(keys.jobs.quarantined(id))) !== null, poll).toBe(true);
+    await expect.poll(() => phaseOf(id), poll).toBe('quarantined');
     expect(await countsOf()).toMatchObject({ queued: 0, running: 0, quarantined: 1, succeeded: 1 });
   });
 });

@@ -1,4 +1,4 @@
-/** The engine of the job queue on this replica: one enqueuer, and one worker after the other for as long as it is to work. */
+/** The engine of the job queue on this replica: one writer, and one worker after the other for as long as it is to work. */
 
 import { createBackoff } from '../../kit/backoff';
 import type { Clock } from '../../kit/clock';
@@ -8,15 +8,15 @@ import type { Logger } from '../../kit/logger';
 import { createBuckets } from '../../store/jobs-buckets';
 import { createLane } from '../../store/jobs-lane';
 import { ensureQueue } from '../../store/jobs-queues-store';
+import type { OwnHome } from '../../store/jobs-records';
 import type { JobsEtcd } from '../../store/jobs-worker-store';
+import { type Board, createBoard } from './board';
 import { createDependents, type Dependents } from './dependents';
-import { createEnqueuer, type Enqueuer } from './enqueue';
+import { createWriter, type Enqueuer } from './enqueue';
 import { type JobNotes, NO_NOTES } from './job-notes';
 import { openVault, type PayloadVault } from './payload-vault';
 import { createTurns } from './turns';
-import { createWantsFeed, type WantsFeed } from './wants-feed';
 import { liveAsWorker, type WorkPass } from './worker';
-import type { WorkerDeps } from './worker-deps';
 
 export type EngineOptions = {
   readonly replica: string;
@@ -36,12 +36,11 @@ export type EngineDeps = {
   readonly notes?: JobNotes;
   /** For secrets in payloads; they stay as they are when absent. */
   readonly vault?: PayloadVault;
+  /** False while a replica is in the cluster that cannot read pages; absent: its worker alone tells of one. */
+  readonly arePagesUnderstood?: () => boolean;
   /** Ends everything at once. */
   readonly signal: AbortSignal;
 };
-
-/** Transactions of new jobs that may be under way at once. */
-const ENQUEUE_LANES = 4;
 
 export type JobsEngine = {
   readonly enqueuer: Enqueuer;
@@ -53,51 +52,43 @@ export type JobsEngine = {
   readonly work: (stop: WorkPass) => Promise<void>;
   /** The same, for jobs that stay within the cluster; all others wait. */
   readonly workInward: (stop: AbortSignal) => Promise<void>;
-  /** What workers want that others must claim for them. */
-  readonly feed: WantsFeed;
+  /** What may be claimed, and who works. */
+  readonly board: Board;
+  /** Where jobs go that become ready: to `live/` for as long as an older version may have to read them. */
+  readonly home: () => OwnHome;
   /** Jobs that come after others. */
   readonly dependents: Dependents;
   /** Hears what happens to jobs on this replica, those of workers from outside among them. */
   readonly notes: JobNotes;
-  /** Jobs that run here now. */
-  readonly running: () => number;
 };
 
 export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): JobsEngine => {
-  const { etcd, clock, logger, random, signal, notes = NO_NOTES, vault = openVault } = deps;
+  const { etcd, clock, logger, random, signal, notes = NO_NOTES, vault = openVault, arePagesUnderstood = () => true } = deps;
   const { replica } = options;
   const kinds = new Map(options.kinds.map((kind) => [kind.kind, kind]));
   const buckets = createBuckets(etcd);
-  const lanes = Array.from({ length: ENQUEUE_LANES }, (_, at) => createLane(etcd, `${replica}-e${at}`));
-  const feed = createWantsFeed({ etcd, clock, logger, signal });
-  const dependents = createDependents({ etcd, buckets, clock, logger, withLane: createTurns(createLane(etcd, `${replica}-d0`)) }, signal);
+  const lane = (at: number) => createLane(etcd, `${replica}-e${at}`);
+  // More transactions that callers share would only make each smaller.
+  const lanes = { shared: [0, 1].map(lane), guarded: [2, 3, 4, 5].map(lane) };
+  let id = '';
+  const board = createBoard({ etcd, clock, logger, signal }, () => id);
+  const home = (): OwnHome => (board.crew().revision > 0n && board.crew().older.length === 0 && arePagesUnderstood() ? 'own' : 'live');
+  const dependents = createDependents({ etcd, buckets, clock, logger, home, withLane: createTurns(createLane(etcd, `${replica}-d0`)) }, signal);
   const queueIds = new Map<string, Promise<string>>();
-  let running = 0;
-  const enqueuer = createEnqueuer({ lanes, clock, signal, random });
+  const writer = createWriter({ lanes, clock, signal, random, home });
 
-  const live = async (stop: AbortSignal, does: Pick<WorkerDeps, 'kinds' | 'isInward'>): Promise<void> => {
+  const live = async (stop: AbortSignal, runs: JobsEngine['kinds']): Promise<void> => {
     const backoff = createBackoff({ baseMs: 200, maxMs: 5_000, random });
     const either = AbortSignal.any([stop, signal]);
     while (!either.aborted) {
       const startedAt = clock.monotonic();
       try {
         // An id is used once: what is fenced by it can never come back.
-        const id = `${replica}-${randomHex(6)}`;
+        id = `${replica}-${randomHex(6)}`;
         const { concurrency, ttlSeconds, commands } = options;
         await liveAsWorker(
-          { etcd, clock, logger, random, buckets, dependents, vault, feed, ...does, notes, present: enqueuer.present },
-          {
-            id,
-            replica,
-            concurrency,
-            ttlSeconds,
-            commands,
-            over: signal,
-            onRunning: (count) => {
-              running = count;
-              notes.running(count);
-            },
-          },
+          { etcd, clock, logger, random, buckets, dependents, vault, board, writer, home, kinds: runs, notes },
+          { id, replica, concurrency, ttlSeconds, commands, over: signal },
           stop,
         );
       } catch (error) {
@@ -111,13 +102,13 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
   return {
     kinds,
     vault,
-    feed,
+    board,
+    home,
     dependents,
     notes,
     enqueuer: {
-      ...enqueuer,
       enqueue: async (jobs, guard) => {
-        const ids = await enqueuer.enqueue(jobs, guard);
+        const ids = await writer.enqueue(jobs, guard);
         if (ids !== null) notes.enqueued(ids.length);
         return ids;
       },
@@ -126,14 +117,12 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
       const key = `${queue}/${kind ?? ''}/${target ?? ''}`;
       const known = queueIds.get(key);
       if (known !== undefined) return known;
-      const made = ensureQueue(etcd, { queue, kind, replica: target }, signal);
+      const made = ensureQueue(etcd, { queue, kind, replica: target }, signal).then((queueId) => board.knowCrew().then(() => queueId));
       queueIds.set(key, made);
       made.catch(() => queueIds.delete(key));
       return made;
     },
-    running: () => running,
-    work: (stop) => live(stop, { kinds, isInward: false }),
-    workInward: (stop) =>
-      live(stop, { kinds: new Map([...kinds].map(([name, kind]) => [name, kind.isInward ? kind : { ...kind, concurrency: 0 }])), isInward: true }),
+    work: (stop) => live(stop, kinds),
+    workInward: (stop) => live(stop, new Map([...kinds].map(([name, kind]) => [name, kind.isInward ? kind : { ...kind, concurrency: 0 }]))),
   };
 };

@@ -1,52 +1,40 @@
-/** New jobs: callers of one moment share a transaction, and each is answered for itself once it is written to a majority. */
-import { createTails, makeJobId } from '@quorate/core/jobs/job-id';
+/**
+ * The writer: new jobs of one moment go as pages in one transaction, and each caller is answered for itself once that is written to a majority. The same
+ * transaction claims them when the worker here may begin them at once, and takes along what that worker has ended.
+ */
+import { isAppError } from '@quorate/core/errors/app-error';
+import { createPageNames, idInPage } from '@quorate/core/jobs/job-id';
 import type { JobRecord } from '@quorate/core/jobs/job-record';
-import { ALL_SHARDS } from '@quorate/core/jobs/shards';
+import { PAGE_JOBS } from '@quorate/core/jobs/slots';
 import type { Compare, Op } from '../../etcd/api';
 import type { Clock } from '../../kit/clock';
-import { LANE_BYTES_MAX, LANE_OPS_MAX, type Lane, type LaneResult, type LaneWrite } from '../../store/jobs-lane';
-import { encodeJson, join, putLive, putWaiting } from '../../store/jobs-records';
-import type { ClaimAtOnce, Sent } from './claim-at-once';
+import { type Room, roomOf } from '../../store/jobs-end-store';
+import { LANE_OPS_MAX, type Lane, type LaneWrite } from '../../store/jobs-lane';
+import { encodePage, fitsPage, homeKeyOf, isSameHead, PAGE_CHARS, textInPage } from '../../store/jobs-pages';
+import { encodeJson, joinWrites, type OwnHome, putOpen, putReady, putWaiting } from '../../store/jobs-records';
+import type { Held } from '../../store/jobs-worker-store';
 import { createPump } from './pump';
-import type { WorkerDeps } from './worker-deps';
+import type { Ends } from './settle';
 
 /** A job to be, with everything decided but its id. */
 export type NewJob = { readonly queueId: string; readonly priority: number; readonly record: JobRecord };
 /** What must hold for these jobs to be new, and what keeps it so; null: nothing. */
 export type Guard = { readonly compares: readonly Compare[]; readonly ops: (ids: readonly string[]) => readonly Op[] };
 
-type Waiting = {
-  readonly drafts: readonly Draft[];
-  readonly guard: Guard | null;
-  readonly resolve: (ids: readonly string[] | null) => void;
-  readonly reject: (error: unknown) => void;
+/** A claim that goes with what writes its jobs; one of its three ends follows. */
+export type AtOnce = {
+  readonly write: Partial<LaneWrite>;
+  readonly stands: (revision: bigint, values: ReadonlyMap<string, Uint8Array>) => void;
+  /** It is not written, nor will be. */
+  readonly refused: () => void;
+  readonly unsure: (error: unknown) => void;
 };
-/** A job as it will be written, but for its id. */
-type Draft = NewJob & { readonly value: Uint8Array; readonly isReady: boolean };
-type Batch = {
-  readonly items: readonly { readonly waiting: Waiting; readonly ids: readonly string[] }[];
-  readonly write: LaneWrite;
-  readonly claim: Sent | null;
-};
-
-/** A guard's own operations, and the claim of jobs that begin at once. */
-const SPARE_OPS = 9;
-/** What a transaction of new jobs holds at most, as a `Load` counts it. */
-export const ENQUEUE_OPS_MAX = LANE_OPS_MAX - SPARE_OPS;
-
-/** Operations that jobs take together: where each waits, when it is due or what for, and a counter for each queue. */
-export type Load = { readonly add: (job: NewJob) => number };
-export const createLoad = (): Load => {
-  const queues = new Set<string>();
-  let ops = 0;
-  return {
-    add: ({ queueId, record }) => {
-      ops += isReady(record) ? 1 : 1 + Math.max(1, record.awaits?.length ?? 0);
-      if (!queues.has(queueId)) ops += 1;
-      queues.add(queueId);
-      return ops;
-    },
-  };
+/** The worker of this replica, as the writer sees it. */
+export type Hand = {
+  /** Null: they wait for whoever has room. */
+  readonly propose: (wanted: readonly (NewJob & { readonly count: number })[], jobs: () => readonly Held[]) => AtOnce | null;
+  /** As many ends as there is room for; null: none. */
+  readonly ends: (room: Room) => Ends | null;
 };
 
 export type Enqueuer = {
@@ -55,122 +43,204 @@ export type Enqueuer = {
    * etcd refuses with.
    */
   readonly enqueue: (jobs: readonly NewJob[], guard?: Guard | null) => Promise<readonly string[] | null>;
-  /** Jobs that wait to be written. */
-  readonly waiting: () => number;
+};
+/** `present` hears of the worker that lives now; `poke`, that it has ends. */
+export type Writer = Enqueuer & { readonly present: (worker: Hand | null) => void; readonly poke: () => void };
+
+/** A guard's own operations, and the claim of jobs that begin at once. */
+const SPARE_OPS = 9;
+/** What a transaction of new jobs holds at most, as a `Load` counts it. */
+export const ENQUEUE_OPS_MAX = LANE_OPS_MAX - SPARE_OPS;
+/** For the pages that the jobs of one call fill beyond the first. */
+const MORE_PAGES_OPS = 10;
+
+const isReady = ({ runAtMs, awaits }: JobRecord): boolean => runAtMs === undefined && awaits === undefined;
+const isSameSheet = (one: NewJob, other: NewJob): boolean =>
+  one.queueId === other.queueId && one.priority === other.priority && isSameHead(one.record, other.record);
+/** Of a job outside of pages, but for its count: its record, and when it is due, what it waits for or its entry. */
+const opsAlone = (record: JobRecord, home: OwnHome): number => (isReady(record) && home === 'live' ? 1 : 1 + Math.max(1, record.awaits?.length ?? 0));
+
+/** Operations that jobs take together at most, in pages or without; the same for the same jobs, on every replica. */
+export const createLoad = (): { readonly add: (job: NewJob) => number; readonly of: (home: OwnHome) => number } => {
+  const [queues, heads] = [new Set<string>(), [] as NewJob[]];
+  const ops = { live: 0, own: 0 };
+  const of = (home: OwnHome): number => ops[home] + queues.size;
+  return {
+    of,
+    add: (job) => {
+      queues.add(job.queueId);
+      ops.live += opsAlone(job.record, 'live');
+      if (!fitsPage(job.record)) ops.own += opsAlone(job.record, 'own');
+      else if (!heads.some((head) => isSameSheet(head, job))) ops.own += heads.push(job) === 1 ? 2 + MORE_PAGES_OPS : 2;
+      return Math.max(of('live'), of('own'));
+    },
+  };
 };
 
-type EnqueueDeps = {
-  readonly lanes: readonly Lane[];
+type Call = {
+  readonly jobs: readonly NewJob[];
+  /** Of each job: what is written of it. */
+  readonly texts: readonly string[];
+  readonly bytes: number;
+  readonly guard: Guard | null;
+  readonly ids: string[];
+  readonly resolve: (ids: readonly string[] | null) => void;
+  readonly reject: (error: unknown) => void;
+};
+/** A page to be, or one job outside of any: then `texts` is null. */
+type Sheet = NewJob & { readonly page: string; readonly texts: string[] | null; count: number; chars: number };
+type Batch = {
+  readonly calls: readonly Call[];
+  readonly sheets: readonly Sheet[];
+  readonly home: OwnHome;
+  readonly atOnce: AtOnce | null;
+  readonly ends: Ends | null;
+};
+
+type WriterDeps = {
+  /** What has a condition of its own goes alone, on lanes of its own: its failure must not be that of others. */
+  readonly lanes: { readonly shared: readonly Lane[]; readonly guarded: readonly Lane[] };
   readonly clock: Pick<Clock, 'now'>;
   readonly signal: AbortSignal;
   readonly random: () => number;
+  /** `live`: nothing may be written in pages yet. */
+  readonly home: () => OwnHome;
 };
 
-/** `present` hears of the worker that lives now: jobs that it may begin at once are claimed by the transaction that writes them. */
-type WorkersEnqueuer = Enqueuer & Pick<WorkerDeps, 'present'>;
+/** About what a job takes outside of its text: keys, and the head of its page. */
+const JOB_BYTES = 16;
+const SHEET_BYTES = 1_000;
 
-export const createEnqueuer = ({ lanes, clock, signal, random }: EnqueueDeps): WorkersEnqueuer => {
-  const tails = createTails(random);
-  let worker: ClaimAtOnce | null = null;
-  let waiting: Waiting[] = [];
-  let count = 0;
-  let shardAt = Math.floor(random() * ALL_SHARDS.length);
+export const createWriter = ({ lanes, clock, signal, random, home: homeNow }: WriterDeps): Writer => {
+  const nameOf = createPageNames(random);
+  let worker: Hand | null = null;
+  let isCallersTurn = false;
+  const [shared, guarded]: [Call[], Call[]] = [[], []];
 
-  const inTurn = (): string => {
-    shardAt = (shardAt + 1) % ALL_SHARDS.length;
-    return ALL_SHARDS[shardAt] ?? '00';
-  };
-
-  /** As many callers as one transaction holds. */
-  const gather = (): readonly Waiting[] => {
-    const load = createLoad();
-    let [together, ops, bytes] = [0, 0, 0];
-    for (const { drafts, guard } of waiting) {
-      // What has a condition of its own goes alone: its failure must not be that of others.
-      if (guard !== null && together > 0) break;
-      for (const draft of drafts) {
-        const before = ops;
-        ops = load.add(draft);
-        bytes += draft.value.length + KEY_BYTES * (ops - before);
+  /** Takes as many of these callers as there is room for, the first in any case, and gives their jobs ids. */
+  const gather = (waiting: Call[], home: OwnHome, room: Room): Pick<Batch, 'calls' | 'sheets'> => {
+    const [sheets, queues, nowMs] = [[] as Sheet[], new Set<string>(), clock.now()];
+    const place = (job: NewJob, text: string): string => {
+      const { queueId, priority, record } = job;
+      const isPaged = home === 'own' && fitsPage(record);
+      let sheet = isPaged ? sheets.findLast((one) => one.texts !== null && isSameSheet(one, job)) : undefined;
+      if (sheet === undefined || sheet.count >= PAGE_JOBS || sheet.chars >= PAGE_CHARS) {
+        sheet = { queueId, priority, record, page: nameOf({ queueId, priority, nowMs }), texts: isPaged ? [] : null, count: 0, chars: 0 };
+        sheets.push(sheet);
+        room.ops -= (isPaged ? 2 : opsAlone(record, home)) + (queues.has(queueId) ? 0 : 1);
+        room.bytes -= SHEET_BYTES;
+        queues.add(queueId);
       }
-      if (together > 0 && (ops > ENQUEUE_OPS_MAX || bytes > LANE_BYTES_MAX)) break;
-      together += 1;
-      if (guard !== null) break;
+      sheet.texts?.push(text);
+      sheet.chars += text.length;
+      sheet.count += 1;
+      return idInPage(sheet.page, sheet.count - 1);
+    };
+    let taken = 0;
+    for (const call of waiting) {
+      if (taken > 0 && (call.guard !== null || call.bytes > room.bytes || opsOf(call.jobs, home) > room.ops)) break;
+      for (const [at, job] of call.jobs.entries()) call.ids.push(place(job, call.texts[at] ?? ''));
+      room.bytes -= call.bytes;
+      taken += 1;
     }
-    const gathered = waiting.slice(0, together);
-    waiting = waiting.slice(together);
-    return gathered;
+    return { calls: waiting.splice(0, taken), sheets };
   };
 
-  /** One batch goes to one shard: it reaches one worker as one event. */
-  const next = (): Batch | null => {
-    if (waiting.length === 0) return null;
-    const gathered = gather();
-    const drafts = gathered.flatMap((item) => item.drafts);
-    const proposal = drafts.every(({ isReady }) => isReady) && gathered[0]?.guard === null ? (worker?.propose(drafts) ?? null) : null;
-    const shard = proposal?.shard ?? inTurn();
-    // One time for all: so they are neighbours, and are taken away as one when they are done.
-    const nowMs = clock.now();
-    const idOf = ({ queueId, priority }: Draft): string => makeJobId({ queueId, shard, priority, nowMs, tail: tails() });
-    const items = gathered.map((item) => ({ waiting: item, ids: item.drafts.map(idOf) }));
-    const ids = items.flatMap((item) => item.ids);
-    return { items, write: writeOf(items), claim: proposal?.send(ids) ?? null };
+  const next = (waiting: Call[]): Batch | null => {
+    const [first] = waiting;
+    // A part that was cut as older versions cut it may be too much for pages.
+    const home = first !== undefined && opsOf(first.jobs, 'own') > ENQUEUE_OPS_MAX ? 'live' : homeNow();
+    const room = roomOf(ENQUEUE_OPS_MAX);
+    // Ends first. When they leave no room for the first caller, the next transaction is for callers alone: neither keeps the other waiting.
+    const ends = waiting === shared && !(isCallersTurn && first !== undefined) ? (worker?.ends(room) ?? null) : null;
+    const fits = ends === null || first === undefined || (opsOf(first.jobs, home) <= room.ops && first.bytes <= room.bytes);
+    if (waiting === shared) isCallersTurn = !fits;
+    const { calls, sheets } = gather(fits ? waiting : [], home, ends === null ? roomOf(ENQUEUE_OPS_MAX) : room);
+    if (calls.length === 0 && ends === null) return null;
+    const mayBegin = home === 'own' && sheets.length > 0 && sheets.every(({ record }) => isReady(record));
+    return { calls, sheets, home, ends, atOnce: mayBegin ? (worker?.propose(sheets, () => sheets.flatMap(heldIn)) ?? null) : null };
   };
 
-  /** The jobs and their claim in one, or null: then nothing was written, and they go the ordinary way. */
-  const sendClaimed = async (lane: Lane, write: LaneWrite, claim: Sent): Promise<LaneResult | null> => {
+  const send = async (lane: Lane, batch: Batch): Promise<void> => {
     try {
-      const { compares, ops, counts } = claim.write;
-      const both = { compares: [...write.compares, ...compares], ops: [...write.ops, ...ops], counts: [...write.counts, ...counts] };
-      const result = await lane.write(both, { signal, untilSure: false });
-      if (!result.ok) return claim.refused();
-      claim.claimed(result.revision);
-      return result;
+      const isWritten = await writeBatch(batch, (write) => lane.write(write, { signal, untilSure: false }));
+      for (const { resolve, ids } of batch.calls) resolve(isWritten ? ids : null);
     } catch (error) {
-      claim.unsure(error);
-      throw error;
+      for (const { reject } of batch.calls) reject(error);
     }
   };
 
-  const send = async (lane: Lane, { items, write, claim }: Batch): Promise<void> => {
-    try {
-      const claimed = claim === null ? null : await sendClaimed(lane, write, claim);
-      const result = claimed ?? (await lane.write(write, { signal, untilSure: false }));
-      for (const { waiting: item, ids } of items) item.resolve(result.ok ? ids : null);
-    } catch (error) {
-      for (const { waiting: item } of items) item.reject(error);
-    } finally {
-      for (const { ids } of items) count -= ids.length;
-    }
-  };
-
-  const pump = createPump(lanes, { next, send });
+  const [pump, guardedPump] = [createPump(lanes.shared, { next: () => next(shared), send }), createPump(lanes.guarded, { next: () => next(guarded), send })];
   return {
     enqueue: (jobs, guard = null) =>
       new Promise((resolve, reject) => {
-        const drafts = jobs.map(draftOf);
-        count += jobs.length;
-        waiting.push({ drafts, guard, resolve, reject });
-        pump.poke();
+        const texts = jobs.map(({ record }) => textInPage(record));
+        const bytes = texts.reduce((sum, text) => sum + JOB_BYTES + Buffer.byteLength(text), 0);
+        (guard === null ? shared : guarded).push({ jobs, texts, bytes, guard, ids: [], resolve, reject });
+        (guard === null ? pump : guardedPump).poke();
       }),
-    waiting: () => count,
+    poke: pump.poke,
     present: (now) => {
       worker = now;
     },
   };
 };
 
-/** About what a key takes. */
-const KEY_BYTES = 72;
-
-const isReady = ({ runAtMs, awaits }: JobRecord): boolean => runAtMs === undefined && awaits === undefined;
-const draftOf = ({ queueId, priority, record }: NewJob): Draft => ({ queueId, priority, record, value: encodeJson(record), isReady: isReady(record) });
-
-const writeOf = (items: Batch['items']): LaneWrite => {
-  const steps = items.flatMap(({ waiting: { drafts }, ids }) =>
-    drafts.map(({ record, value, isReady: isLive }, at) => (isLive ? putLive(ids[at] ?? '', value) : putWaiting(ids[at] ?? '', record, 'scheduled'))),
-  );
-  const { ops, counts } = join(steps);
-  const guards = items.flatMap(({ waiting: { guard }, ids }) => (guard === null ? [] : [{ compares: guard.compares, ops: guard.ops(ids) }]));
-  return { compares: guards.flatMap(({ compares }) => compares), ops: [...ops, ...guards.flatMap((one) => one.ops)], counts };
+const opsOf = (jobs: readonly NewJob[], home: OwnHome): number => {
+  if (jobs.length === 1 && jobs[0]?.record.awaits === undefined) return 3;
+  const load = createLoad();
+  for (const job of jobs) load.add(job);
+  return load.of(home);
 };
+
+const heldIn = ({ page, count, texts }: Sheet): Held[] =>
+  Array.from({ length: count }, (_, slot) => ({ id: idInPage(page, slot), home: texts === null ? 'own' : 'page', attempt: 1 }));
+
+/** What holds the jobs of a sheet that are ready. */
+const homeOf = ({ page, record, texts }: Sheet): Extract<Op, { kind: 'put' }> => ({
+  kind: 'put',
+  key: homeKeyOf({ id: idInPage(page, 0), home: texts === null ? 'own' : 'page' }),
+  value: texts === null ? encodeJson(record) : encodePage(record, texts),
+});
+
+/** Its jobs as nobody has claimed them. */
+const unclaimed = (sheet: Sheet, home: OwnHome): Partial<LaneWrite> => {
+  const { page, queueId, record, count } = sheet;
+  if (sheet.texts === null) return isReady(record) ? putReady(idInPage(page, 0), record, home) : putWaiting(idInPage(page, 0), record, 'scheduled');
+  const open = putOpen(page, { v: 1, kind: record.kind, timeoutMs: record.timeoutMs, slots: [[0, count]] });
+  return { ops: [homeOf(sheet), open], counts: [{ queueId, phase: 'queued', by: count }] };
+};
+
+/** False: a guard does not hold. When anything else does not, the jobs go by themselves, under the same ids: nobody fails for another's reason. */
+const writeBatch = async ({ calls, sheets, home, atOnce, ends }: Batch, write: (write: LaneWrite) => ReturnType<Lane['write']>): Promise<boolean> => {
+  const guards = () => calls.flatMap(({ guard, ids }) => (guard === null ? [] : [{ compares: guard.compares, ops: guard.ops(ids) }]));
+  const plain = () => joinWrites([...sheets.map((sheet) => unclaimed(sheet, home)), ...guards()]);
+  if (atOnce === null && ends === null) return (await write(plain())).ok;
+  let isSent = false;
+  try {
+    const homes = atOnce === null ? [] : sheets.map(homeOf);
+    const counts = sheets.map(({ queueId, count }) => ({ queueId, phase: 'running' as const, by: count }));
+    const taking = atOnce === null ? plain() : joinWrites([{ ops: homes, counts }, atOnce.write, ...guards()]);
+    const both = ends === null ? taking : joinWrites([taking, await ends.prepare()]);
+    isSent = true;
+    const result = await write(both);
+    if (result.ok) {
+      ends?.written(result.revision);
+      atOnce?.stands(result.revision, new Map(homes.map(({ key, value }) => [key, value])));
+      return true;
+    }
+  } catch (error) {
+    ends?.alone();
+    if (!isSent || isNotApplied(error)) atOnce?.refused();
+    else atOnce?.unsure(error);
+    throw error;
+  }
+  ends?.alone();
+  atOnce?.refused();
+  return calls.length > 0 && (await write(plain())).ok;
+};
+
+/** Only of these is it known for all copies that were sent. */
+const isNotApplied = (error: unknown): boolean =>
+  isAppError(error, 'NO_SPACE') ||
+  ((isAppError(error, 'TIMEOUT') || isAppError(error, 'ETCD_UNAVAILABLE') || isAppError(error, 'NO_QUORUM')) && error.data.outcome === 'not-applied');

@@ -9,16 +9,19 @@ import type { KeyValue } from '../../etcd/api';
 import type { Clock } from '../../kit/clock';
 import { randomHex } from '../../kit/ids';
 import { confirmedRead } from '../../store/confirmed-read';
-import { workerCodec } from '../../store/jobs-records';
+import { readOrNull, workerCodec } from '../../store/jobs-records';
 import { changeWorker, type JobsEtcd, type Registration, readClaims, registerWorker } from '../../store/jobs-worker-store';
 import { keys } from '../../store/keys';
 
 /** Of one worker; the newest stay. */
 const KINDS_MAX = 256;
 const READ_AT_ONCE = 500;
+const TRIES = 5;
 
 export type ExternalWorker = {
   readonly registration: Registration;
+  /** Of its registration. */
+  readonly modRevision: bigint;
   readonly name: string;
   readonly startedAtMs: number;
   readonly leaseSeconds: number;
@@ -29,8 +32,11 @@ export type ExternalRegistry = {
   readonly register: (input: { readonly name: string; readonly lease: number }, signal: AbortSignal) => Promise<ExternalWorker>;
   /** Throws WORKER_UNKNOWN for one that is not registered, or no longer, or is none from outside. */
   readonly find: (id: string, signal: AbortSignal) => Promise<ExternalWorker>;
-  /** Remembers what it takes, so that people learn of kinds that nobody does. */
-  readonly note: (worker: ExternalWorker, kinds: readonly string[], signal: AbortSignal) => Promise<void>;
+  /**
+   * A call for jobs begins, which takes the place of any before it: resolves to the revision that its claims compare. Remembers what it takes, so that people
+   * learn of kinds that nobody does. Throws WORKER_UNKNOWN.
+   */
+  readonly call: (worker: ExternalWorker, kinds: readonly string[], signal: AbortSignal) => Promise<bigint>;
   /** Renews the lease. Throws WORKER_UNKNOWN when it has ended. */
   readonly renew: (worker: ExternalWorker, signal: AbortSignal) => Promise<void>;
   readonly list: (
@@ -45,18 +51,18 @@ export const createExternalRegistry = ({ etcd, clock }: { readonly etcd: JobsEtc
     const id = `x-${slugOf(name)}-${randomHex(8)}`;
     const record: WorkerRecord = { v: 1, replica: name, startedAtMs: clock.now(), external: { leaseSeconds: lease } };
     const registration = await registerWorker(etcd, { id, ttlSeconds: lease, record }, signal);
-    return { registration, name, startedAtMs: record.startedAtMs, leaseSeconds: lease, kinds: [] };
+    return { registration, modRevision: registration.fence, name, startedAtMs: record.startedAtMs, leaseSeconds: lease, kinds: [] };
   },
-  find: async (id, signal) => {
-    const kv = await etcd.get(keys.jobs.worker(id), { signal });
-    const found = kv === null ? null : externalOf(kv);
-    if (found === null) throw unknownWorker(id);
-    return found;
-  },
-  note: async ({ registration, name, startedAtMs, leaseSeconds, kinds: known }, asked, signal) => {
-    if (asked.every((kind) => known.includes(kind))) return;
-    const kinds = [...new Set([...asked, ...known])].slice(0, KINDS_MAX);
-    await changeWorker(etcd, { worker: registration, record: { v: 1, replica: name, startedAtMs, external: { leaseSeconds, kinds } } }, signal);
+  find: (id, signal) => findWorker(etcd, id, signal),
+  call: async (known, asked, signal) => {
+    for (let [worker, tries] = [known, 0]; tries < TRIES; tries += 1) {
+      const { registration, modRevision, name, startedAtMs, leaseSeconds } = worker;
+      const external = { leaseSeconds, mark: randomHex(8), kinds: [...new Set([...asked, ...worker.kinds])].slice(0, KINDS_MAX) };
+      const revision = await changeWorker(etcd, { worker: registration, modRevision, record: { v: 1, replica: name, startedAtMs, external } }, signal);
+      if (revision !== null) return revision;
+      worker = await findWorker(etcd, registration.id, signal);
+    }
+    throw new AppError('CONFLICT', { message: `the worker ${known.registration.id} claims in several calls at once`, hint: 'Wait in one call at a time.' });
   },
   renew: async ({ registration: { id, lease } }, signal) => {
     const { ttlSeconds } = await etcd.leaseKeepAliveOnce(lease, { signal });
@@ -81,6 +87,13 @@ export const createExternalRegistry = ({ etcd, clock }: { readonly etcd: JobsEtc
   },
 });
 
+const findWorker = async (etcd: JobsEtcd, id: string, signal: AbortSignal): Promise<ExternalWorker> => {
+  const kv = await etcd.get(keys.jobs.worker(id), { signal });
+  const found = kv === null ? null : externalOf(kv);
+  if (found === null) throw unknownWorker(id);
+  return found;
+};
+
 export const unknownWorker = (id: string): AppError =>
   new AppError('WORKER_UNKNOWN', { message: `there is no worker ${id} from outside whose lease holds`, data: { id } });
 
@@ -91,25 +104,17 @@ export const newWorkerView = ({ registration, name, startedAtMs, leaseSeconds }:
 
 const idOf = (kv: KeyValue): string => kv.key.slice(keys.jobs.workers.length);
 
-const recordOf = (kv: KeyValue): WorkerRecord | null => {
-  try {
-    return workerCodec.decode(kv).value;
-  } catch {
-    return null;
-  }
-};
-
 /** Null for a built-in worker. */
 const externalOf = (kv: KeyValue): ExternalWorker | null => {
-  const record = recordOf(kv);
+  const record = readOrNull(kv, workerCodec.decode);
   if (record?.external === undefined) return null;
   const registration = { id: idOf(kv), lease: kv.lease, fence: kv.createRevision };
   const { leaseSeconds, kinds = [] } = record.external;
-  return { registration, name: record.replica, startedAtMs: record.startedAtMs, leaseSeconds, kinds };
+  return { registration, modRevision: kv.modRevision, name: record.replica, startedAtMs: record.startedAtMs, leaseSeconds, kinds };
 };
 
 const viewOf = (kv: KeyValue, running: ReadonlyMap<string, number>): Worker[] => {
-  const record = recordOf(kv);
+  const record = readOrNull(kv, workerCodec.decode);
   if (record === null) return [];
   const { replica, startedAtMs, external, commands = null } = record;
   const view = { id: idOf(kv), name: replica, startedAt: new Date(startedAtMs).toISOString(), running: running.get(idOf(kv)) ?? 0 };

@@ -3,20 +3,19 @@
  * its registration and each claim as it was read: of two replicas that change one claim at once, one looks again.
  */
 import { AppError } from '@quorate/core/errors/app-error';
-import { type AttemptEnd, endAttempt } from '@quorate/core/jobs/end-attempt';
-import { queueIdIn } from '@quorate/core/jobs/job-id';
-import type { OverRecord } from '@quorate/core/jobs/job-record';
+import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
 import type { Clock } from '../../kit/clock';
 import type { Buckets } from '../../store/jobs-buckets';
-import { LANE_BYTES_MAX, LANE_OPS_MAX, type Lane } from '../../store/jobs-lane';
+import { endJobs, fitEndings, roomOf } from '../../store/jobs-end-store';
+import { LANE_OPS_MAX, type Lane } from '../../store/jobs-lane';
 import { readFreedStep } from '../../store/jobs-limits-store';
 import { dropProgress } from '../../store/jobs-progress-store';
 import { findJob } from '../../store/jobs-read-store';
-import { join, leaveRunning, type Step } from '../../store/jobs-records';
-import { type ClaimedRecord, endClaimed, readClaimed } from '../../store/jobs-wants-store';
-import { type FoundClaim, type JobsEtcd, readClaims } from '../../store/jobs-worker-store';
+import { joinWrites } from '../../store/jobs-records';
+import { type FoundClaim, type JobsEtcd, readClaims, readHomes, registered } from '../../store/jobs-worker-store';
+import { claimedOf } from './claim';
 import type { ExternalWorker } from './external-registry';
-import { type JobNotes, overPhaseOf } from './job-notes';
+import type { JobNotes } from './job-notes';
 import { createPump } from './pump';
 
 export type ExternalEnd = { readonly worker: ExternalWorker; readonly jobId: string; readonly fence: string; readonly end: AttemptEnd };
@@ -26,9 +25,6 @@ type Found = { readonly item: Waiting; readonly claim: FoundClaim };
 /** Claims may be changed by several replicas at once; each time one of them gets through. */
 const TRIES = 50;
 const TOGETHER_MAX = 24;
-const OPS_EACH = 5;
-const CLASSES_MAX = 4;
-const SPARE_OPS = 20;
 
 export type ExternalSettleDeps = {
   readonly etcd: JobsEtcd;
@@ -53,8 +49,7 @@ export const createExternalSettler = (deps: ExternalSettleDeps): ExternalSettler
     const first = waiting.find(({ worker }) => !busy.has(worker.registration.id));
     if (first === undefined) return null;
     const { id } = first.worker.registration;
-    const classes = new Set<string>();
-    const batch = waiting.filter(({ worker, jobId }) => worker.registration.id === id && classes.size < CLASSES_MAX && classes.add(queueIdIn(jobId)));
+    const batch = waiting.filter(({ worker }) => worker.registration.id === id);
     const taken = new Set(batch.slice(0, TOGETHER_MAX));
     waiting = waiting.filter((item) => !taken.has(item));
     busy.add(id);
@@ -94,34 +89,31 @@ const settleOnce = async (deps: ExternalSettleDeps & { readonly lane: Lane }, ba
   const { claims } = await readClaims(etcd, { worker: worker.id }, signal);
   const { found, missing, twice } = match(claims, batch);
   await Promise.all(missing.map((item) => answerMissing(etcd, item, signal)));
-  const records = await readClaimed(
-    etcd,
-    found.map(({ item, claim }) => ({ id: item.jobId, attempt: attemptOf(claim, item.jobId) })),
-    signal,
-  );
-  const { now, later: left } = fitting(found, new Map(records.map((one) => [one.id, one])));
-  const later = [...left, ...twice];
+  const touched = [...new Set(found.map(({ claim }) => claim))];
+  const asked = touched.map((claim) => ({ ...claim, jobs: claim.jobs.filter(({ id }) => found.some(({ item }) => item.jobId === id)) }));
+  const values = await readHomes(etcd, { jobs: asked.flatMap(({ jobs }) => jobs) }, signal);
+  // Each takes one more operation, for how far it was.
+  const [room, endedAtMs] = [roomOf(LANE_OPS_MAX - TOGETHER_MAX), deps.clock.now()];
+  const parts = touched.flatMap((claim, at) => {
+    const { jobs } = claimedOf(asked[at] ?? claim, values);
+    const all = jobs.flatMap((job) => found.filter(({ item }) => item.jobId === job.id).map(({ item }) => ({ job, item, end: item.end, endedAtMs })));
+    const endings = fitEndings(all, room);
+    return endings.length === 0 ? [] : [{ claim, endings }];
+  });
+  const now = parts.flatMap(({ endings }) => endings);
+  const later = [...found.map(({ item }) => item).filter((item) => !now.some((ending) => ending.item === item)), ...twice];
   if (now.length === 0) return later;
-  const ended = new Map<FoundClaim, Set<string>>();
-  for (const { claim, item } of now) ended.set(claim, (ended.get(claim) ?? new Set()).add(item.jobId));
-  const steps = await Promise.all(now.map((one) => stepOf(deps, one)));
-  const freed = await readFreedStep(
-    etcd,
-    now.flatMap(({ read }) => (read === null ? [] : [read.record.queue])),
-    signal,
-  );
-  const result = await endClaimed(lane, { worker, ended, steps: [...steps, freed] }, signal);
-  if (!result.ok) return [...now.map(({ item }) => item), ...later];
-  for (const [at, { item, claim }] of now.entries()) {
-    const phase = overPhaseOf(steps[at]);
-    // The claim was dated by another clock, maybe.
-    if (phase !== null) deps.notes.finished(phase, Math.max(0, deps.clock.now() - claim.claimedAtMs));
-    item.resolve();
-  }
+  const ended = await Promise.all(parts.map(({ claim, endings }) => endJobs(deps, claim, endings)));
+  const queues = now.flatMap(({ job }) => job.record?.queue ?? []);
+  const besides = { compares: [registered(worker)], ops: now.map(({ job }) => dropProgress(job.id)) };
+  const write = joinWrites([besides, ...ended.map((one) => one.write), await readFreedStep(etcd, queues, signal)]);
+  if (!(await lane.write(write, { signal, untilSure: true })).ok) return [...now.map(({ item }) => item), ...later];
+  // The claim was dated by another clock, maybe.
+  for (const [at, { claim }] of parts.entries())
+    for (const phase of ended[at]?.phases ?? []) if (phase !== null) deps.notes.finished(phase, Math.max(0, endedAtMs - claim.claimedAtMs));
+  for (const { item } of now) item.resolve();
   return later;
 };
-
-const attemptOf = (claim: FoundClaim, jobId: string): number => claim.jobs.find(({ id }) => id === jobId)?.attempt ?? 1;
 
 /** Which claim each answer belongs to: the one that names the job, made at the fence. Of two answers for one job the second is looked at again. */
 const match = (claims: readonly FoundClaim[], batch: readonly Waiting[]): { found: Found[]; missing: Waiting[]; twice: Waiting[] } => {
@@ -137,36 +129,6 @@ const match = (claims: readonly FoundClaim[], batch: readonly Waiting[]): { foun
     seen.add(item.jobId);
   }
   return { found, missing, twice };
-};
-
-type Ready = Found & { readonly read: ClaimedRecord | null };
-
-/** As many as one transaction takes. */
-const fitting = (found: readonly Found[], records: ReadonlyMap<string, ClaimedRecord>): { now: Ready[]; later: Waiting[] } => {
-  const now: Ready[] = [];
-  const later: Waiting[] = [];
-  let bytes = 0;
-  for (const { item, claim } of found) {
-    const read = records.get(item.jobId) ?? null;
-    bytes += (read?.kv.value.length ?? 0) + (item.end.kind === 'succeeded' ? JSON.stringify(item.end.result).length : 0);
-    const isFull = bytes > LANE_BYTES_MAX || (now.length + 1) * OPS_EACH > LANE_OPS_MAX - SPARE_OPS;
-    if (isFull && now.length > 0) later.push(item);
-    else now.push({ item, claim, read });
-  }
-  return { now, later };
-};
-
-const stepOf = async ({ clock, buckets, random, signal }: ExternalSettleDeps, { item, claim, read }: Ready): Promise<Step> => {
-  const { worker, jobId, fence, end } = item;
-  const forgotten: Step = { ops: [dropProgress(jobId)], counts: [] };
-  // Its record is gone: only the claim is left of it.
-  if (read === null) return forgotten;
-  const nowMs = clock.now();
-  const attempt = { number: read.attempt, replica: worker.name, worker: worker.registration.id, startedAtMs: claim.claimedAtMs, fence };
-  const result = endAttempt(read.record, { attempt, end, nowMs }, random());
-  if (result.phase !== 'succeeded' && result.phase !== 'failed' && result.phase !== 'cancelled') return join([leaveRunning(jobId, result, null), forgotten]);
-  const over: OverRecord = { ...result.record, phase: result.phase, startedAtMs: claim.claimedAtMs, endedAtMs: nowMs, result: result.result, fence };
-  return join([leaveRunning(jobId, result, { record: over, bucket: await buckets(result.phase, nowMs, signal) }), forgotten]);
 };
 
 /** No such claim: its answer was taken before, or it is too late. */

@@ -147,7 +147,7 @@ describe('the figures of a replica', () => {
     expect([n1.noted.finished, n2.noted.finished]).toEqual([[{ phase: 'failed', tookMs: expect.any(Number) }], []]);
     await n1.enqueue({ timeout: '1s', ...FINAL });
     await n1.claim(id);
-    // By the owner of the first shard, whichever of the two that is.
+    // By the first worker, whichever of the two that is.
     await expect.poll(() => [...n1.noted.finished, ...n2.noted.finished].map(({ phase }) => phase), poll).toEqual(['failed', 'failed']);
   });
 });

@@ -5,18 +5,15 @@
 
 import { isAppError } from '@quorate/core/errors/app-error';
 import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
-import { ALL_SHARDS } from '@quorate/core/jobs/shards';
 import type { Clock } from '../../kit/clock';
 import type { Logger } from '../../kit/logger';
 import { type Loop, runLoop } from '../../kit/loop';
-import type { Lane } from '../../store/jobs-lane';
+import { createLane } from '../../store/jobs-lane';
 import { type FoundClaim, type JobsEtcd, readClaims } from '../../store/jobs-worker-store';
 import { keys } from '../../store/keys';
-import type { Cancels } from './cancels';
 import { createExternalRegistry, type ExternalRegistry, type ExternalWorker, isExternalId } from './external-registry';
 import { createExternalSettler, type ExternalSettler } from './external-settle';
-import type { OwnShards } from './shards';
-import type { MayHaveMissed, WorkerDeps } from './worker-deps';
+import type { Life, WorkerDeps } from './worker-deps';
 
 /** The worker ends the attempt itself when its time is over; so much later it is done for it. */
 const GRACE_MS = 5_000;
@@ -27,7 +24,7 @@ export type ExternalTendDeps = {
   readonly logger: Pick<Logger, 'info'>;
   readonly registry: Pick<ExternalRegistry, 'find'>;
   readonly settler: ExternalSettler;
-  readonly mayHaveMissed: MayHaveMissed;
+  readonly mayHaveMissed: Life['mayHaveMissed'];
   /** True for one worker of the cluster. */
   readonly isOurs: () => boolean;
   readonly external: () => readonly string[];
@@ -98,24 +95,17 @@ const keepLeases = async ({ etcd, mayHaveMissed }: Pick<ExternalTendDeps, 'etcd'
 
 const TURN_EVERY_MS = 1_000;
 
-type Tending = {
-  readonly lane: Lane;
-  readonly own: OwnShards;
-  readonly cancels: Pick<Cancels, 'has'>;
-  readonly mayHaveMissed: MayHaveMissed;
-  readonly signal: AbortSignal;
-};
-
-/** Starts the loop of a built-in worker; the owner of the first shard does it. */
-export const startExternalTending = (deps: WorkerDeps, { lane, own, cancels, mayHaveMissed, signal }: Tending): Loop => {
-  const { etcd, clock, logger, buckets, random, notes } = deps;
+/** Starts the loop of a built-in worker; the first of them does it. */
+export const startExternalTending = (deps: WorkerDeps, { options, worker, mayHaveMissed, signal }: Life): Loop => {
+  const { etcd, clock, logger, buckets, random, notes, board } = deps;
+  const lane = createLane(etcd, `${options.replica}-x9`);
   const run = createExternalTending({
     ...{ etcd, clock, logger, mayHaveMissed },
     registry: createExternalRegistry({ etcd, clock }),
     settler: createExternalSettler({ etcd, lanes: [lane], buckets, clock, random, signal, notes }),
-    isOurs: () => own.view(ALL_SHARDS[0] ?? '') !== null,
-    external: () => own.crew().external,
-    isCancelled: cancels.has,
+    isOurs: () => board.crew().workers[0] === worker.id,
+    external: () => [...board.crew().external.keys()],
+    isCancelled: (id) => board.wishes().has(id),
     ended: (id) => deps.dependents.over([id]),
   });
   return runLoop({ name: 'workers from outside', everyMs: TURN_EVERY_MS, run, signal, logger, clock });

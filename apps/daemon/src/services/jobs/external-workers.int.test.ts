@@ -16,6 +16,7 @@ import { createJobsEngine } from './engine';
 import { createExternalWorkers, type ExternalWorkers } from './external-workers';
 import { createJobsService, type JobsService } from './jobs-service';
 import { createPayloadVault } from './payload-vault';
+import { workersAre } from './testing/workers-are';
 
 const NEVER = new AbortController().signal;
 const poll = { timeout: 20_000, interval: 20 };
@@ -31,6 +32,7 @@ afterAll(async () => {
 afterEach(async () => {
   await Promise.all(ends.map((end) => end()));
   for (const client of clients) client.close();
+  mayGoOut = true;
   ends = [];
   clients = [];
   await server.clear();
@@ -40,6 +42,7 @@ type Replica = { readonly jobs: JobsService; readonly workers: ExternalWorkers }
 type Time = { readonly clock: Clock; readonly ttlSeconds: number };
 /** For what comes after a grace of seconds. */
 const hasty = (): Time => ({ clock: createQuickClock(5), ttlSeconds: 10 });
+let mayGoOut = true;
 const start = (replica: string, works = true, { clock, ttlSeconds }: Time = { clock: systemClock, ttlSeconds: 2 }): Replica => {
   const client = server.connect();
   clients.push(client);
@@ -56,14 +59,15 @@ const start = (replica: string, works = true, { clock, ttlSeconds }: Time = { cl
     over.abort();
   });
   const service = createJobsService({ etcd: client, clock, engine, replica });
-  return { jobs: service, workers: createExternalWorkers({ etcd: client, clock, random: Math.random, engine, replica, signal: over.signal }) };
+  return {
+    jobs: service,
+    workers: createExternalWorkers({ etcd: client, clock, random: Math.random, engine, replica, signal: over.signal, mayGoOut: () => mayGoOut }),
+  };
 };
-/** Three replicas whose shards are shared out. */
+/** Three replicas that work. */
 const startThree = async (): Promise<readonly [Replica, Replica, Replica]> => {
   const replicas = [start('n1'), start('n2'), start('n3')] as const;
-  await expect
-    .poll(async () => new Set((await server.client.range({ prefix: keys.jobs.owners })).kvs.map(({ value }) => new TextDecoder().decode(value))).size, poll)
-    .toBe(3);
+  await workersAre(server, 3);
   return replicas;
 };
 
@@ -85,6 +89,8 @@ const never = (what: string): never => {
   throw new Error(`expected that ${what}`);
 };
 const rest = async (prefix: string) => (await server.client.range({ prefix })).kvs.length;
+const hasCalled = (id: string) =>
+  expect.poll(() => server.client.get(keys.jobs.worker(id)).then((kv) => kv !== null && kv.modRevision > kv.createRevision), poll).toBe(true);
 
 describe('a worker from outside', () => {
   it('claims, lives on and completes at three different replicas', async () => {
@@ -102,7 +108,7 @@ describe('a worker from outside', () => {
     expect(await n1.workers.end({ ...attemptOf(id, claimed), ...succeed('ok') }, NEVER)).toEqual(done);
     await expect(n1.workers.end({ ...attemptOf(id, claimed), ...FAILED }, NEVER)).rejects.toMatchObject({ code: 'CLAIM_LOST' });
     expect((await n2.jobs.queues(NEVER))[0]?.counts).toMatchObject({ queued: 0, running: 0, succeeded: 1 });
-    expect([await rest(keys.jobs.claims), await rest(keys.jobs.wants)]).toEqual([0, 0]);
+    expect([await rest(keys.jobs.claims), await rest(keys.jobs.opens)]).toEqual([0, 0]);
   });
 
   it('is found by a search, page by page, and counted', async () => {
@@ -137,7 +143,7 @@ describe('a worker from outside', () => {
     const asked = start('n2', false);
     const id = await register(asked);
     const waiting = claim(asked, id);
-    await expect.poll(() => rest(keys.jobs.wants), poll).toBe(1);
+    await hasCalled(id);
     const [jobId] = await enqueue(asked, [wish(1)]);
     expect((await waiting).map(({ job }) => job.id)).toEqual([jobId]);
   });
@@ -151,11 +157,21 @@ describe('a worker from outside', () => {
     expect((await claim(n1, id, { kinds: ['audio.mix'], max: 10 })).map(({ job }) => job.kind)).toEqual(['audio.mix']);
   });
 
-  it('is answered with nothing when nothing comes, and leaves no want behind', async () => {
+  it('is answered with nothing when nothing comes', async () => {
     const n1 = start('n1');
     const id = await register(n1);
     expect(await claim(n1, id, { wait: 0 })).toEqual([]);
-    expect(await rest(keys.jobs.wants)).toBe(0);
+  });
+
+  it('is given nothing while the cluster is held as a copy', async () => {
+    const n1 = start('n1');
+    const id = await register(n1);
+    await enqueue(n1, [wish(1), wish(2)]);
+    await claim(n1, id);
+    mayGoOut = false;
+    expect(await claim(n1, id, { wait: 0 })).toEqual([]);
+    mayGoOut = true;
+    expect(await claim(n1, id)).toHaveLength(1);
   });
 
   it('cannot claim what Quorate runs itself, nor without a registration', async () => {
@@ -164,7 +180,7 @@ describe('a worker from outside', () => {
     await expect(claim(n1, id, { kinds: ['test.run'] })).rejects.toMatchObject({ code: 'INVALID_INPUT' });
     await expect(claim(n1, id, { kinds: ['http.request'] })).rejects.toMatchObject({ code: 'INVALID_INPUT' });
     await expect(claim(n1, 'x-nobody-0123456789')).rejects.toMatchObject({ code: 'WORKER_UNKNOWN' });
-    await expect.poll(() => rest(keys.jobs.owners), poll).toBe(32);
+    await workersAre(server, 1);
     const builtIn = (await n1.workers.list({ limit: 10 }, NEVER)).workers.find(({ type }) => type === 'replica');
     await expect(n1.workers.heartbeat(builtIn?.id ?? '', NEVER)).rejects.toMatchObject({ code: 'WORKER_UNKNOWN' });
   });
@@ -252,10 +268,9 @@ describe('a worker from outside that is gone', () => {
     const gone = new AbortController();
     const input = ClaimJobsInputSchema.parse({ id, kinds: ['video.encode'], wait: 30 });
     const waiting = n1.workers.claim(input, { signal: gone.signal, closing: NEVER });
-    await expect.poll(() => rest(keys.jobs.wants), poll).toBe(1);
+    await hasCalled(id);
     gone.abort();
     await waiting.catch(() => undefined);
-    expect(await rest(keys.jobs.wants)).toBe(0);
     const [jobId] = await enqueue(n1, [wish(1)]);
     expect(first(await claim(n1, id)).job.id).toBe(jobId);
   });
@@ -274,7 +289,7 @@ describe('a worker from outside that is gone', () => {
     const [n1, n2] = await startThree();
     const id = await register(n1);
     const earlier = claim(n1, id, { wait: 60 });
-    await expect.poll(() => rest(keys.jobs.wants), poll).toBe(1);
+    await hasCalled(id);
     const later = claim(n2, id, { wait: 60 });
     expect(await earlier).toEqual([]);
     const [jobId] = await enqueue(n1, [wish(1)]);
@@ -307,33 +322,35 @@ describe('an attempt that does not end by itself', () => {
   });
 });
 
-describe('three replicas and five workers from outside', () => {
-  it('give each of two hundred jobs to one worker, once', async () => {
+describe('three replicas and twenty workers from outside that race for two pages', () => {
+  it('give each of two hundred jobs to one worker, once', { timeout: 120_000 }, async () => {
     const replicas = await startThree();
     const at = (n: number): Replica => replicas[n % 3] ?? never('there are three');
     const ran: string[] = [];
-    const ids = await Promise.all(Array.from({ length: 5 }, (_, n) => register(at(n))));
+    const ids = await Promise.all(Array.from({ length: 20 }, (_, n) => register(at(n))));
     const stop = new AbortController();
+    setMaxListeners(0, stop.signal, NEVER);
     const work = ids.map(async (id, n) => {
       for (let turn = n; !stop.signal.aborted; turn += 1) {
-        const got = await claim(at(turn), id, { max: 7, wait: 1 });
+        const input = ClaimJobsInputSchema.parse({ id, kinds: ['video.encode'], max: 3, wait: 5 });
+        const got = await at(turn).workers.claim(input, { signal: NEVER, closing: stop.signal });
         ran.push(...got.map(({ job }) => job.id));
+        if (ran.length >= 200) stop.abort();
         await Promise.all(got.map((one, index) => at(turn + index).workers.end({ ...attemptOf(id, one), ...succeed(id) }, NEVER)));
       }
     });
     const made = await Promise.all(
-      Array.from({ length: 20 }, (_, n) =>
+      Array.from({ length: 2 }, (_, n) =>
         enqueue(
           at(n),
-          Array.from({ length: 10 }, (_unused, k) => wish(10 * n + k)),
+          Array.from({ length: 100 }, (_unused, k) => wish(100 * n + k)),
         ),
       ),
     );
-    await expect.poll(async () => (await replicas[0].jobs.queues(NEVER))[0]?.counts.succeeded, poll).toBe(200);
-    stop.abort();
     await Promise.all(work);
+    expect(await rest(keys.jobs.pages)).toBe(2);
     expect([...ran].sort()).toEqual(made.flat().sort());
     expect((await replicas[0].jobs.queues(NEVER))[0]?.counts).toMatchObject({ queued: 0, running: 0, succeeded: 200 });
-    expect([await rest(keys.jobs.claims), await rest(keys.jobs.wants)]).toEqual([0, 0]);
+    expect([await rest(keys.jobs.claims), await rest(keys.jobs.opens)]).toEqual([0, 0]);
   });
 });

@@ -7,13 +7,13 @@ import type { AttemptInput, ClaimedJob, ClaimJobsInput, ReportProgressInput, Wor
 import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
 import type { Clock } from '../../kit/clock';
 import { createBuckets } from '../../store/jobs-buckets';
+import { readWishedCancels } from '../../store/jobs-changes-store';
 import { createLane, type Lane } from '../../store/jobs-lane';
-import { readWants, readWishedCancels, withdrawWant } from '../../store/jobs-wants-store';
-import { type FoundClaim, type JobsEtcd, readClaims, unregisterWorker } from '../../store/jobs-worker-store';
+import { type JobsEtcd, readClaims, unregisterWorker } from '../../store/jobs-worker-store';
 import type { JobsEngine } from './engine';
-import { createExternalClaim, type ExternalClaimDeps } from './external-claim';
+import { createExternalClaim } from './external-claim';
 import { refuseBuiltIn, refuseLarge } from './external-input';
-import { createExternalRegistry, type ExternalRegistry, type ExternalWorker, newWorkerView } from './external-registry';
+import { createExternalRegistry, type ExternalRegistry, newWorkerView } from './external-registry';
 import { createExternalReport } from './external-report';
 import { createExternalSettler } from './external-settle';
 import { jobNow } from './job-now';
@@ -23,8 +23,10 @@ export type ExternalWorkersDeps = {
   readonly etcd: JobsEtcd;
   readonly clock: Clock;
   readonly random: () => number;
-  readonly engine: Pick<JobsEngine, 'feed' | 'kinds' | 'dependents' | 'notes' | 'vault'>;
+  readonly engine: Pick<JobsEngine, 'board' | 'kinds' | 'dependents' | 'notes' | 'vault'>;
   readonly replica: string;
+  /** False while nothing may be given to them. Default: it may. */
+  readonly mayGoOut?: () => boolean;
   /** Ends everything at once. */
   readonly signal: AbortSignal;
 };
@@ -45,27 +47,26 @@ export type ExternalWorkers = {
   readonly unregister: (id: string, signal: AbortSignal) => Promise<void>;
 };
 
-const CLAIM_LANES = 4;
+const REPORT_LANES = 4;
 const SETTLE_LANES = 2;
 
 export const createExternalWorkers = (deps: ExternalWorkersDeps): ExternalWorkers => {
-  const { etcd, clock, random, engine, replica, signal: life } = deps;
+  const { etcd, clock, random, engine, replica, signal: life, mayGoOut = () => true } = deps;
   const lane = (name: string): Lane => createLane(etcd, `${replica}-${name}`);
   const registry = createExternalRegistry({ etcd, clock });
   const buckets = createBuckets(etcd);
   const settleLanes = Array.from({ length: SETTLE_LANES }, (_, at) => lane(`x${at}`));
   const settler = createExternalSettler({ etcd, lanes: settleLanes, buckets, clock, random, signal: life, notes: engine.notes });
-  const withLane = createSpreadTurns(Array.from({ length: CLAIM_LANES }, (_, at) => lane(`y${at}`)));
+  const withLane = createSpreadTurns(Array.from({ length: REPORT_LANES }, (_, at) => lane(`y${at}`)));
 
-  const handBack = async (worker: ExternalWorker, claim: FoundClaim): Promise<void> => {
-    const fence = String(claim.createRevision);
-    await Promise.all(claim.jobs.map(({ id }) => settler.end({ worker, jobId: id, fence, end: { kind: 'handed-back' } })));
-  };
-  const fail: ExternalClaimDeps['fail'] = (worker, { id, fence }, { code, message }) =>
-    // Whoever holds it is asked again in any case: what cannot be written now is met again.
-    void settler.end({ worker, jobId: id, fence, end: { kind: 'failed', error: { code, message }, isFinal: false } }).catch(() => undefined);
-  const { feed, notes, vault } = engine;
-  const claim = createExternalClaim({ etcd, clock, random, feed, registry, withLane, handBack, notes, vault, fail });
+  const claim = createExternalClaim({
+    ...{ etcd, clock, random, signal: life, engine, registry, lane: lane('w0'), mayGoOut },
+    end: (worker, { id, fence }, end) =>
+      void settler.end({ worker, jobId: id, fence, end }).then(
+        () => engine.dependents.over([id]),
+        () => undefined,
+      ),
+  });
   const report = createExternalReport({ etcd, clock, buckets, withLane });
 
   return {
@@ -93,9 +94,10 @@ export const createExternalWorkers = (deps: ExternalWorkersDeps): ExternalWorker
     },
     unregister: async (id, signal) => {
       const worker = await registry.find(id, signal);
-      for (const want of await readWants(etcd, id, signal)) await withLane((at) => withdrawWant(at, want, signal));
-      const { claims } = await readClaims(etcd, { worker: id }, signal);
-      for (const held of claims) await handBack(worker, held);
+      // No call that waits claims anything more.
+      await registry.call(worker, [], signal);
+      for (const { jobs, createRevision } of (await readClaims(etcd, { worker: id }, signal)).claims)
+        await Promise.all(jobs.map((job) => settler.end({ worker, jobId: job.id, fence: String(createRevision), end: { kind: 'handed-back' } })));
       await unregisterWorker(etcd, worker.registration, signal);
     },
   };

@@ -2,12 +2,10 @@
 import type { JobLog, JobLogLine, JobLogMessage } from '@quorate/core/api/job-log';
 import { AppError } from '@quorate/core/errors/app-error';
 import { parseJobId } from '@quorate/core/jobs/job-id';
-import type { Op } from '../../etcd/api';
 import type { Clock } from '../../kit/clock';
-import { LANE_OPS_MAX, type Lane, type LaneResult } from '../../store/jobs-lane';
-import { dropLog, followLog, readLog } from '../../store/jobs-log-store';
+import { followLog, readLog } from '../../store/jobs-log-store';
 import { watchPlaces } from '../../store/jobs-places-store';
-import { type FoundJob, findJob } from '../../store/jobs-read-store';
+import { findJob } from '../../store/jobs-read-store';
 import type { JobsEtcd } from '../../store/jobs-worker-store';
 import { lookAgain } from './look-again';
 import { isAtRest } from './watch-job';
@@ -17,8 +15,6 @@ type LogWish = { readonly id: string; readonly after: number; readonly limit: nu
 
 /** Lines in one event of a stream. */
 const LINES_AT_ONCE = 500;
-/** Chunks that one transaction deletes: the record of the job goes with the last ones. */
-const DROPS_AT_ONCE = LANE_OPS_MAX - 18;
 
 /** Throws NOT_FOUND. */
 export const readJobLog = async (etcd: JobsEtcd, { id, after, limit }: LogWish, signal: AbortSignal): Promise<JobLog> => {
@@ -72,21 +68,3 @@ export async function* watchJobLog(
     }
   }
 }
-
-/**
- * Takes a job away with its log, by `remove`, which adds these operations to its own transaction. A log of too many chunks for one goes in steps, the
- * oldest lines first: cut short in between, the job is still there and can be deleted again.
- */
-export const removeWithLog = async (
-  deps: { readonly etcd: JobsEtcd; readonly withLane: <T>(work: (lane: Lane) => Promise<T>) => Promise<T> },
-  { job, remove }: { readonly job: FoundJob; readonly remove: (lane: Lane, drops: readonly Op[]) => Promise<LaneResult> },
-  signal: AbortSignal,
-): Promise<boolean> => {
-  let drops = await dropLog(deps.etcd, job.id, signal);
-  const compares = [{ kind: 'mod-revision' as const, key: job.kv.key, equals: job.kv.modRevision }];
-  for (; drops.length > DROPS_AT_ONCE; drops = drops.slice(DROPS_AT_ONCE)) {
-    const ops = drops.slice(0, DROPS_AT_ONCE);
-    if (!(await deps.withLane((lane) => lane.write({ compares, ops, counts: [] }, { signal, untilSure: false }))).ok) return false;
-  }
-  return (await deps.withLane((lane) => remove(lane, drops))).ok;
-};

@@ -1,6 +1,5 @@
 /** What this room tells of its work to whoever measures it. */
 import type { JobRecord, OverRecord } from '@quorate/core/jobs/job-record';
-import type { Step } from '../../store/jobs-records';
 
 export type JobNotes = {
   readonly enqueued: (jobs: number) => void;
@@ -17,10 +16,4 @@ export const NO_NOTES: JobNotes = { enqueued: () => undefined, pickedUp: () => u
 export const readySinceMs = ({ createdAtMs, readyAtMs, attempts, history = [] }: JobRecord): number | null => {
   if (attempts === 0 && history.length > 0) return null;
   return Math.max(createdAtMs, readyAtMs ?? 0, history.at(-1)?.endedAtMs ?? 0);
-};
-
-/** What the end of an attempt made of the job, where that was its end; null where it lives on. */
-export const overPhaseOf = (step: Step | undefined): OverRecord['phase'] | null => {
-  const phase = step?.counts.find(({ bucket }) => bucket !== undefined)?.phase;
-  return phase === 'succeeded' || phase === 'failed' || phase === 'cancelled' ? phase : null;
 };

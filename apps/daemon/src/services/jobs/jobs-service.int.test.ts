@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import { EnqueueJobSchema, JobSchema } from '@quorate/core/api/jobs';
+import { pageOf } from '@quorate/core/jobs/job-id';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { startTestEtcd, type TestEtcd } from '../../etcd/testing/start-test-etcd';
@@ -10,6 +11,7 @@ import { openPass } from '../../kit/testing/open-pass';
 import { keys } from '../../store/keys';
 import { createJobsEngine } from './engine';
 import { createJobsService } from './jobs-service';
+import { workersAre } from './testing/workers-are';
 
 const NEVER = new AbortController().signal;
 const poll = { timeout: 10_000, interval: 20 };
@@ -116,7 +118,7 @@ describe('a cancellation', () => {
     const ran: number[] = [];
     const working = start('n1', async (payload) => ran.push((payload as { n: number }).n));
     const asking = start('n2', null);
-    await expect.poll(async () => (await server.client.range({ prefix: keys.jobs.owners })).kvs.length, poll).toBe(32);
+    await workersAre(server, 1);
     const cancelled: number[] = [];
     await Promise.all(
       Array.from({ length: 150 }, async (_, n) => {
@@ -197,10 +199,11 @@ describe('a job whose record cannot be read', () => {
   const deep = (value: Uint8Array): string =>
     Buffer.from(value)
       .toString()
-      .replace('"payload":{"n":1}', `"payload":{"n":${'['.repeat(2_120)}${']'.repeat(2_120)}}`);
+      .replace('{"n":1}', `{"n":${'['.repeat(2_120)}${']'.repeat(2_120)}}`);
+  const torn = (value: Uint8Array): string => Buffer.from(value).toString().replace('{"n":1}', 'torn');
   const spoil = async (id: string, spoiled: (value: Uint8Array) => string): Promise<void> => {
     const { kvs } = await server.client.range({ prefix: keys.jobs.root });
-    const kv = kvs.find(({ key, value }) => value.length > 20 && (key.endsWith(`/${id}`) || key === keys.jobs.live(id)));
+    const kv = kvs.find(({ key }) => [keys.jobs.waiting(id), keys.jobs.page(pageOf(id))].includes(key));
     if (kv === undefined) throw new Error(`there is no ${id}`);
     await server.client.txn({ compares: [], then: [{ kind: 'put', key: kv.key, value: Buffer.from(spoiled(kv.value)), lease: kv.lease }] });
   };
@@ -208,7 +211,7 @@ describe('a job whose record cannot be read', () => {
   it.each([
     ['ready, and too deep', {}, deep],
     ['for later, and too deep', { delay: '1h' }, deep],
-    ['ready, and no JSON', {}, () => 'torn'],
+    ['ready, and no JSON', {}, torn],
     ['for later, and of another version', { delay: '1h' }, () => '{"v":7,"kind":"test.run"}'],
   ] as const)('is listed among the others, and can be cancelled and deleted: one that is %s', async (_title, part, spoiled) => {
     const jobs = start('n1', null);

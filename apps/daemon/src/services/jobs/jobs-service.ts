@@ -49,7 +49,7 @@ export type JobsService = {
 
 export const createJobsService = ({ etcd, clock, engine, replica, requireRoom }: ServiceDeps): JobsService => {
   const buckets = createBuckets(etcd);
-  const { find, change, cancelOnce, retryOnce, removeOnce, ending } = createChangeJobs({ etcd, clock, engine, replica, buckets });
+  const { find, cancel, retry, remove } = createChangeJobs({ etcd, clock, engine, replica, buckets });
 
   const accept = createAcceptJobs({ engine, etcd, clock, buckets });
 
@@ -63,9 +63,9 @@ export const createJobsService = ({ etcd, clock, engine, replica, requireRoom }:
     watchLog: (input, signal) => watchJobLog({ etcd, clock }, input, signal),
     watch: (id, signal) => watchJob({ etcd, clock }, id, signal),
     list: (input, signal) => listJobs(readingAs(etcd, input.consistency), input, signal),
-    cancel: (id, signal) => ending(id, change(id, 'cancel', { once: (job) => cancelOnce(job, signal), signal }), signal),
-    retry: (id, signal) => change(id, 'retry', { once: (job) => retryOnce(job, signal), signal }),
-    remove: (id, signal) => ending(id, change(id, 'delete', { once: (job) => removeOnce(job, signal), signal }), signal),
+    cancel,
+    retry,
+    remove,
     queues: async (signal) => sumClasses(await readQueues(etcd, signal)).map(toQueue),
   };
 };

@@ -14,6 +14,7 @@ import { keys } from '../../store/keys';
 import { createJobsEngine } from './engine';
 import { createJobsService } from './jobs-service';
 import { createQueueSettings } from './queue-settings';
+import { workersAre } from './testing/workers-are';
 
 const NEVER = new AbortController().signal;
 const poll = { timeout: 30_000, interval: 20 };
@@ -87,7 +88,6 @@ const fill = (jobs: ReturnType<typeof start>, queue: string, count: number, kind
     ),
   );
 const countsOf = async (name: string) => (await readQueues(server.client, NEVER)).find(({ record }) => record.name === name)?.counts;
-const allOwned = () => expect.poll(async () => (await server.client.range({ prefix: keys.jobs.owners })).kvs.length, poll).toBe(32);
 const takesMs = (ms: number) => () => systemClock.sleep(ms, NEVER);
 
 describe('a cluster-wide limit', () => {
@@ -96,7 +96,7 @@ describe('a cluster-wide limit', () => {
     const work = { 'test.run': { run: () => gauge.during(takesMs(5)).then(() => 'done') } };
     await setRules('mail', { clusterLimit: 4 });
     const replicas = ['n1', 'n2', 'n3'].map((name) => start(name, work));
-    await allOwned();
+    await workersAre(server, 3);
     const startedAt = performance.now();
     await fill(replicas[0] as (typeof replicas)[number], 'mail', 300);
     await expect.poll(async () => (await countsOf('mail'))?.succeeded, poll).toBe(300);
@@ -112,7 +112,7 @@ describe('a limit', () => {
     const run = () => gauge.during(() => new Promise<string>((resolve) => blocked.push(() => resolve('done'))));
     await setRules('mail', { clusterLimit: 2 });
     const [first] = ['n1', 'n2'].map((name) => start(name, { 'test.run': { run } }));
-    await allOwned();
+    await workersAre(server, 2);
     await fill(first as NonNullable<typeof first>, 'mail', 40);
     await expect.poll(gauge.now, poll).toBe(2);
     await setRules('mail', { clusterLimit: 6 });
@@ -167,7 +167,7 @@ describe('a queue that is paused', () => {
     const [first] = ['n1', 'n2', 'n3'].map((name) => start(name, { 'test.run': { run } }));
     const jobs = first as NonNullable<typeof first>;
     const settings = createQueueSettings({ etcd: server.client, clock: systemClock });
-    await allOwned();
+    await workersAre(server, 3);
     await fill(jobs, 'mail', 600);
     const { drained } = await settings.drain({ name: 'mail', wait: 20_000 }, NEVER);
     expect(drained).toMatchObject({ isDrained: true, running: 0, queue: { isPaused: true } });

@@ -15,6 +15,7 @@ const queueOf = (name: string, part: Partial<KnownQueue> = {}): KnownQueue => ({
   modRevision: 7n,
   ...part,
 });
+const oneOf = (queueId: string) => ({ queueId, count: 1 });
 const refuse = async (): Promise<never> => {
   throw new Error('etcd was asked');
 };
@@ -23,7 +24,7 @@ const limitsOf = (...queues: readonly [string, KnownQueue][]) => {
     etcd: { txn: refuse, range: refuse },
     clock: systemClock,
     signal: NEVER,
-    self: 'w1',
+    self: () => 'w1',
     crew: () => ['w1'],
     poke: () => undefined,
   });
@@ -32,16 +33,16 @@ const limitsOf = (...queues: readonly [string, KnownQueue][]) => {
 };
 
 describe('the jobs that are admitted', () => {
-  it('are never more of a queue than it has places, its first ones, and none is lost', () => {
+  it('are never more of a queue than it has places, its first ones, and it is said which had too few', () => {
     const queues = fc.constantFrom('a', 'b', 'c');
     fc.assert(
       fc.property(fc.array(queues), fc.dictionary(queues, fc.integer({ min: -3, max: 9 })), (names, places) => {
-        const jobs = names.map((name, at) => ({ name, at }));
-        const { admitted, refused } = admitWithin(jobs, ({ name }) => name, new Map(Object.entries(places)));
-        expect([...admitted, ...refused].sort((one, other) => one.at - other.at)).toEqual(jobs);
+        const jobs = names.map((name, at) => ({ name, at, count: 1 + (at % 3) }));
+        const { admitted, short } = admitWithin(jobs, ({ name }) => name, new Map(Object.entries(places)));
+        const oneByOne = (some: readonly (typeof jobs)[number][], of: string) => some.flatMap(({ name, at, count }) => Array(name === of ? count : 0).fill(at));
         for (const name of ['a', 'b', 'c']) {
-          const own = jobs.filter((job) => job.name === name);
-          expect(admitted.filter((job) => job.name === name)).toEqual(own.slice(0, Math.max(0, places[name] ?? 0)));
+          expect(oneByOne(admitted, name)).toEqual(oneByOne(jobs, name).slice(0, Math.max(0, places[name] ?? 0)));
+          expect(short.has(name)).toBe(oneByOne(admitted, name).length < oneByOne(jobs, name).length);
         }
       }),
     );
@@ -51,8 +52,8 @@ describe('the jobs that are admitted', () => {
 describe('limits', () => {
   it('ask etcd nothing for queues that have none, and let each claim compare the rules of its queues', async () => {
     const limits = limitsOf(['q1', queueOf('mail')], ['q2', queueOf('mail', { kind: 'my.kind' })]);
-    const { admitted, refused, guard } = await limits.admit(['q1', 'q2', 'q1'], (id) => id);
-    expect([admitted.length, refused.length, guard.ops.length]).toEqual([3, 0, 0]);
+    const { admitted, guard } = await limits.admit(['q1', 'q2', 'q1'].map(oneOf));
+    expect([admitted.length, guard.ops.length]).toEqual([3, 0]);
     // Both classes follow one record.
     expect(guard.compares).toEqual([expect.objectContaining({ kind: 'mod-revision', equals: 7n })]);
   });
@@ -69,8 +70,7 @@ describe('limits', () => {
 
   it('let nothing of a paused or unknown queue pass', async () => {
     const limits = limitsOf(['q1', queueOf('mail', { isPaused: true })], ['q2', queueOf('other')]);
-    const { admitted, refused } = await limits.admit(['q1', 'q2', 'q9'], (id) => id);
-    expect([admitted, refused]).toEqual([['q2'], ['q1', 'q9']]);
+    expect((await limits.admit(['q1', 'q2', 'q9'].map(oneOf))).admitted).toEqual([oneOf('q2')]);
   });
 
   it('tell of freed places for limited queues alone', () => {
@@ -114,8 +114,8 @@ describe('what a claim compares that is written together with its jobs', () => {
     expect(guard?.compares).toMatchObject([{ kind: 'mod-revision', equals: 7n }]);
   });
 
-  it('is nothing that could be compared for queues that are paused, limited or not known', () => {
-    for (const part of [{ isPaused: true }, { replicaLimit: 5 }, { clusterLimit: 5 }])
+  it('is nothing that could be compared for queues that are paused, limited cluster-wide or not known', () => {
+    for (const part of [{ isPaused: true }, { clusterLimit: 5 }])
       expect([part, limitsOf(['q1', plain], ['q3', queueOf('other', part)]).plainGuard(['q1', 'q3'])]).toEqual([part, null]);
     expect(limitsOf(['q1', plain]).plainGuard(['q1', 'q9'])).toBeNull();
   });

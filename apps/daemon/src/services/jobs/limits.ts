@@ -1,24 +1,25 @@
 /**
- * What holds for queues, as this worker knows it, and the one check that every claim passes, for this worker and for others: `admit`. A claim compares
+ * What holds for queues, as this replica knows it, and the one check that every claim passes, whatever worker it is for: `admit`. A claim compares
  * the rules of its queues, so that none follows rules that have changed: after a pause is written, nothing of the queue begins anywhere.
  * Queues without a cluster-wide limit cost that comparison and nothing else. For the others what runs is counted anew with each claim; while there is no
  * place the queue is held, until a place becomes free.
  */
-import { chooseByWeight } from '@quorate/core/jobs/shards';
+import { chooseByWeight } from '@quorate/core/jobs/rendezvous';
 import type { Clock } from '../../kit/clock';
-import { claimGuard, freedStep, readRunning } from '../../store/jobs-limits-store';
+import { type ClaimGuard, claimGuard, freedStep, readRunning } from '../../store/jobs-limits-store';
 import type { KnownQueue } from '../../store/jobs-queues-store';
 import type { Step } from '../../store/jobs-records';
-import type { ClaimGuard, JobsEtcd } from '../../store/jobs-worker-store';
+import type { JobsEtcd } from '../../store/jobs-worker-store';
 
 /** A held queue is looked at again after this long at the latest: whoever ended a job may not have known of the limit. */
 const HELD_MS = 1_000;
-/** Head start of the owner that comes first for a place that became free: a count and a claim. The others would only be in its way. */
+/** Head start of the worker that comes first for a place that became free: a count and a claim. The others would only be in its way. */
 const HEAD_START_MS = 15;
-/** Queues in one claim: each takes a comparison, beside those of the shards. */
-const QUEUES_MAX = 64;
 
-export type Admitted<T> = { readonly admitted: readonly T[]; readonly refused: readonly T[]; readonly guard: ClaimGuard };
+/** So many jobs of a class. */
+type Wanted = { readonly queueId: string; readonly count: number };
+
+export type Admission<T> = { readonly admitted: readonly T[]; readonly guard: ClaimGuard };
 
 export type Limits = {
   /** What is known of the queues, by id of their classes. */
@@ -31,10 +32,10 @@ export type Limits = {
   readonly isLimited: (queueId: string) => boolean;
   /** How many jobs of a queue it makes sense to claim now: 0 while it is paused, held or not known. */
   readonly open: (queueId: string) => number;
-  /** What a claim of these queues compares when nobody has limited or paused any of them; null: it must be admitted first. */
+  /** What a claim of these queues compares when nobody has paused any of them, or limited it cluster-wide; null: it must be admitted first. */
   readonly plainGuard: (queueIds: Iterable<string>) => ClaimGuard | null;
   /** Of these jobs, in their order, those that may be claimed now, and what that claim must compare and write. Throws what etcd refuses with. */
-  readonly admit: <T>(jobs: readonly T[], queueIdOf: (job: T) => string) => Promise<Admitted<T>>;
+  readonly admit: <T extends Wanted>(jobs: readonly T[]) => Promise<Admission<T>>;
   /** Rides in the transaction that ends jobs of these queues (names). */
   readonly freed: (queues: Iterable<string>) => Step;
 };
@@ -43,8 +44,8 @@ type LimitsDeps = {
   readonly etcd: Pick<JobsEtcd, 'txn' | 'range'>;
   readonly clock: Pick<Clock, 'sleep'>;
   readonly signal: AbortSignal;
-  readonly self: string;
-  /** Workers that own shards, this one among them. */
+  /** The worker of this replica, and all built-in ones. */
+  readonly self: () => string;
   readonly crew: () => readonly string[];
   /** A held queue may have places again. */
   readonly poke: () => void;
@@ -73,12 +74,12 @@ export const createLimits = ({ etcd, clock, signal, self, crew, poke }: LimitsDe
       held.delete(name);
       poke();
     };
-    // Aborts with the worker, which needs no further look then.
+    // Aborts with the engine, which needs no further look then.
     void clock.sleep(ms, signal).then(again, () => undefined);
   };
 
-  /** Another owner each time, the same for all who hear of it: so that they take turns and do not meet. */
-  const isFirst = (name: string, revision: bigint): boolean => chooseByWeight(`${name}/${revision}`, crew()) === self;
+  /** Another worker each time, the same for all who hear of it: so that they take turns and do not meet. */
+  const isFirst = (name: string, revision: bigint): boolean => chooseByWeight(`${name}/${revision}`, crew()) === self();
 
   /** Places in each limited queue of these, as of one moment at the latest. */
   const countRoom = async (limited: readonly KnownQueue[]) => {
@@ -114,32 +115,20 @@ export const createLimits = ({ etcd, clock, signal, self, crew, poke }: LimitsDe
       const used = new Map<string, KnownQueue>();
       for (const queueId of queueIds) {
         const queue = rulesOf(queueId);
-        if (queue === null || queue.isPaused || queue.replicaLimit !== null || queue.clusterLimit !== null) return null;
+        if (queue === null || queue.isPaused || queue.clusterLimit !== null) return null;
         used.set(queue.name, queue);
       }
       return claimGuard([...used.values()], new Map());
     },
-    admit: async (jobs, queueIdOf) => {
-      const nameOf = (job: (typeof jobs)[number]): string => classes.get(queueIdOf(job))?.name ?? '';
-      const names = [...new Set(jobs.map(nameOf))];
-      const used = names.flatMap((name) => rules.get(name) ?? []).filter(({ isPaused }) => !isPaused);
+    admit: async (jobs) => {
+      const nameOf = ({ queueId }: Wanted): string => classes.get(queueId)?.name ?? '';
+      const used = [...new Set(jobs.map(nameOf))].flatMap((name) => rules.get(name) ?? []).filter(({ isPaused }) => !isPaused);
       const limited = used.filter(({ clusterLimit }) => clusterLimit !== null);
-      if (limited.length === 0 && used.length === names.length && used.length <= QUEUES_MAX)
-        return { admitted: jobs, refused: [], guard: claimGuard(used, new Map()) };
       const counted = limited.length === 0 ? NOTHING_COUNTED : await countRoom(limited);
-      const left = new Map(used.slice(0, QUEUES_MAX).map(({ name }) => [name, counted.room.get(name) ?? Number.POSITIVE_INFINITY]));
-      const { admitted, refused } = admitWithin(jobs, nameOf, left);
-      for (const { name } of limited) if (refused.some((job) => nameOf(job) === name)) hold(name, counted.revision);
-      const touched = new Set(admitted.map(nameOf));
-      const guards = new Map([...counted.guards].filter(([name]) => touched.has(name)));
-      return {
-        admitted,
-        refused,
-        guard: claimGuard(
-          used.filter(({ name }) => touched.has(name)),
-          guards,
-        ),
-      };
+      const { admitted, short } = admitWithin(jobs, nameOf, new Map(used.map(({ name }) => [name, counted.room.get(name) ?? Number.POSITIVE_INFINITY])));
+      for (const { name } of limited) if (short.has(name)) hold(name, counted.revision);
+      const touched = used.filter(({ name }) => admitted.some((job) => nameOf(job) === name));
+      return { admitted, guard: claimGuard(touched, new Map([...counted.guards].filter(([name]) => touched.some((queue) => queue.name === name)))) };
     },
     freed: (queues) => freedStep([...new Set(queues)].filter(isLimitedName)),
   };
@@ -147,15 +136,15 @@ export const createLimits = ({ etcd, clock, signal, self, crew, poke }: LimitsDe
 
 const NOTHING_COUNTED = { room: new Map<string, number>(), guards: new Map<string, bigint>(), revision: 0n };
 
-/** The first ones of each queue, as many as it has places. */
-export const admitWithin = <T>(jobs: readonly T[], nameOf: (job: T) => string, places: ReadonlyMap<string, number>): { admitted: T[]; refused: T[] } => {
+/** The first ones of each queue, as many as it has places; `short`: the queues that had too few. */
+export const admitWithin = <T extends { readonly count: number }>(jobs: readonly T[], nameOf: (job: T) => string, places: ReadonlyMap<string, number>) => {
   const left = new Map(places);
-  const admitted: T[] = [];
-  const refused: T[] = [];
-  for (const job of jobs) {
+  const short = new Set<string>();
+  const admitted = jobs.flatMap((job): T[] => {
     const now = left.get(nameOf(job)) ?? 0;
-    if (now > 0) left.set(nameOf(job), now - 1);
-    (now > 0 ? admitted : refused).push(job);
-  }
-  return { admitted, refused };
+    left.set(nameOf(job), now - job.count);
+    if (now < job.count) short.add(nameOf(job));
+    return now > 0 ? [{ ...job, count: Math.min(now, job.count) }] : [];
+  });
+  return { admitted, short };
 };

@@ -4,8 +4,9 @@ import { searched } from '@quorate/core/api/search';
 import type { QueueRecord } from '@quorate/core/jobs/job-record';
 import type { JobPhase } from '@quorate/core/jobs/phase';
 import type { z } from 'zod';
+import { readPage } from '../../store/jobs-list-store';
 import { readProgress } from '../../store/jobs-progress-store';
-import { type FoundJob, readPage, readQueues } from '../../store/jobs-read-store';
+import { type FoundJob, readQueues } from '../../store/jobs-read-store';
 import type { JobsEtcd } from '../../store/jobs-worker-store';
 import { toJob, withProgress } from './job-view';
 
@@ -36,7 +37,7 @@ export const listJobs = async (etcd: JobsEtcd, input: ListInput, signal: AbortSi
     do {
       const limit = input.limit - jobs.length;
       const page = await readPage(etcd, { phase, queueIds, limit, after }, signal);
-      lookedAt += input.search ? Math.max(limit, READ_COSTS, page.fetched ?? 0) : limit;
+      lookedAt += input.search ? Math.max(limit, READ_COSTS) : limit;
       const fitting = (await toJobs(etcd, { phase, found: page.jobs }, signal)).filter((job) => fits(input, job));
       jobs.push(...searched(fitting, input.search, textsOf));
       after = page.next;

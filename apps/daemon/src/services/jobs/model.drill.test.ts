@@ -11,6 +11,6 @@ beforeAll(async () => {
 });
 afterAll(() => server?.stop());
 
-it(`the queue keeps its promises under random operations and faults, seed ${SEED}`, { timeout: 120_000 }, async () => {
-  await expect(runQueueModel(server, SEED)).resolves.toBeUndefined();
+it(`the queue keeps its promises under random operations and faults, seed ${SEED}`, { timeout: 240_000 }, async () => {
+  await expect(runQueueModel(server, { seed: SEED, outsiders: 20 })).resolves.toBeUndefined();
 });

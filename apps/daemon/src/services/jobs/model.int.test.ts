@@ -10,5 +10,5 @@ beforeAll(async () => {
 afterAll(() => server?.stop());
 
 it('the queue keeps its promises under random operations and faults', { timeout: 120_000 }, async () => {
-  await expect(runQueueModel(server, 1)).resolves.toBeUndefined();
+  await expect(runQueueModel(server, { seed: 1, outsiders: 4 })).resolves.toBeUndefined();
 });

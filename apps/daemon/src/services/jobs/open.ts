@@ -4,10 +4,11 @@ import { reportQuorum, toQuorumMember } from '@quorate/core/cluster/quorum';
 import { itemsIn } from '@quorate/core/config/address';
 import { AppError } from '@quorate/core/errors/app-error';
 import { hasRoomForJobs } from '@quorate/core/health/database-room';
-import { without } from '@quorate/core/versions/features';
+import { type Feature, without } from '@quorate/core/versions/features';
 import type { EtcdStatus } from '../../etcd/api';
 import type { EnqueueOne, Here } from '../../here';
 import type { AnyJobKind } from '../../kit/job-kind';
+import { readStoredVersions } from '../../store/jobs-worker-store';
 import { createJobsEngine } from './engine';
 import { createExternalWorkers } from './external-workers';
 import { createRequireCommand, createRequireReplica, jobsForPeople, type Waiting } from './for-people';
@@ -22,6 +23,7 @@ import { httpRequestKind } from './kinds/http-request';
 import { compactKind } from './kinds/maintenance-compact';
 import { defragmentKind } from './kinds/maintenance-defragment';
 import { storagePoolScanKind, withDirectoryScans } from './kinds/storage-pool-scan';
+import { createPagesUnderstood } from './pages-understood';
 import { createPayloadVault } from './payload-vault';
 import { createQueueSettings } from './queue-settings';
 
@@ -48,8 +50,14 @@ export const openJobsRoom = (here: JobsHere, backups: Backups, others: readonly 
   const { clock, config, etcd, observer, signal } = here;
   const { workers } = config;
   const replica = here.self().name;
+  const vault = createPayloadVault({ key: here.clusterKey, isUnderstood: understands(observer, 'sealed-payloads') });
+  const arePagesUnderstood = createPagesUnderstood({
+    members: () => observer.feed.get().members,
+    storedVersions: () => readStoredVersions(etcd, signal),
+    nowMs: clock.monotonic,
+  });
   const engine = createJobsEngine(
-    { etcd, clock, logger: here.logger.child({ room: 'jobs' }), random: Math.random, signal, notes: here.jobNotes, vault: createVaultHere(here) },
+    { etcd, clock, logger: here.logger.child({ room: 'jobs' }), random: Math.random, signal, notes: here.jobNotes, vault, arePagesUnderstood },
     {
       replica,
       concurrency: workers.concurrency,
@@ -86,7 +94,7 @@ export const openJobsRoom = (here: JobsHere, backups: Backups, others: readonly 
   }
   const requireRoom = createRoomForJobs(observer.etcdStatus, config.etcd.quota_backend_bytes);
   const jobs = createJobsService({ etcd, clock, engine, replica, requireRoom });
-  const external = createExternalWorkers({ etcd, clock, random: Math.random, engine, replica, signal });
+  const external = createExternalWorkers({ etcd, clock, random: Math.random, engine, replica, signal, mayGoOut: here.gate.isOpen });
   const requireReplica = createRequireReplica(here);
   const forPeople = jobsForPeople(jobs, here, { kinds: engine.kinds, requireReplica, requireCommand: createRequireCommand(external, here) });
   return {
@@ -146,15 +154,13 @@ const kindsOf = (here: JobsHere, backups: Backups): readonly AnyJobKind[] => {
   ];
 };
 
-const createVaultHere = ({ clusterKey, observer }: JobsHere) =>
-  createPayloadVault({
-    key: clusterKey,
-    // One that is away, and whose version nobody knows, does not count: secrets would lie open for as long.
-    isUnderstood: () => {
-      const versions = observer.feed.get().members.flatMap(({ quorateVersion: version }) => (version === null ? [] : [{ version }]));
-      return without('sealed-payloads', versions).length === 0;
-    },
-  });
+/** One that is away, and whose version nobody knows, does not count: secrets would lie open for as long. */
+const understands =
+  ({ feed }: JobsHere['observer'], feature: Feature) =>
+  (): boolean => {
+    const versions = feed.get().members.flatMap(({ quorateVersion: version }) => (version === null ? [] : [{ version }]));
+    return without(feature, versions).length === 0;
+  };
 
 // Refuses new jobs before the database is full, so that cancelling, deleting, signing in and the audit log go on.
 

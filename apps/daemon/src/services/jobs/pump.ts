@@ -4,8 +4,6 @@ import type { Lane } from '../../store/jobs-lane';
 export type Pump = {
   /** Something may have gathered. What is added within one turn of the event loop goes together. */
   readonly poke: () => void;
-  /** Resolves when nothing is under way and nothing is left. */
-  readonly drained: () => Promise<void>;
 };
 
 /** `next` gives the next batch, null for none; `send` never rejects. */
@@ -15,7 +13,6 @@ export const createPump = <T>(
 ): Pump => {
   const busy = new Set<Lane>();
   let isPoked = false;
-  let waiters: (() => void)[] = [];
 
   const turn = (): void => {
     isPoked = false;
@@ -30,9 +27,6 @@ export const createPump = <T>(
         poke();
       });
     }
-    if (busy.size > 0) return;
-    for (const waiter of waiters) waiter();
-    waiters = [];
   };
 
   const poke = (): void => {
@@ -41,12 +35,5 @@ export const createPump = <T>(
     setImmediate(turn);
   };
 
-  return {
-    poke,
-    drained: () =>
-      new Promise((resolve) => {
-        waiters.push(resolve);
-        poke();
-      }),
-  };
+  return { poke };
 };

@@ -20,11 +20,8 @@ const record: JobRecord = {
 const jobOf = (part: Partial<JobRecord> = {}): RunningJob => ({
   id: 'job1',
   record: { ...record, ...part },
-  sizeBytes: 100,
   number: 1,
-  claim: { seq: 1, claimedAtMs: 0, modRevision: 1n, jobs: new Map() },
   fence: '7',
-  startedAtMs: 0,
   stopper: createStopper(),
 });
 /** A reporter that keeps what it hears; `hold` keeps its end from being written. */

@@ -3,8 +3,7 @@ import { JOB_RESULT_MAX_BYTES } from '@quorate/core/api/jobs';
 import { AppError, errorChain, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
 import type { JobRecord } from '@quorate/core/jobs/job-record';
-import type { AnyJobKind } from '../../kit/job-kind';
-import type { ClaimHandle } from '../../store/jobs-worker-store';
+import type { AnyJobKind, JobRun } from '../../kit/job-kind';
 import { openVault, type PayloadVault } from './payload-vault';
 import type { AttemptReport, OpenReport, Reporter } from './report';
 import type { Stopper } from './stopper';
@@ -16,13 +15,9 @@ export const GRACE_MS = 5_000;
 export type RunningJob = {
   readonly id: string;
   readonly record: JobRecord;
-  /** Of its record. */
-  readonly sizeBytes: number;
   readonly number: number;
-  readonly claim: ClaimHandle;
   /** Revision of the claim. */
   readonly fence: string;
-  readonly startedAtMs: number;
   /** Ends the attempt; the reason is one of `STOP`. */
   readonly stopper: Stopper;
 };
@@ -76,20 +71,7 @@ const runHandler = async (kind: AnyJobKind | undefined, job: RunningJob, { repor
   const onTime = (): void => stopper.abort(new AppError('TIMEOUT', { message: `the attempt took longer than ${timeoutMs} ms` }));
   const timer = timeoutMs === null ? null : setTimeout(onTime, timeoutMs);
   try {
-    const work = kind.run(vault.open(job.record.kind, job.record), {
-      id: job.id,
-      get signal() {
-        return stopper.signal();
-      },
-      fence: job.fence,
-      attempt: job.number,
-      get progress() {
-        return report().progress;
-      },
-      get log() {
-        return report().log;
-      },
-    });
+    const work = kind.run(vault.open(job.record.kind, job.record), runOf(job, report));
     const result = (await untilDead(work, stopper, { report, graceMs })) ?? null;
     if (stopper.reason() === STOP.lost) return null;
     if (result === null || JSON.stringify(result).length <= JOB_RESULT_MAX_BYTES) return { kind: 'succeeded', result };
@@ -99,6 +81,27 @@ const runHandler = async (kind: AnyJobKind | undefined, job: RunningJob, { repor
   } finally {
     if (timer !== null) clearTimeout(timer);
   }
+};
+
+const STOPPER = Symbol('stopper');
+/** One getter for all: a literal with a getter of its own costs as much as the rest of a small job. */
+const LAZY_SIGNAL = {
+  enumerable: true,
+  get(this: { readonly [STOPPER]: Stopper }): AbortSignal {
+    return this[STOPPER].signal();
+  },
+};
+
+const runOf = ({ id, fence, number, stopper }: RunningJob, report: Handling['report']): JobRun => {
+  const run: Omit<JobRun, 'signal'> & { [STOPPER]: Stopper } = {
+    id,
+    fence,
+    attempt: number,
+    progress: (at) => report().progress(at),
+    log: (text, stream) => report().log(text, stream),
+    [STOPPER]: stopper,
+  };
+  return Object.defineProperty(run, 'signal', LAZY_SIGNAL) as typeof run & JobRun;
 };
 
 /** The work, or the reason it was told to end for when it goes on for too long after that. Made for tens of thousands a second. */

@@ -1,163 +1,109 @@
-/** Writes how attempts ended: many in one transaction, each claim in one transaction at a time. */
-import { type AttemptEnd, type EndedJob, endAttempt } from '@quorate/core/jobs/end-attempt';
-import { idBefore, queueIdIn } from '@quorate/core/jobs/job-id';
-import { type OverRecord, overRecordOf } from '@quorate/core/jobs/job-record';
+/** The ends of a built-in worker on their way into etcd: the writer takes them along, those of one claim in one transaction at a time. */
 import { mayPass } from '../../etcd/errors';
 import type { Clock } from '../../kit/clock';
-import type { Buckets } from '../../store/jobs-buckets';
-import { type Bucket, LANE_BYTES_MAX, LANE_OPS_MAX, type Lane } from '../../store/jobs-lane';
-import { leaveRunning, type Step } from '../../store/jobs-records';
-import { type ClaimHandle, type Registration, settleJobs } from '../../store/jobs-worker-store';
-import { type JobNotes, overPhaseOf } from './job-notes';
-import { createPump } from './pump';
-import type { RunningJob } from './run-attempt';
+import { type EndDeps, type Ended, type Ending, endJobs, fitEndings, type Room } from '../../store/jobs-end-store';
+import type { Lane, LaneWrite } from '../../store/jobs-lane';
+import { joinWrites } from '../../store/jobs-records';
+import { type FoundClaim, type JobsEtcd, type Registration, registered } from '../../store/jobs-worker-store';
+import { keys } from '../../store/keys';
+import type { JobNotes } from './job-notes';
+import type { Limits } from './limits';
+import { createTurns } from './turns';
 
-export type Settler = {
-  readonly add: (job: RunningJob, end: AttemptEnd) => void;
-  readonly drained: () => Promise<void>;
+/** Some ends that the writer has taken; `written` or `alone` follows. */
+export type Ends = {
+  readonly prepare: () => Promise<LaneWrite>;
+  readonly written: (revision: bigint) => void;
+  /** They were refused with the rest, or nobody knows: they are written by themselves, however long that takes. */
+  readonly alone: () => void;
 };
 
-type SettleDeps = {
-  readonly lanes: readonly Lane[];
+/** A claim of this worker as it stands in etcd, and its ends that are not written yet. */
+export type Holding = { claim: FoundClaim; endings: Ending[]; isBusy: boolean };
+
+type SettleDeps = EndDeps & {
+  readonly etcd: Pick<JobsEtcd, 'txn'>;
+  readonly lane: Lane;
   readonly worker: Registration;
-  readonly replica: string;
-  readonly buckets: Buckets;
-  readonly clock: Pick<Clock, 'now' | 'sleep'>;
-  readonly random: () => number;
-  readonly signal: AbortSignal;
+  readonly clock: Pick<Clock, 'sleep'>;
+  readonly limits: Pick<Limits, 'freed'>;
+  readonly notes: Pick<JobNotes, 'finished'>;
+  /** There is something for the writer. */
+  readonly poke: () => void;
+  readonly settled: (endings: readonly Ending[]) => void;
   /** The worker is no longer what it was: nothing that it does is recorded any more. */
   readonly lost: (error: unknown) => void;
-  readonly settled: (jobs: readonly RunningJob[]) => void;
-  /** What tells others that these queues have places again. */
-  readonly freed: (queues: Iterable<string>) => Step;
-  readonly notes: Pick<JobNotes, 'finished'>;
 };
-type Ended = { readonly job: RunningJob; readonly end: AttemptEnd; readonly endedAtMs: number };
-type Batch = { readonly ended: readonly Ended[] };
+type Part = { readonly holding: Holding; readonly endings: readonly Ending[] };
 
-/** Counts that one transaction may touch besides its jobs. */
-const SPARE_OPS = 12;
-/** A retry writes most: live key away, waiting job, due time; an unique key more for one that is over. */
-const OPS_EACH = 3;
-/** Counters of many queues would not fit beside the jobs. */
-const QUEUES_MAX = 4;
 /** Between tries while the database is full, or nobody confirms. */
 const AGAIN_AFTER_MS = 1_000;
 
-export const createSettler = (deps: SettleDeps): Settler => {
-  let ended: Ended[] = [];
-  const locked = new Set<ClaimHandle>();
+export const createSettler = (deps: SettleDeps) => {
+  const { etcd, worker, signal } = deps;
+  const dirty = new Set<Holding>();
+  const withLane = createTurns(deps.lane);
 
-  const next = (): Batch | null => {
-    const batch: Ended[] = [];
-    const rest: Ended[] = [];
-    const claims = new Set<ClaimHandle>();
-    const queues = new Set<string>();
-    const dropped = new Set<string>();
-    let ops = 0;
-    let bytes = 0;
-    for (const one of ended) {
-      const { claim } = one.job;
-      const queueId = queueIdIn(one.job.id);
-      const cost = opsOf(one, dropped) + (claims.has(claim) ? 0 : 1);
-      const size = sizeOf(one);
-      const isFull = ops + cost > LANE_OPS_MAX - SPARE_OPS || bytes + size > LANE_BYTES_MAX || (!queues.has(queueId) && queues.size >= QUEUES_MAX);
-      if (locked.has(claim) || (isFull && batch.length > 0)) {
-        rest.push(one);
-        continue;
-      }
-      ops += cost;
-      bytes += size;
-      claims.add(claim);
-      if (isPlain(one)) dropped.add(one.job.id);
-      queues.add(queueId);
-      batch.push(one);
-    }
-    if (batch.length === 0) return null;
-    ended = rest;
-    for (const claim of claims) locked.add(claim);
-    return { ended: batch };
+  /** Nobody else changes the claims of a built-in worker while it is registered. So a refusal means that it is not, or that an earlier copy was written. */
+  const writtenBefore = async (parts: readonly Part[]): Promise<bigint> => {
+    const then = [keys.jobs.worker(worker.id), ...parts.map(({ holding }) => holding.claim.key)].map((key) => ({ kind: 'get' as const, key }));
+    const [registration, ...claims] = (await etcd.txn({ compares: [], then }, { signal })).gets;
+    if (registration?.createRevision !== worker.fence) throw new Error('the worker is not registered any more');
+    return claims.find((kv) => kv !== null)?.modRevision ?? 0n;
   };
 
-  /** What a job did is done: its end is kept until it can be written, however long that takes. Throws when it never can. */
-  const untilWritten = async (write: () => Promise<void>): Promise<void> => {
-    for (;;) {
-      try {
-        return await write();
-      } catch (error) {
-        if (deps.signal.aborted || !mayPass(error)) throw error;
-        await deps.clock.sleep(AGAIN_AFTER_MS, deps.signal);
-      }
-    }
-  };
-
-  const send = async (lane: Lane, batch: Batch): Promise<void> => {
-    const claims = new Map<ClaimHandle, string[]>();
-    for (const { job } of batch.ended) {
-      const ids = claims.get(job.claim);
-      if (ids === undefined) claims.set(job.claim, [job.id]);
-      else ids.push(job.id);
-    }
-    const write = async (): Promise<void> => {
-      const results = batch.ended.map((one) => resultOf(deps, one));
-      const buckets = await bucketsOf(deps, batch.ended, results);
-      const steps = batch.ended.map((one, at) => stepOf(one, results[at] as EndedJob, buckets));
-      steps.push(deps.freed(batch.ended.map(({ job }) => job.record.queue)));
-      const result = await settleJobs(lane, { worker: deps.worker, replica: deps.replica, claims, steps }, deps.signal);
-      if (!result.ok) throw deps.signal.reason ?? new Error('a claim of this worker was taken over');
-      for (const [at, { job, endedAtMs }] of batch.ended.entries()) {
-        const phase = overPhaseOf(steps[at]);
-        if (phase !== null) deps.notes.finished(phase, endedAtMs - job.startedAtMs);
-      }
-      deps.settled(batch.ended.map(({ job }) => job));
+  const endsOf = (parts: readonly Part[]): Ends => {
+    let ended: readonly Ended[] | null = null;
+    const prepare = async (): Promise<LaneWrite> => {
+      ended ??= await Promise.all(parts.map(({ holding, endings }) => endJobs(deps, holding.claim, endings)));
+      const queues = new Set<string>();
+      for (const { endings } of parts) for (const { job } of endings) queues.add(job.record?.queue ?? '');
+      return joinWrites([{ compares: [registered(worker)] }, ...ended.map(({ write }) => write), deps.limits.freed(queues)]);
     };
-    try {
-      await untilWritten(write);
-    } catch (error) {
-      deps.lost(error);
-    } finally {
-      for (const claim of claims.keys()) locked.delete(claim);
-    }
+    const written = (modRevision: bigint): void => {
+      for (const [at, { holding, endings }] of parts.entries()) {
+        const { rest = [], phases = [] } = ended?.[at] ?? {};
+        holding.claim = { ...holding.claim, jobs: rest, modRevision };
+        holding.isBusy = false;
+        for (const [index, phase] of phases.entries())
+          if (phase !== null) deps.notes.finished(phase, (endings[index]?.endedAtMs ?? 0) - holding.claim.claimedAtMs);
+        deps.settled(endings);
+      }
+      if (dirty.size > 0) deps.poke();
+    };
+    /** What a job did is done: its end is kept until it can be written. Throws when it never can. */
+    const untilWritten = async (lane: Lane): Promise<void> => {
+      for (;;) {
+        try {
+          const result = await lane.write(await prepare(), { signal, untilSure: true });
+          return written(result.ok ? result.revision : await writtenBefore(parts));
+        } catch (error) {
+          if (signal.aborted || !mayPass(error)) throw error;
+          await deps.clock.sleep(AGAIN_AFTER_MS, signal);
+        }
+      }
+    };
+    return { prepare, written, alone: () => void withLane(untilWritten).catch(deps.lost) };
   };
 
-  const pump = createPump(deps.lanes, { next, send });
   return {
-    add: (job, end) => {
-      ended.push({ job, end, endedAtMs: deps.clock.now() });
-      pump.poke();
+    add: (holding: Holding, ending: Ending): void => {
+      if (holding.endings.push(ending) > 1) return;
+      dirty.add(holding);
+      deps.poke();
     },
-    drained: pump.drained,
+    take: (room: Room): Ends | null => {
+      const parts: Part[] = [];
+      for (const holding of signal.aborted ? [] : dirty) {
+        if (holding.isBusy) continue;
+        const endings = fitEndings(holding.endings, room);
+        if (endings.length === 0) break;
+        parts.push({ holding, endings });
+        holding.endings = holding.endings.slice(endings.length);
+        holding.isBusy = true;
+        if (holding.endings.length === 0) dirty.delete(holding);
+      }
+      return parts.length === 0 ? null : endsOf(parts);
+    },
   };
 };
-
-const resultOf = ({ worker, replica, random }: SettleDeps, { job, end, endedAtMs }: Ended): EndedJob => {
-  const attempt = { number: job.number, replica, worker: worker.id, startedAtMs: job.startedAtMs };
-  return endAttempt(job.record, { attempt, end, nowMs: endedAtMs }, random());
-};
-
-/** Those that hold the jobs that are over, by phase: what ends together ends in the same hour, or so near to it that the last one's is as good. */
-const bucketsOf = async ({ buckets, signal }: SettleDeps, ended: readonly Ended[], results: readonly EndedJob[]): Promise<ReadonlyMap<string, Bucket>> => {
-  const endedAtMs = ended.at(-1)?.endedAtMs ?? 0;
-  const phases = [...new Set(results.map(({ phase }) => phase))].filter(isOver);
-  return new Map(await Promise.all(phases.map(async (phase) => [phase, await buckets(phase, endedAtMs, signal)] as const)));
-};
-
-const stepOf = ({ job, endedAtMs }: Ended, result: EndedJob, buckets: ReadonlyMap<string, Bucket>): Step => {
-  const bucket = buckets.get(result.phase);
-  if (bucket === undefined || !('result' in result)) return leaveRunning(job.id, result, null);
-  const record = overRecordOf(result.record, { phase: result.phase, startedAtMs: job.startedAtMs, endedAtMs, result: result.result, fence: job.fence });
-  return leaveRunning(job.id, result, { record, bucket });
-};
-
-const isOver = (phase: EndedJob['phase']): phase is OverRecord['phase'] => phase === 'succeeded' || phase === 'failed' || phase === 'cancelled';
-
-/** The live key of a plain one goes with that of its neighbour. */
-const opsOf = (one: Ended, dropped: ReadonlySet<string>): number => {
-  if (!isPlain(one)) return OPS_EACH;
-  return dropped.has(idBefore(one.job.id)) ? 1 : 2;
-};
-
-const isPlain = ({ job, end }: Ended): boolean => end.kind === 'succeeded' && job.record.uniqueKey === undefined;
-
-/** About what is written of it again: its record, and its result. */
-const sizeOf = ({ job, end }: Ended): number => job.sizeBytes + (end.kind === 'succeeded' && end.result !== null ? JSON.stringify(end.result).length : 0);

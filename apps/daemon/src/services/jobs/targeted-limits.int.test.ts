@@ -8,9 +8,9 @@ import { systemClock } from '../../kit/clock';
 import { anyKind } from '../../kit/job-kind';
 import { silentLogger } from '../../kit/logger';
 import { openPass } from '../../kit/testing/open-pass';
-import { keys } from '../../store/keys';
 import { createJobsEngine } from './engine';
 import { createJobsService } from './jobs-service';
+import { workersAre } from './testing/workers-are';
 
 const NEVER = new AbortController().signal;
 const poll = { timeout: 15_000, interval: 20 };
@@ -73,21 +73,17 @@ const enqueue = (jobs: ReturnType<typeof start>, count: number, part: object) =>
     Array.from({ length: count }, () => EnqueueJobSchema.parse({ payload: {}, ...part })),
     { by: 'ada', identity: 'ada', idempotencyKey: null, signal: NEVER },
   );
-const ownersAre = (count: number) =>
-  expect
-    .poll(async () => new Set((await server.client.range({ prefix: keys.jobs.owners })).kvs.map(({ value }) => new TextDecoder().decode(value))).size, poll)
-    .toBe(count);
 const succeeded = async (jobs: ReturnType<typeof start>): Promise<number> =>
   (await jobs.queues(NEVER)).reduce((sum, { counts }) => sum + (counts.succeeded ?? 0), 0);
 const instant = { run: async () => 'done' };
 
 describe('jobs for one replica', () => {
-  it('run no more at once of a kind than it allows, from however many queues and owners they come', async () => {
+  it('run no more at once of a kind than it allows, from however many queues they come', async () => {
     const gauge = createGauge();
     const kinds = { 'test.slow': { run: gauge.run, concurrency: 1 }, 'test.run': instant };
     const [n1] = ['n1', 'n2', 'n3'].map((name) => start(name, kinds));
     const jobs = n1 as NonNullable<typeof n1>;
-    await ownersAre(3);
+    await workersAre(server, 3);
     await Promise.all(['a', 'b', 'c'].map((queue) => enqueue(jobs, 6, { kind: 'test.slow', replica: 'n2', queue })));
     await expect.poll(gauge.now, poll).toBe(1);
     // They hold up no other kind of the same queues.
@@ -105,7 +101,7 @@ describe('jobs for one replica', () => {
     const gauge = createGauge();
     const [n1] = ['n1', 'n2'].map((name) => start(name, { 'test.only': { run: gauge.run }, 'test.run': name === 'n2' ? { run: gauge.run } : instant }, 2));
     const jobs = n1 as NonNullable<typeof n1>;
-    await ownersAre(2);
+    await workersAre(server, 2);
     const queues = ['a', 'b', 'c', 'd'];
     const targeted = (count: number) => Promise.all(queues.map((queue) => enqueue(jobs, count, { kind: 'test.only', replica: 'n2', queue })));
     const goesOn = async (): Promise<number> => {
@@ -114,8 +110,6 @@ describe('jobs for one replica', () => {
     };
     await targeted(1);
     await expect.poll(goesOn, poll).toBe(4);
-    // From now on a want stands for each queue, all of them placed while there was room.
-    await expect.poll(async () => (await server.client.range({ prefix: keys.jobs.wants })).kvs.length, poll).toBe(4);
     await targeted(8);
     await enqueue(jobs, 40, { kind: 'test.run' });
     await expect.poll(gauge.now, poll).toBe(2);

@@ -1,69 +1,81 @@
-/** What every worker does beside its jobs: gives back the jobs of workers that are gone, and lets jobs begin whose time has come. */
-import { ALL_SHARDS, chooseByWeight } from '@quorate/core/jobs/shards';
-import type { Clock } from '../../kit/clock';
-import type { Logger } from '../../kit/logger';
+/** What every worker does beside its jobs: gives back the jobs of workers that are gone. The first of them does what the cluster does once. */
+import { jobCan } from '@quorate/core/jobs/phase';
+import { chooseByWeight } from '@quorate/core/jobs/rendezvous';
 import { type Loop, runLoop } from '../../kit/loop';
-import type { Lane } from '../../store/jobs-lane';
-import { followDue, readLostClaims, recoverClaim, releaseDue } from '../../store/jobs-tend-store';
-import { followCrew, followOwners, type JobsEtcd } from '../../store/jobs-worker-store';
-import type { Dependents } from './dependents';
+import { cancelResting } from '../../store/jobs-changes-store';
+import { createLane, type Lane, type LaneWrite } from '../../store/jobs-lane';
+import { findJob } from '../../store/jobs-read-store';
+import { drop, joinWrites, unchanged } from '../../store/jobs-records';
+import { followDue, readLostClaims, recoverClaim, releaseDue, sweepPages } from '../../store/jobs-tend-store';
+import { readClaims } from '../../store/jobs-worker-store';
+import { keys } from '../../store/keys';
 import { isExternalId } from './external-registry';
-import type { OwnShards } from './shards';
-import type { MayHaveMissed } from './worker-deps';
+import { createTurns } from './turns';
+import type { Life, WorkerDeps } from './worker-deps';
 
-type TendDeps = {
-  readonly etcd: JobsEtcd;
-  readonly self: string;
-  readonly mayHaveMissed: MayHaveMissed;
-  readonly dependents: Pick<Dependents, 'sweep'>;
-  readonly clock: Clock;
-  readonly logger: Pick<Logger, 'info' | 'warn'>;
-  /** Runs with the lane to itself. */
-  readonly withLane: <T>(work: (lane: Lane) => Promise<T>) => Promise<T>;
-};
+/** `withLane` runs with the lane to itself. */
+type TendDeps = WorkerDeps & Life & { readonly withLane: <T>(work: (lane: Lane) => Promise<T>) => Promise<T>; readonly isFirst: () => boolean };
 
 /** Watches say when to look; this is for what they could miss. */
 const LOOK_EVERY_MS = 5_000;
 /** While there are claims of a lost worker. */
 const RECOVERY_EVERY_MS = 1_000;
+/** While there are wishes to cancel. */
+const WISHES_EVERY_MS = 200;
 const DUE_RETRY = { baseMs: 200, maxMs: 30_000 };
-const DEPENDENTS_EVERY_MS = 5_000;
+const SWEEP_EVERY_MS = 3_600_000;
+/** So long the ends of a page are kept: a younger one is not worth a look. */
+const PAGE_AGE_MS = 7 * 24 * 3_600_000;
 
-/** Starts the loops; they end with the signal. Whoever registers or goes away wakes those that it concerns. */
-export const startTending = (deps: TendDeps, own: OwnShards, signal: AbortSignal): readonly Loop[] => {
-  const { etcd, clock, logger } = deps;
-  // One worker in the cluster does it: the owner of the first shard.
-  const isOurs = (): boolean => own.view(ALL_SHARDS[0] ?? '') !== null;
+/** Starts the loops; they end with the life. */
+export const startTending = (parts: WorkerDeps, life: Life): readonly Loop[] => {
+  const { etcd, clock, logger, board } = parts;
+  const { signal, worker, options } = life;
+  const isFirst = (): boolean => board.crew().workers[0] === worker.id;
+  const deps = { ...parts, ...life, isFirst, withLane: createTurns(createLane(etcd, `${options.replica}-t0`)) };
+  const write = (change: LaneWrite) => deps.withLane((lane) => lane.write(change, { signal, untilSure: false }));
   const common = { signal, logger, clock };
-  const recovery = createRecovery(deps);
+  const [recovery, due] = [createRecovery(deps), createDue(deps)];
+  const asFirst = (name: string, everyMs: number | (() => number), run: () => Promise<void>): Loop =>
+    runLoop({ ...common, name, everyMs, run: () => (isFirst() ? run() : undefined) });
   const recovering = runLoop({
     ...common,
     name: 'job recovery',
     everyMs: () => (recovery.isUnderWay() ? RECOVERY_EVERY_MS : LOOK_EVERY_MS),
     run: recovery.turn,
-    wake: followCrew(etcd, signal),
   });
-  const due = createDue(deps, isOurs);
-  const releasing = runLoop({
-    ...common,
-    name: 'due jobs',
-    everyMs: due.restMs,
-    jitter: 0,
-    run: due.turn,
-    wake: due.earlier(signal),
-    backoff: DUE_RETRY,
+  const releasing = runLoop({ ...common, name: 'due jobs', everyMs: due.restMs, jitter: 0, run: due.turn, wake: due.earlier(signal), backoff: DUE_RETRY });
+  const wishing = asFirst(
+    'job cancellations',
+    () => (board.wishes().size > 0 ? WISHES_EVERY_MS : SWEEP_EVERY_MS),
+    () => carryOutWishes(deps, write),
+  );
+  const sweeping = asFirst('job pages', SWEEP_EVERY_MS, () => sweepPages(etcd, { beforeMs: clock.now() - PAGE_AGE_MS, write }, signal));
+  let [crew, wasFirst, wishes] = [board.crew(), isFirst(), 0];
+  const unlisten = board.listen(() => {
+    const now = board.crew();
+    const isGone = (id: string): boolean => !now.external.has(id) && !now.workers.includes(id) && !now.older.includes(id);
+    if (now !== crew && [...crew.workers, ...crew.older, ...crew.external.keys()].some(isGone)) recovering.wake();
+    if (isFirst() && !wasFirst) for (const loop of [releasing, wishing, sweeping]) loop.wake();
+    if (board.wishes().size > wishes) wishing.wake();
+    [crew, wasFirst, wishes] = [now, isFirst(), board.wishes().size];
   });
-  const lookAtShards = async (until: AbortSignal): Promise<void> => {
-    const wasOurs = isOurs();
-    await own.turn(until);
-    if (isOurs() && !wasOurs) releasing.wake();
-  };
-  return [
-    runLoop({ ...common, name: 'job shards', everyMs: LOOK_EVERY_MS, run: lookAtShards, wake: [followCrew(etcd, signal), followOwners(etcd, signal)] }),
-    recovering,
-    releasing,
-    runLoop({ ...common, name: 'job dependents', everyMs: DEPENDENTS_EVERY_MS, run: async (until) => (isOurs() ? deps.dependents.sweep(until) : undefined) }),
-  ];
+  signal.addEventListener('abort', unlisten, { once: true });
+  return [recovering, releasing, wishing, sweeping, asFirst('job dependents', LOOK_EVERY_MS, () => parts.dependents.sweep(signal))];
+};
+
+/** A job that runs is told by its worker. One that has come to rest is cancelled there, and the wish for one that is over goes. */
+const carryOutWishes = async ({ etcd, board, buckets, clock, dependents, signal }: TendDeps, write: (change: LaneWrite) => Promise<unknown>): Promise<void> => {
+  if (board.wishes().size === 0) return;
+  const running = new Set((await readClaims(etcd, {}, signal)).claims.flatMap(({ jobs }) => jobs.map(({ id }) => id)));
+  for (const [id, modRevision] of [...board.wishes()].filter(([wished]) => !running.has(wished))) {
+    const [job, nowMs, key] = [await findJob(etcd, id, signal), clock.now(), keys.jobs.cancel(id)];
+    if (job?.phase === 'running') continue;
+    const isAlive = job !== null && jobCan.cancel.some((phase) => phase === job.phase);
+    const step = isAlive ? cancelResting(job, { nowMs, bucket: await buckets('cancelled', nowMs, signal) }) : { ops: [drop(key)] };
+    await write(joinWrites([{ compares: [unchanged({ key, modRevision })] }, step]));
+    dependents.over([id]);
+  }
 };
 
 /** Since the cluster is back: what was lost until then is not the fault of jobs. */
@@ -77,16 +89,16 @@ type Recovery = {
   readonly isUnderWay: () => boolean;
 };
 
-const createRecovery = ({ etcd, self, mayHaveMissed, clock, logger, withLane }: TendDeps): Recovery => {
+const createRecovery = ({ etcd, worker, mayHaveMissed, clock, logger, withLane, buckets, random }: TendDeps): Recovery => {
   let seen = new Map<string, number>();
   const turn = async (signal: AbortSignal): Promise<void> => {
     const { lost, workers } = await readLostClaims(etcd, signal);
     seen = new Map(lost.map(({ key }) => [key, (seen.get(key) ?? 0) + 1]));
     for (const claim of lost) {
-      if (chooseByWeight(claim.worker, workers) !== self && (seen.get(claim.key) ?? 0) <= PATIENCE) continue;
+      if (chooseByWeight(claim.worker, workers) !== worker.id && (seen.get(claim.key) ?? 0) <= PATIENCE) continue;
       // Those outside are well most of the time, and could not reach anybody.
       const wasClusterAway = isExternalId(claim.worker) && mayHaveMissed(claim.createRevision, AWAY_MS);
-      const recovered = await withLane((lane) => recoverClaim({ etcd, lane }, claim, { nowMs: clock.now(), wasClusterAway, signal }));
+      const recovered = await withLane((lane) => recoverClaim({ etcd, lane, buckets, random, signal }, claim, { nowMs: clock.now(), wasClusterAway }));
       if (recovered > 0) logger.info({ worker: claim.worker, jobs: recovered }, 'jobs of a lost worker given back');
     }
   };
@@ -94,20 +106,20 @@ const createRecovery = ({ etcd, self, mayHaveMissed, clock, logger, withLane }: 
 };
 
 /** Jobs whose time has come, unless this is not the worker to release them. They are looked for when the first is due, and when an earlier one is written. */
-const createDue = ({ etcd, clock, withLane }: TendDeps, isOurs: () => boolean) => {
+const createDue = ({ etcd, clock, withLane, home, isFirst }: TendDeps) => {
   let nextAtMs: number | null = null;
   return {
     restMs: (): number => Math.min(LOOK_EVERY_MS, Math.max(0, (nextAtMs ?? Number.POSITIVE_INFINITY) - clock.now())),
     turn: async (signal: AbortSignal): Promise<void> => {
       nextAtMs = null;
-      if (!isOurs()) return;
-      do nextAtMs = (await withLane((lane) => releaseDue({ etcd, lane }, { nowMs: clock.now(), signal }))).nextAtMs;
+      if (!isFirst()) return;
+      do nextAtMs = await withLane((lane) => releaseDue({ etcd, lane }, { nowMs: clock.now(), home: home(), signal }));
       while (nextAtMs !== null && nextAtMs <= clock.now() && !signal.aborted);
     },
     earlier: async function* (signal: AbortSignal): AsyncGenerator<void> {
       while (!signal.aborted) {
         try {
-          for await (const atMs of followDue(etcd, signal)) if (isOurs() && atMs < (nextAtMs ?? Number.POSITIVE_INFINITY)) yield;
+          for await (const atMs of followDue(etcd, signal)) if (isFirst() && atMs < (nextAtMs ?? Number.POSITIVE_INFINITY)) yield;
         } catch {
           // What was written while nobody followed is found by looking.
           yield;

@@ -3,12 +3,13 @@ import type { Clock } from '../../kit/clock';
 import type { AnyJobKind } from '../../kit/job-kind';
 import type { Logger } from '../../kit/logger';
 import type { Buckets } from '../../store/jobs-buckets';
-import type { JobsEtcd } from '../../store/jobs-worker-store';
-import type { ClaimAtOnce } from './claim-at-once';
+import type { OwnHome } from '../../store/jobs-records';
+import type { JobsEtcd, Registration } from '../../store/jobs-worker-store';
+import type { Board } from './board';
 import type { Dependents } from './dependents';
+import type { Writer } from './enqueue';
 import type { JobNotes } from './job-notes';
 import type { PayloadVault } from './payload-vault';
-import type { WantsFeed } from './wants-feed';
 
 export type WorkerDeps = {
   readonly etcd: JobsEtcd;
@@ -18,20 +19,19 @@ export type WorkerDeps = {
   readonly buckets: Buckets;
   readonly dependents: Dependents;
   readonly kinds: ReadonlyMap<string, AnyJobKind>;
-  /** Nothing is claimed for workers outside of Quorate. */
-  readonly isInward: boolean;
   readonly vault: Pick<PayloadVault, 'open'>;
-  readonly feed: WantsFeed;
+  readonly board: Board;
   readonly notes: JobNotes;
-  /** The worker that lives now, for whoever writes new jobs; null: none does. */
-  readonly present: (worker: ClaimAtOnce | null) => void;
+  readonly writer: Pick<Writer, 'present' | 'poke'>;
+  /** Where jobs go that become ready. */
+  readonly home: () => OwnHome;
 };
 
 /**
  * Whether whoever wrote this, at that revision, may have been unable to reach anybody within the last so many milliseconds: the cluster was away, or this
  * worker has only just begun and cannot tell.
  */
-export type MayHaveMissed = (writtenAt: bigint, withinMs: number) => boolean;
+type MayHaveMissed = (writtenAt: bigint, withinMs: number) => boolean;
 
 export type WorkerOptions = {
   readonly id: string;
@@ -40,7 +40,15 @@ export type WorkerOptions = {
   readonly ttlSeconds: number;
   /** What `command.run` may run here, for people to see. */
   readonly commands?: readonly string[] | undefined;
-  readonly onRunning?: (count: number) => void;
   /** Nobody can be told of anything any more: it ends at once, and hands nothing back. */
   readonly over: AbortSignal;
+};
+
+/** One life of a worker. It ends with the signal, which `lost` aborts. */
+export type Life = {
+  readonly options: WorkerOptions;
+  readonly worker: Registration;
+  readonly signal: AbortSignal;
+  readonly lost: (error: unknown) => void;
+  readonly mayHaveMissed: MayHaveMissed;
 };

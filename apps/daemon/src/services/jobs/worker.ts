@@ -1,5 +1,5 @@
 /**
- * One life of a worker: from its registration to its end, under one lease. It owns shards, claims from them, runs handlers and writes how they
+ * One life of a worker: from its registration to its end, under one lease. It claims jobs, runs handlers and writes how they
  * ended. When anything makes it unsure of its lease or its claims it ends at once and records nothing more; the next life registers under
  * another id, and what this one held is recovered like that of any lost worker. See DESIGN.md.
  */
@@ -11,7 +11,7 @@ import { registerWorker, unregisterWorker } from '../../store/jobs-worker-store'
 import { assembleCrew, type WorkerCrew } from './crew';
 import { keepLease } from './lease-keeper';
 import { STOP } from './run-attempt';
-import type { MayHaveMissed, WorkerDeps, WorkerOptions } from './worker-deps';
+import type { Life, WorkerDeps, WorkerOptions } from './worker-deps';
 
 /** Jobs reach out of the cluster: whoever works them needs a pass. */
 export type WorkPass = OutwardPass;
@@ -28,11 +28,11 @@ const LOOK_FOR_LEADER_MS = 100;
 export const liveAsWorker = async (deps: WorkerDeps, options: WorkerOptions, stop: AbortSignal): Promise<void> => {
   const { etcd, clock, logger } = deps;
   const { replica, commands } = options;
-  const record = { v: 1 as const, replica, startedAtMs: clock.now(), ...(commands === undefined ? {} : { commands: [...commands] }) };
+  const record = { v: 2 as const, replica, startedAtMs: clock.now(), ...(commands === undefined ? {} : { commands: [...commands] }) };
   const registration = { id: options.id, ttlSeconds: options.ttlSeconds, record };
   const worker = await registerWorker(etcd, registration, AbortSignal.any([stop, options.over]));
   const life = new AbortController();
-  // Every watch, loop and shard listens to it.
+  // Every watch and loop listens to it.
   setMaxListeners(0, life.signal);
   const lost = (error: unknown): void => {
     if (life.signal.aborted) return;
@@ -43,8 +43,8 @@ export const liveAsWorker = async (deps: WorkerDeps, options: WorkerOptions, sto
   options.over.addEventListener('abort', end, { once: true });
   if (options.over.aborted) end();
   const back = { atMs: clock.monotonic(), wasAway: false };
-  const mayHaveMissed: MayHaveMissed = (writtenAt, withinMs) => clock.monotonic() - back.atMs < withinMs && (back.wasAway || writtenAt < worker.fence);
-  const crew = assembleCrew(deps, { options, worker, lost, mayHaveMissed }, life.signal);
+  const mayHaveMissed: Life['mayHaveMissed'] = (writtenAt, withinMs) => clock.monotonic() - back.atMs < withinMs && (back.wasAway || writtenAt < worker.fence);
+  const crew = assembleCrew(deps, { options, worker, lost, mayHaveMissed, signal: life.signal });
   const changed = (isSure: boolean): void => {
     Object.assign(back, { atMs: clock.monotonic(), wasAway: true });
     if (isSure) {
@@ -55,12 +55,13 @@ export const liveAsWorker = async (deps: WorkerDeps, options: WorkerOptions, sto
     crew.end(STOP.unsure);
   };
   const keeping = keepLease({ etcd, clock, worker, ttlMs: options.ttlSeconds * 1_000, changed }, life.signal).then(() => lost(STOP.lost));
-  deps.present(crew.atOnce);
+  deps.writer.present(crew.hand);
   await Promise.race([untilAborted(stop), untilAborted(life.signal)]);
   const leaving = new AbortController();
   if (stop.aborted) void untilStranded(deps, crew, leaving.signal).then(() => leaving.abort());
-  if (!life.signal.aborted) await handBack(crew, AbortSignal.any([life.signal, leaving.signal]));
-  deps.present(null);
+  if (!life.signal.aborted)
+    await raceAbort(crew.handBack(), AbortSignal.any([life.signal, leaving.signal, AbortSignal.timeout(HAND_BACK_MS)])).catch(() => undefined);
+  deps.writer.present(null);
   crew.end(STOP.lost);
   life.abort(STOP.lost);
   await keeping;
@@ -73,7 +74,7 @@ export const liveAsWorker = async (deps: WorkerDeps, options: WorkerOptions, sto
 
 /**
  * Resolves when the worker holds no job and its etcd knows no leader, as on the last replica of a cluster that is shut down; or with the signal. Only the end
- * of a job is worth waiting for an election: wants and shards go with the lease.
+ * of a job is worth waiting for an election.
  */
 const untilStranded = async ({ etcd, clock }: WorkerDeps, crew: WorkerCrew, signal: AbortSignal): Promise<void> => {
   while (!signal.aborted) {
@@ -81,15 +82,4 @@ const untilStranded = async ({ etcd, clock }: WorkerDeps, crew: WorkerCrew, sign
     if ((status === null || status.leaderId === 0n) && crew.held() === 0) return;
     await clock.sleep(LOOK_FOR_LEADER_MS, signal).catch(() => undefined);
   }
-};
-
-/** Claims nothing more, tells the handlers, and writes how they ended; ends early when the worker is lost meanwhile. */
-const handBack = async (crew: WorkerCrew, life: AbortSignal): Promise<void> => {
-  const done = async (): Promise<void> => {
-    await Promise.all([crew.claimer.drained(), crew.atOnce.drained(), crew.forOthers.drained(), crew.wants.drained()]);
-    crew.end(STOP.stopping);
-    await crew.idle();
-    await crew.settler.drained();
-  };
-  await raceAbort(done(), AbortSignal.any([life, AbortSignal.timeout(HAND_BACK_MS)])).catch(() => undefined);
 };

@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import type { Here } from '../../here';
 import { runLoop } from '../../kit/loop';
-import { followFirstOwner } from '../../store/jobs-first-owner';
+import { followCrew } from '../../store/jobs-worker-store';
 import type { JobMaker, RequireReplica } from './ports';
 import { startScheduler } from './scheduler';
 import { createSchedules, type Schedules } from './schedules';
@@ -36,9 +36,10 @@ export const openSchedulesRoom = (here: SchedulesHere, { maker: jobs, requireRep
       everyMs: FOLLOW_AGAIN_MS,
       run: async () => {
         // The id of a worker is the name of its replica and a tail without "-".
-        for await (const worker of followFirstOwner(etcd, signal)) {
-          isFirst = worker?.slice(0, worker.lastIndexOf('-') + 1) === own;
-          for (const loop of loops) loop.wake();
+        for await (const { workers } of followCrew(etcd, signal)) {
+          const [worker = '', wasFirst] = [workers[0], isFirst];
+          isFirst = worker.slice(0, worker.lastIndexOf('-') + 1) === own;
+          if (isFirst !== wasFirst) for (const loop of loops) loop.wake();
         }
       },
     });

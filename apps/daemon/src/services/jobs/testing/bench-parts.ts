@@ -71,6 +71,13 @@ export const connectRaw = (to: Connect) => {
       const then = Array.from({ length: puts }, () => ({ kind: 'put' as const, key: nextKey(), value }));
       await client.txn({ compares: [], then }, { timeoutMs: 30_000 });
     },
+    /** Bytes of the database as it is, and those in use once its history is gone. */
+    size: async (): Promise<{ asIs: number; compacted: number }> => {
+      const { dbSizeBytes, revision } = await client.status();
+      await client.compact(revision, { timeoutMs: 120_000 });
+      await client.defragment({ timeoutMs: 120_000 });
+      return { asIs: Number(dbSizeBytes), compacted: Number((await client.status()).dbSizeBytes) };
+    },
     close: async (): Promise<void> => client.close(),
   };
 };
@@ -107,7 +114,7 @@ export const connectOurs = async (options: OursOptions, handler: Handler) => {
       const parts = Array.from({ length: Math.ceil(payloads.length / together) }, (_, at) => payloads.slice(at * together, (at + 1) * together).map(jobOf));
       await Promise.all(parts.map((part) => engine.enqueuer.enqueue(part)));
     },
-    owned: async (): Promise<number> => (await client.range({ prefix: keys.jobs.owners })).kvs.length,
+    isReady: async (): Promise<boolean> => engine.board.open.of(queueId).isWhole,
     close: async (): Promise<void> => {
       stop.abort();
       await working;

@@ -1,12 +1,14 @@
 /**
  * The queue against a model: random operations of people while workers crash, lose their leases, stop politely, begin anew and live through jumps of
- * the wall clock. At the end every acknowledged job is over exactly once, the counts agree with the records, and no attempt that was given away
+ * the wall clock, workers from outside race for few pages, and one page is damaged. At the end every acknowledged job is over exactly once, the counts agree with the records, and no attempt that was given away
  * has its result recorded. Each run is told by its seed.
  */
 import { setMaxListeners } from 'node:events';
 import type { EnqueueJob } from '@quorate/core/api/jobs';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
+import { ClaimJobsInputSchema } from '@quorate/core/api/workers';
 import { isAppError } from '@quorate/core/errors/app-error';
+import { pageOf } from '@quorate/core/jobs/job-id';
 import { JOB_PHASES } from '@quorate/core/jobs/phase';
 import { expect } from 'vitest';
 import { z } from 'zod';
@@ -18,12 +20,15 @@ import { openPass } from '../../../kit/testing/open-pass';
 import { readQueues } from '../../../store/jobs-read-store';
 import { keys } from '../../../store/keys';
 import { createJobsEngine } from '../engine';
+import { createExternalWorkers, type ExternalWorkers } from '../external-workers';
 import { createJobsService, type JobsService } from '../jobs-service';
+import { createQueueSettings } from '../queue-settings';
 
 const NEVER = new AbortController().signal;
 setMaxListeners(0, NEVER);
 const OPERATIONS = 150;
-const QUIET = { timeout: 40_000, interval: 100 };
+const ASKING = { by: 'ada', identity: 'ada', idempotencyKey: null, signal: NEVER };
+const QUIET = { timeout: 90_000, interval: 250 };
 
 /** Mulberry32 (Tommy Ettinger): small, and the same everywhere. */
 const randomOf = (seed: number) => {
@@ -41,7 +46,7 @@ const createOutside = () => {
   const highest = new Map<string, bigint>();
   let refused = 0;
   return {
-    effect: ({ id, fence }: JobRun): void => {
+    effect: ({ id, fence }: Pick<JobRun, 'id' | 'fence'>): void => {
       const seen = highest.get(id) ?? 0n;
       if (BigInt(fence) < seen) refused += 1;
       else highest.set(id, BigInt(fence));
@@ -81,6 +86,8 @@ const startReplica = (name: string, { server, outside, jump }: World): Replica =
   return {
     name,
     service: createJobsService({ etcd: client, clock, engine, replica: name }),
+    workers: createExternalWorkers({ etcd: client, clock, random: Math.random, engine, replica: name, signal: over.signal }),
+    over: over.signal,
     stop: async () => {
       stop.abort();
       await working;
@@ -95,7 +102,14 @@ const startReplica = (name: string, { server, outside, jump }: World): Replica =
     },
   };
 };
-type Replica = { readonly name: string; readonly service: JobsService; readonly stop: () => Promise<void>; readonly crash: () => Promise<void> };
+type Replica = {
+  readonly name: string;
+  readonly service: JobsService;
+  readonly workers: ExternalWorkers;
+  readonly over: AbortSignal;
+  readonly stop: () => Promise<void>;
+  readonly crash: () => Promise<void>;
+};
 
 type World = {
   readonly server: TestEtcd;
@@ -128,9 +142,47 @@ const wishOf = (random: () => number): EnqueueJob =>
   });
 
 const enqueue = async (world: World, service: JobsService): Promise<void> => {
-  const wishes = Array.from({ length: 1 + Math.floor(world.random() * 8) }, () => wishOf(world.random));
-  const accepted = await service.enqueue(wishes, { by: 'ada', identity: 'ada', idempotencyKey: null, signal: NEVER });
+  const { random } = world;
+  const what = random();
+  // Some share a page, and of those some are for workers from outside.
+  const like = what < 0.4 ? { ...wishOf(random), uniqueKey: undefined, delay: undefined, kind: what < 0.1 ? 'model.outside' : 'model.work' } : null;
+  const count = what < 0.1 ? 25 : 1 + Math.floor(random() * 8);
+  const wishes = Array.from({ length: count }, () => wishOf(random)).map((wish) => (like === null ? wish : { ...like, payload: wish.payload }));
+  const accepted = await service.enqueue(wishes, ASKING);
   for (const { job } of accepted) world.acknowledged.add(job.id);
+};
+
+/** One worker from outside, through whichever replica lives; whatever goes wrong, it asks again, and begins anew when its lease has ended. */
+const workOutside = async ({ replicas, outside }: World, done: AbortSignal): Promise<void> => {
+  let id: string | null = null;
+  while (!done.aborted) {
+    try {
+      const { workers, over: signal } = pick(Math.random, replicas) ?? {};
+      if (workers === undefined || signal === undefined) throw new Error('that replica is down');
+      id ??= (await workers.register({ name: 'outside', lease: 10 }, signal)).id;
+      const input = ClaimJobsInputSchema.parse({ id, kinds: ['model.outside'], max: 2, wait: 5, holding: [] });
+      for (const { job, fence, attempt } of await workers.claim(input, { signal, closing: done })) {
+        outside.effect({ id: job.id, fence });
+        const failure = { kind: 'failed' as const, error: { code: 'WISHED', message: 'as the payload wishes' }, isFinal: false };
+        const end = attempt <= PayloadSchema.parse(job.payload).failures ? failure : { kind: 'succeeded' as const, result: { fence } };
+        await workers.end({ id, jobId: job.id, fence, end }, signal);
+      }
+    } catch (error) {
+      if (isAppError(error, 'WORKER_UNKNOWN')) id = null;
+      await systemClock.sleep(50, NEVER);
+    }
+  }
+};
+
+/** A page of a paused queue is torn; gives its jobs. */
+const damagePage = async ({ server: { client } }: World, service: JobsService): Promise<readonly string[]> => {
+  const settings = createQueueSettings({ etcd: client, clock: systemClock });
+  await settings.change({ name: 'torn' }, NEVER);
+  await settings.pause('torn', NEVER);
+  const wishes = Array.from({ length: 6 }, () => EnqueueJobSchema.parse({ kind: 'model.work', queue: 'torn', payload: { failures: 0, ms: 0 } }));
+  const ids = (await service.enqueue(wishes, ASKING)).map(({ job }) => job.id);
+  await client.txn({ compares: [], then: [{ kind: 'put', key: keys.jobs.page(pageOf(ids[0] ?? '')), value: Buffer.from('torn') }] });
+  return ids;
 };
 
 const begin = (world: World, at: number): void => {
@@ -211,7 +263,7 @@ const unfinished = ({ queued = 0, running = 0, retrying = 0, scheduled = 0 }: Re
   queued + running + retrying + scheduled;
 
 /** One run on an empty etcd. Throws what `expect` throws when a promise is broken. */
-export const runQueueModel = async (server: TestEtcd, seed: number): Promise<void> => {
+export const runQueueModel = async (server: TestEtcd, { seed, outsiders: count }: { seed: number; outsiders: number }): Promise<void> => {
   const random = randomOf(seed);
   const world: World = {
     server,
@@ -223,8 +275,26 @@ export const runQueueModel = async (server: TestEtcd, seed: number): Promise<voi
     jump: { ms: 0 },
   };
   for (const at of world.replicas.keys()) begin(world, at);
+  const torn = world.replicas[0] ? await damagePage(world, world.replicas[0].service) : [];
+  const quiet = new AbortController();
+  setMaxListeners(0, quiet.signal);
+  const outsiders = Array.from({ length: count }, () => workOutside(world, quiet.signal));
+  try {
+    await disturbAndCheck(world, torn);
+  } finally {
+    quiet.abort();
+    await Promise.all(outsiders);
+    for (const replica of world.replicas) await replica?.stop();
+  }
+};
+
+const disturbAndCheck = async (world: World, torn: readonly string[]): Promise<void> => {
+  const { server } = world;
   // A few at a time, as people and programs come.
-  for (let done = 0; done < OPERATIONS; done += 5) await Promise.all(Array.from({ length: 5 }, () => operate(world).catch(allowed)));
+  for (let done = 0; done < OPERATIONS; done += 5) {
+    await Promise.all(Array.from({ length: 5 }, () => operate(world).catch(allowed)));
+    if (done === OPERATIONS / 3) await createQueueSettings({ etcd: server.client, clock: systemClock }).resume('torn', NEVER);
+  }
   world.jump.ms = 0;
   for (const [at, replica] of world.replicas.entries()) if (replica === null) begin(world, at);
   const [first] = world.replicas;
@@ -236,6 +306,8 @@ export const runQueueModel = async (server: TestEtcd, seed: number): Promise<voi
   const twice = jobs.filter(({ id }, at) => ids.indexOf(id) !== at || ids.lastIndexOf(id) !== at);
   expect(twice).toEqual([]);
   expect([...world.acknowledged].filter((id) => !world.removed.has(id) && !ids.includes(id))).toEqual([]);
+  const unreadable = jobs.filter(({ error }) => error?.code === 'RECORD_UNREADABLE');
+  expect(unreadable.map(({ id, phase }) => [id, phase])).toEqual(torn.map((id) => [id, 'quarantined']));
   for (const job of jobs) {
     expect(job.history.filter(({ outcome }) => outcome === 'succeeded').length).toBe(job.phase === 'succeeded' ? 1 : 0);
     // Whoever began last is whose result is recorded: a stale attempt would have a lower fence.
@@ -243,6 +315,5 @@ export const runQueueModel = async (server: TestEtcd, seed: number): Promise<voi
   }
   const counts = await countedNow(server);
   for (const phase of JOB_PHASES) expect([phase, counts[phase] ?? 0]).toEqual([phase, jobs.filter((job) => job.phase === phase).length]);
-  expect((await server.client.range({ prefix: keys.jobs.claims })).kvs).toEqual([]);
-  for (const replica of world.replicas) await replica?.stop();
+  for (const prefix of [keys.jobs.claims, keys.jobs.opens, keys.jobs.own('')]) expect((await server.client.range({ prefix })).kvs).toEqual([]);
 };

@@ -11,6 +11,7 @@ import { openPass } from '../../kit/testing/open-pass';
 import { keys } from '../../store/keys';
 import { createJobsEngine } from './engine';
 import { createJobsService } from './jobs-service';
+import { workersAre } from './testing/workers-are';
 
 const NEVER = new AbortController().signal;
 const poll = { timeout: 15_000, interval: 20 };
@@ -52,17 +53,12 @@ const start = (replica: string, run: (n: number, run: JobRun) => Promise<string>
 };
 const wish = (n: number, part: object = {}) => EnqueueJobSchema.parse({ kind: 'test.run', payload: { n }, ...part });
 const by = () => ({ by: 'ada', identity: 'ada', idempotencyKey: null, signal: NEVER });
-const ownersAre = (count: number) =>
-  expect
-    .poll(async () => new Set((await server.client.range({ prefix: keys.jobs.owners })).kvs.map(({ value }) => new TextDecoder().decode(value))).size, poll)
-    .toBe(count);
-const standing = async () => (await server.client.range({ prefix: keys.jobs.wants })).kvs.length;
 
 describe('a job for one replica', () => {
-  it('runs there and nowhere else, whoever owns its shard, beside jobs for anybody', async () => {
+  it('runs there and nowhere else, beside jobs for anybody', async () => {
     const ran: string[] = [];
     const nodes = ['n1', 'n2', 'n3'].map((name) => start(name, async (n) => `${ran.push(`${n} ${name}`)}`));
-    await ownersAre(3);
+    await workersAre(server, 3);
     const targets = Array.from({ length: 90 }, (_, n) => `n${(n % 3) + 1}`);
     await Promise.all(targets.map((replica, n) => nodes[n % 2]?.jobs.enqueue([wish(n, { replica })], by())));
     await nodes[0]?.jobs.enqueue(
@@ -78,7 +74,7 @@ describe('a job for one replica', () => {
 
   it('waits while that replica is away, is listed with its queue, and runs when it comes', async () => {
     const n1 = start('n1', async () => 'n1');
-    await ownersAre(1);
+    await workersAre(server, 1);
     const [one] = await n1.jobs.enqueue([wish(1, { replica: 'n2' })], by());
     const [other] = await n1.jobs.enqueue([wish(2)], by());
     const id = one?.job.id ?? '';
@@ -92,7 +88,7 @@ describe('a job for one replica', () => {
   it('is given back when that replica is lost, and waits for its next life', async () => {
     const n1 = start('n1', async () => 'n1');
     const lost = start('n2', () => new Promise<string>(() => undefined));
-    await ownersAre(2);
+    await workersAre(server, 2);
     const [one] = await n1.jobs.enqueue([wish(1, { replica: 'n2' })], by());
     const id = one?.job.id ?? '';
     await expect.poll(async () => (await n1.jobs.show(id, NEVER)).phase, poll).toBe('running');
@@ -102,10 +98,10 @@ describe('a job for one replica', () => {
     await expect.poll(async () => (await n1.jobs.show(id, NEVER)).result, poll).toBe('life 2');
   });
 
-  it('is handed back without counting the attempt when its worker stops, and no want is left', async () => {
+  it('is handed back without counting the attempt when its worker stops', async () => {
     const n1 = start('n1', async () => 'n1');
     const n2 = start('n2', (_, { signal }) => new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason))));
-    await ownersAre(2);
+    await workersAre(server, 2);
     const made = await n1.jobs.enqueue(
       Array.from({ length: 12 }, (_, n) => wish(n, { replica: 'n2' })),
       by(),
@@ -114,12 +110,11 @@ describe('a job for one replica', () => {
     await n2.end();
     const shown = await Promise.all(made.map(({ job }) => n1.jobs.show(job.id, NEVER)));
     expect(shown.map(({ phase, attempts }) => [phase, attempts])).toEqual(shown.map(() => ['queued', 0]));
-    expect(await standing()).toBe(0);
   });
 
   it('can be cancelled while it waits', async () => {
     const n1 = start('n1', async () => 'n1');
-    await ownersAre(1);
+    await workersAre(server, 1);
     const [one] = await n1.jobs.enqueue([wish(1, { replica: 'n9' })], by());
     expect((await n1.jobs.cancel(one?.job.id ?? '', NEVER)).phase).toBe('cancelled');
   });
@@ -128,21 +123,10 @@ describe('a job for one replica', () => {
     const n1 = start('n1', async () => 'n1');
     const [one] = await n1.jobs.enqueue([wish(1, { replica: 'n2' })], by());
     const id = one?.job.id ?? '';
-    await ownersAre(1);
+    await workersAre(server, 1);
     await n1.jobs.cancel(id, NEVER);
     expect(await n1.jobs.retry(id, NEVER)).toMatchObject({ phase: 'queued', replica: 'n2' });
     start('n2', async () => 'n2');
     await expect.poll(async () => (await n1.jobs.show(id, NEVER)).result, poll).toBe('n2');
-  });
-});
-
-describe('a want', () => {
-  it('stands for as long as its replica is there, also when nothing waits', async () => {
-    const n1 = start('n1', async () => 'n1');
-    start('n2', async () => 'n2');
-    await ownersAre(2);
-    await n1.jobs.enqueue([wish(1, { replica: 'n2' })], by());
-    await expect.poll(async () => (await n1.jobs.queues(NEVER))[0]?.counts.succeeded, poll).toBe(1);
-    await expect.poll(standing, poll).toBe(1);
   });
 });
