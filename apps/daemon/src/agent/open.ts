@@ -19,7 +19,7 @@ export const openParts = async (here: AgentHere, config: Config['node']): Promis
   const qemu = await probeQemu({ searchPath: here.searchPath, accel: config.accel, dir: here.dir }, here.signal);
   const launcher = await chooseLauncher({ searchPath: here.searchPath, version: qemu?.version ?? null });
   const pools = openPools(here);
-  const networks = await openNetworks(here, { make: pools.make, img: qemu?.img ?? null, forwarding: config, launcher });
+  const networks = await openNetworks(here, { make: pools.make, img: qemu?.img ?? null, qemuVersion: qemu?.version, forwarding: config, launcher });
   const claims = openClaims(here, launcher);
   const machines = await openMachines(here, {
     qemu,

@@ -18,9 +18,9 @@ import { testPath } from '../../etcd/testing/etcd-binary';
 import { detachedLauncher, type Launcher } from '../../qemu/launcher';
 import { qemuHere } from '../../qemu/testing/installed';
 import { openMachines } from '../machines/open';
-import { openNetworks } from './open';
 import { linkInMemory } from '../testing/link-in-memory';
 import { consoleOn, killQemusBelow, signal } from '../testing/machines';
+import { openNetworks } from './open';
 
 const IMAGE = join(import.meta.dirname, '../../../../../.quorate/tools/tiny-linux.qcow2');
 const PATH = `${testPath()}:/usr/sbin:/sbin`;

@@ -6,6 +6,7 @@
  */
 import { mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { inNaturalOrder } from '@quorate/core/cluster/natural-order';
 import { networkCalls, seedCalls } from '@quorate/core/compute/network-calls';
 import type { VmSpec, Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -26,6 +27,7 @@ type Others = {
   readonly make: (volume: Volume, fill: (path: string) => Promise<void>) => Promise<void>;
   /** Path of qemu-img. */
   readonly img: string | null;
+  readonly qemuVersion?: string | undefined;
   readonly forwarding: Forwarding;
   readonly launcher: Pick<Launcher, 'helper'>;
 };
@@ -37,7 +39,17 @@ type Counters = { readonly receivedBytes: number; readonly sentBytes: number };
 /** All machines are sampled at about the same time: one look serves them. */
 const COUNTED_MS = 1_000;
 
-export const openNetworks = async (here: NetworksHere, { make, img, forwarding, launcher }: Others) => {
+/** The first whose cards listen on a socket. */
+const NAT_QEMU = '7.2.0';
+
+const requireNat = ({ nics }: VmSpec, qemuVersion = NAT_QEMU): void => {
+  if (inNaturalOrder(qemuVersion, NAT_QEMU) >= 0 || nics.every(({ network }) => network.bridge !== null)) return;
+  throw new AppError('NODE_UNFIT', {
+    message: `a nat network takes QEMU ${NAT_QEMU} or newer, and this node has ${qemuVersion}: use a bridge, or another node`,
+  });
+};
+
+export const openNetworks = async (here: NetworksHere, { make, img, qemuVersion, forwarding, launcher }: Others) => {
   const { clock, logger, signal } = here;
   const dir = join(here.dir, 'networks');
   const [cards, keeper, taps] = [await openCards(join(dir, SWITCH_FILES.cards)), createSwitchKeeper({ clock, logger, dir }, launcher), createTaps(here)];
@@ -75,6 +87,7 @@ export const openNetworks = async (here: NetworksHere, { make, img, forwarding, 
   return {
     /** Arguments for a QEMU that runs in `dir`. Throws NODE_UNFIT, and then leaves nothing. */
     connect: async (spec: VmSpec, { dir: runDir }: { readonly dir: string }, until: AbortSignal) => {
+      requireNat(spec, qemuVersion);
       for (const forward of spec.nics.flatMap(({ forwards }) => forwards)) await requireFreePort(forward, forwarding);
       const planned = spec.nics.map((nic, index) => {
         const device = ['-device', `virtio-net-pci,netdev=net${index},mac=${nic.mac},romfile=`];

@@ -47,7 +47,9 @@ const shapeOf = ({ cpus, memory, startOrder, ha }: Shape) => ({
 const tellOfHa = ({ terminal, isJson }: Session, { ha }: Shape): void => {
   if (!ha || isJson) return;
   terminal.err('With ha it is ended when its node reaches no quorum for most of node.lease. No host is switched off for it: one that stands still whole and\n');
-  terminal.err('wakes up can write to its disk for a moment. Read "Machines that outlive their host" in the documents; "quorate vm edit --no-ha" takes it back.\n');
+  terminal.err(
+    'wakes up can write to its disk for a moment. Read "Machines that outlive their host" in the documents; "quorate vm edit --no-ha" takes it back.\n',
+  );
 };
 
 const forwardOf = (text: string): NicWish['forwards'][number] => {
