@@ -2,14 +2,15 @@ import { describe, expect, it } from 'vitest';
 import type { ImageFormat } from '../api/images';
 import { HEAD_BYTES, judgeImage } from './image-header';
 
-const headWith = (...parts: readonly (readonly [at: number, bytes: readonly number[]])[]): Uint8Array => {
+type Part = readonly [at: number, bytes: readonly number[]];
+const headWith = (...parts: Part[]): Uint8Array => {
   const head = new Uint8Array(HEAD_BYTES);
   for (const [at, bytes] of parts) head.set(bytes, at);
   return head;
 };
 const BOOTS = [510, [0x55, 0xaa]] as const;
 const ISO = [0x8001, [0x43, 0x44, 0x30, 0x30, 0x31]] as const;
-const qcow2 = (...more: Parameters<typeof headWith>) => headWith([0, [0x51, 0x46, 0x49, 0xfb, 0, 0, 0, 3]], [28, [0x40]], ...more);
+const qcow2 = (...more: Part[]) => headWith([0, [0x51, 0x46, 0x49, 0xfb, 0, 0, 0, 3]], [28, [0x40]], ...more);
 const judged = (head: Uint8Array, stated: ImageFormat | null = null) => judgeImage(head, { name: 'x', sizeBytes: 100_000, stated });
 
 describe('an image', () => {
