@@ -71,4 +71,15 @@ describe.skipIf(!hasQemu())('machines', () => {
     await done(0, 'vms.stop', { name: 'late' });
     expect(await said(0, 'cluster events --json')).toContain('vm.adopted');
   });
+
+  it('keep their node from being removed; forgotten with it by force, they are found again when it returns', async () => {
+    const there = (await listed(0)).filter(({ node }) => node === 'quorate-2').map(({ name, pid }) => ({ name, pid }));
+    await at(2).stop();
+    await expect.poll(ready, SOON).toBe(2);
+    await expect(at(0).tell('nodes.remove', { name: 'quorate-2' })).rejects.toThrow(/machines are on quorate-2/);
+    const removed = await at(0).tell('nodes.remove', { name: 'quorate-2', force: true, confirm: 'quorate-2' });
+    expect(removed).toMatchObject({ forgotten: there.map(({ name }) => name) });
+    at(2).start();
+    await expect.poll(async () => (await listed(0)).filter(({ node }) => node === 'quorate-2'), SOON).toMatchObject(there);
+  });
 });

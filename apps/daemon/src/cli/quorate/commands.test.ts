@@ -378,7 +378,7 @@ describe('quorate cluster join-token', () => {
     const use = { joinId: 'c'.repeat(32), memberName: 'n2', at: '2026-01-02T03:04:06.000Z', from: '10.0.0.11' };
     await serve({ ...fake, tokens: { ...fake.tokens, list: async () => [joinToken({ state: 'exhausted', uses: [use] })] } });
     const { out } = await quorate(['cluster', 'join-token', 'list']);
-    expect(out).toMatch(/tok-1 {2}exhausted {2}1 of 1 {2}in 59 min 50 s/);
+    expect(out).toMatch(/tok-1 {2}a replica {2}exhausted {2}1 of 1 {2}in 59 min 50 s/);
     expect(out).toMatch(/tok-1 {2}n2 {7}10\.0\.0\.11/);
     expect((await quorate(['cluster', 'join-token', 'revoke', 'tok-1'])).out).toBe('revoked tok-1: nobody can use it any more\n');
     expect(fake.calls).toMatchObject([{ name: 'revoke', args: ['tok-1', { kind: 'admin-socket' }] }]);

@@ -43,7 +43,7 @@ const imageView = (image: Image): string =>
   ]);
 
 const listCommand: AddCommand = (run) =>
-  verb('list', 'List images, and the machines that read from them.').action(
+  verb('list', 'List images, and the machines that read from them.', ['quorate image list']).action(
     run(async (session) => {
       const list = await listOf(await session.connect());
       const view = () =>

@@ -38,7 +38,7 @@ const networkView = (network: Network, { terminal }: Session): string => {
 };
 
 const listCommand: AddCommand = (run) =>
-  verb('list', 'List networks, and how many machines are on each.').action(
+  verb('list', 'List networks, and how many machines are on each.', ['quorate network list']).action(
     run(async (session) => {
       const list = await (await session.connect()).ask(ListNetworksOutputSchema, (api, at) => api.networks.list.query(undefined, at));
       show(session, list, () => table(COLUMNS, list.networks, session.terminal));

@@ -88,7 +88,7 @@ const volumesView = ({ volumes, isComplete }: GetPoolOutput, { terminal }: Sessi
 };
 
 const listCommand: AddCommand = (run) =>
-  verb('list', 'List pools, with the room and the volumes that each node sees in them now.').action(
+  verb('list', 'List pools, with the room and the volumes that each node sees in them now.', ['quorate pool list']).action(
     run(async (session) => {
       const list = await (await session.connect()).ask(ListPoolsOutputSchema, (api, at) => api.pools.list.query(undefined, at));
       show(session, list, () => listView(list.pools, session));

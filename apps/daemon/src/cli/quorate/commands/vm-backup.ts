@@ -95,7 +95,7 @@ const listCommand: AddCommand = (run) =>
     );
 
 const showCommand: AddCommand = (run) =>
-  verb('show', 'Show a backup, with the end of what its console printed when it was proven.')
+  verb('show', 'Show a backup, with the end of what its console printed when it was proven.', ['quorate vm backup show "$ID"'])
     .argument(...ID)
     .action(
       run(async (session, _options, [id = '']) => {
@@ -107,7 +107,7 @@ const showCommand: AddCommand = (run) =>
     );
 
 const proveCommand: AddCommand = (run) =>
-  waiting(verb('prove', 'Check a backup where it lies, and start it without a network in a machine that is thrown away.'))
+  waiting(verb('prove', 'Check a backup where it lies, and start it without a network in a machine that is thrown away.', ['quorate vm backup prove "$ID"']))
     .argument(...ID)
     .action(
       run(async (session, { wait }: TaskOptions, [id = '']) => {
@@ -139,7 +139,9 @@ const restoreCommand: AddCommand = (run) =>
     );
 
 const scanCommand: AddCommand = (run) =>
-  verb('scan', 'Find the backups that lie in pools and in the object store, and forget those that are gone: after a restore of the cluster.').action(
+  verb('scan', 'Find the backups that lie in pools and in the object store, and forget those that are gone: after a restore of the cluster.', [
+    'quorate vm backup scan',
+  ]).action(
     run(async (session) => {
       const client = await session.connect();
       const { jobId } = await client.ask(ScanVmBackupsOutputSchema, (api, at) => api.vmBackups.scan.mutate(undefined, at));
@@ -149,7 +151,7 @@ const scanCommand: AddCommand = (run) =>
   );
 
 const deleteCommand: AddCommand = (run) =>
-  waiting(verb('delete', 'Delete a backup. Asks for the name of its machine first.'))
+  waiting(verb('delete', 'Delete a backup. Asks for the name of its machine first.', ['quorate vm backup delete "$ID"']))
     .argument(...ID)
     .option('--yes', 'do not ask')
     .action(
