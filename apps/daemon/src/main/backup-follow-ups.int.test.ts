@@ -125,6 +125,9 @@ describe('a replica with an object store and somebody who waits for signs of lif
       expect([await phase(), asked.filter((path) => path !== '/ping/1f2e')]).toEqual(['queued', []]);
       expect(deletions()).toBe(deletedBefore);
       // What stays within it goes on: its own snapshots are taken, proven, and make room for newer ones.
+      // The job that took the snapshot is in it, and runs again: what that takes must not push out one of these.
+      const again = async () => ((await copy.call('query', 'jobs.show', { id: jobId })) as { phase: string }).phase;
+      await expect.poll(again, PATIENCE).toMatch(/succeeded|failed|cancelled/);
       const taken: string[] = [];
       for (let at = 0; at < 3; at += 1) {
         // Names of one second are in no order.
