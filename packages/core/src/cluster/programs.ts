@@ -68,7 +68,7 @@ export const ProgramsSchema = z.object({
 });
 export type Programs = z.infer<typeof ProgramsSchema>;
 
-/** Twice what the archive has. */
+/** The archive has some five. */
 export const PROGRAM_MAX_BYTES = 8 * 1024 * 1024;
 
 /** Another Quorate that the cluster was given: the archive that every replica keeps until it runs. */
