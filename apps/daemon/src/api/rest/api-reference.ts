@@ -132,6 +132,7 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'account.passkeys.begin': '{"password":"…"}',
   'account.passkeys.add': '{"name":"laptop","made":{"ticket":"qs1.…","credentialId":"AQ","clientData":"AQ","attestation":"AQ"}}',
   'account.passkeys.rename': '{"name":"old laptop"}',
+  'account.passkeys.remove': '{"password":"…"}',
   'account.changePassword': '{"current":"…","next":"…"}',
   'account.beginSecondFactor': '{"password":"…"}',
   'account.confirmSecondFactor': '{"code":"123456"}',
