@@ -38,6 +38,8 @@ export type JoinOptions = RunOptions & {
   readonly extraArgs?: readonly string[];
 };
 
+type GrowOptions = { readonly via?: Replica; readonly timeoutMs?: number };
+
 export type Operator = {
   /** An API token with the role admin. */
   readonly adminToken: () => string;
@@ -45,7 +47,9 @@ export type Operator = {
   /** `quorated join … --no-restart` on the new replica's host. */
   readonly join: (joiner: Replica, options?: JoinOptions) => Promise<CommandResult>;
   /** Token, join command, daemon, voter. */
-  readonly grow: (joiner: Replica, options?: { readonly via?: Replica; readonly timeoutMs?: number }) => Promise<void>;
+  readonly grow: (joiner: Replica, options?: GrowOptions) => Promise<void>;
+  /** The same on several hosts at the same time. In which order they come in is the cluster's matter. */
+  readonly growTogether: (joiners: readonly Replica[], options?: GrowOptions) => Promise<void>;
   readonly status: (via: Replica) => Promise<ClusterStatus>;
   readonly members: (via: Replica) => Promise<MemberList>;
   readonly tokens: (via: Replica) => Promise<readonly JoinToken[]>;
@@ -84,17 +88,23 @@ export const createOperator = (home: Replica): Operator => {
     if (!asked.again) writeFileSync(tokenFile, `${minted.plaintext}\n`, { mode: 0o600 });
     return ['--cp-url', asked.cpUrl ?? via.replicaUrl, '--token-path', tokenFile, '--ca-fingerprint', asked.fingerprint ?? minted.caFingerprint];
   };
+  const growTogether: Operator['growTogether'] = async (joiners, { via = home, timeoutMs = 30_000 * joiners.length } = {}) => {
+    const names = [...(await members(via)).members, ...joiners].map(({ name }) => name);
+    await Promise.all(
+      joiners.map(async (joiner) => {
+        expectSuccess(`quorated join on ${joiner.name}`, await join(joiner, { via }));
+        joiner.start();
+        await joiner.waitReady({ timeoutMs });
+      }),
+    );
+    await waitVoters(via, names, timeoutMs);
+  };
   return {
     adminToken,
     mint,
     join,
-    grow: async (joiner, { via = home, timeoutMs = 30_000 } = {}) => {
-      const before = await members(via);
-      expectSuccess(`quorated join on ${joiner.name}`, await join(joiner, { via }));
-      joiner.start();
-      await joiner.waitReady({ timeoutMs });
-      await waitVoters(via, [...before.members.map((member) => member.name), joiner.name], timeoutMs);
-    },
+    grow: (joiner, options) => growTogether([joiner], options),
+    growTogether,
     status: async (via) => ClusterStatusSchema.parse(await get(via, '/v1/cluster')),
     members,
     tokens: async (via) => {
