@@ -31,8 +31,6 @@ export type AuditRange = { readonly entries: readonly AuditEntry[]; readonly unr
 
 /** Entries that get their numbers in one transaction: each takes a comparison, a put and a deletion, of which etcd takes 128 of a kind. */
 const OWED_BATCH = 50;
-/** Nobody waits for them, and they are large: a second copy is not sent as soon as that of a change. */
-const OWED_FIRST_MS = 250;
 
 /** Replicas append at the same time, and each round has one winner: with five replicas at it this many rounds never lose. */
 const APPEND_ROUNDS = 64;
@@ -139,7 +137,7 @@ const settleBatch = async (etcd: RecordsEtcd, append: ReturnType<typeof createAp
     holds: (reads) => reads.every((found) => found !== null),
   };
   const drafts = owed.map(({ draft }) => draft);
-  const { ok } = await append({ drafts, areOwed: true }, other, { ...write, firstMs: OWED_FIRST_MS });
+  const { ok } = await append({ drafts, areOwed: true }, other, write);
   return { count: ok ? owed.length : 0, more: more || !ok };
 };
 

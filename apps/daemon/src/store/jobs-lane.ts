@@ -20,8 +20,6 @@ import { type CommitResult, commit } from './txn';
 export const LANE_OPS_MAX = 118;
 /** Bytes of values in one transaction; etcd takes 1.5 MiB. */
 export const LANE_BYTES_MAX = 1_000_000;
-/** Transactions of a hundred operations wait for each other: a second copy after 100 ms would only add to that. */
-const FIRST_ATTEMPT_MS = 500;
 const REPEAT_AFTER_MS = 50;
 
 export type Bucket = { readonly name: string; readonly lease: bigint };
@@ -62,7 +60,7 @@ export const createLane = (etcd: LaneEtcd, name: string): Lane => {
       at.modRevision = revision;
       return { ok: true, revision };
     };
-    const result = await commit({ etcd }, txn, { signal, firstMs: FIRST_ATTEMPT_MS }).catch(async (error: unknown) => {
+    const result = await commit({ etcd }, txn, { signal }).catch(async (error: unknown) => {
       // A database that is full refuses this copy; one that was sent before it may have been taken.
       const found = isAppError(error, 'NO_SPACE') ? await etcd.get(laneKey, { signal }) : null;
       if (!isSame(found, mark)) throw error;

@@ -63,9 +63,8 @@ const TRIES = 5;
 const LAST = '\u{10ffff}';
 /** Values read at once. */
 const READS = 32;
-/** Parts read at once: each may be half a megabyte, so is its transaction, which takes longer than the usual write. */
+/** Parts read at once: each may be half a megabyte. */
 const PART_PAGE = 2;
-const WRITE = { firstMs: 500 };
 
 const rowCodec = createCodec(RecordRestoreRowSchema);
 const partCodec = createCodec(PartRowSchema);
@@ -130,7 +129,7 @@ export const createRecordRestoresStore = (etcd: RestoresEtcd) => {
           ],
           shifts,
         },
-        { signal, ...WRITE },
+        { signal },
       );
     },
   };

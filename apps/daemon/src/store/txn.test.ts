@@ -1,36 +1,68 @@
-import { setTimeout as sleep } from 'node:timers/promises';
-import { AppError } from '@quorate/core/errors/app-error';
-import { describe, expect, it } from 'vitest';
-import type { EtcdClient } from '../etcd/api';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import type { EtcdClient, EtcdStatus, TxnResult } from '../etcd/api';
 import { commit } from './txn';
 
-/** Takes one transaction after the other, each for some milliseconds, as a busy disk does; whoever waits for longer than it wished is told so. */
-const createBusyEtcd = (eachMs: number) => {
-  let calls = 0;
-  let line: Promise<unknown> = Promise.resolve();
-  const txn: EtcdClient['txn'] = (_txn, { timeoutMs = 60_000 } = {}) => {
-    calls += 1;
-    const done = line.then(() => sleep(eachMs)).then(() => ({ succeeded: true, revision: 1n, gets: [] }));
-    line = done;
-    const late = sleep(timeoutMs, undefined, { ref: false }).then(() => {
-      throw new AppError('TIMEOUT', { message: 'etcd did not answer in time' });
-    });
-    return Promise.race([done, late]);
-  };
-  const unused = () => Promise.reject(new Error('not asked in this test'));
-  return { etcd: { txn, status: unused, get: unused }, calls: () => calls };
+/** The port of a member that answers when the test says so. */
+const createSilentEtcd = () => {
+  const copies: ((result: TxnResult) => void)[] = [];
+  const member = { leaderId: 1n, raftTerm: 2n };
+  const status = vi.fn(async () => ({ ...member }) as EtcdStatus);
+  const txn: EtcdClient['txn'] = () => new Promise((resolve) => copies.push(resolve));
+  const etcd = { txn, status, get: async () => null };
+  const write = (key = 'k') =>
+    commit({ etcd }, { compares: [{ kind: 'create-revision', key, equals: 0n }], then: [{ kind: 'put', key, value: Buffer.of(1) }] });
+  const answer = (copy: number, succeeded = true) => copies[copy]?.({ succeeded, revision: 1n, gets: succeeded ? [] : [null] });
+  return { write, answer, member, status, sent: () => copies.length };
 };
 
-describe('many transactions at once', () => {
-  it('are not sent again and again because each waits behind the others', async () => {
-    const busy = createBusyEtcd(2);
-    const write = (index: number) =>
-      commit({ etcd: busy.etcd }, { compares: [{ kind: 'create-revision', key: `k${index}`, equals: 0n }], then: [{ kind: 'delete', key: `k${index}` }] });
-    for (let round = 0; round < 4; round += 1) {
-      const results = await Promise.all(Array.from({ length: 100 }, (_, index) => write(index)));
-      expect(results.every(({ ok }) => ok)).toBe(true);
-    }
-    // Those of the first moment do not know yet how busy it is.
-    expect(busy.calls()).toBeLessThan(2 * 400);
+describe('a write that is not answered', () => {
+  beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] }));
+  afterEach(() => void vi.useRealTimers());
+
+  it('is not sent again because it waits behind others, and all of them share each look', async () => {
+    const { write, answer, sent, status } = createSilentEtcd();
+    const written = Array.from({ length: 100 }, (_, index) => write(`k${index}`));
+    await vi.advanceTimersByTimeAsync(400);
+    expect(sent()).toBe(100);
+    expect(status.mock.calls.length).toBeLessThanOrEqual(101);
+    for (const index of written.keys()) answer(index);
+    await Promise.all(written);
+    status.mockClear();
+    await vi.advanceTimersByTimeAsync(10_000);
+    expect(status).not.toHaveBeenCalled();
+  });
+
+  it.each([
+    ['another member leads', { leaderId: 2n }],
+    ['the same one was elected anew', { raftTerm: 3n }],
+  ])('is sent again with the next look when %s', async (_, change) => {
+    const { write, answer, sent, member } = createSilentEtcd();
+    const written = write();
+    await vi.advanceTimersByTimeAsync(50);
+    Object.assign(member, change);
+    await vi.advanceTimersByTimeAsync(5);
+    expect(sent()).toBe(2);
+    await vi.advanceTimersByTimeAsync(400);
+    expect(sent()).toBe(2);
+    answer(1);
+    expect(await written).toMatchObject({ ok: true });
+  });
+
+  it('is not sent again while nobody leads', async () => {
+    const { write, sent, member } = createSilentEtcd();
+    void write();
+    member.leaderId = 0n;
+    await vi.advanceTimersByTimeAsync(400);
+    expect(sent()).toBe(1);
+  });
+
+  it('is sent again after a long silence, and a conflict of that copy does not wait for the first for ever', async () => {
+    const { write, answer, sent } = createSilentEtcd();
+    const written = write();
+    await vi.advanceTimersByTimeAsync(600);
+    expect(sent()).toBe(2);
+    answer(1, false);
+    await vi.advanceTimersByTimeAsync(200);
+    expect(await written).toEqual({ ok: false, reads: [] });
   });
 });

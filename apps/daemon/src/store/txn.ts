@@ -1,7 +1,7 @@
 /**
  * The only place that repeats a write.
  *
- * While a leader is being elected etcd drops proposals without a word, so a write must be sent again, quickly. That is safe here because
+ * While a leader is being elected etcd drops proposals without a word, so a write must be sent again (`lookout.ts` says when). That is safe here because
  * every transaction compares a revision that it changes itself (a create compares "does not exist", a change compares the last revision):
  * of all copies that reach the log exactly one applies. A copy that finds its comparison false waits for what the others say: one of them may be
  * the one that was applied. Where an answer is lost for good, it reads back the key it wanted to write; when that key holds exactly what this
@@ -11,8 +11,8 @@
  */
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { Compare, EtcdClient, KeyValue, Op, TxnResult } from '../etcd/api';
-import { systemClock } from '../kit/clock';
 import { keys } from './keys';
+import { lookoutOf } from './lookout';
 
 export type CommitResult =
   /** `gets`: what its own reads found; absent when it has none, or its answer was lost. */
@@ -24,8 +24,6 @@ export type CommitOptions = {
   readonly signal?: AbortSignal | undefined;
   /** How long to go on sending before the write is refused. */
   readonly totalMs?: number;
-  /** How long to wait for the first copy before a second is sent; longer where many large transactions are under way at once. */
-  readonly firstMs?: number;
 };
 
 /** What one transaction compares and writes. */
@@ -36,17 +34,10 @@ export type Together = (txn: Txn) => void;
 
 type TxnDeps = { readonly etcd: Pick<EtcdClient, 'txn' | 'status' | 'get'> };
 
-/**
- * A commit takes about 1 ms, an election with default timers 1.3 s. A copy that was sent into an election is lost, and how long we wait for
- * it is time without writes: so the next one follows soon, and the others more slowly, to be gentle with a cluster that is only slow.
- * Where commits take longer at the moment, on a busy disk or behind many others, a copy would only add to them: see `Pace`.
- */
-const FIRST_WAIT_MS = 40;
-const WAIT_GROWTH = 1.2;
-/** Copies that are still listened for, the newest one included. */
-const COPIES_AT_ONCE = 3;
-/** Between two copies at least; an answer that was waited for in vain was a pause of its own. */
+/** Between a copy that failed and the next, unless another member leads before that. */
 const PAUSE_MS = 20;
+/** A copy that was applied is answered with the one that it made fail, or nearly; one that an election dropped never is. */
+const OTHER_COPIES_MS = 150;
 const TOTAL_MS = 3_500;
 /** A leader with a majority confirms a read within a few heartbeats (100 ms each by default); nobody waits longer to be told why. */
 const CONFIRM_MS = 1_000;
@@ -65,19 +56,16 @@ export const commit = async (
   const witness = txn.then[0];
   if (!witness || txn.compares.length === 0) throw new AppError('INTERNAL', { message: 'a transaction needs a comparison and a write' });
   const otherwise: Op[] = [witness.key, ...reads].map((key) => ({ kind: 'get', key }));
-  const { result, copies } = await repeat(deps, (call) => deps.etcd.txn({ ...txn, otherwise }, call), options);
-  if (result.succeeded) return { ok: true, revision: result.revision, ...(result.gets.length === 0 ? {} : { gets: result.gets }) };
-  const answers = await Promise.allSettled(copies);
-  for (const answer of answers) if (answer.status === 'fulfilled' && answer.value.succeeded) return { ok: true, revision: answer.value.revision };
+  const { result, heard } = await repeat(deps, (call) => deps.etcd.txn({ ...txn, otherwise }, call), options);
+  const applied = () => heard.answers.find(({ succeeded }) => succeeded);
+  for (const dueAt = performance.now() + OTHER_COPIES_MS; !applied() && heard.open > 0 && performance.now() < dueAt; ) await untilNews(heard, dueAt);
+  const own = applied();
+  if (own) return { ok: true, revision: own.revision, ...(own.gets.length === 0 ? {} : { gets: own.gets }) };
   const found = result.gets[0] ?? null;
   // The revision of the write itself, not of the answer that told of it.
-  if (answers.some(isLost) && isApplied(witness, found)) return { ok: true, revision: found?.modRevision ?? result.revision };
+  if (isUnsure(heard) && isApplied(witness, found)) return { ok: true, revision: found?.modRevision ?? result.revision };
   return { ok: false, reads: result.gets.slice(1) };
 };
-
-/** Whether nobody knows what became of this copy. */
-const isLost = (answer: PromiseSettledResult<unknown>): boolean =>
-  answer.status === 'rejected' && !(answer.reason instanceof AppError && answer.reason.data.outcome === 'not-applied');
 
 /**
  * Commits now, or leaves it to `together`. False: a comparison does not hold, nothing was written. What is left to others is taken to hold: whoever
@@ -96,117 +84,93 @@ export const grantLease = async (
   options: CommitOptions = {},
 ): Promise<bigint> => (await repeat(deps, (call) => deps.etcd.leaseGrant(ttlSeconds, call), options)).result;
 
-/** How long writes through one client take at the moment. */
-type Pace = { usualMs: number; answeredAt: number };
-const paces = new WeakMap<object, Pace>();
-/** A copy is late when it takes so many times as long as usual. */
-const LATE = 4;
-/** However slow it is: an election may be the reason. */
-const LONGEST_FIRST_WAIT_MS = 600;
-/** The part that one more answer has in what is usual. */
-const NEWEST_PART = 0.2;
-
-const paceOf = (etcd: object): Pace => {
-  const pace = paces.get(etcd) ?? { usualMs: 0, answeredAt: 0 };
-  paces.set(etcd, pace);
-  return pace;
-};
-
-const usualWait = (pace: Pace): number => Math.min(LATE * pace.usualMs, LONGEST_FIRST_WAIT_MS);
-
-const answered = (pace: Pace, sentAt: number): void => {
-  pace.answeredAt = performance.now();
-  pace.usualMs += NEWEST_PART * (pace.answeredAt - sentAt - pace.usualMs);
-};
-
-/** Nothing was heard in time. Others were answered meanwhile: then it is slow, and no election keeps all of them waiting. */
-const unanswered = (pace: Pace, sentAt: number): void => {
-  if (pace.answeredAt > sentAt) pace.usualMs = Math.max(pace.usualMs, performance.now() - sentAt);
-};
-
 type Send<T> = (call: { timeoutMs: number; signal?: AbortSignal }) => Promise<T>;
 
 /** What the copies of one write have brought so far. */
 type Heard<T> = {
-  /** The first answer, or the first refusal that a further copy would not change. */
-  end: { readonly result: T } | { readonly refusal: unknown } | null;
+  /** In the order in which they came. */
+  readonly answers: T[];
+  /** The first refusal that a further copy would not change. */
+  refusal: { readonly error: unknown } | null;
   lastFailure: AppError | null;
   /** Copies that nothing was heard of. */
   open: number;
-  mayBeApplied: boolean;
+  /** One failed, and nobody knows what became of it. */
+  isOneLost: boolean;
+  /** Called when there is news of a copy. */
   wake: () => void;
 };
 
-/**
- * Sends until an answer comes, and returns it with all copies that were sent: quickly at first, since a proposal that an election dropped never answers. Earlier copies stay under way for a while:
- * a cluster that is only slow answers the first of them.
- */
-const repeat = async <T>(
-  deps: { readonly etcd: Pick<EtcdClient, 'status' | 'get'> },
-  send: Send<T>,
-  options: CommitOptions,
-): Promise<{ result: T; copies: readonly Promise<T>[] }> => {
+/** Sends until an answer comes: again when a copy failed, when another member leads, and after a long silence. Earlier copies stay under way. */
+const repeat = async <T>(deps: { readonly etcd: Pick<EtcdClient, 'status' | 'get'> }, send: Send<T>, options: CommitOptions) => {
+  const { signal } = options;
   const deadline = performance.now() + (options.totalMs ?? TOTAL_MS);
-  const signal = options.signal ? { signal: options.signal } : {};
-  const heard: Heard<T> = { end: null, lastFailure: null, open: 0, mayBeApplied: false, wake: () => undefined };
-  const copies: Promise<T>[] = [];
-  const pace = paceOf(deps.etcd);
-  let waitMs = options.firstMs ?? FIRST_WAIT_MS;
+  const heard: Heard<T> = { answers: [], refusal: null, lastFailure: null, open: 0, isOneLost: false, wake: () => undefined };
+  const lookout = lookoutOf(deps.etcd);
   for (;;) {
-    options.signal?.throwIfAborted();
+    signal?.throwIfAborted();
     const sentAt = performance.now();
-    waitMs = Math.min(Math.max(waitMs, usualWait(pace)), Math.max(PAUSE_MS, deadline - sentAt));
-    const copy = send({ timeoutMs: waitMs * COPIES_AT_ONCE, ...signal });
-    copies.push(copy);
-    copy.then(
-      () => answered(pace, sentAt),
-      (error: unknown) => isAppError(error, 'TIMEOUT') && unanswered(pace, sentAt),
-    );
-    const hasFailed = await untilHeard(heard, listen(heard, copy, options.signal), waitMs);
-    if (heard.end === null && hasFailed) await systemClock.sleep(PAUSE_MS - (performance.now() - sentAt), options.signal ?? new AbortController().signal);
-    if (heard.end !== null) {
-      if ('refusal' in heard.end) throw heard.end.refusal;
-      return { result: heard.end.result, copies };
-    }
-    const mayBeApplied = heard.mayBeApplied || heard.open > 0;
-    if (performance.now() + PAUSE_MS >= deadline) throw await explainSilence(deps, { cause: heard.lastFailure, mayBeApplied, signal: options.signal });
-    if (!hasFailed || isAppError(heard.lastFailure, 'TIMEOUT')) waitMs *= WAIT_GROWTH;
+    const timeoutMs = Math.max(PAUSE_MS, deadline - sentAt);
+    let dueAt = sentAt + Math.min(lookout.patienceMs(), timeoutMs);
+    listen(heard, send(signal ? { timeoutMs, signal } : { timeoutMs }), {
+      signal,
+      onAnswer: () => lookout.answered(performance.now() - sentAt),
+      onFailure: () => {
+        dueAt = Math.min(dueAt, sentAt + PAUSE_MS);
+      },
+    });
+    const stopLooking = lookout.onNewLeader(() => {
+      dueAt = sentAt;
+      heard.wake();
+    });
+    do await untilNews(heard, dueAt);
+    while (heard.answers.length === 0 && heard.refusal === null && performance.now() < dueAt);
+    stopLooking();
+    const [result] = heard.answers;
+    if (result !== undefined) return { result, heard };
+    if (heard.refusal !== null) throw heard.refusal.error;
+    if (performance.now() + PAUSE_MS >= deadline) throw await explainSilence(deps, { cause: heard.lastFailure, mayBeApplied: isUnsure(heard), signal });
   }
 };
 
-/** Notes what becomes of a copy. Resolves to true when it failed and another may do better. */
-const listen = <T>(heard: Heard<T>, copy: Promise<T>, signal: AbortSignal | undefined): Promise<boolean> => {
+/** Whether a copy may have been applied of which no answer says so. */
+const isUnsure = (heard: Heard<unknown>): boolean => heard.isOneLost || heard.open > 0;
+
+/** `onFailure`: it failed, and another may do better. */
+type Listener = { readonly signal: AbortSignal | undefined; readonly onAnswer: () => void; readonly onFailure: () => void };
+
+/** Notes what becomes of a copy. */
+const listen = <T>(heard: Heard<T>, copy: Promise<T>, { signal, onAnswer, onFailure }: Listener): void => {
   heard.open += 1;
-  return copy.then(
-    (result) => {
-      heard.end ??= { result };
+  copy.then(
+    (answer) => {
+      heard.open -= 1;
+      heard.answers.push(answer);
+      onAnswer();
       heard.wake();
-      return false;
     },
     (error: unknown) => {
       heard.open -= 1;
-      if (signal?.aborted || !isRepeatable(error)) {
-        heard.end ??= { refusal: error };
-        heard.wake();
-        return false;
+      heard.isOneLost ||= !isAppError(error) || error.data.outcome !== 'not-applied';
+      if (signal?.aborted || !isRepeatable(error)) heard.refusal ??= { error };
+      else {
+        heard.lastFailure = error;
+        onFailure();
       }
-      heard.lastFailure = error;
-      heard.mayBeApplied ||= error.data.outcome !== 'not-applied';
-      return true;
+      heard.wake();
     },
   );
 };
 
-/** Until any copy brings the end, the newest one fails (true), or it is time for another. */
-const untilHeard = <T>(heard: Heard<T>, newest: Promise<boolean>, waitMs: number): Promise<boolean> =>
+/** At `dueAt`, by `performance.now()`, at the latest. */
+const untilNews = (heard: Heard<unknown>, dueAt: number): Promise<void> =>
   new Promise((resolve) => {
-    const timer = setTimeout(() => resolve(false), waitMs);
-    const stop = (hasFailed: boolean) => {
+    // Whole milliseconds: Node keeps a list for each length of time.
+    const timer = setTimeout(resolve, Math.max(1, Math.ceil(dueAt - performance.now())));
+    heard.wake = () => {
       clearTimeout(timer);
-      resolve(hasFailed);
+      resolve();
     };
-    heard.wake = () => stop(false);
-    void newest.then(stop);
   });
 
 const isRepeatable = (error: unknown): error is AppError =>
