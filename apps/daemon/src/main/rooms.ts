@@ -2,8 +2,10 @@
  * Opens the rooms of `services`, in this order, and puts together what the edges are given. Each room is given what it needs of those before it; a new one is
  * entered here, in `startRooms`, unless it has to work before callers can be told apart.
  */
+
+import { presentCuts } from '@quorate/core/cluster/cuts';
 import { reportQuorum, toQuorumMember } from '@quorate/core/cluster/quorum';
-import { presentCuts, simulateCluster } from '@quorate/core/cluster/simulate-cluster';
+import { simulateCluster } from '@quorate/core/cluster/simulate-cluster';
 import type { EtcdEnding } from '@quorate/core/endings/endings';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import { isUnderWay } from '@quorate/core/restore/operation';

@@ -6,7 +6,8 @@
  */
 import type { Member } from './member';
 import { inNaturalOrder } from './natural-order';
-import { previewRemoval, reportQuorum, toQuorumMember } from './quorum';
+import { previewRemoval } from './preview-change';
+import { reportQuorum, toQuorumMember } from './quorum';
 import { whyNoStandby } from './standby';
 
 export const MEMBER_ACTIONS = ['transfer', 'set', 'drain', 'restart', 'promote', 'evict', 'remove', 'demote'] as const;

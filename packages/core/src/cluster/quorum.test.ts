@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { previewPromotion, previewRemoval, type QuorumMember, reportQuorum } from './quorum';
+import { previewPromotion, previewRemoval } from './preview-change';
+import { type QuorumMember, reportQuorum } from './quorum';
 
 /** "V" voter up, "v" voter down, "L" / "l" learner, "*" before a letter marks the leader. Names n0, n1, …; ids a0, a1, … */
 const cluster = (picture: string): QuorumMember[] => {

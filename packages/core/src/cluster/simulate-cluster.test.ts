@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { isAppError } from '../errors/app-error';
+import { presentCuts } from './cuts';
 import type { QuorumMember } from './quorum';
-import { presentCuts, simulateCluster } from './simulate-cluster';
+import { simulateCluster } from './simulate-cluster';
 
 const member = (id: string, part: Partial<QuorumMember> = {}): QuorumMember => ({
   id,

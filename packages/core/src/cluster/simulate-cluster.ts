@@ -1,8 +1,8 @@
 import type { SimulateInput, SimulateOutput } from '../api/cluster';
 import { AppError } from '../errors/app-error';
-import type { Link } from './links';
+import { type LinkPair, reportCuts } from './cuts';
 import { type QuorumMember, reportQuorum } from './quorum';
-import { type LinkPair, simulateLinks } from './simulate-links';
+import { simulateLinks } from './simulate-links';
 import { describeSimulation } from './simulate-words';
 
 /** The cluster as it is. */
@@ -10,14 +10,6 @@ export type PresentCluster = {
   readonly members: readonly QuorumMember[];
   /** Links that are cut already. */
   readonly cut: readonly LinkPair[];
-};
-
-/** The links of a picture that carry nothing between two members that are up. One that is up in one direction only counts as cut: Raft needs both. */
-export const presentCuts = (members: readonly QuorumMember[], links: readonly Link[]): LinkPair[] => {
-  const isUp = (id: string): boolean => members.some((member) => member.id === id && member.up);
-  return links.flatMap(({ state, fromId, toId }): LinkPair[] =>
-    (state === 'cut' || state === 'one-way') && isUp(fromId) && isUp(toId) ? [[fromId, toId]] : [],
-  );
 };
 
 /**
@@ -36,7 +28,7 @@ export const simulateCluster = (present: PresentCluster, { down, links }: Simula
   return {
     down: members.filter(({ id }) => failed.has(id)).map(({ id }) => named(id)),
     cut: cut.map(([from, to]) => ({ from: named(from), to: named(to) })),
-    now: present.cut.length === 0 ? reportQuorum(members) : simulateLinks({ members, down: [], cut: present.cut }).report,
+    now: present.cut.length === 0 ? reportQuorum(members) : reportCuts({ members, down: [], cut: present.cut }),
     then: simulation.report,
     groups: [...simulation.groups],
     replicas: [...simulation.replicas],

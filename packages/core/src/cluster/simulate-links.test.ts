@@ -1,7 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import type { CutCluster, LinkPair } from './cuts';
 import { type QuorumMember, reportQuorum } from './quorum';
-import { type CutCluster, type LinkPair, simulateLinks } from './simulate-links';
+import { simulateLinks } from './simulate-links';
 
 /** "V" voter, "v" voter that is down, "L" learner, "*" before the leader; ids a, b, c … */
 const cluster = (picture: string): QuorumMember[] =>

@@ -8,22 +8,11 @@
  * Which of several candidates wins also depends on how far their logs are, which nobody knows beforehand: then it says "it depends".
  */
 import type { QuorumReport, ReplicaOutlook, SimulatedGroup } from '../api/cluster';
-import { describeQuorum, type QuorumMember, votesNeeded } from './quorum';
+import { type CutCluster, candidatesOf, type Net, reportCuts, toNet } from './cuts';
+import type { QuorumMember } from './quorum';
 import { describeAbility, describeClient } from './simulate-words';
 
-/** The ids of two members whose link is cut; the order does not matter. */
-export type LinkPair = readonly [string, string];
-
-export type CutCluster = {
-  /** As they are now; those with `up: false` are down already. */
-  readonly members: readonly QuorumMember[];
-  /** Ids of members that fail as well. */
-  readonly down: readonly string[];
-  readonly cut: readonly LinkPair[];
-};
-
 export type LinkSimulation = {
-  /** `reachable`: the most voters that one voter reaches directly, itself included. `toleranceNow`: counted, not derived. */
   readonly report: QuorumReport;
   /** Who leads for certain; null when nobody does, or when an election decides. */
   readonly leaderId: string | null;
@@ -37,9 +26,6 @@ export type LinkSimulation = {
   readonly replicas: readonly ReplicaOutlook[];
 };
 
-/** Sets of failures are counted out up to here; above, tolerance is what the votes alone allow. */
-const MOST_COUNTED_VOTERS = 9;
-
 /** What is left of the cluster. Pairs with an id that no member has, and pairs of one id, change nothing. */
 export const simulateLinks = (cluster: CutCluster): LinkSimulation => {
   const net = toNet(cluster);
@@ -50,7 +36,7 @@ export const simulateLinks = (cluster: CutCluster): LinkSimulation => {
   const leader = stays ? present : candidates.length === 1 ? (candidates[0] ?? null) : null;
   const leaders = leader === null ? candidates : [leader];
   return {
-    report: reportOf(net, candidates),
+    report: reportCuts(cluster),
     leaderId: leader?.id ?? null,
     candidateIds,
     needsElection: !stays && candidates.length > 0,
@@ -62,63 +48,6 @@ export const simulateLinks = (cluster: CutCluster): LinkSimulation => {
       return { id: member.id, name: member.name, outlook, ability: describeAbility(facts), client: describeClient(facts) };
     }),
   };
-};
-
-type Net = {
-  readonly voters: readonly QuorumMember[];
-  readonly up: readonly QuorumMember[];
-  /** True for a member and itself, and for two whose link is not cut; whether they are up is not asked. */
-  readonly isLinked: (a: string, b: string) => boolean;
-};
-
-const toNet = ({ members, down, cut }: CutCluster): Net => {
-  const cuts = new Set(cut.flatMap(([a, b]) => (a === b ? [] : [`${a} ${b}`, `${b} ${a}`])));
-  return {
-    voters: members.filter((member) => member.role === 'voter'),
-    up: members.filter((member) => member.up && !down.includes(member.id)),
-    isLinked: (a, b) => !cuts.has(`${a} ${b}`),
-  };
-};
-
-const reachOf = (net: Net, up: readonly QuorumMember[], id: string): number =>
-  up.filter((other) => other.role === 'voter' && net.isLinked(id, other.id)).length;
-
-const candidatesOf = (net: Net, up: readonly QuorumMember[]): QuorumMember[] => {
-  const needed = votesNeeded(net.voters.length);
-  return up.filter((member) => member.role === 'voter' && reachOf(net, up, member.id) >= needed);
-};
-
-const reportOf = (net: Net, candidates: readonly QuorumMember[]): QuorumReport => {
-  const voters = net.voters.length;
-  const needed = votesNeeded(voters);
-  const upVoters = net.up.filter((member) => member.role === 'voter');
-  const reachable = Math.max(0, ...upVoters.map((member) => reachOf(net, net.up, member.id)));
-  const hasQuorum = candidates.length > 0;
-  const figures = { voters, needed, reachable, hasQuorum, toleranceNominal: Math.max(0, voters - needed), toleranceNow: hasQuorum ? toleranceOf(net) : 0 };
-  return { ...figures, words: !hasQuorum && reachable < upVoters.length ? describeSplit(voters, needed) : describeQuorum(figures) };
-};
-
-const describeSplit = (voters: number, needed: number): string => `cannot write: no replica reaches ${needed} of ${voters} voters`;
-
-/** The most further failures after which somebody can lead, whichever members fail. */
-const toleranceOf = (net: Net): number => {
-  const upVoters = net.up.filter((member) => member.role === 'voter');
-  const most = upVoters.length - votesNeeded(net.voters.length);
-  if (net.voters.length > MOST_COUNTED_VOTERS) return Math.max(0, most);
-  let tolerance = 0;
-  while (tolerance < most && subsets(upVoters, tolerance + 1).every((failed) => survives(net, failed))) tolerance += 1;
-  return tolerance;
-};
-
-const survives = (net: Net, failed: readonly QuorumMember[]): boolean =>
-  candidatesOf(
-    net,
-    net.up.filter((member) => !failed.includes(member)),
-  ).length > 0;
-
-const subsets = <Item>(items: readonly Item[], size: number): Item[][] => {
-  if (size === 0) return [[]];
-  return items.flatMap((item, index) => subsets(items.slice(index + 1), size - 1).map((rest) => [item, ...rest]));
 };
 
 const groupsOf = (net: Net, candidateIds: readonly string[]): SimulatedGroup[] => {

@@ -8,7 +8,8 @@ import { features, without } from '../versions/features';
 import type { Duties, Standby } from './duties';
 import type { Member } from './member';
 import { inNaturalOrder } from './natural-order';
-import { previewRemoval, type RemovalVerdict, toQuorumMember } from './quorum';
+import { previewRemoval, type RemovalVerdict } from './preview-change';
+import { toQuorumMember } from './quorum';
 
 /** The leader sends each of them every write. */
 export const MAX_STANDBYS = 8;

@@ -1,7 +1,8 @@
 import type { PromoteMemberOutput } from '@quorate/core/api/cluster';
 import type { Member } from '@quorate/core/cluster/member';
 import { planPromotion } from '@quorate/core/cluster/membership-plan';
-import { previewPromotion, toQuorumMember } from '@quorate/core/cluster/quorum';
+import { previewPromotion } from '@quorate/core/cluster/preview-change';
+import { toQuorumMember } from '@quorate/core/cluster/quorum';
 import { AppError } from '@quorate/core/errors/app-error';
 import { applyPromotion, type MembershipDeps } from './membership';
 import { observeMembership } from './observe';

@@ -1,6 +1,7 @@
 import type { QuorumReport, RemovalPreview } from '@quorate/core/api/cluster';
 import type { Member } from '@quorate/core/cluster/member';
-import { previewRemoval, toQuorumMember } from '@quorate/core/cluster/quorum';
+import { previewRemoval } from '@quorate/core/cluster/preview-change';
+import { toQuorumMember } from '@quorate/core/cluster/quorum';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { type BoundWork, describeBoundWork } from '@quorate/core/jobs/waits-for';
 import { isJoinLive, type JoinPhase } from '@quorate/core/join/saga';

@@ -7,7 +7,8 @@ import type { PromoteMemberOutput, QuorumReport } from '@quorate/core/api/cluste
 import type { Demoted, DemoteMemberInput } from '@quorate/core/api/duties';
 import type { Duties } from '@quorate/core/cluster/duties';
 import type { Member } from '@quorate/core/cluster/member';
-import { previewPromotion, toQuorumMember } from '@quorate/core/cluster/quorum';
+import { previewPromotion } from '@quorate/core/cluster/preview-change';
+import { toQuorumMember } from '@quorate/core/cluster/quorum';
 import { planStandbys, previewDemotion, type StandbyStep, whyNoStandby, whyNoVote, withStandby } from '@quorate/core/cluster/standby';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';

@@ -1,6 +1,7 @@
 'use client';
 
-import { previewPromotion, toQuorumMember } from '@quorate/core/cluster/quorum';
+import { previewPromotion } from '@quorate/core/cluster/preview-change';
+import { toQuorumMember } from '@quorate/core/cluster/quorum';
 import { useQueryClient } from '@tanstack/react-query';
 import { ArrowUpFromLine } from 'lucide-react';
 import { FailureNotice } from '../../components/failure-notice';

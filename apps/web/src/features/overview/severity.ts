@@ -1,7 +1,6 @@
 import type { ClusterStatus, QuorumReport } from '@quorate/core/api/cluster';
+import { presentCuts, reportCuts } from '@quorate/core/cluster/cuts';
 import { toQuorumMember } from '@quorate/core/cluster/quorum';
-import { presentCuts } from '@quorate/core/cluster/simulate-cluster';
-import { simulateLinks } from '@quorate/core/cluster/simulate-links';
 import type { Severity } from '@quorate/core/health/condition';
 import type { Tone } from '../../ui/tone';
 
@@ -28,6 +27,6 @@ export const describeCutTolerance = (status: Pick<ClusterStatus, 'members' | 'li
   const members = status.members.map(toQuorumMember);
   const cut = presentCuts(members, status.links);
   if (cut.length === 0) return null;
-  const { report } = simulateLinks({ members, down: [], cut });
+  const report = reportCuts({ members, down: [], cut });
   return report.hasQuorum === status.quorum.hasQuorum && report.toleranceNow >= status.quorum.toleranceNow ? null : report.words;
 };

@@ -1,5 +1,5 @@
 import type { ReplicaOutlook } from '@quorate/core/api/cluster';
-import type { LinkPair } from '@quorate/core/cluster/simulate-links';
+import type { LinkPair } from '@quorate/core/cluster/cuts';
 import type { DrawnLink } from '../../components/topology/topology-link';
 import type { DrawnNode } from '../../components/topology/topology-node';
 import type { Tone } from '../../ui/tone';

@@ -1,6 +1,6 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
+import type { LinkPair } from '@quorate/core/cluster/cuts';
 import type { Member } from '@quorate/core/cluster/member';
-import type { LinkPair } from '@quorate/core/cluster/simulate-links';
 import { memberLabel, sortMembers } from '../../components/member-label';
 import { formatList } from '../../lib/format';
 import type { Scenario } from './scenario';

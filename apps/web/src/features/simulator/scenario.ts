@@ -1,8 +1,8 @@
 /** What is thought away and added, as the address of the page holds it, and what that means. Pure. */
 import type { ClusterStatus } from '@quorate/core/api/cluster';
+import { type LinkPair, presentCuts } from '@quorate/core/cluster/cuts';
 import { type QuorumMember, toQuorumMember } from '@quorate/core/cluster/quorum';
-import { presentCuts } from '@quorate/core/cluster/simulate-cluster';
-import { type LinkPair, type LinkSimulation, simulateLinks } from '@quorate/core/cluster/simulate-links';
+import { type LinkSimulation, simulateLinks } from '@quorate/core/cluster/simulate-links';
 import { memberLabel, sortMembers } from '../../components/member-label';
 
 export type Scenario = {

@@ -1,7 +1,9 @@
 /** Members as a replica sees them: the picture is drawn by the room `health` from made-up facts, so that its words are those of a real one. */
+
+import { presentCuts } from '@quorate/core/cluster/cuts';
 import { previewLeadership } from '@quorate/core/cluster/leadership';
 import { reportQuorum, toQuorumMember } from '@quorate/core/cluster/quorum';
-import { presentCuts, simulateCluster } from '@quorate/core/cluster/simulate-cluster';
+import { simulateCluster } from '@quorate/core/cluster/simulate-cluster';
 import { AppError } from '@quorate/core/errors/app-error';
 import { ACTS } from '@quorate/core/health/outward-words';
 import { createFeed } from '../../../kit/feed';

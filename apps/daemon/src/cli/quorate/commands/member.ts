@@ -10,7 +10,8 @@ import {
 } from '@quorate/core/api/cluster';
 import { type Failure, type PullInState, PullInStateSchema } from '@quorate/core/api/push-join';
 import { memberActions } from '@quorate/core/cluster/member-actions';
-import { previewPromotion, toQuorumMember } from '@quorate/core/cluster/quorum';
+import { previewPromotion } from '@quorate/core/cluster/preview-change';
+import { toQuorumMember } from '@quorate/core/cluster/quorum';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { Command } from 'commander';

@@ -1,0 +1,94 @@
+/** What a cluster would survive after a member is removed or promoted, and whether it may be. Pure. */
+import type { QuorumReport, RemovalPreview } from '../api/cluster';
+import { AppError } from '../errors/app-error';
+import { type QuorumMember, reportQuorum } from './quorum';
+
+export type RemovalVerdict = Pick<RemovalPreview, 'before' | 'after' | 'verdict' | 'consequences'> & {
+  /** For the verdict: the first of the consequences. */
+  readonly reasons: string[];
+};
+
+/**
+ * What removing a member would leave. The verdict of a voter:
+ * - `refused`: it is the last voter, or there is no quorum to commit any change of membership
+ * - `unsafe`: quorum would be gone, tolerance would drop to none, or one voter alone would hold the data
+ * - `safe`: everything else; a learner has no vote, so it is safe whenever the change can be committed at all
+ *
+ * @throws AppError MEMBER_NOT_FOUND when no member has this id.
+ */
+export const previewRemoval = (members: readonly QuorumMember[], id: string): RemovalVerdict => {
+  const member = members.find((candidate) => candidate.id === id);
+  if (!member) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the id ${id}`, data: { id } });
+  const before = reportQuorum(members);
+  const after = reportQuorum(members.filter((candidate) => candidate.id !== id));
+  const { verdict, why } = judgeRemoval(member, before, after);
+  return { before, after, verdict, reasons: [...why], consequences: [...why, ...describeAftermath(member, { before, after, verdict })] };
+};
+
+/**
+ * What a vote for a learner would change. The member counts as it is now: a learner that is down raises what is needed and adds nothing.
+ *
+ * @throws AppError MEMBER_NOT_FOUND when no member has this id.
+ */
+export const previewPromotion = (members: readonly QuorumMember[], id: string): { before: QuorumReport; after: QuorumReport } => {
+  if (!members.some((member) => member.id === id)) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the id ${id}`, data: { id } });
+  const voting = members.map((member) => (member.id === id ? { ...member, role: 'voter' as const } : member));
+  return { before: reportQuorum(members), after: reportQuorum(voting) };
+};
+
+type Judgement = { readonly verdict: RemovalPreview['verdict']; readonly why: readonly string[] };
+
+const judgeRemoval = (member: QuorumMember, before: QuorumReport, after: QuorumReport): Judgement => {
+  if (member.role === 'voter' && before.voters === 1) return { verdict: 'refused', why: ['It is the last voter: without it there is no cluster.'] };
+  if (!before.hasQuorum) {
+    const why = `etcd cannot commit any change of membership now: it ${before.words.replace('cannot write: ', 'has no quorum, ')}. Bring voters back first.`;
+    return { verdict: 'refused', why: [why] };
+  }
+  if (member.role !== 'voter') return { verdict: 'safe', why: [`It is a ${member.role} and has no vote: quorum and tolerance stay as they are.`] };
+  const why: string[] = [];
+  if (!after.hasQuorum)
+    why.push(
+      `Quorum would be lost: ${after.voters} voters would need ${after.needed}, and only ${after.reachable} ${areUp(after.reachable)}. etcd itself is expected to refuse this, even with --force.`,
+    );
+  if (after.voters === 1) why.push('All data would be on one voter: losing its disk would lose everything.');
+  if (after.hasQuorum && before.toleranceNow > 0 && after.toleranceNow === 0)
+    why.push(`The cluster survives ${failures(before.toleranceNow)} now and would survive none afterwards.`);
+  return { verdict: why.length > 0 ? 'unsafe' : 'safe', why };
+};
+
+type Aftermath = { readonly before: QuorumReport; readonly after: QuorumReport; readonly verdict: RemovalPreview['verdict'] };
+
+const describeAftermath = (member: QuorumMember, { before, after, verdict }: Aftermath): string[] => {
+  if (verdict === 'refused') return [];
+  const lines: string[] = [];
+  if (member.isLeader) lines.push(`${labelOf(member)} is the leader: leadership moves to another voter first.`);
+  if (member.role === 'voter' && !member.up) lines.push(...describeDeadVoter(member, before, after));
+  if (member.role === 'voter') {
+    lines.push(`Voters: ${before.voters} now, ${after.voters} afterwards. Now: ${before.words}. Afterwards: ${after.words}.`);
+    if (after.voters > 1 && after.voters % 2 === 0)
+      lines.push(`${after.voters} voters survive no more failures than ${after.voters - 1}: add a replica to have an odd number again.`);
+  }
+  lines.push(
+    member.role === 'learner'
+      ? 'Its certificates end at once.'
+      : 'Its certificates end at once. It held the keys of the cluster, as every voter does: if somebody else may read its disk, replace them afterwards ("quorate ca rotate", "quorate cluster-key rotate").',
+  );
+  lines.push(`${labelOf(member)} must join anew to come back; the data on its disk stay where they are.`);
+  return lines;
+};
+
+/** A voter that is down counts in what is needed and not in what is there: removing it never costs present tolerance. */
+const describeDeadVoter = (member: QuorumMember, before: QuorumReport, after: QuorumReport): string[] => {
+  const lines = [`${labelOf(member)} is down: removing it takes no working replica away.`];
+  if (after.toleranceNow > before.toleranceNow)
+    lines.push(`Tolerance rises from ${before.toleranceNow} to ${after.toleranceNow}, because fewer votes are needed.`);
+  if (after.toleranceNominal < before.toleranceNominal)
+    lines.push(
+      `If it came back instead, the cluster would survive ${failures(before.toleranceNominal)}; without it, ${failures(after.toleranceNominal)} until a replacement has joined.`,
+    );
+  return lines;
+};
+
+const failures = (count: number): string => (count === 0 ? 'no failure' : count === 1 ? '1 failure' : `${count} failures`);
+const areUp = (count: number): string => (count === 1 ? 'is up' : 'are up');
+const labelOf = (member: QuorumMember): string => (member.name === '' ? member.id : member.name);
