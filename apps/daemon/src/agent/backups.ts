@@ -11,6 +11,7 @@ import type { z } from 'zod';
 import { createOneAtATime } from '../kit/one-at-a-time';
 import { requireHarmless } from '../qemu/disk-header';
 import { heldDisks } from '../qemu/disks';
+import { writeEmptyDisk } from '../qemu/empty-disk';
 import type { Launcher } from '../qemu/launcher';
 import { copyLive, endLeftOver } from '../qemu/live-backup';
 import type { Qemu } from '../qemu/probe';
@@ -64,7 +65,7 @@ const take = async ({ pools, searchPath }: Deps, { machine, volumes }: { readonl
     for (const [index, { volume }] of spec.disks.entries()) {
       const to = { path: targets[index] ?? '', format: 'qcow2' } as const;
       if (sizes === null) await requireHarmless({ ...volume, path: pools.pathOf(volume) });
-      if (sizes !== null) await pools.tool.create({ ...to, sizeBytes: sizes[index] ?? 0, base: null }, signal);
+      if (sizes !== null) await writeEmptyDisk({ ...to, sizeBytes: sizes[index] ?? 0, base: null });
       else await pools.tool.convert({ from: { path: pools.pathOf(volume), format: volume.format }, to, base: null }, { signal, onPercent });
     }
     if (qmp !== null) await copyLive({ qmp, dir, diskNodes, targets, searchPath }, { signal, onPercent });
@@ -107,7 +108,7 @@ const prove = async (deps: Deps, { cpus, memoryBytes, disks }: Proving, { signal
     const overlays: VmDisk[] = [];
     for (const { volume } of disks) {
       const sizeBytes = (await pools.driverOf(volume.pool).describe(volume.name))?.virtualBytes ?? 0;
-      await pools.tool.create({ path: pathOf(volume), format: 'qcow2', sizeBytes, base: { name: pools.pathOf(volume), format: 'qcow2' } }, signal);
+      await writeEmptyDisk({ path: pathOf(volume), format: 'qcow2', sizeBytes, base: { name: pools.pathOf(volume), format: 'qcow2' } });
       overlays.push({ volume, sizeBytes, image: null });
     }
     const nothing = { iso: null, seed: null, nics: [], ha: false, startOrder: 0, snapshots: [], createdAt: '', createdBy: '' };

@@ -34,9 +34,6 @@ export const createDiskTool = (searchPath: string) => {
   };
   const info = ({ path, format }: Disk, signal: AbortSignal) => start('qemu-img', ['info', '-f', format, '--output=json', path], { signal });
   return {
-    /** Overwrites what is there. */
-    create: ({ path, format, sizeBytes, base }: Disk & { readonly sizeBytes: number; readonly base: Base | null }, signal: AbortSignal) =>
-      img(['create', '-q', '-f', format, ...(base === null ? [] : ['-b', base.name, '-F', base.format]), path, String(sizeBytes)], { signal }),
     /** Overwrites `to`, and has it on disk at the end. With `base` only what `from` has of its own is copied. */
     convert: ({ from, to, base }: { readonly from: Disk; readonly to: Disk; readonly base: Base | null }, { signal, onPercent }: Run) => {
       const backing = base === null ? [] : ['-B', base.name, '-F', base.format];

@@ -60,21 +60,21 @@ const turnAfter = (revision: bigint): Txn => ({
 
 export const createVmsStore = (etcd: RecordsEtcd) => {
   const records = createRecords(etcd, { schema: RowSchema, ...VMS });
+  const readTurn = async (signal: AbortSignal): Promise<Txn> => turnAfter((await confirmedRead(etcd, () => etcd.get(TURN, { signal })))?.modRevision ?? 0n);
   return {
     /** Throws RECORD_UNREADABLE. */
     get: (name: string, signal: AbortSignal): Promise<VmRecord | null> => records.get(name, { signal }),
-    look: async (signal: AbortSignal): Promise<VmsLook> => {
-      // The turn first: whatever comes between the two reads makes it fail.
-      const [turn, { kvs, revision }] = [
-        await confirmedRead(etcd, () => etcd.get(TURN, { signal })),
-        await confirmedRead(etcd, () => etcd.range({ prefix: VMS.prefix }, { signal })),
-      ];
+    turn: readTurn,
+    /** The turn is read first, here or by the caller: whatever comes between the two reads makes it fail. */
+    look: async (signal: AbortSignal, known?: Txn): Promise<VmsLook> => {
+      const turn = known ?? (await readTurn(signal));
+      const { kvs, revision } = await confirmedRead(etcd, () => etcd.range({ prefix: VMS.prefix }, { signal }));
       const read = kvs.map((kv) => ({ kv, value: readable(vmCodec, kv) }));
       return {
         vms: read.flatMap(({ kv, value }) => (value === null ? [] : [{ value, modRevision: kv.modRevision }])),
         unreadable: read.flatMap(({ kv, value }) => (value === null ? [kv.key.slice(VMS.prefix.length)] : [])),
         revision,
-        turn: turnAfter(turn?.modRevision ?? 0n),
+        turn,
       };
     },
     turnAfter,

@@ -55,9 +55,11 @@ export const launch = async (machine: Machine, spec: VmSpec, { signal, board = n
     signal.throwIfAborted();
     const command = [system, ...qemuArguments({ spec, accel, pathOf: around.pathOf, bases, network: args, board, isIncoming })];
     const found = await launchQemu(around.launcher, { spec, name: run.name, dir, command, disks, others });
-    const qmp = found === null ? null : await answering(machine.follow(found, run), signal);
+    // Where nothing has to be done before, the first word to it is the one that lets the guest run.
+    const isPlain = andThen === undefined && !spec.ha;
+    const qmp = found === null ? null : await answering(machine.follow(found, run), isPlain ? 'cont' : 'query-status', signal);
     if (qmp === null) throw new AppError('QEMU_FAILED', { message: 'QEMU has ended' });
-    await (andThen === undefined ? letRun(machine, signal) : andThen(qmp));
+    if (!isPlain) await (andThen === undefined ? letRun(machine, signal) : andThen(qmp));
     machine.keepWatch();
   } catch (error) {
     throw await takeBack(machine, spec, error);
@@ -69,10 +71,10 @@ export const launch = async (machine: Machine, spec: VmSpec, { signal, board = n
 };
 
 /** That the socket accepts proves nothing: QEMU listens before it opens the disks. */
-const answering = async (connected: Promise<Qmp | null>, outer: AbortSignal): Promise<Qmp | null> => {
+const answering = async (connected: Promise<Qmp | null>, command: string, outer: AbortSignal): Promise<Qmp | null> => {
   const signal = withTimeout(outer, LAUNCH_MS);
   const qmp = await raceAbort(connected, signal);
-  await qmp?.run('query-status', {}, { signal, timeoutMs: null });
+  await qmp?.run(command, {}, { signal, timeoutMs: null });
   return qmp;
 };
 

@@ -12,8 +12,8 @@ type Wish = Omit<PlacementWish, 'lacks' | 'pools'> & {
 
 export const survey = async (deps: VmsDeps, signal: AbortSignal) => {
   // Before the rest: who removes a node or a pool afterwards changes the turn.
-  const look = await deps.store.look(signal);
-  const [nodes, pools] = await Promise.all([deps.nodes(signal), deps.pools.usable(signal)]);
+  const turn = await deps.store.turn(signal);
+  const [look, nodes, pools] = await Promise.all([deps.store.look(signal, turn), deps.nodes(signal), deps.pools.usable(signal)]);
   const vms = look.vms.flatMap(({ value: { spec, node, wanted, move, task } }) => {
     const isMoving = move !== undefined && move.to !== node && task?.kind === 'vm.move';
     return (isMoving ? [node, move.to] : [node]).map((on) => ({ name: spec.name, node: on, memoryBytes: spec.memoryBytes, isRunning: wanted === 'running' }));
