@@ -27,18 +27,27 @@ const [SETTLE_MS, IDLE_MS] = [20_000, 30_000];
 const CLOSELY = { timeoutMs: 60_000, everyMs: 2 };
 const run = promisify(execFile);
 
-export const machines: BenchPart = {
-  name: 'machines',
+const partOnNodes = (name: string, measure: (cluster: Cluster, context: BenchContext) => Promise<Figure[]>): BenchPart => ({
+  name,
   run: async (context) => {
-    if (!hasQemu()) return [notMeasured('machines', 'needs QEMU')];
+    if (!hasQemu()) return [notMeasured(name, 'needs QEMU')];
     return withBenchCluster(context, { voters: 3, config: { node: { enabled: true, accel: 'tcg' } } }, async (cluster) => {
       const home = cluster.replica(0);
       const isNode = async () => ListNodesOutputSchema.parse(await home.ask('nodes.list', {})).nodes.filter(({ state }) => state === 'ready').length === 3;
       await waitFor(isNode, { timeoutMs: 60_000, what: 'the replicas to be nodes' });
-      return [...(await starts(home, context)), await scan(home, context), ...(await idle(home, context)), await adoption(cluster, context)];
+      // The first one brings the image to the node.
+      await done(home, await home.tell('vms.create', wishFor(home, 'first')));
+      return measure(cluster, context);
     });
   },
-};
+});
+
+export const machineStart = partOnNodes('machine-start', (cluster, context) => starts(cluster.replica(0), context));
+
+export const machines = partOnNodes('machines', async (cluster, context) => {
+  const home = cluster.replica(0);
+  return [await scan(home, context), ...(await idle(home, context)), await adoption(cluster, context)];
+});
 
 const wishFor = (home: Replica, name: string) => ({ name, image: 'tiny', memoryBytes: 16 * 2 ** 20, node: home.name });
 const listed = async (home: Replica) => ListVmsOutputSchema.parse(await home.ask('vms.list', {})).vms;
@@ -81,8 +90,7 @@ const watchStart = async (sinceMs: number, dirOf: () => string | undefined): Pro
 };
 
 const starts = async (home: Replica, { rounds, dir, say }: BenchContext): Promise<Figure[]> => {
-  // The first one brings the image to the node, and shows the command line that is then typed by hand.
-  await done(home, await home.tell('vms.create', wishFor(home, 'first')));
+  // The command line of the first one is what is typed by hand.
   const [system = '', ...args] = readFileSync(`/proc/${(await listed(home))[0]?.pid}/cmdline`, 'utf8')
     .split('\0')
     .slice(0, -1);

@@ -5,6 +5,8 @@
 import type { Page } from '@playwright/test';
 import type { Replica } from '../harness/replica';
 import { overviewStands, signIn, withBenchPage } from './bench-browser';
+import { withBenchCluster } from './bench-cluster';
+import { partInTurn } from './in-turn';
 import { type BenchPart, type Figure, figureBelow } from './part';
 import { formatMs, median } from './stats';
 
@@ -43,6 +45,23 @@ export const pageLoad: BenchPart = {
       ];
     }),
 };
+
+/** The last build without duties, alerts, keys, files and machines. */
+const LEAN_BUILD = 'c0ea3e8';
+
+export const scriptWeight = partInTurn({
+  name: 'script',
+  maxRounds: 1,
+  figures: { bytes: { what: `${WHAT}: script, Brotli`, format: (bytes) => `${bytes} bytes`, wanted: { ratio: 1, beside: LEAN_BUILD } } },
+  measure: (scene) =>
+    withBenchCluster(scene, { voters: 1 }, async (cluster) => {
+      const replica = cluster.replica(0);
+      const { text } = await replica.call({ path: '/' });
+      // What the page names itself; a browser that knows modules passes over the one for older ones.
+      const scripts = [...text.matchAll(/<script src="\.?(\/[^"]+)"(?![^>]*noModule)/gi)].map(([, path = '']) => path);
+      return { bytes: 1024 * (await weigh(replica, [...new Set(scripts)], 'br')) };
+    }),
+});
 
 /** Paths of scripts: asked for until the overview stood, and all of them. */
 type Scripts = { readonly first: readonly string[]; readonly all: readonly string[] };

@@ -11,8 +11,8 @@ import { healthChecks } from './health-checks';
 import { joinTime } from './join-time';
 import { labGrowth } from './lab-growth';
 import { lighthousePart } from './lighthouse';
-import { machines } from './machines';
-import { pageLoad } from './page-load';
+import { machineStart, machines } from './machines';
+import { pageLoad, scriptWeight } from './page-load';
 import { pageMoves } from './page-moves';
 import type { BenchPart } from './part';
 import { politeStop } from './polite-stop';
@@ -40,12 +40,14 @@ export const PARTS: readonly BenchPart[] = [
   lookIntoSnapshot,
   restoreOfCluster,
   pageLoad,
+  scriptWeight,
   eventToPage,
   pageMoves,
   smoothness,
   lighthousePart,
   threeReplicas,
   etcdUpgrade,
+  machineStart,
   machines,
   setupTime,
   startTime,
