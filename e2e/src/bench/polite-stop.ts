@@ -9,8 +9,11 @@ import { startWriteStream } from './write-stream';
 const STALL_LIMIT_MS = 200;
 /** What a replica that has just started still does by itself, certificates and the first look at everything, is no part of a stop. */
 const SETTLE_MS = 3_000;
-/** Writing before the stop, to be held against, and for as long after it. */
-const WINDOW_MS = 1_000;
+/** Of that, under writes that do not count: the first ones of a process are slow, and would flatter the stop. */
+const WARM_MS = 1_000;
+/** Writing without a stop, to be held against, and for as long from the signal on: a longer window has a longer longest write. A stop is over within it. */
+const WINDOW_MS = 1_500;
+const RATIO_LIMIT = 1.3;
 
 export const politeStop: BenchPart = {
   name: 'polite',
@@ -24,14 +27,15 @@ export const politeStop: BenchPart = {
         const leader = await cluster.leader(cluster.replicas);
         const others = quorateEndpoints(cluster).filter((endpoint) => endpoint.name !== leader.name);
         // The measured thing is time itself: the same writing without a stop, then around one.
-        await sleep(SETTLE_MS);
-        const before = startWriteStream(others, { timeoutMs: 5_000 });
-        await sleep(WINDOW_MS);
-        usual.push((await before.stop()).longestStallMs);
-        const writing = startWriteStream(others, { timeoutMs: 5_000 });
-        await leader.stop();
-        await sleep(WINDOW_MS);
-        const seen = await writing.stop();
+        const writeFor = async (ms: number, act?: () => Promise<unknown>) => {
+          const writing = startWriteStream(others, { timeoutMs: 5_000 });
+          await Promise.all([sleep(ms), act?.()]);
+          return writing.stop();
+        };
+        await sleep(SETTLE_MS - WARM_MS);
+        await writeFor(WARM_MS);
+        usual.push((await writeFor(WINDOW_MS)).longestStallMs);
+        const seen = await writeFor(WINDOW_MS, leader.stop);
         stalls.push(seen.longestStallMs);
         failed += seen.failed;
         acknowledged += seen.acknowledged;
@@ -51,6 +55,10 @@ export const politeStop: BenchPart = {
           limit: STALL_LIMIT_MS,
           format: formatMs,
           note: `worst ${formatMs(Math.max(...stalls))}; without a stop ${formatMs(median(usual))}, worst ${formatMs(Math.max(...usual))}`,
+        }),
+        figureBelow('polite stop of the leader: that, by the longest in as long a time without a stop', median(stalls) / median(usual), {
+          limit: RATIO_LIMIT,
+          format: (ratio) => `${ratio.toFixed(2)} ×`,
         }),
       ];
     }),
