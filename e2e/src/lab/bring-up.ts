@@ -23,7 +23,7 @@ export const bringUp = async (lab: BringUp): Promise<void> => {
   const serving = await resume(lab);
   await makeAdministrator(cluster.replica(0));
   writeLabCommand(cluster);
-  // All at once: the cluster lets them in one after the other, and each is checked and started meanwhile.
+  // All at once: each is checked and started while the one before it comes in, and from etcd 3.6 on none waits for the cluster to settle.
   const joiners = cluster.replicas.filter((replica) => !serving.includes(replica));
   await Promise.all(joiners.map(async (joiner) => (await continueJoin(lab, joiner)) || join(lab, joiner)));
   const names = cluster.replicas.map((replica) => replica.name);

@@ -4,6 +4,7 @@ import type { EtcdClient } from '../etcd/api';
 import { startTestEtcd, type TestEtcd } from '../etcd/testing/start-test-etcd';
 import { createJoinTokensStore, type JoinTokenRow, type JoinTokensStore } from './join-tokens-store';
 import { createJoinsStore, type JoinsStore, RESERVATION_TTL_SECONDS } from './joins-store';
+import { keys } from './keys';
 import type { Stored } from './records';
 import { joinIdOf, makeJoin, makeToken, NOON_MS } from './testing/join-fixtures';
 import { createLossyEtcd } from './testing/lossy-etcd';
@@ -28,8 +29,8 @@ beforeEach(async () => {
     const stored = await storedJoin(value.id);
     if (stored.lease !== 0n) await etcd.leaseRevoke(stored.lease);
   }
-  const holder = await joins.admitted();
-  if (holder) await joins.freeAdmission(holder.modRevision);
+  const admitted = (await joins.list()).records.map(({ value }) => keys.join(value.id));
+  await etcd.txn({ compares: [], then: [keys.admission, ...admitted].map((key) => ({ kind: 'delete', key })) });
   tokenId = `token${Math.random()}`;
   await tokens.create(makeToken(tokenId));
 });
@@ -214,12 +215,16 @@ describe('the end of a join', () => {
 });
 
 describe('the admission key', () => {
-  it('is freed only at the revision that was looked at', async () => {
-    await admit(await reserve());
-    const holder = need(await joins.admitted());
-    await joins.freeAdmission(holder.modRevision + 1n);
-    expect((await joins.admitted())?.joinId).toBe(holder.joinId);
-    await joins.freeAdmission(holder.modRevision);
+  it.each(['older', 'newer'])('of two joins is there until both are over, the %s one first; the second gets it only as it was looked at', async (first) => {
+    const older = await admit(await reserve());
+    const [waiting, { modRevision }] = [await reserve(), need(await joins.admitted())];
+    expect(await joins.admit({ ...(await admission(waiting)), admissionAt: modRevision - 1n })).toBe(false);
+    expect(await joins.admit({ ...(await admission(waiting)), admissionAt: modRevision })).toBe(true);
+    const newer = await storedJoin(waiting.value.id);
+    const [one, other] = first === 'older' ? [older, newer] : [newer, older];
+    expect(await joins.finish({ join: one, record: { ...one.value, phase: 'promoted' } })).toBe(true);
+    expect((await joins.admitted())?.joinId).toBe(other.value.id);
+    expect(await joins.finish({ join: other, record: { ...other.value, phase: 'promoted' } })).toBe(true);
     expect(await joins.admitted()).toBeNull();
   });
 });

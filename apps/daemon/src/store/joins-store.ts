@@ -1,4 +1,5 @@
 import { type JoinRecord, JoinRecordSchema } from '@quorate/core/join/join-record';
+import { isJoinLive } from '@quorate/core/join/saga';
 import type { Compare, EtcdClient, Op } from '../etcd/api';
 import { endSerials } from './ended-certificates-store';
 import type { JoinTokenRow, JoinTokensStore } from './join-tokens-store';
@@ -14,8 +15,8 @@ const KEEP_FINISHED_SECONDS = 24 * 3600;
 type JoinsEtcd = RecordsEtcd & Pick<EtcdClient, 'leaseGrant'>;
 
 /**
- * Join records, and the transactions that tie them to tokens and to the admission key. The admission key holds the id of the one join
- * that is admitted and not finished: etcd takes one learner at a time, so joins are admitted one at a time.
+ * Join records, and the transactions that tie them to tokens and to the admission key. The admission key is there for as long as a join
+ * is admitted and not finished, and holds the id of one of them. Whoever admits or finishes compares it, so that they take turns.
  */
 export const createJoinsStore = (etcd: JoinsEtcd, tokens: Pick<JoinTokensStore, 'codec'>) => {
   const rows = createRecords(etcd, { schema: JoinRecordSchema, prefix: keys.joins, keyOf: keys.join });
@@ -28,6 +29,7 @@ export const createJoinsStore = (etcd: JoinsEtcd, tokens: Pick<JoinTokensStore, 
     value: rows.codec.encode(record),
     ...(lease === undefined ? {} : { lease }),
   });
+  const putAdmission = ({ id }: JoinRecord): Op => ({ kind: 'put', key: keys.admission, value: new TextEncoder().encode(id) });
   const unchanged = (key: string, stored: Stored<unknown>): Compare => ({ kind: 'mod-revision', key, equals: stored.modRevision });
 
   return {
@@ -48,9 +50,9 @@ export const createJoinsStore = (etcd: JoinsEtcd, tokens: Pick<JoinTokensStore, 
       return kv ? { joinId: new TextDecoder().decode(kv.value), modRevision: kv.modRevision } : null;
     },
 
-    /** Spends a token use and admits the join, in one transaction, only while no other join is admitted. */
+    /** Spends a token use and admits the join, in one transaction, only while the admission key is at `admissionAt`. Default: while there is none. */
     admit: async (
-      change: { join: Stored<JoinRecord>; record: JoinRecord; token: Stored<JoinTokenRow>; tokenRow: JoinTokenRow },
+      change: { join: Stored<JoinRecord>; record: JoinRecord; token: Stored<JoinTokenRow>; tokenRow: JoinTokenRow; admissionAt?: bigint },
       write: CommitOptions = {},
     ): Promise<boolean> => {
       const result = await commit(
@@ -59,13 +61,9 @@ export const createJoinsStore = (etcd: JoinsEtcd, tokens: Pick<JoinTokensStore, 
           compares: [
             unchanged(keys.join(change.record.id), change.join),
             unchanged(keys.joinToken(change.tokenRow.id), change.token),
-            { kind: 'create-revision', key: keys.admission, equals: 0n },
+            { kind: 'mod-revision', key: keys.admission, equals: change.admissionAt ?? 0n },
           ],
-          then: [
-            putJoin(change.record),
-            putToken(change.tokenRow, change.token.lease),
-            { kind: 'put', key: keys.admission, value: new TextEncoder().encode(change.record.id) },
-          ],
+          then: [putJoin(change.record), putToken(change.tokenRow, change.token.lease), putAdmission(change.record)],
         },
         write,
       );
@@ -77,7 +75,7 @@ export const createJoinsStore = (etcd: JoinsEtcd, tokens: Pick<JoinTokensStore, 
       rows.replace(record.id, { value: record, expected: stored.modRevision, ...(stored.lease === 0n ? {} : { lease: stored.lease }) }, write),
 
     /**
-     * Ends a join, promoted or undone, and frees the admission if it holds it; `token` gives the use back. The certificates of one that is undone end with it.
+     * Ends a join, promoted or undone, and if it holds the admission passes that to a join beside it, or frees it; `token` gives the use back. The certificates of one that is undone end with it.
      * The record stays for a day.
      */
     finish: async (
@@ -87,30 +85,26 @@ export const createJoinsStore = (etcd: JoinsEtcd, tokens: Pick<JoinTokensStore, 
       const lease = await grant(KEEP_FINISHED_SECONDS, write);
       const holder = await etcd.get(keys.admission, write.signal ? { signal: write.signal } : {});
       const holds = holder !== null && new TextDecoder().decode(holder.value) === change.record.id;
-      const compares: Compare[] = [unchanged(keys.join(change.record.id), change.join)];
+      const compares: Compare[] = [
+        unchanged(keys.join(change.record.id), change.join),
+        { kind: 'mod-revision', key: keys.admission, equals: holder?.modRevision ?? 0n },
+      ];
       const { phase, certificates = [], updatedAtMs } = change.record;
       const then: Op[] = [
         putJoin(change.record, lease),
         ...(phase === 'undone' ? await endSerials(etcd, { serials: certificates, atMs: updatedAtMs }, write) : []),
       ];
-      if (holder && holds) {
-        compares.push({ kind: 'mod-revision', key: keys.admission, equals: holder.modRevision });
-        then.push({ kind: 'delete', key: keys.admission });
+      if (holds) {
+        const { records } = await rows.list(write.signal ? { signal: write.signal } : {});
+        const beside = records.find(({ value }) => value.id !== change.record.id && value.admittedAtMs !== null && isJoinLive(value.phase));
+        if (beside) compares.push(unchanged(keys.join(beside.value.id), beside));
+        then.push(beside ? putAdmission(beside.value) : { kind: 'delete', key: keys.admission });
       }
       if (change.token) {
         compares.push(unchanged(keys.joinToken(change.token.row.id), change.token.stored));
         then.push(putToken(change.token.row, change.token.stored.lease));
       }
       return (await commit({ etcd }, { compares, then }, write)).ok;
-    },
-
-    /** Frees an admission whose join is gone or finished. */
-    freeAdmission: async (modRevision: bigint, write: CommitOptions = {}): Promise<void> => {
-      await commit(
-        { etcd },
-        { compares: [{ kind: 'mod-revision', key: keys.admission, equals: modRevision }], then: [{ kind: 'delete', key: keys.admission }] },
-        write,
-      );
     },
   };
 };

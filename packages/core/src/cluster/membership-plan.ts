@@ -37,6 +37,8 @@ export type PlannedLearner = {
   readonly addedAtMs: number;
   /** When `appliedIndex` last grew; `addedAtMs` when it never did. */
   readonly progressedAtMs: number;
+  /** Why it gets no vote yet for the sake of hosts that came with it (`join/company.ts`). */
+  readonly heldBecause?: string | null;
 };
 
 /** A join whose token is spent and whose learner is not among the members. */
@@ -115,6 +117,7 @@ const judgePromotion = (learner: PlannedLearner, view: MembershipView, policy: M
   if (!isInContact(learner, view)) return reject('it is not in contact: as a voter it would be needed for quorum and could not answer');
   const gate = judgeLag(learner, view, policy);
   if (!gate.ok) return reject(gate.reason);
+  if (learner.heldBecause) return reject(learner.heldBecause);
   return { ok: true, change: { kind: 'promote', memberId: learner.memberId, joinId: learner.joinId, lag: gate.lag } };
 };
 

@@ -211,7 +211,7 @@ export const evaluateQueue = ({ position, joining }: { readonly position: number
   const common = { id: 'queue', side: 'cluster' } as const;
   if (position === null) return passCheck({ ...common, detail: 'no other replica is joining' });
   const detail = `${joining ?? 'another replica'} is joining; this one is number ${position} in the queue`;
-  return warnCheck({ ...common, detail, fix: 'Nothing: it goes on by itself when its turn comes. One learner at a time joins.' });
+  return warnCheck({ ...common, detail, fix: 'Nothing: it goes on by itself when its turn comes.' });
 };
 
 /** The failure that a join ends with: the first in the order of `CHECK_IDS`, on whichever side. Null when none failed. */

@@ -215,6 +215,7 @@ describe('the queue', () => {
     const { plaintext } = await replica.mint(2);
     for (const joiner of [first, second]) await replica.prepare(joiner, plaintext);
     const before = await replica.record(second);
+    await replica.clock.advance(1_000);
     expect(await codeOf(replica.admit(second, plaintext))).toBe('JOIN_QUEUED');
     await replica.etcd.leaseRevoke(before.lease);
     expect((await replica.record(second)).createRevision).toBe(before.createRevision);

@@ -8,6 +8,7 @@ import type { Member } from '@quorate/core/cluster/member';
 import { whyNoStandby, whyNoStandbyWith } from '@quorate/core/cluster/standby';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
+import { type JoinScene, makesRoom, takesSeveralLearners } from '@quorate/core/join/company';
 import type { JoinRecord } from '@quorate/core/join/join-record';
 import { type JoinPhase, phasesPassed } from '@quorate/core/join/saga';
 import type { CommitRequest, Joiner, PrepareRequest, PrepareResponse, ProgressRequest } from '@quorate/core/join/wire';
@@ -19,7 +20,7 @@ import type { PeerIdentity } from '../../pki/api';
 import type { JoinTokenRow, JoinTokensStore } from '../../store/join-tokens-store';
 import type { JoinsStore } from '../../store/joins-store';
 import type { Stored } from '../../store/records';
-import { positionInQueue, requireFreeUse } from './queue';
+import { aheadOf, positionInQueue, requireFreeUse } from './queue';
 import { proveToken } from './tokens';
 
 export type ClusterSideDeps = {
@@ -51,6 +52,9 @@ export type RunClusterChecks = (
 
 /** Reports the store with the joiner's progress at most this often: the figures are for people, the log is for facts. */
 const PROGRESS_WRITE_MS = 2_000;
+
+/** Whoever waits asks several times a second; its reservation is written anew at most this often. */
+const RENEW_MS = 1_000;
 
 /** Of one join. Each answer to a commit brings three, and an answer that was lost is asked for again. */
 const KNOWN_CERTIFICATES = 60;
@@ -86,7 +90,7 @@ export const createClusterSide = (deps: ClusterSideDeps & { readonly runChecks: 
 
   /**
    * Admits the joiner: spends the token, adds the learner. Resolves to the record with its member id and to the present members.
-   * Throws JOIN_QUEUED while another join is admitted, JOIN_GONE when the reservation ran out, JOIN_NAME_TAKEN, JOIN_PEER_URL_TAKEN,
+   * Throws JOIN_QUEUED while it is not its turn, JOIN_GONE when the reservation ran out, JOIN_NAME_TAKEN, JOIN_PEER_URL_TAKEN,
    * CLUSTER_UNSETTLED; nothing is spent then.
    */
   admit: async (request: CommitRequest, from: string, signal: AbortSignal): Promise<{ record: JoinRecord; members: readonly EtcdMember[] }> => {
@@ -188,8 +192,9 @@ const spend = async (deps: ClusterSideDeps, input: SpendInput, signal: AbortSign
   const nowMs = deps.clock.now();
   await requireFreeUse(deps, { token: token.value, joiner }, signal);
   requireFitForStandbys(deps, token.value, joiner);
-  await requireUnique(deps, joiner, signal);
-  await requireTurn(deps, stored, signal);
+  const members = await deps.etcd.memberList({ signal });
+  requireUnique(members, joiner);
+  const admissionAt = await requireTurn(deps, { stored, joiner, members }, signal);
   const record: JoinRecord = {
     ...stored.value,
     joiner,
@@ -200,7 +205,8 @@ const spend = async (deps: ClusterSideDeps, input: SpendInput, signal: AbortSign
     ...(token.value.standby ? { standby: true } : {}),
   };
   const use = { joinId: joiner.joinId, memberName: joiner.name, atMs: nowMs, from };
-  const admitted = await deps.joins.admit({ join: stored, record, token, tokenRow: { ...token.value, uses: [...token.value.uses, use] } }, { signal });
+  const tokenRow = { ...token.value, uses: [...token.value.uses, use] };
+  const admitted = await deps.joins.admit({ join: stored, record, token, tokenRow, admissionAt }, { signal });
   if (!admitted) throw new AppError('JOIN_QUEUED', { message: 'another join was admitted in the same moment', data: { position: 2 } });
   deps.failpoint('admit:admitted');
   deps.recordEvent({ type: 'join.admitted', subject: joiner.name, detail: `from ${from}, token ${token.value.id}` });
@@ -217,33 +223,47 @@ const requireFitForStandbys = (deps: ClusterSideDeps, { standby }: JoinTokenRow,
   if (why !== null) throw new AppError('JOIN_VERSION_INCOMPATIBLE', { message: why });
 };
 
-const requireUnique = async (deps: ClusterSideDeps, joiner: Joiner, signal: AbortSignal): Promise<void> => {
-  const members = await deps.etcd.memberList({ signal });
+const requireUnique = (members: readonly EtcdMember[], joiner: Joiner): void => {
   if (members.some((member) => member.name === joiner.name))
     throw new AppError('JOIN_NAME_TAKEN', { message: `the cluster has a member named ${joiner.name} already` });
   if (members.some((member) => !isUnstartedLearner(member) && member.peerUrls.includes(joiner.peerUrl)))
     throw new AppError('JOIN_PEER_URL_TAKEN', { message: `a member of the cluster has the peer URL ${joiner.peerUrl} already` });
 };
 
-/** Throws JOIN_QUEUED unless it is this join's turn; keeps its reservation alive meanwhile. */
-const requireTurn = async (deps: ClusterSideDeps, stored: Stored<JoinRecord>, signal: AbortSignal): Promise<void> => {
-  await freeDeadAdmission(deps, signal);
-  const position = await positionInQueue(deps, stored.value.joiner, signal);
+type Asking = { readonly stored: Stored<JoinRecord>; readonly joiner: Joiner; readonly members: readonly EtcdMember[] };
+
+/** Resolves to the revision of the admission key as it was judged, 0 without one. Throws JOIN_QUEUED unless it is this join's turn; keeps its reservation alive meanwhile. */
+const requireTurn = async (deps: ClusterSideDeps, { stored, joiner, members }: Asking, signal: AbortSignal): Promise<bigint> => {
+  // Before the records: whoever is admitted after this has changed the key, and whoever was before is among them.
   const holder = await deps.joins.admitted({ signal });
-  if (position === 1 && holder === null) return;
+  const { records } = await deps.joins.list({ signal });
+  const scene = sceneOf(deps, members, records);
+  const ahead = aheadOf(records, joiner);
+  const comesWithThem = ahead.every((join) => makesRoom(join, scene.nowMs)) && takesSeveralLearners(scene, joiner);
+  if (ahead.length === 0 || comesWithThem) return holder?.modRevision ?? 0n;
   // Written back with a fresh lease: a joiner that asks for its turn is alive.
-  await deps.joins.reserve({ ...stored.value, updatedAtMs: deps.clock.now() }, stored, { signal });
-  throw new AppError('JOIN_QUEUED', {
-    message: `waiting for another replica to finish joining (position ${Math.max(position, 2)} in the queue)`,
-    data: { position: Math.max(position, 2) },
-  });
+  if (Math.abs(scene.nowMs - stored.value.updatedAtMs) >= RENEW_MS) await deps.joins.reserve({ ...stored.value, updatedAtMs: scene.nowMs }, stored, { signal });
+  const position = ahead.length + 1;
+  throw new AppError('JOIN_QUEUED', { message: `waiting for another replica to finish joining (position ${position} in the queue)`, data: { position } });
 };
 
-const freeDeadAdmission = async (deps: ClusterSideDeps, signal: AbortSignal): Promise<void> => {
-  const holder = await deps.joins.admitted({ signal });
-  if (!holder) return;
-  const join = await deps.joins.get(holder.joinId, { signal });
-  if (!join || join.value.phase === 'promoted' || join.value.phase === 'undone') await deps.joins.freeAdmission(holder.modRevision, { signal });
+const sceneOf = (deps: ClusterSideDeps, members: readonly EtcdMember[], records: readonly Stored<JoinRecord>[]): JoinScene => ({
+  nowMs: deps.clock.now(),
+  memberIds: members.map(({ id }) => id.toString(16)),
+  seen: deps.members?.() ?? [],
+  joins: records.map(({ value }) => value),
+});
+
+/**
+ * Throws JOIN_QUEUED while there is a learner, unless its etcd runs and all members take several. One that is yet to start was given a list of members, and
+ * would not start with another.
+ */
+const requireRoom = async (deps: ClusterSideDeps, { joiner, members }: Omit<Asking, 'stored'>, signal: AbortSignal): Promise<void> => {
+  const learners = members.filter(({ isLearner, isStandby }) => isLearner && !isStandby);
+  if (learners.length === 0) return;
+  const scene = sceneOf(deps, members, (await deps.joins.list({ signal })).records);
+  const runs = (learner: EtcdMember) => scene.joins.some((join) => join.phase === 'catching-up' && isMemberOf(join, learner));
+  if (!learners.every(runs) || !takesSeveralLearners(scene, joiner)) throw new AppError('JOIN_QUEUED', { message: 'another learner is in the cluster' });
 };
 
 /** Adds the learner, or finds the one that an interrupted try added. The record says "admitted" before etcd hears of it. */
@@ -257,9 +277,7 @@ const addLearner = async (
   const present = members.find((member) => isMemberOf(record, member));
   if (record.memberId !== null && present) return { record, members };
   if (record.memberId !== null) throw await takeBackRemoved(deps, record, signal);
-  // etcd 3.5 refuses that itself. Of newer ones each would judge by its own limit, and during an upgrade they would disagree.
-  if (!present && members.some(({ isLearner, isStandby }) => isLearner && !isStandby))
-    throw new AppError('JOIN_QUEUED', { message: 'another learner is in the cluster' });
+  if (!present) await requireRoom(deps, { joiner: record.joiner, members }, signal);
   const member = present ?? (await addMember(deps, record.joiner.peerUrl, signal));
   const added: JoinRecord = {
     ...record,

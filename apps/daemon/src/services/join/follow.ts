@@ -7,6 +7,7 @@ import { type JoinPhase, phasesPassed } from '@quorate/core/join/saga';
 import { type CaKeyResponse, CaKeyResponseSchema, type ProgressRequest, type ProgressResponse, ProgressResponseSchema } from '@quorate/core/join/wire';
 import type { EtcdClient, EtcdProcess } from '../../etcd/api';
 import type { ReplicaClient } from '../../host/replica-client';
+import { createBackoff } from '../../kit/backoff';
 import type { Clock } from '../../kit/clock';
 import type { Failpoint } from '../../kit/failpoint';
 import { parseClusterKey, type StoredClusterKey } from '../../pki/cluster-key';
@@ -24,6 +25,8 @@ export type FollowDeps = {
 
 /** Quick enough that a caught-up learner is promoted at once; a report costs the cluster no write most of the time. */
 const REPORT_EVERY_MS = 150;
+/** Once its etcd answers a vote is mostly a matter of milliseconds: the first pauses from then on are shorter. */
+const FIRST_PAUSE_MS = 20;
 const CALL_TIMEOUT_MS = 3_000;
 const STATUS_TIMEOUT_MS = 300;
 
@@ -33,6 +36,7 @@ const STATUS_TIMEOUT_MS = 300;
  */
 export const followJoin = async (deps: FollowDeps, joinId: string, signal: AbortSignal): Promise<'voter' | 'standby'> => {
   const { reach, show } = createProgressReport(deps);
+  const pauses = createBackoff({ baseMs: FIRST_PAUSE_MS, maxMs: REPORT_EVERY_MS, factor: 1.5, jitter: 0 });
   for (;;) {
     const own = await deps.etcd.status({ signal, timeoutMs: STATUS_TIMEOUT_MS }).catch(() => null);
     // Promoted while nobody could tell: its own etcd knows.
@@ -51,7 +55,7 @@ export const followJoin = async (deps: FollowDeps, joinId: string, signal: Abort
       throw new AppError('JOIN_UNDONE', { message: `the cluster undid this join: ${answer.undoneReason ?? 'no reason recorded'}` });
     if (answer !== null) show(answer);
     if (answer?.phase === 'promoted') return answer.standby ? 'standby' : 'voter';
-    await deps.clock.sleep(REPORT_EVERY_MS, signal);
+    await deps.clock.sleep(own === null ? REPORT_EVERY_MS : pauses.next(), signal);
   }
 };
 

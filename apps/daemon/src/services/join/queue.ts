@@ -5,6 +5,7 @@ import { isJoinLive } from '@quorate/core/join/saga';
 import type { Joiner } from '@quorate/core/join/wire';
 import type { JoinTokenRow } from '../../store/join-tokens-store';
 import type { JoinsStore } from '../../store/joins-store';
+import type { Stored } from '../../store/records';
 
 type QueueDeps = { readonly joins: Pick<JoinsStore, 'list'> };
 
@@ -34,14 +35,17 @@ export const requireFreeUse = async (deps: QueueDeps, { token, joiner }: { token
   });
 };
 
-/** 1 when this join may be admitted now: nobody is admitted, and no reservation with passed checks is older. */
-export const positionInQueue = async (deps: QueueDeps, joiner: Joiner, signal: AbortSignal): Promise<number> => {
-  const { records } = await deps.joins.list({ signal });
+/** 1 when nobody is admitted, and no reservation with passed checks is older. */
+export const positionInQueue = async (deps: QueueDeps, joiner: Joiner, signal: AbortSignal): Promise<number> =>
+  aheadOf((await deps.joins.list({ signal })).records, joiner).length + 1;
+
+/** The joins that go before this one: those that are admitted and not over, and older reservations with passed checks. */
+export const aheadOf = (records: readonly Stored<JoinRecord>[], joiner: Joiner): readonly JoinRecord[] => {
   const own = records.find(({ value }) => value.id === joiner.joinId);
-  if (own && own.value.admittedAtMs !== null) return 1;
+  if (own && own.value.admittedAtMs !== null) return [];
   const ahead = records.filter(({ value, createRevision }) => {
     if (value.admittedAtMs !== null) return isJoinLive(value.phase);
     return isRival(value, joiner) && (own === undefined || createRevision < own.createRevision);
   });
-  return ahead.length + 1;
+  return ahead.map(({ value }) => value);
 };

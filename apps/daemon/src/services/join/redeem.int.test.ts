@@ -196,8 +196,8 @@ describe('a refusal', () => {
 
   it('because others come first is waited out for far longer than a silence, and told once', async () => {
     one.script(refuse('JOIN_QUEUED', 10, { position: 2 }));
-    expect(await run([one.url], { patienceMs: 1_000 })).toEqual(answer);
-    expect(clock.slept()).toBe(5_000);
+    expect(await run([one.url], { patienceMs: 250 })).toEqual(answer);
+    expect(clock.slept()).toBe(1_250);
     expect(lines).toEqual(['JOIN_QUEUED for now']);
   });
 
@@ -205,7 +205,7 @@ describe('a refusal', () => {
     clock = createHastyClock({ factor: 120 });
     one.script(refuse('JOIN_QUEUED', 1_000));
     await expect(run([one.url], { patienceMs: 61_000 })).rejects.toMatchObject({ code: 'JOIN_QUEUED' });
-    expect(clock.slept()).toBe(15 * 60_000);
+    expect(Math.floor(clock.slept() / 60_000)).toBe(15);
   });
 });
 

@@ -29,6 +29,8 @@ export type RedeemDeps = {
 /** How long a join waits for its turn behind others before it gives up. */
 const QUEUE_PATIENCE_MS = 15 * 60_000;
 const RETRY_PAUSE_MS = 500;
+/** A turn comes, and a cluster settles, within seconds: for so long the same replica is asked more often, over the connection that there is. */
+const EAGER = { forMs: 10_000, everyMs: 125 };
 const COMMIT_TIMEOUT_MS = 20_000;
 
 /**
@@ -106,7 +108,7 @@ export const redeem = async (deps: RedeemDeps, input: CommitInput, signal: Abort
         deps.failpoint('joiner:checked');
       }
       const body = { v: 1, token: input.ticket.token, joiner: input.joiner, csrPem };
-      return await session.client.call({
+      const commit = {
         url: session.url,
         method: 'POST',
         path: '/v1/cluster/join',
@@ -114,7 +116,11 @@ export const redeem = async (deps: RedeemDeps, input: CommitInput, signal: Abort
         schema: CommitResponseSchema,
         signal,
         timeoutMs: COMMIT_TIMEOUT_MS,
-      });
+      } as const;
+      for (; ; await deps.clock.sleep(EAGER.everyMs, signal)) {
+        const answer = await session.client.call(commit).catch(patience.asksAgain);
+        if (answer !== null) return answer;
+      }
     } catch (error) {
       const next = patience.judge(error);
       if (next === 'prepare') isPrepared = false;
@@ -131,19 +137,29 @@ export const redeem = async (deps: RedeemDeps, input: CommitInput, signal: Abort
 const createPatience = (deps: Pick<RedeemDeps, 'clock' | 'report'>, patienceMs: number) => {
   const queueUntil = deps.clock.monotonic() + QUEUE_PATIENCE_MS;
   let quietUntil = deps.clock.monotonic() + patienceMs;
+  let eagerUntil: number | null = null;
   let lastLine = '';
+  /** How to go on after a refusal; throws the refusal itself when it is final or patience has ended. */
+  const judge = (error: unknown): Exclude<ReturnType<typeof judgeRefusal>, null> => {
+    const next = judgeRefusal(error);
+    const now = deps.clock.monotonic();
+    if (next === null || now >= (next === 'queue' ? queueUntil : quietUntil)) throw error;
+    if (next === 'queue') quietUntil = now + patienceMs;
+    const line = error instanceof AppError ? error.message : 'waiting for the cluster';
+    if (line !== lastLine) deps.report(line);
+    lastLine = line;
+    return next;
+  };
   return {
     leftMs: () => Math.max(0, quietUntil - deps.clock.monotonic()),
-    /** How to go on after a refusal; throws the refusal itself when it is final or patience has ended. */
-    judge: (error: unknown): Exclude<ReturnType<typeof judgeRefusal>, null> => {
-      const next = judgeRefusal(error);
-      const now = deps.clock.monotonic();
-      if (next === null || now >= (next === 'queue' ? queueUntil : quietUntil)) throw error;
-      if (next === 'queue') quietUntil = now + patienceMs;
-      const line = error instanceof AppError ? error.message : 'waiting for the cluster';
-      if (line !== lastLine) deps.report(line);
-      lastLine = line;
-      return next;
+    judge,
+    /** Takes a refusal that is about to pass; throws every other. */
+    asksAgain: (error: unknown): null => {
+      if (!isAppError(error, 'JOIN_QUEUED') && !isAppError(error, 'CLUSTER_UNSETTLED')) throw error;
+      eagerUntil ??= deps.clock.monotonic() + EAGER.forMs;
+      if (deps.clock.monotonic() >= eagerUntil) throw error;
+      judge(error);
+      return null;
     },
   };
 };

@@ -59,7 +59,15 @@ export type ReplicaPortDeps = ClusterSideDeps & {
 };
 
 /** Newest reports of joiners to this replica: fresher than the records, which are written every two seconds at most. */
-export type JoinReports = Map<string, { readonly appliedIndex: bigint | null; readonly atMs: number; readonly samples: readonly ProgressSample[] }>;
+export type JoinReports = Map<string, Report>;
+type Report = {
+  readonly appliedIndex: bigint | null;
+  /** When the index last grew: a joiner that only repeats itself makes no progress. */
+  readonly atMs: number;
+  /** When it came, if the joiner's etcd had answered. */
+  readonly servedAtMs: number | null;
+  readonly samples: readonly ProgressSample[];
+};
 
 export const createReplicaPort = (deps: ReplicaPortDeps, checks: ClusterChecksDeps, reports: JoinReports) => {
   const side = createClusterSide({ ...deps, runChecks: createClusterChecks(checks) });
@@ -168,12 +176,12 @@ const describeReplica = async (deps: ReplicaPortDeps): Promise<ReplicaStatus> =>
   };
 };
 
-/** `atMs` is when the index last grew: a joiner that only repeats itself makes no progress. */
-const newReport = (before: ReturnType<JoinReports['get']>, request: ProgressRequest, nowMs: number): NonNullable<typeof before> => {
+const newReport = (before: Report | undefined, request: ProgressRequest, nowMs: number): Report => {
   const index = request.appliedIndex === null ? null : BigInt(request.appliedIndex);
   const grew = before === undefined || (index !== null && (before.appliedIndex === null || index > before.appliedIndex));
   const samples = index === null ? (before?.samples ?? []) : addSample(before?.samples ?? [], { atMs: nowMs, appliedIndex: index });
-  return { appliedIndex: index ?? before?.appliedIndex ?? null, atMs: grew ? nowMs : before.atMs, samples };
+  const servedAtMs = request.dbSizeBytes === null ? null : nowMs;
+  return { appliedIndex: index ?? before?.appliedIndex ?? null, atMs: grew ? nowMs : before.atMs, servedAtMs, samples };
 };
 
 /** What an admitted joiner gets: its certificates, and the members that its etcd has to know. */

@@ -17,8 +17,7 @@ describe('a learner that does not come', () => {
   afterAll(() => cluster?.stop());
   beforeEach(async () => {
     for (const member of await cluster.etcd.memberList()) if (member.isLearner) await cluster.etcd.memberRemove(member.id);
-    const holder = await cluster.joins.admitted();
-    if (holder) await cluster.joins.freeAdmission(holder.modRevision);
+    await cluster.etcd.txn({ compares: [], then: [{ kind: 'delete', key: '/quorate/v1/join-admission' }] });
     for (const { value } of (await cluster.joins.list()).records)
       await cluster.etcd.txn({ compares: [], then: [{ kind: 'delete', key: `/quorate/v1/joins/${value.id}` }] });
     cluster.events.length = 0;
@@ -117,8 +116,7 @@ describe('a learner that does not come', () => {
 
   it('waits for its turn when something else has to be done: one change a round', async () => {
     await cluster.admit(number, url(number));
-    const holder = await cluster.joins.admitted();
-    await cluster.joins.freeAdmission(holder?.modRevision ?? 0n);
+    await cluster.etcd.txn({ compares: [], then: [{ kind: 'delete', key: '/quorate/v1/join-admission' }] });
     await cluster.admitLearner(number + 1, url(number + 1));
     await cluster.clock.advance(EVICT_AFTER_MS);
     const rejected = await round();

@@ -1,4 +1,5 @@
 import type { MembershipView, PlannedLearner } from '@quorate/core/cluster/membership-plan';
+import { type JoinScene, whyNotYet } from '@quorate/core/join/company';
 import type { JoinRecord } from '@quorate/core/join/join-record';
 import { isJoinLive } from '@quorate/core/join/saga';
 import type { EtcdClient, EtcdMember } from '../../etcd/api';
@@ -16,7 +17,9 @@ export type ObserveDeps = {
   /** From the health observer, by hex member id. */
   readonly contactOf: (memberId: string) => Contact | null;
   /** Newest report of a joiner to this replica, which may be fresher than the record; null when it reports elsewhere. */
-  readonly reportOf: (joinId: string) => { readonly appliedIndex: bigint | null; readonly atMs: number } | null;
+  readonly reportOf: (joinId: string) => { readonly appliedIndex: bigint | null; readonly atMs: number; readonly servedAtMs?: number | null } | null;
+  /** As they were last seen, with their versions. */
+  readonly members?: () => JoinScene['seen'];
   /** When this replica first saw a learner that no join record names. */
   readonly firstSeenMs: (memberId: string) => number;
 };
@@ -37,6 +40,7 @@ export const observeMembership = async (deps: ObserveDeps, signal: AbortSignal):
   const admitted = records.filter(({ value }) => value.admittedAtMs !== null && isJoinLive(value.phase));
   const memberOf = (record: JoinRecord) => members.find((member) => idOf(member) === record.memberId);
   const nowMs = deps.clock.now();
+  const scene: JoinScene = { nowMs, memberIds: members.map(idOf), seen: deps.members?.() ?? [], joins: records.map(({ value }) => value) };
   const view: MembershipView = {
     nowMs,
     hasLeader: status.leaderId !== 0n,
@@ -47,7 +51,7 @@ export const observeMembership = async (deps: ObserveDeps, signal: AbortSignal):
       role: member.isStandby ? 'standby' : member.isLearner ? 'learner' : 'voter',
       up: member.id === status.memberId || (deps.contactOf(idOf(member))?.isUp ?? false),
     })),
-    learners: members.filter((member) => member.isLearner && !member.isStandby).map((member) => describeLearner(deps, member, { records })),
+    learners: members.filter((member) => member.isLearner && !member.isStandby).map((member) => describeLearner(deps, member, scene)),
     orphanedJoins: admitted
       .filter(({ value }) => !memberOf(value))
       .map(({ value }) => ({ joinId: value.id, admittedAtMs: value.admittedAtMs ?? nowMs, memberId: value.memberId })),
@@ -67,15 +71,14 @@ const leaderIndex = (deps: ObserveDeps, status: Awaited<ReturnType<EtcdClient['s
  * The join that brought a learner. By its id where that is written down; an interrupted admission left only the URL, and older joins of the
  * same host, undone before they had a member, have the same one.
  */
-const recordOf = (records: readonly Stored<JoinRecord>[], member: EtcdMember): JoinRecord | undefined => {
-  const values = records.map(({ value }) => value);
+const recordOf = (values: readonly JoinRecord[], member: EtcdMember): JoinRecord | undefined => {
   const byUrl = values.filter((value) => value.memberId === null && value.admittedAtMs !== null && member.peerUrls.includes(value.joiner.peerUrl));
   return values.find((value) => value.memberId === member.id.toString(16)) ?? byUrl.find((value) => isJoinLive(value.phase)) ?? byUrl[0];
 };
 
-const describeLearner = (deps: ObserveDeps, member: EtcdMember, facts: { records: readonly Stored<JoinRecord>[] }): PlannedLearner => {
+const describeLearner = (deps: ObserveDeps, member: EtcdMember, scene: JoinScene): PlannedLearner => {
   const memberId = member.id.toString(16);
-  const record = recordOf(facts.records, member);
+  const record = recordOf(scene.joins, member);
   const report = record ? deps.reportOf(record.id) : null;
   const known = [record?.appliedIndex ? BigInt(record.appliedIndex) : null, deps.contactOf(memberId)?.appliedIndex ?? null, report?.appliedIndex ?? null];
   const appliedIndex = known.reduce<bigint | null>((best, index) => (index !== null && (best === null || index > best) ? index : best), null);
@@ -89,5 +92,6 @@ const describeLearner = (deps: ObserveDeps, member: EtcdMember, facts: { records
     appliedIndexIsLowerBound: (deps.contactOf(memberId)?.appliedIndex ?? null) === null,
     addedAtMs: record?.admittedAtMs ?? deps.firstSeenMs(memberId),
     progressedAtMs: Math.max(record?.progressedAtMs ?? 0, report?.atMs ?? 0),
+    heldBecause: record ? whyNotYet(scene, record, report?.servedAtMs ?? null) : null,
   };
 };

@@ -140,6 +140,7 @@ const roundDeps = (here: MembershipHere, { onChange, reportOf, undoJoin }: Given
       return heard && { appliedIndex: BigInt(heard.status.raftAppliedIndex), isUp: heard.isFresh };
     },
     reportOf,
+    members: () => observer.feed.get().members,
     firstSeenMs: (memberId) => {
       const seen = firstSeen.get(memberId) ?? clock.now();
       firstSeen.set(memberId, seen);

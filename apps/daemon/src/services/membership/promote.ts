@@ -12,7 +12,7 @@ import { observeMembership } from './observe';
  * Throws MEMBER_NOT_FOUND, MEMBER_NOT_READY with the reason in words, and what etcd refuses with.
  */
 export const promoteMember = async (
-  deps: MembershipDeps & { readonly members: () => readonly Member[] },
+  deps: Omit<MembershipDeps, 'members'> & { readonly members: () => readonly Member[] },
   input: { readonly id: string },
   signal: AbortSignal,
 ): Promise<PromoteMemberOutput> => {
