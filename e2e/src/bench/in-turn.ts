@@ -3,7 +3,7 @@ import type { Build } from './builds';
 import { type BenchPart, type BenchScene, type Figure, notMeasured } from './part';
 import { median } from './stats';
 
-type FigureInTurn = {
+export type FigureInTurn = {
   readonly what: string;
   readonly format: (value: number) => string;
   /** The largest ratio wanted, and the build that it was promised against: beside any other the figure only informs. */
@@ -57,7 +57,7 @@ export const figureInTurn = ({ what, format, wanted, limit }: FigureInTurn, own:
   const goal = wanted && `≤ ${wanted.ratio} × that of ${wanted.beside}`;
   if (other === null) return { ...row, against: goal ?? 'to compare', verdict: 'informs' };
   const ratio = median(own.values) / median(other.values);
-  const isPromised = wanted !== undefined && other.name === wanted.beside;
+  const isPromised = wanted !== undefined && other.name.split(' ')[0] === wanted.beside;
   return {
     ...row,
     against: `${other.name} ${format(median(other.values))}, ratio ${ratio.toFixed(2)}${isPromised ? ` (≤ ${wanted.ratio})` : ''}`,

@@ -15,6 +15,7 @@ import { machineStart, machines } from './machines';
 import { pageLoad, scriptWeight } from './page-load';
 import { pageMoves } from './page-moves';
 import type { BenchPart } from './part';
+import { peers } from './peers';
 import { politeStop } from './polite-stop';
 import { readyAfterStart } from './ready-after-start';
 import { residentMemory } from './resident-memory';
@@ -46,6 +47,7 @@ export const PARTS: readonly BenchPart[] = [
   smoothness,
   lighthousePart,
   threeReplicas,
+  peers,
   etcdUpgrade,
   machineStart,
   machines,

@@ -1,4 +1,4 @@
-/** Three members of etcd alone, with its default timers, written through its JSON gateway over kept connections. */
+/** Members of etcd alone, with its default timers, written through its JSON gateway over kept connections. */
 import { rmSync } from 'node:fs';
 import { Agent } from 'node:http';
 import path from 'node:path';
@@ -14,12 +14,14 @@ const KEY = Buffer.from('bench').toString('base64');
 /** As large as the record that a minted join token leaves. */
 const VALUE = Buffer.alloc(400, 'x').toString('base64');
 
-export type PlainEtcd = { readonly endpoints: readonly WriteEndpoint[]; readonly close: () => Promise<void> };
+export type PlainEtcd = { readonly endpoints: readonly WriteEndpoint[]; readonly pids: () => readonly number[]; readonly close: () => Promise<void> };
+/** Defaults: three members, of the etcd that set-up chose. */
+type Options = { readonly dir: string; readonly wholeLoopback: boolean; readonly count?: number; readonly env?: NodeJS.ProcessEnv };
 
-export const startPlainEtcd = async (options: { readonly dir: string; readonly wholeLoopback: boolean }): Promise<PlainEtcd> => {
+export const startPlainEtcd = async ({ count = 3, env = childEnv(), ...options }: Options): Promise<PlainEtcd> => {
   rmSync(options.dir, { recursive: true, force: true });
   const group = createProcessGroup();
-  const members = [0, 1, 2].map((index) => {
+  const members = Array.from({ length: count }, (_, index) => {
     const address = replicaAddress({ block: BLOCK, first: FIRST_HOST, wholeLoopback: options.wholeLoopback }, index);
     return {
       name: `m${index}`,
@@ -30,14 +32,16 @@ export const startPlainEtcd = async (options: { readonly dir: string; readonly w
     };
   });
   const initialCluster = members.map((member) => `${member.name}=${member.peerUrl}`).join(',');
-  const endpoints = members.map((member) => etcdEndpoint(group, { ...member, initialCluster }));
+  const endpoints = members.map((member) => etcdEndpoint(group, { ...member, initialCluster, env }));
   for (const endpoint of endpoints) endpoint.start();
   await waitFor(async () => (await Promise.all(endpoints.map((endpoint) => endpoint.write(1_000)))).every(Boolean), {
     timeoutMs: 20_000,
+    everyMs: 10,
     what: 'plain etcd to take writes',
   });
   return {
     endpoints,
+    pids: () => endpoints.flatMap(({ pid }) => pid() ?? []),
     close: async () => {
       await group.killAll();
       rmSync(options.dir, { recursive: true, force: true });
@@ -52,9 +56,10 @@ type MemberSpec = {
   readonly peerUrl: string;
   readonly clientPort: number;
   readonly initialCluster: string;
+  readonly env: NodeJS.ProcessEnv;
 };
 
-const etcdEndpoint = (group: ProcessGroup, spec: MemberSpec): WriteEndpoint & { readonly start: () => void } => {
+const etcdEndpoint = (group: ProcessGroup, spec: MemberSpec): WriteEndpoint & { readonly start: () => void; readonly pid: () => number | undefined } => {
   const target = { host: spec.host, port: spec.clientPort };
   const clientUrl = `http://${spec.host}:${spec.clientPort}`;
   const agent = new Agent({ keepAlive: true });
@@ -72,12 +77,13 @@ const etcdEndpoint = (group: ProcessGroup, spec: MemberSpec): WriteEndpoint & { 
       clientUrl,
     ];
     const command = ['etcd', '--name', spec.name, '--data-dir', path.join(spec.dir, 'data'), ...urls, '--initial-cluster', spec.initialCluster];
-    child = group.start({ command, env: childEnv(), logFile: path.join(spec.dir, 'etcd.log'), deathSignal: 'SIGKILL' });
+    child = group.start({ command, env: spec.env, logFile: path.join(spec.dir, 'etcd.log'), deathSignal: 'SIGKILL' });
   };
   const write = async (timeoutMs: number) => (await post('/v3/kv/put', { key: KEY, value: VALUE }, timeoutMs))?.status === 200;
   return {
     name: spec.name,
     start,
+    pid: () => child?.pid,
     write,
     isLeader: async () => {
       const answer = await post('/v3/maintenance/status', {}, 1_000);

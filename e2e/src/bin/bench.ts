@@ -18,7 +18,7 @@ const HELP = `npm run bench [-- OPTIONS]: measures Quorate on this machine
 
   --only a,b       some parts only: ${PARTS.map((part) => part.name).join(', ')}
   --rounds N       how often each timed act is repeated (default ${DEFAULT_ROUNDS})
-  --beside COMMIT  this build and the one of COMMIT in turn; of the parts, ${TURNS.map((part) => part.name).join(' and ')} can do that
+  --beside COMMIT  this build and the one of COMMIT in turn; of the parts, ${TURNS.map((part) => part.name).join(', ')} can do that
   --etcd DIR       the etcd in this directory for this build, and with --beside-etcd DIR another one for the build beside it
   --out FILE       where the table goes (default .quorate/test/figures.md)
 `;
