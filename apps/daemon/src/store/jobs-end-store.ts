@@ -33,15 +33,17 @@ export const fitEndings = <T extends Ending>(endings: readonly T[], room: Room):
   let page = '-';
   // The claim itself.
   room.ops -= 1;
-  for (const [at, ending] of endings.entries()) {
+  const beyond = endings.findIndex((ending) => {
     const { job, end } = ending;
     const isInPage = staysInPage(ending);
     if (end.kind === 'succeeded' && end.result !== null) room.bytes -= 3 * JSON.stringify(end.result).length;
-    if (!isInPage || !job.id.startsWith(page)) takeRoom(room, ending, isInPage);
-    if (isInPage && !job.id.startsWith(page)) page = pageOf(job.id);
-    if (room.ops < 0 || room.bytes < 0) return endings.slice(0, at);
-  }
-  return endings;
+    if (!isInPage || !job.id.startsWith(page)) {
+      takeRoom(room, ending, isInPage);
+      if (isInPage) page = pageOf(job.id);
+    }
+    return room.ops < 0 || room.bytes < 0;
+  });
+  return beyond < 0 ? endings : endings.slice(0, beyond);
 };
 
 /** For a record of ends, or for that of one job. */
@@ -72,7 +74,8 @@ export const endJobs = async (deps: EndDeps, claim: FoundClaim, endings: readonl
   for (const ending of endings) {
     const { job, end, endedAtMs } = ending;
     if (end.kind === 'succeeded' && staysInPage(ending)) {
-      const [page, one]: [string, EndsRecord['jobs'][number]] = [pageOf(job.id), [slotOf(job.id), endedAtMs - startedAtMs, end.result]];
+      const page = pageOf(job.id);
+      const one: EndsRecord['jobs'][number] = [slotOf(job.id), endedAtMs - startedAtMs, end.result];
       if (together.get(page)?.push(one) === undefined) together.set(page, [one]);
       phases.push('succeeded');
       continue;

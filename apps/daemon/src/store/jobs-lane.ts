@@ -13,7 +13,6 @@ import { isTransient } from '../etcd/errors';
 import { systemClock } from '../kit/clock';
 import { randomHex } from '../kit/ids';
 import { keys } from './keys';
-import { createCodec } from './records';
 import { type CommitResult, commit } from './txn';
 
 /** Operations in one transaction: etcd takes 128, the lane's own keys among them. */
@@ -37,7 +36,6 @@ export type Lane = {
 };
 
 const CountSchema = z.record(z.string(), z.number().int());
-const countCodec = createCodec(CountSchema);
 type Counted = { values: Record<string, number>; lease: bigint };
 type State = { modRevision: bigint; counts: Map<string, Counted> };
 type LaneEtcd = Pick<EtcdClient, 'txn' | 'status' | 'get' | 'range'>;
@@ -47,14 +45,16 @@ export const createLane = (etcd: LaneEtcd, name: string): Lane => {
   /** Null: not read yet, or a write ended without a word. */
   let state: State | null = null;
   let isBusy = false;
+  const own = randomHex(8);
+  let writes = 0;
 
   const attempt = async ({ compares, ops, counts }: LaneWrite, mark: Uint8Array, signal: AbortSignal): Promise<LaneResult | 'again'> => {
     const at = state ?? (await readState(etcd, name, signal));
     state = at;
     const changed = changedCounts(at, name, counts);
-    const own: Compare = { kind: 'mod-revision', key: laneKey, equals: at.modRevision };
-    const countOps = [...changed].map(([key, { values, lease }]): Op => ({ kind: 'put', key, value: countCodec.encode(values), lease }));
-    const txn = { compares: [own, ...compares], then: [{ kind: 'put' as const, key: laneKey, value: mark }, ...ops, ...countOps], reads: [laneKey] };
+    const unmoved: Compare = { kind: 'mod-revision', key: laneKey, equals: at.modRevision };
+    const countOps = [...changed].map(([key, { values, lease }]): Op => ({ kind: 'put', key, value: Buffer.from(JSON.stringify(values)), lease }));
+    const txn = { compares: [unmoved, ...compares], then: [{ kind: 'put' as const, key: laneKey, value: mark }, ...ops, ...countOps], reads: [laneKey] };
     const applied = (revision: bigint): LaneResult => {
       for (const [key, count] of changed) at.counts.set(key, count);
       at.modRevision = revision;
@@ -79,8 +79,9 @@ export const createLane = (etcd: LaneEtcd, name: string): Lane => {
     write: async (write, { signal, untilSure }) => {
       if (isBusy) throw new AppError('INTERNAL', { message: 'a lane takes one write at a time' });
       isBusy = true;
+      writes += 1;
       // The same for all copies: whichever of them applied, it is known again.
-      const mark = new TextEncoder().encode(JSON.stringify({ v: 1, mark: randomHex(8) }));
+      const mark = Buffer.from(JSON.stringify({ v: 1, mark: `${own}-${writes}` }));
       try {
         for (;;) {
           const result = await attempt(write, mark, signal).catch((error: unknown) => {
@@ -138,6 +139,9 @@ const changedCounts = (state: State, lane: string, changes: readonly CountChange
     }
     count.values[phase] = (count.values[phase] ?? 0) + by;
   }
+  // As many have begun as have ended: the usual thing under load.
+  for (const [key, { values }] of changed)
+    if (Object.keys(values).every((phase) => values[phase] === state.counts.get(key)?.values[phase])) changed.delete(key);
   return changed;
 };
 

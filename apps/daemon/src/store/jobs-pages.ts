@@ -55,12 +55,13 @@ const fieldsOf = (line: string, slot: number): readonly unknown[] | null => {
 
 /** In its place, unless damage has moved it; empty when there is none. */
 const lineOf = (lines: readonly string[], slot: number): string => {
-  const [line, begins] = [lines[slot + 1], `[${slot},`];
+  const line = lines[slot + 1];
+  const begins = `[${slot},`;
   return line?.startsWith(begins) ? line : (lines.find((one) => one.startsWith(begins)) ?? '');
 };
 
-const jobIn = ({ head, lines }: Page, slot: number): JobRecord | null => {
-  const [, createdAtMs, payload, sealed] = fieldsOf(lineOf(lines, slot), slot) ?? [];
+const jobIn = (head: PageHead | null, line: string, slot: number): JobRecord | null => {
+  const { 1: createdAtMs, 2: payload, 3: sealed } = fieldsOf(line, slot) ?? [];
   if (head === null || typeof createdAtMs !== 'number' || !isRecord(payload) || (sealed !== undefined && typeof sealed !== 'string')) return null;
   const { v, kind, queue, createdBy, retry, timeoutMs, replica } = head;
   // A payload is JSON because its line is.
@@ -70,7 +71,9 @@ const jobIn = ({ head, lines }: Page, slot: number): JobRecord | null => {
 /** Throws RECORD_UNREADABLE unless each job that is left in it can be read. */
 export const checkPage = ({ key, value }: KeyValue): void => {
   const page = readPage(value);
-  const isWhole = page.lines.slice(1, -1).every((line, slot) => fieldsOf(line, slot)?.length === 1 || jobIn(page, slot) !== null);
+  const isWhole = page.lines
+    .slice(1, -1)
+    .every((line, slot) => fieldsOf(line, slot)?.length === 1 || jobIn(page.head, lineOf(page.lines, slot), slot) !== null);
   if (page.head === null || page.lines.at(-1) !== CLOSES || !isWhole)
     throw new AppError('RECORD_UNREADABLE', { message: `the page ${key} is damaged`, data: { key } });
 };
@@ -102,7 +105,8 @@ export const createLoader = (values: ReadonlyMap<string, Uint8Array>): ((job: Ho
     }
     if (name === '' || !job.id.startsWith(name)) [name, page] = [pageOf(job.id), readPage(values.get(homeKeyOf(job)))];
     const slot = slotOf(job.id);
-    const [record, line] = [jobIn(page, slot), lineOf(page.lines, slot)];
+    const line = lineOf(page.lines, slot);
+    const record = jobIn(page.head, line, slot);
     // A character takes three bytes at most.
     return { record, sizeBytes: 3 * line.length, rest: record === null ? encodeJson({ ...page.head, page: name, line }) : null };
   };

@@ -4,19 +4,15 @@ import { AppError } from '../errors/app-error';
 /** Lists and objects within each other: `{"a":[1]}` has two levels. */
 export const DEPTH_MAX = 64;
 
-/** True for more than `DEPTH_MAX` levels. A loop, level by level: nothing is too deep for it. */
-export const isTooDeep = (value: unknown): boolean => {
-  let level = [value];
-  for (let depth = 1; depth <= DEPTH_MAX; depth += 1) {
-    const next: unknown[] = [];
-    for (const item of level) {
-      if (typeof item !== 'object' || item === null) continue;
-      for (const inner of Array.isArray(item) ? item : Object.values(item)) if (typeof inner === 'object' && inner !== null) next.push(inner);
-    }
-    if (next.length === 0) return false;
-    level = next;
-  }
-  return true;
+/** True for more than `DEPTH_MAX` levels. It looks no deeper than that: nothing is too deep for it. */
+export const isTooDeep = (value: unknown): boolean => hasMoreLevels(value, DEPTH_MAX);
+
+const hasMoreLevels = (value: unknown, levels: number): boolean => {
+  if (typeof value !== 'object' || value === null) return false;
+  if (levels === 0) return true;
+  const items = Array.isArray(value) ? value : Object.values(value);
+  for (let at = 0; at < items.length; at += 1) if (hasMoreLevels(items[at], levels - 1)) return true;
+  return false;
 };
 
 /** What is said of it, by whoever takes something in. */

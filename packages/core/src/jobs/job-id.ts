@@ -54,7 +54,7 @@ export const rankOf = (id: string): string => id.slice(QUEUE_CHARS + SHARD_CHARS
 /** The page that a job was taken in with; one that never lay in a page is alone with this name. */
 export const pageOf = (id: string): string => id.slice(0, PAGE_CHARS);
 export const slotOf = (id: string): number => Number.parseInt(id.slice(PAGE_CHARS), 36);
-export const idInPage = (page: string, slot: number): string => page + base36(slot, SLOT_CHARS);
+export const idInPage = (page: string, slot: number): string => page + (DIGITS.charAt(slot / 36) + DIGITS.charAt(slot % 36));
 
 /** A number that goes round as pages are made: for sharing them out. */
 export const lotOf = (id: string): number => Number.parseInt(id.slice(PAGE_CHARS - COUNT_CHARS, PAGE_CHARS), 36);

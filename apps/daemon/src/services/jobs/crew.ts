@@ -59,7 +59,8 @@ export const assembleCrew = (deps: WorkerDeps, life: Life) => {
       settler.add(holding, { job, end: { kind: 'handed-back' }, endedAtMs: at.nowMs });
       return;
     }
-    const [stopper, sinceMs] = [createStopper(), readySinceMs(record)];
+    const stopper = createStopper();
+    const sinceMs = readySinceMs(record);
     places.take(record, 1);
     running.set(id, stopper);
     if (sinceMs !== null) notes.pickedUp(Math.max(0, at.nowMs - sinceMs));

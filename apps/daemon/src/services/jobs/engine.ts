@@ -75,7 +75,7 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
   const home = (): OwnHome => (board.crew().revision > 0n && board.crew().older.length === 0 && arePagesUnderstood() ? 'own' : 'live');
   const dependents = createDependents({ etcd, buckets, clock, logger, home, withLane: createTurns(createLane(etcd, `${replica}-d0`)) }, signal);
   const queueIds = new Map<string, Promise<string>>();
-  const writer = createWriter({ lanes, clock, signal, random, home });
+  const writer = createWriter({ lanes, clock, signal, random, home, notes });
 
   const live = async (stop: AbortSignal, runs: JobsEngine['kinds']): Promise<void> => {
     const backoff = createBackoff({ baseMs: 200, maxMs: 5_000, random });
@@ -106,13 +106,7 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
     home,
     dependents,
     notes,
-    enqueuer: {
-      enqueue: async (jobs, guard) => {
-        const ids = await writer.enqueue(jobs, guard);
-        if (ids !== null) notes.enqueued(ids.length);
-        return ids;
-      },
-    },
+    enqueuer: writer,
     queueId: (queue, { kind = null, replica: target = null } = {}) => {
       const key = `${queue}/${kind ?? ''}/${target ?? ''}`;
       const known = queueIds.get(key);

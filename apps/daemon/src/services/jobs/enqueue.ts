@@ -13,6 +13,7 @@ import { LANE_OPS_MAX, type Lane, type LaneWrite } from '../../store/jobs-lane';
 import { encodePage, fitsPage, homeKeyOf, isSameHead, PAGE_CHARS, textInPage } from '../../store/jobs-pages';
 import { encodeJson, joinWrites, type OwnHome, putOpen, putReady, putWaiting } from '../../store/jobs-records';
 import type { Held } from '../../store/jobs-worker-store';
+import type { JobNotes } from './job-notes';
 import { createPump } from './pump';
 import type { Ends } from './settle';
 
@@ -83,7 +84,8 @@ type Call = {
   readonly texts: readonly string[];
   readonly bytes: number;
   readonly guard: Guard | null;
-  readonly ids: string[];
+  /** Given when it is gathered. */
+  ids: readonly string[];
   readonly resolve: (ids: readonly string[] | null) => void;
   readonly reject: (error: unknown) => void;
 };
@@ -105,13 +107,14 @@ type WriterDeps = {
   readonly random: () => number;
   /** `live`: nothing may be written in pages yet. */
   readonly home: () => OwnHome;
+  readonly notes: Pick<JobNotes, 'enqueued'>;
 };
 
 /** About what a job takes outside of its text: keys, and the head of its page. */
 const JOB_BYTES = 16;
 const SHEET_BYTES = 1_000;
 
-export const createWriter = ({ lanes, clock, signal, random, home: homeNow }: WriterDeps): Writer => {
+export const createWriter = ({ lanes, clock, signal, random, home: homeNow, notes }: WriterDeps): Writer => {
   const nameOf = createPageNames(random);
   let worker: Hand | null = null;
   let isCallersTurn = false;
@@ -139,7 +142,7 @@ export const createWriter = ({ lanes, clock, signal, random, home: homeNow }: Wr
     let taken = 0;
     for (const call of waiting) {
       if (taken > 0 && (call.guard !== null || call.bytes > room.bytes || opsOf(call.jobs, home) > room.ops)) break;
-      for (const [at, job] of call.jobs.entries()) call.ids.push(place(job, call.texts[at] ?? ''));
+      call.ids = call.jobs.map((job, at) => place(job, call.texts[at] ?? ''));
       room.bytes -= call.bytes;
       taken += 1;
     }
@@ -164,6 +167,7 @@ export const createWriter = ({ lanes, clock, signal, random, home: homeNow }: Wr
   const send = async (lane: Lane, batch: Batch): Promise<void> => {
     try {
       const isWritten = await writeBatch(batch, (write) => lane.write(write, { signal, untilSure: false }));
+      for (const { count } of isWritten ? batch.sheets : []) notes.enqueued(count);
       for (const { resolve, ids } of batch.calls) resolve(isWritten ? ids : null);
     } catch (error) {
       for (const { reject } of batch.calls) reject(error);
@@ -193,8 +197,8 @@ const opsOf = (jobs: readonly NewJob[], home: OwnHome): number => {
   return load.of(home);
 };
 
-const heldIn = ({ page, count, texts }: Sheet): Held[] =>
-  Array.from({ length: count }, (_, slot) => ({ id: idInPage(page, slot), home: texts === null ? 'own' : 'page', attempt: 1 }));
+const heldIn = ({ page, texts }: Sheet): Held[] =>
+  texts?.map((_, slot) => ({ id: idInPage(page, slot), home: 'page', attempt: 1 })) ?? [{ id: idInPage(page, 0), home: 'own', attempt: 1 }];
 
 /** What holds the jobs of a sheet that are ready. */
 const homeOf = ({ page, record, texts }: Sheet): Extract<Op, { kind: 'put' }> => ({

@@ -13,7 +13,7 @@ export type JobNotes = {
 export const NO_NOTES: JobNotes = { enqueued: () => undefined, pickedUp: () => undefined, finished: () => undefined, running: () => undefined };
 
 /** When a job might have begun; null where that is not known: after it was handed back, or queued again by a person. */
-export const readySinceMs = ({ createdAtMs, readyAtMs, attempts, history = [] }: JobRecord): number | null => {
-  if (attempts === 0 && history.length > 0) return null;
-  return Math.max(createdAtMs, readyAtMs ?? 0, history.at(-1)?.endedAtMs ?? 0);
+export const readySinceMs = ({ createdAtMs, readyAtMs, attempts, history }: JobRecord): number | null => {
+  if (attempts === 0 && history !== undefined && history.length > 0) return null;
+  return Math.max(createdAtMs, readyAtMs ?? 0, history?.at(-1)?.endedAtMs ?? 0);
 };

@@ -3,7 +3,7 @@ import { JOB_RESULT_MAX_BYTES } from '@quorate/core/api/jobs';
 import { AppError, errorChain, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
 import type { JobRecord } from '@quorate/core/jobs/job-record';
-import type { AnyJobKind, JobRun } from '../../kit/job-kind';
+import type { AnyJobKind, JobResult, JobRun } from '../../kit/job-kind';
 import { openVault, type PayloadVault } from './payload-vault';
 import type { AttemptReport, OpenReport, Reporter } from './report';
 import type { Stopper } from './stopper';
@@ -61,25 +61,51 @@ const UNHEARD: AttemptReport = { progress: () => undefined, log: () => undefined
 
 type Handling = { readonly report: () => AttemptReport; readonly vault: Pick<PayloadVault, 'open'>; readonly graceMs: number };
 
-const runHandler = async (kind: AnyJobKind | undefined, job: RunningJob, { report, vault, graceMs }: Handling): Promise<AttemptEnd | null> => {
-  if (kind === undefined) return failed(new AppError('UNSUPPORTED', { message: `this replica has no handler for ${job.record.kind}` }), false);
-  const { stopper } = job;
-  // Told to end before it began: its handler hears nothing of it.
-  const told = stopper.reason();
-  if (told !== null) return endOf(told, told);
-  const timeoutMs = job.record.timeoutMs ?? kind.timeoutMs;
-  const onTime = (): void => stopper.abort(new AppError('TIMEOUT', { message: `the attempt took longer than ${timeoutMs} ms` }));
-  const timer = timeoutMs === null ? null : setTimeout(onTime, timeoutMs);
+/** Resolves when the handler has ended, or goes on for too long after it was told to. Made for tens of thousands a second. */
+const runHandler = (kind: AnyJobKind | undefined, job: RunningJob, { report, vault, graceMs }: Handling): Promise<AttemptEnd | null> =>
+  new Promise((resolve) => {
+    const { stopper, record } = job;
+    if (kind === undefined) return resolve(failed(new AppError('UNSUPPORTED', { message: `this replica has no handler for ${record.kind}` }), false));
+    // Told to end before it began: its handler hears nothing of it.
+    const told = stopper.reason();
+    if (told !== null) return resolve(endOf(told, told));
+    const timeoutMs = record.timeoutMs ?? kind.timeoutMs;
+    /** Of its time, and once it is told to end, of the grace. */
+    let timer =
+      timeoutMs === null
+        ? null
+        : setTimeout(() => stopper.abort(new AppError('TIMEOUT', { message: `the attempt took longer than ${timeoutMs} ms` })), timeoutMs);
+    const over = (end: AttemptEnd | null): void => {
+      // Also for the collector: a stopper lies on in what a Map has left behind, and would keep all of its job alive.
+      stopper.onAbort(null);
+      if (timer !== null) clearTimeout(timer);
+      resolve(end);
+    };
+    const fail = (error: unknown): void => over(endOf(stopper.reason(), error));
+    stopper.onAbort(() => {
+      const reason = stopper.reason();
+      if (reason !== STOP.lost) report().log(`told to end: ${errorChain(reason).join(': ')}`, 'note');
+      if (timer !== null) clearTimeout(timer);
+      timer = setTimeout(() => {
+        report().log(`did not end within ${graceMs} ms: it is left to itself`, 'note');
+        fail(new AppError('TIMEOUT', { message: `${reason?.message ?? 'ended'}; the handler did not end within ${graceMs} ms`, data: { isLeft: true } }));
+      }, graceMs);
+    });
+    try {
+      kind
+        .run(vault.open(record.kind, record), runOf(job, report))
+        .then((result) => over(stopper.reason() === STOP.lost ? null : endWith(result ?? null)), fail);
+    } catch (error) {
+      fail(error);
+    }
+  });
+
+const endWith = (result: JobResult): AttemptEnd => {
   try {
-    const work = kind.run(vault.open(job.record.kind, job.record), runOf(job, report));
-    const result = (await untilDead(work, stopper, { report, graceMs })) ?? null;
-    if (stopper.reason() === STOP.lost) return null;
     if (result === null || JSON.stringify(result).length <= JOB_RESULT_MAX_BYTES) return { kind: 'succeeded', result };
     return failed(new AppError('PAYLOAD_TOO_LARGE', { message: `the result has more than ${JOB_RESULT_MAX_BYTES} bytes` }), true);
   } catch (error) {
-    return endOf(stopper.reason(), error);
-  } finally {
-    if (timer !== null) clearTimeout(timer);
+    return failed(toAppError(error), false);
   }
 };
 
@@ -103,37 +129,6 @@ const runOf = ({ id, fence, number, stopper }: RunningJob, report: Handling['rep
   };
   return Object.defineProperty(run, 'signal', LAZY_SIGNAL) as typeof run & JobRun;
 };
-
-/** The work, or the reason it was told to end for when it goes on for too long after that. Made for tens of thousands a second. */
-const untilDead = <T>(work: Promise<T>, stopper: Stopper, { report, graceMs }: Omit<Handling, 'vault'>): Promise<T> =>
-  new Promise((resolve, reject) => {
-    let isOver = false;
-    let grace: NodeJS.Timeout | null = null;
-    stopper.onAbort(() => {
-      if (isOver) return;
-      const reason = stopper.reason();
-      if (reason !== STOP.lost) report().log(`told to end: ${errorChain(reason).join(': ')}`, 'note');
-      grace = setTimeout(() => {
-        report().log(`did not end within ${graceMs} ms: it is left to itself`, 'note');
-        const message = `${reason?.message ?? 'ended'}; the handler did not end within ${graceMs} ms`;
-        reject(new AppError('TIMEOUT', { message, data: { isLeft: true } }));
-      }, graceMs);
-    });
-    const over = (): void => {
-      isOver = true;
-      if (grace !== null) clearTimeout(grace);
-    };
-    work.then(
-      (result) => {
-        over();
-        resolve(result);
-      },
-      (error) => {
-        over();
-        reject(error);
-      },
-    );
-  });
 
 const endOf = (told: Error | null, error: unknown): AttemptEnd | null => {
   if (told === STOP.lost) return null;

@@ -65,8 +65,9 @@ export const createSettler = (deps: SettleDeps) => {
         const { rest = [], phases = [] } = ended?.[at] ?? {};
         holding.claim = { ...holding.claim, jobs: rest, modRevision };
         holding.isBusy = false;
-        for (const [index, phase] of phases.entries())
+        phases.forEach((phase, index) => {
           if (phase !== null) deps.notes.finished(phase, (endings[index]?.endedAtMs ?? 0) - holding.claim.claimedAtMs);
+        });
         deps.settled(endings);
       }
       if (dirty.size > 0) deps.poke();

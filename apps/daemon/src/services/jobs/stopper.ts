@@ -4,8 +4,8 @@ export type Stopper = {
   readonly abort: (reason: Error) => void;
   /** Null: it may go on. */
   readonly reason: () => Error | null;
-  /** Told once, when it is to end; at once where that was said already. */
-  readonly onAbort: (listener: () => void) => void;
+  /** The one who is told, once, when it is to end; at once where that was said already. Null: nobody any more. */
+  readonly onAbort: (listener: (() => void) | null) => void;
   readonly signal: () => AbortSignal;
 };
 
@@ -14,21 +14,20 @@ export const createStopper = (): Stopper => new LazyStopper();
 /** A class: tens of thousands are made in a second, and functions of their own for each would be most of it. */
 class LazyStopper implements Stopper {
   #reason: Error | null = null;
-  #listeners: readonly (() => void)[] = [];
+  #listener: (() => void) | null = null;
   #controller: AbortController | null = null;
   abort(reason: Error): void {
     if (this.#reason !== null) return;
     this.#reason = reason;
     this.#controller?.abort(reason);
-    for (const listener of this.#listeners) listener();
-    this.#listeners = [];
+    this.#listener?.();
   }
   reason(): Error | null {
     return this.#reason;
   }
-  onAbort(listener: () => void): void {
-    if (this.#reason === null) this.#listeners = [...this.#listeners, listener];
-    else listener();
+  onAbort(listener: (() => void) | null): void {
+    this.#listener = listener;
+    if (this.#reason !== null) listener?.();
   }
   signal(): AbortSignal {
     if (this.#controller === null) {
