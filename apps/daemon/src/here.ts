@@ -73,6 +73,8 @@ export type Here = {
     /** Null while the etcd of this replica does not answer. */
     readonly etcdStatus: () => EtcdStatus | null;
     readonly redraw: () => void;
+    /** For the option of a loop: the same while nothing is written and every replica answers. */
+    readonly calm: () => bigint | null;
   };
   readonly events: {
     readonly record: RecordEvent;

@@ -53,7 +53,6 @@ export const fitMemory = (options: { readonly signal: AbortSignal; readonly logg
   return runLoop({
     name: 'fit-memory',
     everyMs: EVERY_MS,
-    jitter: 0,
     signal: options.signal,
     logger: options.logger,
     run: async () => {

@@ -2,7 +2,6 @@ import type http from 'node:http';
 import type https from 'node:https';
 import type { PeerCertificate, SecureContext } from 'node:tls';
 import { AppError } from '@quorate/core/errors/app-error';
-import { withTimeout } from './abort';
 import { sendHttp } from './http-send';
 import { type SocketFailure, socketFailure } from './socket-failure';
 
@@ -49,14 +48,20 @@ export type JsonResponse = { readonly status: number; readonly json: unknown; re
 export const requestJson = async (request: JsonRequest): Promise<JsonResponse> => {
   const { timeoutMs = DEFAULT_TIMEOUT_MS, signal } = request;
   signal?.throwIfAborted();
-  const limit = withTimeout(signal, timeoutMs);
+  const limit = new AbortController();
+  const end = (): void => limit.abort();
+  const timer = setTimeout(end, timeoutMs).unref();
+  signal?.addEventListener('abort', end, { once: true });
   const state = { sent: false };
   try {
-    return await exchange(request, limit, state);
+    return await exchange(request, limit.signal, state);
   } catch (error) {
     signal?.throwIfAborted();
     if (error instanceof AppError) throw error;
-    throw unreachable(request, { reason: limit.aborted ? 'timeout' : socketFailure(error), sent: state.sent, cause: error });
+    throw unreachable(request, { reason: limit.signal.aborted ? 'timeout' : socketFailure(error), sent: state.sent, cause: error });
+  } finally {
+    clearTimeout(timer);
+    signal?.removeEventListener('abort', end);
   }
 };
 

@@ -41,6 +41,46 @@ describe('runLoop', () => {
     expect(loop.status().state).toBe('stopped');
   });
 
+  it('lets the ticks of whole seconds fall together, whenever each loop began and however long its turns take', async () => {
+    const [clock, stop, at] = [createFakeClock(), new AbortController(), [] as number[]];
+    const run = (signal: AbortSignal) => {
+      at.push(clock.monotonic());
+      return clock.sleep(130, signal);
+    };
+    for (const everyMs of [1_000, 2_000, 5_000, 10_000]) {
+      runLoop({ name: 'test', everyMs, signal: stop.signal, clock, logger: { warn: () => undefined, info: () => undefined }, run });
+      await clock.advance(170);
+    }
+    at.length = 0;
+    await clock.advance(20_000);
+    stop.abort();
+    expect(at).toHaveLength(20 + 10 + 4 + 2);
+    expect(at.filter((ms) => ms % 1_000 !== 0)).toEqual([]);
+  });
+
+  it('leaves ticks out while it is calm, for half a minute at most, and never a wake', async () => {
+    let mark: bigint | null = 7n;
+    const { clock, loop, stop } = start({ everyMs: 5_000, calm: () => mark, run: () => undefined });
+    const turnsAfter = (ms: number) => clock.advance(ms).then(() => loop.status().iteration);
+    expect(await turnsAfter(29_999)).toBe(1);
+    expect(await turnsAfter(1)).toBe(2);
+    loop.wake();
+    expect(await turnsAfter(0)).toBe(3);
+    mark = 8n;
+    expect(await turnsAfter(15_000)).toBe(4);
+    mark = null;
+    expect(await turnsAfter(15_000)).toBe(7);
+    stop.abort();
+  });
+
+  it('does not take for calm what changed during a turn', async () => {
+    let mark = 1n;
+    const { clock, loop, stop } = start({ everyMs: 5_000, calm: () => mark, run: () => (mark = 2n) });
+    await clock.advance(20_000);
+    expect(loop.status().iteration).toBe(2);
+    stop.abort();
+  });
+
   it('runs at once when woken', async () => {
     let turns = 0;
     const { clock, loop, stop } = start({ run: () => (turns += 1) });

@@ -33,7 +33,12 @@ export type LoopOptions = {
   /** Each item of one of them wakes the loop. They are not waited for at the end. */
   readonly wake?: AsyncIterable<unknown> | readonly AsyncIterable<unknown>[];
   readonly clock?: Clock;
-  /** Share by which the tick varies. Default 0.1. */
+  /**
+   * Says for how long nothing has happened that a turn depends on: the same mark all that time, null while something goes on. A tick is left out while the mark is
+   * that of the last good turn, for half a minute at most. A wake never is.
+   */
+  readonly calm?: (() => bigint | null) | undefined;
+  /** Share by which the tick varies. Default: ticks of whole seconds up to a minute fall together with those of other loops; any other varies by 0.1. */
   readonly jitter?: number;
   /** Delays after failures. Default: from 1 s (or the tick, if shorter) up to 30 s (or the tick, if longer). */
   readonly backoff?: { readonly baseMs: number; readonly maxMs: number };
@@ -48,12 +53,20 @@ export type Loop = {
   readonly done: Promise<void>;
 };
 
+/** What no mark tells of is seen this late, and a tick. */
+const CALM_MS = 29_000;
+/** To wake a sleeping process costs more than most turns do: ticks lie on the coarsest of these beats that they are a multiple of. */
+const BEATS_MS = [10_000, 2_000, 1_000];
+const ON_BEAT_UP_TO_MS = 60_000;
+/** A timer may end a little before its beat. */
+const EARLY_MS = 20;
+
 /**
  * The one way to do something again and again: at once, then on the tick or on `wake()`, never overlapping, backing off on
  * failure. While backing off a wake shortens the wait to the base delay, not to nothing: a busy waker must not spin a failing turn.
  */
 export const runLoop = (options: LoopOptions): Loop => {
-  const { name, signal, clock = systemClock, jitter = 0.1, random = Math.random } = options;
+  const { name, signal, clock = systemClock, calm, random = Math.random } = options;
   const everyMs = (): number => (typeof options.everyMs === 'number' ? options.everyMs : options.everyMs());
   const retry = options.backoff ?? { baseMs: Math.min(1_000, everyMs()), maxMs: Math.max(30_000, everyMs()) };
   const backoff = createBackoff({ ...retry, random });
@@ -74,8 +87,12 @@ export const runLoop = (options: LoopOptions): Loop => {
     status = { ...status, ...part };
   };
 
+  let [mark, startedAt]: [bigint | null, number] = [null, 0];
+  const isCalm = (): boolean => mark !== null && mark === calm?.() && clock.monotonic() - startedAt < CALM_MS;
+
   const turn = async (): Promise<void> => {
-    const startedAt = clock.monotonic();
+    // Before the turn: what happens during it changes the mark.
+    [mark, startedAt] = [calm?.() ?? null, clock.monotonic()];
     patch({ state: 'running', iteration: status.iteration + 1 });
     alarm.clear();
     try {
@@ -96,7 +113,9 @@ export const runLoop = (options: LoopOptions): Loop => {
   const rest = async (): Promise<LoopStatus['reason']> => {
     if (status.lastResult === 'ok') {
       patch({ state: 'waiting' });
-      return (await alarm.sleep(everyMs() * (1 + jitter * (2 * random() - 1)))) ? 'wake' : 'tick';
+      do if (await alarm.sleep(untilTick(everyMs(), clock.monotonic(), options))) return 'wake';
+      while (isCalm() && !signal.aborted);
+      return 'tick';
     }
     patch({ state: 'backing-off' });
     await backOff({ alarm, backoff, baseMs: retry.baseMs, clock, signal });
@@ -117,6 +136,12 @@ export const runLoop = (options: LoopOptions): Loop => {
   // Not awaited: a source that ignores the signal must not hold up the end of the loop. It never rejects.
   for (const source of [options.wake ?? []].flat()) void follow(source, alarm, failures.wakeFailed);
   return Object.freeze({ wake: alarm.ring, status: () => status, done: main() });
+};
+
+const untilTick = (everyMs: number, nowMs: number, { jitter, random = Math.random }: Pick<LoopOptions, 'jitter' | 'random'>): number => {
+  const beatMs = jitter === undefined && everyMs > 0 && everyMs <= ON_BEAT_UP_TO_MS ? BEATS_MS.find((ms) => everyMs % ms === 0) : undefined;
+  if (beatMs === undefined) return everyMs * (1 + (jitter ?? 0.1) * (2 * random() - 1));
+  return everyMs + EARLY_MS - ((nowMs + EARLY_MS) % beatMs);
 };
 
 const backOff = async (deps: { alarm: Alarm; backoff: Backoff; baseMs: number; clock: Clock; signal: AbortSignal }): Promise<void> => {

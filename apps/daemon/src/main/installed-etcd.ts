@@ -47,7 +47,7 @@ export const watchEtcdVersions = (context: ReplicaContext, { versionOf }: Pick<H
     context.setEtcdVersions({ etcdUnfit: verdict.kind === 'refused' ? { version, why: verdict.why, fix: verdict.fix } : null, etcdData: data });
     await mendMemberRecords({ etcd: context.etcd, logger }, data?.flaws ?? [], signal);
   };
-  runLoop({ name: 'etcd versions', everyMs: LOOK_EVERY_MS, signal: context.signal, logger, run: look });
+  runLoop({ name: 'etcd versions', everyMs: LOOK_EVERY_MS, calm: context.observer.unwatched, signal: context.signal, logger, run: look });
 };
 
 /** The quota that etcd is started with, by the size of its database. For each start. */

@@ -18,6 +18,7 @@ import { noteConfirmed } from '../store/local-reads';
 type Looks = {
   readonly status: () => ClusterStatus;
   readonly etcdStatus: Parameters<typeof createRecorder>[0]['etcdStatus'];
+  readonly unwatched: () => bigint | null;
   readonly backups: Parameters<typeof createExposition>[1]['backups'];
 };
 
@@ -49,6 +50,7 @@ export const openMeasured = ({ client }: Pick<PreparedMember, 'client'>, options
     confirm: (signal) => ca.get({ signal }),
     etcdStatus: looks.etcdStatus,
     status: looks.status,
+    unwatched: looks.unwatched,
     takeJobs: exposition.jobs.take,
     quotaBytes: options.quotaBytes,
   });

@@ -1,5 +1,6 @@
 /** Where this replica is: the URLs of its configuration, with "auto" as the address that this host has now. */
 import { isIP } from 'node:net';
+import { networkInterfaces } from 'node:os';
 import { parseInitialCluster } from '@quorate/core/config/initial-cluster';
 import type { Config } from '@quorate/core/config/schema';
 import { type HostAddress, isLoopbackHost, pickAddress, type SeenAddresses, seeAddresses } from '../host/addresses';
@@ -19,6 +20,9 @@ export type OwnPlace = {
   /** Looks at the host again. True: the URLs have changed. */
   readonly look: () => Promise<boolean>;
 };
+
+/** While the host has the same addresses, its routes and their flags are asked for this often. */
+const ROUTES_EVERY_MS = 20_000;
 
 /** `formerUrl`: the peer URL that the others know; null where there are none. */
 export const openOwnPlace = async (config: Config, formerUrl: string | null): Promise<OwnPlace> => {
@@ -45,12 +49,17 @@ export const openOwnPlace = async (config: Config, formerUrl: string | null): Pr
     systemClock.monotonic(),
   );
   let urls = resolve();
+  let last = { interfaces: '', atMs: 0 };
   return {
     urls: () => urls,
     isThere: () => !isAuto || (own.address !== null && own.goneSinceMs === null),
     address: () => pickAddress(seen, own.address),
     note: () => (isAuto ? describeAddress(own, seen) : null),
     look: async () => {
+      const now = { interfaces: JSON.stringify(networkInterfaces()), atMs: systemClock.monotonic() };
+      const isSettled = (!isAuto || (own.goneSinceMs === null && own.former === null)) && now.interfaces === last.interfaces;
+      if (isSettled && now.atMs - last.atMs < ROUTES_EVERY_MS) return false;
+      last = now;
       seen = await see(seen.addresses);
       own = decideAddress(own, seen, systemClock.monotonic());
       const next = resolve();

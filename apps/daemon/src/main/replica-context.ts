@@ -46,7 +46,11 @@ import type { RunOptions } from './run-options';
 export const createReplicaContext = (options: RunOptions, given: Given) => {
   const { config, logger, paths } = options;
   const { host, publicTls } = given;
-  const basis = createBasis(options, given, { status: () => observer.feed.get(), etcdStatus: () => observer.etcdStatus() });
+  const basis = createBasis(options, given, {
+    status: () => observer.feed.get(),
+    etcdStatus: () => observer.etcdStatus(),
+    unwatched: () => observer.unwatched(),
+  });
   const { own, measured, backupsNow, noted } = basis;
   const { clock, etcd, generation, self, stores } = own;
   const { exposition, recorder, writeWindow } = measured;

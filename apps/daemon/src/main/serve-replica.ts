@@ -88,7 +88,7 @@ export const serveReplica = async (serving: Serving): Promise<void> => {
     await context.observer.look(at);
     if (accessRoom.authenticate.isKnown()) start();
   };
-  runLoop({ name: 'metrics', everyMs: MEASURE_EVERY_MS, jitter: 0, signal: life, logger, run: context.recorder.measure });
+  runLoop({ name: 'metrics', everyMs: MEASURE_EVERY_MS, signal: life, logger, run: context.recorder.measure });
   loops.observer = runLoop({ name: 'observer', everyMs: context.observer.restMs, signal: life, logger, run: look });
   // Before etcd is waited for: with certificates of another time it finds nobody.
   const certificates = runLoop({
@@ -128,7 +128,7 @@ export const serveReplica = async (serving: Serving): Promise<void> => {
     await accessRoom.catchUp(signal);
     start();
     const { promote_interval: everyMs } = config.membership;
-    loops.membership = runLoop({ name: 'membership', everyMs, signal: life, logger, run: rooms.membership.turn });
+    loops.membership = runLoop({ name: 'membership', everyMs, calm: context.observer.calm, signal: life, logger, run: rooms.membership.turn });
     await beginServing(serving, rooms);
     void watchDepartures(context, wakeMembership);
     await over;
@@ -312,7 +312,8 @@ const renewLeaves = async ({ prepared, context, host, servers }: Serving): Promi
 /** What ended is known here within moments, and its file looked at now and then; who left holds no connection. */
 const followEnded = ({ context, keeper, prepared, renewEtcd }: Serving): void => {
   const { etcd, logger, signal } = context;
-  runLoop({ name: 'ended certificates', everyMs: LOOK_AT_ENDED_MS, wake: watchEndedCertificates(etcd, signal), signal, logger, run: context.ended.follow });
+  const wake = watchEndedCertificates(etcd, signal);
+  runLoop({ name: 'ended certificates', everyMs: LOOK_AT_ENDED_MS, calm: context.observer.unwatched, wake, signal, logger, run: context.ended.follow });
   void cutFormerMembers({
     ...context,
     peerPort: Number(new URL(prepared.flags.listenPeerUrl).port),

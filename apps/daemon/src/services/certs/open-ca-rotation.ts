@@ -119,6 +119,7 @@ export const openCaRotation = (here: CaHere, { keyLine, ...underWay }: Given): C
       runLoop({
         name: 'ca rotation',
         everyMs: () => (isUnderWay ? TURN_EVERY_MS.busy : TURN_EVERY_MS.idle),
+        calm: () => (isUnderWay ? null : here.observer.calm()),
         wake: watchCaRotation(here.etcd, here.signal),
         signal: here.signal,
         logger,

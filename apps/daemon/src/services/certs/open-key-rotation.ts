@@ -60,6 +60,7 @@ export const openKeyRotation = (here: KeyHere, { contexts }: Pick<KeyRotationDep
       runLoop({
         name: 'key rotation',
         everyMs: () => (isUnderWay ? TURN_EVERY_MS.busy : TURN_EVERY_MS.idle),
+        calm: () => (isUnderWay ? null : here.observer.calm()),
         wake: watchKeyRotation(here.etcd, here.signal),
         signal: here.signal,
         logger,

@@ -93,7 +93,8 @@ export const createRebuild = (here: CorruptionHere, { createToken, removeMember,
   return {
     rebuild,
     follow: (): void => {
-      if (here.config.membership.rebuild_corrupt === 'automatic') runLoop({ name: 'rebuild', everyMs: LOOK_EVERY_MS, signal: life, logger, run: turn });
+      if (here.config.membership.rebuild_corrupt === 'automatic')
+        runLoop({ name: 'rebuild', everyMs: LOOK_EVERY_MS, calm: observer.calm, signal: life, logger, run: turn });
     },
   };
 };

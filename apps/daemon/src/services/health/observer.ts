@@ -86,6 +86,10 @@ export type Observer = {
   readonly restMs: () => number;
   /** Somebody is shown the picture: it is kept closely for a while. */
   readonly shown: () => void;
+  /** For loops: the last entry of the log while nothing is written and every replica answers; else null. */
+  readonly calm: () => bigint | null;
+  /** The same, while nobody is shown the picture either: for loops that look at what no log tells of. */
+  readonly unwatched: () => bigint | null;
   /** Draws the picture anew from what is known, without asking anybody: something of `surroundings` has changed. */
   readonly redraw: () => void;
   readonly heard: (memberId: string) => Heard | null;
@@ -120,6 +124,9 @@ export const createObserver = (deps: ObserverDeps, remembered: readonly CachedMe
   let etcd: EtcdStatus | null = null;
   let isQuiet = false;
   let shownAtMs = Number.NEGATIVE_INFINITY;
+
+  const calm = () => (isQuiet && troubles.size === 0 && [...heard.values()].every(({ isFresh }) => isFresh) ? (etcd?.raftAppliedIndex ?? null) : null);
+  const isShown = (): boolean => deps.clock.monotonic() - shownAtMs <= SHOWN_MS;
 
   const draw = (): ClusterStatus => {
     const known = { etcd, members, heard, troubles, joins, duties, history, unreadableKeys };
@@ -168,6 +175,8 @@ export const createObserver = (deps: ObserverDeps, remembered: readonly CachedMe
 
   return {
     feed,
+    calm,
+    unwatched: () => (isShown() ? null : calm()),
     redraw: () => feed.set(draw()),
     heard: (memberId) => heard.get(memberId) ?? null,
     etcdStatus: () => etcd,
@@ -176,7 +185,7 @@ export const createObserver = (deps: ObserverDeps, remembered: readonly CachedMe
     formerUrls: () => formerUrls,
     view: () => ({ members: members.map((member) => ({ ...member, peerUrls: [...member.peerUrls] })), joins: [...joins] }),
     restMs: () => {
-      const everyMs = isQuiet && deps.clock.monotonic() - shownAtMs > SHOWN_MS ? LOOK_MS.quiet : LOOK_MS.closely;
+      const everyMs = isQuiet && !isShown() ? LOOK_MS.quiet : LOOK_MS.closely;
       // Whoever fell silent is missed in time, whatever the rhythm.
       const missedIn = [...heard.values()].flatMap((one) => (one.isFresh ? [] : [one.atMs + UNREACHABLE_MS - deps.clock.now()]));
       return Math.min(everyMs, ...missedIn.filter((ms) => ms > 0).map((ms) => Math.max(ms, 50)));
@@ -196,7 +205,8 @@ export const createObserver = (deps: ObserverDeps, remembered: readonly CachedMe
       deps.clock.judge(selfId, members);
       remember(history, { joins, heard, nowMs: deps.clock.now() });
       const next = draw();
-      isQuiet = etcd !== null && isSameLog(etcd, before) && next.joins.length === 0 && next.members.every(({ phase }) => phase === 'ready');
+      isQuiet =
+        etcd !== null && etcd.leaderId !== 0n && isSameLog(etcd, before) && next.joins.length === 0 && next.members.every(({ phase }) => phase === 'ready');
       if (isWorthShowing(feed.get(), next)) feed.set(next);
     },
   };

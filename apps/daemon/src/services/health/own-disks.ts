@@ -20,7 +20,7 @@ type OwnDisksDeps = {
 /** Points for the forecast: one for this time, a day of them. */
 const POINT_EVERY_MS = 120_000;
 const POINTS_MAX = 720;
-const LOOK_EVERY_MS = 5_000;
+const LOOK_EVERY_MS = 10_000;
 
 export const createOwnDisks = ({ clock, places, look }: OwnDisksDeps) => {
   const history = new Map<string, SizePoint[]>();

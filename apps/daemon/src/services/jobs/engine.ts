@@ -17,6 +17,7 @@ import { type JobNotes, NO_NOTES } from './job-notes';
 import { openVault, type PayloadVault } from './payload-vault';
 import { createTurns } from './turns';
 import { liveAsWorker, type WorkPass } from './worker';
+import type { WorkerDeps } from './worker-deps';
 
 export type EngineOptions = {
   readonly replica: string;
@@ -38,6 +39,7 @@ export type EngineDeps = {
   readonly vault?: PayloadVault;
   /** False while a replica is in the cluster that cannot read pages; absent: its worker alone tells of one. */
   readonly arePagesUnderstood?: () => boolean;
+  readonly calm?: WorkerDeps['calm'];
   /** Ends everything at once. */
   readonly signal: AbortSignal;
 };
@@ -87,7 +89,7 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
         id = `${replica}-${randomHex(6)}`;
         const { concurrency, ttlSeconds, commands } = options;
         await liveAsWorker(
-          { etcd, clock, logger, random, buckets, dependents, vault, board, writer, home, kinds: runs, notes },
+          { etcd, clock, logger, random, buckets, dependents, vault, board, writer, home, kinds: runs, notes, calm: deps.calm },
           { id, replica, concurrency, ttlSeconds, commands, over: signal },
           stop,
         );

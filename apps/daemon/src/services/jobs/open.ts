@@ -57,7 +57,17 @@ export const openJobsRoom = (here: JobsHere, backups: Backups, others: readonly 
     nowMs: clock.monotonic,
   });
   const engine = createJobsEngine(
-    { etcd, clock, logger: here.logger.child({ room: 'jobs' }), random: Math.random, signal, notes: here.jobNotes, vault, arePagesUnderstood },
+    {
+      etcd,
+      clock,
+      logger: here.logger.child({ room: 'jobs' }),
+      random: Math.random,
+      signal,
+      notes: here.jobNotes,
+      vault,
+      arePagesUnderstood,
+      calm: observer.calm,
+    },
     {
       replica,
       concurrency: workers.concurrency,

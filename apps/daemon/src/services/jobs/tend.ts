@@ -29,7 +29,7 @@ const PAGE_AGE_MS = 7 * 24 * 3_600_000;
 
 /** Starts the loops; they end with the life. */
 export const startTending = (parts: WorkerDeps, life: Life): readonly Loop[] => {
-  const { etcd, clock, logger, board } = parts;
+  const { etcd, clock, logger, board, calm = () => null } = parts;
   const { signal, worker, options } = life;
   const isFirst = (): boolean => board.crew().workers[0] === worker.id;
   const deps = { ...parts, ...life, isFirst, withLane: createTurns(createLane(etcd, `${options.replica}-t0`)) };
@@ -42,9 +42,19 @@ export const startTending = (parts: WorkerDeps, life: Life): readonly Loop[] => 
     ...common,
     name: 'job recovery',
     everyMs: () => (recovery.isUnderWay() ? RECOVERY_EVERY_MS : LOOK_EVERY_MS),
+    calm: () => (recovery.isUnderWay() ? null : calm()),
     run: recovery.turn,
   });
-  const releasing = runLoop({ ...common, name: 'due jobs', everyMs: due.restMs, jitter: 0, run: due.turn, wake: due.earlier(signal), backoff: DUE_RETRY });
+  const releasing = runLoop({
+    ...common,
+    name: 'due jobs',
+    everyMs: due.restMs,
+    calm: () => (due.isAnyWaiting() ? null : calm()),
+    jitter: 0,
+    run: due.turn,
+    wake: due.earlier(signal),
+    backoff: DUE_RETRY,
+  });
   const wishing = asFirst(
     'job cancellations',
     () => (board.wishes().size > 0 ? WISHES_EVERY_MS : SWEEP_EVERY_MS),
@@ -61,7 +71,8 @@ export const startTending = (parts: WorkerDeps, life: Life): readonly Loop[] => 
     [crew, wasFirst, wishes] = [now, isFirst(), board.wishes().size];
   });
   signal.addEventListener('abort', unlisten, { once: true });
-  return [recovering, releasing, wishing, sweeping, asFirst('job dependents', LOOK_EVERY_MS, () => parts.dependents.sweep(signal))];
+  const following = runLoop({ ...common, name: 'job dependents', everyMs: LOOK_EVERY_MS, calm, run: () => isFirst() && parts.dependents.sweep(signal) });
+  return [recovering, releasing, wishing, sweeping, following];
 };
 
 /** A job that runs is told by its worker. One that has come to rest is cancelled there, and the wish for one that is over goes. */
@@ -109,6 +120,7 @@ const createRecovery = ({ etcd, worker, mayHaveMissed, clock, logger, withLane, 
 const createDue = ({ etcd, clock, withLane, home, isFirst }: TendDeps) => {
   let nextAtMs: number | null = null;
   return {
+    isAnyWaiting: (): boolean => nextAtMs !== null,
     restMs: (): number => Math.min(LOOK_EVERY_MS, Math.max(0, (nextAtMs ?? Number.POSITIVE_INFINITY) - clock.now())),
     turn: async (signal: AbortSignal): Promise<void> => {
       nextAtMs = null;

@@ -23,6 +23,8 @@ export type WorkerDeps = {
   readonly board: Board;
   readonly notes: JobNotes;
   readonly writer: Pick<Writer, 'present' | 'poke'>;
+  /** For the option of a loop: the same while nothing is written. */
+  readonly calm?: (() => bigint | null) | undefined;
   /** Where jobs go that become ready. */
   readonly home: () => OwnHome;
 };

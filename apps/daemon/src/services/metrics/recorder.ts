@@ -8,12 +8,15 @@ import type { PeerLink } from '@quorate/core/cluster/links';
 import { forecastFull, type SizePoint } from '@quorate/core/health/forecast';
 import type { EtcdClient, EtcdStatus } from '../../etcd/api';
 import { type EtcdMetrics, linksOf } from '../../etcd/parse-metrics';
+import { withTimeout } from '../../kit/abort';
 import type { Clock } from '../../kit/clock';
 import type { JobsPart } from './job-figures';
 import { createSeries, MAX_WRITES } from './series';
 
 /** A confirmed read that takes longer than this has failed: the page says that the cluster does not answer long before. */
 const READ_MS = 2_000;
+/** That page costs etcd more than a second of being idle, and says little new while nothing is written: then one turn of so many reads it. */
+const CALM_TURNS = 6;
 
 export type RecorderDeps = {
   readonly clock: Clock;
@@ -22,6 +25,8 @@ export type RecorderDeps = {
   readonly confirm: (signal: AbortSignal) => Promise<unknown>;
   readonly etcdStatus: () => EtcdStatus | null;
   readonly status: () => ClusterStatus;
+  /** The same while nothing is written, every replica answers and nobody looks; else null. */
+  readonly unwatched?: () => bigint | null;
   /** What the job queue did since the last call. */
   readonly takeJobs: () => JobsPart;
   readonly quotaBytes: number;
@@ -47,6 +52,14 @@ export const createRecorder = (deps: RecorderDeps): Recorder => {
   let writeCount = 0;
   let fullInMs: number | null = null;
   let tell: (point: MetricsPoint) => void = () => undefined;
+  let read: { readonly mark: bigint | null; turns: number } = { mark: null, turns: 0 };
+  const readMetrics = async (signal: AbortSignal): Promise<EtcdMetrics | null> => {
+    const mark = deps.unwatched?.() ?? null;
+    read.turns += 1;
+    if (before !== null && mark !== null && mark === read.mark && read.turns < CALM_TURNS && links.every(({ isUp }) => isUp)) return before;
+    read = { mark, turns: 0 };
+    return deps.readMetrics(signal).catch(() => null);
+  };
 
   return {
     fullInMs: () => fullInMs,
@@ -65,7 +78,7 @@ export const createRecorder = (deps: RecorderDeps): Recorder => {
     },
     measure: async (signal) => {
       const at = new Date(deps.clock.now()).toISOString();
-      const metrics = await deps.readMetrics(signal).catch(() => null);
+      const metrics = await readMetrics(signal);
       signal.throwIfAborted();
       const fsyncMs = metrics && before ? meanFsyncMs(metrics, before) : null;
       links = metrics ? linksOf(metrics, before, links) : links.map((link) => ({ ...link, isUp: false }));
@@ -103,7 +116,7 @@ const sizesOf = (points: readonly MetricsPoint[]): SizePoint[] =>
 const timeRead = async (deps: RecorderDeps, signal: AbortSignal): Promise<number | null> => {
   const startedAt = deps.clock.monotonic();
   try {
-    await deps.confirm(AbortSignal.any([signal, AbortSignal.timeout(READ_MS)]));
+    await deps.confirm(withTimeout(signal, READ_MS));
     return Math.round((deps.clock.monotonic() - startedAt) * 100) / 100;
   } catch {
     return null;

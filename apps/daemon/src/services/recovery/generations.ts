@@ -63,7 +63,8 @@ export const openGenerations = async (here: GenerationsHere): Promise<Generation
         };
         signal.addEventListener('abort', () => reject(new AppError('STOPPING', { message: 'this replica is stopping' })), { once: true });
         void followQuorum(here, life);
-        runLoop({ name: 'generation', everyMs: ASK_EVERY_MS, signal, logger, run: ask });
+        // Who answers the observer is of this generation: its certificate says so.
+        runLoop({ name: 'generation', everyMs: ASK_EVERY_MS, calm: here.observer.calm, signal, logger, run: ask });
         runLoop({ name: 'quorum life', everyMs: SAVE_EVERY_MS, signal, logger, run: life.save });
       }),
     describe: (asking) => {
