@@ -40,8 +40,23 @@ const sharedSchemas = {
   },
 };
 
+/** What is alike for hundreds is kept once: the names of the traits of each kind of schema, and the function that the router compiles for the names in a path. */
+const keptOnce = {
+  name: 'kept-once',
+  setup(build) {
+    const rewrite = (filter, old, instead) =>
+      build.onLoad({ filter }, async ({ path }) => ({ contents: replaceIn(await readFile(path, 'utf8'), old, instead), loader: 'js' }));
+    rewrite(/[\\/]zod[\\/]v4[\\/]core[\\/]core\.js$/, 'const deferred = inst._zod.deferred;', 'inst._zod.traits = init.traits ??= inst._zod.traits; $&');
+    rewrite(
+      /[\\/]find-my-way[\\/]lib[\\/]handler-storage\.js$/,
+      'this._compileCreateParamsObject(params)',
+      '((HandlerStorage.compiled ??= new NullObject())[JSON.stringify(params)] ??= $&)',
+    );
+  },
+};
+
 const replaceIn = (text, old, instead) => {
-  if (!text.includes(old)) throw new Error(`this version of zod has no "${old}": see bundle-options.mjs`);
+  if (!text.includes(old)) throw new Error(`this version of a package has no "${old}": see bundle-options.mjs`);
   return text.replace(old, instead);
 };
 
@@ -140,6 +155,7 @@ export const bundleOptions = {
   plugins: [
     englishOnly,
     sharedSchemas,
+    keptOnce,
     smallProgramsForEsbuild,
     // Makes certificates: once at the first start, then when a leaf is renewed or a replica joins.
     evaluateLate(['node-forge']),

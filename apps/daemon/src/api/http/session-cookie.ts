@@ -31,8 +31,9 @@ export const registerSessionCookie = async (fastify: FastifyInstance): Promise<v
   fastify.addHook('onSend', async (request, reply, payload) => {
     const wish = wishes.get(request);
     // tRPC answers with a Response, whose status Fastify takes over only after this hook.
-    const status = payload instanceof Response ? payload.status : reply.statusCode;
-    if (wish === undefined || status >= 400) return;
+    // Before `Response` is so much as named: that loads all of Node's fetch, megabytes that a replica which is only probed never needs.
+    if (wish === undefined) return;
+    if ((payload instanceof Response ? payload.status : reply.statusCode) >= 400) return;
     const secure = request.protocol === 'https';
     reply.header(
       'set-cookie',
