@@ -22,7 +22,7 @@ export const withBenchCluster = async <T>(
   const cluster = await createCluster({ dir: scene.dir, block: BLOCK, wholeLoopback: scene.wholeLoopback, programs: scene.build.programs, count, ...rest });
   try {
     if (voters > 0) await cluster.found();
-    for (let index = 1; index < voters; index += 1) await cluster.grow(cluster.replica(index));
+    for (let index = rest.founders ?? 1; index < voters; index += 1) await cluster.grow(cluster.replica(index));
     return await measure(cluster);
   } catch (error) {
     scene.say(cluster.logs(LOG_LINES));

@@ -2,6 +2,7 @@
 import { addressMoves } from './address-moves';
 import { backupsBesideUpstream } from './backups';
 import { compareSnapshots } from './compare-snapshots';
+import { dashboards } from './dashboards';
 import { etcdUpgrade } from './etcd-upgrade';
 import { eventToPage } from './event-to-page';
 import { failOver } from './fail-over';
@@ -48,6 +49,7 @@ export const PARTS: readonly BenchPart[] = [
   lighthousePart,
   threeReplicas,
   peers,
+  dashboards,
   etcdUpgrade,
   machineStart,
   machines,
