@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { eventStream } from './rest/event-stream';
+import { eventStream, restDialect } from './rest/event-stream';
 import { clusterStatus, fakeServices } from './testing/fake-services';
 import { asAdmin, type ServedPublic, servePublic } from './testing/serve-public';
 
@@ -66,7 +66,7 @@ describe('event streams', () => {
       yield { term: 4 };
     };
     let text = '';
-    for await (const piece of eventStream(events(), { requestId: 'r', signal: new AbortController().signal, pingMs: 1 })) {
+    for await (const piece of eventStream(events(), { dialect: restDialect('r'), signal: new AbortController().signal, pingMs: 1 })) {
       text += piece;
       if (text.includes('still here')) speak();
     }

@@ -1,6 +1,7 @@
 import { errorChain } from '@quorate/core/errors/app-error';
 import { type Alarm, createAlarm } from './alarm';
 import { type Backoff, createBackoff } from './backoff';
+import { untilBeat } from './beat';
 import { type Clock, systemClock } from './clock';
 import { createFailureLog } from './failure-log';
 import type { Logger } from './logger';
@@ -55,11 +56,9 @@ export type Loop = {
 
 /** What no mark tells of is seen this late, and a tick. */
 const CALM_MS = 29_000;
-/** To wake a sleeping process costs more than most turns do: ticks lie on the coarsest of these beats that they are a multiple of. */
+/** Ticks lie on the coarsest of these beats that they are a multiple of. */
 const BEATS_MS = [10_000, 2_000, 1_000];
 const ON_BEAT_UP_TO_MS = 60_000;
-/** A timer may end a little before its beat. */
-const EARLY_MS = 20;
 
 /**
  * The one way to do something again and again: at once, then on the tick or on `wake()`, never overlapping, backing off on
@@ -141,7 +140,7 @@ export const runLoop = (options: LoopOptions): Loop => {
 const untilTick = (everyMs: number, nowMs: number, { jitter, random = Math.random }: Pick<LoopOptions, 'jitter' | 'random'>): number => {
   const beatMs = jitter === undefined && everyMs > 0 && everyMs <= ON_BEAT_UP_TO_MS ? BEATS_MS.find((ms) => everyMs % ms === 0) : undefined;
   if (beatMs === undefined) return everyMs * (1 + (jitter ?? 0.1) * (2 * random() - 1));
-  return everyMs + EARLY_MS - ((nowMs + EARLY_MS) % beatMs);
+  return untilBeat(everyMs, beatMs, nowMs);
 };
 
 const backOff = async (deps: { alarm: Alarm; backoff: Backoff; baseMs: number; clock: Clock; signal: AbortSignal }): Promise<void> => {

@@ -21,6 +21,7 @@ import type { Fence } from '../services/corruption/fence';
 import { createKnownCorrupt } from '../services/corruption/known-corrupt';
 import { createEventLog } from '../services/events/event-log';
 import { createNewestEvent } from '../services/events/newest-event';
+import { shareEvents } from '../services/events/share-events';
 import type { ClusterFacts } from '../services/health/facts';
 import type { CachedMember } from '../services/health/member-cache';
 import { createObserver, type Observer } from '../services/health/observer';
@@ -60,7 +61,8 @@ export const createReplicaContext = (options: RunOptions, given: Given) => {
   const corrupt = createKnownCorrupt(given.fence);
   const brokenSnapshots = createBrokenSnapshots(stores.backups);
   const waits = openWaits(own);
-  const newestEvent = createNewestEvent(stores.events);
+  const sharedEvents = shareEvents(stores.events);
+  const newestEvent = createNewestEvent(sharedEvents);
   const outward = openOutwardRoom(own);
   const observer: Observer = createObserver(
     {
@@ -104,7 +106,7 @@ export const createReplicaContext = (options: RunOptions, given: Given) => {
     hasher: options.hasher,
   });
   const ended = createEndedCertificates({ ...own, store: stores.ended, found: given.prepared.ended, logger });
-  const known = { backupPolicy, backupsNow, brokenSnapshots, corrupt, disks, ended, newestEvent, outward, waits };
+  const known = { backupPolicy, backupsNow, brokenSnapshots, corrupt, disks, ended, newestEvent, outward, sharedEvents, waits };
   return {
     ...here,
     ...known,

@@ -242,7 +242,7 @@ export const startRooms = (context: ReplicaContext, rooms: Rooms, { host, isStop
     database: maintenance,
     diagnostics: rooms.diagnostics,
     duties: rooms.duties,
-    events: { list: context.events.list, follow: (lastEventId, signal) => followEvents(context.stores.events, lastEventId, signal) },
+    events: { list: context.events.list, follow: (lastEventId, signal) => followEvents(context.sharedEvents, lastEventId, signal) },
     files: rooms.files.files,
     health: { check: (signal) => checkHealth(context, { isStopping, isActive: rooms.active.isActive }, signal) },
     host: join.host,

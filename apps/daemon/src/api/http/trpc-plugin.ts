@@ -9,6 +9,7 @@ import { type AppRouter, appRouter } from '../trpc/router';
 import { appErrorOf } from '../trpc/trpc-error';
 import { BODY_LIMIT_BYTES } from './app';
 import { headersOf, logFailure } from './problem-reply';
+import { sendSubscription, subscriptionIn } from './trpc-streams';
 
 /** Most calls in one batch. */
 const MAX_BATCH = 16;
@@ -38,11 +39,11 @@ export const registerTrpc = async (fastify: FastifyInstance, deps: TrpcDeps): Pr
       onError: ({ error, path, req }) => logFailure(deps.logger, appErrorOf(error), { requestId: req.id, procedure: path ?? null }),
     },
   };
-  await fastify.register(withBodyLimits(options));
+  await fastify.register(withHooks(options, deps));
 };
 
-const withBodyLimits =
-  (options: FastifyTRPCPluginOptions<AppRouter>): FastifyPluginAsync =>
+const withHooks =
+  (options: FastifyTRPCPluginOptions<AppRouter>, deps: TrpcDeps): FastifyPluginAsync =>
   async (scope) => {
     scope.addHook('onRoute', (route) => {
       route.bodyLimit = LARGEST_BODY_BYTES;
@@ -50,6 +51,18 @@ const withBodyLimits =
     // What is declared too long is not read at all; what does not say how long it is, is measured.
     scope.addHook('onRequest', async (request) => checkBody(request, Number(request.headers['content-length'] ?? 0)));
     scope.addHook('preValidation', async (request) => checkBody(request, typeof request.body === 'string' ? Buffer.byteLength(request.body) : 0));
+    scope.addHook('preHandler', (request, reply, goOn) => {
+      const asked = subscriptionIn(request);
+      if (asked === null) return goOn();
+      // What is refused before a procedure is called, tRPC refuses in its own words.
+      deps
+        .context(request)
+        .then(
+          (ctx) => sendSubscription(reply, { ...asked, ctx }, deps.logger),
+          () => goOn(),
+        )
+        .catch(() => reply.raw.destroy());
+    });
     await scope.register(fastifyTRPCPlugin, options);
   };
 

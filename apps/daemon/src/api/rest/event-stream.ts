@@ -1,62 +1,87 @@
 import { Readable } from 'node:stream';
 import { toProblem } from '@quorate/core/errors/problem';
 import { isTrackedEnvelope } from '@trpc/server';
-import { systemClock } from '../../kit/clock';
+import type { FastifyReply } from 'fastify';
+import { untilBeat } from '../../kit/beat';
+import { lazyFor } from '../../kit/lazy';
 import { SSE_PING_MS } from '../trpc/init';
 import { appErrorOf } from '../trpc/trpc-error';
 
+/** What a stream says beside its events, which REST and tRPC put differently. */
+export type Dialect = { readonly opening: string; readonly ping: string; readonly ending: string; readonly failure: (error: unknown) => string };
+
 type StreamOptions = {
-  readonly requestId: string;
+  readonly dialect: Dialect;
   /** Aborts when the client is gone. */
   readonly signal: AbortSignal;
-  /** Silence after which a comment is sent. Default 10,000. */
+  /** Longest silence. Default 10,000. */
   readonly pingMs?: number;
 };
 
-/**
- * The text of an event stream (WHATWG server-sent events): one `message` event per value with its id, a comment in long silences, and
- * at a failure one `problem` event, after which it ends. A slow reader slows the source down; nothing piles up here.
- */
-export const eventStream = (events: AsyncIterable<unknown>, options: StreamOptions): Readable => Readable.from(lines(events, options), { objectMode: false });
+/** The pings of all streams lie on one beat. */
+const BEAT_MS = 2_000;
 
-async function* lines(events: AsyncIterable<unknown>, options: StreamOptions): AsyncGenerator<Buffer> {
-  const { requestId, signal, pingMs = SSE_PING_MS } = options;
-  const iterator = events[Symbol.asyncIterator]();
-  try {
-    // What is no event ends no block: many clients hand out an empty event for a block without data.
-    yield Buffer.from('retry: 1000\n');
-    let next = iterator.next();
-    while (!signal.aborted) {
-      const result = await nextWithin(next, pingMs);
-      if (result === 'silence') {
-        yield Buffer.from(': still here\n');
-        continue;
-      }
-      if (result.done === true) return;
-      yield Buffer.from(eventText(result.value));
-      next = iterator.next();
+/** Comments in long silences, and at a failure one `problem` event. What is no event ends no block: many clients hand out an empty event for one without data. */
+export const restDialect = (requestId: string): Dialect => ({
+  opening: 'retry: 1000\n',
+  ping: ': still here\n',
+  ending: '',
+  failure: (error) => `event: problem\ndata: ${JSON.stringify(toProblem(appErrorOf(error), requestId))}\n\n`,
+});
+
+/** Answers with the values of a subscription. */
+export const sendEvents = (reply: FastifyReply, events: unknown, options: StreamOptions): FastifyReply => {
+  reply.header('content-type', 'text/event-stream').header('cache-control', 'no-store, no-transform').header('x-accel-buffering', 'no');
+  return reply.send(eventStream(events as AsyncIterable<unknown>, options));
+};
+
+/** The text of an event stream (WHATWG server-sent events): one `message` event per value with its id. A slow reader slows the source down; nothing piles up here. */
+export const eventStream = (events: AsyncIterable<unknown>, { dialect, signal, pingMs = SSE_PING_MS }: StreamOptions): Readable => {
+  let [isBegun, isFull] = [false, false];
+  let goOn = (): void => undefined;
+  let silence: NodeJS.Timeout | undefined;
+  const say = (text: string | Buffer): void => {
+    clearTimeout(silence);
+    if (stream.destroyed) return;
+    isFull = false;
+    if (!stream.push(text)) isFull = true;
+    silence = setTimeout(ping, untilBeat(pingMs, Math.min(BEAT_MS, pingMs), performance.now()));
+  };
+  const ping = (): void => void (isFull ? silence?.refresh() : say(dialect.ping));
+  const pour = async (): Promise<string> => {
+    say(dialect.opening);
+    for await (const value of events) {
+      say(eventText(value));
+      if (isFull && !stream.destroyed) await new Promise<void>((resolve) => (goOn = resolve));
+      if (stream.destroyed || signal.aborted) break;
     }
-  } catch (error) {
-    if (!signal.aborted) yield Buffer.from(`event: problem\ndata: ${JSON.stringify(toProblem(appErrorOf(error), requestId))}\n\n`);
-  } finally {
-    await iterator.return?.();
-  }
-}
-
-const eventText = (value: unknown): string => {
-  if (!isTrackedEnvelope(value)) return `data: ${JSON.stringify(value)}\n\n`;
-  return `id: ${value[0]}\ndata: ${JSON.stringify(value[1])}\n\n`;
+    return dialect.ending;
+  };
+  const end = (last: string): void => {
+    if (last !== '' && !signal.aborted) say(last);
+    clearTimeout(silence);
+    stream.push(null);
+  };
+  const stream: Readable = new Readable({
+    read: () => {
+      isFull = false;
+      goOn();
+      if (isBegun) return;
+      isBegun = true;
+      pour()
+        .catch((error: unknown) => (signal.aborted ? '' : dialect.failure(error)))
+        .then(end, () => stream.destroy());
+    },
+    destroy: (error, done) => {
+      clearTimeout(silence);
+      goOn();
+      done(error);
+    },
+  });
+  return stream;
 };
 
-const nextWithin = async <T>(next: Promise<IteratorResult<T>>, ms: number): Promise<IteratorResult<T> | 'silence'> => {
-  const waiting = new AbortController();
-  const silence = systemClock.sleep(ms, waiting.signal).then(
-    () => 'silence' as const,
-    () => 'silence' as const,
-  );
-  try {
-    return await Promise.race([next, silence]);
-  } finally {
-    waiting.abort();
-  }
-};
+const eventText = (value: unknown): string | Buffer => (isTrackedEnvelope(value) ? trackedText(value) : `data: ${JSON.stringify(value)}\n\n`);
+
+/** Streams that are given the very same envelope share its bytes. */
+const trackedText = lazyFor(([id, data]: readonly [string, unknown, unknown]) => Buffer.from(`id: ${id}\ndata: ${JSON.stringify(data)}\n\n`));

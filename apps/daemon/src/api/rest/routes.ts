@@ -4,14 +4,14 @@
  */
 import { AppError } from '@quorate/core/errors/app-error';
 import { callTRPCProcedure } from '@trpc/server';
-import type { FastifyInstance, FastifyPluginAsync, FastifyReply, FastifyRequest } from 'fastify';
+import type { FastifyInstance, FastifyPluginAsync, FastifyRequest } from 'fastify';
 import { lazy } from '../../kit/lazy';
 import { requestSignal } from '../http/request-signal';
 import type { ApiContext } from '../trpc/init';
 import { appRouter } from '../trpc/router';
 import { registerAuditExport } from './audit-export';
 import { type Decoders, decodeParams, decodersOf, mergeInputs } from './decode';
-import { eventStream } from './event-stream';
+import { restDialect, sendEvents } from './event-stream';
 import { registerMetricsExposition } from './metrics-exposition';
 import { type RestOperation, restOperations } from './operations';
 import { registerSnapshotFiles } from './snapshot-files';
@@ -44,7 +44,7 @@ const addRoute = (fastify: FastifyInstance, operation: RestOperation, deps: Rest
       // tRPC asks for an input only where one is declared, and after it has checked the caller; so must this.
       if (operation.input === null && (ctx.actor !== null || operation.access === 'open' || operation.acceptsCookie)) await getRawInput();
       const result: unknown = await callTRPCProcedure({ router: appRouter, path: operation.procedure, type, ctx, signal, getRawInput, batchIndex: 0 });
-      if (type === 'subscription') return sendEvents(reply, result, { requestId: ctx.requestId, signal });
+      if (type === 'subscription') return sendEvents(reply, result, { dialect: restDialect(ctx.requestId), signal });
       const etag = etagOf(result);
       if (etag !== null) reply.header('etag', etag);
       const location = locationOf(rest.status, result);
@@ -111,11 +111,6 @@ const bodyOf = (request: FastifyRequest, operation: RestOperation): Record<strin
 
 const refuseBody = (): never => {
   throw new AppError('INVALID_INPUT', { message: 'this takes no body' });
-};
-
-const sendEvents = (reply: FastifyReply, events: unknown, options: { requestId: string; signal: AbortSignal }): FastifyReply => {
-  reply.header('content-type', 'text/event-stream').header('cache-control', 'no-store, no-transform').header('x-accel-buffering', 'no');
-  return reply.send(eventStream(events as AsyncIterable<unknown>, options));
 };
 
 // The version of a record, as HTTP says it: header ETag in answers, If-Match in changes. It is the `etag` of the record, in quotes.

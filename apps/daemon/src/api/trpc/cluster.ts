@@ -22,6 +22,7 @@ import { DecideRejoinInputSchema, ListRejoinsOutputSchema, RejoinSchema } from '
 import { isAppError } from '@quorate/core/errors/app-error';
 import { type TrackedEnvelope, tracked } from '@trpc/server';
 import { z } from 'zod';
+import { lazyFor } from '../../kit/lazy';
 import { dutiesProcedures } from './duties';
 import { t } from './init';
 import { adminProcedure, admissionProcedure, changeOf, operatorProcedure, viewerProcedure } from './procedures';
@@ -235,6 +236,9 @@ const transferLeadership = operatorProcedure
 /** A client that reconnects says which event it saw last. Nothing is replayed: the first event is always the present state. */
 const WatchInputSchema = z.strictObject({ lastEventId: z.string().max(128).nullish() }).optional();
 
+/** One for all who follow. */
+const envelopeOf = lazyFor((status: ClusterStatus) => tracked(status.observedAt, ClusterStatusSchema.parse(status)));
+
 /**
  * The present status at once, then each changed one. Event ids are the observation times. When the listener closes the stream ends
  * with STOPPING.
@@ -253,7 +257,7 @@ const watchCluster = viewerProcedure
   .input(WatchInputSchema)
   .subscription(async function* ({ ctx, signal }): AsyncGenerator<TrackedEnvelope<ClusterStatus>, void, unknown> {
     const statuses = streamUntil({ closing: ctx.closing, signal }, (until) => ctx.services.cluster.watch(until));
-    for await (const status of statuses) yield tracked(status.observedAt, ClusterStatusSchema.parse(status));
+    for await (const status of statuses) yield envelopeOf(status);
   });
 
 export const clusterRouter = t.router({

@@ -1,5 +1,7 @@
 import { type EventsMessage, EventsMessageSchema, ListEventsInputSchema, ListEventsOutputSchema, WatchEventsInputSchema } from '@quorate/core/api/events';
 import { type TrackedEnvelope, tracked } from '@trpc/server';
+import { lazyFor } from '../../kit/lazy';
+import type { EventsUpdate } from '../../services/events/follow-events';
 import { t } from './init';
 import { viewerProcedure } from './procedures';
 import { streamUntil } from './stream';
@@ -10,6 +12,9 @@ const listEvents = viewerProcedure
   .input(ListEventsInputSchema.strict())
   .output(ListEventsOutputSchema)
   .query(({ ctx, input, signal }) => ctx.services.events.list(input, signal ?? ctx.closing));
+
+/** One for all who follow. */
+const envelopeOf = lazyFor(({ id, message }: EventsUpdate) => tracked(id, EventsMessageSchema.parse(message)));
 
 /** What happens, as it happens; resumes behind `lastEventId` on any replica. */
 const watchEvents = viewerProcedure
@@ -26,7 +31,7 @@ const watchEvents = viewerProcedure
   .input(WatchEventsInputSchema.strict().optional())
   .subscription(async function* ({ ctx, input, signal }): AsyncGenerator<TrackedEnvelope<EventsMessage>, void, unknown> {
     const updates = streamUntil({ closing: ctx.closing, signal }, (until) => ctx.services.events.follow(input?.lastEventId ?? null, until));
-    for await (const { id, message } of updates) yield tracked(id, EventsMessageSchema.parse(message));
+    for await (const update of updates) yield envelopeOf(update);
   });
 
 export const eventsRouter = t.router({ list: listEvents, watch: watchEvents });

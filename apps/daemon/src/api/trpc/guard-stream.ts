@@ -1,8 +1,8 @@
 import type { AppError } from '@quorate/core/errors/app-error';
-import { systemClock } from '../../kit/clock';
+import { untilBeat } from '../../kit/beat';
 
-/** Credentials also run out without any change: how soon after that a silent stream ends. */
-const LOOK_EVERY_MS = 1_000;
+/** Credentials also run out without any change: how soon after that a silent stream ends. It is told nothing meanwhile. */
+const LOOK_EVERY_MS = 30_000;
 
 type Guarded = {
   readonly closing: AbortSignal;
@@ -24,11 +24,10 @@ export const createStreamGuard = ({ closing, recheck, changes }: Guarded): Strea
     const refusal = recheck();
     if (refusal !== null) ending.abort(refusal);
   };
-  const lookInTime = async (over: AbortSignal): Promise<void> => {
-    while (!ending.signal.aborted) {
-      await systemClock.sleep(LOOK_EVERY_MS, over);
-      look();
-    }
+  let timer: NodeJS.Timeout | undefined;
+  const lookInTime = (): void => {
+    timer = setTimeout(lookInTime, untilBeat(LOOK_EVERY_MS, LOOK_EVERY_MS, performance.now()));
+    look();
   };
   const lookAtChanges = async (over: AbortSignal): Promise<void> => {
     for await (const _ of changes(over)) look();
@@ -38,8 +37,8 @@ export const createStreamGuard = ({ closing, recheck, changes }: Guarded): Strea
     const onClosing = () => ending.abort(closing.reason);
     closing.addEventListener('abort', onClosing, { once: true });
     if (closing.aborted) onClosing();
+    lookInTime();
     // Its only failure is that the stream is over.
-    lookInTime(over.signal).catch(() => undefined);
     lookAtChanges(over.signal).catch(() => undefined);
     try {
       for await (const value of source as AsyncIterable<unknown>) {
@@ -48,6 +47,7 @@ export const createStreamGuard = ({ closing, recheck, changes }: Guarded): Strea
         yield value;
       }
     } finally {
+      clearTimeout(timer);
       over.abort();
       closing.removeEventListener('abort', onClosing);
     }

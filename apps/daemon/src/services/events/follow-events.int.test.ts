@@ -5,6 +5,7 @@ import { startTestEtcd, type TestEtcd } from '../../etcd/testing/start-test-etcd
 import { createEventId } from '../../kit/ids';
 import { createEventsStore, type EventsStore } from '../../store/events-store';
 import { type EventsUpdate, followEvents } from './follow-events';
+import { shareEvents } from './share-events';
 
 let server: TestEtcd;
 let store: EventsStore;
@@ -29,11 +30,11 @@ const write = async (subject: string): Promise<void> => {
   await store.append(event);
 };
 /** Reads until it is told to stop; every message that came. */
-const reader = (lastEventId: string | null) => {
+const reader = (lastEventId: string | null, log: Parameters<typeof followEvents>[0] = store) => {
   const stop = new AbortController();
   const seen: EventsUpdate[] = [];
   const done = (async () => {
-    for await (const update of followEvents(store, lastEventId, stop.signal)) seen.push(update);
+    for await (const update of followEvents(log, lastEventId, stop.signal)) seen.push(update);
   })();
   return {
     seen,
@@ -93,5 +94,42 @@ describe('the log of events, followed', () => {
     await expect.poll(() => follower.seen.length).toBe(1);
     expect(follower.seen[0]?.message.kind).toBe('reset');
     await follower.stop();
+  });
+});
+
+describe('the log of events, shared', () => {
+  const share = () => {
+    const watches: AbortSignal[] = [];
+    const follow: EventsStore['follow'] = (from, signal) => {
+      watches.push(signal);
+      return store.follow(from, signal);
+    };
+    return { log: shareEvents({ page: store.page, follow }), watches };
+  };
+  const now = async (): Promise<bigint> => (await store.page({ limit: 1 })).revision;
+
+  it('tells twenty readers the very same update by one watch, which ends with the last of them', async () => {
+    const [{ log, watches }, from] = [share(), String(await now())];
+    const readers = Array.from({ length: 20 }, () => reader(from, log));
+    await write('for all');
+    await expect.poll(() => readers.map((one) => one.subjects()), { timeout: 10_000 }).toEqual(readers.map(() => ['for all']));
+    expect(new Set(readers.flatMap(({ seen }) => seen)).size).toBe(1);
+    await Promise.all(readers.map((one) => one.stop()));
+    expect(watches.map(({ aborted }) => aborted)).toEqual([true]);
+  });
+
+  it('tells a reader that fell behind what is kept everything, once and in order', async () => {
+    const [{ log, watches }, from, stop] = [share(), await now(), new AbortController()];
+    const [slow, quick] = [log.follow(from + 1n, stop.signal), reader(String(from), log)];
+    const subjects = Array.from({ length: 70 }, (_, index) => `e${index}`);
+    const first = slow.next();
+    for (const subject of subjects) await write(subject);
+    await expect.poll(quick.subjects, { timeout: 10_000 }).toEqual(subjects);
+    const told = [(await first).value];
+    while (told.length < subjects.length) told.push((await slow.next()).value);
+    expect(told.map(({ events }) => events[0].subject)).toEqual(subjects);
+    expect(watches).toHaveLength(2);
+    stop.abort();
+    await Promise.all([slow.return(undefined), quick.stop()]);
   });
 });

@@ -1,7 +1,8 @@
 /** The log of events as it grows, for readers that come and go: whoever says what was seen last misses nothing and is told nothing twice. */
 import type { EventsMessage } from '@quorate/core/api/events';
 import { isAppError } from '@quorate/core/errors/app-error';
-import type { EventsStore } from '../../store/events-store';
+import { lazyFor } from '../../kit/lazy';
+import type { EventNews, EventsStore } from '../../store/events-store';
 
 /** Events in the first message. */
 const PAGE = 50;
@@ -27,9 +28,9 @@ export async function* followEvents(
       yield { id: String(revision), message: { kind: 'reset', events } };
     }
     try {
-      for await (const { events, revision } of store.follow(seen + 1n, signal)) {
-        seen = revision;
-        yield { id: String(revision), message: { kind: 'news', events: [...events] } };
+      for await (const news of store.follow(seen + 1n, signal)) {
+        seen = news.revision;
+        yield updateOf(news);
       }
     } catch (error) {
       if (!isAppError(error) || error.data['etcd'] !== 'compacted') throw error;
@@ -37,3 +38,5 @@ export async function* followEvents(
     }
   }
 }
+
+const updateOf = lazyFor(({ events, revision }: EventNews): EventsUpdate => ({ id: String(revision), message: { kind: 'news', events: [...events] } }));
