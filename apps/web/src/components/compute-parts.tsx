@@ -26,7 +26,7 @@ export const INSTALL_QEMU = 'apt install qemu-system-x86 qemu-utils';
 /** What to do on the page, where the remedy of a code names a command; a job keeps none at all. */
 const REMEDIES: Readonly<Record<string, string>> = {
   NODE_UNREACHABLE: 'See under Hosts whether it runs and reaches the replicas.',
-  NODE_UNFIT: 'Choose another host, or give this one what it lacks.',
+  NODE_UNFIT: 'Ask for less, choose another host, or give one what it lacks.',
   QEMU_MISSING: `Install QEMU on that host: ${INSTALL_QEMU}.`,
   QEMU_FAILED: 'These are the words of QEMU. Correct what they name, and try again.',
   VM_BUSY: 'Wait for the job that works on the machine, or cancel it.',
@@ -72,7 +72,7 @@ export const NameField = (props: Pick<ComponentProps<typeof TextField>, 'value' 
     autoComplete="off"
     autoCapitalize="none"
     spellCheck={false}
-    hint="Lower-case letters, digits and -; a letter first."
+    hint="Up to 40 lower-case letters, digits and -; a letter first, no - last."
     {...props}
   />
 );

@@ -22,6 +22,8 @@ export const TextField = ({ label, hint, error = null, mono = false, onValue, ..
         {label}
       </label>
       <input
+        // The browser adds it to its complaint, which covers the hint.
+        title={rest.pattern === undefined ? undefined : hint}
         {...rest}
         id={id}
         onChange={(event) => onValue(event.target.value)}

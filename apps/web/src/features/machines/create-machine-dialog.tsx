@@ -7,12 +7,12 @@ import { useState } from 'react';
 import { FormDialog, LINK, NameField } from '../../components/compute-parts';
 import { PageLink } from '../../components/page-link';
 import { useApi } from '../../lib/api-context';
-import { useComputeChange, usePools } from '../../lib/compute-queries';
+import { useComputeChange, useNodes, usePools } from '../../lib/compute-queries';
 import { Checkbox } from '../../ui/checkbox';
 import { SelectField } from '../../ui/select-field';
 import { TextArea } from '../../ui/text-area';
 import { TextField } from '../../ui/text-field';
-import { firstDraft, type MachineDraft, nicsLack, sizesFor, takesUser, toCreateInput } from './machine-draft';
+import { firstDraft, type MachineDraft, nicsLack, overcommitWords, sizesFor, takesUser, toCreateInput } from './machine-draft';
 import { HaField, NicFields, PlaceFields, SizeFields } from './machine-fields';
 
 /** What was just made, with what its user signs in with: nobody can tell that again. */
@@ -38,7 +38,8 @@ export const CreateMachineDialog = ({ images, taken, onMade, onClose }: CreatePr
   const [draft, setDraft] = useState(() => firstDraft(ready, taken));
   const set = (part: Partial<MachineDraft>): void => setDraft({ ...draft, ...part });
   const image = ready.find(({ name }) => name === draft.image);
-  const pool = usePools().data?.pools.find(({ name, isShared }) => (draft.pool === '' ? isShared : name === draft.pool));
+  const [nodes, pools] = [useNodes().data?.nodes ?? [], usePools().data?.pools ?? []];
+  const pool = pools.find(({ name, isShared }) => (draft.pool === '' ? isShared : name === draft.pool));
   const create = useComputeChange({
     run: (input: ReturnType<typeof toCreateInput>, once) => api.vms.create.mutate(input, once),
     onSuccess: ({ name, jobId }, { cloudInit }) => onMade({ name, jobId, signIn: cloudInit }),
@@ -84,6 +85,9 @@ export const CreateMachineDialog = ({ images, taken, onMade, onClose }: CreatePr
           onValue={(diskGib) => set({ diskGib })}
         />
       </div>
+      <p role="status" className="text-xs text-warning empty:hidden">
+        {overcommitWords(draft, { nodes, pools }).join(' ')}
+      </p>
       {takesUser(image) && <UserFields draft={draft} set={set} />}
       <details>
         <summary className="w-fit rounded-sm font-medium text-accent select-none">Host, storage, network, SSH keys</summary>
@@ -111,7 +115,7 @@ const UserFields = ({ draft, set }: { readonly draft: MachineDraft; readonly set
       pattern="[a-z_][a-z0-9_\-]{0,31}"
       autoComplete="off"
       autoCapitalize="none"
-      hint="Made by cloud-init in the guest."
+      hint="Up to 32 lower-case letters, digits, _ and -."
       value={draft.user}
       onValue={(user) => set({ user })}
     />

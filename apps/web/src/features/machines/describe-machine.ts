@@ -21,7 +21,7 @@ export const STATES: Readonly<Record<VmState, StateWords>> = {
   unknown: {
     word: 'unknown',
     tone: 'warning',
-    meaning: 'It may well run: machines go on while the daemon of their host is away.',
+    meaning: 'The machine may well run: machines go on while the daemon of their host is away.',
   },
 };
 

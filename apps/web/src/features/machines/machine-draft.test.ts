@@ -1,6 +1,6 @@
 import { CreateVmInputSchema } from '@quorate/core/api/vms';
 import { describe, expect, it } from 'vitest';
-import { firstDraft, GIB, parseForwards, sizesFor, toCreateInput } from './machine-draft';
+import { firstDraft, GIB, overcommitWords, parseForwards, sizesFor, toCreateInput } from './machine-draft';
 
 const [tiny, linux, debian, cd] = [
   { name: 'tiny', format: 'raw' },
@@ -38,5 +38,18 @@ describe('the form of a new machine', () => {
       { protocol: 'udp', hostPort: 5353, guestPort: 53 },
     ]);
     for (const text of ['22', '0:22', '70000:22', '1:2/sctp']) expect(parseForwards(text)).toBeNull();
+  });
+});
+
+describe('sizes beyond what there is', () => {
+  const room = { nodes: [{ cpus: 2 }, { cpus: 4 }], pools: [{ nodes: [{ freeBytes: 2 ** 30 }, { freeBytes: null }] }] };
+
+  it('are told, each with what comes of it', () => {
+    expect(overcommitWords({ cpus: '5', diskGib: '2' }, room)).toEqual([expect.stringContaining('4 processors'), expect.stringContaining('GiB free')]);
+  });
+
+  it('are not told of what fits, or while nothing is known of the hosts', () => {
+    expect(overcommitWords({ cpus: '4', diskGib: '' }, room)).toEqual([]);
+    expect(overcommitWords({ cpus: '64', diskGib: '5000' }, { nodes: [], pools: [] })).toEqual([]);
   });
 });

@@ -3,6 +3,7 @@ import type { Image } from '@quorate/core/api/images';
 import type { CreateVmInput, NicWish, Vm } from '@quorate/core/api/vms';
 import type { Forward } from '@quorate/core/compute/vm';
 import { formatForward } from '../../components/compute-parts';
+import { formatBytes, formatPlural } from '../../lib/format';
 
 export const [MIB, GIB] = [2 ** 20, 2 ** 30];
 /** To try things with: the second has nobody to sign in as. */
@@ -101,4 +102,21 @@ export const toCreateInput = (draft: MachineDraft, image: Source | undefined): O
     ...(node === '' ? {} : { node }),
     ...(pool === '' ? {} : { pool }),
   };
+};
+
+type Room = {
+  readonly nodes: readonly { readonly cpus: number }[];
+  readonly pools: readonly { readonly nodes: readonly { readonly freeBytes: number | null }[] }[];
+};
+
+/** Processors and thin disks may be promised beyond what there is; what comes of that, in a sentence each. */
+export const overcommitWords = ({ cpus, diskGib }: Pick<MachineDraft, 'cpus' | 'diskGib'>, { nodes, pools }: Room): string[] => {
+  const mostCpus = Math.max(0, ...nodes.map((node) => node.cpus));
+  const mostBytes = Math.max(0, ...pools.flatMap((pool) => pool.nodes.map(({ freeBytes }) => freeBytes ?? 0)));
+  return [
+    mostCpus > 0 && Number(cpus) > mostCpus && `No host has more than ${formatPlural(mostCpus, 'processor')}: with more a machine gets slower.`,
+    mostBytes > 0 &&
+      Number(diskGib) * 2 ** 30 > mostBytes &&
+      `No pool has more than ${formatBytes(mostBytes)} free: a disk takes room as it is written, and its machine is held when the pool is full.`,
+  ].filter((words) => words !== false);
 };

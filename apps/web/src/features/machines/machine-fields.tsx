@@ -45,7 +45,7 @@ export const PlaceFields = ({ draft, set, from, anyPool }: PlaceProps) => {
       <SelectField
         label="Storage pool"
         size="normal"
-        options={[{ value: '', label: anyPool }, ...pools.map(({ name, isShared }) => ({ value: name, label: isShared ? `${name}, shared` : name }))]}
+        options={[{ value: '', label: anyPool }, ...pools.map(({ name, isShared }) => ({ value: name, label: isShared ? `${name}, on several hosts` : name }))]}
         value={draft.pool}
         onValue={(pool) => set({ pool })}
       />

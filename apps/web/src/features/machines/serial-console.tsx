@@ -11,6 +11,8 @@ import { type ConsoleProps, useConsole } from './use-console';
 const MOST_WAITING_BYTES = 4 * 2 ** 20;
 /** A window that is narrower is so only in passing, and would tear the lines apart. */
 const LEAST_COLUMNS = 20;
+/** In rows no higher than the font, the underscore of DejaVu Sans Mono is cut off. */
+const TYPE = { fontSize: 14, lineHeight: 1.15 };
 const THEME = { background: '#000000', foreground: '#e4e7eb', cursor: '#e4e7eb' };
 
 type SerialProps = ConsoleProps & { readonly isReadAloud: boolean /** The guest has said something. */; readonly onSpeech: () => void };
@@ -24,7 +26,7 @@ export const SerialConsole = ({ isReadAloud, onSpeech, ...props }: SerialProps) 
     const { withinPolicy, during, forget } = styledByScript();
     const fontFamily = getComputedStyle(host.current).fontFamily;
     const [made, fit] = [
-      new Terminal({ documentOverride: withinPolicy, fontFamily, fontSize: 14, scrollback: 5_000, reflowCursorLine: true, theme: THEME }),
+      new Terminal({ documentOverride: withinPolicy, fontFamily, ...TYPE, scrollback: 5_000, reflowCursorLine: true, theme: THEME }),
       new FitAddon(),
     ];
     made.loadAddon(fit);
