@@ -88,7 +88,10 @@ const live = async ({ cluster, state, dir, progress }: Life): Promise<number> =>
   );
   const building = new AbortController();
   const grown = growWithMachines({ cluster, progress }, building.signal);
-  const up = Promise.all([grown, buildDashboard(progress, building.signal)]).then(async () => {
+  const built = buildDashboard(progress, building.signal);
+  const isGrownFirst = Promise.race([built.then(() => false), grown.then(() => true)]);
+  const told = isGrownFirst.then((is) => is && progress.step('dashboard', 'is still being built; that takes about a minute, the first time'));
+  const up = Promise.all([grown, built, told]).then(async () => {
     const status = await cluster.status(cluster.replica(0));
     progress.say(labSummary(cluster, { status, seconds: progress.elapsedSeconds() }));
   });
@@ -161,20 +164,19 @@ const stopInOrder = async (cluster: Cluster, progress: Progress): Promise<void> 
   progress.say('Everything is stopped; the data stays for the next npm start.');
 };
 
-/** A replica that ends is told; its number and Enter start it again. */
+/** A replica that ends is told; its number and Enter start it again, and SIGUSR2 all that have ended, for a lab without a terminal. */
 const startKeyboard = (cluster: Cluster, progress: Progress, isStopping: () => boolean): { readonly close: () => void } => {
   const watch = (index: number) => {
     const replica = cluster.replica(index);
     void replica.exited().then((exit) => {
-      if (!isStopping()) progress.warn(replica.name, `is gone (${describeExit(exit)}); type ${index} and Enter to start it again`);
+      if (!isStopping())
+        progress.warn(replica.name, `is gone (${describeExit(exit)}); type ${index} and Enter to start it again, or elsewhere: kill -USR2 ${process.pid}`);
     });
   };
   for (const index of cluster.replicas.keys()) watch(index);
-  const lines = createInterface({ input: process.stdin });
-  lines.on('line', (line) => {
-    const index = /^\d$/.test(line.trim()) ? Number(line.trim()) : -1;
+  const startAgain = (index: number): void => {
     const replica = cluster.replicas[index];
-    if (!replica || replica.isRunning()) return;
+    if (!replica || replica.isRunning() || isStopping()) return;
     progress.step(replica.name, 'starting again');
     replica.start();
     watch(index);
@@ -182,6 +184,8 @@ const startKeyboard = (cluster: Cluster, progress: Progress, isStopping: () => b
       () => progress.step(replica.name, 'ready, voter'),
       () => {},
     );
-  });
+  };
+  process.on('SIGUSR2', () => [...cluster.replicas.keys()].map(startAgain));
+  const lines = createInterface({ input: process.stdin }).on('line', (line) => /^\d$/.test(line.trim()) && startAgain(Number(line)));
   return { close: () => lines.close() };
 };

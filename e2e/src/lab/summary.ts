@@ -2,6 +2,7 @@ import path from 'node:path';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { ADMINISTRATOR, apiTokenFile, readPassword } from '../harness/administrator';
 import type { Cluster } from '../harness/cluster';
+import { hasQemu } from '../harness/machines';
 import { repoRoot } from '../harness/paths';
 import type { Replica } from '../harness/replica';
 import { commandDirOf } from './lab-command';
@@ -17,12 +18,13 @@ export const labSummary = (cluster: Cluster, options: { readonly status: Cluster
     '',
     `${cluster.replicas.length === 1 ? 'One replica' : `${cluster.replicas.length} replicas, one cluster`}: ${status.quorum.words}. Up in ${options.seconds.toFixed(1)} s.`,
     '',
-    ...cluster.replicas.map((replica, index) => row(index === 0 ? 'Dashboard' : '', replica.publicUrl)),
+    ...cluster.replicas.map((replica, index) => row(index === 0 ? 'Dashboard' : '', `${replica.publicUrl}   (${replica.name}, pid ${replica.pid()})`)),
     row('Sign in as', `${ADMINISTRATOR}, password ${readPassword(home)}`),
     row('API token', here(apiTokenFile(home))),
     row('Data and logs', here(path.join(repoRoot(), '.quorate/lab'))),
     '',
     'Next things to try, in another terminal; docs/tour.md has more',
+    ...(hasQemu() ? [row('run a machine', `${home.publicUrl}/machines`)] : []),
     row('the command line', `export PATH="$PWD/${here(commandDirOf(cluster))}:$PATH"`),
     row('see the members', 'quorate cluster member list'),
     row('ask what would fail', `quorate cluster simulate --down ${victim.name}`),
