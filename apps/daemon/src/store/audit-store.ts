@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { hash as hashOf } from 'node:crypto';
 import { type AuditEntry, AuditEntrySchema } from '@quorate/core/api/audit';
 import { type ChainStart, GENESIS, GENESIS_HASH, sealEntry } from '@quorate/core/audit/chain';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -8,6 +8,7 @@ import { randomHex } from '../kit/ids';
 import { confirmedRead } from './confirmed-read';
 import { keys } from './keys';
 import { createCodec, type ReadOptions, type RecordsEtcd } from './records';
+import { createLoad } from './shared-commit';
 import { type CommitOptions, commit } from './txn';
 
 const HashSchema = z.string().regex(/^[0-9a-f]{64}$/);
@@ -31,14 +32,18 @@ export type AuditRange = { readonly entries: readonly AuditEntry[]; readonly unr
 
 /** Entries that get their numbers in one transaction: each takes a comparison, a put and a deletion, of which etcd takes 128 of a kind. */
 const OWED_BATCH = 50;
+/** Entries of different callers in one transaction, each of 40 KB at worst, and what else it may write for them. */
+const TOGETHER = { entries: 24, ops: 96, bytes: 400_000 };
 
 /** Replicas append at the same time, and each round has one winner: with five replicas at it this many rounds never lose. */
 const APPEND_ROUNDS = 64;
 
-export const sha256Hex = (text: string): string => createHash('sha256').update(text).digest('hex');
+export const sha256Hex = (text: string): string => hashOf('sha256', text);
 
 /** `areOwed`: any replica may be at them too. */
 type Drafts = { readonly drafts: readonly AuditDraft[]; readonly areOwed: boolean };
+type Append = Drafts & { readonly other: AppendWith; readonly write: CommitOptions };
+type Asked = Append & { readonly end: (appended: Promise<Appended>) => void };
 type Known = { readonly head: AuditHead | null; readonly compare: Compare };
 
 export const entryCodec = createCodec(AuditEntrySchema.strict());
@@ -59,10 +64,11 @@ const readHead = (etcd: RecordsEtcd, read: ReadOptions): Promise<KeyValue | null
 const createAppender = (etcd: RecordsEtcd) => {
   /** The head as it was after this replica's last entry: right unless another replica wrote since, and then the comparison tells. */
   let known: Known | null = null;
-  /** Entries of one replica wait for each other instead of losing rounds to each other. */
-  let last: Promise<unknown> = Promise.resolve();
+  /** Entries of one replica wait for each other instead of losing rounds to each other; those that have waited together are written together. */
+  const waiting: Asked[] = [];
+  let isAtWork = false;
 
-  const appendNow = async ({ drafts, areOwed }: Drafts, other: AppendWith, write: CommitOptions): Promise<Appended> => {
+  const appendNow = async ({ drafts, areOwed, other, write }: Append): Promise<Appended> => {
     for (let round = 0; round < APPEND_ROUNDS; round += 1) {
       write.signal?.throwIfAborted();
       const at: Known = known ?? knownFrom(await readHead(etcd, write));
@@ -97,12 +103,55 @@ const createAppender = (etcd: RecordsEtcd) => {
     throw new AppError('CONFLICT', { message: 'the audit log is written to by too many at once' });
   };
 
-  return (entries: Drafts, other: AppendWith = ALONE, write: CommitOptions = {}): Promise<Appended> => {
-    const turn = last.then(() => appendNow(entries, other, write));
-    last = turn.catch(() => undefined);
-    return turn;
+  const work = async (): Promise<void> => {
+    isAtWork = true;
+    for (let [first] = waiting; first !== undefined; [first] = waiting) {
+      const turn = waiting.splice(0, countTogether(first, waiting));
+      const common = appendNow(joined(first, turn));
+      // What does not hold for one of them is nothing to the others.
+      const isOfAll =
+        (await common.then(
+          ({ ok }) => ok,
+          () => true,
+        )) || turn.length === 1;
+      for (const one of turn) {
+        const own = isOfAll ? common : appendNow(one);
+        one.end(own);
+        await own.catch(() => undefined);
+      }
+    }
+    isAtWork = false;
   };
+
+  return (entries: Drafts, other: AppendWith = ALONE, write: CommitOptions = {}): Promise<Appended> =>
+    new Promise((end) => {
+      waiting.push({ ...entries, other, write, end });
+      if (!isAtWork) void work();
+    });
 };
+
+/** How many from the front go into one transaction: at least the first, whose signal and patience are those of all. */
+const countTogether = (first: Append, waiting: readonly Append[]): number => {
+  if (first.write.signal?.aborted) return 1;
+  const takes = createLoad(TOGETHER);
+  const front = waiting.slice(0, TOGETHER.entries);
+  const other = front.findIndex(({ areOwed, other, write }) => areOwed || write.totalMs !== first.write.totalMs || write.signal?.aborted || !takes(other));
+  return other === -1 ? front.length : Math.max(1, other);
+};
+
+const joined = (first: Append, all: readonly Append[]): Append => ({
+  ...first,
+  drafts: all.flatMap(({ drafts }) => drafts),
+  other: {
+    compares: all.flatMap(({ other }) => other.compares),
+    then: all.flatMap(({ other }) => other.then),
+    reads: all.flatMap(({ other }) => other.reads),
+    holds: (reads) => {
+      const rest = [...reads];
+      return all.every(({ other }) => other.holds(rest.splice(0, other.reads.length)));
+    },
+  },
+});
 
 /** The drafts as entries, each behind the one before. */
 const chain = (head: AuditHead, drafts: readonly AuditDraft[]): readonly AuditEntry[] => {

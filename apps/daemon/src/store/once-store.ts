@@ -7,6 +7,7 @@ import { confirmedRead } from './confirmed-read';
 import type { Fence } from './held-key';
 import { keys } from './keys';
 import { createCodec, createRecords, createSharedLease, type ReadOptions, type RecordsEtcd, type Stored } from './records';
+import { createSharedCommit } from './shared-commit';
 import { type CommitOptions, commit, type Txn } from './txn';
 
 /** What the audit entry will say, known before the mutation runs; secrets in `input` are replaced already. */
@@ -50,7 +51,7 @@ export type Begun =
 export type Settlement = { readonly kind: 'answered'; readonly row: AnswerRow } | { readonly kind: 'retry' } | { readonly kind: 'forgotten' };
 
 /** `fence`: what must still be held for a mutation to begin; else NOT_ACTIVE is thrown. */
-type Beginning = CommitOptions & { readonly fence?: Fence | undefined };
+type Beginning = Pick<CommitOptions, 'signal'> & { readonly fence?: Fence | undefined };
 
 type Whole = { readonly id: string | null; readonly change: Txn; readonly answer: AnswerRow | null };
 
@@ -62,6 +63,7 @@ export const createOnceStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant
   const mutations = createRecords(etcd, { schema: MutationRowSchema, prefix: keys.onceRunning, keyOf: keys.onceMutation });
   const answers = createCodec(AnswerRowSchema);
   const shared = createSharedLease(etcd, KEEP_SECONDS, clock);
+  const commitShared = createSharedCommit(etcd);
 
   const begunFrom = (answer: KeyValue | null, mutation: KeyValue | null): Begun | null => {
     if (answer !== null) return { kind: 'answered', row: answers.decode(answer).value };
@@ -70,9 +72,10 @@ export const createOnceStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant
 
   const put = (id: string, row: MutationRow, lease: bigint): Op => ({ kind: 'put', key: keys.onceMutation(id), value: mutations.codec.encode(row), lease });
 
-  const commitBeginning = async (txn: Txn & { readonly reads: readonly string[] }, { replica }: MutationRow, { fence, ...write }: Beginning) => {
-    if (fence === undefined) return commit({ etcd }, txn, write);
-    const result = await commit({ etcd }, { ...txn, compares: [...txn.compares, fence], reads: [...txn.reads, fence.key] }, write);
+  const commitBeginning = async (txn: Txn & { readonly reads: readonly string[] }, { replica }: MutationRow, { fence, signal }: Beginning) => {
+    signal?.throwIfAborted();
+    if (fence === undefined) return commitShared(txn);
+    const result = await commitShared({ ...txn, compares: [...txn.compares, fence], reads: [...txn.reads, fence.key] });
     if (!result.ok && result.reads.at(-1)?.createRevision !== fence.equals) throw notActive(replica);
     return result;
   };
@@ -134,11 +137,12 @@ export const createOnceStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant
     },
     /** Writes a whole mutation, and its first answer. `id` null: it has no key. False: nothing is written, for something is known of the id, or the
      * change itself does not hold. */
-    whole: async ({ id, change, answer }: Whole, write: CommitOptions): Promise<boolean> => {
+    whole: async ({ id, change, answer }: Whole, write: Pick<CommitOptions, 'signal'>): Promise<boolean> => {
       const absent = id === null ? [] : [keys.onceMutation(id), keys.onceAnswer(id)].map((key) => ({ kind: 'create-revision' as const, key, equals: 0n }));
       const kept: Op[] =
         id === null || answer === null ? [] : [{ kind: 'put', key: keys.onceAnswer(id), value: answers.encode(answer), lease: await shared.now(write) }];
-      const { ok } = await commit({ etcd }, { compares: [...change.compares, ...absent], then: [...change.then, ...kept] }, write).catch((error: unknown) => {
+      write.signal?.throwIfAborted();
+      const { ok } = await commitShared({ compares: [...change.compares, ...absent], then: [...change.then, ...kept] }).catch((error: unknown) => {
         shared.forget();
         throw error;
       });

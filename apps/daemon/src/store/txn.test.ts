@@ -8,11 +8,12 @@ const createSilentEtcd = () => {
   const member = { leaderId: 1n, raftTerm: 2n };
   const status = vi.fn(async () => ({ ...member }) as EtcdStatus);
   const txn: EtcdClient['txn'] = () => new Promise((resolve) => copies.push(resolve));
-  const etcd = { txn, status, get: async () => null };
+  const get = vi.fn(async () => null);
+  const etcd = { txn, status, get };
   const write = (key = 'k') =>
     commit({ etcd }, { compares: [{ kind: 'create-revision', key, equals: 0n }], then: [{ kind: 'put', key, value: Buffer.of(1) }] });
   const answer = (copy: number, succeeded = true) => copies[copy]?.({ succeeded, revision: 1n, gets: succeeded ? [] : [null] });
-  return { write, answer, member, status, sent: () => copies.length };
+  return { write, answer, member, status, get, sent: () => copies.length };
 };
 
 describe('a write that is not answered', () => {
@@ -45,6 +46,15 @@ describe('a write that is not answered', () => {
     await vi.advanceTimersByTimeAsync(400);
     expect(sent()).toBe(2);
     answer(1);
+    expect(await written).toMatchObject({ ok: true });
+  });
+
+  it('counts an answer that comes while it is found out why none came', async () => {
+    const { write, answer, get } = createSilentEtcd();
+    get.mockImplementation(async () => answer(0) ?? null);
+    const written = write();
+    await vi.advanceTimersByTimeAsync(4_000);
+    expect(get).toHaveBeenCalled();
     expect(await written).toMatchObject({ ok: true });
   });
 

@@ -55,16 +55,30 @@ export const commit = async (
 ): Promise<CommitResult> => {
   const witness = txn.then[0];
   if (!witness || txn.compares.length === 0) throw new AppError('INTERNAL', { message: 'a transaction needs a comparison and a write' });
-  const otherwise: Op[] = [witness.key, ...reads].map((key) => ({ kind: 'get', key }));
-  const { result, heard } = await repeat(deps, (call) => deps.etcd.txn({ ...txn, otherwise }, call), options);
+  const sent = await commitUnwitnessed(deps, { ...txn, reads: [witness.key, ...reads] }, options);
+  if (sent.ok) return sent;
+  const [found = null, ...asked] = sent.reads;
+  // The revision of the write itself, not of the answer that told of it.
+  if (sent.isUnsure && isApplied(witness, found)) return { ok: true, revision: found?.modRevision ?? sent.revision };
+  return { ok: false, reads: asked };
+};
+
+/** `isUnsure`: a copy of which nothing was heard may be why the comparison failed, at `revision`. */
+type Unwitnessed = Extract<CommitResult, { ok: true }> | (Extract<CommitResult, { ok: false }> & { readonly isUnsure: boolean; readonly revision: bigint });
+
+/** As `commit`, for whoever finds out by itself what became of a copy whose answer was lost. */
+export const commitUnwitnessed = async (
+  deps: TxnDeps,
+  { compares, then, reads }: Txn & { readonly reads: readonly string[] },
+  options: CommitOptions = {},
+): Promise<Unwitnessed> => {
+  const txn = { compares, then, otherwise: reads.map((key): Op => ({ kind: 'get', key })) };
+  const { result, heard } = await repeat(deps, (call) => deps.etcd.txn(txn, call), options);
   const applied = () => heard.answers.find(({ succeeded }) => succeeded);
   for (const dueAt = performance.now() + OTHER_COPIES_MS; !applied() && heard.open > 0 && performance.now() < dueAt; ) await untilNews(heard, dueAt);
   const own = applied();
   if (own) return { ok: true, revision: own.revision, ...(own.gets.length === 0 ? {} : { gets: own.gets }) };
-  const found = result.gets[0] ?? null;
-  // The revision of the write itself, not of the answer that told of it.
-  if (isUnsure(heard) && isApplied(witness, found)) return { ok: true, revision: found?.modRevision ?? result.revision };
-  return { ok: false, reads: result.gets.slice(1) };
+  return { ok: false, reads: result.gets, isUnsure: isUnsure(heard), revision: result.revision };
 };
 
 /**
@@ -110,8 +124,9 @@ const repeat = async <T>(deps: { readonly etcd: Pick<EtcdClient, 'status' | 'get
   for (;;) {
     signal?.throwIfAborted();
     const sentAt = performance.now();
-    const timeoutMs = Math.max(PAUSE_MS, deadline - sentAt);
-    let dueAt = sentAt + Math.min(lookout.patienceMs(), timeoutMs);
+    const leftMs = Math.max(PAUSE_MS, deadline - sentAt);
+    const timeoutMs = leftMs + CONFIRM_MS;
+    let dueAt = sentAt + Math.min(lookout.patienceMs(), leftMs);
     listen(heard, send(signal ? { timeoutMs, signal } : { timeoutMs }), {
       signal,
       onAnswer: () => lookout.answered(performance.now() - sentAt),
@@ -124,14 +139,19 @@ const repeat = async <T>(deps: { readonly etcd: Pick<EtcdClient, 'status' | 'get
       heard.wake();
     });
     do await untilNews(heard, dueAt);
-    while (heard.answers.length === 0 && heard.refusal === null && performance.now() < dueAt);
+    while (!isOver(heard) && performance.now() < dueAt);
     stopLooking();
+    const isGivenUp = !isOver(heard) && performance.now() + PAUSE_MS >= deadline;
+    // An answer that comes meanwhile counts: a confirmed read has waited for all that was committed before it.
+    const silence = isGivenUp ? await explainSilence(deps, { cause: heard.lastFailure, mayBeApplied: isUnsure(heard), signal }) : null;
     const [result] = heard.answers;
     if (result !== undefined) return { result, heard };
+    if (silence !== null) throw silence;
     if (heard.refusal !== null) throw heard.refusal.error;
-    if (performance.now() + PAUSE_MS >= deadline) throw await explainSilence(deps, { cause: heard.lastFailure, mayBeApplied: isUnsure(heard), signal });
   }
 };
+
+const isOver = (heard: Heard<unknown>): boolean => heard.answers.length > 0 || heard.refusal !== null;
 
 /** Whether a copy may have been applied of which no answer says so. */
 const isUnsure = (heard: Heard<unknown>): boolean => heard.isOneLost || heard.open > 0;
@@ -176,7 +196,8 @@ const untilNews = (heard: Heard<unknown>, dueAt: number): Promise<void> =>
 const isRepeatable = (error: unknown): error is AppError =>
   isAppError(error, 'TIMEOUT') || isAppError(error, 'ETCD_UNAVAILABLE') || isAppError(error, 'NO_LEADER') || isAppError(error, 'NO_QUORUM');
 
-const isApplied = (witness: Op, found: KeyValue | null): boolean => {
+/** Whether a key is as this operation leaves it. */
+export const isApplied = (witness: Op, found: KeyValue | null): boolean => {
   if (witness.kind === 'delete') return found === null;
   if (witness.kind === 'get' || found === null) return false;
   return found.value.length === witness.value.length && found.value.every((byte, at) => byte === witness.value[at]);

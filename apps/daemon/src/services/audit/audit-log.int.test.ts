@@ -67,6 +67,21 @@ describe('entries of the audit log', () => {
     expect(await replicas[1]?.verify(NEVER)).toMatchObject({ ok: true, entries: 36, firstSeq: 1, lastSeq: 36 });
   });
 
+  it('share a transaction where they had to wait, and one whose condition does not hold is left out alone', async () => {
+    const { log } = open();
+    const unless = (key: string) => ({
+      compares: [{ kind: 'create-revision', key, equals: 0n } as const],
+      then: [],
+      reads: [key],
+      holds: ([kv]: readonly unknown[]) => kv === null,
+    });
+    await Promise.all(Array.from({ length: 49 }, (_, at) => log.append(record(), unless(`free/${at}`))));
+    expect(new Set((await server.client.range({ prefix: keys.audit })).kvs.map(({ modRevision }) => modRevision)).size).toBe(3);
+    const appended = await Promise.all(['a', 'b', keys.auditEntry(1), 'c'].map((key) => log.append(record(), unless(key))));
+    expect(appended).toMatchObject([{ ok: true }, { ok: true }, { ok: false, reads: [{ key: keys.auditEntry(1) }] }, { ok: true }]);
+    expect(await log.verify(NEVER)).toMatchObject({ ok: true, entries: 52 });
+  });
+
   it('are written once when an answer is lost on the way', async () => {
     const fates: Fate[] = ['apply-and-lose', 'lose', 'pass'];
     const { log } = open(createLossyEtcd(server.client, fates).etcd);
