@@ -1,6 +1,7 @@
 /** All that `npm run bench` measures, in this order. */
 import { addressMoves } from './address-moves';
 import { backupsBesideUpstream } from './backups';
+import { calls } from './calls';
 import { compareSnapshots } from './compare-snapshots';
 import { dashboards } from './dashboards';
 import { etcdUpgrade } from './etcd-upgrade';
@@ -31,6 +32,7 @@ export const PARTS: readonly BenchPart[] = [
   labGrowth,
   failOver,
   politeStop,
+  calls,
   residentMemory,
   readyAfterStart,
   healAfterPartition,
