@@ -20,8 +20,7 @@ const englishOnly = {
 const sharedSchemas = {
   name: 'shared-schemas',
   setup(build) {
-    const rewrite = (filter, change) => build.onLoad({ filter }, async ({ path }) => ({ contents: change(await readFile(path, 'utf8')), loader: 'js' }));
-    rewrite(/[\\/]zod[\\/]v4[\\/]core[\\/]util\.js$/, (text) =>
+    rewrite(build, /[\\/]zod[\\/]v4[\\/]core[\\/]util\.js$/, (text) =>
       replaceIn(text, 'own(this, key, fn.bind(this))', `/parse/i.test(key) ? $& : MAKERS.includes(key) ? sameAgain(fn, this) : fn.bind(this)`).concat(`
         const MAKERS = ['int', 'positive', 'nonnegative', 'min', 'max', 'regex', 'nullable', 'optional', 'default'];
         let made = null;
@@ -31,7 +30,7 @@ const sharedSchemas = {
           return (calls.schema ??= make.apply(self, given));
         };`),
     );
-    rewrite(/[\\/]zod[\\/]v4[\\/]classic[\\/]schemas\.js$/, (text) =>
+    rewrite(build, /[\\/]zod[\\/]v4[\\/]classic[\\/]schemas\.js$/, (text) =>
       ['array', 'boolean', 'literal', 'never', 'number', 'string', 'unknown'].reduce(
         (before, name) => replaceIn(before, `export function ${name}(`, `export const ${name} = util.sameAgain(${name}Anew);\nfunction ${name}Anew(`),
         text,
@@ -44,16 +43,42 @@ const sharedSchemas = {
 const keptOnce = {
   name: 'kept-once',
   setup(build) {
-    const rewrite = (filter, old, instead) =>
-      build.onLoad({ filter }, async ({ path }) => ({ contents: replaceIn(await readFile(path, 'utf8'), old, instead), loader: 'js' }));
-    rewrite(/[\\/]zod[\\/]v4[\\/]core[\\/]core\.js$/, 'const deferred = inst._zod.deferred;', 'inst._zod.traits = init.traits ??= inst._zod.traits; $&');
-    rewrite(
+    const change = (filter, old, instead) => rewrite(build, filter, (text) => replaceIn(text, old, instead));
+    change(/[\\/]zod[\\/]v4[\\/]core[\\/]core\.js$/, 'const deferred = inst._zod.deferred;', 'inst._zod.traits = init.traits ??= inst._zod.traits; $&');
+    change(
       /[\\/]find-my-way[\\/]lib[\\/]handler-storage\.js$/,
       'this._compileCreateParamsObject(params)',
       '((HandlerStorage.compiled ??= new NullObject())[JSON.stringify(params)] ??= $&)',
     );
   },
 };
+
+/**
+ * tRPC is published for engines without object spread: in its place stands a helper that defines field after field, an eighth of all that a call costs. Where
+ * each middleware is given its copy of the call and of the context, the language does it again.
+ */
+const nativeSpread = {
+  name: 'native-spread',
+  setup(build) {
+    let isDone = false;
+    rewrite(build, /[\\/]@trpc[\\/]server[\\/]dist[\\/]initTRPC-[\w-]+\.mjs$/, (text) => {
+      isDone = true;
+      return [
+        ['middleware(_objectSpread2(_objectSpread2({}, opts), {}, {', 'middleware(({ ...opts,'],
+        ['_def, _objectSpread2(_objectSpread2({}, opts), {}, {', '_def, ({ ...opts,'],
+        ['_objectSpread2(_objectSpread2({}, opts.ctx), nextOpts.ctx)', '{ ...opts.ctx, ...nextOpts.ctx }'],
+        ['_objectSpread2(_objectSpread2({}, result), {}, { data })', '{ ...result, data }'],
+      ].reduce((before, [old, instead]) => replaceIn(before, old, instead), text);
+    });
+    let isUsed = false;
+    build.onLoad({ filter: /[\\/]@trpc[\\/]server[\\/]dist[\\/]index\.mjs$/ }, () => {
+      isUsed = true;
+    });
+    build.onEnd(() => (isUsed && !isDone ? { errors: [{ text: 'this version of tRPC has no file initTRPC-*.mjs: see bundle-options.mjs' }] } : null));
+  },
+};
+
+const rewrite = (build, filter, change) => build.onLoad({ filter }, async ({ path }) => ({ contents: change(await readFile(path, 'utf8')), loader: 'js' }));
 
 const replaceIn = (text, old, instead) => {
   if (!text.includes(old)) throw new Error(`this version of a package has no "${old}": see bundle-options.mjs`);
@@ -156,6 +181,7 @@ export const bundleOptions = {
     englishOnly,
     sharedSchemas,
     keptOnce,
+    nativeSpread,
     smallProgramsForEsbuild,
     // Makes certificates: once at the first start, then when a leaf is renewed or a replica joins.
     evaluateLate(['node-forge']),

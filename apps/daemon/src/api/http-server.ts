@@ -5,7 +5,6 @@
  * dashboard loads, and every call is refused with STARTING. No `Strict-Transport-Security`: with a private CA a browser would then no
  * longer offer the operator a way past its warning.
  */
-import helmet from '@fastify/helmet';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { systemClock } from '../kit/clock';
@@ -28,7 +27,20 @@ import type { ApiContext } from './trpc/init';
 
 /** Two hundred a second from one address without credentials: any page, any probe; with them there is no limit. */
 const DEFAULT_LIMITS: RateLimits = { requestsPerMinute: 12_000, failuresPerMinute: 20 };
-const API_POLICY = "default-src 'none'; frame-ancestors 'none'";
+/** Of every answer: no other site frames, embeds or opens it to reach into it, and no browser guesses at it (OWASP Secure Headers Project). */
+const BROWSER_HEADERS = {
+  'content-security-policy': "default-src 'none'; frame-ancestors 'none'",
+  'cross-origin-opener-policy': 'same-origin',
+  'cross-origin-resource-policy': 'same-origin',
+  'origin-agent-cluster': '?1',
+  'referrer-policy': 'no-referrer',
+  'x-content-type-options': 'nosniff',
+  'x-dns-prefetch-control': 'off',
+  'x-download-options': 'noopen',
+  'x-frame-options': 'DENY',
+  'x-permitted-cross-domain-policies': 'none',
+  'x-xss-protection': '0',
+};
 
 export type PublicServerDeps = {
   /** Null until the replica serves. */
@@ -51,10 +63,10 @@ export type PublicServerDeps = {
 /** Builds the public listener; nothing listens yet. */
 export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpServer> => {
   const tls = deps.certificate === null ? null : { certificate: deps.certificate, minVersion: 'TLSv1.2' as const };
-  const app = createApp({ logger: deps.logger, tls, behindProxy: deps.behindProxy, proxies: deps.proxies, stopping: deps.stopping, takesWebSockets: true });
+  const { logger, behindProxy, proxies, stopping } = deps;
+  const app = createApp({ logger, tls, behindProxy, proxies, stopping, headers: BROWSER_HEADERS, takesWebSockets: true });
   const routes = collectRoutes(app.fastify);
   giveWayToChecks(app.fastify, systemClock);
-  await addHeaders(app.fastify);
   const publicUrls = deps.publicUrls ?? (() => []);
   registerOrigins(app.fastify, publicUrls);
   await registerSessionCookie(app.fastify);
@@ -67,10 +79,11 @@ export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpSer
     if (caller.actor !== null) app.signedIn(request);
     return {
       services,
-      ...caller,
+      actor: caller.actor,
+      refusal: caller.refusal,
       recheck: () => (caller.actor === null ? null : whyEnded(lookUp(request, services))),
       cookie: sessionCookieOf(request, (secret) =>
-        isOwn(siteOf(request, publicUrls())) ? (services?.authenticate.byCookie(secret, originOf(request)) ?? null) : null,
+        isOwn(siteOf(request, publicUrls)) ? (services?.authenticate.byCookie(secret, originOf(request)) ?? null) : null,
       ),
       isLocal: false,
       isAtClusterAddress: services?.active.notice(request.socket) === true,
@@ -86,7 +99,7 @@ export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpSer
   registerHealthRoutes(app.fastify, { health: () => deps.services()?.health ?? null, closing: app.closing });
   registerOpenApi(app.fastify);
   await app.fastify.register(restRoutes({ context }));
-  registerConsoleSocket(app, { context, isForeign: (request) => siteOf(request, publicUrls()) === 'foreign' });
+  registerConsoleSocket(app, { context, isForeign: (request) => siteOf(request, publicUrls) === 'foreign' });
   await registerTrpc(app.fastify, { context, logger: deps.logger });
   const dashboard = await registerDashboard(app.fastify, { directory: deps.dashboardDir, isTls: tls !== null });
   setNotFound(app, dashboard);
@@ -99,18 +112,6 @@ const isOwn = (site: Site): boolean => site === 'own' || site === 'none';
 const whyEnded = ({ actor, refusal }: Caller): AppError | null => {
   if (actor !== null) return null;
   return refusal ?? new AppError('SESSION_ENDED', { message: 'the credentials of this stream are no longer valid' });
-};
-
-const addHeaders = async (fastify: FastifyInstance): Promise<void> => {
-  await fastify.register(helmet, {
-    contentSecurityPolicy: false,
-    strictTransportSecurity: false,
-    xFrameOptions: { action: 'deny' },
-    referrerPolicy: { policy: 'no-referrer' },
-  });
-  fastify.addHook('onSend', async (_request, reply) => {
-    if (!reply.hasHeader('content-security-policy')) reply.header('content-security-policy', API_POLICY);
-  });
 };
 
 /** Built when it is first asked for: most replicas never are. */

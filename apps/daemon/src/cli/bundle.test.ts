@@ -56,6 +56,36 @@ describe('the bundle of the daemon', () => {
     expect(JSON.parse((await run(program)).stdout)).toEqual([true, [true, true, false, false, false], [true, null, true, false], 'no text']);
   });
 
+  it('hands the call and its context from middleware to middleware as tRPC does by itself, without its helper', { timeout: TIMEOUT_MS }, async () => {
+    const contents = `
+      import { initTRPC } from '@trpc/server';
+      const t = initTRPC.create();
+      const seen = [];
+      const step = (more) => (call) => {
+        const { ctx } = call;
+        seen.push([Object.keys(call), call.input, call.meta, Object.getOwnPropertyDescriptors(ctx), ctx[Symbol.for('s')], Object.getPrototypeOf(ctx) === Object.prototype]);
+        return call.next(more);
+      };
+      const odd = Object.assign(JSON.parse('{"__proto__":{"isAdmin":true},"a":2}'), { [Symbol.for('s')]: 3 });
+      const steps = [undefined, { ctx: odd }, { ctx: { get b() { return seen.length; }, a: undefined } }, { input: 5 }, { getRawInput: async () => 6 }, {}];
+      const ask = steps.reduce((before, more) => before.use(step(more)), t.procedure.meta({ m: 1 }).output((data) => data)).query(async (all) => [all.input, await all.getRawInput()]);
+      const caller = t.router({ ask }).createCaller(Object.freeze({ a: 1 }));
+      const { defineProperties } = Object;
+      let helped = 0;
+      Object.defineProperties = (...given) => (helped++, defineProperties(...given));
+      const answer = await caller.ask(4);
+      console.log(JSON.stringify({ seen, answer, helped }));`;
+    const [plain, ours] = await Promise.all(
+      [[], bundleOptions.plugins].map(async (plugins, at) => {
+        const outfile = join(bundled.directory, `trpc-${at}.mjs`);
+        await build({ ...bundleOptions, plugins, stdin: { contents, resolveDir: import.meta.dirname }, outfile });
+        return JSON.parse((await run(outfile)).stdout);
+      }),
+    );
+    expect(plain).toMatchObject({ answer: [5, 6], helped: expect.toSatisfy((count) => count > 0) });
+    expect(ours).toEqual({ ...plain, helped: 0 });
+  });
+
   it('leaves out packages that are never reached', () => {
     const left = bundled.inputs.filter((input) => /node_modules\/(?:ajv|glob|@fastify\/ajv-compiler|@fastify\/fast-json-stringify-compiler)\//.test(input));
     expect(left).toEqual([]);

@@ -19,4 +19,10 @@ describe('randomHex', () => {
     expect(randomHex(3, () => Uint8Array.from([0, 15, 255]))).toBe('000fff');
     expect(randomHex(16)).toHaveLength(32);
   });
+
+  it('never gives the same bytes twice, nor those that it has wiped', () => {
+    const halves = Array.from({ length: 2_000 }, (_, index) => randomHex(16 + (index % 7))).flatMap((hex) => [hex.slice(0, 16), hex.slice(-16)]);
+    expect(new Set([...halves, '0'.repeat(16)]).size).toBe(4_001);
+    expect(randomHex(5_000)).toHaveLength(10_000);
+  });
 });

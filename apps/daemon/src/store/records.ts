@@ -24,6 +24,7 @@ export type RecordWrite = CommitOptions & {
 
 /** Records that are read at once. */
 const PAGE = 1_000;
+const UTF_8 = new TextDecoder();
 
 /**
  * Records of one noun below one prefix. All writes are compare-and-set: `create` wants the key absent, `replace` and `remove` want the
@@ -82,7 +83,7 @@ export type Codec<T> = {
  * depth, is of a newer version: it stays with a record that is read, copied with changes, and written.
  */
 export const createCodec = <S extends z.ZodType>(schema: S): Codec<z.output<S>> => ({
-  encode: (value) => new TextEncoder().encode(JSON.stringify(withUnknown(value, schema.parse(value)))),
+  encode: (value) => Buffer.from(JSON.stringify(withUnknown(value, schema.parse(value)))),
   decode: (kv) => {
     const raw = readJson(kv);
     if (isTooDeep(raw)) throw unreadable(kv.key, tooDeep());
@@ -105,7 +106,7 @@ export const readable = <T>(codec: Codec<T>, kv: KeyValue): T | null => {
 
 const readJson = (kv: KeyValue): unknown => {
   try {
-    return JSON.parse(new TextDecoder().decode(kv.value));
+    return JSON.parse(UTF_8.decode(kv.value));
   } catch (error) {
     throw unreadable(kv.key, error);
   }

@@ -8,8 +8,6 @@ import { BASE32_ALPHABET } from './base32';
 
 const BITS = 20;
 const MASK = (1 << BITS) - 1;
-/** x^3 + 1; the leading x^20 is implied. */
-const POLYNOMIAL = 0b1001;
 
 export const CHECKSUM_LENGTH = 4;
 
@@ -17,8 +15,9 @@ export const CHECKSUM_LENGTH = 4;
 export const checksumOf = (text: string): string => {
   let crc = MASK;
   for (let at = 0; at < text.length; at += 1) {
-    crc ^= (text.charCodeAt(at) & 0xff) << (BITS - 8);
-    for (let bit = 0; bit < 8; bit += 1) crc = crc & (1 << (BITS - 1)) ? ((crc << 1) ^ POLYNOMIAL) & MASK : (crc << 1) & MASK;
+    // Eight steps at once: the byte that leaves at the top, times x^3 + 1, is too short to reach the top again.
+    const top = (crc >> (BITS - 8)) ^ (text.charCodeAt(at) & 0xff);
+    crc = ((crc << 8) & MASK) ^ (top << 3) ^ top;
   }
   return [15, 10, 5, 0].map((shift) => BASE32_ALPHABET.charAt((crc >> shift) & 31)).join('');
 };

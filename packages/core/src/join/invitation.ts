@@ -88,7 +88,8 @@ function isReplicaUrl(text: string): boolean {
 }
 
 const encodeBase64Url = (text: string): string => {
-  const binary = Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join('');
+  // The schema bounds it: some thousand arguments at most.
+  const binary: string = Reflect.apply(String.fromCharCode, null, new TextEncoder().encode(text));
   return btoa(binary).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
 };
 

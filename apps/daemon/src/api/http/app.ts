@@ -2,7 +2,6 @@
  * The Fastify instance under every listener: sizes, times, request ids, errors as problems, a debug line per request, a close that
  * ends within its time. It knows no route. Query strings, headers and bodies never reach the log.
  */
-import { randomBytes } from 'node:crypto';
 import http from 'node:http';
 import https from 'node:https';
 import type { Socket } from 'node:net';
@@ -10,6 +9,7 @@ import type { SecureVersion, TlsOptions } from 'node:tls';
 import { isTooDeep, tooDeep } from '@quorate/core/api/depth';
 import { AppError } from '@quorate/core/errors/app-error';
 import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
+import { randomHex } from '../../kit/ids';
 import type { Logger } from '../../kit/logger';
 import { amongProxies, type Connections, trackConnections } from './connections';
 import { refuseConnection, sendProblem } from './problem-reply';
@@ -55,6 +55,8 @@ export type AppOptions = {
   /** Addresses and networks of the proxies; none: those near by. */
   readonly proxies?: readonly string[] | undefined;
   readonly maxConnections?: number;
+  /** Of every answer, unless its route says otherwise. */
+  readonly headers?: Readonly<Record<string, string>>;
   /** Only a request for a WebSocket is an upgrade here; one that offers anything else, such as h2c, is answered like any other. */
   readonly takesWebSockets?: true;
   /** By when all headers must have arrived. Default 10,000. */
@@ -92,7 +94,7 @@ export const createApp = (options: AppOptions): App => {
     bodyLimit: BODY_LIMIT_BYTES,
     exposeHeadRoutes: false,
     return503OnClosing: false,
-    trustProxy: (address, hop) => hop === 0 && isProxy(address),
+    trustProxy: options.behindProxy === true && ((address, hop) => hop === 0 && isProxy(address)),
     requestIdHeader: false,
     genReqId: (request) => requestIdOf(request.headers['x-request-id']),
     clientErrorHandler: refuseConnection,
@@ -102,7 +104,7 @@ export const createApp = (options: AppOptions): App => {
   fastify.removeContentTypeParser('text/plain');
   addJsonParser(fastify);
   fastify.setErrorHandler((error, request, reply) => sendProblem({ error, request, reply, logger }));
-  addHooks(fastify, logger, closing.signal);
+  addHooks(fastify, options, closing.signal);
   const refuse = (): void => closing.abort(new AppError('STOPPING', { message: 'this replica is stopping' }));
   if (options.stopping?.aborted) refuse();
   options.stopping?.addEventListener('abort', refuse, { once: true });
@@ -172,8 +174,7 @@ const secureContextOf = (tls: AppTls): TlsOptions => {
   return { ...tls.options, cert: certPem, key: keyPem, minVersion: tls.minVersion, ca: caPem ?? [] };
 };
 
-const requestIdOf = (header: string | string[] | undefined): string =>
-  typeof header === 'string' && REQUEST_ID.test(header) ? header : randomBytes(8).toString('hex');
+const requestIdOf = (header: string | string[] | undefined): string => (typeof header === 'string' && REQUEST_ID.test(header) ? header : randomHex(8));
 
 /** An empty body is no body, whatever its declared type; all else must be JSON without "__proto__" and its like, and of bounded depth. */
 const addJsonParser = (fastify: FastifyInstance): void => {
@@ -185,25 +186,25 @@ const addJsonParser = (fastify: FastifyInstance): void => {
   });
 };
 
-const addHooks = (fastify: FastifyInstance, logger: Logger, closing: AbortSignal): void => {
-  fastify.addHook('onRequest', async (request, reply) => {
-    reply.header('x-request-id', request.id);
+/** With callbacks, as all hooks that every request passes: a promise for each costs more than what they do. */
+const addHooks = (fastify: FastifyInstance, { logger, headers }: AppOptions, closing: AbortSignal): void => {
+  const usual = { 'cache-control': 'no-store', ...headers };
+  fastify.addHook('onRequest', (request, reply, done) => {
+    reply.headers(usual).header('x-request-id', request.id);
     if (request.headers.host === undefined && request.raw.httpVersion === '1.1' && request.routeOptions.config.alwaysAnswers !== true)
-      throw new AppError('INVALID_INPUT', { message: 'the header Host is missing' });
-    if (!closing.aborted) return;
+      return done(new AppError('INVALID_INPUT', { message: 'the header Host is missing' }));
+    if (!closing.aborted) return done();
     reply.header('connection', 'close');
-    if (request.routeOptions.config.alwaysAnswers !== true) throw closing.reason;
+    done(request.routeOptions.config.alwaysAnswers === true ? undefined : closing.reason);
   });
-  fastify.addHook('onSend', async (_request, reply) => {
-    if (!reply.hasHeader('cache-control')) reply.header('cache-control', 'no-store');
-  });
-  fastify.addHook('onResponse', async (request, reply) => {
+  fastify.addHook('onResponse', (request, reply, done) => {
     const { method, id, ip } = request;
     // The route, not the URL: a query string may hold what nobody should read.
     logger.debug(
       { method, route: request.routeOptions.url ?? null, status: reply.statusCode, durationMs: Math.round(reply.elapsedTime), requestId: id, from: ip },
       'request answered',
     );
+    done();
   });
 };
 

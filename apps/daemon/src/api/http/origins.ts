@@ -26,36 +26,35 @@ const prefixOf = ({ ips, headers }: FastifyRequest): string => {
 };
 
 /** Where the request comes from, by what browsers say and pages cannot change. `publicUrls`: of all replicas, as known now, and for a while those of before. */
-export const siteOf = (request: FastifyRequest, publicUrls: readonly string[]): Site => {
+export const siteOf = (request: FastifyRequest, publicUrls: () => readonly string[]): Site => {
   const { origin } = request.headers;
   if (origin === undefined) return request.headers['sec-fetch-site'] === 'cross-site' ? 'foreign' : 'none';
   if (origin === originOf(ownAddressOf(request))) return 'own';
-  return publicUrls.some((url) => originOf(url) === origin) ? 'sibling' : 'foreign';
+  return publicUrls().some((url) => originOf(url) === origin) ? 'sibling' : 'foreign';
 };
 
 /** Answers preflights, marks answers that a sibling's page may read, and refuses changes that another site asks for (CROSS_SITE). */
 export const registerOrigins = (fastify: FastifyInstance, publicUrls: () => readonly string[]): void => {
-  fastify.addHook('onRequest', async (request, reply) => {
-    const site = siteOf(request, publicUrls());
+  fastify.addHook('onRequest', (request, reply, done) => {
+    const site = siteOf(request, publicUrls);
     // Also without an origin: a cache must not give an answer without these headers to a page that needs them.
     reply.header('vary', 'Origin');
-    if (site === 'sibling') return answerSibling(request, reply);
-    if (site === 'foreign' && !SAFE_METHODS.has(request.method)) throw new AppError('CROSS_SITE', { message: 'another site asked for this change' });
-    return undefined;
+    if (site === 'foreign' && !SAFE_METHODS.has(request.method)) return done(new AppError('CROSS_SITE', { message: 'another site asked for this change' }));
+    if (site !== 'sibling') return done();
+    reply.header('access-control-allow-origin', request.headers.origin).header('access-control-expose-headers', ANSWER_HEADERS);
+    if (request.method !== 'OPTIONS' || request.headers['access-control-request-method'] === undefined) return done();
+    answerPreflight(reply);
   });
 };
 
-const answerSibling = (request: FastifyRequest, reply: FastifyReply): FastifyReply | undefined => {
-  reply.header('access-control-allow-origin', request.headers.origin).header('access-control-expose-headers', ANSWER_HEADERS);
-  if (request.method !== 'OPTIONS' || request.headers['access-control-request-method'] === undefined) return undefined;
-  return reply
+const answerPreflight = (reply: FastifyReply): FastifyReply =>
+  reply
     .header('access-control-allow-methods', METHODS)
     .header('access-control-allow-headers', REQUEST_HEADERS)
     .header('access-control-max-age', String(PREFLIGHT_SECONDS))
     .header('cross-origin-resource-policy', 'cross-origin')
     .code(204)
     .send();
-};
 
 /** As browsers write it, without a default port; null for what is no address. */
 const originOf = (url: string): string | null => (URL.canParse(url) ? new URL(url).origin : null);

@@ -18,7 +18,7 @@ const wishes = new WeakMap<FastifyRequest, Wish>();
 /** The cookie of one request. `find` looks a secret up. */
 export const sessionCookieOf = (request: FastifyRequest, find: (secret: string) => Actor | null): SessionCookie => ({
   actor: () => {
-    const secret = request.cookies[nameFor(request)];
+    const secret = request.server.parseCookie(request.headers.cookie ?? '')[nameFor(request)];
     return secret === undefined ? null : find(secret);
   },
   set: (secret, maxAgeSeconds) => void wishes.set(request, { secret, maxAgeSeconds }),
@@ -27,18 +27,21 @@ export const sessionCookieOf = (request: FastifyRequest, find: (secret: string) 
 
 /** Sends what calls wished for with every answer that succeeds. */
 export const registerSessionCookie = async (fastify: FastifyInstance): Promise<void> => {
-  await fastify.register(cookies);
-  fastify.addHook('onSend', async (request, reply, payload) => {
+  // Read where it is asked for: few calls are.
+  await fastify.register(cookies, { hook: false });
+  // biome-ignore lint/complexity/useMaxParams: Fastify's form of a hook without a promise
+  fastify.addHook('onSend', (request, reply, payload, done) => {
     const wish = wishes.get(request);
     // tRPC answers with a Response, whose status Fastify takes over only after this hook.
     // Before `Response` is so much as named: that loads all of Node's fetch, megabytes that a replica which is only probed never needs.
-    if (wish === undefined) return;
-    if ((payload instanceof Response ? payload.status : reply.statusCode) >= 400) return;
+    if (wish === undefined) return done();
+    if ((payload instanceof Response ? payload.status : reply.statusCode) >= 400) return done();
     const secure = request.protocol === 'https';
     reply.header(
       'set-cookie',
       cookies.serialize(nameFor(request), wish.secret, { httpOnly: true, secure, sameSite: 'strict', path: '/', maxAge: wish.maxAgeSeconds }),
     );
+    done();
   });
 };
 

@@ -33,8 +33,8 @@ export const decodeParams = (raw: Readonly<Record<string, unknown>>, decoders: D
 export const mergeInputs = (first: Readonly<Record<string, unknown>>, second: Readonly<Record<string, unknown>>): Record<string, unknown> => {
   const twice = Object.keys(second).find((name) => Object.hasOwn(first, name));
   if (twice !== undefined) throw new AppError('INVALID_INPUT', { message: `${printable(twice)}: given more than once` });
-  // Object.fromEntries defines members; assignment would let "__proto__" change the object instead.
-  return Object.fromEntries([...Object.entries(first), ...Object.entries(second)]);
+  // A spread defines members; assignment would let "__proto__" change the object instead.
+  return { ...first, ...second };
 };
 
 const decoderOf = (name: string, type: unknown): Decode => {

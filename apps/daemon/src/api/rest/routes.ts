@@ -40,7 +40,7 @@ const addRoute = (fastify: FastifyInstance, operation: RestOperation, deps: Rest
     handler: async (request, reply) => {
       const ctx = await deps.context(request);
       const signal = requestSignal(reply);
-      const getRawInput = async () => (type === 'subscription' ? streamInputOf(operation, request, decoders()) : inputOf(operation, request, decoders()));
+      const getRawInput = lazy(async () => (type === 'subscription' ? streamInputOf : inputOf)(operation, request, decoders()));
       // tRPC asks for an input only where one is declared, and after it has checked the caller; so must this.
       if (operation.input === null && (ctx.actor !== null || operation.access === 'open' || operation.acceptsCookie)) await getRawInput();
       const result: unknown = await callTRPCProcedure({ router: appRouter, path: operation.procedure, type, ctx, signal, getRawInput, batchIndex: 0 });

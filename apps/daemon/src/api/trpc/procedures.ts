@@ -10,6 +10,7 @@ import type { Consistency } from '@quorate/core/api/consistency';
 import { isTooDeep, tooDeep } from '@quorate/core/api/depth';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { errorRow } from '@quorate/core/errors/codes';
+import { TRPCError } from '@trpc/server';
 import { type MiddlewareResult, middlewareMarker } from '@trpc/server/unstable-core-do-not-import';
 import { isEtcdFailure } from '../../etcd/errors';
 import type { Actor } from '../../services/access/actor';
@@ -21,30 +22,31 @@ import { createStreamGuard } from './guard-stream';
 import { type ApiContext, type ProcedureMeta, restTags, t } from './init';
 import { appErrorOf, toTrpcError } from './trpc-error';
 
+/** What tRPC tells a middleware of the call. */
+type Passing = {
+  readonly ctx: ApiContext;
+  readonly path: string;
+  readonly meta: ProcedureMeta | undefined;
+  readonly signal: AbortSignal | undefined;
+  readonly getRawInput: () => Promise<unknown>;
+};
+
 /**
- * Back-pressure at the edge: a mutation enters the window of writes before it runs and leaves it with its end. Queries pass. So do administrators and
- * the admin socket, whose lane is always open, and what strangers may call, which has limits of its own.
+ * Back-pressure at the edge: a mutation enters the window of writes before it runs and leaves it with its end. Administrators and the admin socket pass,
+ * whose lane is always open, and what strangers may call, which has limits of its own.
  */
-const writeWindowMiddleware = t.middleware(async ({ ctx, type, meta, getRawInput, next }) => {
-  const { services } = ctx;
-  if (type !== 'mutation' || services === null || isFree(ctx)) return next();
-  const writes = await writesOf(meta, getRawInput);
-  if (writes === 0) return next();
-  let place: ReturnType<typeof services.writes.enter>;
+const inWindow = async <T>({ ctx, meta, getRawInput }: Passing, run: () => Promise<T>): Promise<T> => {
+  const writes = isFree(ctx) || meta?.access === 'open' ? 0 : await writesOf(meta, getRawInput);
+  const place = writes === 0 ? null : servicesOf(ctx).writes.enter(writes);
   try {
-    place = services.writes.enter(writes);
-  } catch (error) {
-    throw toTrpcError(toAppError(error));
-  }
-  try {
-    const result = await next();
-    place.leave(result.ok ? null : appErrorOf(result.error));
+    const result = await run();
+    place?.leave(null);
     return result;
   } catch (error) {
-    place.leave(appErrorOf(error));
+    place?.leave(appErrorOf(error));
     throw error;
   }
-});
+};
 
 const isFree = ({ actor, isLocal }: Pick<ApiContext, 'actor' | 'isLocal'>): boolean => isLocal || actor === null || actor.role === 'admin';
 
@@ -63,15 +65,16 @@ const ROOM_TRIES = 3;
  * A full database refuses every change, also one that deletes or ends something. So its space is reclaimed, and the change is made then, as if its caller had
  * repeated it. New jobs are refused before etcd is asked: for them nobody makes room.
  */
-const roomMiddleware = t.middleware(async ({ ctx, type, next, signal }) => {
+const withRoom = async <T>({ ctx, signal }: Passing, run: () => Promise<T>): Promise<T> => {
   for (let tries = 1; ; tries += 1) {
-    const result = await next();
-    const { services } = ctx;
-    if (type !== 'mutation' || result.ok || services === null || tries === ROOM_TRIES) return result;
-    if (!isEtcdFailure(appErrorOf(result.error), 'no-space')) return result;
-    if (!(await services.database.untilRoom(signal ?? ctx.closing).catch(() => false))) return result;
+    try {
+      return await run();
+    } catch (error) {
+      if (tries === ROOM_TRIES || !isEtcdFailure(appErrorOf(error), 'no-space')) throw error;
+      if (!(await ctx.services?.database.untilRoom(signal ?? ctx.closing).catch(() => false))) throw error;
+    }
   }
-});
+};
 
 type Noted = { target: string | null; before: unknown; after: unknown; endsStore: boolean };
 const NOTHING: Noted = { target: null, before: undefined, after: undefined, endsStore: false };
@@ -79,27 +82,43 @@ type Call = { readonly mutations: MutationsPort; readonly ctx: ApiContext; reado
 
 /** What the middleware adds to the context. */
 type Recorded = { once: Once; audit: AuditNotes };
+const UNRECORDED: Recorded = { once: { seed: () => randomBytes(32), isRepeat: false }, audit: { change: () => undefined, endsStore: () => undefined } };
 
 /**
  * Every mutation passes here: it happens once per idempotency key, and leaves one entry in the audit log before its answer leaves. Queries pass untouched.
  * Sits behind the check of who may do it, in front of the procedure's own input: what is refused by the schema changed nothing and is not recorded.
  * Adds `once` and `audit` to the context.
  */
-export const onceMiddleware = t.middleware<Recorded>(async ({ ctx, path, type, meta, getRawInput, next, signal }) => {
+export const onceMiddleware = t.middleware<Recorded>((passing) => {
+  const next: Next = (ctx) => passing.next({ ctx });
+  if (passing.type !== 'mutation') return next(UNRECORDED);
+  return withRoom(passing, () => inWindow(passing, () => (passing.meta?.record === 'never' ? runUnrecorded(passing, next) : runOnce(passing, next))));
+});
+
+type Next = (ctx: Recorded) => Promise<MiddlewareResult<Recorded>>;
+
+/** Throws what it failed with. */
+const runUnrecorded = async ({ ctx }: Passing, next: Next): Promise<MiddlewareResult<Recorded>> => {
+  if (ctx.actor !== null && ctx.isAtClusterAddress === true) await ctx.services?.active.requireActive();
+  const result = await next(UNRECORDED);
+  if (!result.ok) throw result.error;
+  return result;
+};
+
+/** Throws what it failed with. */
+const runOnce = async ({ ctx, path, meta, getRawInput, signal }: Passing, next: Next): Promise<MiddlewareResult<Recorded>> => {
   const noted: Noted = { ...NOTHING };
   const audit = notesInto(noted);
   // What is open to everybody answers with sessions: such an answer is never kept, whoever asks.
   const record = meta?.record ?? (meta?.access === 'open' ? 'audit-only' : 'once');
-  if (type === 'mutation' && record === 'never' && ctx.actor !== null && ctx.isAtClusterAddress === true) await ctx.services?.active.requireActive();
-  if (type !== 'mutation' || record === 'never') return next({ ctx: { once: unrecorded(), audit } });
-  if (ctx.services === null) throw toTrpcError(ctx.refusal ?? new AppError('STARTING', { message: 'this replica does not serve yet' }));
-  const refusal = ctx.services.mutations.refusal?.() ?? null;
+  const { mutations } = servicesOf(ctx);
+  const refusal = mutations.refusal?.() ?? null;
   if (refusal !== null) throw toTrpcError(refusal);
-  const call: Call = { mutations: ctx.services.mutations, ctx, path, rawInput: await getRawInput() };
+  const call: Call = { mutations, ctx, path, rawInput: await getRawInput() };
   const results: MiddlewareResult<Recorded>[] = [];
   const execute = async (once: Once): Promise<Ran> => {
     Object.assign(noted, NOTHING);
-    const result = await next({ ctx: { once, audit } });
+    const result = await next({ once, audit });
     results.push(result);
     const outcome: Outcome = result.ok ? { ok: true, data: result.data } : { ok: false, error: appErrorOf(result.error) };
     return ranOf(call, noted, outcome);
@@ -108,54 +127,72 @@ export const onceMiddleware = t.middleware<Recorded>(async ({ ctx, path, type, m
   const outcome = await (ctx.actor === null ? runOpen(call, execute) : runRecorded(call, run)).catch((error: unknown) => {
     throw toTrpcError(toAppError(error));
   });
+  // The very error of this run where there was one: tRPC may have said more of it.
   const own = results.at(-1);
-  // The very result of this run where there was one: it carries the context that tRPC wants back.
-  if (own !== undefined && own.ok === outcome.ok && (!own.ok || (outcome.ok && own.data === outcome.data))) return own;
-  if (!outcome.ok) throw toTrpcError(outcome.error);
-  return { ok: true, marker: middlewareMarker, data: outcome.data, ctx: { once: unrecorded(), audit } };
-});
+  if (!outcome.ok) throw own?.ok === false ? own.error : toTrpcError(outcome.error);
+  return { ok: true, marker: middlewareMarker, data: outcome.data };
+};
 
-/** Gives errors of the services the status that belongs to their code, and refuses everything while the replica starts. */
-const servingProcedure = t.procedure.use(async ({ ctx, meta, next }) => {
-  if (ctx.services === null) throw toTrpcError(ctx.refusal ?? new AppError('STARTING', { message: 'this replica does not serve yet' }));
+/** Everything is refused while the replica starts. */
+const servicesOf = ({ services, refusal }: ApiContext): ApiServices => {
+  if (services === null) throw toTrpcError(refusal ?? new AppError('STARTING', { message: 'this replica does not serve yet' }));
+  return services;
+};
+
+/** Throws also for what is not served on this listener. */
+const servedBy = ({ ctx, meta }: Passing): ApiServices => {
+  const services = servicesOf(ctx);
   if (meta?.localOnly === true && !ctx.isLocal)
     throw toTrpcError(
       new AppError('FORBIDDEN', { message: 'only the admin socket of a replica serves this', hint: 'Run the command as root on the host of a replica.' }),
     );
-  const result = await next({ ctx: { services: ctx.services } });
-  if (!result.ok && result.error.cause instanceof AppError) throw toTrpcError(result.error.cause);
-  return result;
-});
+  return services;
+};
 
 /** No schema, and nothing else that goes down by recursion, sees an input without bounds; whichever way it came. */
-const boundedInput = t.middleware(async ({ getRawInput, next }) => {
-  if (isTooDeep(await getRawInput())) throw toTrpcError(tooDeep());
-  return next();
-});
+const requireBounded = async ({ getRawInput }: Passing): Promise<void> => {
+  const rawInput = await getRawInput().catch((error: unknown) => Promise.reject(withStatus(error)));
+  if (isTooDeep(rawInput)) throw toTrpcError(tooDeep());
+};
 
-/** Lets through whom the declaration of the procedure admits; what a known caller was refused is written down. */
-const gatedProcedure = servingProcedure
-  .use(async ({ ctx, meta, path, type, getRawInput, next }) => {
+/** Gives an error of ours the status that belongs to its code. */
+const withStatus = (error: unknown): unknown => {
+  const own = error instanceof TRPCError ? error.cause : error;
+  return own instanceof AppError ? toTrpcError(own) : error;
+};
+
+/**
+ * Lets through whom the declaration of the procedure admits; what a known caller was refused is written down. All in one middleware: tRPC copies the call and
+ * its context for each.
+ */
+const gatedProcedure = t.procedure
+  .use(async (passing) => {
+    const { ctx, meta, path, type, getRawInput } = passing;
+    const services = servedBy(passing);
     const actor = ctx.actor ?? (meta?.acceptsCookie === true ? ctx.cookie.actor() : null);
-    if (actor === null) throw toTrpcError(strangerError(ctx, ctx.services));
-    const refusal = refusalOf(actor, meta ?? {}, ctx.services.cluster.status().admittedBy);
-    if (refusal === null) return next({ ctx: { actor } });
-    if (type === 'mutation') await recordRefusal(ctx, { path, rawInput: getRawInput, error: refusal });
-    throw toTrpcError(refusal);
+    if (actor === null) throw toTrpcError(strangerError(ctx, services));
+    const refusal = refusalOf(actor, meta ?? {}, services.cluster.status().admittedBy);
+    if (refusal !== null && type === 'mutation') await recordRefusal(ctx, { path, rawInput: getRawInput, error: refusal });
+    if (refusal !== null) throw toTrpcError(refusal);
+    await requireBounded(passing);
+    const guard = type === 'subscription' ? createStreamGuard({ ...ctx, changes: services.authenticate.changes }) : null;
+    const result = await passing.next({ ctx: { services, actor, closing: guard?.closing ?? ctx.closing } });
+    if (!result.ok) throw withStatus(result.error);
+    return guard === null ? result : { ...result, data: guard.watch(result.data) };
   })
-  .use(boundedInput)
-  .use(async ({ ctx, type, next }) => {
-    if (type !== 'subscription') return next();
-    const guard = createStreamGuard({ ...ctx, changes: ctx.services.authenticate.changes });
-    const result = await next({ ctx: { closing: guard.closing } });
-    return result.ok ? { ...result, data: guard.watch(result.data) } : result;
-  })
-  .use(roomMiddleware)
-  .use(writeWindowMiddleware)
   .use(onceMiddleware);
 
 /** For everybody: what one needs before one can be known. */
-export const openProcedure = servingProcedure.meta({ access: 'open' }).use(boundedInput).use(roomMiddleware).use(onceMiddleware);
+export const openProcedure = t.procedure
+  .meta({ access: 'open' })
+  .use(async (passing) => {
+    const services = servedBy(passing);
+    await requireBounded(passing);
+    const result = await passing.next({ ctx: { services } });
+    if (!result.ok) throw withStatus(result.error);
+    return result;
+  })
+  .use(onceMiddleware);
 /** For every known caller, about the own account and session; also while the password must be changed. */
 export const selfProcedure = gatedProcedure.meta({ access: 'self' });
 export const viewerProcedure = gatedProcedure.meta({ access: 'viewer' });
@@ -231,7 +268,7 @@ const runRecorded = async (call: Call, { execute, ...run }: Run): Promise<Outcom
  * session, is never kept. What is refused is recorded within bounds: strangers cause it.
  */
 const runOpen = async (call: Call, execute: (once: Once) => Promise<Ran>): Promise<Outcome> => {
-  const ran = await execute(unrecorded());
+  const ran = await execute(UNRECORDED.once);
   const { outcome } = ran;
   if (outcome.ok) {
     const entry = { ...plannedOf(call), actor: anonymous(userNameIn(outcome.data) ?? userNameIn(call.rawInput) ?? '') };
@@ -244,8 +281,6 @@ const runOpen = async (call: Call, execute: (once: Once) => Promise<Ran>): Promi
 /** What failed is not the stranger's doing; being asked for the second factor is the usual way in. */
 const isRefusedStranger = ({ code }: AppError): boolean =>
   errorRow(code).http < 500 && !['INVALID_INPUT', 'CANCELLED', 'SECOND_FACTOR_REQUIRED', 'SETUP_NEEDED'].includes(code);
-
-const unrecorded = (): Once => ({ seed: () => randomBytes(32), isRepeat: false });
 
 const notesInto = (noted: Noted): AuditNotes => ({
   change: (part) => {

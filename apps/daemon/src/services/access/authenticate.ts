@@ -1,5 +1,5 @@
 /** Who a caller is, from memory alone: see `access-view.ts`. Every comparison of a secret takes constant time. */
-import { createHash, timingSafeEqual } from 'node:crypto';
+import { hash, timingSafeEqual } from 'node:crypto';
 import { ROLES, type Role } from '@quorate/core/access/role';
 import { parseStoredSecret } from '@quorate/core/access/secret';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -142,7 +142,7 @@ export const makersOf = ({ apiTokens }: Pick<AccessView, 'apiTokens'>, row: ApiT
   return makers;
 };
 
-export const sha256 = (text: string): Buffer => createHash('sha256').update(text).digest();
+export const sha256 = (text: string): Buffer => Buffer.from(hash('sha256', text), 'hex');
 
 /** `hex`: the SHA-256 of the only text for which this is true. */
 export const isDigestOf = (hex: string, text: string): boolean => {
