@@ -41,7 +41,8 @@ export const retryRead = async <T>(call: UnaryCall, attempt: (call: UnaryCall) =
     try {
       return await attempt({ ...call, timeoutMs: Math.max(1, call.timeoutMs - (systemClock.monotonic() - startedAt)) });
     } catch (error) {
-      const pauseMs = backoff.next();
+      // The new leader is there by the time that etcd says so.
+      const pauseMs = isEtcdFailure(error, 'leader-changed') ? 0 : backoff.next();
       if (!isWorthRepeating(error) || systemClock.monotonic() + pauseMs >= lastStart) throw error;
       await systemClock.sleep(pauseMs, signal).catch(() => {
         throw cancelError(signal);

@@ -32,6 +32,13 @@ export const writeFileAtomic = async (path: string, data: string | Uint8Array, o
   await syncDirectory(directory);
 };
 
+/** Replaces each of these files as `writeFileAtomic` does, in no order, so that the disk takes them in few flushes. Also when it throws nothing is under way any more. */
+export const writeFilesAtomic = async (files: readonly (readonly [path: string, text: string])[]): Promise<void> => {
+  const writes = files.map(([path, text]) => writeFileAtomic(path, text));
+  await Promise.allSettled(writes);
+  await Promise.all(writes);
+};
+
 /** Removes a file and makes the removal durable. A missing file is fine. */
 export const removeFile = async (path: string): Promise<void> => {
   await rm(path, { force: true });

@@ -6,12 +6,15 @@ import type { PeerCheck } from '../api/replica-access';
 import type { CarePorts } from '../api/replica-care-routes';
 import { createReplicaServer } from '../api/replica-server';
 import type { ApiServices, LocalPort, NodesPort, RecoveryReplicaPort, ReplicaPort, RestoreReplicaPort } from '../api/services';
+import { bindableHost, canListen } from '../host/bindable';
 import type { Closer } from '../kit/closer';
 import type { ClusterCa } from '../pki/api';
 import { identifyByAny } from '../pki/ca-trust';
 import type { AddressesRoom } from '../services/addresses/open';
 import { type PublicTls, readServerCertificate } from '../services/certs/public-tls';
+import type { PreparedMember } from '../services/supervisor/prepare-member';
 import { parseAddress } from '../services/supervisor/urls';
+import type { ReplicaContext } from './replica-context';
 import type { RunOptions } from './run-options';
 
 /** What the listeners serve; filled in while the replica starts. */
@@ -40,8 +43,38 @@ export const openAdminSocket = async ({ options, edges, closer }: Omit<Door, 'si
   await socket.listen(options.paths.adminSocket);
 };
 
+type Listening = Pick<CarePorts, 'describeGeneration' | 'known'> & {
+  readonly publicTls: PublicTls;
+  readonly prepared: PreparedMember;
+  readonly context: ReplicaContext;
+};
+
+/** Opens what others reach over the network: the public listener and the replica listener. */
+export const openListeners = async (door: Door, { publicTls, prepared, context, ...care }: Listening): Promise<readonly TcpServer[]> => {
+  const publicServer = await openPublicListener(door, { tls: publicTls, publicUrls: context.publicUrls });
+  publicTls.follow(context.signal, () => publicServer.reloadTls());
+  const replicaServer = await openReplicaListener(door, {
+    ...care,
+    pkiDir: prepared.pkiDir,
+    ca: context.ca,
+    trustPem: prepared.trust.pem,
+    generation: prepared.identity.generation,
+    endedAt: context.ended.endedAt,
+  });
+  return [publicServer, replicaServer];
+};
+
+/** Whether both would get their ports. */
+export const arePortsFree = async ({ listeners }: RunOptions['config']): Promise<boolean> => {
+  const free = [listeners.public, listeners.replica].map(async ({ address }) => {
+    const { host, port } = parseAddress(address);
+    return canListen({ host: await bindableHost(host), port });
+  });
+  return (await Promise.all(free)).every(Boolean);
+};
+
 /** Opens the public listener. With TLS it needs the server certificate, so it opens after the member is prepared. */
-export const openPublicListener = async (
+const openPublicListener = async (
   { options, edges, closer, signal }: Door,
   given: { readonly tls: Pick<PublicTls, 'certificate'>; readonly publicUrls: () => readonly string[] },
 ): Promise<TcpServer> => {
@@ -62,7 +95,7 @@ export const openPublicListener = async (
 };
 
 /** Opens the replica listener: TLS 1.3 with the cluster's certificates. */
-export const openReplicaListener = async (
+const openReplicaListener = async (
   { options, edges, closer, signal }: Door,
   identity: Pick<CarePorts, 'describeGeneration' | 'known'> & {
     pkiDir: string;

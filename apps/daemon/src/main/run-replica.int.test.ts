@@ -158,6 +158,16 @@ describe('a first start that fails', () => {
     await replica.remove();
   });
 
+  it('because the port of a listener is taken leaves no data of etcd', async () => {
+    const replica = await create('127.0.24.143');
+    const blocker = createServer();
+    await new Promise<void>((resolve) => blocker.listen({ host: replica.address, port: 8080 }, resolve));
+    expect(await replica.start().end).toMatchObject({ code: 'LISTEN_FAILED' });
+    await new Promise<void>((resolve) => blocker.close(() => resolve()));
+    expect(await readdir(replica.dataDir)).not.toContain('etcd');
+    await replica.remove();
+  });
+
   it('because the others are not there yet can be stopped at any time', async () => {
     const replica = await create('127.0.24.144');
     await writeClusterCa(

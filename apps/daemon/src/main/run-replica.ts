@@ -2,7 +2,7 @@
  * One run of a replica, from its lock to its last closed listener. The only place that wires the rooms together.
  *
  * Start registers its undo before the next step; stop is the reverse, network edge first. Order matters: the admin socket first (a start
- * that hangs can be watched), the listeners before etcd (a replica without quorum still tells why), etcd before everything that writes.
+ * that hangs can be watched), the listeners before etcd is waited for (a replica without quorum still tells why), etcd before everything that writes.
  */
 
 import { setMaxListeners } from 'node:events';
@@ -11,8 +11,6 @@ import { endings } from '@quorate/core/endings/endings';
 import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
 import type { EtcdFlags } from '../etcd/api';
 import { reapOrphan } from '../etcd/orphan';
-import { startEtcdProcess } from '../etcd/process';
-import { waitReady } from '../etcd/ready';
 import type { Here } from '../here';
 import { refuseAwayVolume } from '../host/data-volume';
 import { untilAborted } from '../kit/abort';
@@ -20,6 +18,7 @@ import { systemClock } from '../kit/clock';
 import { type Closer, createCloser } from '../kit/closer';
 import { openDataDir } from '../kit/data-dir';
 import { acquireLock } from '../kit/file-lock';
+import { lazy } from '../kit/lazy';
 import { readBackupMemory } from '../services/backup/policy-here';
 import { openPublicTls } from '../services/certs/public-tls';
 import { describeFence, type Fence, readFence, removeFence } from '../services/corruption/fence';
@@ -38,16 +37,15 @@ import { beginWithRestore } from '../services/restore/open';
 import { isChangingPlaces, restoreUnderWay } from '../services/restore/under-way';
 import { holdsWal, observeBoot } from '../services/supervisor/boot-facts';
 import { planBoot } from '../services/supervisor/boot-plan';
-import { type EtcdKeeper, startEtcdKeeper } from '../services/supervisor/etcd-keeper';
+import type { EtcdKeeper } from '../services/supervisor/etcd-keeper';
 import { readIdentity, writeIdentity } from '../services/supervisor/identity';
 import { openOlderData } from '../services/supervisor/older-data';
 import { type PreparedMember, prepareMember } from '../services/supervisor/prepare-member';
 import { createRunLog, type RunLog } from '../services/supervisor/run-log';
 import { takeBackTrial } from '../services/upgrade/etcd-choice';
 import { isAsClosed, noteClosed } from './data-mark';
-import { type Edges, openAdminSocket, openPublicListener, openReplicaListener } from './edges';
+import { arePortsFree, type Edges, openAdminSocket, openListeners } from './edges';
 import { type Host, resolveHost, toInstallPaths, toJoinHost, toJoinRequest } from './host';
-import { flagsOfInstalled, quotaHere } from './installed-etcd';
 import { localPort } from './local-port';
 import type { openOwnNode } from './own-node';
 import { untilReachable } from './own-place';
@@ -57,11 +55,11 @@ import { createReplicaContext } from './replica-context';
 import { restoreAtBoot, setGeneration } from './restore-fresh';
 import type { RunOptions } from './run-options';
 import { serveReplica } from './serve-replica';
-
-/** How long etcd may take to serve: for ever, since it waits for a quorum that may come back tomorrow. */
-const READY_PATIENCE_MS = 2 ** 31 - 1;
+import { startKeeper } from './start-keeper';
 
 const HASTY_MS = 20;
+/** Spawning etcd takes less; what holds it up for longer does not keep the listeners closed. */
+const SPAWN_MS = 200;
 /** For what is done before a stop that was asked for begins. */
 const FIRST_MS = 500;
 
@@ -182,7 +180,7 @@ const joinAndServe = async (options: RunOptions, run: Run, opened: Opened): Prom
   const { closer, signal } = run;
   const [{ paths }, { host, edges }] = [options, opened];
   const door = { options, edges, closer, signal };
-  const { prepared, joinedAs, modeIgnored, resumesJoin } = await prepare(options, run, host);
+  const { prepared, joinedAs, modeIgnored, resumesJoin, isFirstStart } = await prepare(options, run, host);
   const publicTls = await openPublicTls(options, prepared.pkiDir);
   const remembered = await readMemberCache(paths.dataDir);
   let generations: Generations | null = null;
@@ -211,17 +209,11 @@ const joinAndServe = async (options: RunOptions, run: Run, opened: Opened): Prom
   await context.reloadPki(prepared.ca);
   await context.accessRoom.loadCache();
   const olderData = await openOlderData({ ...context, remembered });
-  const publicServer = await openPublicListener(door, { tls: publicTls, publicUrls: context.publicUrls });
-  publicTls.follow(context.signal, () => publicServer.reloadTls());
-  const replicaServer = await openReplicaListener(door, {
-    pkiDir: prepared.pkiDir,
-    ca: context.ca,
-    trustPem: prepared.trust.pem,
-    generation: prepared.identity.generation,
-    describeGeneration: describe,
-    known: olderData.known,
-    endedAt: context.ended.endedAt,
-  });
+  const listen = lazy(() => openListeners(door, { publicTls, prepared, context, describeGeneration: describe, known: olderData.known }));
+  // A new member takes a while, one that is alone up to an election time-out: the listeners are built meanwhile. Not where a port is taken: such a start must
+  // leave no data of etcd, so that a join can be taken back, and name and addresses may still be changed.
+  const isEtcdFirst = isFirstStart && (await arePortsFree(options.config));
+  if (!isEtcdFirst) await listen();
   opened.tellNode?.({ ...prepared, known: [{ replicaUrl: host.urls.replica }, ...remembered] });
   // Both ask the others: at once, for whom a replica that is down would cost its time-out twice.
   let checked: Promise<void> | null = olderData.check(signal);
@@ -230,7 +222,7 @@ const joinAndServe = async (options: RunOptions, run: Run, opened: Opened): Prom
   // Data that a majority disowned are served by nobody; the edges stay, and tell why.
   opened.fence = await readFence(paths.dataDir);
   if (opened.fence !== null) run.runLog.step(describeFence(opened.fence));
-  const keeper = startKeeper(options, {
+  const { keeper, spawned } = startKeeper(options, {
     ...{ prepared, host, etcd: context.etcd },
     wait: async () => {
       if (opened.fence !== null) {
@@ -251,9 +243,11 @@ const joinAndServe = async (options: RunOptions, run: Run, opened: Opened): Prom
   closer.push('etcd', () => stopEtcd(keeper, paths), { deadlineMs: 15_000 });
   // What runs is finished, and what asks etcd again and again has ended, before etcd goes: whoever waited for it would hear of nothing but its end.
   closer.push('what asks etcd', context.stopAsking);
+  if (isEtcdFirst) await Promise.race([spawned, systemClock.sleep(SPAWN_MS, signal)]);
+  const servers = await listen();
   // Of data that are replaced nobody has to hear how a change to them ended.
   const grace = () => (isChangingPlaces(opened.journal.current()) ? { graceMs: HASTY_MS } : {});
-  closer.push('listeners', () => Promise.all([publicServer.close(grace()), replicaServer.close(grace())]));
+  closer.push('listeners', () => Promise.all(servers.map((server) => server.close(grace()))));
   const serving = serveReplica({
     runLog: run.runLog,
     signal,
@@ -268,7 +262,7 @@ const joinAndServe = async (options: RunOptions, run: Run, opened: Opened): Prom
     },
     edges,
     failedJoin: opened.failedJoin,
-    servers: [publicServer, replicaServer],
+    servers,
     resumesJoin,
     renewEtcd: (why, relay) => {
       opened.relay = relay ?? opened.relay;
@@ -291,6 +285,8 @@ type Ready = {
   readonly modeIgnored: boolean;
   /** An earlier run was admitted already: what became of the join since is the cluster's to say. */
   readonly resumesJoin: boolean;
+  /** Alone, or as a learner: nobody's start depends on what its listeners say. */
+  readonly isFirstStart: boolean;
 };
 
 /** Plans the boot, joins if that is the plan, and makes everything ready that etcd needs. */
@@ -340,6 +336,7 @@ const prepare = async (options: RunOptions, run: Run, host: Host): Promise<Ready
     joinedAs: state?.answer?.memberId ?? null,
     modeIgnored: plan.kind === 'resume' && plan.modeIgnored,
     resumesJoin,
+    isFirstStart: plan.kind === 'new-single' || plan.kind === 'join',
   };
 };
 
@@ -356,33 +353,4 @@ const joinCluster = async (options: RunOptions, run: Run, host: Host) => {
     writeIdentity: async (identity: JoinedIdentity) => writeIdentity(paths.dataDir, { v: 1, ...identity, peerUrl: host.urls.peer, hasServed: false }),
   };
   return runJoin(deps, { host: toJoinHost(config, paths, host), request: toJoinRequest(config) }, run.signal);
-};
-
-type Keeping = {
-  readonly prepared: PreparedMember;
-  readonly host: Pick<Host, 'versionOf'>;
-  readonly etcd: Parameters<typeof waitReady>[0]['client'];
-  /** Before each start: resolves when etcd may run, and to how it is to start. */
-  readonly wait: () => Promise<Pick<EtcdFlags, 'comparesFirst' | 'defragmentsFirst' | 'relay'>>;
-};
-
-const startKeeper = (options: RunOptions, { prepared, host, etcd, wait }: Keeping): EtcdKeeper => {
-  const logger = options.logger.child({ room: 'supervisor' });
-  return startEtcdKeeper({
-    clock: systemClock,
-    logger,
-    // Stopping is the keeper's: a signal of its own would end etcd before leadership is handed over.
-    spawn: async () => {
-      const how = { ...(await wait()), ...(await flagsOfInstalled({ ...options, versionOf: host.versionOf })), quotaBackendBytes: await quotaHere(options) };
-      return startEtcdProcess({
-        flags: { ...prepared.flags, ...how },
-        path: options.searchPath,
-        logger: logger.child({ from: 'etcd' }),
-        signal: new AbortController().signal,
-      });
-    },
-    waitReady: async (process, signal) => {
-      await waitReady({ process, client: etcd, signal, timeoutMs: READY_PATIENCE_MS });
-    },
-  });
 };

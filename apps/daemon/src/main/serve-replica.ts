@@ -67,6 +67,8 @@ const RENEW_EVERY_MS = 3_600_000;
 const LOOK_AT_ENDED_MS = 5_000;
 /** Longer than one call to a replica that does not answer, and the next one to another. */
 const LAST_WORD_MS = 8_000;
+/** Most learners are voters by then. The rooms of one would fail at every turn, and pause before the next: they start only where it takes longer. */
+const VOTES_WITHIN_MS = 3_000;
 const KEPT_LOOK_MS = 50;
 
 /** Serves until the signal aborts (then hands leadership over) or etcd can never run again (AppError). */
@@ -84,9 +86,11 @@ export const serveReplica = async (serving: Serving): Promise<void> => {
   accessRoom.start(life);
   // From now on, also while etcd waits for a quorum.
   fitMemory({ signal: life, logger });
+  const sinceMs = systemClock.monotonic();
   const look = async (at: AbortSignal): Promise<void> => {
     await context.observer.look(at);
-    if (accessRoom.authenticate.isKnown()) start();
+    const votesSoon = serving.runLog.stage() === 'joining' && systemClock.monotonic() - sinceMs < VOTES_WITHIN_MS;
+    if (accessRoom.authenticate.isKnown() && !votesSoon) start();
   };
   runLoop({ name: 'metrics', everyMs: MEASURE_EVERY_MS, signal: life, logger, run: context.recorder.measure });
   loops.observer = runLoop({ name: 'observer', everyMs: context.observer.restMs, signal: life, logger, run: look });

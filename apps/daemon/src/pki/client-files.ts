@@ -6,7 +6,7 @@ import { X509Certificate } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
-import { readFileIfExists, writeFileAtomic } from '../kit/atomic-file';
+import { readFileIfExists, writeFileAtomic, writeFilesAtomic } from '../kit/atomic-file';
 import { ownsKey } from './ca';
 import { buildCertificate, type CertificateSpec, canonicalHost } from './certificate-builder';
 import { isSignedBy, validityAt } from './chain';
@@ -64,10 +64,12 @@ const createSet = async (files: ClientPkiFiles, hosts: readonly string[], nowMs:
   // etcd's own gateway dials its client listener with the server certificate, hence both uses.
   const serverPem = await sign('etcd', serverKey.publicKeyPem, { issuerCertPem: caPem, use: { kind: 'leaf', server: true, client: true, hosts } });
   const clientPem = await sign('quorated', clientKey.publicKeyPem, { issuerCertPem: caPem, use: { kind: 'leaf', server: false, client: true, hosts: [] } });
-  await writeFileAtomic(files.server.keyFile, serverKey.keyPem);
-  await writeFileAtomic(files.server.certFile, serverPem);
-  await writeFileAtomic(files.client.keyFile, clientKey.keyPem);
-  await writeFileAtomic(files.client.certFile, clientPem);
+  await writeFilesAtomic([
+    [files.server.keyFile, serverKey.keyPem],
+    [files.server.certFile, serverPem],
+    [files.client.keyFile, clientKey.keyPem],
+    [files.client.certFile, clientPem],
+  ]);
   // Last: until the CA fits the leaves, the set counts as absent.
   await writeFileAtomic(files.caFile, caPem);
 };

@@ -2,7 +2,7 @@
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import { writeFileAtomic } from '../../kit/atomic-file';
+import { writeFileAtomic, writeFilesAtomic } from '../../kit/atomic-file';
 import type { Failpoint } from '../../kit/failpoint';
 import { nameSetAside, putBack, setAside } from '../../kit/set-aside';
 import { leafFiles } from '../../pki/leaf-files';
@@ -62,12 +62,14 @@ export const installAnswer = async (deps: InstallDeps, state: JoinerState): Prom
   const keyPem = await loadJoinKey(deps.paths.dataDir, answer.caCertPem);
   const files = leafFiles(deps.paths.pkiDir);
   const leaves = { peer: answer.certificates.peerPem, replica: answer.certificates.replicaPem, server: answer.certificates.serverPem };
-  for (const kind of ['peer', 'replica', 'server'] as const) {
-    // Behind the leaf the CA, so that whoever knows only its fingerprint can see it; etcd needs no more than the issuer.
-    const chain = kind === 'peer' ? leaves[kind] : `${leaves[kind].trimEnd()}\n${answer.caCertPem}`;
-    await writeFileAtomic(await inDirectory(files[kind].certFile), chain);
-    await writeFileAtomic(files[kind].keyFile, keyPem);
-  }
+  await inDirectory(files.peer.certFile);
+  await writeFilesAtomic(
+    (['peer', 'replica', 'server'] as const).flatMap((kind) => [
+      // Behind the leaf the CA, so that whoever knows only its fingerprint can see it; etcd needs no more than the issuer.
+      [files[kind].certFile, kind === 'peer' ? leaves[kind] : `${leaves[kind].trimEnd()}\n${answer.caCertPem}`] as const,
+      [files[kind].keyFile, keyPem] as const,
+    ]),
+  );
   await deps.writeIdentity(cleared);
   const installed = await writeJoinerState(deps.paths.dataDir, { ...cleared, phase: 'installed' });
   deps.failpoint('joiner:installed');
