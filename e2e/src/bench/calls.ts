@@ -28,7 +28,7 @@ export const calls = partInTurn({
     transactions: { what: '… transactions of etcd for each', format: formatRatio, limit: 1.2 },
     busyEach: { what: '… on a busy disk, each', format: formatEach },
     busyTransactions: { what: '… on a busy disk, transactions for each', format: formatRatio, limit: 1.2 },
-    timedOut: { what: '… answered with 504, of both thousands', format: String, limit: 0 },
+    timedOut: { what: '… given up with 504 or 503, of both thousands', format: String, limit: 0 },
     call: {
       what: `processor time of the daemon for one "POST /v1/jobs", ${CALLERS} at once`,
       format: (ms) => `${Math.round(ms * 1_000)} µs`,
@@ -44,14 +44,14 @@ export const calls = partInTurn({
     }),
 });
 
-/** Makes join tokens at the first replica, 64 at once: milliseconds of the whole by their number, and how many were answered with 504. Throws at any other refusal. */
+/** Makes join tokens at the first replica, 64 at once: milliseconds of the whole by their number, and how many were given up (504, 503). Throws at any other refusal. */
 export const makeTokens = async (cluster: Cluster, count: number): Promise<{ readonly eachMs: number; readonly timedOut: number }> => {
   const startedAt = performance.now();
   const timedOut = await callAtOnce(cluster, { path: '/v1/nodes/join-tokens', body: { kind: 'cluster' } }, (begun) => begun < count);
   return { eachMs: (performance.now() - startedAt) / count, timedOut };
 };
 
-/** Resolves to how many were answered with 504. */
+/** Resolves to how many were given up. */
 const callAtOnce = async (cluster: Cluster, call: HttpCall, goesOn: (begun: number) => boolean): Promise<number> => {
   const agent = new Agent({ keepAlive: true });
   const whole = { ...call, method: 'POST', token: cluster.adminToken(), agent, timeoutMs: 60_000 } as const;
@@ -60,7 +60,7 @@ const callAtOnce = async (cluster: Cluster, call: HttpCall, goesOn: (begun: numb
     while (goesOn(begun)) {
       begun += 1;
       const { status, text } = await cluster.replica(0).call(whole);
-      if (status === 504) timedOut += 1;
+      if (status === 503 || status === 504) timedOut += 1;
       else if (status >= 300) throw new Error(`${call.path} answered ${status}: ${text}`);
     }
   };
