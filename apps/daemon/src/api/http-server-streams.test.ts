@@ -1,3 +1,5 @@
+import { once } from 'node:events';
+import { setImmediate } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from 'vitest';
 import { eventStream, restDialect } from './rest/event-stream';
 import { clusterStatus, fakeServices } from './testing/fake-services';
@@ -54,6 +56,29 @@ describe('event streams', () => {
     expect(await stream.until(/id: 2026-01-02T03:04:06.000Z/)).toContain('data: ');
     stop.abort();
     await untilTrue(() => services.watchers() === 0);
+  });
+
+  it('over tRPC have a pulse for whom asks: more pings than the time of this test has room for otherwise', async () => {
+    const [{ url }, stop] = [await serve(), new AbortController()];
+    await reader(await fetch(`${url}/trpc/cluster.watch?pulse`, { headers: asAdmin, signal: stop.signal })).until(/(event: ping\ndata: \n\n){4}/);
+    stop.abort();
+  });
+
+  it('take nothing from their source while the reader takes nothing, and leave it when the reader goes', async () => {
+    let [taken, isLeft] = [0, false];
+    const events = (async function* () {
+      try {
+        for (; ; taken += 1) yield 'x'.repeat(100_000);
+      } finally {
+        isLeft = true;
+      }
+    })();
+    const stream = eventStream(events, { dialect: restDialect('r'), signal: new AbortController().signal });
+    await once(stream, 'readable');
+    await setImmediate();
+    expect(taken).toBeLessThanOrEqual(1);
+    stream.destroy();
+    await untilTrue(() => isLeft);
   });
 
   it('over REST hold no block without data, before the first event and in a silence', async () => {

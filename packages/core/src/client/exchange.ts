@@ -48,7 +48,10 @@ export async function* openStream(
   stream: { readonly path: string; readonly input: unknown; readonly onOpen: () => void; readonly onBytes: () => void },
   to: Exchange,
 ): AsyncGenerator<ServerEvent, never> {
-  const response = await request(ports, to, { path: stream.path + queryOf(stream.input), method: 'GET', headers: { accept: 'text/event-stream' } });
+  const query = queryOf(stream.input);
+  // Every page has this one stream. With its pings the watchdog has nothing to ask; a replica that does not know the word is asked as ever.
+  const pulse = stream.path === 'cluster.watch' ? `${query ? '&' : '?'}pulse` : '';
+  const response = await request(ports, to, { path: stream.path + query + pulse, method: 'GET', headers: { accept: 'text/event-stream' } });
   const isStream = response.headers.get('content-type')?.startsWith('text/event-stream') ?? false;
   if (!response.ok || !isStream || response.body === null) throw refusalOf(response, await readBody(response, to), to.url);
   stream.onOpen();
