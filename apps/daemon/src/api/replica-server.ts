@@ -158,6 +158,8 @@ const addPeerRoutes = (fastify: FastifyInstance, deps: Serving): void => {
     return reply.send(answerOf(ProgressResponseSchema, answer));
   });
   fastify.get('/v1/replica/status', FOR_MEMBERS, async (_request, reply) => {
+    // It says the time itself; for the header Node would wake once more, to forget it.
+    reply.raw.sendDate = false;
     return reply.send(answerOf(ReplicaStatusSchema, await portOf(deps).replicaStatus()));
   });
   fastify.post('/v1/replica/whereabouts', FOR_MEMBERS, async (request, reply) => {

@@ -9,16 +9,21 @@ export type Alarm = {
   readonly sleep: (ms: number) => Promise<boolean>;
 };
 
+/** Without a reason an error would be made, with its stack, that nobody reads. */
+const CUT_SHORT = 'cut short';
+
 /** A sleep that can be cut short, and that remembers being rung while nobody slept. */
 export const createAlarm = (signal: AbortSignal, clock: Clock): Alarm => {
   let isRung = false;
   let sleeping: AbortController | null = null;
+  /** Serves until it has cut a sleep short: to make one costs more than the rest of a sleep. */
+  let controller: AbortController | null = null;
+  const end = (): void => sleeping?.abort(CUT_SHORT);
 
   const sleep = async (ms: number): Promise<boolean> => {
     if (signal.aborted) return false;
     if (!isRung) {
-      const controller = new AbortController();
-      const end = () => controller.abort();
+      if (controller === null || controller.signal.aborted) controller = new AbortController();
       sleeping = controller;
       signal.addEventListener('abort', end, { once: true });
       await clock.sleep(ms, controller.signal).catch(() => undefined);
@@ -34,7 +39,7 @@ export const createAlarm = (signal: AbortSignal, clock: Clock): Alarm => {
     sleep,
     ring: () => {
       isRung = true;
-      sleeping?.abort();
+      end();
     },
     clear: () => {
       isRung = false;

@@ -1,5 +1,3 @@
-import { setTimeout as delay } from 'node:timers/promises';
-
 /** Time as a dependency: whatever waits or stamps takes one of these, so that tests turn the hands themselves. */
 export type Clock = {
   /** Wall clock, milliseconds since the epoch. For stamps that people read; never for leases, fences or durations. */
@@ -14,13 +12,19 @@ export type Clock = {
 export const systemClock: Clock = Object.freeze({
   now: () => Date.now(),
   monotonic: () => performance.now(),
-  sleep: async (ms: number, signal: AbortSignal) => {
-    signal.throwIfAborted();
-    try {
-      await delay(Math.max(0, ms), undefined, { signal });
-    } catch (error) {
-      // timers/promises rejects with an AbortError of its own; callers match on the reason that was given.
-      throw signal.aborted ? signal.reason : error;
-    }
-  },
+  // Not that of timers/promises, which makes several times the garbage, and rejects with an error of its own.
+  sleep: (ms: number, signal: AbortSignal) =>
+    new Promise<void>((resolve, reject) => {
+      signal.throwIfAborted();
+      const onAbort = (): void => {
+        clearTimeout(timer);
+        reject(signal.reason);
+      };
+      const onTime = (): void => {
+        signal.removeEventListener('abort', onAbort);
+        resolve();
+      };
+      const timer = setTimeout(onTime, Math.max(0, ms));
+      signal.addEventListener('abort', onAbort, { once: true });
+    }),
 });

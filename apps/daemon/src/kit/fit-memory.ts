@@ -21,6 +21,9 @@ const IDLE_LOOKS = 10;
 /** Less than this is not worth a collection, which takes as long as a second of an idle replica's work. */
 const WORTH_BYTES = 5 * 1024 * 1024;
 
+/** Collections after which V8 forgets the code of a function that did not run. */
+const DEFAULT_OLD_AGE = 6;
+
 /** The compiler is in memory by now. And V8 ends a process that is told to collect only once while it is between two such collections. */
 const OF_THE_START = ['--no-turbofan', '--memory-reducer-single-gc'];
 
@@ -66,6 +69,8 @@ export const fitMemory = (options: { readonly signal: AbortSignal; readonly logg
       setFlags(...SMALL_MEMORY_FLAGS.filter((flag) => !OF_THE_START.includes(flag)), '--heap-growing-percent=0');
       if (process.memoryUsage().heapUsed - usedAfterBytes < WORTH_BYTES) return;
       await collect();
+      // The code of the start is gone. From now on a collection must not take what is compiled again a moment later.
+      setFlags(`--bytecode-old-age=${DEFAULT_OLD_AGE}`);
       usedAfterBytes = process.memoryUsage().heapUsed;
     },
   });

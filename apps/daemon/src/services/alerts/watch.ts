@@ -1,6 +1,6 @@
 /** Follows the findings of this replica, notes what becomes of them, and tells the channels. */
 import { type ChannelRow, owedTo } from '@quorate/core/alerts/channel';
-import { type AlertState, findingKey, findingsOf, type Incident, isAtLeast, isOwn, PLANNED_MS, planSteps } from '@quorate/core/alerts/incident';
+import { type AlertState, findingKey, findingsOf, type Incident, isAtLeast, isOwn, PLANNED_MS, planSteps, SETTLE_MS } from '@quorate/core/alerts/incident';
 import { toAppError } from '@quorate/core/errors/app-error';
 import type { Severity } from '@quorate/core/health/condition';
 import type { HealthView } from '@quorate/core/health/evaluate';
@@ -68,6 +68,9 @@ export const watchFindings = (here: WatchHere, { store, tell }: Given): void => 
 const leastOf = ({ channels }: StoredAlerts): Severity | null =>
   channels.reduce<Severity | null>((least, { severity }) => (least !== null && isAtLeast(severity, least) ? least : severity), null);
 
+/** No grace ends between these two. */
+const isNearGrace = (ms: number): boolean => ms <= SETTLE_MS || (ms >= PLANNED_MS - TURN_MS.otherwise && ms <= PLANNED_MS);
+
 /** Since when each finding stands, or does not; what was never seen has not stood since the first look. */
 const createSeen = (clock: WatchHere['clock']) => {
   const beganMs = clock.monotonic();
@@ -76,7 +79,7 @@ const createSeen = (clock: WatchHere['clock']) => {
   const unchangedMs = (key: string): number => clock.monotonic() - (changedAt.get(key) ?? beganMs);
   return {
     unchangedMs,
-    isUnsettled: (): boolean => [...changedAt.keys()].some((key) => unchangedMs(key) <= PLANNED_MS),
+    isUnsettled: (): boolean => [...changedAt.keys()].some((key) => isNearGrace(unchangedMs(key))),
     look: (keys: readonly string[]): void => {
       const now = new Set(keys);
       for (const key of [...now, ...standing]) if (now.has(key) !== standing.has(key)) changedAt.set(key, clock.monotonic());
