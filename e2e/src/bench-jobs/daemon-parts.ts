@@ -10,7 +10,7 @@ type OursOptions = EtcdAccess & { readonly replica: string; readonly concurrency
 export type DaemonParts = {
   readonly startBenchEtcd: (options: { dir: string; addresses: readonly string[] }) => Promise<BenchEtcd>;
   readonly connectRaw: (to: EtcdAccess) => {
-    readonly put: (puts: number, value: Uint8Array) => Promise<void>;
+    readonly put: (value: Uint8Array) => Promise<void>;
     readonly size: () => Promise<{ readonly asIs: number; readonly compacted: number }>;
     readonly close: () => Promise<void>;
   };

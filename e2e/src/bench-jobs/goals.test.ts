@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { goalsOf, type Results } from './goals';
+import { medianResult } from './matches';
 import { figuresTables } from './tables';
 import type { Measured } from './team';
 
@@ -13,33 +14,39 @@ const measured = (endToEndPerSecond: number | null, part: Partial<Measured> = {}
     peakRssBytes: 100 * MIB,
     cpuMicrosPerJob: 5,
     serverMicrosPerJob: 0,
-    left: 0,
   },
   ...part,
 });
-const raw = { 'one put after the other': 400, 'puts, 120 a transaction': 10_000, 'single puts': 500 };
 const results: Results = new Map([
-  ['ours-1', { by: { single: measured(3_400), 'bulk enqueue': measured(null, { peakRssBytes: 200 * MIB }), 'pick-up': measured(50) }, raw }],
-  ['bullmq-always', { by: { single: measured(1_000) }, raw: {} }],
+  ['ours-1', { single: measured(3_400), 'bulk enqueue': measured(null, { peakRssBytes: 200 * MIB }), 'pick-up': measured(50) }],
+  ['beside-1', { single: measured(900, { cpuMicrosPerJob: 15, serverMicrosPerJob: 5 }) }],
+  ['raw-1', { 'pick-up': measured(50, { pickUpP50Ms: 0.5 }) }],
+  ['bullmq-always', { single: measured(1_000) }],
 ]);
 
 describe('the goals of the job queue', () => {
   it('are held against what was measured in the same run, and left out where one side is missing', () => {
     expect(goalsOf(results).map(({ verdict, measured: text }) => [verdict, text])).toEqual([
+      ['missed', '0.25 (5 µs of 20 µs)'],
       ['met', '3.40 (3400/s of 1000/s)'],
-      ['met', '0.34 (3400/s of 10000/s)'],
-      ['missed', '0.20 (2000/s of 10000/s; 3.0 times too slow)'],
-      ['met', '1.0 ms'],
-      ['missed', '9.0 ms'],
+      ['met', '1.0 ms (one put: 0.5 ms)'],
       ['missed', '200 MiB'],
     ]);
     expect(goalsOf(new Map())).toEqual([]);
   });
 
-  it('are written beside the figures of everybody', () => {
-    const text = figuresTables({ results, others: [], seconds: 5, at: new Date(0), left: ['pg-boss'] });
-    expect(text).toContain('| Quorate, 1 replica | 2000 | 3400 |');
-    expect(text).toContain('| etcd alone below Quorate, 1 replica | 2.50 | 500 | 10000 |');
+  it('are held against the median of each figure', () => {
+    const rounds = [measured(9, { cpuMicrosPerJob: 2 }), measured(1, { cpuMicrosPerJob: 1 }), measured(4, { cpuMicrosPerJob: 7 })];
+    expect(medianResult(rounds.map((single) => ({ single, 'bulk enqueue': measured(null) })))).toEqual({
+      single: measured(4, { cpuMicrosPerJob: 2 }),
+      'bulk enqueue': measured(null),
+    });
+  });
+
+  it('are written beside the figures of everybody, for the loads that were measured', () => {
+    const text = figuresTables({ results, others: [], seconds: 5, rounds: 3, at: new Date(0), left: ['pg-boss'] });
+    expect(text).toContain('| Quorate, 1 replica | 3400 | 5 + 0 | 100 | 2000 | 1.0 / 9.0 |');
+    expect(text).toContain('| BullMQ, Redis, fsync always | 1000 | 5 + 0 | 100 | – | – |');
     expect(text).toContain('1970-01-01');
     expect(text).toContain('Not measured: pg-boss.');
   });

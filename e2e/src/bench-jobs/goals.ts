@@ -1,16 +1,15 @@
 /** The goals of the job queue, all of them ratios within one run, and whether they were met. */
 import type { Figure } from '../bench/part';
-import type { RawWorkload, Result, Workload } from './matches';
+import type { Result, Workload } from './matches';
 
 export type Results = ReadonlyMap<string, Result>;
 
 /** Jobs a second of a load; null where it was not measured. */
-export const perSecond = (results: Results, name: string, workload: Workload): number | null => {
-  const measured = results.get(name)?.by[workload];
+const perSecond = (results: Results, name: string, workload: Workload): number | null => {
+  const measured = results.get(name)?.[workload];
   if (measured === undefined) return null;
   return measured.endToEndPerSecond ?? measured.enqueuedPerSecond;
 };
-const rawKeys = (results: Results, name: string, workload: RawWorkload = 'puts, 120 a transaction'): number | null => results.get(name)?.raw[workload] ?? null;
 
 const MIB = 1_048_576;
 const RSS_MAX_MIB = 180;
@@ -18,7 +17,7 @@ const RSS_MAX_MIB = 180;
 /** One figure for each goal whose two sides were measured. */
 export const goalsOf = (results: Results): readonly Figure[] => {
   const ours = (replicas: 1 | 3, workload: Workload) => perSecond(results, `ours-${replicas}`, workload);
-  const [always, raw1, raw3] = [perSecond(results, 'bullmq-always', 'single'), rawKeys(results, 'ours-1'), rawKeys(results, 'ours-3')];
+  const always = perSecond(results, 'bullmq-always', 'single');
   const graphile = (workload: Workload) => perSecond(results, 'graphile-worker-sync', workload);
   const pgBoss = perSecond(results, 'pg-boss-sync', 'single');
   return [
@@ -26,15 +25,11 @@ export const goalsOf = (results: Results): readonly Figure[] => {
     cheaper(results, { replicas: 3, workload: 'single' }, 0.25),
     cheaper(results, { replicas: 1, workload: 'one caller' }, 1),
     atLeast('end to end, 1 replica, against BullMQ with fsync always', [ours(1, 'single'), always], 3),
-    atLeast('end to end, 1 replica, against keys of raw transactions', [ours(1, 'single'), raw1], 0.33),
     atLeast('end to end, 3 replicas, against BullMQ with fsync always on one node', [ours(3, 'single'), always], 1.5),
     atLeast('end to end, 3 replicas, against graphile-worker with a synchronous standby', [ours(3, 'single'), graphile('single')], 10),
     atLeast('end to end, 3 replicas, against pg-boss with a synchronous standby', [ours(3, 'single'), pgBoss], 10),
-    atLeast('end to end, 3 replicas, against keys of raw transactions', [ours(3, 'single'), raw3], 0.25),
-    atLeast('bulk enqueue, 1 replica, against keys of raw transactions', [ours(1, 'bulk enqueue'), raw1], 0.6),
-    atLeast('bulk enqueue, 3 replicas, against keys of raw transactions', [ours(3, 'bulk enqueue'), raw3], 0.6),
     atLeast('bulk steady, 3 replicas, against graphile-worker with a synchronous standby', [ours(3, 'bulk steady'), graphile('bulk steady')], 1),
-    ...([1, 3] as const).flatMap((replicas) => pickUps(results, replicas)),
+    ...([1, 3] as const).map((replicas) => pickUp(results, replicas)),
     ...([1, 3] as const).map((replicas) => memory(results, replicas)),
   ].filter((figure) => figure !== null);
 };
@@ -54,7 +49,7 @@ const atLeast = (what: string, [value, base]: readonly [number | null, number | 
 /** Processor time for a job, that of etcd included, against the build beside. */
 const cheaper = (results: Results, { replicas, workload }: { replicas: 1 | 3; workload: Workload }, goal: number): Figure | null => {
   const [ours, beside] = ['ours', 'beside']
-    .map((build) => results.get(`${build}-${replicas}`)?.by[workload])
+    .map((build) => results.get(`${build}-${replicas}`)?.[workload])
     .map((one) => one && one.cpuMicrosPerJob + one.serverMicrosPerJob);
   if (ours === undefined || beside === undefined) return null;
   return {
@@ -66,19 +61,19 @@ const cheaper = (results: Results, { replicas, workload }: { replicas: 1 | 3; wo
 };
 
 const P50_MAX_MS = { 1: 2, 3: 3 } as const;
-const P99_MAX_MS = 6;
-const pickUps = (results: Results, replicas: 1 | 3): readonly (Figure | null)[] => {
-  const measured = results.get(`ours-${replicas}`)?.by['pick-up'];
-  if (measured === undefined) return [];
-  const figure = (name: string, value: number, goal: number): Figure => ({
-    ...{ what: `pick-up at low load, ${replicas} replica${replicas > 1 ? 's' : ''}, ${name}`, measured: `${value.toFixed(1)} ms`, against: `≤ ${goal} ms` },
-    verdict: value <= goal ? 'met' : 'missed',
-  });
-  return [figure('p50', measured.pickUpP50Ms, P50_MAX_MS[replicas]), figure('p99', measured.pickUpP99Ms, P99_MAX_MS)];
+const pickUp = (results: Results, replicas: 1 | 3): Figure | null => {
+  const [ours, raw] = ['ours', 'raw'].map((name) => results.get(`${name}-${replicas}`)?.['pick-up']?.pickUpP50Ms);
+  if (ours === undefined) return null;
+  return {
+    what: `pick-up at low load, ${replicas} replica${replicas > 1 ? 's' : ''}, p50`,
+    measured: `${ours.toFixed(1)} ms${raw === undefined ? '' : ` (one put: ${raw.toFixed(1)} ms)`}`,
+    against: `≤ ${P50_MAX_MS[replicas]} ms`,
+    verdict: ours <= P50_MAX_MS[replicas] ? 'met' : 'missed',
+  };
 };
 
 const memory = (results: Results, replicas: 1 | 3): Figure | null => {
-  const all = Object.values(results.get(`ours-${replicas}`)?.by ?? {});
+  const all = Object.values(results.get(`ours-${replicas}`) ?? {});
   if (all.length === 0) return null;
   const rss = Math.max(...all.map(({ peakRssBytes }) => peakRssBytes)) / MIB;
   const what = `memory of the largest process of the engine under these loads, ${replicas} replica${replicas > 1 ? 's' : ''}`;

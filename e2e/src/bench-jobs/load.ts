@@ -6,11 +6,12 @@ export type Load =
   | { readonly kind: 'single'; readonly callers: number; readonly ms: number }
   | { readonly kind: 'bulk'; readonly callers: number; readonly ms: number; readonly each: number }
   | { readonly kind: 'count'; readonly jobs: number; readonly each: number; readonly callers: number }
-  | { readonly kind: 'pick-up'; readonly jobs: number; readonly everyMs: number };
+  | { readonly kind: 'pick-up'; readonly jobs: number; readonly everyMs: number; readonly afterMs: number };
 
 /** Runs a load to its end; `sent` hears how many jobs were taken for good. */
 export const runLoad = async (queue: Pick<Contender, 'one' | 'many'>, load: Load, sent: (jobs: number) => void): Promise<void> => {
   if (load.kind === 'pick-up') {
+    await sleep(load.afterMs);
     for (let at = 0; at < load.jobs; at += 1) {
       await Promise.all([queue.one(newPayload()), sleep(load.everyMs)]);
       sent(1);

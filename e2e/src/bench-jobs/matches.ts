@@ -1,4 +1,5 @@
-/** Who is measured on what: each contender on servers of its own, all loads one after the other, etcd alone right before and after ours. */
+/** Who is measured on what: each contender on servers of its own, its loads one after the other. */
+import { median } from '../bench/stats';
 import type { Role } from './contender';
 import { type BenchEtcd, type Build, loadDaemonParts } from './daemon-parts';
 import type { Load } from './load';
@@ -7,87 +8,94 @@ import { type Server, startRedis } from './peers/redis-server';
 import { benchJobsDir } from './places';
 import { type Measured, startTeam } from './team';
 
-/** Bulk enqueue comes last: nobody works then, and what it leaves behind must not count for the others. */
-export const WORKLOADS = ['pick-up', 'one caller', 'single', 'single, 5 ms jobs', 'bulk steady', 'bulk enqueue'] as const;
+/**
+ * The loads of one line share their processes. Pick-up comes first, while those know no load; bulk enqueue last: nobody works then, and what it leaves behind
+ * must not count for the others.
+ */
+const SHIFTS = [['pick-up', 'single', 'one caller', 'bulk steady'], ['single, 5 ms jobs'], ['bulk enqueue']] as const;
+export const WORKLOADS = SHIFTS.flat();
 export type Workload = (typeof WORKLOADS)[number];
-export const RAW_WORKLOADS = ['one put after the other', 'single puts', 'puts, 120 a transaction'] as const;
-export type RawWorkload = (typeof RAW_WORKLOADS)[number];
 
-export type Result = { readonly by: Partial<Record<Workload, Measured>>; readonly raw: Partial<Record<RawWorkload, number>> };
+export type Result = Partial<Record<Workload, Measured>>;
 export type Match = {
   readonly name: string;
   readonly title: string;
   readonly needs: 'redis' | 'postgres' | 'beside' | null;
-  readonly run: (how: How) => Promise<Result>;
+  /** Those that a goal asks for, or that explain one. */
+  readonly loads: readonly Workload[];
+  readonly run: (loads: readonly Workload[], how: How) => Promise<Result>;
 };
-/** `loads`: some of them only, and etcd alone is left out. `hasBeside`: there is another build to measure. */
-export type How = { readonly seconds: number; readonly loads: readonly string[] | null; readonly hasBeside: boolean; readonly say: (text: string) => void };
+/** `jobs`: of the deep queue, and before the database is weighed. `hasBeside`: there is another build to measure. */
+export type How = { readonly seconds: number; readonly jobs: number; readonly hasBeside: boolean; readonly say: (text: string) => void };
 
 const CALLERS = 256;
 const BULK = 1_000;
-const RAW_PUTS = 120;
-const WARM_UP_MS = 1_500;
-const ALONE_MS = 1_000;
 /** Jobs that one process runs at once. BullMQ and graphile-worker are fastest around 100, ours waits for two commits meanwhile. */
-const CONCURRENCY = { ours: 500, beside: 500, bullmq: 100, 'graphile-worker': 100, 'pg-boss': 100 } as const;
+const CONCURRENCY = { ours: 500, beside: 500, raw: 0, bullmq: 100, 'graphile-worker': 100, 'pg-boss': 100 } as const;
+const WARM_UP_MS = 1_500;
+/** A daemon turns V8's optimizing compiler on when it has been busy for three seconds, and is at its pace three later. */
+const DAEMON_WARM_UP_MS = 6_000;
 
 const loadOf = (workload: Workload, ms: number): Load => {
-  if (workload === 'pick-up') return { kind: 'pick-up', jobs: 300, everyMs: 20 };
+  if (workload === 'pick-up') return { kind: 'pick-up', jobs: Math.ceil(ms / 20), everyMs: 20, afterMs: 0 };
   if (workload === 'bulk enqueue') return { kind: 'bulk', callers: 4, each: BULK, ms };
   if (workload === 'bulk steady') return { kind: 'bulk', callers: 2, each: BULK, ms };
   return { kind: 'single', callers: workload === 'one caller' ? 1 : CALLERS, ms };
 };
 
-type Contest = { readonly contender: keyof typeof CONCURRENCY; readonly targets: readonly Role['target'][] };
+type Contest = { readonly contender: Role['contender']; readonly targets: readonly Role['target'][]; readonly loads: readonly Workload[] };
 
-/** All loads on one contender, each with fresh processes that are warm before it counts. */
-const runContest = async ({ contender, targets }: Contest, { seconds, loads, say }: How): Promise<Result['by']> => {
-  const by: Partial<Record<Workload, Measured>> = {};
-  for (const workload of WORKLOADS.filter((one) => loads?.includes(one) !== false)) {
-    const part = { contender, work: workload !== 'bulk enqueue', concurrency: CONCURRENCY[contender], jobMs: workload === 'single, 5 ms jobs' ? 5 : 0 };
+/** Each load runs for a while before it counts. */
+const runContest = async ({ contender, targets, loads }: Contest, { seconds, say }: How): Promise<Result> => {
+  const result: Result = {};
+  for (const shift of SHIFTS) {
+    const [first, wanted] = [shift[0], shift.filter((one) => loads.includes(one))];
+    if (wanted.length === 0) continue;
+    const part = { contender, work: first !== 'bulk enqueue', concurrency: CONCURRENCY[contender], jobMs: first === 'single, 5 ms jobs' ? 5 : 0 };
     const team = await startTeam(targets.map((target) => ({ ...part, target })));
+    const wakes = contender === 'ours' || contender === 'beside' ? wanted.find((one) => one !== 'pick-up') : null;
     try {
-      if (workload === 'pick-up') await team.measure({ kind: 'pick-up', jobs: 100, everyMs: 10 });
-      else await team.measure(loadOf(workload, WARM_UP_MS));
-      const measured = await team.measure(loadOf(workload, seconds * 1_000));
-      by[workload] = measured;
-      say(`bench:jobs    ${workload}: ${sayMeasured(workload, measured)}`);
+      for (const workload of wanted) {
+        await team.measure(loadOf(workload, workload === wakes ? DAEMON_WARM_UP_MS : WARM_UP_MS));
+        result[workload] = await team.measure(loadOf(workload, seconds * 1_000));
+        say(`bench:jobs    ${workload}: ${sayMeasured(workload, result[workload])}`);
+      }
     } finally {
       await team.close();
     }
   }
-  return by;
+  return result;
 };
 
 const sayMeasured = (workload: Workload, measured: Measured): string => {
   if (workload === 'pick-up') return `${measured.pickUpP50Ms.toFixed(2)} / ${measured.pickUpP99Ms.toFixed(2)} ms`;
   const done = measured.endToEndPerSecond === null ? '' : `, end to end ${Math.round(measured.endToEndPerSecond)}/s`;
-  const left = measured.left === 0 ? '' : `, ${measured.left} left`;
-  return `enqueued ${Math.round(measured.enqueuedPerSecond)}/s${done}${left}, ${Math.round(measured.cpuMicrosPerJob)} + ${Math.round(measured.serverMicrosPerJob)} µs of CPU a job`;
+  return `enqueued ${Math.round(measured.enqueuedPerSecond)}/s${done}, ${Math.round(measured.cpuMicrosPerJob)} + ${Math.round(measured.serverMicrosPerJob)} µs of CPU a job`;
 };
 
-/** Keys a second through the client of the daemon, one after the other and in transactions. */
-const runRaw = async (etcd: BenchEtcd, { seconds, say }: How): Promise<Record<RawWorkload, number>> => {
-  const target = { url: etcd.urls[0] ?? '', certs: etcd.certs };
-  const team = await startTeam([{ contender: 'raw', work: false, concurrency: 0, jobMs: 0, target }]);
-  const ms = (seconds * 1_000) / 2;
-  try {
-    await team.measure({ kind: 'bulk', callers: 4, each: RAW_PUTS, ms: WARM_UP_MS });
-    const alone = (await team.measure({ kind: 'single', callers: 1, ms: ALONE_MS })).enqueuedPerSecond;
-    const puts = (await team.measure({ kind: 'single', callers: CALLERS, ms })).enqueuedPerSecond;
-    const txn = (await team.measure({ kind: 'bulk', callers: 4, each: RAW_PUTS, ms })).enqueuedPerSecond;
-    say(
-      `bench:jobs    etcd alone: ${(1_000 / alone).toFixed(2)} ms for one put, ${Math.round(puts)} single puts/s, ${Math.round(txn)} keys/s in transactions of ${RAW_PUTS}`,
-    );
-    return { 'one put after the other': alone, 'single puts': puts, 'puts, 120 a transaction': txn };
-  } finally {
-    await team.close();
+/** Of several rounds of one contender: the median of each figure by itself. */
+export const medianResult = (rounds: readonly Result[]): Result => {
+  const result: Result = {};
+  for (const workload of WORKLOADS) {
+    const all = rounds.flatMap((round) => round[workload] ?? []);
+    const of = (name: keyof Measured): number => median(all.map((one) => one[name] ?? 0));
+    if (all.length === 0) continue;
+    result[workload] = {
+      enqueuedPerSecond: of('enqueuedPerSecond'),
+      endToEndPerSecond: all[0]?.endToEndPerSecond === null ? null : of('endToEndPerSecond'),
+      pickUpP50Ms: of('pickUpP50Ms'),
+      pickUpP99Ms: of('pickUpP99Ms'),
+      peakRssBytes: of('peakRssBytes'),
+      cpuMicrosPerJob: of('cpuMicrosPerJob'),
+      serverMicrosPerJob: of('serverMicrosPerJob'),
+    };
   }
+  return result;
 };
 
-/** Runs with etcd on as many members as there are replicas. */
-export const withEtcd = async <T>(replicas: number, use: (etcd: BenchEtcd) => Promise<T>): Promise<T> => {
-  const { startBenchEtcd } = await loadDaemonParts();
+/** Runs with etcd on as many members as there are replicas, as that build starts it. */
+export const withEtcd = async <T>(replicas: number, use: (etcd: BenchEtcd) => Promise<T>, build: Build = 'ours'): Promise<T> => {
+  const { startBenchEtcd } = await loadDaemonParts(build);
   const addresses = Array.from({ length: replicas }, (_, at) => `127.0.50.${11 + at}`);
   const etcd = await startBenchEtcd({ dir: benchJobsDir('data', 'etcd'), addresses });
   try {
@@ -97,59 +105,60 @@ export const withEtcd = async <T>(replicas: number, use: (etcd: BenchEtcd) => Pr
   }
 };
 
-const quorate = (contender: Build, replicas: number): Match => ({
+const TITLES = { ours: 'Quorate', beside: 'The build beside', raw: 'One put into etcd in place of a job' } as const;
+
+const onEtcd = (contender: keyof typeof TITLES, replicas: number, needed: readonly Workload[]): Match => ({
   name: `${contender}-${replicas}`,
-  title: `${contender === 'ours' ? 'Quorate' : 'The build beside'}, ${replicas} replica${replicas > 1 ? 's' : ''}`,
-  needs: contender === 'ours' ? null : contender,
-  run: (how) =>
-    withEtcd(replicas, async (etcd) => {
-      const targets = etcd.urls.map((url, at) => ({ url, certs: etcd.certs, replica: `n${at + 1}` }));
-      if (contender !== 'ours' || how.loads !== null) return { by: await runContest({ contender, targets }, how), raw: {} };
-      const before = await runRaw(etcd, how);
-      const by = await runContest({ contender, targets }, how);
-      const after = await runRaw(etcd, how);
-      // What else the machine did weighs on both alike.
-      const mean = (name: RawWorkload): number => (before[name] + after[name]) / 2;
-      const raw = Object.fromEntries(RAW_WORKLOADS.map((name) => [name, mean(name)]));
-      return { by, raw };
-    }),
+  title: `${TITLES[contender]}, ${replicas} replica${replicas > 1 ? 's' : ''}`,
+  needs: contender === 'beside' ? contender : null,
+  loads: needed,
+  run: (loads, how) =>
+    withEtcd(
+      replicas,
+      ({ urls, certs }) => runContest({ contender, loads, targets: urls.map((url, at) => ({ url, certs, replica: `n${at + 1}` })) }, how),
+      contender === 'beside' ? contender : 'ours',
+    ),
 });
 
 const withServer =
   (contender: 'bullmq' | 'graphile-worker' | 'pg-boss', start: () => Promise<Server>): Match['run'] =>
-  async (how) => {
+  async (loads, how) => {
     const server = await start();
     try {
-      return { by: await runContest({ contender, targets: [server.target] }, how), raw: {} };
+      return await runContest({ contender, loads, targets: [server.target] }, how);
     } finally {
       await server.close();
     }
   };
 
-const postgres = (contender: 'graphile-worker' | 'pg-boss', isReplicated: boolean): Match => ({
+const postgres = (contender: 'graphile-worker' | 'pg-boss', isReplicated: boolean, loads: readonly Workload[]): Match => ({
   name: isReplicated ? `${contender}-sync` : contender,
   title: isReplicated ? `${contender}, PostgreSQL with a synchronous standby` : `${contender}, PostgreSQL alone`,
   needs: 'postgres',
+  loads,
   run: withServer(contender, () => startPostgres({ isReplicated })),
 });
 
-const bullmq = (fsync: 'always' | 'everysec'): Match => ({
+const bullmq = (fsync: 'always' | 'everysec', loads: readonly Workload[]): Match => ({
   name: `bullmq-${fsync}`,
   title: `BullMQ, Redis, fsync ${fsync === 'always' ? 'always' : 'every second'}`,
   needs: 'redis',
+  loads,
   run: withServer('bullmq', () => startRedis(fsync)),
 });
 
 /** In the order in which they run: what is compared with each other stands close together. */
 export const MATCHES: readonly Match[] = [
-  quorate('beside', 1),
-  quorate('ours', 1),
-  bullmq('always'),
-  quorate('beside', 3),
-  quorate('ours', 3),
-  postgres('graphile-worker', true),
-  postgres('pg-boss', true),
-  bullmq('everysec'),
-  postgres('graphile-worker', false),
-  postgres('pg-boss', false),
+  onEtcd('raw', 1, ['pick-up']),
+  onEtcd('beside', 1, ['single', 'one caller']),
+  onEtcd('ours', 1, ['pick-up', 'single', 'one caller']),
+  bullmq('always', ['single']),
+  onEtcd('beside', 3, ['single']),
+  onEtcd('ours', 3, ['pick-up', 'single', 'bulk steady']),
+  postgres('pg-boss', true, ['single']),
+  postgres('graphile-worker', true, ['single', 'bulk steady']),
+  onEtcd('raw', 3, ['pick-up']),
+  bullmq('everysec', []),
+  postgres('graphile-worker', false, []),
+  postgres('pg-boss', false, []),
 ];

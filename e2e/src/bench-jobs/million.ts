@@ -5,7 +5,6 @@ import type { How } from './matches';
 import { withEtcd } from './matches';
 import { type Measured, startTeam, type Team } from './team';
 
-const MILLION = 1_000_000;
 const FEW = 40_000;
 const SLOWER_MAX = 0.25;
 const RSS_MAX_MIB = 250;
@@ -13,7 +12,7 @@ const MIB = 1_048_576;
 
 type Round = { readonly single: Measured; readonly bulk: Measured; readonly claimed: { donePerSecond: number; peakRssBytes: number } };
 
-export const measureMillion = ({ seconds, say }: How, depth = MILLION): Promise<readonly Figure[]> =>
+export const measureMillion = ({ seconds, jobs: depth, say }: How): Promise<readonly Figure[]> =>
   withEtcd(1, async (etcd) => {
     const target = { url: etcd.urls[0] ?? '', certs: etcd.certs, replica: 'n1' };
     const role = (work: boolean): Role => ({ contender: 'ours', work, concurrency: 500, jobMs: 0, target });

@@ -4,22 +4,23 @@ import { type Build, loadDaemonParts } from './daemon-parts';
 import { type How, withEtcd } from './matches';
 import { startTeam } from './team';
 
-/** For each second that a load lasts: a million at 25. */
-const JOBS = 40_000;
 const PART_MAX = 0.3;
 const MIB = 1_048_576;
 
 const sizeAfter = (contender: Build, jobs: number) =>
-  withEtcd(1, async ({ urls: [url = ''], certs }) => {
-    const team = await startTeam([{ contender, work: true, concurrency: 500, jobMs: 0, target: { url, certs, replica: 'n1' } }]);
-    await team.measure({ kind: 'count', callers: 2, each: 100, jobs }).finally(team.close);
-    const raw = (await loadDaemonParts()).connectRaw({ url, certs });
-    return raw.size().finally(raw.close);
-  });
+  withEtcd(
+    1,
+    async ({ urls: [url = ''], certs }) => {
+      const team = await startTeam([{ contender, work: true, concurrency: 500, jobMs: 0, target: { url, certs, replica: 'n1' } }]);
+      await team.measure({ kind: 'count', callers: 2, each: 100, jobs }).finally(team.close);
+      const raw = (await loadDaemonParts()).connectRaw({ url, certs });
+      return raw.size().finally(raw.close);
+    },
+    contender,
+  );
 
-export const measureSize = async ({ seconds, hasBeside }: How): Promise<readonly Figure[]> => {
+export const measureSize = async ({ jobs, hasBeside }: How): Promise<readonly Figure[]> => {
   if (!hasBeside) return [];
-  const jobs = Math.round(JOBS * seconds);
   const [ours, beside] = [await sizeAfter('ours', jobs), await sizeAfter('beside', jobs)];
   return (['asIs', 'compacted'] as const).map((when) => ({
     what: `database after ${jobs.toLocaleString('en')} jobs, ${when === 'asIs' ? 'with its history' : 'compacted and defragmented'}, against the build beside`,

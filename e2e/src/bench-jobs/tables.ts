@@ -4,17 +4,25 @@ import os from 'node:os';
 import type { Figure } from '../bench/part';
 import { childEnv } from '../harness/paths';
 import { goalsOf, type Results } from './goals';
-import { MATCHES } from './matches';
+import { MATCHES, type Workload } from './matches';
 import { PEERS } from './peers/install-peers';
 import { postgresBin } from './peers/postgres';
+import type { Measured } from './team';
 
-type Report = { readonly results: Results; readonly others: readonly Figure[]; readonly seconds: number; readonly at: Date; readonly left: readonly string[] };
+type Report = {
+  readonly results: Results;
+  readonly others: readonly Figure[];
+  readonly seconds: number;
+  readonly rounds: number;
+  readonly at: Date;
+  readonly left: readonly string[];
+};
 
 const MIB = 1_048_576;
 
-export const figuresTables = ({ results, others, seconds, at, left }: Report): string =>
+export const figuresTables = ({ results, others, seconds, rounds, at, left }: Report): string =>
   [
-    `Measured ${at.toISOString().slice(0, 16).replace('T', ' ')} UTC, ${seconds} s for each load, ${os.cpus().length} × ${os.cpus()[0]?.model ?? 'unknown processor'}, ` +
+    `Measured ${at.toISOString().slice(0, 16).replace('T', ' ')} UTC, ${seconds} s for each load, ${rounds > 1 ? `medians of ${rounds} rounds` : 'once'}, ${os.cpus().length} × ${os.cpus()[0]?.model ?? 'unknown processor'}, ` +
       `${Math.round(os.totalmem() / 2 ** 30)} GiB, ${os.type()} ${os.release()}, load average ${os.loadavg()[0]?.toFixed(1)} at the end. ${versions()}`,
     ...(left.length === 0 ? [] : [`Not measured: ${left.join(', ')}.`]),
     '',
@@ -22,35 +30,28 @@ export const figuresTables = ({ results, others, seconds, at, left }: Report): s
     ...goals([...goalsOf(results), ...others]),
   ].join('\n');
 
+const rate = ({ endToEndPerSecond, enqueuedPerSecond }: Measured): string => (endToEndPerSecond ?? enqueuedPerSecond).toFixed(0);
+const cost = ({ cpuMicrosPerJob, serverMicrosPerJob }: Measured): string => `${cpuMicrosPerJob.toFixed(0)} + ${serverMicrosPerJob.toFixed(0)}`;
+const COLUMNS: readonly (readonly [title: string, load: Workload, cell: (measured: Measured) => string])[] = [
+  ['end to end/s', 'single', rate],
+  ['µs a job: its processes + its servers', 'single', cost],
+  ['largest process, MiB', 'single', ({ peakRssBytes }) => (peakRssBytes / MIB).toFixed(0)],
+  ['µs a job, one caller', 'one caller', cost],
+  ['end to end/s, 5 ms jobs', 'single, 5 ms jobs', rate],
+  ['bulk end to end/s', 'bulk steady', rate],
+  ['bulk enqueues/s', 'bulk enqueue', rate],
+  ['pick-up p50 / p99, ms', 'pick-up', ({ pickUpP50Ms, pickUpP99Ms }) => `${pickUpP50Ms.toFixed(1)} / ${pickUpP99Ms.toFixed(1)}`],
+];
+
 const comparison = (results: Results): readonly string[] => {
   if (results.size === 0) return [];
-  const cell = (value: number | null | undefined, digits = 0): string => (value == null ? '–' : value.toFixed(digits));
+  const columns = COLUMNS.filter(([, load]) => [...results.values()].some((result) => load in result));
   const rows = MATCHES.flatMap(({ name, title }) => {
     const result = results.get(name);
     if (result === undefined) return [];
-    const { single, 'single, 5 ms jobs': slow, 'bulk enqueue': bulk, 'bulk steady': steady, 'pick-up': pickUp } = result.by;
-    const rates = [single?.enqueuedPerSecond, single?.endToEndPerSecond, slow?.endToEndPerSecond, bulk?.enqueuedPerSecond, steady?.endToEndPerSecond];
-    const rss = Math.max(0, ...Object.values(result.by).map(({ peakRssBytes }) => peakRssBytes)) / MIB;
-    const times = `${cell(pickUp?.pickUpP50Ms, 1)} / ${cell(pickUp?.pickUpP99Ms, 1)}`;
-    return [
-      `| ${[title, ...rates.map((rate) => cell(rate)), times, `${cell(single?.cpuMicrosPerJob)} + ${cell(single?.serverMicrosPerJob)}`, cell(rss)].join(' | ')} |`,
-    ];
+    return [`| ${[title, ...columns.map(([, load, cell]) => (result[load] === undefined ? '–' : cell(result[load])))].join(' | ')} |`];
   });
-  const raws = MATCHES.flatMap(({ name, title }) => {
-    const raw = results.get(name)?.raw ?? {};
-    const { 'one put after the other': alone, 'single puts': puts, 'puts, 120 a transaction': keys } = raw;
-    return puts === undefined ? [] : [`| etcd alone below ${title} | ${cell(alone && 1_000 / alone, 2)} | ${cell(puts)} | ${cell(keys)} |`];
-  });
-  return [
-    '| | single enqueues/s | end to end/s | end to end/s, 5 ms jobs | bulk enqueues/s | bulk end to end/s | pick-up p50 / p99, ms | CPU of its processes + its servers, µs a job | largest process, MiB |',
-    '|---|--:|--:|--:|--:|--:|--:|--:|--:|',
-    ...rows,
-    '',
-    '| | one put after the other, ms | single puts/s | keys/s, 120 a transaction |',
-    '|---|--:|--:|--:|',
-    ...raws,
-    '',
-  ];
+  return [`| | ${columns.map(([title]) => title).join(' | ')} |`, `|---|${'--:|'.repeat(columns.length)}`, ...rows, ''];
 };
 
 const goals = (figures: readonly Figure[]): readonly string[] =>

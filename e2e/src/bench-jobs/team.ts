@@ -20,8 +20,6 @@ export type Measured = {
   /** Of the processes that enqueue and work, and of the servers below them. */
   readonly cpuMicrosPerJob: number;
   readonly serverMicrosPerJob: number;
-  /** Jobs that were taken and not run in time. */
-  readonly left: number;
 };
 
 export type Team = {
@@ -36,7 +34,7 @@ export type Team = {
 };
 
 /** Jobs that wait when the callers end may take this long. */
-const DRAIN_MS = 120_000;
+const DRAIN_MS = 600_000;
 
 /** Starts one process for each role; they are ready when this resolves. */
 export const startTeam = async (roles: readonly Role[]): Promise<Team> => {
@@ -54,10 +52,11 @@ export const startTeam = async (roles: readonly Role[]): Promise<Team> => {
     measure: async (load) => {
       await all({ kind: 'forget' });
       const serversMs = serversCpuMs();
-      let seen = await all({ kind: 'load', load: shareOf(load, members.length) });
+      let seen: readonly Seen[] = await Promise.all(members.map(({ ask }, at) => ask({ kind: 'load', load: shareOf(load, members.length, at) })));
       const deadline = performance.now() + DRAIN_MS;
       const left = (): number => sum(seen, ({ sent, done }) => sent - done);
-      while (isWorking && left() > 0 && performance.now() < deadline) {
+      while (isWorking && left() > 0) {
+        if (performance.now() > deadline) throw new Error(`${left()} jobs were taken and never run`);
         await sleep(20);
         seen = await all({ kind: 'look' });
       }
@@ -81,8 +80,9 @@ export const startTeam = async (roles: readonly Role[]): Promise<Team> => {
   };
 };
 
-const shareOf = (load: Load, members: number): Load => {
-  if (load.kind === 'pick-up') return { ...load, jobs: Math.ceil(load.jobs / members), everyMs: load.everyMs * members };
+const shareOf = (load: Load, members: number, at: number): Load => {
+  // In turn, not all at the same moment.
+  if (load.kind === 'pick-up') return { ...load, jobs: Math.ceil(load.jobs / members), everyMs: load.everyMs * members, afterMs: load.everyMs * at };
   const callers = Math.max(1, Math.round(load.callers / members));
   return load.kind === 'count' ? { ...load, callers, jobs: Math.ceil(load.jobs / members) } : { ...load, callers };
 };
@@ -103,7 +103,6 @@ const measuredOf = (seen: readonly Seen[], isWorking: boolean, serversMs: number
     peakRssBytes: Math.max(...seen.map(({ peakRssBytes }) => peakRssBytes)),
     cpuMicrosPerJob: (sum(seen, ({ cpuMs }) => cpuMs) * 1_000) / Math.max(1, sent),
     serverMicrosPerJob: (serversMs * 1_000) / Math.max(1, sent),
-    left: isWorking ? sent - done : 0,
   };
 };
 

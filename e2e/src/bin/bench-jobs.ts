@@ -1,11 +1,12 @@
-// `npm run bench:jobs`: the job queue beside others and beside etcd alone, in one run; writes docs/figures-jobs.md when everybody took part.
+// `npm run bench:jobs`: the job queue beside others and beside etcd alone, in one run; writes docs/figures-jobs.md when no part of it was chosen.
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
+import { turns } from '../bench/in-turn';
 import type { Figure } from '../bench/part';
 import { goalsOf } from '../bench-jobs/goals';
 import { measureKilled } from '../bench-jobs/killed';
-import { MATCHES, type Result, WORKLOADS } from '../bench-jobs/matches';
+import { MATCHES, medianResult, type Result, WORKLOADS, type Workload } from '../bench-jobs/matches';
 import { measureMillion } from '../bench-jobs/million';
 import { installPeers } from '../bench-jobs/peers/install-peers';
 import { benchJobsDir } from '../bench-jobs/places';
@@ -16,15 +17,19 @@ import { repoRoot } from '../harness/paths';
 /** Measured on our own queue alone. */
 const OTHERS = { killed: measureKilled, million: measureMillion, size: measureSize } as const;
 const NAMES = [...MATCHES.map(({ name }) => name), ...Object.keys(OTHERS)];
-const DEFAULT_SECONDS = 5;
+const DEFAULTS = { seconds: 3, rounds: 3, jobs: 1_000_000 } as const;
 const MARKS = { begin: '<!-- measured: begin -->', end: '<!-- measured: end -->' } as const;
 
 const HELP = `npm run bench:jobs [-- OPTIONS]: measures the job queue beside others, all in one run on this machine
 
-  --only a,b     some of them only: ${NAMES.join(', ')}
-  --loads a+b    some loads only: ${WORKLOADS.join(' + ')}
+Without options: those contenders and loads that the goals need.
+
   --beside DIR   measures the engine of that checkout too, which has its node modules
-  --seconds N    how long each load lasts (default ${DEFAULT_SECONDS})
+  --only a,b     some of them only: ${NAMES.join(', ')}
+  --loads a+b    these loads, on every contender: "all", or of ${WORKLOADS.join(' + ')}
+  --seconds N    how long each load counts (default ${DEFAULTS.seconds})
+  --rounds N     how often the contenders take turns; figures are medians (default ${DEFAULTS.rounds})
+  --jobs N       for million and size (default ${DEFAULTS.jobs})
   --out FILE     where the tables go (default docs/figures-jobs.md for a whole run, else .quorate/bench-jobs/figures.md)
 
 Installs what is missing of the others: redis-server and postgresql with apt-get when run as root, their npm packages below
@@ -34,9 +39,11 @@ Exit status: 0 all goals met, 1 some missed, 64 wrong options.
 
 type Wish = {
   readonly only: readonly string[] | null;
-  readonly loads: readonly string[] | null;
+  readonly loads: readonly Workload[] | null;
   readonly hasBeside: boolean;
   readonly seconds: number;
+  readonly rounds: number;
+  readonly jobs: number;
   readonly out: string;
 };
 
@@ -47,22 +54,25 @@ const readWish = (): Wish | 'help' | 'wrong' => {
       loads: { type: 'string' },
       beside: { type: 'string' },
       seconds: { type: 'string' },
+      rounds: { type: 'string' },
+      jobs: { type: 'string' },
       out: { type: 'string' },
       help: { type: 'boolean', short: 'h' },
     },
   });
   if (values.help) return 'help';
-  const seconds = Number(values.seconds ?? DEFAULT_SECONDS);
+  const numberOf = (name: keyof typeof DEFAULTS): number => Number(values[name] ?? DEFAULTS[name]);
+  const numbers = { seconds: numberOf('seconds'), rounds: numberOf('rounds'), jobs: numberOf('jobs') };
   const only = values.only?.split(',') ?? null;
-  const loads = values.loads?.split('+') ?? null;
-  if (loads?.some((name) => !WORKLOADS.some((one) => one === name))) return 'wrong';
-  if (!(seconds > 0) || only?.some((name) => !NAMES.includes(name))) return 'wrong';
+  const named = values.loads === 'all' ? WORKLOADS : values.loads?.split('+');
+  const loads = named === undefined ? null : WORKLOADS.filter((one) => named.includes(one));
+  if (loads?.length !== named?.length || !Object.values(numbers).every((one) => one > 0) || only?.some((name) => !NAMES.includes(name))) return 'wrong';
   const whole = path.join(repoRoot(), 'docs/figures-jobs.md');
   return {
     only,
     loads,
     hasBeside: values.beside !== undefined,
-    seconds,
+    ...numbers,
     out: values.out ?? (only === null && loads === null ? whole : benchJobsDir('figures.md')),
   };
 };
@@ -75,21 +85,22 @@ const main = async (): Promise<number> => {
     (wish === 'help' ? process.stdout : process.stderr).write(HELP);
     return wish === 'help' ? 0 : 64;
   }
-  const { only, loads, hasBeside, seconds, out } = wish;
-  const how = { seconds, loads, hasBeside, say };
+  const { only, loads, hasBeside, seconds, rounds, jobs, out } = wish;
+  const how = { seconds, jobs, hasBeside, say };
   const isWanted = (name: string): boolean => only === null || only.includes(name);
-  const wanted = MATCHES.filter(({ name, needs }) => isWanted(name) && (needs !== 'beside' || hasBeside));
+  const wanted = MATCHES.filter((match) => isWanted(match.name) && (loads ?? match.loads).length > 0 && (match.needs !== 'beside' || hasBeside));
   const present = wanted.some(({ needs }) => needs === 'redis' || needs === 'postgres') ? installPeers(say) : { redis: false, postgres: false };
-  const results = new Map<string, Result>();
-  for (const { name, title, needs, run } of wanted) {
+  const measured = new Map<string, readonly Result[]>();
+  for (const { name, title, needs, run, loads: needed } of turns(wanted, rounds)) {
     if (needs !== null && needs !== 'beside' && !present[needs]) continue;
     say(`bench:jobs  ${title}`);
-    results.set(name, await run(how));
+    measured.set(name, [...(measured.get(name) ?? []), await run(loads ?? needed, how)]);
   }
+  const results = new Map([...measured].map(([name, all]) => [name, medianResult(all)]));
   const others: Figure[] = [];
   for (const [name, measure] of Object.entries(OTHERS)) if (isWanted(name)) others.push(...(await measure(how)));
   const left = wanted.flatMap(({ name, title }) => (results.has(name) ? [] : [title]));
-  const text = figuresTables({ results, others, seconds, at: new Date(), left });
+  const text = figuresTables({ results, others, seconds, rounds, at: new Date(), left });
   mkdirSync(path.dirname(out), { recursive: true });
   writeFileSync(out, within(out, text));
   rmSync(benchJobsDir('data'), { recursive: true, force: true });

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Open } from '../contender';
+import type { Open, Payload } from '../contender';
 import { type EtcdAccess, loadDaemonParts } from '../daemon-parts';
 
 const SHARDS = 32;
@@ -15,8 +15,9 @@ export const openOurs: Open = async ({ contender, target, concurrency, work }, h
 /** Values about as large as the record of a job. */
 const VALUE = new Uint8Array(300).fill(120);
 
-/** etcd alone: a "job" is one put; many are one transaction of 120. */
-export const openRaw: Open = async ({ target }) => {
+/** etcd alone, through the same client: a "job" is one put, and is done when that is answered. No queue on it can be quicker to begin one. */
+export const openRaw: Open = async ({ target }, handler) => {
   const raw = (await loadDaemonParts()).connectRaw(target as EtcdAccess);
-  return { one: () => raw.put(1, VALUE), many: (payloads) => raw.put(payloads.length, VALUE), close: raw.close };
+  const one = (payload: Payload): Promise<void> => raw.put(VALUE).then(() => handler(payload));
+  return { one, many: async (payloads) => void (await Promise.all(payloads.map(one))), close: raw.close };
 };

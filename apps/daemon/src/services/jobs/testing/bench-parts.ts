@@ -58,18 +58,14 @@ const connect = ({ url, certs }: Connect): EtcdClient => createEtcdClient({ url,
 /** Keys below which etcd alone is measured. */
 const RAW = `${keys.jobs.root}raw/`;
 
-/** etcd alone: `puts` keys in one transaction. */
+/** etcd alone. */
 export const connectRaw = (to: Connect) => {
   const client = connect(to);
   let count = 0;
-  const nextKey = (): string => {
-    count += 1;
-    return `${RAW}${process.pid}-${count}`;
-  };
   return {
-    put: async (puts: number, value: Uint8Array): Promise<void> => {
-      const then = Array.from({ length: puts }, () => ({ kind: 'put' as const, key: nextKey(), value }));
-      await client.txn({ compares: [], then }, { timeoutMs: 30_000 });
+    put: async (value: Uint8Array): Promise<void> => {
+      count += 1;
+      await client.txn({ compares: [], then: [{ kind: 'put', key: `${RAW}${process.pid}-${count}`, value }] }, { timeoutMs: 30_000 });
     },
     /** Bytes of the database as it is, and those in use once its history is gone. */
     size: async (): Promise<{ asIs: number; compacted: number }> => {
