@@ -168,6 +168,8 @@ export type EtcdFlags = {
   readonly peerUrl: string;
   readonly listenPeerUrl: string;
   readonly clientUrl: string;
+  /** A Unix socket for its metrics; see `httpSocketOf`. */
+  readonly httpSocket?: string | undefined;
   readonly initialCluster: string;
   readonly initialClusterState: 'new' | 'existing';
   readonly clusterToken: string;

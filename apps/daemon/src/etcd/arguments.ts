@@ -20,6 +20,9 @@ export const etcdArguments = (flags: EtcdFlags): string[] => [
   `--advertise-client-urls=${flags.clientUrl}`,
   // The JSON gateway is one more way in that nobody uses, and it would need the server certificate to be a client's too.
   '--enable-grpc-gateway=false',
+  ...(httpSocketOf(flags) === null ? [] : [`--listen-client-http-urls=unixs://${flags.httpSocket}`]),
+  // A client asks with a ping whenever a call was not answered in time: by default a few within five seconds cost it its connection.
+  '--grpc-keepalive-min-time=1ns',
 
   // Read only while the data directory is empty: a member with data knows its cluster.
   `--initial-cluster=${flags.initialCluster}`,
@@ -59,6 +62,13 @@ export const etcdArguments = (flags: EtcdFlags): string[] => [
   '--log-outputs=stderr',
   '--log-level=info',
 ];
+
+/**
+ * Where this member serves HTTP, that is its metrics; null: on its client port. On a port that is shared with HTTP, gRPC passes through Go's web server, which
+ * adds a fifth to the time and the processor time of a commit. The path stands in a list of URLs, as etcd 3.5.16 is known to read it, and has 107 bytes at most.
+ */
+export const httpSocketOf = ({ httpSocket = '', version }: Pick<EtcdFlags, 'httpSocket' | 'version'>): string | null =>
+  /^[\w./-]{1,107}$/.test(httpSocket) && !/^3\.5\.(\d|1[0-5])\b/.test(version) ? httpSocket : null;
 
 /** What is named after the version: etcd 3.7 ends at the names of 3.5, which knows no others. */
 const named = ({ version, comparesFirst = true, defragmentsFirst = false }: EtcdFlags): string[] => {

@@ -141,6 +141,8 @@ const sessionOpener = (options: GrpcTransportOptions): (() => ClientHttp2Session
     });
     // Its calls fail with it: whoever waits for them is told.
     session.on('error', () => undefined);
+    // An etcd that stops waits for all calls to end, and a watch never would.
+    session.once('goaway', () => destroySoon(session));
     return session;
   };
 };
@@ -159,6 +161,7 @@ const begin = (wire: Wire, method: MethodName, call: StreamCall): Call => {
   if (signal?.aborted) throw cancelError(signal);
   const refusal = (ending: Ending): AppError => etcdError({ ...ending, method: method.name, effect });
   if (wire.isClosed()) throw refusal(CLOSED);
+  const lateAtMs = performance.now() + (timeoutMs ?? Number.POSITIVE_INFINITY);
   const rpc = wire.request(headersOf(method, call));
   let heard: IncomingHttpHeaders = {};
   let cut: Ending | null = null;
@@ -204,6 +207,8 @@ const begin = (wire: Wire, method: MethodName, call: StreamCall): Call => {
       if (cut !== null) return refusal(cut);
       const status = heard['grpc-status'];
       if (status !== undefined) return status === '0' ? null : refusal({ status: Number(status), details: textOf(heard['grpc-message']) });
+      // etcd knows the deadline too, and resets the call without a status: that may be heard before the timer is.
+      if (isSent(rpc) && performance.now() >= lateAtMs) return refusal(LATE);
       const why = broken === null ? `it ended without a status (HTTP ${heard[':status'] ?? 'without an answer'})` : String(broken);
       return refusal({ status: UNAVAILABLE, details: isSent(rpc) ? why : `No connection established: ${why}` });
     },

@@ -1,4 +1,4 @@
-import { Agent, get } from 'node:https';
+import { Agent, get, type RequestOptions } from 'node:https';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type EtcdMetrics, parseEtcdMetrics } from './parse-metrics';
 
@@ -13,13 +13,13 @@ export type MetricsReader = {
   readonly close: () => void;
 };
 
-/** For the metrics of the member behind its client listener. Keeps its connection: a handshake costs more than the answer. */
-export const createMetricsReader = ({ url, caPem, certPem, keyPem }: MetricsTarget): MetricsReader => {
+/** For the metrics of the member behind its client listener, or at `socketPath` where it serves them there. Keeps its connection: a handshake costs more than the answer. */
+export const createMetricsReader = ({ url, caPem, certPem, keyPem }: MetricsTarget, socketPath: string | null): MetricsReader => {
   const agent = new Agent({ keepAlive: true, maxSockets: 1, ca: caPem, cert: certPem, key: keyPem, servername: 'localhost' });
   return {
     read: async (signal) => {
       try {
-        return parseEtcdMetrics(await getText(new URL('/metrics', url), { agent, signal }));
+        return parseEtcdMetrics(await getText(new URL('/metrics', url), { agent, signal, ...(socketPath === null ? {} : { socketPath }) }));
       } catch (error) {
         signal.throwIfAborted();
         throw new AppError('ETCD_UNAVAILABLE', { message: "this replica's etcd does not tell its metrics", cause: error });
@@ -29,7 +29,7 @@ export const createMetricsReader = ({ url, caPem, certPem, keyPem }: MetricsTarg
   };
 };
 
-const getText = (url: URL, options: { readonly agent: Agent; readonly signal: AbortSignal }): Promise<string> =>
+const getText = (url: URL, options: RequestOptions): Promise<string> =>
   new Promise((resolve, reject) => {
     const request = get(url, options, (answer) => {
       const chunks: Buffer[] = [];

@@ -1,9 +1,11 @@
 import { mkdtemp, readdir, readFile, readlink, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { readFileIfExists } from '../kit/atomic-file';
 import { silentLogger } from '../kit/logger';
+import { httpSocketOf } from './arguments';
+import { createMetricsReader } from './metrics';
 import { startEtcdProcess } from './process';
 import { testPath } from './testing/etcd-binary';
 import { freeze } from './testing/freeze';
@@ -42,6 +44,39 @@ describe('an etcd process', () => {
     const wanted = [flags.listenPeerUrl, flags.clientUrl].map((url) => new URL(url).host).sort();
     expect(await listening(member.process().pid)).toEqual(wanted);
   });
+
+  it.each([
+    ['at a socket, so that its port serves gRPC alone', 'solo.sock', true],
+    ['at its port where no URL can name the socket', 'a, b.sock', false],
+  ])('tells its metrics %s', async (_, name, isApart) => {
+    const certs = testCerts(await mkdtemp(join(directory, 'other')), ['127.0.21.32']);
+    const other = await createTestMember({
+      directory,
+      name: 'other',
+      address: '127.0.21.32',
+      certs,
+      flags: () => ({ httpSocket: join(directory, `o${name}`) }),
+    });
+    const tells = async (socket: string | null): Promise<boolean> => {
+      const reader = createMetricsReader({ url: other.flags.clientUrl, ...certs }, socket);
+      const [told] = await Promise.allSettled([reader.read(new AbortController().signal).finally(reader.close)]);
+      return told.status === 'fulfilled';
+    };
+    onTestFinished(() => other.kill().finally(other.client.close));
+    await other.start();
+    expect([await tells(httpSocketOf(other.flags)), await tells(null)]).toEqual([true, !isApart]);
+  });
+
+  it('ends in good order although a watch is open', async () => {
+    const over = new AbortController();
+    onTestFinished(() => over.abort());
+    const { revision } = await member.client.txn({ compares: [], then: [{ kind: 'put', key: 'watched', value: new Uint8Array(1) }] });
+    const watch = member.client.watch({ prefix: 'watched', fromRevision: revision, signal: over.signal })[Symbol.asyncIterator]();
+    await watch.next();
+    watch.next().catch(() => undefined);
+    expect((await member.process().stop()).signal).not.toBe('SIGKILL');
+    await member.start();
+  }, 20_000);
 
   it('ends when asked to, once, and says that it was planned', async () => {
     const running = member.process();

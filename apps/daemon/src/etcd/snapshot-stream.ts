@@ -208,6 +208,8 @@ const openConnection = (member: TlsMember): ClientHttp2Session => {
   });
   // Its calls fail with it: whoever reads them is told.
   session.on('error', () => undefined);
+  // An etcd that stops would wait for it.
+  session.once('goaway', () => destroySoon(session));
   return session;
 };
 

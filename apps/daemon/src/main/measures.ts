@@ -23,14 +23,18 @@ type Looks = {
 };
 
 /** The client of this member's etcd, each write of it timed, and what comes of that. `looks` is asked later, when the observer stands. */
-export const openMeasured = ({ client }: Pick<PreparedMember, 'client'>, options: { closer: Closer; windowMax: number; quotaBytes: number }, looks: Looks) => {
+export const openMeasured = (
+  { client, flags }: Pick<PreparedMember, 'client' | 'flags'>,
+  options: { closer: Closer; windowMax: number; quotaBytes: number },
+  looks: Looks,
+) => {
   const { transport, ...longWay } = throughLeader(createGrpcTransport(client));
   const { etcd: reading, maxAgeMs } = noteConfirmed(clientOver(transport), systemClock);
   const etcd = timeWrites(reading, systemClock, (durationMs) => {
     recorder.noteWrite(durationMs);
     exposition.noteWrite(durationMs);
   });
-  const metrics = createMetricsReader(client);
+  const metrics = createMetricsReader(client, flags.httpSocket ?? null);
   options.closer.push('etcd client', () => {
     metrics.close();
     return etcd.close();

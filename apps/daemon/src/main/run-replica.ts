@@ -322,6 +322,7 @@ const prepare = async (options: RunOptions, run: Run, host: Host): Promise<Ready
       timers: host.timers,
       quotaBackendBytes: config.etcd.quota_backend_bytes,
       urls: host.urls,
+      httpSocket: `${paths.adminSocket.replace(/\.sock$/, '')}-etcd.sock`,
       listedPeerUrl: host.listedPeerUrl,
     },
     plan,

@@ -101,6 +101,7 @@ const testFlags = async ({ directory, name, address, certs, flags }: TestMemberO
     peerUrl,
     listenPeerUrl: peerUrl,
     clientUrl: `https://${address}:${clientPort}`,
+    httpSocket: join(directory, `${name}.sock`),
     initialCluster: `${name}=${peerUrl}`,
     initialClusterState: 'new',
     clusterToken: 'test',

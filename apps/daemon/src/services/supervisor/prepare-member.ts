@@ -4,6 +4,7 @@ import { mkdir, readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EtcdFlags } from '../../etcd/api';
+import { httpSocketOf } from '../../etcd/arguments';
 import type { ClusterCa } from '../../pki/api';
 import { loadOrCreateClusterCa, readClusterCa } from '../../pki/ca-files';
 import { type CaTrust, readTrust } from '../../pki/ca-trust';
@@ -31,6 +32,8 @@ export type MemberSettings = {
   readonly timers: { readonly heartbeatMs: number; readonly electionMs: number };
   readonly quotaBackendBytes: number;
   readonly urls: ReplicaUrls;
+  /** Where etcd is to serve its metrics, if it can. */
+  readonly httpSocket?: string;
   /** Where the others look for this replica until they know better. */
   readonly listedPeerUrl?: string | null;
 };
@@ -103,6 +106,8 @@ export const prepareMember = async (settings: MemberSettings, plan: BootPlan, jo
       peerUrl: urls.peer,
       listenPeerUrl: urls.listenPeer,
       clientUrl: urls.client,
+      // Once for a run: a newer etcd that is installed meanwhile serves them where they are looked for.
+      httpSocket: httpSocketOf({ httpSocket: settings.httpSocket, version: settings.etcdVersion }) ?? undefined,
       initialCluster: initialClusterOf(settings, plan, joinedCluster),
       initialClusterState: plan.kind === 'join' ? 'existing' : 'new',
       clusterToken: settings.clusterToken,
