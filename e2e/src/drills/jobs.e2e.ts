@@ -24,6 +24,7 @@ const isolated = await hasNamespaces();
 const LEASE = { text: '3s', ms: 3_000 };
 const FINISHED_WITHIN_MS = 90_000;
 const BulkSchema = z.object({ jobs: z.array(EnqueuedSchema) });
+const PAGE_JOBS = 40;
 
 describe(`jobs under constant load (${isolated ? 'cut by pulling its cable' : 'cut by freezing it'})`, () => {
   const present = useCluster('jobs', {
@@ -45,7 +46,7 @@ describe(`jobs under constant load (${isolated ? 'cut by pulling its cable' : 'c
 
   /** One page of jobs for workers from outside; the same however often it has to be asked for. */
   const enqueuePage = async (): Promise<void> => {
-    const body = { jobs: Array.from({ length: 40 }, (_, n) => ({ kind: OUTSIDE_KIND, queue: 'outside', payload: { n } })) };
+    const body = { jobs: Array.from({ length: PAGE_JOBS }, (_, n) => ({ kind: OUTSIDE_KIND, queue: 'outside', payload: { n } })) };
     const call = {
       method: 'POST' as const,
       path: '/v1/jobs/bulk',
@@ -73,16 +74,18 @@ describe(`jobs under constant load (${isolated ? 'cut by pulling its cable' : 'c
   it('are taken in and run by all three', { timeout: 120_000 }, async () => {
     const cluster = present();
     await cluster.found();
-    await enqueuePage();
     const enter = cluster.namespaces?.networkOf(0).enter ?? [];
     const [program = '', ...flags] = [...enter, 'etcdctl', ...etcdctlFlags(cluster.replica(0))];
     const etcdctl = (...args: string[]): string => execFileSync(program, [...flags, ...args], { encoding: 'utf8', env: childEnv() }).trim();
-    const key =
-      etcdctl('get', '--prefix', '--keys-only', '/quorate/v1/jobs/pages/')
-        .split('\n')
-        .find((one) => one.endsWith(forOutside[0]?.slice(0, -2) ?? '-')) ?? '';
+    // Pages turn on once this replica has heard the versions of the others.
+    const inPage = async (): Promise<string | null> => {
+      await enqueuePage();
+      const pages = etcdctl('get', '--prefix', '--keys-only', '/quorate/v1/jobs/pages/').split('\n');
+      return pages.find((one) => one.endsWith(forOutside.at(-1)?.slice(0, -2) ?? '-')) ?? null;
+    };
+    const key = await waitFor(inPage, { timeoutMs: 30_000, everyMs: 1_000, what: 'jobs to be written as a page' });
     etcdctl('put', key, etcdctl('get', '--print-value-only', key).replace('{"n":7}', '{"n'));
-    torn = forOutside[7] ?? '';
+    torn = forOutside.at(7 - PAGE_JOBS) ?? '';
     outsiders = startOutsideWorkers(cluster.adminToken, { replicas: cluster.replicas, count: 20 });
     traffic = createJobTraffic(cluster.adminToken, { replicas: cluster.replicas, effects: effects() });
     await waitFor(
