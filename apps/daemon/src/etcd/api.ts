@@ -45,6 +45,8 @@ export type RangeOptions = {
   readonly serializable?: boolean;
   readonly keysOnly?: boolean;
   readonly revision?: bigint;
+  /** Only keys that were written behind this revision. `count` is of all the same, and etcd reads them all to tell. */
+  readonly changedAfter?: bigint;
 };
 /** `raftTerm`: of the newest entry that the member had applied when it answered. */
 export type RangeResult = {

@@ -81,6 +81,7 @@ const rangeRequest = (options: RangeOptions) => ({
   sortOrder: options.order === 'descending' ? RangeRequest_SortOrder.DESCEND : RangeRequest_SortOrder.NONE,
   serializable: options.serializable ?? false,
   keysOnly: options.keysOnly ?? false,
+  minModRevision: options.changedAfter === undefined ? 0n : options.changedAfter + 1n,
 });
 
 /**

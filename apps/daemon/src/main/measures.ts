@@ -12,7 +12,7 @@ import { createRecorder, timeWrites } from '../services/metrics/recorder';
 import { createWriteWindow } from '../services/pressure/write-window';
 import type { PreparedMember } from '../services/supervisor/prepare-member';
 import { createCaStore } from '../store/ca-store';
-import { readQueues, sumClasses } from '../store/jobs-read-store';
+import { createQueuesReader, sumClasses } from '../store/jobs-read-store';
 import { noteConfirmed } from '../store/local-reads';
 
 type Looks = {
@@ -40,9 +40,10 @@ export const openMeasured = (
     return etcd.close();
   });
   const ca = createCaStore(etcd);
+  const queuesNow = createQueuesReader(etcd);
   const exposition: ReturnType<typeof createExposition> = createExposition(looks.status, {
     clock: systemClock,
-    queues: async (signal) => sumClasses(await readQueues(etcd, signal)).map(({ record, counts }) => ({ queue: record.name, counts })),
+    queues: async (signal) => sumClasses(await queuesNow(signal)).map(({ record, counts }) => ({ queue: record.name, counts })),
     backups: looks.backups,
     window: () => writeWindow,
     fullInMs: () => recorder.fullInMs(),

@@ -60,6 +60,8 @@ import { startKeeper } from './start-keeper';
 const HASTY_MS = 20;
 /** Spawning etcd takes less; what holds it up for longer does not keep the listeners closed. */
 const SPAWN_MS = 200;
+/** By then etcd is spawned, unless something holds it back: what takes long is read while it reads its own. */
+const ETCD_FIRST_MS = 500;
 /** For what is done before a stop that was asked for begins. */
 const FIRST_MS = 500;
 
@@ -207,7 +209,7 @@ const joinAndServe = async (options: RunOptions, run: Run, opened: Opened): Prom
   if (joinedAs !== null) context.setMemberId(joinedAs);
   if (modeIgnored) context.setModeIgnored();
   await context.reloadPki(prepared.ca);
-  await context.accessRoom.loadCache();
+  await context.accessRoom.loadCache(() => systemClock.sleep(ETCD_FIRST_MS, signal));
   const olderData = await openOlderData({ ...context, remembered });
   const listen = lazy(() => openListeners(door, { publicTls, prepared, context, describeGeneration: describe, known: olderData.known }));
   // A new member takes a while, one that is alone up to an election time-out: the listeners are built meanwhile. Not where a port is taken: such a start must

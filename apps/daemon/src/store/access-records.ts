@@ -17,7 +17,8 @@ export type AccessRecord =
 
 export type AccessChanges = { readonly revision: bigint; readonly records: readonly AccessRecord[]; readonly unreadable: readonly string[] };
 
-const PAGE = 500;
+/** Records of some hundred bytes. etcd counts all that are left for each page. */
+const PAGE = 4_000;
 
 /** Everything below the prefix of access: as a whole, and what changes from then on. */
 export const createAccessRecords = (etcd: Pick<EtcdClient, 'range' | 'watch'>) => ({

@@ -7,7 +7,7 @@ import type { Compare, KeyValue, Op } from '../etcd/api';
 import { randomHex } from '../kit/ids';
 import { confirmedRead } from './confirmed-read';
 import { keys } from './keys';
-import { createCodec, type ReadOptions, type RecordsEtcd } from './records';
+import { createCodec, type ReadOptions, type RecordsEtcd, readable, sieveOf } from './records';
 import { createLoad } from './shared-commit';
 import { type CommitOptions, commit } from './txn';
 
@@ -59,6 +59,12 @@ const knownFrom = (kv: KeyValue | null): Known =>
 
 const readHead = (etcd: RecordsEtcd, read: ReadOptions): Promise<KeyValue | null> =>
   confirmedRead(etcd, () => etcd.get(keys.auditHead, read.signal ? { signal: read.signal } : {}));
+
+/** Without `before` etcd walks its index to the end of the log, whatever the limit. */
+const readEntries = async (etcd: RecordsEtcd, { fromSeq, limit, before }: { fromSeq: number; limit: number; before?: number }, { signal }: ReadOptions) => {
+  const range = { prefix: keys.audit, from: keys.auditEntry(fromSeq), before: before === undefined ? undefined : keys.auditEntry(before), limit };
+  return (await confirmedRead(etcd, () => etcd.range(range, signal ? { signal } : {}))).kvs;
+};
 
 /** Appends entries one after the other; of several replicas that try, each round has one winner. */
 const createAppender = (etcd: RecordsEtcd) => {
@@ -240,9 +246,9 @@ export const createAuditStore = (etcd: RecordsEtcd) => {
     anchor,
     /** Up to `limit` entries from `fromSeq` on. */
     range: async (fromSeq: number, limit: number, read: ReadOptions = {}): Promise<AuditRange> => {
-      const { kvs } = await confirmedRead(etcd, () =>
-        etcd.range({ prefix: keys.audit, from: keys.auditEntry(fromSeq), limit }, read.signal ? { signal: read.signal } : {}),
-      );
+      const near = await readEntries(etcd, { fromSeq, limit, before: fromSeq + limit }, read);
+      // Fewer: the log ends here, or goes on behind a gap.
+      const kvs = near.length === limit ? near : await readEntries(etcd, { fromSeq, limit }, read);
       const entries: AuditEntry[] = [];
       for (const kv of kvs) {
         try {
@@ -252,6 +258,12 @@ export const createAuditStore = (etcd: RecordsEtcd) => {
         }
       }
       return { entries, unreadable: null };
+    },
+    /** Of `count` numbers from `fromSeq` on the entries that can be read and may hold each word of `holding`, and the oldest in any case. */
+    sift: async (fromSeq: number, count: number, read: ReadOptions & { readonly holding: readonly (string | undefined)[] }): Promise<readonly AuditEntry[]> => {
+      const mayFit = sieveOf(read.holding);
+      const kvs = await readEntries(etcd, { fromSeq, limit: count, before: fromSeq + count }, read);
+      return kvs.flatMap((kv, at) => (at === 0 || mayFit(kv) ? (readable(entryCodec, kv) ?? []) : []));
     },
     /** Forgets entries `from.start.firstSeq` to `to.seq`, and remembers the hash of the last one. False: another replica was faster. */
     trim: async (

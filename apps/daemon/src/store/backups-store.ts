@@ -8,6 +8,7 @@ import type { Compare, EtcdClient, KeyValue } from '../etcd/api';
 import { confirmedRead } from './confirmed-read';
 import { type Held, type HoldingEtcd, holdKey } from './held-key';
 import { keys } from './keys';
+import { createMirror } from './mirror';
 import { createCodec, readAll, readable } from './records';
 import { type CommitOptions, commit } from './txn';
 
@@ -27,7 +28,28 @@ const deletions = createCodec(DeletionSchema);
 /** Records read at once; a manifest with its verification is some 3 KB. */
 const PAGE = 200;
 
+/** The records of all replicas, of which there may be thousands: kept in memory. */
+const createLists = (etcd: BackupsEtcd) => {
+  const mirror = createMirror(etcd, { prefix: keys.snapshots, pageSize: PAGE, keep: foundSnapshot });
+  const lists = {
+    /** Every record there is, by replica and then by name, oldest first. The same array while none has changed. */
+    list: mirror.read,
+    listOf: async (replica: string, signal: AbortSignal): Promise<FoundSnapshot[]> => (await mirror.read(signal)).filter((one) => one.replica === replica),
+    /** As `list`, for what is shown or pulled, never for what is deleted: a change of another replica may be missing for as long as a watch takes. */
+    known: mirror.known,
+    /** Makes `known` cheap, until the signal aborts. Throws as `watch` does. */
+    follow: (signal: AbortSignal): Promise<void> => mirror.follow(etcd.watch, signal),
+  };
+  const commitRecord = async (txn: Parameters<typeof commit>[1], write: CommitOptions): Promise<boolean> => {
+    const result = await commit({ etcd }, txn, write);
+    if (result.ok) mirror.wrote(result.revision);
+    return result.ok;
+  };
+  return { lists, commitRecord };
+};
+
 export const createBackupsStore = (etcd: BackupsEtcd) => {
+  const { lists, commitRecord } = createLists(etcd);
   const find = async (replica: string, name: string, signal: AbortSignal): Promise<FoundSnapshot | null> => {
     const kv = await confirmedRead(etcd, () => etcd.get(keys.snapshot(replica, name), { signal }));
     return kv === null ? null : foundSnapshot(kv);
@@ -39,10 +61,7 @@ export const createBackupsStore = (etcd: BackupsEtcd) => {
 
   return {
     find,
-    /** Every record there is, by replica and then by name, oldest first. */
-    list: async (signal: AbortSignal): Promise<FoundSnapshot[]> => (await readAll(etcd, { prefix: keys.snapshots, pageSize: PAGE, signal })).map(foundSnapshot),
-    listOf: async (replica: string, signal: AbortSignal): Promise<FoundSnapshot[]> =>
-      (await readAll(etcd, { prefix: keys.snapshotsOf(replica), pageSize: PAGE, signal })).map(foundSnapshot),
+    ...lists,
 
     /**
      * Writes what `edit` makes of the record as it is (null: there is none, or none that can be read); null from it deletes the record, `undefined`
@@ -60,7 +79,7 @@ export const createBackupsStore = (etcd: BackupsEtcd) => {
         const after = edit(before);
         if (after === undefined || (after === null && found === null)) return before;
         const op = after === null ? ({ kind: 'delete', key } as const) : ({ kind: 'put', key, value: records.encode(after) } as const);
-        if ((await commit({ etcd }, { compares: [unchanged(key, found?.modRevision ?? 0n)], then: [op] }, write)).ok) return after;
+        if (await commitRecord({ compares: [unchanged(key, found?.modRevision ?? 0n)], then: [op] }, write)) return after;
       }
     },
 
@@ -106,7 +125,7 @@ export const createBackupsStore = (etcd: BackupsEtcd) => {
       for (;;) {
         const found = await find(at.replica, at.name, write.signal);
         const then = [{ kind: 'delete', key } as const, { kind: 'delete', key: wish } as const];
-        if ((await commit({ etcd }, { compares: [unchanged(key, found?.modRevision ?? 0n)], then }, write)).ok) return;
+        if (await commitRecord({ compares: [unchanged(key, found?.modRevision ?? 0n)], then }, write)) return;
       }
     },
 

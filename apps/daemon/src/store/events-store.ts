@@ -2,7 +2,8 @@ import { EventSchema, type QuorateEvent } from '@quorate/core/events/event';
 import type { EtcdClient, KeyValue, Op, WatchBatch } from '../etcd/api';
 import { confirmedRead } from './confirmed-read';
 import { keys } from './keys';
-import { createRecords, createSharedLease, type RecordsEtcd } from './records';
+import { readingNear } from './near-reads';
+import { createRecords, createSharedLease, type RecordsEtcd, sieveOf } from './records';
 import type { CommitOptions } from './txn';
 
 /** Events live for 30 days; those of an hour share a lease (no wall clock decides, etcd's lease does). */
@@ -12,6 +13,7 @@ const EVENT_TTL_SECONDS = 30 * 24 * 3600;
 export const createEventsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' | 'watch'>) => {
   const rows = createRecords(etcd, { schema: EventSchema, prefix: keys.events, keyOf: (id) => keys.event(newestFirst(id)) });
   const shared = createSharedLease(etcd, EVENT_TTL_SECONDS);
+  const near = readingNear(etcd);
   const readable = (kv: KeyValue): QuorateEvent[] => {
     try {
       return [rows.codec.decode(kv).value];
@@ -39,14 +41,19 @@ export const createEventsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
       value,
       lease: await shared.now(write),
     }),
-    /** At most `limit` events older than `before` (an id), as they were at the revision. Unreadable ones are left out. */
-    page: async (options: { limit: number; before?: string | undefined }, signal?: AbortSignal): Promise<EventPage> => {
+    /** At most `limit` events older than `before` (an id), as they were at the revision. Unreadable ones are left out, and those that lack a word of `holding` may be. */
+    page: async (
+      options: { limit: number; before?: string | undefined; holding?: readonly (string | undefined)[] },
+      signal?: AbortSignal,
+    ): Promise<EventPage> => {
       // "\0" makes the smallest key behind the one that was seen last.
       const from = options.before === undefined ? {} : { from: `${keys.event(newestFirst(options.before))}\0` };
       const { kvs, more, revision } = await confirmedRead(etcd, () =>
-        etcd.range({ prefix: keys.events, limit: options.limit, ...from }, signal ? { signal } : {}),
+        near.range({ prefix: keys.events, limit: options.limit, ...from }, signal ? { signal } : {}),
       );
-      return { events: kvs.flatMap(readable), more, revision };
+      const events = kvs.filter(sieveOf(options.holding ?? [])).flatMap(readable);
+      const last = kvs.at(-1)?.key.slice(keys.events.length);
+      return { events, more, revision, lastId: last !== undefined && /^[0-9a-f]+$/.test(last) ? newestFirst(last) : events.at(-1)?.id };
     },
     /**
      * Everything that was written from this revision on, one item for each revision, without gaps or repeats, until the signal aborts. Throws
@@ -57,7 +64,8 @@ export const createEventsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
     },
   };
 };
-export type EventPage = { readonly events: QuorateEvent[]; readonly more: boolean; readonly revision: bigint };
+/** `lastId`: of the oldest that was looked at. */
+export type EventPage = { readonly events: QuorateEvent[]; readonly more: boolean; readonly revision: bigint; readonly lastId?: string | undefined };
 export type EventNews = { readonly events: readonly QuorateEvent[]; readonly revision: bigint };
 
 /** What was put, by revision; an event that its lease took away is no news. */

@@ -8,12 +8,14 @@ import { listSlots } from '@quorate/core/jobs/slots';
 import { z } from 'zod';
 import type { KeyValue } from '../etcd/api';
 import { isEtcdFailure } from '../etcd/errors';
+import { rememberLast } from '../kit/remember';
 import { confirmedRead } from './confirmed-read';
 import { entryOf } from './jobs-open-store';
 import { createLoader, type Loaded } from './jobs-pages';
 import { asStored, endsCodec, type Home, jsonOf, queueCodec, readOrNull, seeJob, seeOver, waitingPhase } from './jobs-records';
 import { type FoundClaim, type Held, type JobsEtcd, readClaims, readHomes } from './jobs-worker-store';
 import { keys } from './keys';
+import { createMirror } from './mirror';
 
 /** Where a job is. */
 export type Spot = {
@@ -145,22 +147,42 @@ export const findJob = async (etcd: ReadEtcd, id: string, signal: AbortSignal): 
 
 export type QueueCounts = { readonly queueId: string; readonly record: QueueRecord; readonly counts: Readonly<Record<JobPhase, number>> };
 
+/** The classes of jobs that there are. */
+export const readClasses = async (etcd: ReadEtcd, signal: AbortSignal): Promise<readonly Omit<QueueCounts, 'counts'>[]> => {
+  const { kvs } = await confirmedRead(etcd, () => etcd.range({ prefix: keys.jobs.queues }, { signal }));
+  return kvs.map((kv) => ({ queueId: kv.key.slice(keys.jobs.queues.length), record: queueCodec.decode(kv).value }));
+};
+
+/** Counts are small. */
+const COUNTS_AT_ONCE = 5_000;
+
+/** What `readQueues` reads, for whoever asks again and again: there is a count for each lane, class and hour of a month, and few of them change. */
+export const createQueuesReader = (etcd: ReadEtcd): ((signal: AbortSignal) => Promise<readonly QueueCounts[]>) => {
+  const keep = (kv: KeyValue): Counted => ({ queueId: kv.key.split('/').at(-2) ?? '', by: CountsSchema.safeParse(jsonOf(textOf(kv))).data ?? {} });
+  const counted = createMirror(etcd, { prefix: keys.jobs.counts, pageSize: COUNTS_AT_ONCE, keep });
+  const sumsOf = rememberLast(sumCounts);
+  return async (signal) => {
+    const [classes, sums] = await Promise.all([readClasses(etcd, signal), counted.read(signal).then(sumsOf)]);
+    return classes.map(({ queueId, record }) => {
+      const counts = Object.fromEntries(JOB_PHASES.map((phase) => [phase, Math.max(0, sums.get(queueId)?.[phase] ?? 0)])) as Record<JobPhase, number>;
+      return { queueId, record, counts };
+    });
+  };
+};
+
 /** Queues and how many jobs each has in each phase: sums of what the lanes counted. */
-export const readQueues = async (etcd: ReadEtcd, signal: AbortSignal): Promise<readonly QueueCounts[]> => {
-  const queues = await confirmedRead(etcd, () => etcd.range({ prefix: keys.jobs.queues }, { signal }));
-  const counted = await etcd.range({ prefix: keys.jobs.counts, revision: queues.revision }, { signal });
+export const readQueues = (etcd: ReadEtcd, signal: AbortSignal): Promise<readonly QueueCounts[]> => createQueuesReader(etcd)(signal);
+
+type Counted = { readonly queueId: string; readonly by: Readonly<Record<string, number>> };
+
+const sumCounts = (counted: readonly Counted[]): ReadonlyMap<string, Counted['by']> => {
   const sums = new Map<string, Record<string, number>>();
-  for (const kv of counted.kvs) {
-    const queueId = kv.key.split('/').at(-2) ?? '';
+  for (const { queueId, by } of counted) {
     const sum = sums.get(queueId) ?? {};
-    for (const [phase, count] of Object.entries(CountsSchema.safeParse(jsonOf(textOf(kv))).data ?? {})) sum[phase] = (sum[phase] ?? 0) + count;
+    for (const phase in by) sum[phase] = (sum[phase] ?? 0) + (by[phase] ?? 0);
     sums.set(queueId, sum);
   }
-  return queues.kvs.map((kv) => {
-    const queueId = kv.key.slice(keys.jobs.queues.length);
-    const counts = Object.fromEntries(JOB_PHASES.map((phase) => [phase, Math.max(0, sums.get(queueId)?.[phase] ?? 0)])) as Record<JobPhase, number>;
-    return { queueId, record: queueCodec.decode(kv).value, counts };
-  });
+  return sums;
 };
 
 /** One entry for each name: what people said of the queue, and the counts of all its classes together. */

@@ -104,6 +104,22 @@ export const readable = <T>(codec: Codec<T>, kv: KeyValue): T | null => {
   }
 };
 
+/** Of a word, what JSON writes as it is. */
+const AS_WRITTEN = /[!#-[\]-~]+/g;
+
+/**
+ * Tells from its bytes that a record cannot fit a search, without decoding it. True: each word of these texts may occur in it, in
+ * capitals or not.
+ */
+export const sieveOf = (texts: readonly (string | undefined)[]): ((kv: KeyValue) => boolean) => {
+  const words = texts.join(' ').toLowerCase().match(AS_WRITTEN);
+  if (words === null) return () => true;
+  return ({ value }) => {
+    const text = UTF_8.decode(value).toLowerCase();
+    return words.every((word) => text.includes(word));
+  };
+};
+
 const readJson = (kv: KeyValue): unknown => {
   try {
     return JSON.parse(UTF_8.decode(kv.value));
@@ -125,7 +141,10 @@ type Below = {
 };
 
 /** All below a prefix as of one revision, in the order of the keys, however many there are. Throws as `confirmedRead` does. */
-export const readAll = async (etcd: Pick<EtcdClient, 'range' | 'status'>, { prefix, pageSize, serializable, signal }: Below): Promise<KeyValue[]> => {
+export const readAll = async (etcd: Pick<EtcdClient, 'range' | 'status'>, below: Below): Promise<KeyValue[]> => (await readAllAt(etcd, below)).kvs;
+
+/** The same, with that revision. */
+export const readAllAt = async (etcd: Pick<EtcdClient, 'range' | 'status'>, { prefix, pageSize, serializable, signal }: Below) => {
   const found: KeyValue[] = [];
   const common = { prefix, limit: pageSize, ...(serializable ? { serializable } : {}) };
   let revision: bigint | undefined;
@@ -138,7 +157,7 @@ export const readAll = async (etcd: Pick<EtcdClient, 'range' | 'status'>, { pref
     for (const kv of page.kvs) found.push(kv);
     more = page.more && page.kvs.length > 0;
   }
-  return found;
+  return { kvs: found, revision: revision ?? 0n };
 };
 
 const SHARED_SECONDS = 3_600;

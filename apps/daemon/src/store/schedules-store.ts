@@ -4,6 +4,7 @@ import { z } from 'zod';
 import type { Compare, EtcdClient, KeyValue, Op } from '../etcd/api';
 import { confirmedRead } from './confirmed-read';
 import { keys } from './keys';
+import { createMirror } from './mirror';
 import { createCodec, type Stored } from './records';
 import { type CommitOptions, type CommitResult, commit, commitOrJoin, type Together } from './txn';
 
@@ -50,6 +51,8 @@ export const scheduleCodec = createCodec(ScheduleRowSchema);
 
 /** Records on one page of the follower: with the largest payloads still a few megabytes. */
 const FOLLOW_PAGE = 20;
+/** Larger records are not kept in memory for searches. */
+const KEPT_BYTES = 4_096;
 
 export const createSchedulesStore = (etcd: SchedulesEtcd) => {
   const page = async (options: { after: string | null; limit: number; revision?: bigint }, signal: AbortSignal): Promise<SchedulePage> => {
@@ -61,8 +64,12 @@ export const createSchedulesStore = (etcd: SchedulesEtcd) => {
     return { found: result.kvs.map(foundOf), more: result.more, revision: result.revision };
   };
 
+  const keep = (kv: KeyValue): FoundSchedule | string => (kv.value.length > KEPT_BYTES ? nameOf(kv) : foundOf(kv));
+  const mirror = createMirror(etcd, { prefix: keys.schedules, pageSize: FOLLOW_PAGE, keep });
+
   return {
-    page,
+    /** All, in the order of their names; of a large one only the name. */
+    all: mirror.read,
     /** Null: there is none. */
     find: async (name: string, signal: AbortSignal): Promise<FoundSchedule | null> => {
       const kv = await confirmedRead(etcd, () => etcd.get(keys.schedule(name), { signal }));

@@ -27,8 +27,10 @@ export const DatabaseUsageSchema = z.object({
   isFull: z.boolean(),
   /** The largest first. */
   families: z.array(KeyFamilySchema),
-  /** False: the records were so many that only a part of them was counted in the time there is. */
+  /** False: the records were so many that only a part of them is counted yet; the counting goes on. */
   isComplete: z.boolean(),
+  /** Milliseconds since the counting of the records began: a large database is not counted anew for each call. A replica of 0.3.0 or older does not say. */
+  countedAgoMs: z.number().nonnegative().optional(),
 });
 export type DatabaseUsage = z.infer<typeof DatabaseUsageSchema>;
 

@@ -87,27 +87,49 @@ const verificationOf = (verification: Verification | null): Copy['verification']
 const verifiedCopies = ({ copies }: Pick<Snapshot, 'copies'>): readonly Copy[] =>
   copies.filter(({ verification, isGone }) => isGone !== true && verification.state === 'verified');
 
+/**
+ * Of all snapshots the few that tell how backups stand now: the newest that is verified, the newest that is so off its host, and the one that was restored last.
+ * `untilMs`: up to when they are the ones; by then a time that a wrong clock wrote has come.
+ */
+export const tellingOf = (snapshots: readonly Snapshot[], nowMs: number): { readonly snapshots: readonly Snapshot[]; readonly untilMs: number } => {
+  const { verified, offHost, restored, hasFuture } = newestOf(snapshots, nowMs);
+  return { snapshots: [verified, offHost, restored].flatMap((one) => one?.snapshot ?? []), untilMs: hasFuture ? nowMs : Number.POSITIVE_INFINITY };
+};
+
+type Newest = { readonly snapshot: Snapshot; readonly at: string; readonly restoreMs?: number | null };
+
+const newestOf = (snapshots: readonly Snapshot[], nowMs: number) => {
+  const newest: Partial<Record<'verified' | 'offHost' | 'restored', Newest>> & { hasFuture: boolean } = { hasFuture: false };
+  const offer = (as: 'verified' | 'offHost' | 'restored', one: Newest): boolean => {
+    if (one.at <= (newest[as]?.at ?? '')) return true;
+    const isPast = !isFromFuture(Date.parse(one.at), nowMs);
+    if (isPast) newest[as] = one;
+    else newest.hasFuture = true;
+    return isPast;
+  };
+  for (const snapshot of snapshots) {
+    // What was imported from elsewhere, or is from before a restore, proves nothing about the present state.
+    const copies = snapshot.isOfThisCluster ? verifiedCopies(snapshot) : [];
+    // One that a wrong clock found "still current" is as old as itself.
+    const offerAs = (as: 'verified' | 'offHost') => offer(as, { snapshot, at: snapshot.currentAt }) || offer(as, { snapshot, at: snapshot.takenAt });
+    if (copies.length > 0) offerAs('verified');
+    if (copies.length > 1 || copies.some(({ replica }) => isOffSite(replica))) offerAs('offHost');
+    for (const { verification } of copies) offer('restored', { snapshot, at: verification.at ?? '', restoreMs: verification.restoreMs });
+  }
+  return newest;
+};
+
 /** How backups stand, from what each replica told and what lies on their disks. */
 export const backupStatusOf = (states: readonly BackupState[], snapshots: readonly Snapshot[], nowMs: number): BackupStatus => {
-  // What was imported from elsewhere, or is from before a restore, proves nothing about the present state.
-  const own = snapshots.filter(({ isOfThisCluster }) => isOfThisCluster);
-  const isPast = (at: string): boolean => !isFromFuture(Date.parse(at), nowMs);
-  const ageOf = (found: readonly Snapshot[]): number | null => {
-    // One that a wrong clock found "still current" is as old as itself.
-    const times = found.flatMap(({ currentAt, takenAt }) => [currentAt, takenAt].filter(isPast).slice(0, 1)).map((at) => Date.parse(at));
-    return times.length === 0 ? null : Math.max(0, nowMs - Math.max(...times));
-  };
+  const { verified, offHost, restored } = newestOf(snapshots, nowMs);
+  const ageOf = (one: Newest | undefined): number | null => (one === undefined ? null : Math.max(0, nowMs - Date.parse(one.at)));
   const promised = states.filter(({ policy }) => policy.enabled).map(({ policy }) => policy.targetAgeMs);
-  const restored = own
-    .flatMap(verifiedCopies)
-    .filter(({ verification }) => isPast(verification.at ?? ''))
-    .toSorted((one, other) => compare(other.verification.at ?? '', one.verification.at ?? ''));
   return {
     replicas: states.map(replicaOf),
-    newestVerifiedAgeMs: ageOf(own.filter((one) => verifiedCopies(one).length > 0)),
-    newestOffHostAgeMs: ageOf(own.filter((one) => verifiedCopies(one).length > 1 || verifiedCopies(one).some(({ replica }) => isOffSite(replica)))),
+    newestVerifiedAgeMs: ageOf(verified),
+    newestOffHostAgeMs: ageOf(offHost),
     targetAgeMs: promised.length === 0 ? null : Math.min(...promised),
-    restoreMs: restored[0]?.verification.restoreMs ?? null,
+    restoreMs: restored?.restoreMs ?? null,
   };
 };
 

@@ -25,6 +25,7 @@ export const planCopies = (snapshots: readonly Snapshot[], { self, retention, pr
     const source = sources.find(({ verification }) => verification.state === 'verified') ?? sources[0];
     return source === undefined ? [] : [{ name: snapshot.name, sha256: snapshot.sha256, sizeBytes: snapshot.sizeBytes, from: source.replica }];
   });
+  if (others.length === 0) return [];
   // Of two files that share a name only one can lie here: the first, which is the better one.
   const first = [...new Map(others.toReversed().map((one) => [one.name, one])).values()];
   const superfluous = new Set(planPrune([...present, ...first.map(({ name }) => name)], retention, { nowMs }));

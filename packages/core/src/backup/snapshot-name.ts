@@ -4,6 +4,7 @@
  */
 
 const PATTERN = /^quorate-(\d{4})(\d{2})(\d{2})T(\d{2})(\d{2})(\d{2})Z(?:-([0-9a-f]{8}))?\.db$/;
+const PLAIN_TIME = /(?:0[1-9]|1[0-2])(?:0[1-9]|1\d|2[0-8])T(?:[01]\d|2[0-3])[0-5]\d[0-5]\dZ/;
 const DIGITS = 8;
 
 /** `quorate-20260606T031500Z-1f2e3d4c.db`; milliseconds are dropped. Without a SHA-256 (hex) the short form. */
@@ -17,8 +18,9 @@ export const snapshotTimeOf = (name: string): number | null => {
   const [, year, month, day, hour, minute, second, digits] = PATTERN.exec(name) ?? [];
   if (year === undefined) return null;
   const ms = Date.UTC(Number(year), Number(month) - 1, Number(day), Number(hour), Number(minute), Number(second));
-  // A thirteenth month is not ours either.
-  return snapshotNameAt(ms, digits) === name ? ms : null;
+  // A thirteenth month is not ours either. Whole directories pass here: what is a date in every month is not written out to see that.
+  const isPlain = year >= '1000' && PLAIN_TIME.test(name);
+  return isPlain || snapshotNameAt(ms, digits) === name ? ms : null;
 };
 
 /** Clocks differ by less. */

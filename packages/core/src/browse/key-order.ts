@@ -55,7 +55,8 @@ export const nextStride = (stride: Stride, read: { readonly keys: readonly strin
   return { length: stride.length === null ? sharedLength(first, last) + 1 : stride.length + 1 };
 };
 
-const sharedLength = (one: string, other: string): number => {
+/** How many characters two keys begin with alike. */
+export const sharedLength = (one: string, other: string): number => {
   let length = 0;
   while (length < one.length && one[length] === other[length]) length += 1;
   return length;

@@ -23,13 +23,20 @@ export const withUnknown = (record: unknown, known: unknown = record): unknown =
 
 /** True when there was anything. */
 const keepBeside = (raw: unknown, known: unknown): boolean => {
+  if (raw === known) return false;
   if (Array.isArray(raw) && Array.isArray(known)) return raw.map((item, at) => keepBeside(item, known[at])).includes(true);
-  if (raw === known || !isFields(raw) || !isFields(known)) return false;
-  // No schema lets a field of this name through: it would not become one.
-  const fields = Object.entries(raw).filter(([name]) => name !== '__proto__');
-  const unknown = fields.filter(([name]) => !Object.hasOwn(known, name));
-  if (unknown.length > 0) Object.assign(known, { [UNKNOWN]: Object.fromEntries(unknown) });
-  return fields.map(([name, value]) => keepBeside(value, known[name])).includes(true) || unknown.length > 0;
+  if (!isFields(raw) || !isFields(known)) return false;
+  // Every record that is read passes here, and next to none holds more: nothing is made for those.
+  let unknown: Record<string, unknown> | null = null;
+  let isAnyBelow = false;
+  for (const name in raw) {
+    // No schema lets a field of this name through: it would not become one.
+    if (name === '__proto__') continue;
+    if (!Object.hasOwn(known, name)) unknown = Object.assign(unknown ?? {}, { [name]: raw[name] });
+    else if (raw[name] !== known[name] && keepBeside(raw[name], known[name])) isAnyBelow = true;
+  }
+  if (unknown !== null) Object.assign(known, { [UNKNOWN]: unknown });
+  return isAnyBelow || unknown !== null;
 };
 
 const putBack = (record: unknown, known: unknown): unknown => {

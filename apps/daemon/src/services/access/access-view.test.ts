@@ -92,11 +92,11 @@ describe('the view', () => {
       yield* [];
       await ended(signal);
     });
-    view.remember(memory);
+    view.remember([memory]);
     expect(view.hasAdmin()).toBe(true);
     await until(() => view.revision() === 7n);
     expect(view.hasAdmin()).toBe(false);
-    view.remember(memory);
+    view.remember([memory]);
     expect(view.hasAdmin()).toBe(false);
   });
 });

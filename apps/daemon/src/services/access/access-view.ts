@@ -16,6 +16,7 @@ import type { Stored } from '../../store/records';
 import type { SessionRow } from '../../store/sessions-store';
 import type { AccountPauseRow } from '../../store/throttle-store';
 import type { CredentialsRow, UserRow } from '../../store/users-store';
+import { byUserName, createOrderedTable, newestFirst } from './ordered-table';
 
 /** What is known of credentials: nothing that proves or opens anything. */
 export type Marks = {
@@ -33,6 +34,8 @@ export type AccessMemory = {
   readonly sessions: readonly SessionRow[];
   readonly apiTokens: readonly ApiTokenRow[];
   readonly hasAdmin: boolean;
+  /** Of news: the ids that they are about. What they do not hold of these is gone. */
+  readonly changed?: readonly string[] | undefined;
 };
 
 const POLL_MS = 1_000;
@@ -42,10 +45,10 @@ const SETTLE_MS = 1_000;
 type ViewDeps = { readonly records: AccessRecords; readonly clock: Clock; readonly logger: Pick<Logger, 'info' | 'warn'> };
 
 const emptyTables = () => ({
-  users: new Map<string, Stored<UserRow>>(),
+  users: createOrderedTable<UserRow>(byUserName),
   marks: new Map<string, Marks>(),
-  sessions: new Map<string, Stored<SessionRow>>(),
-  apiTokens: new Map<string, Stored<ApiTokenRow>>(),
+  sessions: createOrderedTable<SessionRow>(newestFirst),
+  apiTokens: createOrderedTable<ApiTokenRow>(newestFirst),
   pauses: new Map<string, Stored<AccountPauseRow>>(),
   hasAdmin: false,
 });
@@ -54,6 +57,8 @@ type Tables = ReturnType<typeof emptyTables>;
 export const createAccessView = (deps: ViewDeps) => {
   let tables = emptyTables();
   let isKnown = false;
+  /** Ids of what the cache has not been told of; null: anything may have changed. */
+  let changed: Set<string> | null = null;
   /** Up to which revision of the store this view is complete; 0 while it comes from the cache. */
   const revision: Feed<bigint> = createFeed(0n);
   /** Counts changes of what the cache keeps. */
@@ -63,14 +68,17 @@ export const createAccessView = (deps: ViewDeps) => {
     const fresh = emptyTables();
     for (const record of all.records) apply(fresh, record);
     tables = fresh;
+    changed = null;
     isKnown = true;
-    if (all.revision > revision.get()) version.set(version.get() + 1);
+    if (all.revision !== revision.get()) version.set(version.get() + 1);
     revision.set(all.revision);
     warnUnreadable(all.unreadable);
   };
   const advance = (changes: AccessChanges): void => {
     for (const record of changes.records) apply(tables, record);
-    if (changes.records.some(({ kind }) => kind !== 'pause')) version.set(version.get() + 1);
+    const kept = changes.records.filter(({ kind }) => kind !== 'pause');
+    for (const { id } of kept) changed?.add(id);
+    if (kept.length > 0) version.set(version.get() + 1);
     if (changes.revision > revision.get()) revision.set(changes.revision);
     warnUnreadable(changes.unreadable);
   };
@@ -94,11 +102,16 @@ export const createAccessView = (deps: ViewDeps) => {
     isKnown: (): boolean => isKnown,
     revision: (): bigint => revision.get(),
     version,
-    users: (): ReadonlyMap<string, Stored<UserRow>> => tables.users,
-    userByName: (name: string): Stored<UserRow> | null => [...tables.users.values()].find(({ value }) => value.userName === name) ?? null,
+    users: (): ReadonlyMap<string, Stored<UserRow>> => tables.users.byId,
+    userByName: (name: string): Stored<UserRow> | null => {
+      const found = tables.users.from(byUserName.keyOf({ userName: name }));
+      return found?.value.userName === name ? found : null;
+    },
+    /** As their lists have them, until the next change. */
+    inOrder: () => ({ users: tables.users.inOrder, sessions: tables.sessions.inOrder, apiTokens: tables.apiTokens.inOrder }),
     marks: (userId: string): Marks | null => tables.marks.get(userId) ?? null,
-    sessions: (): ReadonlyMap<string, Stored<SessionRow>> => tables.sessions,
-    apiTokens: (): ReadonlyMap<string, Stored<ApiTokenRow>> => tables.apiTokens,
+    sessions: (): ReadonlyMap<string, Stored<SessionRow>> => tables.sessions.byId,
+    apiTokens: (): ReadonlyMap<string, Stored<ApiTokenRow>> => tables.apiTokens.byId,
     pauses: (): ReadonlyMap<string, Stored<AccountPauseRow>> => tables.pauses,
     /** True once the first administrator exists. */
     hasAdmin: (): boolean => tables.hasAdmin,
@@ -118,45 +131,66 @@ export const createAccessView = (deps: ViewDeps) => {
       const patience = AbortSignal.any([signal, AbortSignal.timeout(SETTLE_MS)]);
       for await (const seen of revision.watch(patience)) if (seen >= own) return;
     },
-    /** The last run's knowledge, until etcd answers. */
-    remember: (memory: AccessMemory): void => {
+    /** The last run's knowledge and its news, until etcd answers. */
+    remember: (memories: readonly AccessMemory[]): void => {
       if (isKnown) return;
-      const stored = <T>(value: T): Stored<T> => ({ value, modRevision: 0n, createRevision: 0n, lease: 0n });
-      tables = {
-        ...emptyTables(),
-        users: new Map(memory.users.map((row) => [row.id, stored(row)])),
-        marks: new Map(memory.marks),
-        sessions: new Map(memory.sessions.map((row) => [row.id, stored(row)])),
-        apiTokens: new Map(memory.apiTokens.map((row) => [row.id, stored(row)])),
-        hasAdmin: memory.hasAdmin,
-      };
+      tables = tablesOf(memories);
       isKnown = true;
+      version.set(version.get() + 1);
     },
-    memory: (): AccessMemory => ({
-      revision: revision.get(),
-      users: [...tables.users.values()].map(({ value }) => value),
-      marks: [...tables.marks],
-      sessions: [...tables.sessions.values()].map(({ value }) => value),
-      apiTokens: [...tables.apiTokens.values()].map(({ value }) => value),
-      hasAdmin: tables.hasAdmin,
-    }),
+    /** All that the cache keeps. */
+    memory: (): AccessMemory => {
+      changed = new Set();
+      return memoryOf(tables, { revision: revision.get(), ids: null });
+    },
+    /** Of that, all with an id that has changed since it was last asked for; null: nobody can tell. */
+    news: (): AccessMemory | null => {
+      const ids = changed && [...changed];
+      changed?.clear();
+      return ids && { ...memoryOf(tables, { revision: revision.get(), ids }), changed: ids };
+    },
   };
 };
 export type AccessView = ReturnType<typeof createAccessView>;
 
+const memoryOf = (tables: Tables, { revision, ids }: { readonly revision: bigint; readonly ids: readonly string[] | null }): AccessMemory => {
+  const among = <T>(table: ReadonlyMap<string, T>): (readonly [string, T])[] =>
+    ids === null ? [...table] : ids.filter((id) => table.has(id)).map((id) => [id, table.get(id) as T]);
+  const rows = <T>({ byId }: { readonly byId: ReadonlyMap<string, Stored<T>> }): T[] => among(byId).map((entry) => entry[1].value);
+  const { users, marks, sessions, apiTokens, hasAdmin } = tables;
+  return { revision, users: rows(users), marks: among(marks), sessions: rows(sessions), apiTokens: rows(apiTokens), hasAdmin };
+};
+
+const tablesOf = (memories: readonly AccessMemory[]): Tables => {
+  const tables = emptyTables();
+  const stored = <T>(value: T): Stored<T> => ({ value, modRevision: 0n, createRevision: 0n, lease: 0n });
+  for (const { changed = [], users, marks, sessions, apiTokens, hasAdmin } of memories) {
+    for (const id of changed) {
+      for (const table of [tables.users, tables.sessions, tables.apiTokens]) table.put(id, null);
+      tables.marks.delete(id);
+    }
+    for (const row of users) tables.users.put(row.id, stored(row));
+    for (const [id, one] of marks) tables.marks.set(id, one);
+    for (const row of sessions) tables.sessions.put(row.id, stored(row));
+    for (const row of apiTokens) tables.apiTokens.put(row.id, stored(row));
+    tables.hasAdmin = hasAdmin;
+  }
+  return tables;
+};
+
 const apply = (tables: Tables, record: AccessRecord): void => {
   switch (record.kind) {
     case 'user':
-      put(tables.users, record.id, record.stored);
+      tables.users.put(record.id, record.stored);
       return;
     case 'credentials':
       put(tables.marks, record.id, record.stored && toMarks(record.stored.value));
       return;
     case 'session':
-      put(tables.sessions, record.id, record.stored);
+      tables.sessions.put(record.id, record.stored);
       return;
     case 'api-token':
-      put(tables.apiTokens, record.id, record.stored);
+      tables.apiTokens.put(record.id, record.stored);
       return;
     case 'pause':
       put(tables.pauses, record.id, record.stored);

@@ -2,7 +2,6 @@
 import { ROLES, scopeAllows } from '@quorate/core/access/role';
 import { formatStoredSecret } from '@quorate/core/access/secret';
 import { API_TOKEN_TTL_MS, type ApiToken, type CreateApiTokenInput } from '@quorate/core/api/access';
-import { searched } from '@quorate/core/api/search';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatTokenId, TOKEN_ID_BYTES } from '@quorate/core/join/token';
 import type { Clock } from '../../kit/clock';
@@ -10,19 +9,27 @@ import type { ApiTokenRow, ApiTokensStore } from '../../store/api-tokens-store';
 import type { AccessView } from './access-view';
 import type { Actor, ActorChange } from './actor';
 import { MAKERS_LIMIT, makersOf, sha256, tokenState } from './authenticate';
-import { describeApiToken, newestFirst, type PageEnd, type PageWish, pageOf } from './describe';
+import { createListing, describeApiToken, type PageEnd, type PageWish, pageOf } from './describe';
 import type { LastUsed } from './last-used';
+import { newestFirst } from './ordered-table';
 
 type ApiTokensDeps = { readonly view: AccessView; readonly store: ApiTokensStore; readonly lastUsed: LastUsed; readonly clock: Pick<Clock, 'now'> };
 
 export const createApiTokens = (deps: ApiTokensDeps) => {
   const { view, store } = deps;
   const describe = (row: ApiTokenRow): ApiToken => describeApiToken({ view, lastUsed: deps.lastUsed, nowMs: deps.clock.now() }, row);
+  const listed = createListing<ApiTokenRow>(deps, (nowMs) => {
+    const rows = view
+      .inOrder()
+      .apiTokens()
+      .map(({ value }) => value);
+    const untilMs = rows.reduce((first, { expiresAtMs: atMs }) => (atMs !== null && atMs > nowMs && atMs < first ? atMs : first), Number.POSITIVE_INFINITY);
+    return { rows, untilMs, textsOf: (row) => [row.name, row.id, row.createdBy, row.role, tokenState(view, row, nowMs)] };
+  });
   return {
     /** Of everybody for administrators, else the own ones; newest first. */
     list: (page: PageWish, actor: Actor): { tokens: ApiToken[] } & PageEnd => {
-      const rows = [...view.apiTokens().values()].map(({ value }) => value).filter((row) => maySee(view, row, actor));
-      const found = searched(rows, page.search, (row) => [row.name, row.id, row.createdBy, row.role, tokenState(view, row, deps.clock.now())]);
+      const found = actor.role === 'admin' ? listed(page.search) : listed(page.search).filter((row) => maySee(view, row, actor));
       const { rows: shown, ...end } = pageOf(found, page, newestFirst);
       return { tokens: shown.map(describe), ...end };
     },

@@ -1,8 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { newestFirst, pageOf } from './describe';
+import { pageOf } from './describe';
+import { newestFirst } from './ordered-table';
 
 describe('pages', () => {
-  const rows = Array.from({ length: 7 }, (_, at) => ({ id: `r${at}`, createdAtMs: 1_750_000_000_000 + Math.floor(at / 2) }));
+  const rows = [6, 4, 5, 2, 3, 0, 1].map((at) => ({ id: `r${at}`, createdAtMs: 1_750_000_000_000 + Math.floor(at / 2) }));
 
   it('show each row once, the newest first, also those of one moment', () => {
     const seen: string[] = [];

@@ -1,13 +1,16 @@
 /** What the API shows of the records of this room. */
 import type { ApiToken, Session, User } from '@quorate/core/api/access';
+import { firstWhere, searchable } from '@quorate/core/api/search';
 import type { SessionAnswer } from '@quorate/core/api/session';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { Clock } from '../../kit/clock';
 import type { ApiTokenRow } from '../../store/api-tokens-store';
 import type { SessionRow } from '../../store/sessions-store';
 import type { UserRow } from '../../store/users-store';
 import type { AccessView, Marks } from './access-view';
 import { IDLE_MS, tokenState } from './authenticate';
 import type { LastUsed } from './last-used';
+import type { PageOrder } from './ordered-table';
 import { pauseIdOf } from './throttle';
 
 type Known = {
@@ -102,19 +105,29 @@ export const pageOf = <T>(
       message: 'cursor: is not the nextCursor of an earlier page of this list',
       hint: 'Leave it out to begin with the first page.',
     });
-  const sorted = rows.map((row) => ({ row, key: keyOf(row) })).sort((a, b) => (a.key < b.key ? -1 : 1));
-  const from = cursor === undefined ? sorted : sorted.filter(({ key }) => key > cursor);
-  const shown = from.slice(0, page.limit);
-  return { rows: shown.map(({ row }) => row), nextCursor: from.length > shown.length ? (shown.at(-1)?.key ?? null) : null, total: rows.length };
+  const begin = cursor === undefined ? 0 : firstWhere(rows, (row) => keyOf(row) > cursor);
+  const shown = rows.slice(begin, begin + page.limit);
+  const last = shown.at(-1);
+  return { rows: shown, nextCursor: last !== undefined && begin + shown.length < rows.length ? keyOf(last) : null, total: rows.length };
 };
 
-/** How a list is ordered: by a text of each row; the last one of a page is the cursor of the next. */
-export type PageOrder<T> = { readonly keyOf: (row: T) => string; readonly cursorForm: RegExp };
+/** `untilMs`: when time alone changes which rows there are, or what they are found by. */
+type Listed<T> = { readonly rows: readonly T[]; readonly textsOf: Parameters<typeof searchable<T>>[1]; readonly untilMs?: number };
 
-/** The newest first. */
-export const newestFirst: PageOrder<{ readonly createdAtMs: number; readonly id: string }> = {
-  keyOf: (row) => `${(9_999_999_999_999 - row.createdAtMs).toString().padStart(13, '0')}.${row.id}`,
-  cursorForm: /^\d{13}\.[0-9a-z]{1,64}$/,
+/** A list of all that is made anew only when a record has changed or its time is over. Returns what searches it. */
+export const createListing = <T>(
+  deps: { readonly view: Pick<AccessView, 'version'>; readonly clock: Pick<Clock, 'now'> },
+  make: (nowMs: number) => Listed<T>,
+) => {
+  let last: { readonly version: number; readonly sinceMs: number; readonly untilMs: number; readonly search: ReturnType<typeof searchable<T>> } | null = null;
+  return (search: string | undefined): readonly T[] => {
+    const [version, nowMs] = [deps.view.version.get(), deps.clock.now()];
+    if (last?.version !== version || nowMs < last.sinceMs || nowMs >= last.untilMs) {
+      const { rows, textsOf, untilMs = Number.POSITIVE_INFINITY } = make(nowMs);
+      last = { version, sinceMs: nowMs, untilMs, search: searchable(rows, textsOf) };
+    }
+    return last.search(search);
+  };
 };
 
 const toIso = (ms: number): string => new Date(ms).toISOString();

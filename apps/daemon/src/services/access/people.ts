@@ -1,7 +1,6 @@
 /** Everything of this room that is about people: how they come in, what they are, what they change of their own. */
 
 import type { Session } from '@quorate/core/api/access';
-import { searched } from '@quorate/core/api/search';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '../../kit/clock';
 import type { Logger } from '../../kit/logger';
@@ -11,12 +10,13 @@ import type { UsersStore } from '../../store/users-store';
 import type { AccessView } from './access-view';
 import { createAccount } from './account';
 import type { Actor, ActorChange } from './actor';
-import { isLive } from './authenticate';
+import { IDLE_MS, isLive } from './authenticate';
 import { createContinueSession } from './continue-session';
-import { describeSession, newestFirst, type PageEnd, type PageWish, pageOf } from './describe';
+import { createListing, describeSession, type PageEnd, type PageWish, pageOf } from './describe';
 import { endSessions } from './end-sessions';
 import type { LastUsed } from './last-used';
 import { createIdentities, type OidcGiven } from './oidc/identities';
+import { newestFirst } from './ordered-table';
 import { createOwnPasskeys } from './passkeys/own-passkeys';
 import { createPasswordHasher, type PasswordHasher } from './password-hash';
 import { createSessionMaker, type SignedIn } from './session-maker';
@@ -76,15 +76,28 @@ type SessionsDeps = {
   readonly clock: Pick<Clock, 'now'>;
 };
 
-const createSessions = (deps: SessionsDeps) => ({
-  /** Live ones, newest first. `all` is for administrators; throws FORBIDDEN for others. */
-  list: (input: PageWish & { all: boolean }, actor: Actor): { sessions: Session[] } & PageEnd => {
+/** Live ones, newest first. `all` is for administrators; throws FORBIDDEN for others. */
+const createList = (deps: SessionsDeps) => {
+  const { view, lastUsed } = deps;
+  const listed = createListing(deps, () => {
+    const rows = view
+      .inOrder()
+      .sessions()
+      .map(({ value }) => value)
+      .filter((row) => isLive(deps, row));
+    const untilMs = rows.reduce((first, row) => Math.min(first, row.expiresAtMs, lastUsed.ofSession(row) + IDLE_MS), Number.POSITIVE_INFINITY);
+    return { rows, untilMs, textsOf: (row) => [view.users().get(row.userId)?.value.userName, row.from, row.agent, row.id] };
+  });
+  return (input: PageWish & { all: boolean }, actor: Actor): { sessions: Session[] } & PageEnd => {
     if (input.all && actor.role !== 'admin') throw new AppError('FORBIDDEN', { message: 'only administrators see the sessions of others' });
-    const rows = [...deps.view.sessions().values()].map(({ value }) => value).filter((row) => (input.all || isOwn(row, actor)) && isLive(deps, row));
-    const found = searched(rows, input.search, (row) => [deps.view.users().get(row.userId)?.value.userName, row.from, row.agent, row.id]);
+    const found = input.all ? listed(input.search) : listed(input.search).filter((row) => isOwn(row, actor));
     const { rows: shown, ...end } = pageOf(found, input, newestFirst);
     return { sessions: shown.map((row) => describeSession(deps, row, actor.sessionId)), ...end };
-  },
+  };
+};
+
+const createSessions = (deps: SessionsDeps) => ({
+  list: createList(deps),
 
   /** Throws NOT_FOUND, also for the session of somebody else. One that is gone already is no error for a repeated request. */
   revoke: async (id: string, { actor, once, signal }: ActorChange): Promise<{ revoked: number }> => {

@@ -1,31 +1,29 @@
 /** Users as administrators see them and help them. Making and changing them: edit-users.ts. */
 import { normalisePassword } from '@quorate/core/access/password';
 import type { CreateUserInput, InitInput, UpdateUserInput, User } from '@quorate/core/api/access';
-import { searched } from '@quorate/core/api/search';
 import type { AccessView } from './access-view';
 import type { ActorChange } from './actor';
-import { describeUser, type PageEnd, type PageOrder, type PageWish, pageOf } from './describe';
+import { createListing, describeUser, type PageEnd, type PageWish, pageOf } from './describe';
 import { createUser, type EditDeps, removeUser, requireUnscoped, showUser, unknownUser, updateUser } from './edit-users';
 import { saveWithNewEpoch } from './end-sessions';
 import { madePassword } from './new-user';
 import { unlinked } from './oidc/link-identity';
+import { byUserName } from './ordered-table';
 import type { createSetup } from './setup';
 import { isPauseOf, pauseIdOf, type Throttle } from './throttle';
 
 type UsersDeps = EditDeps & { readonly throttle: Pick<Throttle, 'unlock'>; readonly setup: Pick<ReturnType<typeof createSetup>, 'init'> };
 
-const byUserName: PageOrder<{ readonly value: { readonly userName: string } }> = {
-  keyOf: ({ value }) => `name.${value.userName}`,
-  cursorForm: /^name\.[a-z0-9][a-z0-9._@-]{0,63}$/,
-};
-
 export const createUsers = (deps: UsersDeps) => {
   const { view } = deps;
+  const listed = createListing(deps, () => ({
+    rows: view.inOrder().users(),
+    textsOf: ({ value }) => [value.userName, value.displayName, value.role, value.id],
+  }));
   return {
     /** By user name. */
     list: async (page: PageWish): Promise<{ users: User[] } & PageEnd> => {
-      const found = searched([...view.users().values()], page.search, ({ value }) => [value.userName, value.displayName, value.role, value.id]);
-      const { rows, ...end } = pageOf(found, page, byUserName);
+      const { rows, ...end } = pageOf(listed(page.search), page, { ...byUserName, keyOf: ({ value }) => byUserName.keyOf(value) });
       return { users: rows.map((user) => describeUser({ view, nowMs: deps.clock.now() }, user)), ...end };
     },
     /** Throws NOT_FOUND. */

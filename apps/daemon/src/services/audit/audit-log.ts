@@ -65,21 +65,22 @@ const settleOwed = async (store: AuditLogStore, signal: AbortSignal): Promise<vo
 /** Newest first. A page is one bounded search: with a filter it may hold fewer entries than asked for and still not be the last. */
 const listEntries = async (store: AuditLogStore, input: ListAuditInput, signal: AbortSignal): Promise<ListAuditOutput> => {
   const matches = matcherOf(input);
-  const [head, { start }] = [await store.head({ signal }), await store.anchor({ signal })];
+  const holding = [input.text, input.actor, input.action, input.target, input.result];
+  const [head, { start }] = await Promise.all([store.head({ signal }), store.anchor({ signal })]);
   const newest = head?.seq ?? 0;
   let before = input.cursor === undefined ? newest + 1 : Math.min(Number(input.cursor), newest + 1);
   const found: AuditEntry[] = [];
   let searched = 0;
   while (before > start.firstSeq && searched < SEARCH_LIMIT) {
-    const from = Math.max(start.firstSeq, before - BATCH);
-    const { entries } = await store.range(from, before - from, { signal });
-    for (const entry of entries.toReversed()) {
-      searched += 1;
+    // The first read is the whole page where all fit.
+    const from = Math.max(start.firstSeq, before - Math.min(searched === 0 ? input.limit : BATCH, SEARCH_LIMIT - searched));
+    for (const entry of (await store.sift(from, before - from, { holding, signal })).toReversed()) {
       const verdict = matches(entry);
-      if (verdict === 'over') return { entries: found, nextCursor: null, searched };
       if (verdict === 'yes') found.push(entry);
-      if (found.length === input.limit) return { entries: found, nextCursor: cursorBefore(entry.seq, start.firstSeq), searched };
+      if (verdict !== 'over' && found.length < input.limit) continue;
+      return { entries: found, nextCursor: verdict === 'over' ? null : cursorBefore(entry.seq, start.firstSeq), searched: searched + before - entry.seq };
     }
+    searched += before - from;
     before = from;
   }
   return { entries: found, nextCursor: cursorBefore(before, start.firstSeq), searched };

@@ -118,7 +118,7 @@ describe('broken snapshots', () => {
   });
 
   it('are none before the first look, and as of the last one then', async () => {
-    const broken = createBrokenSnapshots({ list: async () => [copy('a', verification('failed'))] });
+    const broken = createBrokenSnapshots({ known: async () => [copy('a', verification('failed'))] });
     expect(broken.now()).toEqual([]);
     await broken.look(new AbortController().signal);
     expect(broken.now()).toHaveLength(1);

@@ -6,6 +6,7 @@ import { isVerified } from '@quorate/core/backup/verification';
 import { type BackupHealth, NO_BACKUPS } from '@quorate/core/health/backup-health';
 import type { KitProblem } from '@quorate/core/recovery/kit';
 import type { Clock } from '../../kit/clock';
+import { rememberLast } from '../../kit/remember';
 import type { BackupsStore, FoundSnapshot } from '../../store/backups-store';
 
 type Looked = Pick<BackupHealth, 'continuous'> & {
@@ -93,13 +94,14 @@ const followingOf = ({ replica, offSite, ping }: BackupState): BackupHealth['fol
 type BrokenSnapshot = { readonly replica: string; readonly name: string; readonly check: string; readonly detail: string; readonly hasOther: boolean };
 
 /** Which copies of snapshots failed their verification, anywhere in the cluster: what the health room asks each second, and the catalogue knows. */
-export const createBrokenSnapshots = (store: Pick<BackupsStore, 'list'>) => {
+export const createBrokenSnapshots = (store: Pick<BackupsStore, 'known'>) => {
+  const broken = rememberLast(brokenAmong);
   let now: readonly BrokenSnapshot[] = [];
   return {
     /** As of the last look. */
     now: () => now,
     look: async (signal: AbortSignal): Promise<void> => {
-      now = brokenAmong(await store.list(signal));
+      now = broken(await store.known(signal));
     },
   };
 };

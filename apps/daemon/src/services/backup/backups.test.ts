@@ -111,6 +111,7 @@ const setUp = (found: readonly FoundSnapshot[], replicas = there('n1', 'n2')) =>
   const deps: BackupsDeps = {
     store: {
       list: async () => records,
+      known: async () => records,
       states: async () => [state('n2')],
       wishDeletion: async ({ replica, name: gone }) => {
         wishes.push(replica);

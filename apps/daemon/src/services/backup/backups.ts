@@ -1,20 +1,21 @@
 /** What people ask of backups: list, look, take, verify, delete. The work itself is done by jobs, and by the replicas that have the files. */
 import type { BackupStatus, ListSnapshotsInputSchema, ListSnapshotsOutputSchema, Snapshot } from '@quorate/core/api/backups';
 import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
-import { searched } from '@quorate/core/api/search';
+import { firstWhere, searchable } from '@quorate/core/api/search';
 import type { BackupState } from '@quorate/core/backup/catalogue';
-import { backupStatusOf, type CatalogueView, mergeCopies } from '@quorate/core/backup/merge-copies';
+import { backupStatusOf, type CatalogueView, mergeCopies, tellingOf } from '@quorate/core/backup/merge-copies';
 import { isOffSite, isSameBucket } from '@quorate/core/backup/off-site-place';
 import { planDeletion } from '@quorate/core/backup/plan-deletion';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { z } from 'zod';
 import type { Clock } from '../../kit/clock';
-import type { BackupsStore } from '../../store/backups-store';
+import { rememberLast } from '../../kit/remember';
+import type { BackupsStore, FoundSnapshot } from '../../store/backups-store';
 import type { Change } from '../../store/txn';
 import { chooseCopy, chooseFetcher, chooseTaker, type ReplicaNow } from './choose-replica';
 
 export type BackupsDeps = {
-  readonly store: Pick<BackupsStore, 'list' | 'states' | 'wishDeletion' | 'forget'>;
+  readonly store: Pick<BackupsStore, 'list' | 'known' | 'states' | 'wishDeletion' | 'forget'>;
   readonly clock: Pick<Clock, 'now' | 'sleep'>;
   readonly view: () => Omit<CatalogueView, 'isReachable'>;
   /** Of this cluster, as seen from here. */
@@ -33,11 +34,7 @@ const DELETION_PATIENCE_MS = 5_000;
 const LOOK_AGAIN_MS = 100;
 
 export const createBackups = (deps: BackupsDeps) => ({
-  list: (input: ListInput, signal: AbortSignal) => listSnapshots(deps, input, signal),
-  /** Throws NOT_FOUND. */
-  show: (name: string, signal: AbortSignal): Promise<Snapshot> => need(deps, name, signal),
-  status: async (signal: AbortSignal): Promise<BackupStatus> =>
-    backupStatusOf(await statesNow(deps, signal), await snapshotsNow(deps, signal), deps.clock.now()),
+  ...createLooks(deps),
   /** Throws BACKUP_DIR_UNUSABLE when no replica could take one. */
   create: async ({ replica }: { readonly replica: string | null }, changing: Change): Promise<{ jobId: string }> => {
     const taker = chooseTaker(await deps.store.states(changing.signal), { replicas: deps.replicas(), wished: replica });
@@ -69,19 +66,40 @@ export const statesNow = async (
   return (await store.states(signal)).filter(({ replica }) => !isGone(replica));
 };
 
+type Looking = Pick<BackupsDeps, 'view' | 'replicas'> & { readonly store: Pick<BackupsStore, 'list' | 'states'> };
+type Look = (signal: AbortSignal) => Promise<readonly Snapshot[]>;
+
 /** All that can be read, newest first. */
-export const snapshotsNow = async (
-  { store, view, replicas }: Pick<BackupsDeps, 'view' | 'replicas'> & { readonly store: Pick<BackupsStore, 'list' | 'states'> },
-  signal: AbortSignal,
-): Promise<Snapshot[]> => {
-  const entries = (await store.list(signal)).flatMap(({ replica, record }) => (record === null ? [] : [{ replica, record }]));
-  const members = replicas();
-  const reachable = new Set(members.flatMap(({ name, isReachable }) => (isReachable ? [name] : [])));
-  // An object store is there for whoever has it in the configuration.
-  const places = new Set(entries.flatMap(({ replica }) => (isOffSite(replica) ? [replica] : [])));
-  const known = places.size === 0 ? [] : (await store.states(signal)).flatMap(({ offSite }) => offSite?.place ?? []);
-  for (const place of places) if (known.some((one) => isSameBucket(one, place))) reachable.add(place);
-  return mergeCopies(entries, { ...view(), isReachable: (replica) => reachable.has(replica), isGone: goneTest(members) });
+export const snapshotsNow = (deps: Looking, signal: AbortSignal): Promise<readonly Snapshot[]> => createSnapshotsLook(deps)(signal);
+
+/** The same for whoever asks again and again: the very same array while neither a record nor a member has changed. `list`: in place of the store's. */
+export const createSnapshotsLook = ({ store, view, replicas }: Looking, list = store.list): Look => {
+  const placesIn = rememberLast((found: readonly FoundSnapshot[]) => [...new Set(found.map(({ replica }) => replica))]);
+  let last: { readonly found: readonly FoundSnapshot[]; readonly around: string; readonly snapshots: readonly Snapshot[] } | null = null;
+  return async (signal) => {
+    const found = await list(signal);
+    const places = placesIn(found);
+    // An object store is there for whoever has it in the configuration.
+    const known = places.some(isOffSite) ? (await store.states(signal)).flatMap(({ offSite }) => offSite?.place ?? []) : [];
+    const members = replicas();
+    const isReachable = (place: string): boolean =>
+      isOffSite(place) ? known.some((one) => isSameBucket(one, place)) : members.some((one) => one.name === place && one.isReachable);
+    const [reachable, isGone] = [new Set(places.filter(isReachable)), goneTest(members)];
+    const around = JSON.stringify([view(), [...reachable], places.filter(isGone)]);
+    if (last?.found === found && last.around === around) return last.snapshots;
+    const entries = found.flatMap(({ replica, record }) => (record === null ? [] : [{ replica, record }]));
+    last = { found, around, snapshots: mergeCopies(entries, { ...view(), isReachable: (place) => reachable.has(place), isGone }) };
+    return last.snapshots;
+  };
+};
+
+/** As `backupStatusOf`; goes through all snapshots only when they have changed, or the clock was set back. */
+export const createStatusOf = (): typeof backupStatusOf => {
+  let last: (ReturnType<typeof tellingOf> & { readonly of: readonly Snapshot[]; readonly sinceMs: number }) | null = null;
+  return (states, snapshots, nowMs) => {
+    if (last?.of !== snapshots || nowMs < last.sinceMs || nowMs > last.untilMs) last = { ...tellingOf(snapshots, nowMs), of: snapshots, sinceMs: nowMs };
+    return backupStatusOf(states, last.snapshots, nowMs);
+  };
 };
 
 /** Whether a host is a member no more. While no member is known nobody is gone. */
@@ -90,28 +108,34 @@ export const goneTest = (members: readonly ReplicaNow[]): ((replica: string) => 
   return (replica) => names.size > 0 && !names.has(replica) && !isOffSite(replica);
 };
 
-const listSnapshots = async (
-  deps: BackupsDeps,
-  { limit, cursor, search }: ListInput,
-  signal: AbortSignal,
-): Promise<z.output<typeof ListSnapshotsOutputSchema>> => {
-  const all = searched(await snapshotsNow(deps, signal), search, ({ name, takenAt, state, origin, copies }) => [
-    name,
-    takenAt,
-    state,
-    origin,
-    ...copies.map(({ replica }) => replica),
-  ]);
-  const rest = all.filter(({ name }) => cursor === undefined || name < cursor);
-  // Never between two of one name: the cursor could not tell them apart.
-  let end = Math.min(limit, rest.length);
-  while (end < rest.length && rest[end]?.name === rest[end - 1]?.name) end += 1;
-  return { snapshots: rest.slice(0, end), nextCursor: end < rest.length ? (rest[end - 1]?.name ?? null) : null, total: all.length };
+/** What is only looked at. */
+const createLooks = (deps: BackupsDeps) => {
+  const [look, statusOf] = [createSnapshotsLook(deps, deps.store.known), createStatusOf()];
+  const searchIn = rememberLast((all: readonly Snapshot[]) =>
+    searchable(all, ({ name, takenAt, state, origin, copies }) => [name, takenAt, state, origin, ...copies.map(({ replica }) => replica)]),
+  );
+  return {
+    list: async ({ limit, cursor, search }: ListInput, signal: AbortSignal): Promise<z.output<typeof ListSnapshotsOutputSchema>> => {
+      const all = searchIn(await look(signal))(search);
+      const begin = cursor === undefined ? 0 : firstWhere(all, ({ name }) => name < cursor);
+      // Never between two of one name: the cursor could not tell them apart.
+      let end = Math.min(begin + limit, all.length);
+      while (end < all.length && all[end]?.name === all[end - 1]?.name) end += 1;
+      return { snapshots: all.slice(begin, end), nextCursor: end < all.length ? (all[end - 1]?.name ?? null) : null, total: all.length };
+    },
+    /** Throws NOT_FOUND. */
+    show: async (name: string, signal: AbortSignal): Promise<Snapshot> => (await look(signal)).find((one) => one.name === name) ?? need(deps, name, signal),
+    status: async (signal: AbortSignal): Promise<BackupStatus> => {
+      const [states, snapshots] = await Promise.all([statesNow(deps, signal), look(signal)]);
+      return statusOf(states, snapshots, deps.clock.now());
+    },
+  };
 };
 
 /** Of several files of one name the best. */
 const need = async (deps: BackupsDeps, name: string, signal: AbortSignal): Promise<Snapshot> => {
-  const found = (await snapshotsNow(deps, signal)).find((one) => one.name === name);
+  const ofName = async (at: AbortSignal) => (await deps.store.list(at)).filter((one) => one.name === name);
+  const [found] = await createSnapshotsLook(deps, ofName)(signal);
   if (found !== undefined) return found;
   throw new AppError('NOT_FOUND', { message: `no replica has a snapshot ${name}`, hint: '"quorate backup list" shows those that there are.', data: { name } });
 };

@@ -15,7 +15,7 @@ import type { Logger } from '../../kit/logger';
 import type { BackupsStore, FoundSnapshot } from '../../store/backups-store';
 import { goneTest } from './backups';
 import type { ReplicaNow } from './choose-replica';
-import { readSnapshot, readSnapshots, removeSnapshot, type SnapshotOnDisk } from './snapshot-dir';
+import { listSnapshots, readSnapshot, removeSnapshot, type SnapshotOnDisk } from './snapshot-dir';
 
 type Inspected = { readonly sizeBytes: number; readonly sha256: string; readonly encoding?: SnapshotEncoding | null };
 
@@ -28,20 +28,39 @@ type CatalogueDeps = {
   readonly replica: string;
   readonly clock: Pick<Clock, 'now'>;
   readonly logger: Logger;
+  /** Files that were found to agree with their records, the longest ago first; whoever hears of a change takes the name out. Absent: all are read. */
+  readonly agreed?: Set<string>;
 };
 
 /** A file without a manifest that changed less than this ago may still be written, or about to get its manifest. */
 const SETTLED_MS = 5_000;
+/** Of the files that agreed, so many are read again at each look: a change that nobody heard of is found in the end. */
+const READ_AGAIN = 32;
 
 /** Resolves to false when something was left for the next time, because it is too young. */
 export const refreshCatalogue = async (deps: CatalogueDeps, signal: AbortSignal): Promise<boolean> => {
   await carryOutDeletions(deps, signal);
   // Records first: what gets its file and its record in between is not missed.
   const records = new Map((await deps.store.listOf(deps.replica, signal)).map((found) => [found.name, found]));
-  const files = await readSnapshots(deps.dir);
+  const { agreed = new Set() } = deps;
+  for (const name of [...agreed].slice(0, READ_AGAIN)) agreed.delete(name);
+  const present = new Set(await listSnapshots(deps.dir));
   let isDone = true;
-  for (const file of files) isDone = (await enter(deps, { file, found: records.get(file.name) ?? null }, signal)) && isDone;
-  const present = new Set(files.map(({ name }) => name));
+  for (const name of present) {
+    const found = records.get(name) ?? null;
+    if (found?.record != null && agreed.has(name)) continue;
+    // Before it is read: a change meanwhile takes it out again.
+    agreed.add(name);
+    let isEntered = false;
+    try {
+      const file = await readSnapshot(deps.dir, name);
+      if (file === null) present.delete(name);
+      else isEntered = await enter(deps, { file, found }, signal);
+      isDone &&= isEntered || file === null;
+    } finally {
+      if (!isEntered) agreed.delete(name);
+    }
+  }
   for (const { name } of records.values()) if (!present.has(name)) await dropRecord(deps, name, signal);
   return isDone;
 };

@@ -13,7 +13,7 @@ import { runLoop } from '../../kit/loop';
 import { sendOutgoing } from '../../kit/outgoing-request';
 import type { OutwardPass } from '../../kit/outward-gate';
 import { createContinuousStore } from '../../store/continuous-store';
-import { snapshotsNow } from './backups';
+import { createSnapshotsLook } from './backups';
 import { renewOwnership } from './bucket-owner';
 import { type ContinuousDeps, copyContinuously } from './continuous';
 import { openSecret } from './edit-policy';
@@ -74,7 +74,7 @@ export const startFollowUps = (here: BackupHere, { state, place, ...given }: Fol
     bytesPerSecond: () => policy.now().rate_limit,
     store,
     state,
-    snapshots: (at) => snapshotsNow({ store, view: () => lineageNow(here), replicas }, at),
+    snapshots: createSnapshotsLook({ store, view: () => lineageNow(here), replicas }),
     replicas,
     onFailed: () => here.backupsNow.stuck('off-site'),
   });
@@ -112,7 +112,7 @@ const startContinuous = (here: BackupHere, { s3, owner, signal, ...given }: Cont
       }
     },
     claim: (objects, own, pass) => renewOwnership({ ...owner, objects, own, replica, clock }, pass),
-    snapshots: (at) => snapshotsNow({ store: here.stores.backups, view: () => lineageNow(here), replicas: () => replicasNow(here) }, at),
+    snapshots: createSnapshotsLook({ store: here.stores.backups, view: () => lineageNow(here), replicas: () => replicasNow(here) }),
   };
   runLoop({
     name: 'continuous copy',

@@ -4,8 +4,9 @@ import { snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
 import { AppError } from '@quorate/core/errors/app-error';
 import { describeStored } from '../../etcd/stored-snapshot';
 import { systemClock } from '../../kit/clock';
+import { coalesce } from '../../kit/coalesce';
 import { type Loop, runLoop } from '../../kit/loop';
-import { snapshotsNow } from './backups';
+import { createSnapshotsLook } from './backups';
 import { refreshCatalogue } from './catalogue';
 import { type BackupHere, lineageNow, replicasNow } from './here';
 import type { PlaceNow } from './place';
@@ -15,6 +16,8 @@ import { pullCopies } from './pull-copies';
 const LOOK_EVERY_MS = 60_000;
 /** A file that is too young to be believed is looked at again. */
 const LOOK_AGAIN_MS = 5_000;
+/** While a replica enters a whole directory, what to pull is not planned anew for each file. */
+const PLAN_EVERY_MS = 500;
 
 type Keeping = {
   readonly place: PlaceNow;
@@ -27,11 +30,11 @@ export const keepCatalogue = (here: BackupHere, keeping: Keeping): void => {
   const { ready, signal, backup } = keeping.place;
   const { dir } = backup;
   const store = here.stores.backups;
-  const copies = startCopies(here, keeping);
+  const wakeCopies = coalesce(startCopies(here, keeping).wake, { everyMs: PLAN_EVERY_MS, signal });
   const replica = here.self().name;
   const logger = here.logger.child({ room: 'backup' });
   const inspect = (file: string, at: AbortSignal) => describeStored(file, here.snapshots.keys, at);
-  const deps = { store, dir, inspect, replica, clock: here.clock, logger };
+  const deps = { store, dir, inspect, replica, clock: here.clock, logger, agreed: new Set<string>() };
   const run = async (at: AbortSignal): Promise<void> => {
     await ready;
     while (!(await refreshCatalogue(deps, at))) await systemClock.sleep(LOOK_AGAIN_MS, at);
@@ -44,7 +47,13 @@ export const keepCatalogue = (here: BackupHere, keeping: Keeping): void => {
     logger,
     run: async (at) => {
       await ready;
-      for await (const { filename } of watch(dir, { signal: at })) if (filename !== null && isOurs(filename)) loop.wake();
+      for await (const { filename } of watch(dir, { signal: at })) {
+        // A snapshot, or what lies beside it; not one that is being written.
+        const name = filename?.replace(/(\.verification)?\.json$/, '') ?? '';
+        if (snapshotTimeOf(name) === null) continue;
+        deps.agreed.delete(name);
+        loop.wake();
+      }
     },
   });
   runLoop({
@@ -55,14 +64,11 @@ export const keepCatalogue = (here: BackupHere, keeping: Keeping): void => {
     run: async (at) => {
       for await (const replicas of store.changes(at)) {
         if (replicas.includes(replica)) loop.wake();
-        copies.wake();
+        wakeCopies();
       }
     },
   });
 };
-
-/** A snapshot, or what lies beside it; not one that is being written. */
-const isOurs = (filename: string): boolean => snapshotTimeOf(filename.replace(/(\.verification)?\.json$/, '')) !== null;
 
 /** The loop that pulls. */
 const startCopies = (here: BackupHere, { place, verify }: Keeping): Loop => {
@@ -72,7 +78,7 @@ const startCopies = (here: BackupHere, { place, verify }: Keeping): Loop => {
   const logger = here.logger.child({ room: 'backup' });
   const deps = {
     store,
-    snapshots: (at: AbortSignal) => snapshotsNow({ store, view: () => lineageNow(here), replicas: () => replicasNow(here) }, at),
+    snapshots: createSnapshotsLook({ store, view: () => lineageNow(here), replicas: () => replicasNow(here) }, store.known),
     fetch: fetchFromReplica(here),
     verify,
     dir: backup.dir,

@@ -4,7 +4,7 @@
 import { randomBytes } from 'node:crypto';
 import type { BackupStatus } from '@quorate/core/api/backups';
 import type { Manifest } from '@quorate/core/backup/manifest';
-import { backupPlacesOf, backupStatusOf } from '@quorate/core/backup/merge-copies';
+import { backupPlacesOf } from '@quorate/core/backup/merge-copies';
 import { rulesTextOf } from '@quorate/core/backup/rules-text';
 import type { Verification } from '@quorate/core/backup/verification';
 import { checkSnapshotDir } from '@quorate/core/config/rules-backup';
@@ -17,7 +17,7 @@ import { systemClock } from '../../kit/clock';
 import { type Loop, runLoop } from '../../kit/loop';
 import { createTransferTickets } from '../../kit/transfer-tickets';
 import { type BackupPolicyStore, createBackupPolicyStore } from '../../store/backup-policy-store';
-import { createBackups, snapshotsNow, statesNow } from './backups';
+import { createBackups, createSnapshotsLook, createStatusOf, statesNow } from './backups';
 import { forgetGone } from './catalogue';
 import { createPolicyEditor } from './edit-policy';
 import { continuousNow, createFetch, followingOf, sharedWithMachines, startFollowUps } from './follow-ups';
@@ -227,18 +227,19 @@ const followPolicy = (here: BackupHere, { policies, state }: { readonly policies
 /** On every replica: whoever looks at it shall see how the backups of the cluster are. */
 const followBackups = (here: BackupHere, state: OwnState): Loop => {
   const deps = { store: here.stores.backups, view: () => lineageNow(here), replicas: () => replicasNow(here) };
+  const [look, statusOf] = [createSnapshotsLook(deps, deps.store.known), createStatusOf()];
+  const common = { everyMs: LOOK_MS.max, signal: here.signal, logger: here.logger.child({ room: 'backup' }) };
+  runLoop({ ...common, name: 'backup records', run: (signal) => here.untilServing(signal).then(() => deps.store.follow(signal)) });
   return runLoop({
+    ...common,
     name: 'backup status',
-    everyMs: LOOK_MS.max,
-    signal: here.signal,
-    logger: here.logger.child({ room: 'backup' }),
     run: async (signal) => {
       await here.untilServing(signal);
-      const [states, snapshots] = [await statesNow(deps, signal), await snapshotsNow(deps, signal)];
+      const [states, snapshots] = [await statesNow(deps, signal), await look(signal)];
       here.backupsNow.tracked(state.now());
       here.backupsNow.looked({
         states,
-        status: backupStatusOf(states, snapshots, here.clock.now()),
+        status: statusOf(states, snapshots, here.clock.now()),
         places: backupPlacesOf(states, snapshots),
         ...(await continuousNow(here, signal)),
         kit: judgeKit(await here.stores.recoveryKits.get({ signal }), {

@@ -23,6 +23,9 @@ export type PlaceNow = {
   readonly signal: AbortSignal;
 };
 
+/** What a host took before its join is the newest there is at the start after it: no start reads more manifests for that. */
+const UNUSED_AMONG = 64;
+
 /** Starts `work` in the place that holds, and anew in each that is set later; returns what ends it. */
 export const inEachPlace = (here: BackupHere, state: OwnState, work: (place: PlaceNow) => void): (() => void) => {
   const { backupPolicy: policy } = here;
@@ -65,7 +68,7 @@ const prepare = async (here: BackupHere, { state, dir }: { readonly state: OwnSt
       await prepareSnapshotDir(dir);
       const isApart = await isOnOwnDisk(dir);
       if (policy.wasOnOwnDisk(dir) && !isApart && (await listSnapshots(dir)).length === 0) throw notMounted(dir);
-      const unused = (await readSnapshots(dir)).filter(({ manifest }) => manifest !== null && isOfUnusedCluster(manifest, here.ca()));
+      const unused = (await readSnapshots(dir, UNUSED_AMONG)).filter(({ manifest }) => manifest !== null && isOfUnusedCluster(manifest, here.ca()));
       for (const { name } of unused) await removeSnapshot(dir, name);
       const removed = [...unused.map(({ name }) => name), ...(await removeLeftovers(dir, { replica, nowMs: here.clock.now() }))];
       if (removed.length > 0) logger.info({ removed }, 'what an earlier run had left unfinished, or of a cluster that nobody had set up, is removed');

@@ -50,7 +50,8 @@ const makeMissing = async (dir: string): Promise<void> => {
 };
 
 /** Names of the snapshots in it, oldest first. Throws BACKUP_DIR_UNUSABLE. */
-export const listSnapshots = async (dir: string): Promise<string[]> => (await entriesOf(dir)).filter((name) => snapshotTimeOf(name) !== null).sort();
+export const listSnapshots = async (dir: string): Promise<string[]> =>
+  (await entriesOf(dir)).filter((name) => name.endsWith('.db') && snapshotTimeOf(name) !== null).sort();
 
 /** Removes what this replica left unfinished when it was killed. Only when nothing of it is at work there. Resolves to the names. */
 export const removeLeftovers = async (dir: string, { replica, nowMs }: { readonly replica: string; readonly nowMs: number }): Promise<string[]> => {
@@ -105,10 +106,10 @@ export type SnapshotOnDisk = {
   readonly verification: Verification | null;
 };
 
-/** Oldest first. Throws BACKUP_DIR_UNUSABLE. */
-export const readSnapshots = async (dir: string): Promise<SnapshotOnDisk[]> => {
+/** So many of the newest, oldest first. Throws BACKUP_DIR_UNUSABLE. */
+export const readSnapshots = async (dir: string, newest: number): Promise<SnapshotOnDisk[]> => {
   const found: SnapshotOnDisk[] = [];
-  for (const name of await listSnapshots(dir)) {
+  for (const name of (await listSnapshots(dir)).slice(-newest)) {
     const one = await readSnapshot(dir, name);
     if (one !== null) found.push(one);
   }

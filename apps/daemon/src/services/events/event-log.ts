@@ -47,24 +47,24 @@ export type EventLog = ReturnType<typeof createEventLog>;
 
 type ListInput = EventFilter & { readonly limit: number; readonly cursor?: string | undefined };
 
-/** Rows per read of a search, and reads per page: together what one request may cost. */
-const SEARCH_ROWS = 200;
-const SEARCH_READS = 10;
+/** Rows of each read of a search: together what one request may cost. */
+const SEARCH_ROWS = [200, 900, 900];
 
 /** The cursor is the last event that was looked at, found or not: no event is told twice and none is left out. */
 const searchPage = async (deps: EventLogDeps, input: ListInput, signal: AbortSignal): Promise<ListEventsOutput> => {
   const matches = eventMatcher(input);
   const found: QuorateEvent[] = [];
   let before = input.cursor;
-  for (let reads = 0; reads < SEARCH_READS; reads += 1) {
-    const { events, more } = await deps.store.page({ limit: SEARCH_ROWS, before }, signal);
+  const holding = [input.text, input.subject, input.replica, input.type?.includes(',') ? undefined : input.type];
+  for (const limit of SEARCH_ROWS) {
+    const { events, more, lastId } = await deps.store.page({ limit, before, holding }, signal);
     for (const [index, event] of events.entries()) {
       if (!matches(event)) continue;
       found.push(event);
       const isLast = !more && index === events.length - 1;
       if (found.length === input.limit) return { events: found, nextCursor: isLast ? null : event.id };
     }
-    before = events.at(-1)?.id;
+    before = lastId;
     if (!more || before === undefined) return { events: found, nextCursor: null };
   }
   return { events: found, nextCursor: before ?? null };

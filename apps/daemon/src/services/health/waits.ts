@@ -3,7 +3,7 @@ import type { BoundWork } from '@quorate/core/jobs/waits-for';
 import type { RejoinRow } from '@quorate/core/join/rejoin';
 import type { Here } from '../../here';
 import { runLoop } from '../../kit/loop';
-import { type QueueCounts, readQueues } from '../../store/jobs-read-store';
+import { createQueuesReader, type QueueCounts } from '../../store/jobs-read-store';
 import { readCrew } from '../../store/jobs-worker-store';
 import type { SchedulesStore } from '../../store/schedules-store';
 
@@ -103,7 +103,7 @@ const waitingByReplica = (queues: readonly QueueCounts[]): ReadonlyMap<string, n
 export const openWaits = ({ etcd, stores }: Pick<Here, 'etcd' | 'stores'>): Waits =>
   createWaits({
     schedules: stores.schedules,
-    queues: (signal) => readQueues(etcd, signal),
+    queues: createQueuesReader(etcd),
     rejoins: (signal) => stores.rejoins.list({ signal }),
     takenKinds: async (signal) => (await readCrew(etcd, signal)).kinds,
   });

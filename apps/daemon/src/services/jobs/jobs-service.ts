@@ -5,9 +5,10 @@ import type { EnqueueJob, Job, ListJobsOutputSchema, Queue } from '@quorate/core
 import type { z } from 'zod';
 import type { Clock } from '../../kit/clock';
 import { createBuckets } from '../../store/jobs-buckets';
-import { readQueues, sumClasses } from '../../store/jobs-read-store';
+import { createQueuesReader, sumClasses } from '../../store/jobs-read-store';
 import type { JobsEtcd } from '../../store/jobs-worker-store';
 import { readingAs } from '../../store/local-reads';
+import { readingNear } from '../../store/near-reads';
 import { type Accepted, type Asking, createAcceptJobs } from './accept-jobs';
 import { createChangeJobs } from './change-jobs';
 import type { JobsEngine } from './engine';
@@ -52,6 +53,8 @@ export const createJobsService = ({ etcd, clock, engine, replica, requireRoom }:
   const { find, cancel, retry, remove } = createChangeJobs({ etcd, clock, engine, replica, buckets });
 
   const accept = createAcceptJobs({ engine, etcd, clock, buckets });
+  const [near, queuesNow] = [readingNear(etcd), createQueuesReader(etcd)];
+  const queuesHere = createQueuesReader(readingAs(etcd, 'local'));
 
   return {
     enqueue: async (jobs, asking) => {
@@ -62,10 +65,11 @@ export const createJobsService = ({ etcd, clock, engine, replica, requireRoom }:
     log: (input, signal) => readJobLog(etcd, input, signal),
     watchLog: (input, signal) => watchJobLog({ etcd, clock }, input, signal),
     watch: (id, signal) => watchJob({ etcd, clock }, id, signal),
-    list: (input, signal) => listJobs(readingAs(etcd, input.consistency), input, signal),
+    list: (input, signal) =>
+      listJobs({ etcd: readingAs(near, input.consistency), counts: input.consistency === 'local' ? queuesHere : queuesNow }, input, signal),
     cancel,
     retry,
     remove,
-    queues: async (signal) => sumClasses(await readQueues(etcd, signal)).map(toQueue),
+    queues: async (signal) => sumClasses(await queuesNow(signal)).map(toQueue),
   };
 };

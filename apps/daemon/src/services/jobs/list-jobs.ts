@@ -6,7 +6,7 @@ import type { JobPhase } from '@quorate/core/jobs/phase';
 import type { z } from 'zod';
 import { readPage } from '../../store/jobs-list-store';
 import { readProgress } from '../../store/jobs-progress-store';
-import { type FoundJob, readQueues } from '../../store/jobs-read-store';
+import { type FoundJob, type QueueCounts, readClasses } from '../../store/jobs-read-store';
 import type { JobsEtcd } from '../../store/jobs-worker-store';
 import { toJob, withProgress } from './job-view';
 
@@ -14,6 +14,8 @@ export type ListInput = z.output<typeof ListJobsInputSchema> & {
   /** Only jobs of the classes of which this holds. */
   readonly isOfClass?: (record: QueueRecord) => boolean;
 };
+
+type ListDeps = { readonly etcd: JobsEtcd; readonly counts: (signal: AbortSignal) => Promise<readonly QueueCounts[]> };
 
 /** Phases that a list without a wish goes through, in this order. */
 const LIST_ORDER: readonly JobPhase[] = ['running', 'queued', 'retrying', 'scheduled', 'quarantined', 'failed', 'cancelled', 'succeeded'];
@@ -24,11 +26,18 @@ const SEARCH_MAX = 2_000;
 const READ_COSTS = 100;
 
 /** One phase, or all of them one after the other. A page may hold fewer jobs than asked for although more follow. */
-export const listJobs = async (etcd: JobsEtcd, input: ListInput, signal: AbortSignal): Promise<z.output<typeof ListJobsOutputSchema>> => {
+export const listJobs = async ({ etcd, counts }: ListDeps, input: ListInput, signal: AbortSignal): Promise<z.output<typeof ListJobsOutputSchema>> => {
   const [cursorPhase = '', cursorAfter = ''] = input.cursor === undefined ? [] : splitCursor(input.cursor);
   const order = input.phase === undefined ? LIST_ORDER : [input.phase];
-  const classes = (await readQueues(etcd, signal)).filter(({ record }) => isAsked(input, record) && input.isOfClass?.(record) !== false);
+  const classes = (await readClasses(etcd, signal)).filter(({ record }) => isAsked(input, record) && input.isOfClass?.(record) !== false);
   const queueIds = classes.map(({ queueId }) => queueId);
+  /** Jobs of all classes lie together, and those that wait whatever for: among very many others nobody looks for those that are counted as none. */
+  const isInVain = async (phase: JobPhase): Promise<boolean> => {
+    const all = await counts(signal);
+    const beside = phase === 'retrying' || phase === 'scheduled' ? (['retrying', 'scheduled'] as const) : [phase];
+    const others = all.reduce((sum, one) => sum + beside.reduce((within, each) => within + one.counts[each], 0), 0);
+    return others > READ_COSTS && all.every((one) => one.counts[phase] === 0 || !queueIds.includes(one.queueId));
+  };
   const jobs: Job[] = [];
   let lookedAt = 0;
   const from = Math.max(0, order.indexOf(cursorPhase as JobPhase));
@@ -40,7 +49,7 @@ export const listJobs = async (etcd: JobsEtcd, input: ListInput, signal: AbortSi
       lookedAt += input.search ? Math.max(limit, READ_COSTS) : limit;
       const fitting = (await toJobs(etcd, { phase, found: page.jobs }, signal)).filter((job) => fits(input, job));
       jobs.push(...searched(fitting, input.search, textsOf));
-      after = page.next;
+      after = page.next !== null && fitting.length === 0 && (await isInVain(phase)) ? null : page.next;
       if (after !== null && (jobs.length > 0 || lookedAt >= SEARCH_MAX)) return { jobs, nextCursor: `${phase}:${after}` };
     } while (after !== null);
     const following = order[from + at + 1];

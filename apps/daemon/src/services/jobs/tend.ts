@@ -9,6 +9,7 @@ import { drop, joinWrites, unchanged } from '../../store/jobs-records';
 import { followDue, readLostClaims, recoverClaim, releaseDue, sweepPages } from '../../store/jobs-tend-store';
 import { readClaims } from '../../store/jobs-worker-store';
 import { keys } from '../../store/keys';
+import { readingNear } from '../../store/near-reads';
 import { isExternalId } from './external-registry';
 import { createTurns } from './turns';
 import type { Life, WorkerDeps } from './worker-deps';
@@ -118,6 +119,7 @@ const createRecovery = ({ etcd, worker, mayHaveMissed, clock, logger, withLane, 
 
 /** Jobs whose time has come, unless this is not the worker to release them. They are looked for when the first is due, and when an earlier one is written. */
 const createDue = ({ etcd, clock, withLane, home, isFirst }: TendDeps) => {
+  const near = readingNear(etcd);
   let nextAtMs: number | null = null;
   return {
     isAnyWaiting: (): boolean => nextAtMs !== null,
@@ -125,7 +127,7 @@ const createDue = ({ etcd, clock, withLane, home, isFirst }: TendDeps) => {
     turn: async (signal: AbortSignal): Promise<void> => {
       nextAtMs = null;
       if (!isFirst()) return;
-      do nextAtMs = await withLane((lane) => releaseDue({ etcd, lane }, { nowMs: clock.now(), home: home(), signal }));
+      do nextAtMs = await withLane((lane) => releaseDue({ etcd: near, lane }, { nowMs: clock.now(), home: home(), signal }));
       while (nextAtMs !== null && nextAtMs <= clock.now() && !signal.aborted);
     },
     earlier: async function* (signal: AbortSignal): AsyncGenerator<void> {

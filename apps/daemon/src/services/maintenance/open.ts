@@ -15,7 +15,7 @@ import { randomHex } from '../../kit/ids';
 import { runLoop } from '../../kit/loop';
 import type { PeerIdentity } from '../../pki/api';
 import type { AuditDraft } from '../../store/audit-store';
-import { measureFamilies } from '../../store/family-sizes';
+import { createFamilySizes, type FamilySizes } from '../../store/family-sizes';
 import type { CommitOptions } from '../../store/txn';
 import { createAutoReclaim } from './auto-reclaim';
 import { createOwnDefragment } from './own-defragment';
@@ -23,8 +23,6 @@ import { createReclaim, type Reclaim } from './reclaim';
 import { createReclaimWhenFull } from './reclaim-when-full';
 
 const LOOK_EVERY_MS = 60_000;
-/** Of counting records: a page waits for it. */
-const USAGE_MS = 8_000;
 /** The entry waits for an election if need be. */
 const AUDIT_MS = 10_000;
 /** The other side answers within 15 s, done or not. */
@@ -74,7 +72,7 @@ export const openMaintenanceRoom = (here: MaintenanceHere, given: Given) => {
     /** For other replicas: null while there is nothing to tell. */
     told: reclaim.told,
     /** Reads every record of this member, within bounds of time. */
-    usage: (at: AbortSignal): Promise<DatabaseUsage> => readUsage(here, at),
+    usage: createUsage(here),
     /** Begins, or tells of what is under way; works while the database is full. */
     reclaim: (asked: ReclaimAsked): ReclaimState => {
       const elsewhere = newestState(here, reclaim);
@@ -149,9 +147,14 @@ const untilDone = async (ask: () => Promise<Defragmented | null>, signal: AbortS
   }
 };
 
-const readUsage = async ({ config, etcd, fullInMs, observer, self }: MaintenanceHere, signal: AbortSignal): Promise<DatabaseUsage> => {
-  const until = systemClock.monotonic() + USAGE_MS;
-  const { families, isComplete } = await measureFamilies(etcd, { signal, isOver: () => systemClock.monotonic() >= until });
+const createUsage = (here: MaintenanceHere): ((signal: AbortSignal) => Promise<DatabaseUsage>) => {
+  const sizes = createFamilySizes({ etcd: here.etcd, clock: systemClock, signal: here.signal });
+  // Whoever looks because the database has filled up, or after making room, is not told of the time before.
+  const tenths = (): number => Math.floor((10 * Number(here.observer.etcdStatus()?.dbInUseBytes ?? 0n)) / here.config.etcd.quota_backend_bytes);
+  return async (signal) => usageOf(here, await sizes(tenths(), signal));
+};
+
+const usageOf = ({ config, fullInMs, observer, self }: MaintenanceHere, { families, isComplete, ageMs }: FamilySizes): DatabaseUsage => {
   const { members, conditions } = observer.feed.get();
   const status = observer.etcdStatus();
   return {
@@ -163,6 +166,7 @@ const readUsage = async ({ config, etcd, fullInMs, observer, self }: Maintenance
     isFull: conditions.some(({ code }) => code === 'ALARM_NOSPACE'),
     families: [...families],
     isComplete,
+    countedAgoMs: ageMs,
   };
 };
 

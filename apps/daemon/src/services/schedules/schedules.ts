@@ -1,20 +1,21 @@
 /** What people ask of schedules: make, look, change, remove, run now. */
 import type { Job } from '@quorate/core/api/jobs';
 import type { ChangeSchedule, ListSchedulesInputSchema, ListSchedulesOutputSchema, PutSchedule, Schedule } from '@quorate/core/api/schedules';
-import { searched } from '@quorate/core/api/search';
+import { firstWhere, searchFor, searchTextOf } from '@quorate/core/api/search';
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { shownPayload } from '@quorate/core/jobs/payload-secrets';
 import { nextTicks, ticksOf } from '@quorate/core/schedules/ticks';
 import type { z } from 'zod';
 import type { Clock } from '../../kit/clock';
+import { rememberEach } from '../../kit/remember';
 import type { Stored } from '../../store/records';
 import type { FoundSchedule, ScheduleRow, SchedulesStore } from '../../store/schedules-store';
 import type { Change } from '../../store/txn';
 import { type JobMaker, jobOf, makerOf, type RequireReplica } from './ports';
 
 type SchedulesDeps = {
-  readonly store: Pick<SchedulesStore, 'find' | 'page' | 'put' | 'remove' | 'count'>;
+  readonly store: Pick<SchedulesStore, 'all' | 'find' | 'put' | 'remove' | 'count'>;
   readonly jobs: Pick<JobMaker, 'prepare' | 'enqueue' | 'isSamePayload'>;
   readonly requireReplica: RequireReplica;
   readonly clock: Pick<Clock, 'now'>;
@@ -25,8 +26,6 @@ export type ScheduleChanged = { readonly before: Schedule | null; readonly after
 
 /** Each is in the memory of every replica, as a name and a time. */
 export const SCHEDULES_MAX = 1_000;
-/** With the largest payloads still a few megabytes. */
-const SEARCH_PAGE = 20;
 
 export type Schedules = ReturnType<typeof createSchedules>;
 
@@ -34,7 +33,7 @@ export const createSchedules = (deps: SchedulesDeps) => ({
   /** What is there already stays as it is, with its etag. Throws INVALID_INPUT, PAYLOAD_TOO_LARGE, STALE_EDIT. */
   put: (input: PutSchedule, changing: Change) => putSchedule(deps, input, changing),
   get: async (name: string, signal: AbortSignal): Promise<Schedule> => toSchedule((await need(deps, name, signal)).value, deps.clock.now()),
-  list: (input: ListInput, signal: AbortSignal) => listSchedules(deps, input, signal),
+  list: createList(deps),
   pause: (input: ChangeSchedule, changing: Change) => edit(deps, input, { changing, to: (row) => ({ ...row, isPaused: true }) }),
   /** Ticks that came while it was paused are not missed ones. */
   resume: (input: ChangeSchedule, changing: Change) =>
@@ -155,38 +154,49 @@ const removeSchedule = async (deps: SchedulesDeps, input: ChangeSchedule, { once
   }
 };
 
-const listSchedules = async (deps: SchedulesDeps, input: ListInput, signal: AbortSignal): Promise<z.output<typeof ListSchedulesOutputSchema>> => {
-  const { found, more, total } = await (input.search ? searchSchedules : pageOfSchedules)(deps, input, signal);
-  const nowMs = deps.clock.now();
-  return {
-    schedules: found.flatMap(({ stored }) => (stored === null ? [] : [toSchedule(stored.value, nowMs)])),
-    unreadable: found.filter(({ stored }) => stored === null).map(({ name }) => name),
-    nextCursor: more ? (found.at(-1)?.name ?? null) : null,
-    total,
+/** Goes through all, which are in memory but for large ones; a payload is searched as it is shown. */
+const createList = ({ store, clock }: SchedulesDeps) => {
+  const textOf = rememberEach((found: FoundSchedule) => searchTextOf(textsOf(found)));
+  const shownOf = rememberEach(createShown);
+  const whole = async (kept: FoundSchedule | string, signal: AbortSignal) => (typeof kept === 'string' ? store.find(kept, signal) : kept);
+  /** Large ones are read one after the other, and not kept. */
+  const fitting = async (search: string, signal: AbortSignal) => {
+    const [fits, found] = [searchFor(search), [] as (FoundSchedule | string)[]];
+    for (const kept of await store.all(signal)) {
+      const one = typeof kept === 'string' ? await store.find(kept, signal) : kept;
+      if (one !== null && fits(textOf(one))) found.push(kept);
+    }
+    return found;
+  };
+  return async ({ cursor = '', limit, search }: ListInput, signal: AbortSignal): Promise<z.output<typeof ListSchedulesOutputSchema>> => {
+    const all = await (search ? fitting(search, signal) : store.all(signal));
+    const begin = firstWhere(all, (kept) => nameOf(kept) > cursor);
+    const asked = all.slice(begin, begin + limit);
+    const page = (await Promise.all(asked.map((kept) => whole(kept, signal)))).filter((found) => found !== null);
+    return {
+      schedules: page.flatMap(({ stored }) => (stored === null ? [] : [shownOf(stored.value)(clock.now())])),
+      unreadable: page.filter(({ stored }) => stored === null).map(({ name }) => name),
+      nextCursor: begin + limit < all.length ? nameOf(asked.at(-1) ?? '') : null,
+      total: all.length,
+    };
   };
 };
 
-const pageOfSchedules = async ({ store }: SchedulesDeps, { cursor, limit }: ListInput, signal: AbortSignal) => ({
-  ...(await store.page({ after: cursor ?? null, limit }, signal)),
-  total: await store.count(signal),
-});
+const nameOf = (kept: FoundSchedule | string): string => (typeof kept === 'string' ? kept : kept.name);
 
-/** Goes through all, which are few; a payload is searched as it is shown. */
-const searchSchedules = async ({ store }: SchedulesDeps, { cursor = '', limit, search }: ListInput, signal: AbortSignal) => {
-  const found: FoundSchedule[] = [];
-  let total = 0;
-  for (let after: string | null = null, more = true; more; ) {
-    const page = await store.page({ after, limit: SEARCH_PAGE }, signal);
-    const fitting = searched(page.found, search, ({ name, stored }) => {
-      const job = stored?.value.job;
-      return job ? [name, job.kind, job.queue, job.replica, JSON.stringify(shownPayload(job))] : [name];
-    });
-    total += fitting.length;
-    if (found.length <= limit) found.push(...fitting.filter(({ name }) => name > cursor));
-    after = page.found.at(-1)?.name ?? null;
-    more = page.more;
-  }
-  return { found: found.slice(0, limit), more: found.length > limit, total };
+/** Its next ticks are worked out anew when the first of them has come. */
+const createShown = (row: ScheduleRow): ((nowMs: number) => Schedule) => {
+  let last: { readonly schedule: Schedule; readonly sinceMs: number } | null = null;
+  return (nowMs) => {
+    const isGood = last !== null && nowMs >= last.sinceMs && nowMs < Date.parse(last.schedule.next[0] ?? '');
+    if (last === null || !isGood) last = { schedule: toSchedule(row, nowMs), sinceMs: nowMs };
+    return last.schedule;
+  };
+};
+
+const textsOf = ({ name, stored }: FoundSchedule) => {
+  const job = stored?.value.job;
+  return job ? [name, job.kind, job.queue, job.replica, JSON.stringify(shownPayload(job))] : [name];
 };
 
 /** Throws NOT_FOUND, RECORD_UNREADABLE. */

@@ -29,7 +29,7 @@ export const createMemoryEventsStore = (): EventsStore => {
     toPutAgain: async () => NOTHING_MORE,
     page: async ({ limit, before }) => {
       const older = events.filter(({ id }) => before === undefined || id < before).sort((a, b) => (a.id < b.id ? 1 : -1));
-      return { events: older.slice(0, limit), more: older.length > limit, revision: BigInt(events.length) };
+      return { events: older.slice(0, limit), more: older.length > limit, revision: BigInt(events.length), lastId: older.slice(0, limit).at(-1)?.id };
     },
     follow: async function* (fromRevision, signal) {
       let told = Number(fromRevision) - 1;
@@ -59,6 +59,7 @@ export const createMemoryAuditStore = (): Omit<AuditStore, 'trim'> => {
     settleOwed: async () => 0,
     head: async () => entries.at(-1) ?? null,
     anchor: async () => ({ start: GENESIS, modRevision: 0n }),
+    sift: async (fromSeq, limit) => entries.slice(fromSeq - 1, fromSeq - 1 + limit),
     range: async (fromSeq, limit) => ({ entries: entries.slice(fromSeq - 1, fromSeq - 1 + limit), unreadable: null }),
   };
 };

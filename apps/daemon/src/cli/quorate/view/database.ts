@@ -2,6 +2,9 @@ import type { DatabaseUsage, ReclaimState, ReclaimStep } from '@quorate/core/api
 import { oneLine, table } from './table';
 import { bytes, count, seconds } from './words';
 
+/** A count that is younger is as good as one of now. */
+const OLD_MS = 10_000;
+
 /** How full the database is, and what fills it. */
 export const databaseView = (usage: DatabaseUsage): string => {
   const { quotaBytes, members, families, inUseBytes, fullInMs } = usage;
@@ -26,7 +29,9 @@ export const databaseView = (usage: DatabaseUsage): string => {
     ...(usage.isFull ? ['It is full: only reads and deletes are accepted. "quorate cluster reclaim" gives free space back.'] : []),
     ...(fullInMs === null || usage.isFull ? [] : [`full in ${seconds(fullInMs / 1_000)} if it goes on as in the last day`]),
   ];
-  const rest = usage.isComplete ? '' : '\nThere are more records than could be counted in the time there is.\n';
+  const { countedAgoMs = 0 } = usage;
+  const age = countedAgoMs < OLD_MS ? '' : `\nThe records were counted ${seconds(countedAgoMs / 1_000)} ago.\n`;
+  const rest = usage.isComplete ? age : '\nThere are more records than could be counted in the time there is. The counting goes on: ask again.\n';
   return `${lines.join('\n')}\n\n${sizes}\n${list}${rest}`;
 };
 
