@@ -9,7 +9,11 @@ const programs = existsSync(bin) ? readdirSync(bin).filter((name) => name.endsWi
 if (programs.length > 0) {
   await build({
     absWorkingDir: import.meta.dirname,
-    entryPoints: Object.fromEntries(programs.map((name) => [basename(name, '.ts'), join(bin, name)])),
+    entryPoints: {
+      ...Object.fromEntries(programs.map((name) => [basename(name, '.ts'), join(bin, name)])),
+      // The benchmark runs it as a program: records as the daemon writes them, without any of its code in our own.
+      'fill-years': join(import.meta.dirname, '../apps/daemon/src/main/testing/fill-years.ts'),
+    },
     outdir: 'dist',
     outExtension: { '.js': '.mjs' },
     bundle: true,

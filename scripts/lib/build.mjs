@@ -13,7 +13,7 @@ const everyone = ['package-lock.json', 'tsconfig.base.json', 'packages/core'];
 const targets = [
   { name: '@quorate/daemon', dir: 'apps/daemon', source: 'apps/daemon/src/cli/quorated.ts', output: 'apps/daemon/dist/quorated.mjs' },
   { name: '@quorate/web', dir: 'apps/web', source: 'apps/web/src/app', output: 'apps/web/out/index.html', reads: ['docs', 'scripts/lib/documents.mjs'] },
-  { name: '@quorate/e2e', dir: 'e2e', source: 'e2e/src/bin', output: 'e2e/dist/lab.mjs' },
+  { name: '@quorate/e2e', dir: 'e2e', source: 'e2e/src/bin', output: 'e2e/dist/lab.mjs', reads: ['apps/daemon/src/store', 'apps/daemon/src/main/testing'] },
 ];
 
 /** What builds and type checks write themselves: a package is not stale because it was built. */

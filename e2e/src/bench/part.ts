@@ -21,6 +21,8 @@ export type BenchScene = {
 export type BenchContext = BenchScene & {
   /** How often each timed act is repeated. */
   readonly rounds: number;
+  /** Of the data that the part `years` fills a cluster with, 0 to 1. Default: all. */
+  readonly share?: number;
   /** Another build to measure in turn with this one; only parts made by `partInTurn` are run then. */
   readonly beside: Build | null;
 };

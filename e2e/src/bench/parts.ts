@@ -25,6 +25,7 @@ import { setupTime, startTime } from './setup-time';
 import { smoothness } from './smoothness';
 import { lookIntoSnapshot, restoreOfCluster, snapshotFigures } from './snapshot-figures';
 import { threeReplicas } from './three-replicas';
+import { years } from './years';
 
 export const PARTS: readonly BenchPart[] = [
   joinTime,
@@ -55,6 +56,7 @@ export const PARTS: readonly BenchPart[] = [
   etcdUpgrade,
   machineStart,
   machines,
+  years,
   setupTime,
   startTime,
 ];

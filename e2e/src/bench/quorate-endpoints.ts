@@ -13,6 +13,6 @@ export const quorateEndpoints = (cluster: Cluster): readonly WriteEndpoint[] =>
     kill: () => replica.killAll(),
     restart: async () => {
       replica.start();
-      await replica.waitReady();
+      await replica.waitReady({ timeoutMs: 120_000 });
     },
   }));

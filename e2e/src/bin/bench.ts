@@ -20,6 +20,7 @@ const HELP = `npm run bench [-- OPTIONS]: measures Quorate on this machine
   --rounds N       how often each timed act is repeated (default ${DEFAULT_ROUNDS})
   --beside COMMIT  this build and the one of COMMIT in turn; of the parts, ${TURNS.map((part) => part.name).join(', ')} can do that
   --etcd DIR       the etcd in this directory for this build, and with --beside-etcd DIR another one for the build beside it
+  --share S        the part years with this share of its data, as 0.1: for working on it
   --out FILE       where the table goes (default .quorate/test/figures.md)
 `;
 
@@ -31,6 +32,7 @@ const main = async (): Promise<number> => {
       beside: { type: 'string' },
       etcd: { type: 'string' },
       'beside-etcd': { type: 'string' },
+      share: { type: 'string' },
       out: { type: 'string' },
       help: { type: 'boolean', short: 'h' },
     },
@@ -40,9 +42,10 @@ const main = async (): Promise<number> => {
     return 0;
   }
   const rounds = Number(values.rounds ?? DEFAULT_ROUNDS);
+  const share = Number(values.share ?? 1);
   const only = values.only?.split(',');
   const unknown = only?.filter((name) => !PARTS.some((part) => part.name === name)) ?? [];
-  if (unknown.length > 0 || !Number.isInteger(rounds) || rounds < 1) {
+  if (unknown.length > 0 || !Number.isInteger(rounds) || rounds < 1 || !(share > 0 && share <= 1)) {
     process.stderr.write(HELP);
     return 64;
   }
@@ -52,7 +55,7 @@ const main = async (): Promise<number> => {
   const beside = values.beside === undefined ? null : chooseEtcd(await prepareBuild(values.beside, say), values['beside-etcd']);
   const wholeLoopback = await hasWholeLoopback();
   for (const part of only === undefined ? (beside ? TURNS : PARTS) : PARTS.filter(({ name }) => only.includes(name))) {
-    figures.push(...(await runPart(part, { build, beside, rounds, wholeLoopback, dir: testDir(`bench-${part.name}`), say })));
+    figures.push(...(await runPart(part, { build, beside, rounds, share, wholeLoopback, dir: testDir(`bench-${part.name}`), say })));
   }
   const table = figuresTable(figures, { rounds, at: new Date(), builds: beside ? [build, beside] : [build] });
   const out = values.out ?? testDir('figures.md');
