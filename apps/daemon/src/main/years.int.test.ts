@@ -22,6 +22,7 @@ import { createEventsStore } from '../store/events-store';
 import { ensureQueue } from '../store/jobs-queues-store';
 import { createQueuesReader } from '../store/jobs-read-store';
 import { keys } from '../store/keys';
+import { createRestoreStore } from '../store/restore-store';
 import { makeCatalogueRecord, makeManifest } from '../store/testing/backup-fixtures';
 import { countingEtcd, putAll } from '../store/testing/counting-etcd';
 
@@ -83,6 +84,18 @@ describe('many events', () => {
       events: [{ subject: 's999.' }],
       nextCursor: null,
     });
+  });
+});
+
+describe('the plan of a restore', () => {
+  it('does not have etcd walk all keys that are left for each page of them', async () => {
+    await putAll(
+      server.client,
+      many(30_000, (at) => [keys.auditEntry(at), 0]),
+    );
+    const { etcd, costOf } = countingEtcd(server.client);
+    const { walked } = await costOf(async () => expect(await createRestoreStore(etcd).kindsSince(0n, signal)).toMatchObject({ audit: { total: 30_000 } }));
+    expect(walked).toBeLessThan(200_000);
   });
 });
 

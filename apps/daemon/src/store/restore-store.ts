@@ -10,6 +10,7 @@ import { type Carried, type Carrying, carryTraces } from './carry-traces';
 import { createEventsStore } from './events-store';
 import { countFamilies, familyOf } from './key-families';
 import { keys } from './keys';
+import { readingNear } from './near-reads';
 import { createCodec, type RecordsEtcd } from './records';
 import { type CommitOptions, commit } from './txn';
 
@@ -131,10 +132,11 @@ export const createRestoreStore = (etcd: Etcd) => {
     count: async (signal: AbortSignal): Promise<Readonly<Record<string, number>>> => (await countFamilies(etcd, { signal })).keys,
     /** Of one kind, those that were there at a revision; what was made since is left out. Reads their keys. */
     countUpTo: async (kind: string, revision: bigint, signal: AbortSignal): Promise<number> => {
+      const near = readingNear(etcd);
       let count = 0;
       for (let from: string | undefined; ; ) {
         const prefix = `${keys.root}${kind}`;
-        const page = await etcd.range({ prefix, limit: PAGE, keysOnly: true, serializable: true, ...(from === undefined ? {} : { from }) }, { signal });
+        const page = await near.range({ prefix, limit: PAGE, keysOnly: true, serializable: true, ...(from === undefined ? {} : { from }) }, { signal });
         count += page.kvs.filter(({ key, createRevision }) => familyOf(key) === kind && createRevision <= revision).length;
         const last = page.kvs.at(-1);
         if (!page.more || last === undefined) return count;
@@ -142,7 +144,7 @@ export const createRestoreStore = (etcd: Etcd) => {
       }
     },
     /** By kind, as this member has it now. Reads every key below the root, no values. */
-    kindsSince: (revision: bigint, signal: AbortSignal) => kindsSince(etcd, revision, signal),
+    kindsSince: (revision: bigint, signal: AbortSignal) => kindsSince(readingNear(etcd), revision, signal),
   };
 };
 export type RestoreStore = ReturnType<typeof createRestoreStore>;

@@ -52,6 +52,8 @@ export type AccessDeps = {
   readonly hasher?: PasswordHasher;
 };
 
+const UNKNOWN_SECONDS = 30;
+
 export const createAccessRoom = (deps: AccessDeps) => {
   const { clock, logger, key, stores } = deps;
   const { users, sessions, apiTokens } = stores;
@@ -73,10 +75,12 @@ export const createAccessRoom = (deps: AccessDeps) => {
       lastUsed.start(signal);
       void setupSecret.removeWhenUsed(signal);
     },
-    /** Now that etcd answers: resolves when all that it holds is known here, or after a second. */
+    /** Now that etcd answers: resolves when all that it holds is known here, or after a second; where not even the cache has told anything, after 30. */
     catchUp: async (signal: AbortSignal): Promise<void> => {
       following?.wake();
       await view.settle(1n, signal);
+      // Tens of thousands of records take seconds.
+      for (let waited = 1; waited < UNKNOWN_SECONDS && !view.isKnown() && !signal.aborted; waited += 1) await view.settle(1n, signal);
     },
     /** As a voter: makes the set-up secret where it is needed. */
     ensureSetup: setupSecret.ensure,

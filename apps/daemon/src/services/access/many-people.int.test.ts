@@ -1,10 +1,12 @@
 import { appendFile, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import type { EtcdClient } from '../../etcd/api';
 import { startTestEtcd, type TestEtcd } from '../../etcd/testing/start-test-etcd';
+import { systemClock } from '../../kit/clock';
 import { keys } from '../../store/keys';
 import { putAll } from '../../store/testing/counting-etcd';
-import { change, createTestReplicas, HERE, HOST, type TestReplicas, until } from './testing/two-replicas';
+import { change, createTestReplicas, HERE, HOST, NEVER, type TestReplicas, until } from './testing/two-replicas';
 
 let server: TestEtcd;
 let replicas: TestReplicas;
@@ -54,6 +56,17 @@ describe('among many users', () => {
     expect(room.authenticate.byBearer(kept.plaintext, HERE)).toMatchObject({ name: 'kept' });
     expect(room.authenticate.byBearer(revoked.plaintext, HERE)).toBeNull();
     expect((await room.users.list({ limit: 1 })).total).toBe(999);
+  });
+
+  it('a replica without a cache has not caught up before it knows them, although reading takes longer than a second', async () => {
+    await putAll(server.client, [user('u1', 'p1')]);
+    const range: EtcdClient['range'] = (...asked) => systemClock.sleep(1_500, NEVER).then(() => server.client.range(...asked));
+    const { room } = await replicas.start('n1', { etcd: { ...server.client, range }, isFollowing: false });
+    const stopping = new AbortController();
+    onTestFinished(() => stopping.abort());
+    room.start(stopping.signal);
+    await room.catchUp(NEVER);
+    expect(room.authenticate.isKnown()).toBe(true);
   });
 
   it('the list stays in order, and is searched, as they come, change and go', async () => {
