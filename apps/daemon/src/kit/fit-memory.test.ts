@@ -24,7 +24,7 @@ describe('fitMemory', () => {
 });
 
 describe('createFit', () => {
-  const answers = (...seconds: readonly number[]) => {
+  const answers = (...seconds: readonly (number | 'burst')[]) => {
     const judge = createFit();
     return seconds.map((one) => judge(one));
   };
@@ -33,6 +33,10 @@ describe('createFit', () => {
   it('is quick after three busy seconds in a row, once', () => {
     expect(answers(0.9, 0.9, 0.9, 0.9, 0.9)).toEqual([null, null, 'quick', null, null]);
     expect(answers(0.9, 0.9, 0.3, 0.9, 0.9)).toEqual([null, null, null, null, null]);
+  });
+
+  it('is quick at once in a burst of changes, once, and not small again because the seconds before it were idle', () => {
+    expect(answers(...seconds(8, 0.01), 'burst', 'burst', 0.01).slice(8)).toEqual(['quick', null, null]);
   });
 
   it('is steady after six seconds in a row that were not idle, once', () => {

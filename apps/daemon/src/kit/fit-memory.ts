@@ -3,12 +3,14 @@
  * takes twice the time. So the one that does it is put down while the process is busy. Nor does V8 give back
  * by itself what a busy time took: it collects when it needs room, not when it has time.
  */
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import type { IncomingMessage } from 'node:http';
 import { performance } from 'node:perf_hooks';
 import v8 from 'node:v8';
 import { systemClock } from './clock';
 import type { Logger } from './logger';
 import { type Loop, runLoop } from './loop';
-import { DEFAULT_BUDGET, SMALL_MEMORY_FLAGS, setFlags } from './small-memory';
+import { SMALL_MEMORY_FLAGS, setFlags } from './small-memory';
 
 const EVERY_MS = 1_000;
 /** Parts of a second in which something ran. Beside busy neighbours that is mostly waiting for a processor: so what was used of one counts first. */
@@ -16,6 +18,8 @@ const BUSY_UTILIZATION = 0.5;
 const IDLE_UTILIZATION = 0.1;
 /** Seconds in a row: a start or a join is no busy time. */
 const BUSY_LOOKS = 3;
+/** Requests other than GET between two looks: so many are a busy time from their first moment. No start, join or page sends them. */
+const BURST = 128;
 const STEADY_LOOKS = 6;
 const IDLE_LOOKS = 10;
 /** Less than this is not worth a collection, which takes as long as a second of an idle replica's work. */
@@ -24,18 +28,28 @@ const WORTH_BYTES = 5 * 1024 * 1024;
 /** Collections after which V8 forgets the code of a function that did not run. */
 const DEFAULT_OLD_AGE = 6;
 
+/** Bytecode that a function may run before V8 thinks of optimizing it. What it was given it keeps until that is used up. */
+const DEFAULT_BUDGET = 66 * 1024;
+/** Once the compiler is on, and little happens: what is hot is optimized some ten times later, and an idle daemon runs nothing so often. */
+const LATE = `--interrupt-budget=${10 * DEFAULT_BUDGET}`;
+
 /** The compiler is in memory by now. And V8 ends a process that is told to collect only once while it is between two such collections. */
 const OF_THE_START = ['--no-turbofan', '--memory-reducer-single-gc'];
 
 /** `steady`: as small, but what is hot is optimized. */
 export type Fit = 'small' | 'steady' | 'quick';
 
-/** Gets the utilization of each second, and the same with all waiting for a processor; says when to change, and to what: `small` also again and again while nothing happens. */
-export const createFit = (): ((utilization: number, withWaiting?: number) => Fit | null) => {
+/**
+ * Gets the utilization of each second, and the same with all waiting for a processor, or that a burst of changes came; says when to change, and to what: `small`
+ * also again and again while nothing happens.
+ */
+export const createFit = (): ((utilization: number | 'burst', withWaiting?: number) => Fit | null) => {
   let [busy, working] = [0, 0];
   let last: readonly number[] = [];
-  return (utilization, withWaiting = utilization) => {
-    busy = utilization > BUSY_UTILIZATION ? busy + 1 : 0;
+  return (seen, waited) => {
+    const utilization = seen === 'burst' ? 1 : seen;
+    const withWaiting = waited ?? utilization;
+    busy = utilization > BUSY_UTILIZATION ? Math.max(busy + 1, seen === 'burst' ? BUSY_LOOKS : 0) : 0;
     last = [...last, utilization].slice(-IDLE_LOOKS);
     // Who gets little of a crowded host needs quick code most.
     working = withWaiting >= IDLE_UTILIZATION ? working + 1 : 0;
@@ -53,16 +67,27 @@ export const fitMemory = (options: { readonly signal: AbortSignal; readonly logg
   const judge = createFit();
   let usedAfterBytes = 0;
   const look = createUtilization();
-  return runLoop({
+  let changes = 0;
+  let fit: Fit = 'small';
+  const count = (started: unknown): void => {
+    if ((started as { readonly request: IncomingMessage }).request.method !== 'GET' && ++changes === BURST && fit !== 'quick') loop.wake();
+  };
+  subscribe(REQUESTS, count);
+  options.signal.addEventListener('abort', () => unsubscribe(REQUESTS, count), { once: true });
+  const loop = runLoop({
     name: 'fit-memory',
     everyMs: EVERY_MS,
     signal: options.signal,
     logger: options.logger,
     run: async () => {
-      const now = judge(...look());
+      const [utilization, withWaiting] = look();
+      const now = judge(changes >= BURST ? 'burst' : utilization, withWaiting);
+      changes = 0;
+      if ((now === 'small' && fit === 'quick') || (now === 'steady' && fit !== 'quick')) setFlags(LATE);
+      if (now === 'quick' || now === 'small') fit = now;
       if (now === 'steady' || now === 'quick') setFlags('--turbofan');
       if (now === 'quick') {
-        setFlags('--no-optimize-for-size', `--heap-growing-percent=${GROWING_PERCENT}`, `--interrupt-budget=${DEFAULT_BUDGET}`);
+        setFlags('--sparkplug', '--no-optimize-for-size', `--heap-growing-percent=${GROWING_PERCENT}`, `--interrupt-budget=${DEFAULT_BUDGET}`);
         await growYoung(options.signal);
       }
       if (now !== 'small') return;
@@ -74,7 +99,11 @@ export const fitMemory = (options: { readonly signal: AbortSignal; readonly logg
       usedAfterBytes = process.memoryUsage().heapUsed;
     },
   });
+  return loop;
 };
+
+/** Where Node tells of each request that one of its servers begins. */
+const REQUESTS = 'http.server.request.start';
 
 /** Since the call before, or since it was made. */
 const createUtilization = (): (() => [number, number]) => {

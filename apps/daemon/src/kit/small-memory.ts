@@ -4,9 +4,6 @@
  */
 import v8 from 'node:v8';
 
-/** Bytecode that a function may run before V8 thinks of optimizing it. */
-export const DEFAULT_BUDGET = 66 * 1024;
-
 /** What each is for stands beside it. All may be set in a running process, before the bulk of the code is loaded. */
 export const SMALL_MEMORY_FLAGS: readonly string[] = [
   // The heap grows in small steps, and what is not used goes back sooner. Dear while much happens: see fit-memory.ts.
@@ -21,8 +18,6 @@ export const SMALL_MEMORY_FLAGS: readonly string[] = [
   '--no-sparkplug',
   // The optimizing compiler is 1.4 MB of Node's own code, of no use to an idle daemon. Turned on by work: see fit-memory.ts.
   '--no-turbofan',
-  // What is hot is optimized, some ten times later than by default: a start runs much code a few times, and an idle daemon none often.
-  `--interrupt-budget=${10 * DEFAULT_BUDGET}`,
 ];
 
 /** Sets the flags for this process. First thing of a daemon: code and objects that were made before keep their size. */
