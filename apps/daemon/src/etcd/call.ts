@@ -1,4 +1,4 @@
-import { createBackoff } from '../kit/backoff';
+import { type Backoff, createBackoff } from '../kit/backoff';
 import { systemClock } from '../kit/clock';
 import type { CallOptions } from './api';
 import { cancelError, isEtcdFailure, isTransient } from './errors';
@@ -35,12 +35,13 @@ export const readCall = (call: CallOptions & { readonly requireLeader: boolean }
 export const retryRead = async <T>(call: UnaryCall, attempt: (call: UnaryCall) => Promise<T>): Promise<T> => {
   const startedAt = systemClock.monotonic();
   const lastStart = startedAt + Math.min(READ_RETRY_WINDOW_MS, call.timeoutMs);
-  const backoff = createBackoff({ baseMs: 20, maxMs: 100 });
-  const signal = call.signal ?? new AbortController().signal;
+  let backoff: Backoff | undefined;
   for (;;) {
     try {
       return await attempt({ ...call, timeoutMs: Math.max(1, call.timeoutMs - (systemClock.monotonic() - startedAt)) });
     } catch (error) {
+      backoff ??= createBackoff({ baseMs: 20, maxMs: 100 });
+      const signal = call.signal ?? new AbortController().signal;
       // The new leader is there by the time that etcd says so.
       const pauseMs = isEtcdFailure(error, 'leader-changed') ? 0 : backoff.next();
       if (!isWorthRepeating(error) || systemClock.monotonic() + pauseMs >= lastStart) throw error;

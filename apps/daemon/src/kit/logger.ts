@@ -11,6 +11,8 @@ export type LogLevel = (typeof LOG_LEVELS)[number];
 /** `error`: someone must act. `warn`: it may come to that. `info`: state changed. `debug`: for us. */
 export type Logger = {
   readonly debug: LogMethod;
+  /** True where such lines go nowhere: for whom it is dear to gather what they would say. */
+  readonly dropsDebug?: boolean;
   readonly info: LogMethod;
   readonly warn: LogMethod;
   readonly error: LogMethod;
@@ -80,6 +82,7 @@ const wrap = (target: pino.Logger): Logger => {
     };
   return Object.freeze({
     debug: method('debug'),
+    dropsDebug: !target.isLevelEnabled('debug'),
     info: method('info'),
     warn: method('warn'),
     error: method('error'),

@@ -197,6 +197,7 @@ const addHooks = (fastify: FastifyInstance, { logger, headers }: AppOptions, clo
     reply.header('connection', 'close');
     done(request.routeOptions.config.alwaysAnswers === true ? undefined : closing.reason);
   });
+  if (logger.dropsDebug) return;
   fastify.addHook('onResponse', (request, reply, done) => {
     const { method, id, ip } = request;
     // The route, not the URL: a query string may hold what nobody should read.

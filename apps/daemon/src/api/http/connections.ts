@@ -37,6 +37,12 @@ export const trackConnections = (server: http.Server, { max, share, isProxy = ()
   /** Names of those that are signed in. */
   const known = new Set<string>();
   let isDraining = false;
+  const names = new WeakMap<Socket, string>();
+  /** The same for a connection and for the TLS within it. */
+  const nameOf = (socket: Socket): string => {
+    if (!names.has(socket)) names.set(socket, `${socket.remoteAddress} ${socket.remotePort}`);
+    return names.get(socket) ?? '';
+  };
 
   const shed = (own: ReadonlySet<string>): void => {
     const idle = [...own].filter((one) => !busy.has(one));
@@ -65,7 +71,7 @@ export const trackConnections = (server: http.Server, { max, share, isProxy = ()
   server.on('request', ({ socket }, response) => {
     const name = nameOf(socket);
     busy.add(name);
-    response.once('close', () => {
+    response.on('close', () => {
       busy.delete(name);
       if (isDraining) socket.destroySoon();
     });
@@ -84,9 +90,6 @@ export const trackConnections = (server: http.Server, { max, share, isProxy = ()
     },
   });
 };
-
-/** The same for a connection and for the TLS within it. */
-const nameOf = ({ remoteAddress, remotePort }: Socket): string => `${remoteAddress} ${remotePort}`;
 
 /** This host and private networks: where a proxy is that nobody has named. */
 const NEARBY = ['127.0.0.0/8', '10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '169.254.0.0/16', '::1', 'fc00::/7', 'fe80::/10'];

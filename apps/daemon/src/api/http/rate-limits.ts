@@ -1,6 +1,6 @@
 import rateLimit from '@fastify/rate-limit';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { FastifyInstance, FastifyRequest } from 'fastify';
+import type { FastifyInstance, FastifyRequest, onRequestHookHandler } from 'fastify';
 import type { CountFailure } from './authenticate';
 
 const WINDOW_MS = 60_000;
@@ -26,12 +26,21 @@ export const registerRateLimits = async (
   isExempt: (request: FastifyRequest) => boolean,
 ): Promise<FailureCount> => {
   await fastify.register(rateLimit, {
-    global: true,
+    global: false,
     max: limits.requestsPerMinute,
     timeWindow: WINDOW_MS,
     allowList: (request) => isExempt(request),
     errorResponseBuilder: (_request, { ttl }) =>
       new AppError('RATE_LIMITED', { message: 'too many requests from this address', data: { retryAfterSeconds: Math.ceil(ttl / 1000) } }),
+  });
+  // Not the plugin's own hook: that works out the address, and takes three promises, also for whom it then lets pass.
+  const limitStranger = fastify.rateLimit();
+  const onRequest: onRequestHookHandler = (request, reply, done) => {
+    if (isExempt(request)) done();
+    else limitStranger.call(fastify, request, reply).then(() => done(), done);
+  };
+  fastify.addHook('onRoute', (route) => {
+    if (route.config?.rateLimit !== false) route.onRequest = [route.onRequest ?? [], onRequest].flat();
   });
   const limit = fastify.createRateLimit({ max: limits.failuresPerMinute, timeWindow: WINDOW_MS, allowList: [] });
   const secondsOf = async (request: FastifyRequest, increment: boolean): Promise<number | null> => {
