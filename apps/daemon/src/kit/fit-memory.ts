@@ -23,7 +23,7 @@ const BURST = 128;
 const STEADY_LOOKS = 6;
 const IDLE_LOOKS = 10;
 /** Less than this is not worth a collection, which takes as long as a second of an idle replica's work. */
-const WORTH_BYTES = 5 * 1024 * 1024;
+const WORTH_BYTES = 4 * 1024 * 1024;
 
 /** Collections after which V8 forgets the code of a function that did not run. */
 const DEFAULT_OLD_AGE = 6;

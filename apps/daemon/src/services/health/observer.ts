@@ -129,11 +129,12 @@ export const createObserver = (deps: ObserverDeps, remembered: readonly CachedMe
   const isShown = (): boolean => deps.clock.monotonic() - shownAtMs <= SHOWN_MS;
 
   const draw = (): ClusterStatus => {
-    const known = { etcd, members, heard, troubles, joins, duties, history, unreadableKeys };
-    return drawCluster({ ...deps.surroundings(), nowMs: deps.clock.now(), clocks: deps.clock.offsets(), ...known });
+    const known = { etcd, members, heard, troubles, joins, duties, history, unreadableKeys, nowMs: deps.clock.now() };
+    return drawCluster({ clocks: deps.clock.offsets(), ...deps.surroundings(), ...known });
   };
   const feed = createFeed(draw());
 
+  const asking = { ...deps, heard, troubles };
   const stored = createStored(deps);
   const readLists = async (signal: AbortSignal): Promise<void> => {
     if (etcd === null) return setMembers(listed);
@@ -167,10 +168,9 @@ export const createObserver = (deps: ObserverDeps, remembered: readonly CachedMe
   const saveMembers = createMemberSaver(deps.dataDir, remembered);
   const setMembers = async (known: readonly CachedMember[]): Promise<void> => {
     listed = known;
-    const next = known.map((member) => ({ ...member, ...listenersOf(deps, member) }));
-    members = next;
+    members = known.map((member) => ({ ...member, ...listenersOf(deps, member) }));
     for (const id of heard.keys()) if (!members.some((member) => member.id === id)) heard.delete(id);
-    await saveMembers(next);
+    await saveMembers(members);
   };
 
   return {
@@ -198,9 +198,7 @@ export const createObserver = (deps: ObserverDeps, remembered: readonly CachedMe
       etcd = await deps.etcd.status({ signal, timeoutMs: OWN_STATUS_MS }).catch(() => null);
       await readLists(signal).catch(() => undefined);
       const selfId = deps.surroundings().self.memberId;
-      await Promise.all(
-        members.filter((member) => member.id !== selfId && member.replicaUrl !== null).map((member) => askMember({ ...deps, heard, troubles }, member, signal)),
-      );
+      await Promise.all(members.filter(({ id, replicaUrl }) => id !== selfId && replicaUrl !== null).map((member) => askMember(asking, member, signal)));
       signal.throwIfAborted();
       deps.clock.judge(selfId, members);
       remember(history, { joins, heard, nowMs: deps.clock.now() });
@@ -253,7 +251,7 @@ const askMember = async ({ client, clock, heard, troubles }: Asking, member: Cac
     });
     if (status.memberId !== member.id) throw new Error('another replica answers at this address');
     const rttMs = clock.monotonic() - startedAt;
-    clock.hear(member.id, { ...status, askedAtMs: startedAt, rttMs });
+    clock.hear(member.id, { time: status.time, clusterTime: status.clusterTime, askedAtMs: startedAt, rttMs });
     heard.set(member.id, { status, atMs: clock.now(), rttMs: round(rttMs), isFresh: true });
     troubles.delete(member.id);
   } catch (error) {
