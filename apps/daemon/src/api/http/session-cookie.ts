@@ -32,10 +32,9 @@ export const registerSessionCookie = async (fastify: FastifyInstance): Promise<v
   // biome-ignore lint/complexity/useMaxParams: Fastify's form of a hook without a promise
   fastify.addHook('onSend', (request, reply, payload, done) => {
     const wish = wishes.get(request);
-    // tRPC answers with a Response, whose status Fastify takes over only after this hook.
-    // Before `Response` is so much as named: that loads all of Node's fetch, megabytes that a replica which is only probed never needs.
     if (wish === undefined) return done();
-    if ((payload instanceof Response ? payload.status : reply.statusCode) >= 400) return done();
+    // tRPC's adapter answers with a Response, whose status Fastify takes over only after this hook. To name that class loads all of Node's fetch.
+    if ((typeof payload === 'object' && payload !== null && payload instanceof Response ? payload.status : reply.statusCode) >= 400) return done();
     const secure = request.protocol === 'https';
     reply.header(
       'set-cookie',

@@ -9,7 +9,7 @@ import { type AppRouter, appRouter } from '../trpc/router';
 import { appErrorOf } from '../trpc/trpc-error';
 import { BODY_LIMIT_BYTES } from './app';
 import { headersOf, logFailure } from './problem-reply';
-import { sendSubscription, subscriptionIn } from './trpc-streams';
+import { answerPlainCall, plainCallIn } from './trpc-direct';
 
 /** Most calls in one batch. */
 const MAX_BATCH = 16;
@@ -52,13 +52,13 @@ const withHooks =
     scope.addHook('onRequest', async (request) => checkBody(request, Number(request.headers['content-length'] ?? 0)));
     scope.addHook('preValidation', async (request) => checkBody(request, typeof request.body === 'string' ? Buffer.byteLength(request.body) : 0));
     scope.addHook('preHandler', (request, reply, goOn) => {
-      const asked = subscriptionIn(request);
+      const asked = plainCallIn(request);
       if (asked === null) return goOn();
       // What is refused before a procedure is called, tRPC refuses in its own words.
       deps
         .context(request)
         .then(
-          (ctx) => sendSubscription(reply, { ...asked, ctx }, deps.logger),
+          (ctx) => answerPlainCall(reply, asked, { ctx, logger: deps.logger }),
           () => goOn(),
         )
         .catch(() => reply.raw.destroy());
