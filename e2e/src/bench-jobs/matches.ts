@@ -96,8 +96,8 @@ export const medianResult = (rounds: readonly Result[]): Result => {
 /** Runs with etcd on as many members as there are replicas, as that build starts it. */
 export const withEtcd = async <T>(replicas: number, use: (etcd: BenchEtcd) => Promise<T>, build: Build = 'ours'): Promise<T> => {
   const { startBenchEtcd } = await loadDaemonParts(build);
-  const addresses = Array.from({ length: replicas }, (_, at) => `127.0.50.${11 + at}`);
-  const etcd = await startBenchEtcd({ dir: benchJobsDir('data', 'etcd'), addresses });
+  const addresses = Array.from({ length: replicas }, (_, at) => `127.0.50.${(build === 'ours' ? 11 : 41) + at}`);
+  const etcd = await startBenchEtcd({ dir: benchJobsDir('data', build), addresses });
   try {
     return await use(etcd);
   } finally {

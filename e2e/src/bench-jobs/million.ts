@@ -26,9 +26,10 @@ export const measureMillion = ({ seconds, jobs: depth, say }: How): Promise<read
     };
     const ms = seconds * 1_000;
     const round = async (queued: number): Promise<Round> => {
+      // In a process of its own, which a million would make warmer than a few do.
+      await withTeam(false, (team) => team.measure({ kind: 'count', callers: 4, each: 1_000, jobs: queued }));
+      say(`bench:jobs    ${queued} jobs wait`);
       const enqueued = await withTeam(false, async (team) => {
-        await team.measure({ kind: 'count', callers: 4, each: 1_000, jobs: queued });
-        say(`bench:jobs    ${queued} jobs wait`);
         const bulk = await team.measure({ kind: 'bulk', callers: 4, each: 1_000, ms });
         return { single: await team.measure({ kind: 'single', callers: 256, ms }), bulk };
       });

@@ -21,7 +21,8 @@ const sizeAfter = (contender: Build, jobs: number) =>
 
 export const measureSize = async ({ jobs, hasBeside }: How): Promise<readonly Figure[]> => {
   if (!hasBeside) return [];
-  const [ours, beside] = [await sizeAfter('ours', jobs), await sizeAfter('beside', jobs)];
+  // At the same time: no time is taken here.
+  const [ours, beside] = await Promise.all([sizeAfter('ours', jobs), sizeAfter('beside', jobs)]);
   return (['asIs', 'compacted'] as const).map((when) => ({
     what: `database after ${jobs.toLocaleString('en')} jobs, ${when === 'asIs' ? 'with its history' : 'compacted and defragmented'}, against the build beside`,
     measured: `${(ours[when] / beside[when]).toFixed(2)} (${(ours[when] / MIB).toFixed(1)} MiB of ${(beside[when] / MIB).toFixed(1)} MiB)`,
