@@ -22,7 +22,8 @@ const MARKS = { begin: '<!-- measured: begin -->', end: '<!-- measured: end -->'
 
 const HELP = `npm run bench:jobs [-- OPTIONS]: measures the job queue beside others, all in one run on this machine
 
-Without options: those contenders and loads that the goals need.
+Without options: those contenders and loads that the goals need, in about eight minutes. The size of the database takes five more and needs no quiet
+machine: it is measured when it is named.
 
   --beside DIR   measures the engine of that checkout too, which has its node modules
   --only a,b     some of them only: ${NAMES.join(', ')}
@@ -87,7 +88,7 @@ const main = async (): Promise<number> => {
   }
   const { only, loads, hasBeside, seconds, rounds, jobs, out } = wish;
   const how = { seconds, jobs, hasBeside, say };
-  const isWanted = (name: string): boolean => only === null || only.includes(name);
+  const isWanted = (name: string): boolean => (only === null ? name !== 'size' : only.includes(name));
   const wanted = MATCHES.filter((match) => isWanted(match.name) && (loads ?? match.loads).length > 0 && (match.needs !== 'beside' || hasBeside));
   const present = wanted.some(({ needs }) => needs === 'redis' || needs === 'postgres') ? installPeers(say) : { redis: false, postgres: false };
   const measured = new Map<string, readonly Result[]>();

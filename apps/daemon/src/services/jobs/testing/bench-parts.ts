@@ -70,8 +70,8 @@ export const connectRaw = (to: Connect) => {
     /** Bytes of the database as it is, and those in use once its history is gone. */
     size: async (): Promise<{ asIs: number; compacted: number }> => {
       const { dbSizeBytes, revision } = await client.status();
-      await client.compact(revision, { timeoutMs: 120_000 });
-      await client.defragment({ timeoutMs: 120_000 });
+      await client.compact(revision, { timeoutMs: 600_000 });
+      await client.defragment({ timeoutMs: 600_000 });
       return { asIs: Number(dbSizeBytes), compacted: Number((await client.status()).dbSizeBytes) };
     },
     close: async (): Promise<void> => client.close(),
