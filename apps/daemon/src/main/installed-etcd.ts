@@ -9,6 +9,7 @@ import { quotaAtStart } from '@quorate/core/health/database-room';
 import type { EtcdFlags } from '../etcd/api';
 import { databaseFileOf, readEtcdData } from '../etcd/etcd-data';
 import { etcdVersion } from '../etcd/version';
+import { markOf } from '../kit/file-mark';
 import { runLoop } from '../kit/loop';
 import { mendMemberRecords } from '../services/membership/member-records';
 import { knownIdentity } from './ask-rejoin';
@@ -42,12 +43,23 @@ export const flagsOfInstalled = async (here: Here): Promise<Pick<EtcdFlags, 'bin
 export const watchEtcdVersions = (context: ReplicaContext, { versionOf }: Pick<Host, 'versionOf'>): void => {
   const logger = context.logger.child({ room: 'membership' });
   const here = { ...context, versionOf };
+  let judged: { readonly binary: string; readonly mark: string | null } | null = null;
   const look = async (signal: AbortSignal): Promise<void> => {
-    const { version, data, verdict } = await judgeInstalled(here);
+    const { binary, version, data, verdict } = await judgeInstalled(here);
+    if (judged?.binary !== binary) judged = { binary, mark: null };
     context.setEtcdVersions({ etcdUnfit: verdict.kind === 'refused' ? { version, why: verdict.why, fix: verdict.fix } : null, etcdData: data });
     await mendMemberRecords({ etcd: context.etcd, logger }, data?.flaws ?? [], signal);
   };
-  runLoop({ name: 'etcd versions', everyMs: LOOK_EVERY_MS, calm: context.observer.unwatched, signal: context.signal, logger, run: look });
+  const common = { everyMs: LOOK_EVERY_MS, signal: context.signal, logger };
+  const loop = runLoop({ ...common, name: 'etcd versions', calm: context.observer.unwatched, run: look });
+  // Who installs a package and then looks once is to be told at that look.
+  const lookAtProgram = async (): Promise<void> => {
+    if (judged === null) return;
+    const before = judged;
+    judged = { binary: before.binary, mark: await markOf(before.binary) };
+    if (judged.mark !== before.mark) loop.wake();
+  };
+  runLoop({ ...common, name: 'etcd program', run: lookAtProgram });
 };
 
 /** The quota that etcd is started with, by the size of its database. For each start. */

@@ -317,7 +317,8 @@ const renewLeaves = async ({ prepared, context, host, servers }: Serving): Promi
 const followEnded = ({ context, keeper, prepared, renewEtcd }: Serving): void => {
   const { etcd, logger, signal } = context;
   const wake = watchEndedCertificates(etcd, signal);
-  runLoop({ name: 'ended certificates', everyMs: LOOK_AT_ENDED_MS, calm: context.observer.unwatched, wake, signal, logger, run: context.ended.follow });
+  runLoop({ name: 'ended certificates', everyMs: LOOK_AT_ENDED_MS, calm: context.observer.calm, wake, signal, logger, run: context.ended.follow });
+  runLoop({ name: 'file of ended certificates', everyMs: LOOK_AT_ENDED_MS, signal, logger, run: context.ended.mend });
   void cutFormerMembers({
     ...context,
     peerPort: Number(new URL(prepared.flags.listenPeerUrl).port),

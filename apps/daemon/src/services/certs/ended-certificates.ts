@@ -70,6 +70,8 @@ export const createEndedCertificates = (deps: EndedCertificatesDeps) => {
       const ended = await readRevocationList(Buffer.from(list, 'base64'), deps.trust.pem).catch(() => []);
       await learn(ended).catch((error: unknown) => logger.warn({ err: error }, 'the list of ended certificates could not be written'));
     },
+    /** Writes the file anew where it is not what it should be. */
+    mend: settle,
     /** One turn: takes what the store knows, and gives back what it has forgotten. */
     follow: async (signal: AbortSignal): Promise<void> => {
       // The file first: it has to be right also while etcd does not answer.

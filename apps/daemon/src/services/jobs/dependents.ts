@@ -24,6 +24,7 @@ import { joinWrites, type OwnHome } from '../../store/jobs-records';
 import type { JobsEtcd } from '../../store/jobs-worker-store';
 
 export type Dependents = {
+  readonly isAnyWaiting: () => boolean;
   /** These jobs may be over. Costs nothing for those that nobody waits for. */
   readonly over: (ids: readonly string[]) => void;
   /** These jobs wait for others, whose end may have been before anybody knew of them. */
@@ -114,6 +115,7 @@ export const createDependents = (deps: DependentsDeps, signal: AbortSignal): Dep
 
   void again(follow, deps, signal);
   return {
+    isAnyWaiting: () => waitedFor.size > 0,
     over: (ids) => {
       for (const id of ids) {
         recent.add(id);

@@ -72,7 +72,13 @@ export const startTending = (parts: WorkerDeps, life: Life): readonly Loop[] => 
     [crew, wasFirst, wishes] = [now, isFirst(), board.wishes().size];
   });
   signal.addEventListener('abort', unlisten, { once: true });
-  const following = runLoop({ ...common, name: 'job dependents', everyMs: LOOK_EVERY_MS, calm, run: () => isFirst() && parts.dependents.sweep(signal) });
+  const following = runLoop({
+    ...common,
+    name: 'job dependents',
+    everyMs: LOOK_EVERY_MS,
+    calm: () => (parts.dependents.isAnyWaiting() ? null : calm()),
+    run: () => isFirst() && parts.dependents.sweep(signal),
+  });
   return [recovering, releasing, wishing, sweeping, following];
 };
 
