@@ -136,7 +136,7 @@ const createAppender = (etcd: RecordsEtcd) => {
     });
 };
 
-/** How many from the front go into one transaction: at least the first, whose signal and patience are those of all. */
+/** How many from the front go into one transaction: at least the first. */
 const countTogether = (first: Append, waiting: readonly Append[]): number => {
   if (first.write.signal?.aborted) return 1;
   const takes = createLoad(TOGETHER);
@@ -145,8 +145,9 @@ const countTogether = (first: Append, waiting: readonly Append[]): number => {
   return other === -1 ? front.length : Math.max(1, other);
 };
 
+/** With the signal of the youngest, which has most time left. */
 const joined = (first: Append, all: readonly Append[]): Append => ({
-  ...first,
+  ...(all.at(-1) ?? first),
   drafts: all.flatMap(({ drafts }) => drafts),
   other: {
     compares: all.flatMap(({ other }) => other.compares),

@@ -23,6 +23,8 @@ const [OVERDUE, LOST] = [2, 8];
 /** The part that one more answer has in what is usual. */
 const NEWEST_PART = 0.2;
 const STATUS_MS = 500;
+/** No election takes so long: without a quorum a write may be repeated for hours, and the member is asked seldom. */
+const OUTAGE = { afterMs: 5_000, lookMs: 100 };
 
 const lookouts = new WeakMap<EtcdClient['status'], Lookout>();
 
@@ -39,6 +41,8 @@ const createLookout = (status: EtcdClient['status']): Lookout => {
   let usualMs = 0;
   let reign: string | null = null;
   let isLooking = true;
+  /** When the first copy was sent since the last answer. */
+  let silentSince: number | null = null;
 
   const look = async (): Promise<void> => {
     const { leaderId, raftTerm } = await status({ timeoutMs: STATUS_MS });
@@ -48,7 +52,8 @@ const createLookout = (status: EtcdClient['status']): Lookout => {
   };
   const lookLater = (): void => {
     isLooking = waiting.size > 0;
-    if (isLooking) setTimeout(lookIfOverdue, within(LOOK_MS, usualMs)).unref();
+    const isOutage = silentSince !== null && performance.now() - silentSince > OUTAGE.afterMs;
+    if (isLooking) setTimeout(lookIfOverdue, isOutage ? OUTAGE.lookMs : within(LOOK_MS, usualMs)).unref();
   };
   const lookIfOverdue = (): void => {
     const [since = Number.POSITIVE_INFINITY] = waiting.values();
@@ -59,11 +64,13 @@ const createLookout = (status: EtcdClient['status']): Lookout => {
 
   return {
     answered: (tookMs) => {
+      silentSince = null;
       usualMs += NEWEST_PART * (tookMs - usualMs);
     },
     patienceMs: () => within(PATIENCE_MS, LOST * usualMs),
     onNewLeader: (wake) => {
       waiting.set(wake, performance.now());
+      silentSince ??= performance.now();
       if (!isLooking) lookLater();
       return () => void waiting.delete(wake);
     },

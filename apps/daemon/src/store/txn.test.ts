@@ -10,8 +10,8 @@ const createSilentEtcd = () => {
   const txn: EtcdClient['txn'] = () => new Promise((resolve) => copies.push(resolve));
   const get = vi.fn(async () => null);
   const etcd = { txn, status, get };
-  const write = (key = 'k') =>
-    commit({ etcd }, { compares: [{ kind: 'create-revision', key, equals: 0n }], then: [{ kind: 'put', key, value: Buffer.of(1) }] });
+  const write = (key = 'k', totalMs?: number) =>
+    commit({ etcd }, { compares: [{ kind: 'create-revision', key, equals: 0n }], then: [{ kind: 'put', key, value: Buffer.of(1) }] }, { totalMs });
   const answer = (copy: number, succeeded = true) => copies[copy]?.({ succeeded, revision: 1n, gets: succeeded ? [] : [null] });
   return { write, answer, member, status, get, sent: () => copies.length };
 };
@@ -56,6 +56,15 @@ describe('a write that is not answered', () => {
     await vi.advanceTimersByTimeAsync(4_000);
     expect(get).toHaveBeenCalled();
     expect(await written).toMatchObject({ ok: true });
+  });
+
+  it('has the member asked seldom when the silence outlasts every election', async () => {
+    const { write, status } = createSilentEtcd();
+    void write('k', 60_000);
+    await vi.advanceTimersByTimeAsync(6_000);
+    status.mockClear();
+    await vi.advanceTimersByTimeAsync(1_000);
+    expect(status).toHaveBeenCalledTimes(10);
   });
 
   it('is not sent again while nobody leads', async () => {
