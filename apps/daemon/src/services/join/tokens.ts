@@ -1,5 +1,5 @@
 /** Join tokens: minted, listed, revoked, and proven by a joiner. The plaintext is shown once; the store holds its SHA-256. */
-import { createHash, timingSafeEqual } from 'node:crypto';
+import { hash, timingSafeEqual } from 'node:crypto';
 import { type CreateJoinTokenInput, type CreateJoinTokenOutput, JOIN_TOKEN_TTL_MS, type JoinToken } from '@quorate/core/api/join-tokens';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -131,7 +131,7 @@ export const proveToken = async (
 
 const invalidToken = (): AppError => new AppError('JOIN_TOKEN_INVALID', { message: 'the join token is not valid' });
 
-const digest = (plaintext: string): Buffer => createHash('sha256').update(plaintext).digest();
+const digest = (plaintext: string): Buffer => hash('sha256', plaintext, 'buffer');
 
 /** What the API shows of a token. */
 export const describeToken = (row: JoinTokenRow, nowMs: number): JoinToken => ({

@@ -1,11 +1,12 @@
 /** What the room `once` is asked to do, and what both of its ways share: the seed, the kept answer, the entry. */
-import { createHmac, randomBytes } from 'node:crypto';
+import { createHmac } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type ErrorCode, errorRow, isErrorCode } from '@quorate/core/errors/codes';
 import { z } from 'zod';
 import type { Op } from '../../etcd/api';
 import type { Clock } from '../../kit/clock';
 import type { Failpoint } from '../../kit/failpoint';
+import { randomHex } from '../../kit/ids';
 import type { Logger } from '../../kit/logger';
 import type { ClusterKey } from '../../pki/seal';
 import type { Appended, AppendWith } from '../../store/audit-store';
@@ -80,7 +81,7 @@ export const contextOf = (id: string): string => `once/${id}`;
 
 /** The same bytes for the same key and label on every replica; without a key, bytes that nobody can have again. */
 export const seedOf = (deps: OnceDeps, { id, mutation }: Pick<Request, 'id' | 'mutation'>): ((label: string) => Buffer) => {
-  const secret = (mutation.key === null ? null : deps.clusterKey()?.deriveKey('once')) ?? randomBytes(32);
+  const secret = (mutation.key === null ? null : deps.clusterKey()?.deriveKey('once')) ?? randomHex(32);
   return (label) => createHmac('sha256', secret).update(`${id}\0${label}`).digest();
 };
 
