@@ -4,11 +4,11 @@ import type { JoinRecord } from './join-record';
 import type { Joiner } from './wire';
 
 const NOW = 1_000_000;
-const host = (name: string, etcd = '3.6.17') => ({ name, versions: { etcd, quorate: '0.3.0' } }) as Joiner;
+const host = (name: string, etcd = '3.6.17') => ({ name, versions: { etcd, quorate: '0.3.1' } }) as Joiner;
 const join = (name: string, part: Partial<JoinRecord>) =>
   ({ id: name, joiner: host(name), phase: 'checked', admittedAtMs: null, memberId: null, updatedAtMs: NOW, ...part }) as JoinRecord;
 const running = (ageMs = 1_000) => join('a', { phase: 'catching-up', memberId: 'a', admittedAtMs: NOW - ageMs });
-const voter = (etcdVersion: string | null, quorateVersion = '0.3.0') => ({ id: 'f', name: 'first', etcdVersion, quorateVersion });
+const voter = (etcdVersion: string | null, quorateVersion = '0.3.1') => ({ id: 'f', name: 'first', etcdVersion, quorateVersion });
 const scene = (joins: readonly JoinRecord[], seen = voter('3.6.17')): JoinScene => ({ nowMs: NOW, memberIds: ['f', 'a'], seen: [seen], joins });
 
 describe('a second learner', () => {
@@ -18,7 +18,7 @@ describe('a second learner', () => {
 
   it.each([
     ['a voter runs etcd 3.5', scene([running()], voter('3.5.30')), host('b')],
-    ['a voter does not tell its etcd to', scene([running()], voter('3.6.17', '0.2.4')), host('b')],
+    ['a voter admits one at a time', scene([running()], voter('3.6.17', '0.3.0')), host('b')],
     ['the version of a voter is not known', scene([running()], voter(null)), host('b')],
     ['no join names the learner', scene([]), host('b')],
     ['the learner runs etcd 3.5', scene([{ ...running(), joiner: host('a', '3.5.30') }]), host('b')],
@@ -56,6 +56,12 @@ describe('the vote of a learner', () => {
     expect(why(running(), { phase: 'learner-added', updatedAtMs: NOW - 50 }, NOW - 100)).toContain('has not just now told');
     expect(why(running(9_000), { updatedAtMs: NOW - 8_000 }, NOW - 7_000)).toContain('has not just now told');
     expect(why(running(19_000), { phase: 'undone', updatedAtMs: NOW - 15_000 }, null)).toContain('has not just now told');
+  });
+
+  it.each(['checked', 'promoted'] as const)('is not given to it either while the one beside it, %s, is a member that nobody knows yet', (phase) => {
+    const own = running(5_000);
+    const unknown = { ...scene([own, join('b', { phase, admittedAtMs: NOW - 100 })]), memberIds: ['f', 'a', 'b'] };
+    expect(whyNotYet(unknown, own, NOW - 2_000)).toContain('has not just now told');
   });
 
   it('has nothing to do with joins that were over before it came', () => {

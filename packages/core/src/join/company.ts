@@ -4,6 +4,7 @@
  */
 import type { Member } from '../cluster/member';
 import { whyNoStandbyWith } from '../cluster/standby';
+import { without } from '../versions/features';
 import type { JoinRecord } from './join-record';
 import { isJoinLive } from './saga';
 import type { Joiner } from './wire';
@@ -26,12 +27,18 @@ const REPORT_HOLDS_MS = 500;
 
 /** Whether every member, and this host, is known to put up with several learners. Each etcd judges for itself: one that refused the second would have other members than the rest. */
 export const takesSeveralLearners = ({ memberIds, seen, joins }: JoinScene, joiner: Joiner): boolean => {
-  const toldBy = ({ name, versions }: Joiner) => ({ name, etcdVersion: versions.etcd, quorateVersion: versions.quorate });
   const known = memberIds.flatMap((id) => {
     const join = joins.find(({ memberId, phase }) => memberId === id && isJoinLive(phase));
     return seen.find((one) => one.id === id && one.etcdVersion !== null && one.quorateVersion !== null) ?? (join ? toldBy(join.joiner) : []);
   });
-  return known.length === memberIds.length && whyNoStandbyWith([...known, toldBy(joiner)]) === null;
+  return known.length === memberIds.length && allTakeCompany([...known, toldBy(joiner)]);
+};
+
+const toldBy = ({ name, versions }: Joiner) => ({ name, etcdVersion: versions.etcd, quorateVersion: versions.quorate });
+
+const allTakeCompany = (replicas: Parameters<typeof whyNoStandbyWith>[0]): boolean => {
+  const versions = replicas.map(({ quorateVersion: version }) => ({ version }));
+  return whyNoStandbyWith(replicas) === null && without('joins-in-company', versions).length === 0;
 };
 
 /** Whether the next host may be admitted while this join is not over: its etcd runs, and it has only just come. */
@@ -47,11 +54,14 @@ export const whyNotYet = (scene: JoinScene, join: JoinRecord, servedAtMs: number
   const { nowMs } = scene;
   const ageMs = ageOf(join, nowMs);
   if (ageMs >= 2 * TOGETHER_MS) return null;
+  // By what the two said of themselves, which does not change: that a member is not known at this moment does not mean that nobody has waited.
   const company = scene.joins.filter(
-    (other) => other.id !== join.id && nowMs - other.updatedAtMs <= ageMs + AT_THE_DOOR_MS && takesSeveralLearners(scene, other.joiner),
+    (other) => other.id !== join.id && nowMs - other.updatedAtMs <= ageMs + AT_THE_DOOR_MS && allTakeCompany([toldBy(join.joiner), toldBy(other.joiner)]),
   );
   if (company.length === 0) return null;
-  const next = company.find(({ phase, updatedAtMs }) => phase === 'checked' && nowMs - updatedAtMs <= AT_THE_DOOR_MS);
+  const next = company.find(
+    ({ phase, updatedAtMs, joiner }) => phase === 'checked' && nowMs - updatedAtMs <= AT_THE_DOOR_MS && takesSeveralLearners(scene, joiner),
+  );
   if (next !== undefined && ageMs < TOGETHER_MS) return `${next.joiner.name} is let in first: after a promotion etcd adds nobody for five seconds`;
   const sinceMs = Math.max(nowMs - REPORT_HOLDS_MS, ...company.map(({ updatedAtMs }) => updatedAtMs));
   return servedAtMs !== null && servedAtMs >= sinceMs ? null : 'it came together with others, and has not just now told this replica that its etcd answers';

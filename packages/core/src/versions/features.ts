@@ -34,6 +34,8 @@ export const features = {
   machines: '0.3.0',
   /** Jobs in pages: an older replica would not find them, and cancel those that come after them. */
   'job-pages': '0.3.0',
+  /** Two hosts join at once: an older replica would free the admission when the first is done, and give a vote to one that died while it waited. */
+  'joins-in-company': '0.3.1',
 } as const satisfies Record<string, string>;
 export type Feature = keyof typeof features;
 

@@ -96,7 +96,13 @@ export const drawCluster = (facts: ClusterFacts): ClusterStatus => {
       hasClusterKey: facts.hasClusterKey,
       unreadableKeys: facts.unreadableKeys,
     }),
-    replicaUrls: [facts.self.replicaUrl, ...members.flatMap((member) => (member.isSelf || member.replicaUrl === null ? [] : [member.replicaUrl]))],
+    // Voters first: a learner reports to the first that answers, and only a voter can promote it.
+    replicaUrls: [
+      facts.self.replicaUrl,
+      ...members
+        .toSorted((one, other) => Number(other.role === 'voter') - Number(one.role === 'voter'))
+        .flatMap((member) => (member.isSelf || member.replicaUrl === null ? [] : [member.replicaUrl])),
+    ],
     observedAt: new Date(facts.nowMs).toISOString(),
   };
 };
