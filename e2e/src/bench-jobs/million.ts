@@ -54,7 +54,7 @@ const figuresOf = (few: Round, many: Round, depth: number): readonly Figure[] =>
   const against = (what: string, one: number, other: number): Figure => {
     const slower = 1 - other / one;
     return {
-      what: `${what} with ${depth.toLocaleString('en')} queued jobs, against ${FEW.toLocaleString('en')}`,
+      what: `${what} with ${depth.toLocaleString('en')} queued jobs, against ${FEW.toLocaleString('en')}, and in both what the loads add`,
       measured: `${Math.round(other)}/s against ${Math.round(one)}/s: ${Math.round(Math.abs(slower) * 100)} % ${slower > 0 ? 'slower' : 'faster'}`,
       against: `at most ${SLOWER_MAX * 100} % slower`,
       verdict: slower <= SLOWER_MAX ? 'met' : 'missed',

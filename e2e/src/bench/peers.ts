@@ -32,6 +32,7 @@ const formatShort = (ms: number): string => `${ms.toFixed(2)} ms`;
 const FIGURES = {
   firstMs: { what: 'first start → first write', format: formatMs, ...atMost(0.5) },
   firstCpuMs: { what: '… processor time', format: formatMs, ...atMost(0.35) },
+  readyCpuMs: { what: '… of that, before the password of the administrator is hashed', format: formatMs },
   threeMs: { what: 'nothing → three voters, set-up done', format: formatMs, ...atMost(0.4) },
   threeCpuMs: { what: '… processor time of all', format: formatMs },
   idleCpuMs: { what: 'idle member, with its etcd: processor time a minute', format: formatMs, ...atMost(0.4) },
@@ -61,7 +62,11 @@ export const peers: BenchPart = {
     for (const of of turns([own, ...(other ? [other] : []), ...others], Math.min(rounds, RUNS))) {
       const values = await of.measure();
       measured.push({ of, values });
-      scene.say(`peers, ${of.name}: ${Object.entries(values).map(([key, value]) => `${key} ${FIGURES[key as Key].format(value)}`)}`);
+      scene.say(
+        `peers, ${of.name}: ${Object.entries(values)
+          .map(([key, value]) => `${key} ${FIGURES[key as Key].format(value)}`)
+          .join(', ')}`,
+      );
     }
     const rows = (Object.keys(FIGURES) as Key[]).map((key) => {
       const samplesOf = (who: Contender) => ({ name: who.name, values: measured.flatMap(({ of, values }) => (of === who ? (values[key] ?? []) : [])) });
@@ -86,8 +91,9 @@ const quorate = (scene: BenchScene): Contender => ({
       const [sinceMs, commandsMs] = [performance.now(), endedCommandsMs()];
       home.start();
       await waitFor(() => home.output().includes('"msg":"ready"'), { timeoutMs: 60_000, everyMs: 10, what: 'the first replica' });
+      const readyCpuMs = spentBy(pidsNow());
       await makeAdministrator(home);
-      const first = { firstMs: performance.now() - sinceMs, firstCpuMs: spentBy(pidsNow()) };
+      const first = { readyCpuMs, firstMs: performance.now() - sinceMs, firstCpuMs: spentBy(pidsNow()) };
       await cluster.growTogether(cluster.replicas.slice(1));
       const three = { threeMs: performance.now() - sinceMs, threeCpuMs: spentBy(pidsNow()) + endedCommandsMs() - commandsMs };
       const agent = new Agent({ keepAlive: true });
