@@ -49,6 +49,11 @@ describe('createFit', () => {
     expect(seconds(6, 0.05).map((used) => judge(used, 0.8))).toContain('steady');
   });
 
+  it('is not steady where it only waits long to be idle', () => {
+    const judge = createFit();
+    expect(seconds(20, 0.015).map((used) => judge(used, 0.8))).not.toContain('steady');
+  });
+
   it('is small after ten seconds that were idle on average, and again after ten more', () => {
     expect(answers(...seconds(9, 0.01))).not.toContain('small');
     expect(answers(...seconds(20, 0.01)).flatMap((answer, at) => (answer === null ? [] : [at, answer]))).toEqual([9, 'small', 19, 'small']);

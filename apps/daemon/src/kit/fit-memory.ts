@@ -16,6 +16,8 @@ const EVERY_MS = 1_000;
 /** Parts of a second in which something ran. Beside busy neighbours that is mostly waiting for a processor: so what was used of one counts first. */
 const BUSY_UTILIZATION = 0.5;
 const IDLE_UTILIZATION = 0.1;
+/** A replica that uses less is idle, however long it has to wait for that. */
+const IDLE_ITSELF = 0.03;
 /** Seconds in a row: a start or a join is no busy time. */
 const BUSY_LOOKS = 3;
 /** Requests other than GET between two looks: so many are a busy time from their first moment. No start, join or page sends them. */
@@ -52,7 +54,7 @@ export const createFit = (): ((utilization: number | 'burst', withWaiting?: numb
     busy = utilization > BUSY_UTILIZATION ? Math.max(busy + 1, seen === 'burst' ? BUSY_LOOKS : 0) : 0;
     last = [...last, utilization].slice(-IDLE_LOOKS);
     // Who gets little of a crowded host needs quick code most.
-    working = withWaiting >= IDLE_UTILIZATION ? working + 1 : 0;
+    working = withWaiting >= IDLE_UTILIZATION && utilization >= IDLE_ITSELF ? working + 1 : 0;
     if (busy === BUSY_LOOKS) return 'quick';
     if (working === STEADY_LOOKS) return 'steady';
     // On average: on a slow host one second of ten is always above it.
