@@ -84,5 +84,5 @@ export const copyingEnded = async (cluster: Cluster, count: number): Promise<voi
     }
     return true;
   };
-  await waitFor(hasEnded, { timeoutMs: PATIENCE_MS, everyMs: 1_000, what: 'all snapshots to be verified on all replicas' });
+  await waitFor(hasEnded, { timeoutMs: PATIENCE_MS, everyMs: 3_000, what: 'all snapshots to be verified on all replicas' });
 };

@@ -36,6 +36,8 @@ type CatalogueDeps = {
 const SETTLED_MS = 5_000;
 /** Of the files that agreed, so many are read again at each look: a change that nobody heard of is found in the end. */
 const READ_AGAIN = 32;
+/** Of a whole directory so many are entered side by side: etcd commits them together. */
+const TOGETHER = 16;
 
 /** Resolves to false when something was left for the next time, because it is too young. */
 export const refreshCatalogue = async (deps: CatalogueDeps, signal: AbortSignal): Promise<boolean> => {
@@ -46,20 +48,24 @@ export const refreshCatalogue = async (deps: CatalogueDeps, signal: AbortSignal)
   for (const name of [...agreed].slice(0, READ_AGAIN)) agreed.delete(name);
   const present = new Set(await listSnapshots(deps.dir));
   let isDone = true;
-  for (const name of present) {
-    const found = records.get(name) ?? null;
-    if (found?.record != null && agreed.has(name)) continue;
+  const look = async (name: string): Promise<void> => {
     // Before it is read: a change meanwhile takes it out again.
     agreed.add(name);
     let isEntered = false;
     try {
       const file = await readSnapshot(deps.dir, name);
       if (file === null) present.delete(name);
-      else isEntered = await enter(deps, { file, found }, signal);
+      else isEntered = await enter(deps, { file, found: records.get(name) ?? null }, signal);
       isDone &&= isEntered || file === null;
     } finally {
       if (!isEntered) agreed.delete(name);
     }
+  };
+  const due = [...present].filter((name) => records.get(name)?.record == null || !agreed.has(name));
+  const together = due.length > READ_AGAIN ? TOGETHER : 1;
+  for (let at = 0; at < due.length; at += together) {
+    const failed = (await Promise.allSettled(due.slice(at, at + together).map(look))).find((one) => one.status === 'rejected');
+    if (failed !== undefined) throw failed.reason;
   }
   for (const { name } of records.values()) if (!present.has(name)) await dropRecord(deps, name, signal);
   return isDone;

@@ -18,6 +18,8 @@ const LOOK_EVERY_MS = 60_000;
 const LOOK_AGAIN_MS = 5_000;
 /** While a replica enters a whole directory, what to pull is not planned anew for each file. */
 const PLAN_EVERY_MS = 500;
+/** After a plan over very many snapshots the next one waits so long for each of them. */
+const REST = { from: 200, eachMs: 2 };
 
 type Keeping = {
   readonly place: PlaceNow;
@@ -76,9 +78,15 @@ const startCopies = (here: BackupHere, { place, verify }: Keeping): Loop => {
   const { ready, signal, backup } = place;
   const store = here.stores.backups;
   const logger = here.logger.child({ room: 'backup' });
+  const look = createSnapshotsLook({ store, view: () => lineageNow(here), replicas: () => replicasNow(here) }, store.known);
+  let known = 0;
   const deps = {
     store,
-    snapshots: createSnapshotsLook({ store, view: () => lineageNow(here), replicas: () => replicasNow(here) }, store.known),
+    snapshots: async (at: AbortSignal) => {
+      const snapshots = await look(at);
+      known = snapshots.length;
+      return snapshots;
+    },
     fetch: fetchFromReplica(here),
     verify,
     dir: backup.dir,
@@ -98,6 +106,7 @@ const startCopies = (here: BackupHere, { place, verify }: Keeping): Loop => {
       if (here.isRestoring()) return;
       const { copies, retention } = policy.planning().policy;
       if (copies) await pullCopies({ ...deps, retention, bytesPerSecond: policy.now().rate_limit }, at);
+      if (known > REST.from) await systemClock.sleep(known * REST.eachMs, at);
     },
   });
 };
