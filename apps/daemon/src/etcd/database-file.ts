@@ -34,7 +34,7 @@ export const readBuckets = async (file: string, names: readonly string[]): Promi
     for (let attempt = 1; ; attempt += 1) {
       const head = await readHead(read, file);
       if ((await handle.stat()).size < Number(head.pages) * head.pageSize) throw damaged(file, 'it ends before its last page');
-      const found = await readTree(read, head, names).then(
+      const found = await readTree(whileSteady(read, head, file), head, names).then(
         (buckets) => ({ buckets }),
         (cause: unknown) => ({ cause }),
       );
@@ -46,6 +46,18 @@ export const readBuckets = async (file: string, names: readonly string[]): Promi
   } finally {
     await handle.close();
   }
+};
+
+const PAGES_UNCHECKED = 16;
+
+/** A page that etcd has written over may lead into its whole history, a gigabyte of it: a walk that takes long ends as soon as that can have happened. */
+const whileSteady = (read: Read, head: Head, file: string): Read => {
+  let reads = 0;
+  return async (position, length) => {
+    reads += 1;
+    if (reads % PAGES_UNCHECKED === 0 && (await readHead(read, file)).change >= head.change + 2n) throw new RangeError('etcd has written meanwhile');
+    return read(position, length);
+  };
 };
 
 /** Keys of etcd's history are revisions; one that deletes has a mark behind it. */
