@@ -12,7 +12,7 @@ import { partInTurn } from './in-turn';
 
 const CALLERS = 64;
 const TOKENS = 1_000;
-/** Before those that count: a daemon fits itself to work within seconds of it. */
+/** Before those that count, and as many calls at least: a daemon fits itself to work by the clock, its compiler by the count. */
 const WARM_MS = 5_000;
 const JOBS = 4_000;
 const BESIDE = '9d9fb8d';
@@ -104,7 +104,7 @@ const onBusyDisk = async <T>(dir: string, act: () => Promise<T>): Promise<T> => 
 const processorMsOfCall = async (cluster: Cluster): Promise<number> => {
   const call = { path: '/v1/jobs', body: { kind: 'bench.none', payload: { text: 'x'.repeat(150) } } };
   const warmAt = performance.now() + WARM_MS;
-  await callAtOnce(cluster, call, () => performance.now() < warmAt);
+  await callAtOnce(cluster, call, (begun) => begun < JOBS || performance.now() < warmAt);
   const spentMs = (): number => ownProcessorMs(cluster.replica(0).pid() ?? -1);
   const beforeMs = spentMs();
   await callAtOnce(cluster, call, (begun) => begun < JOBS);
