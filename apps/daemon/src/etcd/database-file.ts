@@ -38,8 +38,8 @@ export const readBuckets = async (file: string, names: readonly string[]): Promi
         (buckets) => ({ buckets }),
         (cause: unknown) => ({ cause }),
       );
-      // etcd writes over pages of this tree with the second change after it, at the earliest.
-      const isSteady = (await readHead(read, file)).change < head.change + 2n;
+      // etcd writes over pages of this tree with the second change after it, at the earliest; and does so before the head tells of that change.
+      const isSteady = (await readHead(read, file)).change - head.change < (attempt === TRIES ? 2n : 1n);
       if (isSteady && 'buckets' in found) return found.buckets;
       if (isSteady || attempt === TRIES) throw damaged(file, 'its pages do not fit each other', 'cause' in found ? found.cause : undefined);
     }
