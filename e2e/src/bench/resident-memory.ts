@@ -1,22 +1,31 @@
-/** Resident memory of idle daemons, without their etcd, after they served for a while. */
+/** What three replicas take while nobody asks anything of them. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { residentBytes } from '../harness/process-tree';
+import { processorMs } from '../harness/processor-time';
 import { withBenchCluster } from './bench-cluster';
-import { type BenchPart, figureBelow } from './part';
+import { partInTurn } from './in-turn';
+import { formatMs } from './stats';
 
-const LIMIT_MIB = 90;
-const IDLE_MS = 20_000;
+const [SETTLE_MS, IDLE_MS] = [20_000, 30_000];
+/** The last build without duties, alerts, keys, files and machines. */
+const NO_MORE = { ratio: 1, beside: 'c0ea3e8' };
 
-export const residentMemory: BenchPart = {
+export const residentMemory = partInTurn({
   name: 'memory',
-  run: (context) =>
-    withBenchCluster(context, { voters: 3 }, async (cluster) => {
+  needsLinux: true,
+  maxRounds: 3,
+  figures: {
+    mib: { what: 'resident memory of an idle daemon, largest of 3', format: (size) => `${size.toFixed(1)} MiB`, wanted: NO_MORE },
+    cpuMs: { what: 'processor time of an idle replica with its etcd, a minute', format: formatMs, wanted: NO_MORE },
+  },
+  measure: (scene) =>
+    withBenchCluster(scene, { voters: 3 }, async (cluster) => {
       for (const replica of cluster.replicas) await cluster.status(replica);
+      const pids = cluster.replicas.map((replica) => replica.pid() ?? -1);
+      const spentMs = () => pids.reduce((sum, pid) => sum + processorMs(pid), 0) / pids.length;
+      await sleep(SETTLE_MS);
+      const beforeMs = spentMs();
       await sleep(IDLE_MS);
-      const sizes = cluster.replicas.map((replica) => (residentBytes(replica.pid() ?? -1) ?? Number.NaN) / 1_048_576);
-      context.say(`memory: ${sizes.map((size) => `${size.toFixed(0)} MiB`).join(', ')}`);
-      return [
-        figureBelow('resident memory of an idle daemon, largest of 3', Math.max(...sizes), { limit: LIMIT_MIB, format: (size) => `${size.toFixed(0)} MiB` }),
-      ];
+      return { mib: Math.max(...pids.map((pid) => residentBytes(pid) ?? Number.NaN)) / 2 ** 20, cpuMs: ((spentMs() - beforeMs) * 60_000) / IDLE_MS };
     }),
-};
+});

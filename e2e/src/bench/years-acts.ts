@@ -21,7 +21,7 @@ export const timed = async (work: () => Promise<unknown>): Promise<number> => {
   return performance.now() - startedAt;
 };
 
-/** A write comes before each call: what is remembered for as long as nothing at all is written would not help a cluster in use. */
+/** A key is written before each call, so that the revision moves. The records of the list do not change: one that is kept sorted in memory is found so. */
 export const call =
   (route: string): Act =>
   async (cluster) => {
