@@ -2,9 +2,9 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { QuorateEvent } from '@quorate/core/events/event';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { type AdminSocket, createAdminSocket } from '../../api/admin-socket';
-import { clusterStatus, type FakeServices, fakeServices } from '../../api/testing/fake-services';
+import { type FakeServices, fakeServices } from '../../api/testing/fake-services';
 import { silentLogger } from '../../kit/logger';
 import { type CommandOptions, runCommand } from './testing/run-command';
 
@@ -40,15 +40,19 @@ const event = (id: string, subject = 'n2'): QuorateEvent => ({
 
 it('a quiet watch over the admin socket is looked after without being taken for lost', async () => {
   const stop = new AbortController();
-  const running = quorate(['cluster', 'status', '--watch', '--json'], {
+  // Of events: the stream of the cluster has a pulse, and is never quiet.
+  const follow: FakeServices['events']['follow'] = async function* () {
+    yield { id: '1', message: { kind: 'reset', events: [event('e1')] } };
+    await vi.waitUntil(() => probes > 1, { timeout: 15_000 });
+    yield { id: '2', message: { kind: 'news', events: [event('e2')] } };
+  };
+  fake = { ...fake, events: { ...fake.events, follow } };
+  const { status, out, err } = await quorate(['cluster', 'events', '--follow', '--json'], {
     signal: stop.signal,
     onOut: (all) => {
-      if (all.split('\n').length === 3) stop.abort();
+      if (all.includes('e2')) stop.abort();
     },
   });
-  await expect.poll(() => probes).toBeGreaterThan(1);
-  fake.publish(clusterStatus({ raftTerm: '9' }));
-  const { status, out, err } = await running;
   expect([status, err, out.trim().split('\n').length]).toEqual([130, '', 2]);
 });
 
