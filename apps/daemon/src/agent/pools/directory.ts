@@ -128,7 +128,8 @@ export const directoryPool = (pool: PoolPlace, { dir, nowMs, sinceMs, promised }
         await syncDirectory(root);
       }),
     scratch: (use, needsBytes) => within(() => scratch(use, needsBytes)),
-    remove: (name) => within(() => removeFile(pathOf(name))),
+    // The mark of a pool that was refused may be gone before the file of its trial is.
+    remove: (name) => (name.startsWith('.quorate-trial-') ? told : within)(() => removeFile(pathOf(name))),
     sweep: () => within(sweep),
   };
 };
