@@ -173,12 +173,11 @@ describe('a session', () => {
 
   it('tells other replicas of its use within minutes, so that it does not end as idle there', async () => {
     const [one, two] = [await replicas.start('n1'), await replicas.start('n2')];
-    const { cookie, answer } = await replicas.setUp(one);
+    const { cookie } = await replicas.setUp(one);
     replicas.clock.move(10 * 3_600_000);
     one.room.authenticate.byCookie(cookie, HERE);
     await one.room.flushLastUses(NEVER);
-    await until(() => two.room.sessions.list({ limit: 9, all: true }, HOST).sessions[0]?.lastUsedAt !== answer.sessionExpiresAt);
-    await until(() => Date.parse(two.room.sessions.list({ limit: 9, all: true }, HOST).sessions[0]?.lastUsedAt ?? '') > Date.now() + 9 * 3_600_000);
+    await until(() => Date.parse(two.room.sessions.list({ limit: 9, all: true }, HOST).sessions[0]?.lastUsedAt ?? '') > replicas.clock.now() - 3_600_000);
     replicas.clock.move(10 * 3_600_000);
     expect(two.room.authenticate.byCookie(cookie, HERE)).not.toBeNull();
   });
