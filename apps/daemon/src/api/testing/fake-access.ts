@@ -132,6 +132,7 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
       needsSetup = needs;
     },
     authenticate: {
+      accessTokenMs: 600_000,
       giveTicket: (who, purpose) => ({ ticket: `ticket.${tickets.push({ who, purpose }) - 1}`, expiresAt: '2026-01-02T03:04:35.000Z' }),
       byTicket: (text, purpose) => {
         const given = tickets.find((one, at) => text === `ticket.${at}` && one.purpose === purpose);

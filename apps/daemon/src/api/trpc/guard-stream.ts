@@ -1,14 +1,15 @@
 import type { AppError } from '@quorate/core/errors/app-error';
 import { untilBeat } from '../../kit/beat';
 
-/** Credentials also run out without any change: how soon after that a silent stream ends. It is told nothing meanwhile. */
-const LOOK_EVERY_MS = 30_000;
+/** Credentials also run out without any change: a silent stream ends within this part of the life of an access token, 30 s. It is told nothing meanwhile. */
+const LATE_PART = 1 / 20;
 
 type Guarded = {
   readonly closing: AbortSignal;
   readonly recheck: () => AppError | null;
   /** Yields whenever a look is worth it. */
   readonly changes: (signal: AbortSignal) => AsyncIterable<unknown>;
+  readonly accessTokenMs: number;
 };
 export type StreamGuard = {
   /** Aborts like the listener's own signal, and when the caller is no longer who it was; the reason says which. */
@@ -18,7 +19,8 @@ export type StreamGuard = {
 };
 
 /** Ends event streams of callers whose session or token has ended meanwhile, on whichever replica: they are told nothing more. */
-export const createStreamGuard = ({ closing, recheck, changes }: Guarded): StreamGuard => {
+export const createStreamGuard = ({ closing, recheck, changes, accessTokenMs }: Guarded): StreamGuard => {
+  const everyMs = Math.ceil(LATE_PART * accessTokenMs);
   const ending = new AbortController();
   const look = (): void => {
     const refusal = recheck();
@@ -26,7 +28,7 @@ export const createStreamGuard = ({ closing, recheck, changes }: Guarded): Strea
   };
   let timer: NodeJS.Timeout | undefined;
   const lookInTime = (): void => {
-    timer = setTimeout(lookInTime, untilBeat(LOOK_EVERY_MS, LOOK_EVERY_MS, performance.now()));
+    timer = setTimeout(lookInTime, untilBeat(everyMs, everyMs, performance.now()));
     look();
   };
   const lookAtChanges = async (over: AbortSignal): Promise<void> => {

@@ -175,7 +175,7 @@ const gatedProcedure = t.procedure
     if (refusal !== null && type === 'mutation') await recordRefusal(ctx, { path, rawInput: getRawInput, error: refusal });
     if (refusal !== null) throw toTrpcError(refusal);
     await requireBounded(passing);
-    const guard = type === 'subscription' ? createStreamGuard({ ...ctx, changes: services.authenticate.changes }) : null;
+    const guard = type === 'subscription' ? createStreamGuard({ ...ctx, ...services.authenticate }) : null;
     const result = await passing.next({ ctx: { services, actor, closing: guard?.closing ?? ctx.closing } });
     if (!result.ok) throw withStatus(result.error);
     return guard === null ? result : { ...result, data: guard.watch(result.data) };

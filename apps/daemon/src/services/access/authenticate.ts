@@ -88,6 +88,7 @@ export const createAuthenticate = (deps: AuthenticateDeps) => {
       return ticket === null || ticket.expiresAtMs <= clock.now() ? null : () => behind(ticket, origin);
     },
     isKnown: view.isKnown,
+    accessTokenMs,
     changes: (signal: AbortSignal): AsyncIterable<unknown> => view.version.watch(signal),
     byBearer: (secret: string, origin: Origin): Actor | null => (secret.startsWith('qrt_api_') ? byApiToken(secret, origin) : byAccessToken(secret, origin)),
     byCookie: (cookie: string, origin: Origin): Actor | null => {
