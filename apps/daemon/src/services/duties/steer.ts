@@ -16,8 +16,11 @@ export type SteerGiven = {
   readonly handOver: (wish: { readonly to: string | null; readonly reason: string }, signal: AbortSignal) => Promise<unknown>;
 };
 
-/** `reluctant`: it is to lead for less than a second, so it asks its etcd itself. `doubting`: the last look was slow. */
-const LOOK_MS = { reluctant: 250, doubting: 500, otherwise: 1_000 };
+/**
+ * `reluctant`: it is to lead for less than a second, so it asks its etcd itself. `doubting`: the last look was slow. `again`: one quick answer does not end a
+ * doubt, for a process that gets the processor in slices is quick whenever it is asked just before one.
+ */
+const LOOK_MS = { reluctant: 250, doubting: 500, again: 30, otherwise: 1_000 };
 
 export const startSteering = (here: SteerHere, { fitness, handOver }: SteerGiven): void => {
   const { clock, observer } = here;
@@ -66,6 +69,15 @@ const createPaces = ({ clock, config }: SteerHere, fitness: SteerGiven['fitness'
   let tookMs = 0;
   let seenIndex: bigint | null = null;
   const isDoubting = (): boolean => ownPaces.length > 0 && ownPaces.length < SLOW_LOOKS;
+  /** Null: it is not slow. */
+  const slowPace = async (signal: AbortSignal): Promise<Pace | null> => {
+    const askedAt = clock.monotonic();
+    const own = await fitness.own(signal).catch((error: unknown): Pace => {
+      if (!isAppError(error, 'TIMEOUT')) throw error;
+      return { fsyncMs: ownPaces.at(-1)?.fsyncMs ?? 0, answerMs: clock.monotonic() - askedAt };
+    });
+    return isSlow(own, config.membership.slow_leader) ? own : null;
+  };
   return {
     /** Until the next look. */
     restMs: () => (isDoubting() ? Math.max(0, LOOK_MS.doubting - tookMs) : LOOK_MS.otherwise),
@@ -77,13 +89,10 @@ const createPaces = ({ clock, config }: SteerHere, fitness: SteerGiven['fitness'
       const isDue = others.length > 0 && (raftIndex !== seenIndex || isDoubting());
       seenIndex = raftIndex;
       const startedAt = clock.monotonic();
-      const asLate = (error: unknown): Pace => {
-        if (!isAppError(error, 'TIMEOUT')) throw error;
-        return { fsyncMs: ownPaces.at(-1)?.fsyncMs ?? 0, answerMs: clock.monotonic() - startedAt };
-      };
-      const own = isDue ? await fitness.own(signal).catch(asLate) : null;
+      let slow = isDue ? await slowPace(signal) : null;
+      if (isDue && slow === null && ownPaces.length > 0) slow = await clock.sleep(LOOK_MS.again, signal).then(() => slowPace(signal));
       tookMs = clock.monotonic() - startedAt;
-      ownPaces = own !== null && isSlow(own, config.membership.slow_leader) ? [...ownPaces, own].slice(-SLOW_LOOKS) : [];
+      ownPaces = slow === null ? [] : [...ownPaces, slow].slice(-SLOW_LOOKS);
       const told = ownPaces.length === 0 ? [] : [...(await fitness.of(others, signal))];
       return { ownPaces, paces: new Map<string, Pace>(told.filter(([, { isServing }]) => isServing)) };
     },
