@@ -80,6 +80,8 @@ describe.skipIf(!hasQemu())('machines', () => {
     const removed = await at(0).tell('nodes.remove', { name: 'quorate-2', force: true, confirm: 'quorate-2' });
     expect(removed).toMatchObject({ forgotten: there.map(({ name }) => name) });
     at(2).start();
-    await expect.poll(async () => (await listed(0)).filter(({ node }) => node === 'quorate-2'), SOON).toMatchObject(there);
+    // One that was given another name after the restore has its own again: that is free by now.
+    const found = there.map(({ name, pid }) => ({ name: name.replace(/-.{8}$/, ''), pid }));
+    await expect.poll(async () => (await listed(0)).filter(({ node }) => node === 'quorate-2'), SOON).toMatchObject(found);
   });
 });

@@ -143,7 +143,7 @@ describe.runIf(hasBrowser)('the access page', () => {
     const plaintext = await shown('API token');
     expect(plaintext).toMatch(/^qrt_api_/);
     await dialog().getByRole('button', { name: 'I have kept it' }).click();
-    expect(await page.content()).not.toContain(plaintext);
+    await expect.poll(() => page.content()).not.toContain(plaintext);
     const token = page.getByRole('list', { name: 'API tokens' }).getByRole('listitem', { name: 'monitoring' });
     await expectPage(token).toContainText('Never used');
     expectStatus('using it', await played.call({ path: '/v1/cluster', token: plaintext }), 200);
