@@ -80,7 +80,7 @@ describe.runIf(executablePath !== null)('the join page', () => {
     const cluster = present();
     await page.reload();
     await expectPage(page.getByText('The invitation was shown when it was made')).toBeVisible({ timeout: SHOWN_WITHIN_MS });
-    expect(await page.content()).not.toContain(invitation);
+    await expect.poll(() => page.content()).not.toContain(invitation);
     const joiner = cluster.replica(1);
     expectSuccess('quorated join', await cluster.join(joiner, { invitation }));
     await expectPage(arrival('quorate-1')).toContainText('Joining', { timeout: JOINED_WITHIN_MS });
