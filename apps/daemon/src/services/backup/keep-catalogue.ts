@@ -89,6 +89,7 @@ const startCopies = (here: BackupHere, { place, verify }: Keeping): Loop => {
     },
     fetch: fetchFromReplica(here),
     verify,
+    owed: new Set<string>(),
     dir: backup.dir,
     replica: here.self().name,
     clock,

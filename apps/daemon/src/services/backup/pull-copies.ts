@@ -26,6 +26,8 @@ export type PullDeps = {
   readonly fetch: (from: string, name: string, signal: AbortSignal) => AsyncIterable<Uint8Array>;
   /** Has this replica's copy verified. */
   readonly verify: (name: string, signal: AbortSignal) => Promise<unknown>;
+  /** Copies that are in place, and whose verification could not be asked for yet: kept from one pull to the next. */
+  readonly owed?: Set<string>;
   readonly dir: string;
   readonly replica: string;
   readonly retention: Retention;
@@ -39,6 +41,10 @@ export type PullDeps = {
 export const pullCopies = async (deps: PullDeps, signal: AbortSignal): Promise<void> => {
   const [unwanted, snapshots, present] = [await unwantedNames(deps, signal), await deps.snapshots(signal), await listSnapshots(deps.dir)];
   const sources = planCopies(snapshots, { self: deps.replica, retention: deps.retention, present, unwanted, nowMs: deps.clock.now() });
+  for (const name of deps.owed ?? []) {
+    if (present.includes(name)) await deps.verify(name, signal);
+    deps.owed?.delete(name);
+  }
   const failures: unknown[] = [];
   for (const source of sources) {
     try {
@@ -108,9 +114,11 @@ const keep = async (deps: PullDeps, { source, temporary }: { readonly source: Co
   // Before the file: one without its manifest would be taken for a foreign one. What has none there gets none here.
   if (manifest.cluster !== null) await writeFileAtomic(join(dir, manifestNameOf(name)), `${JSON.stringify(manifest, null, 2)}\n`);
   if (!(await placeSnapshot(temporary, { dir, name }))) return;
+  deps.owed?.add(name);
   await store.change({ replica, name }, (before) => ({ v: 1, manifest, verification: null, currentAtMs: record.currentAtMs, ...before, copiedFrom: from }), {
     signal,
   });
   logger.info({ name, from, bytes: manifest.sizeBytes }, 'copy of a snapshot pulled');
   await deps.verify(name, signal);
+  deps.owed?.delete(name);
 };

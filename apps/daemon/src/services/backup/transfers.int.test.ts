@@ -97,6 +97,15 @@ describe('a copy', () => {
     expect(verified).toEqual([name]);
   });
 
+  it('is verified also when the cluster took no write just as it had come', async () => {
+    const { deps, name, store, verified } = await arrange({ owed: new Set() });
+    const change = () => Promise.reject(new AppError('NO_QUORUM', { message: 'too few voters' }));
+    await expect(pullCopies({ ...deps, store: { ...store, change } }, signal)).rejects.toMatchObject({ code: 'NO_QUORUM' });
+    await pullCopies(deps, signal);
+    await pullCopies(deps, signal);
+    expect(verified).toEqual([name]);
+  });
+
   it('that came truncated, changed or not at all leaves nothing behind', async () => {
     const { deps, dir, content, store, here } = await arrange();
     const other = whole();
