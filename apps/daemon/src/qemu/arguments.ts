@@ -36,12 +36,14 @@ type Wish = {
   readonly board: string | null;
   /** It waits for the memory of a machine that is moved here. */
   readonly isIncoming: boolean;
+  /** Nothing has to be done before its guest may run. */
+  readonly runsAtOnce?: boolean;
 };
 
 const json = (option: string, value: Readonly<Record<string, unknown>>): string[] => [option, JSON.stringify(value)];
 
-/** It holds its disks, and runs nothing before it is told `cont`. */
-export const qemuArguments = ({ spec, accel, pathOf, bases, network, board, isIncoming }: Wish): string[] => {
+/** It holds its disks and, unless `runsAtOnce`, runs nothing before it is told `cont`. */
+export const qemuArguments = ({ spec, accel, pathOf, bases, network, board, isIncoming, runsAtOnce }: Wish): string[] => {
   const fileOf = (volume: Volume, base?: Volume | null): Readonly<Record<string, unknown>> => ({
     driver: volume.format,
     file: { driver: 'file', filename: pathOf(volume) },
@@ -54,7 +56,7 @@ export const qemuArguments = ({ spec, accel, pathOf, bases, network, board, isIn
     ...json('-device', { driver: 'virtio-blk-pci', drive: diskNode(index), werror: 'stop', rerror: 'stop', ...(index === 0 ? { bootindex: 1 } : {}) }),
   ]);
   return [
-    ...['-name', spec.name, '-uuid', spec.id, '-S', '-nodefaults', '-no-user-config'],
+    ...['-name', spec.name, '-uuid', spec.id, ...(runsAtOnce ? [] : ['-S']), '-nodefaults', '-no-user-config'],
     ...['-machine', `${board ?? 'pc'},dump-guest-core=off`, '-smp', String(spec.cpus), '-m', `${spec.memoryBytes}B`],
     ...(accel === 'kvm' ? ['-accel', 'kvm', '-cpu', 'host'] : ['-accel', 'tcg,tb-size=64', '-cpu', 'max']),
     // Its exit status is 0 whatever happened, so it stays until it has been asked.

@@ -53,13 +53,12 @@ export const launch = async (machine: Machine, spec: VmSpec, { signal, board = n
     await machine.save({ spec, run, ...machine.stated({ state: isIncoming ? 'migrating' : 'running' }) });
     const { args } = await around.networks.connect(spec, { dir, uid: null }, signal);
     signal.throwIfAborted();
-    const command = [system, ...qemuArguments({ spec, accel, pathOf: around.pathOf, bases, network: args, board, isIncoming })];
+    const runsAtOnce = andThen === undefined && !spec.ha;
+    const command = [system, ...qemuArguments({ spec, accel, pathOf: around.pathOf, bases, network: args, board, isIncoming, runsAtOnce })];
     const found = await launchQemu(around.launcher, { spec, name: run.name, dir, command, disks, others });
-    // Where nothing has to be done before, the first word to it is the one that lets the guest run.
-    const isPlain = andThen === undefined && !spec.ha;
-    const qmp = found === null ? null : await answering(machine.follow(found, run), isPlain ? 'cont' : 'query-status', signal);
+    const qmp = found === null ? null : await answering(machine.follow(found, run), signal);
     if (qmp === null) throw new AppError('QEMU_FAILED', { message: 'QEMU has ended' });
-    if (!isPlain) await (andThen === undefined ? letRun(machine, signal) : andThen(qmp));
+    if (!runsAtOnce) await (andThen === undefined ? letRun(machine, signal) : andThen(qmp));
     machine.keepWatch();
   } catch (error) {
     throw await takeBack(machine, spec, error);
@@ -71,10 +70,10 @@ export const launch = async (machine: Machine, spec: VmSpec, { signal, board = n
 };
 
 /** That the socket accepts proves nothing: QEMU listens before it opens the disks. */
-const answering = async (connected: Promise<Qmp | null>, command: string, outer: AbortSignal): Promise<Qmp | null> => {
+const answering = async (connected: Promise<Qmp | null>, outer: AbortSignal): Promise<Qmp | null> => {
   const signal = withTimeout(outer, LAUNCH_MS);
   const qmp = await raceAbort(connected, signal);
-  await qmp?.run(command, {}, { signal, timeoutMs: null });
+  await qmp?.run('query-status', {}, { signal, timeoutMs: null });
   return qmp;
 };
 
