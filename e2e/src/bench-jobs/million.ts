@@ -36,7 +36,9 @@ export const measureMillion = ({ seconds, jobs: depth, say }: How): Promise<read
       // As many for each look: the process is as warm then.
       const claimed = await withTeam(true, async (team) => {
         await team.watch(1_000);
-        return team.watch(ms);
+        const seen = await team.watch(ms);
+        if ((await team.watch(100)).donePerSecond === 0) throw new Error('the queue ran dry while it was measured');
+        return seen;
       });
       return { ...enqueued, claimed };
     };

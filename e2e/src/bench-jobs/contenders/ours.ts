@@ -4,11 +4,15 @@ import { type EtcdAccess, loadDaemonParts } from '../daemon-parts';
 
 const SHARDS = 32;
 
-/** The engine of one replica, in this process. Ready when its worker is. */
+/** The engine of one replica, in this process. Ready when its worker has read all that waits, or has begun with it: a deep queue is read whole only at its end. */
 export const openOurs: Open = async ({ contender, target, concurrency, work }, handler) => {
   const parts = await loadDaemonParts(contender === 'beside' ? contender : 'ours');
-  const queue = await parts.connectOurs({ ...(target as EtcdAccess & { replica: string }), concurrency, work }, handler);
-  while (work && !(await queue.isReady?.()) && (await queue.owned?.()) !== SHARDS) await sleep(50);
+  let hasBegun = false;
+  const queue = await parts.connectOurs({ ...(target as EtcdAccess & { replica: string }), concurrency, work }, (payload) => {
+    hasBegun = true;
+    return handler(payload);
+  });
+  while (work && !hasBegun && !(await queue.isReady?.()) && (await queue.owned?.()) !== SHARDS) await sleep(50);
   return queue;
 };
 
