@@ -5,6 +5,7 @@ import path from 'node:path';
 import type { Cluster } from '../harness/cluster';
 import { etcdctlFlags } from '../harness/etcdctl';
 import type { HttpCall } from '../harness/http';
+import { childEnv } from '../harness/paths';
 import { ownProcessorMs } from '../harness/processor-time';
 import { expectSuccess, runCommand } from '../harness/run-command';
 import { withBenchCluster } from './bench-cluster';
@@ -78,7 +79,7 @@ const countedTokens = async (cluster: Cluster) => {
 
 const raftIndexOf = async (cluster: Cluster): Promise<number> => {
   const command = ['etcdctl', ...etcdctlFlags(cluster.replica(0)), 'endpoint', 'status', '--write-out=fields'];
-  const { stdout } = expectSuccess('etcdctl endpoint status', await runCommand(command, { env: process.env }));
+  const { stdout } = expectSuccess('etcdctl endpoint status', await runCommand(command, { env: childEnv() }));
   return Number(/"RaftIndex" : (\d+)/.exec(stdout)?.[1]);
 };
 
