@@ -3,6 +3,7 @@
 import { readFile } from 'node:fs/promises';
 import { gzipSync } from 'node:zlib';
 import { build as bundle } from 'esbuild';
+import { parseSync, Visitor } from 'oxc-parser';
 import { smallProgramsForEsbuild } from './small-programs.mjs';
 
 /** zod brings its messages in fifty languages; ours are in one. */
@@ -15,7 +16,8 @@ const englishOnly = {
 
 /**
  * A schema of zod takes more than a kilobyte and never changes, and half of ours are the same few: `z.string()`, `z.number().int().min(1).nullable()`. While
- * modules are evaluated, the same call gives the schema that was made before. Nor does a schema keep a bound copy of each method that made another of it.
+ * modules are evaluated, the same call gives the schema that was made before. Nor does a schema keep a bound copy of each method that made another of it, or
+ * what it would need for a value that holds itself: all that is parsed here was JSON, of bounded depth.
  */
 const sharedSchemas = {
   name: 'shared-schemas',
@@ -33,7 +35,7 @@ const sharedSchemas = {
     rewrite(build, /[\\/]zod[\\/]v4[\\/]classic[\\/]schemas\.js$/, (text) =>
       ['array', 'boolean', 'literal', 'never', 'number', 'string', 'unknown'].reduce(
         (before, name) => replaceIn(before, `export function ${name}(`, `export const ${name} = util.sameAgain(${name}Anew);\nfunction ${name}Anew(`),
-        text,
+        replaceIn(text, 'core.config({ memoizer: core.memoizer() });', ';'),
       ),
     );
   },
@@ -64,8 +66,8 @@ const nativeSpread = {
     rewrite(build, /[\\/]@trpc[\\/]server[\\/]dist[\\/]initTRPC-[\w-]+\.mjs$/, (text) => {
       isDone = true;
       return [
-        ['middleware(_objectSpread2(_objectSpread2({}, opts), {}, {', 'middleware(({ ...opts,'],
-        ['_def, _objectSpread2(_objectSpread2({}, opts), {}, {', '_def, ({ ...opts,'],
+        ['middleware(_objectSpread2(_objectSpread2({}, opts), {}, {', `middleware(({ ${fieldsOfCall('ctx', 'getRawInput')}`],
+        ['_def, _objectSpread2(_objectSpread2({}, opts), {}, {', `_def, ({ ${fieldsOfCall()}`],
         ['_objectSpread2(_objectSpread2({}, opts.ctx), nextOpts.ctx)', '{ ...opts.ctx, ...nextOpts.ctx }'],
         ['_objectSpread2(_objectSpread2({}, result), {}, { data })', '{ ...result, data }'],
       ].reduce((before, [old, instead]) => replaceIn(before, old, instead), text);
@@ -78,7 +80,35 @@ const nativeSpread = {
   },
 };
 
-const rewrite = (build, filter, change) => build.onLoad({ filter }, async ({ path }) => ({ contents: change(await readFile(path, 'utf8')), loader: 'js' }));
+/** What stays the same from one middleware to the next (`ProcedureCallOptions`), and more. */
+const fieldsOfCall = (...more) => ['path', 'type', 'signal', 'batchIndex', ...more].map((name) => `${name}: opts.${name},`).join(' ');
+
+/**
+ * In the V8 of Node 20 each object that `{ ...one, more }` makes has a hidden class of its own: that takes 3.5 µs instead of 0.3, and no code that meets such
+ * objects stays optimized. A literal that does not begin with the spread shares its class, and to name the prototype that it has anyway changes nothing else.
+ * Last of the plugins: it takes the files that no other one has.
+ */
+const sharedShapes = {
+  name: 'shared-shapes',
+  setup: (build) => rewrite(build, /\.(?:[cm]?js|ts)$/, (text) => text),
+};
+
+const withSharedShapes = (path, text) => {
+  if (!/\{\s*\.\.\./.test(text)) return text;
+  const places = [];
+  const note = ({ start, properties }) => {
+    if (properties.length > 1 && properties[0].type === 'SpreadElement' && !properties.some(({ key }) => (key?.name ?? key?.value) === '__proto__'))
+      places.push(start + 1);
+  };
+  new Visitor({ ObjectExpression: note }).visit(parseSync(path, text).program);
+  return places.toSorted((one, other) => other - one).reduce((before, at) => `${before.slice(0, at)}__proto__:Object.prototype,${before.slice(at)}`, text);
+};
+
+const rewrite = (build, filter, change) =>
+  build.onLoad({ filter, namespace: 'file' }, async ({ path }) => ({
+    contents: withSharedShapes(path, change(await readFile(path, 'utf8'))),
+    loader: path.endsWith('.ts') ? 'ts' : 'js',
+  }));
 
 const replaceIn = (text, old, instead) => {
   if (!text.includes(old)) throw new Error(`this version of a package has no "${old}": see bundle-options.mjs`);
@@ -219,6 +249,7 @@ export const bundleOptions = {
       '.*/(?:verifyAttestation(?:Android\\w+|Apple|FIDOU2F|TPM|WithMetadata)|verifyMDSBlob|metadataService)\\.js',
       '.*/(?:convertX509PublicKeyToCOSE|getCertificateInfo|validateCertificatePath|validateExtFIDOGenCEAAGUID)\\.js',
     ]),
+    sharedShapes,
   ],
   banner: { js: banner },
 };

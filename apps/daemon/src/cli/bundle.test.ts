@@ -63,7 +63,7 @@ describe('the bundle of the daemon', () => {
       const seen = [];
       const step = (more) => (call) => {
         const { ctx } = call;
-        seen.push([Object.keys(call), call.input, call.meta, Object.getOwnPropertyDescriptors(ctx), ctx[Symbol.for('s')], Object.getPrototypeOf(ctx) === Object.prototype]);
+        seen.push([Object.keys(call).sort(), call.input, call.meta, Object.getOwnPropertyDescriptors(ctx), ctx[Symbol.for('s')], Object.getPrototypeOf(ctx) === Object.prototype]);
         return call.next(more);
       };
       const odd = Object.assign(JSON.parse('{"__proto__":{"isAdmin":true},"a":2}'), { [Symbol.for('s')]: 3 });
@@ -84,6 +84,23 @@ describe('the bundle of the daemon', () => {
     );
     expect(plain).toMatchObject({ answer: [5, 6], helped: expect.toSatisfy((count) => count > 0) });
     expect(ours).toEqual({ ...plain, helped: 0 });
+  });
+
+  it('gives objects that are copied with more fields one hidden class, and otherwise leaves them as they are', { timeout: TIMEOUT_MS }, async () => {
+    const [source, outfile] = [join(bundled.directory, 'shapes.ts'), join(bundled.directory, 'shapes.mjs')];
+    await writeFile(
+      source,
+      `const more = (one: object) => ({ /* für jeden */ ...one, b: '{ ...one, é }' }), most = (one: object) => ({ ...one, c: { ...one, d: 1 } });
+      for (let at = 0; at < 1_000; at += 1) most({ a: at });
+      const isSame = new Function('one', 'other', 'return %HaveSameMap(one, other)');
+      const odd = most(JSON.parse('{"__proto__":{"isAdmin":true}}'));
+      const { ...rest } = more({ a: 1 });
+      const bare = { ...rest, __proto__: null };
+      console.log(JSON.stringify([isSame(most({ a: 1 }), most({ a: 2 })), odd, 'isAdmin' in odd, rest, Object.getPrototypeOf(bare)]));`,
+    );
+    await build({ ...bundleOptions, entryPoints: [source], outfile });
+    const odd = '{"__proto__":{"isAdmin":true},"c":{"__proto__":{"isAdmin":true},"d":1}}';
+    expect((await run('--allow-natives-syntax', outfile)).stdout).toBe(`[true,${odd},false,{"a":1,"b":"{ ...one, é }"},null]\n`);
   });
 
   it('leaves out packages that are never reached', () => {
