@@ -4,6 +4,7 @@ import { keepUnknown, withUnknown } from '@quorate/core/versions/unknown-fields'
 import type { z } from 'zod';
 import type { EtcdClient, KeyValue, Op } from '../etcd/api';
 import { systemClock } from '../kit/clock';
+import { compileWhenHot } from '../kit/hot-schemas';
 import { confirmedRead } from './confirmed-read';
 import { type CommitOptions, commitOrJoin, grantLease, type Together } from './txn';
 
@@ -24,6 +25,8 @@ export type RecordWrite = CommitOptions & {
 
 /** Records that are read at once. */
 const PAGE = 1_000;
+/** Records of one kind after which its schema is compiled: more than a start reads of any in a new cluster. */
+const HOT_RECORDS = 100;
 const UTF_8 = new TextDecoder();
 
 /**
@@ -82,17 +85,24 @@ export type Codec<T> = {
  * JSON in UTF-8, checked by the schema in both directions. Records carry `v`; a later version migrates here, on read. What the schema does not know, at any
  * depth, is of a newer version: it stays with a record that is read, copied with changes, and written.
  */
-export const createCodec = <S extends z.ZodType>(schema: S): Codec<z.output<S>> => ({
-  encode: (value) => Buffer.from(JSON.stringify(withUnknown(value, schema.parse(value)))),
-  decode: (kv) => {
-    const raw = readJson(kv);
-    if (isTooDeep(raw)) throw unreadable(kv.key, tooDeep());
-    const parsed = schema.safeParse(raw);
-    if (!parsed.success) throw unreadable(kv.key, parsed.error);
-    keepUnknown(raw, parsed.data);
-    return { value: parsed.data, modRevision: kv.modRevision, createRevision: kv.createRevision, lease: kv.lease };
-  },
-});
+export const createCodec = <S extends z.ZodType>(schema: S): Codec<z.output<S>> => {
+  const used = compileWhenHot([schema], HOT_RECORDS);
+  return {
+    encode: (value) => {
+      used();
+      return Buffer.from(JSON.stringify(withUnknown(value, schema.parse(value))));
+    },
+    decode: (kv) => {
+      used();
+      const raw = readJson(kv);
+      if (isTooDeep(raw)) throw unreadable(kv.key, tooDeep());
+      const parsed = schema.safeParse(raw);
+      if (!parsed.success) throw unreadable(kv.key, parsed.error);
+      keepUnknown(raw, parsed.data);
+      return { value: parsed.data, modRevision: kv.modRevision, createRevision: kv.createRevision, lease: kv.lease };
+    },
+  };
+};
 
 /** Null: it cannot be read. */
 export const readable = <T>(codec: Codec<T>, kv: KeyValue): T | null => {

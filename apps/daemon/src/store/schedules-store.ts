@@ -1,4 +1,6 @@
 /** Schedules: one record each, with what a person asked for and how far its ticks are done. Whoever changes it compares its revision. */
+
+import { JsonSchema } from '@quorate/core/api/json';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import type { Compare, EtcdClient, KeyValue, Op } from '../etcd/api';
@@ -15,7 +17,7 @@ export const ScheduleRowSchema = z.object({
   /** As `EnqueueJob` has it: durations in milliseconds. */
   job: z.object({
     kind: z.string(),
-    payload: z.record(z.string(), z.json()),
+    payload: z.record(z.string(), JsonSchema),
     /** As of the jobs that it makes. */
     sealed: z.string().optional(),
     queue: z.string(),

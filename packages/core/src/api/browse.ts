@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { snapshotTimeOf } from '../backup/snapshot-name';
 import { otherPath } from '../browse/kinds';
 import { SnapshotNameSchema } from './backups';
+import { JsonSchema } from './json';
 
 const RevisionSchema = z.string().regex(/^[0-9]{1,20}$/);
 const CountSchema = z.number().int().nonnegative();
@@ -78,7 +79,7 @@ export const ShowRecordInputSchema = z.object({ name: SnapshotNameSchema, path: 
 export const RecordSchema = RecordHeadSchema.extend({
   /** `hidden`: of somebody else, shown only with its secrets. `binary`: base64. */
   form: z.enum(['json', 'text', 'binary', 'hidden']),
-  value: z.json(),
+  value: JsonSchema,
   /** Why this version cannot read it; null: it can. */
   problem: z.string().nullable(),
   isRedacted: z.boolean(),
@@ -133,8 +134,8 @@ export const FieldDifferenceSchema = z.object({
   /** "job.retry.attempts"; empty: the record as a whole. */
   field: z.string(),
   /** Absent: the field is not there. */
-  before: z.json().optional(),
-  after: z.json().optional(),
+  before: JsonSchema.optional(),
+  after: JsonSchema.optional(),
 });
 export const CompareRecordOutputSchema = z.object({
   before: SideSchema,

@@ -5,6 +5,7 @@ import { DurationSchema } from '../config/duration';
 import { JobPhaseSchema } from '../jobs/phase';
 import { RetryPolicySchema } from '../jobs/retry';
 import { ConsistencySchema, MaxAgeSchema } from './consistency';
+import { JsonSchema } from './json';
 import { SearchSchema } from './search';
 
 /** Bytes of JSON text. */
@@ -32,7 +33,7 @@ export const JobKindSchema = z
 /** `POST /v1/jobs`: what is asked for. */
 export const EnqueueJobSchema = z.object({
   kind: JobKindSchema.describe('What is to be done.'),
-  payload: z.record(z.string(), z.json()).default({}).describe('Input of the kind; at most 256 KiB of JSON.'),
+  payload: z.record(z.string(), JsonSchema).default({}).describe('Input of the kind; at most 256 KiB of JSON.'),
   secrets: z
     .array(z.string().min(1).max(128))
     .max(32)
@@ -70,7 +71,7 @@ export const JobSchema = z.object({
   phase: JobPhaseSchema,
   priority: z.number().int(),
   /** Without secrets: "…" stands where they are. Whoever claims the job has them. */
-  payload: z.record(z.string(), z.json()),
+  payload: z.record(z.string(), JsonSchema),
   /** Attempts begun so far. */
   attempts: z.number().int().nonnegative(),
   maxAttempts: z.number().int().positive(),
@@ -90,7 +91,7 @@ export const JobSchema = z.object({
   isStranded: z.boolean().optional(),
   /** 0 to 100, and words; null: the handler does not tell. */
   progress: z.object({ percent: z.number().min(0).max(100).nullable(), words: z.string() }).nullable(),
-  result: z.json().nullable(),
+  result: JsonSchema.nullable(),
   error: z.object({ code: z.string(), message: z.string() }).nullable(),
   /** Newest last; the last ten. */
   history: z.array(JobAttemptSchema),

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { DurationSchema } from '../config/duration';
 import { EnqueueJobSchema, JobIdSchema } from './jobs';
+import { JsonSchema } from './json';
 import { SearchSchema, TotalSchema } from './search';
 
 export const ScheduleNameSchema = z
@@ -55,7 +56,7 @@ export const ScheduleSchema = z.object({
     queue: z.string(),
     priority: z.number().int(),
     replica: z.string().nullable(),
-    payload: z.record(z.string(), z.json()),
+    payload: z.record(z.string(), JsonSchema),
     /** Of one attempt; null: that of the kind. */
     timeoutMs: z.number().nullable(),
     /** Milliseconds; null: that of the kind. */

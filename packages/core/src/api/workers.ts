@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import { JobIdSchema, JobKindSchema, JobSchema, QueueNameSchema } from './jobs';
+import { JsonSchema } from './json';
 import { SearchSchema, TotalSchema } from './search';
 
 export const WorkerIdSchema = z.string().regex(/^[a-z0-9][a-z0-9-]{7,95}$/, 'the id that the registration answered with');
@@ -88,7 +89,7 @@ export const ReportProgressInputSchema = z.object({
 });
 export type ReportProgressInput = z.output<typeof ReportProgressInputSchema>;
 /** `POST /v1/workers/{id}/jobs/{jobId}/complete`. Repeating one of these three with the same fence answers the same. */
-export const CompleteJobInputSchema = z.object({ ...Attempt, result: z.json().default(null) });
+export const CompleteJobInputSchema = z.object({ ...Attempt, result: JsonSchema.default(null) });
 /** `POST /v1/workers/{id}/jobs/{jobId}/fail`. */
 export const FailJobInputSchema = z.object({
   ...Attempt,

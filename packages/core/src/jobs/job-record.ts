@@ -1,5 +1,6 @@
 /** What is stored of a job. One record holds everything while it is alive; the record of one that is over adds how it ended. */
 import { z } from 'zod';
+import { JsonSchema } from '../api/json';
 import { takeUnknown } from '../versions/unknown-fields';
 import { SlotsSchema } from './slots';
 
@@ -25,7 +26,7 @@ export const JobRecordSchema = z.object({
   v: z.literal(1),
   kind: z.string(),
   queue: z.string(),
-  payload: z.record(z.string(), z.json()),
+  payload: z.record(z.string(), JsonSchema),
   /** Fields of the payload that hold secrets, sealed with the cluster key; the payload shows where. */
   sealed: z.string().optional(),
   createdAtMs: z.number(),
@@ -86,7 +87,7 @@ export const OverRecordSchema = JobRecordSchema.extend({
   phase: z.enum(['succeeded', 'failed', 'cancelled']),
   startedAtMs: z.number().nullable(),
   endedAtMs: z.number(),
-  result: z.json().nullable(),
+  result: JsonSchema.nullable(),
   /** Revision of the claim it ended under; null when it never ran. */
   fence: z.string().nullable(),
 });
@@ -163,7 +164,7 @@ export const EndsRecordSchema = z.object({
   fence: z.string(),
   startedAtMs: z.number(),
   /** Slot, the milliseconds that it took, result. */
-  jobs: z.array(z.tuple([z.number().int(), z.number(), z.json()])),
+  jobs: z.array(z.tuple([z.number().int(), z.number(), JsonSchema])),
 });
 export type EndsRecord = z.infer<typeof EndsRecordSchema>;
 

@@ -2,9 +2,8 @@
  * What of a job's payload is secret: each kind says it of its own fields, who writes a job marks more, and some names speak for themselves in any kind. Such
  * values are shown to nobody. Where they stood there is a sign, and they are kept apart, for whoever runs the job.
  */
-import type { z } from 'zod';
+import type { Json } from '../api/json';
 
-type Json = z.infer<ReturnType<typeof z.json>>;
 export type Payload = Record<string, Json>;
 /** Makes a value unreadable; what is empty, or a switch, tells nothing. */
 type Hide = (value: Json) => Json;

@@ -4,17 +4,17 @@
  * another way, batches and all that is malformed, is left to it.
  */
 import { errorRow } from '@quorate/core/errors/codes';
-import { callTRPCProcedure, getTRPCErrorFromUnknown, getTRPCErrorShape, type TRPCProcedureType } from '@trpc/server';
+import { getTRPCErrorFromUnknown, getTRPCErrorShape, type TRPCProcedureType } from '@trpc/server';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { lazy } from '../../kit/lazy';
 import type { Logger } from '../../kit/logger';
 import { sendEvents } from '../rest/event-stream';
 import { declaredProcedures } from '../rest/operations';
+import { callProcedure } from '../trpc/call';
 import { type ApiContext, SSE_CLIENT, SSE_PING_MS } from '../trpc/init';
 import { appRouter } from '../trpc/router';
 import { appErrorOf } from '../trpc/trpc-error';
 import { headersOf, logFailure } from './problem-reply';
-import { requestSignal } from './request-signal';
 
 type PlainCall = { readonly path: string; readonly type: TRPCProcedureType; readonly input: unknown; readonly hasPulse: boolean };
 
@@ -45,14 +45,13 @@ export const plainCallIn = ({ method, params, query, headers, body }: FastifyReq
 /** A subscription is answered with status 200, as tRPC does: its refusal is an event, too. */
 export const answerPlainCall = async (reply: FastifyReply, call: PlainCall, { ctx, logger }: { ctx: ApiContext; logger: Logger }): Promise<FastifyReply> => {
   const { path, type, input, hasPulse } = call;
-  const signal = requestSignal(reply);
   const failed = (thrown: unknown) => {
     const error = getTRPCErrorFromUnknown(thrown);
     const cause = appErrorOf(error);
     logFailure(logger, cause, { requestId: ctx.requestId, procedure: path });
     return { cause, shape: getTRPCErrorShape({ config: appRouter._def._config, ctx, error, input, path, type }) };
   };
-  const answer: Promise<unknown> = callTRPCProcedure({ router: appRouter, path, type, ctx, signal, getRawInput: async () => input, batchIndex: 0 });
+  const { answer, signal } = callProcedure({ path, ctx, getRawInput: async () => input }, reply);
   if (type === 'subscription') {
     const failure = (thrown: unknown): string => `event: serialized-error\ndata: ${JSON.stringify(failed(thrown).shape)}\n\n`;
     return sendEvents(reply, await answer.catch(refused), { dialect: { failure, ...WORDS }, signal, pingMs: hasPulse ? PULSE_MS : SSE_PING_MS });

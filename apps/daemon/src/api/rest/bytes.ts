@@ -3,12 +3,10 @@ import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import type { Readable } from 'node:stream';
 import { AppError } from '@quorate/core/errors/app-error';
-import { callTRPCProcedure } from '@trpc/server';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { ByteRange } from '../../kit/transfer-tickets';
-import { requestSignal } from '../http/request-signal';
+import { callProcedure } from '../trpc/call';
 import type { ApiContext } from '../trpc/init';
-import { appRouter } from '../trpc/router';
 
 export const MEDIA_TYPE = 'application/octet-stream';
 const DRAIN_MS = 10_000;
@@ -18,11 +16,11 @@ export type BytesDeps = { readonly context: (request: FastifyRequest) => Promise
 /** A path of the documents as the router takes it. */
 export const routeOf = (path: string): string => path.replaceAll(/\{(\w+)\}/g, ':$1');
 
-type Call = { readonly ctx: ApiContext; readonly path: string; readonly type: 'query' | 'mutation'; readonly input: object };
+type Call = { readonly ctx: ApiContext; readonly path: string; readonly input: object };
 
 /** Calls the procedure that gives tickets: it checks role and scope, and a mutation leaves an audit entry. */
 export const askProcedure = ({ input, ...call }: Call, reply: FastifyReply): Promise<unknown> =>
-  callTRPCProcedure({ router: appRouter, ...call, signal: requestSignal(reply), getRawInput: async () => input, batchIndex: 0 });
+  callProcedure({ ...call, getRawInput: async () => input }, reply).answer;
 
 /** The ticket in an address that was given. */
 export const ticketIn = (address: string): string => new URL(address, 'http://localhost').searchParams.get('ticket') ?? '';

@@ -68,8 +68,7 @@ const schemaOf = (schema: z.ZodType, io: 'input' | 'output'): Schema => z.toJSON
 
 const typeText = (schema: Schema): string => {
   if (typeof schema === 'boolean') return 'unknown';
-  // "Any JSON" is the one schema that refers to itself.
-  if (schema.$ref !== undefined) return 'Json';
+  if (schema.title === 'Json') return 'Json';
   if (schema.const !== undefined) return JSON.stringify(schema.const);
   if (schema.enum !== undefined) return union(schema.enum.map((value) => JSON.stringify(value)));
   const forms = schema.anyOf ?? schema.oneOf;

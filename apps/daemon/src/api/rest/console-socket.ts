@@ -80,8 +80,7 @@ const admit = async (deps: ConsoleDeps, reply: FastifyReply) => {
   const ctx = await deps.context(request);
   const input = { ...(request.query as object), ...(request.params as object) };
   const offered = (request.headers['sec-websocket-protocol'] ?? '').split(/ *, */);
-  const ticket =
-    ticketAmong(offered) ?? ticketAmong(((await askProcedure({ ctx, path: 'vms.console', type: 'mutation', input }, reply)) as VmConsole).protocols);
+  const ticket = ticketAmong(offered) ?? ticketAmong(((await askProcedure({ ctx, path: 'vms.console', input }, reply)) as VmConsole).protocols);
   const { services } = ctx;
   if (services === null) throw new AppError('STARTING', { message: 'this replica does not serve yet' });
   const asked = VmConsoleInputSchema.parse(input);

@@ -12,7 +12,7 @@ export const FILE_CONTENT_PATH = '/v1/files/{name}/content';
 export const addFileContents = (scope: FastifyInstance, deps: BytesDeps): void => {
   scope.get(routeOf(FILE_CONTENT_PATH), async (request, reply) => {
     const { ctx, files, name, ticket, sha256 = '' } = await read(deps, request);
-    const given = ticket === undefined ? ((await askProcedure({ ctx, path: 'files.get', type: 'query', input: { name } }, reply)) as GetFileOutput) : null;
+    const given = ticket === undefined ? ((await askProcedure({ ctx, path: 'files.get', input: { name } }, reply)) as GetFileOutput) : null;
     const leave = { name, sha256: given?.file.sha256 ?? sha256, ticket: ticket ?? ticketIn(given?.content ?? '') };
     return sendBytes(reply, name, (range) => files.open(leave, range, requestSignal(reply)));
   });
@@ -22,7 +22,7 @@ export const addFileContents = (scope: FastifyInstance, deps: BytesDeps): void =
       const { ctx, files, name, offset, sha256 = '', ticket: shown } = await read(deps, request);
       const length = lengthOf(request);
       const input = { name, sha256, sizeBytes: length === null ? undefined : offset + length };
-      const ticket = shown ?? ticketIn(((await askProcedure({ ctx, path: 'files.upload', type: 'mutation', input }, reply)) as FileUpload).content);
+      const ticket = shown ?? ticketIn(((await askProcedure({ ctx, path: 'files.upload', input }, reply)) as FileUpload).content);
       return async (body) => {
         // What is refused half-way is answered: the connection must outlive the reading.
         const content = body.iterator({ destroyOnReturn: false });

@@ -177,8 +177,8 @@ const problemSchema = (): Json => {
 };
 
 const schemaOf = (schema: z.ZodType, io: 'input' | 'output'): Json => {
-  const { $schema: _, $defs: __, ...rest } = z.toJSONSchema(schema, { io, unrepresentable: 'any', override: ({ jsonSchema }) => includeBounds(jsonSchema) });
-  return withAnyJson(rest) as Json;
+  const { $schema: _, ...rest } = z.toJSONSchema(schema, { io, unrepresentable: 'any', override: ({ jsonSchema }) => includeBounds(jsonSchema) });
+  return rest as Json;
 };
 
 /** For whole numbers "more than 0" and "at least 1" are the same, and generators that know OpenAPI 3.0 best read the second alone. */
@@ -186,15 +186,4 @@ const includeBounds = (schema: z.core.JSONSchema.BaseSchema): void => {
   if (schema.type !== 'integer' || typeof schema.exclusiveMinimum !== 'number') return;
   schema.minimum = schema.exclusiveMinimum + 1;
   delete schema.exclusiveMinimum;
-};
-
-/**
- * "Any JSON" is the one schema here that refers to itself. Such references count from the root of the whole document, where a generator looks in vain; and one that
- * follows itself is more than most of them can take. `{}` allows the same.
- */
-const withAnyJson = (value: unknown): unknown => {
-  if (Array.isArray(value)) return value.map(withAnyJson);
-  if (typeof value !== 'object' || value === null) return value;
-  if ('$ref' in value) return {};
-  return Object.fromEntries(Object.entries(value).map(([key, part]) => [key, withAnyJson(part)]));
 };

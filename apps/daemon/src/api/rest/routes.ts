@@ -3,12 +3,10 @@
  * context, checks and errors. Decides nothing by itself.
  */
 import { AppError } from '@quorate/core/errors/app-error';
-import { callTRPCProcedure } from '@trpc/server';
 import type { FastifyInstance, FastifyPluginAsync, FastifyRequest } from 'fastify';
 import { lazy } from '../../kit/lazy';
-import { requestSignal } from '../http/request-signal';
+import { callProcedure } from '../trpc/call';
 import type { ApiContext } from '../trpc/init';
-import { appRouter } from '../trpc/router';
 import { registerAuditExport } from './audit-export';
 import { type Decoders, decodeParams, decodersOf, mergeInputs } from './decode';
 import { restDialect, sendEvents } from './event-stream';
@@ -39,11 +37,11 @@ const addRoute = (fastify: FastifyInstance, operation: RestOperation, deps: Rest
     ...(rest.bodyLimitBytes === undefined ? {} : { bodyLimit: rest.bodyLimitBytes }),
     handler: async (request, reply) => {
       const ctx = await deps.context(request);
-      const signal = requestSignal(reply);
       const getRawInput = lazy(async () => (type === 'subscription' ? streamInputOf : inputOf)(operation, request, decoders()));
       // tRPC asks for an input only where one is declared, and after it has checked the caller; so must this.
       if (operation.input === null && (ctx.actor !== null || operation.access === 'open' || operation.acceptsCookie)) await getRawInput();
-      const result: unknown = await callTRPCProcedure({ router: appRouter, path: operation.procedure, type, ctx, signal, getRawInput, batchIndex: 0 });
+      const { answer, signal } = callProcedure({ path: operation.procedure, ctx, getRawInput }, reply);
+      const result = await answer;
       if (type === 'subscription') return sendEvents(reply, result, { dialect: restDialect(ctx.requestId), signal });
       const etag = etagOf(result);
       if (etag !== null) reply.header('etag', etag);
@@ -70,6 +68,8 @@ const inputOf = (operation: RestOperation, request: FastifyRequest, decoders: De
     // An empty object asks for nothing: many clients send one with every POST.
     return Object.keys(bodyOf(request, operation) ?? {}).length === 0 ? undefined : refuseBody();
   }
+  // Most changes say everything in their body.
+  if (operation.pathParams.length === 0 && !request.url.includes('?') && request.headers['if-match'] === undefined) return bodyOf(request, operation) ?? {};
   const inPath = decodeParams(paramsOf(operation, request), decoders);
   // A POST, PUT or PATCH says everything in its body: a second place would only hide mistakes.
   const inQuery = decodeParams(queryOf(request), isInBody(operation) ? new Map() : decoders);

@@ -54,6 +54,6 @@ const admitted = async (deps: BytesDeps, reply: FastifyReply, path: 'backups.dow
   if (ctx.services === null) throw new AppError('STARTING', { message: 'this replica does not serve yet' });
   const { backups } = ctx.services;
   if (ticket !== undefined) return { backups, name, ticket };
-  const given = (await askProcedure({ ctx, path, type: 'mutation', input: { name } }, reply)) as SnapshotDownload | SnapshotUpload;
+  const given = (await askProcedure({ ctx, path, input: { name } }, reply)) as SnapshotDownload | SnapshotUpload;
   return { backups, name, ticket: ticketIn(given.file) };
 };

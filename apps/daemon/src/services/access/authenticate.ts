@@ -143,12 +143,17 @@ export const makersOf = ({ apiTokens }: Pick<AccessView, 'apiTokens'>, row: ApiT
   return makers;
 };
 
+const DIGEST_BYTES = 32;
+/** Written anew for each comparison: every call makes one. */
+const [EXPECTED, FOUND] = [Buffer.allocUnsafeSlow(DIGEST_BYTES), Buffer.allocUnsafeSlow(DIGEST_BYTES)];
+
 export const sha256 = (text: string): Buffer => Buffer.from(hash('sha256', text), 'hex');
 
 /** `hex`: the SHA-256 of the only text for which this is true. */
 export const isDigestOf = (hex: string, text: string): boolean => {
-  const expected = Buffer.from(hex, 'hex');
-  return expected.length === 32 && timingSafeEqual(sha256(text), expected);
+  if (hex.length !== 2 * DIGEST_BYTES || EXPECTED.write(hex, 'hex') !== DIGEST_BYTES) return false;
+  FOUND.write(hash('sha256', text, 'binary'), 'binary');
+  return timingSafeEqual(FOUND, EXPECTED);
 };
 
 const ended = (message: string, reason: string): AppError => new AppError('SESSION_ENDED', { message, data: { reason } });

@@ -1,9 +1,9 @@
 import type { RecordHead, SnapshotRecord } from '@quorate/core/api/browse';
 import { isTooDeep, tooDeep } from '@quorate/core/api/depth';
+import { type Json, JsonSchema } from '@quorate/core/api/json';
 import type { FieldChange } from '@quorate/core/browse/compare-fields';
 import { kindOf } from '@quorate/core/browse/kinds';
 import { isHiddenKind, REDACTED, redactRecord } from '@quorate/core/browse/redact';
-import { z } from 'zod';
 import type { KeyValue } from '../../etcd/api';
 import { formProblemOf } from '../../store/record-forms';
 import { pathOf } from '../../store/walk-records';
@@ -51,8 +51,6 @@ export const readValue = (bytes: Uint8Array): { readonly form: 'json' | 'text' |
   }
 };
 
-type Json = z.infer<ReturnType<typeof z.json>>;
-const JsonSchema = z.json();
 const asJson = (value: unknown): Json => {
   if (isTooDeep(value)) throw tooDeep();
   return JsonSchema.parse(value);

@@ -35,6 +35,8 @@ const TRIES = 5;
 export const createAcceptJobs =
   (deps: AcceptDeps) =>
   async (inputs: readonly AskedJob[], asking: Asking): Promise<readonly Accepted[]> => {
+    const [only] = inputs;
+    if (only !== undefined && inputs.length === 1) return acceptPart(deps, { part: [await newJobOf(deps, only, asking.by)], at: 0, inputs }, asking);
     const jobs = await Promise.all(inputs.map((input) => newJobOf(deps, input, asking.by)));
     const parts = partsOf(jobs, asking.idempotencyKey !== null);
     const accepted = await Promise.all(parts.map((part, at) => acceptPart(deps, { part, at, inputs }, asking)));
@@ -76,7 +78,7 @@ const acceptPart = async (deps: AcceptDeps, { part, at, inputs }: Part, asking: 
   const unique = part[0]?.record.uniqueKey === undefined ? null : part[0].record;
   for (let tries = 0; tries < TRIES; tries += 1) {
     const guard = once === null && unique === null ? null : await guardOf(deps, { once, unique }, signal);
-    const { jobs, problem } = await waitForOthers(deps.etcd, part, signal);
+    const { jobs, problem } = part[0]?.record.after === undefined ? { jobs: part, problem: null } : await waitForOthers(deps.etcd, part, signal);
     const ids = problem === null ? await deps.engine.enqueuer.enqueue(jobs, guard) : null;
     if (ids !== null) {
       // What it waits for may have ended before anybody could know that it waits.

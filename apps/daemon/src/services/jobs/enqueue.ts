@@ -19,8 +19,12 @@ import type { Ends } from './settle';
 
 /** A job to be, with everything decided but its id. */
 export type NewJob = { readonly queueId: string; readonly priority: number; readonly record: JobRecord };
-/** What must hold for these jobs to be new, and what keeps it so; null: nothing. */
-export type Guard = { readonly compares: readonly Compare[]; readonly ops: (ids: readonly string[]) => readonly Op[] };
+/** What must hold for these jobs to be new, and what keeps it so. `written` hears that they are, before any of them begins here. */
+export type Guard = {
+  readonly compares: readonly Compare[];
+  readonly ops: (ids: readonly string[]) => readonly Op[];
+  readonly written?: ((revision: bigint) => void) | undefined;
+};
 
 /** A claim that goes with what writes its jobs; one of its three ends follows. */
 export type AtOnce = {
@@ -113,12 +117,20 @@ type WriterDeps = {
 /** About what a job takes outside of its text: keys, and the head of its page. */
 const JOB_BYTES = 16;
 const SHEET_BYTES = 1_000;
+/**
+ * While a transaction of several callers is under way, further ones wait for it, so long at most, or until they have so many jobs: a transaction costs as much as
+ * five calls.
+ */
+const GATHER = { ms: 10, jobs: 64 };
 
 export const createWriter = ({ lanes, clock, signal, random, home: homeNow, notes }: WriterDeps): Writer => {
   const nameOf = createPageNames(random);
   let worker: Hand | null = null;
   let isCallersTurn = false;
   const [shared, guarded]: [Call[], Call[]] = [[], []];
+  /** Under way, of several callers; each with what ends the wait for it. */
+  const crowded = new Map<Batch, NodeJS.Timeout>();
+  const isGathering = (): boolean => crowded.size > 0 && shared.length > 0 && shared.reduce((sum, { jobs }) => sum + jobs.length, 0) < GATHER.jobs;
 
   /** Takes as many of these callers as there is room for, the first in any case, and gives their jobs ids. */
   const gather = (waiting: Call[], home: OwnHome, room: Room): Pick<Batch, 'calls' | 'sheets'> => {
@@ -165,16 +177,27 @@ export const createWriter = ({ lanes, clock, signal, random, home: homeNow, note
   };
 
   const send = async (lane: Lane, batch: Batch): Promise<void> => {
+    const waitNoMore = (): void => {
+      clearTimeout(crowded.get(batch));
+      if (crowded.delete(batch)) pump.poke();
+    };
+    if (batch.calls.length > 1) crowded.set(batch, setTimeout(waitNoMore, GATHER.ms));
     try {
-      const isWritten = await writeBatch(batch, (write) => lane.write(write, { signal, untilSure: false }));
+      const isWritten = await writeBatch(batch, async (write) => {
+        const result = await lane.write(write, { signal, untilSure: false });
+        if (result.ok) for (const { guard } of batch.calls) guard?.written?.(result.revision);
+        return result;
+      });
       for (const { count } of isWritten ? batch.sheets : []) notes.enqueued(count);
       for (const { resolve, ids } of batch.calls) resolve(isWritten ? ids : null);
     } catch (error) {
       for (const { reject } of batch.calls) reject(error);
     }
+    waitNoMore();
   };
 
-  const [pump, guardedPump] = [createPump(lanes.shared, { next: () => next(shared), send }), createPump(lanes.guarded, { next: () => next(guarded), send })];
+  const pump = createPump(lanes.shared, { next: () => (isGathering() ? null : next(shared)), send });
+  const guardedPump = createPump(lanes.guarded, { next: () => next(guarded), send });
   return {
     enqueue: (jobs, guard = null) =>
       new Promise((resolve, reject) => {

@@ -38,6 +38,7 @@ type Checks = {
   readonly requireCommand: RequireCommand;
 };
 const WORKERS_MAX = 200;
+const COMMAND = 'command.run';
 
 /**
  * Throws INVALID_INPUT for a command that no replica allows: each attempt would only be refused. While a worker of any member is not there nobody can tell
@@ -46,7 +47,7 @@ const WORKERS_MAX = 200;
 export const createRequireCommand =
   (workers: Pick<ExternalWorkers, 'list'>, { observer }: Pick<Here, 'observer'>): RequireCommand =>
   async (jobs, signal) => {
-    const wanted = jobs.filter(({ kind }) => kind === 'command.run');
+    const wanted = jobs.filter(({ kind }) => kind === COMMAND);
     if (wanted.length === 0) return;
     const replicas = (await workers.list({ limit: WORKERS_MAX }, signal)).workers.filter(({ type }) => type === 'replica');
     if (observer.feed.get().members.some((member) => !replicas.some(({ name }) => name === member.name))) return;
@@ -81,8 +82,10 @@ export const jobsForPeople = (
         const hint = kinds.get(kind)?.instead ?? null;
         if (hint !== null) throw new AppError('INVALID_INPUT', { message: `a job ${kind} is not enqueued by hand`, hint });
       }
-      for (const replica of new Set(wanted.flatMap((job) => job.replica ?? []))) await requireReplica(replica, asking.signal);
-      await requireCommand(wanted, asking.signal);
+      if (wanted.some(({ kind, replica }) => replica !== undefined || kind === COMMAND)) {
+        for (const replica of new Set(wanted.flatMap((job) => job.replica ?? []))) await requireReplica(replica, asking.signal);
+        await requireCommand(wanted, asking.signal);
+      }
       return jobs.enqueue(wanted, asking);
     },
     queues: async (signal) => (await jobs.queues(signal)).map((queue) => ({ ...queue, idleKinds: [...waits.idleKinds(queue.name)] })),

@@ -84,6 +84,24 @@ describe('jobs in pages', () => {
     await expect(idle.jobs.show(`${pageOf(ids[0] ?? '')}zz`, NEVER)).rejects.toMatchObject({ code: 'NOT_FOUND' });
   });
 
+  it('of many callers wait for a transaction that is under way, but not for one that is lost', async () => {
+    const [found, lost] = [new AbortController(), { isNext: false, lane: '' }];
+    const txn: EtcdClient['txn'] = async (one, call) => {
+      if (lost.isNext) Object.assign(lost, { isNext: false, lane: one.then[0]?.key });
+      if (one.then[0]?.key === lost.lane) await untilAborted(found.signal);
+      return server.client.txn(one, call);
+    };
+    const { enqueue } = start('n1', null, { etcd: { ...server.client, txn } });
+    await enqueue(1);
+    lost.isNext = true;
+    const first = Promise.all([enqueue(1), enqueue(1)]);
+    await expect.poll(() => lost.lane, { interval: 1 }).toContain('lanes');
+    const later = (await Promise.all([enqueue(1), enqueue(1), enqueue(1)])).flat();
+    expect([new Set(later.map(pageOf)).size, (await below(keys.jobs.pages)).length]).toEqual([1, 2]);
+    found.abort();
+    expect((await first).flat()).toHaveLength(2);
+  });
+
   it('are listed in order among those that have left theirs: with a large or a deep result, or after a failure', async () => {
     const deep = JSON.parse(`${'['.repeat(62)}${']'.repeat(62)}`);
     const n1 = start('n1', (n, { attempt }) => (n % 7 === 0 && attempt === 1 ? Promise.reject(new Error('once')) : n === 3 ? deep : 'x'.repeat(n * 30)), {

@@ -1,4 +1,6 @@
 /** `http.request`: one HTTP request, such as a webhook. Signed when the replica has a secret for it. */
+
+import { JsonSchema } from '@quorate/core/api/json';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import { type AnyJobKind, anyKind } from '../../../kit/job-kind';
@@ -13,7 +15,7 @@ const HttpRequestSchema = z.strictObject({
   method: z.enum(['GET', 'POST', 'PUT', 'PATCH', 'DELETE', 'HEAD']).default('POST'),
   headers: z.record(z.string().regex(/^[A-Za-z0-9-]{1,64}$/), z.string().regex(/^[\t\x20-\x7e]{0,4096}$/)).default({}),
   /** Text goes as it is, anything else as JSON. */
-  body: z.json().optional(),
+  body: JsonSchema.optional(),
 });
 
 type HttpDeps = {
