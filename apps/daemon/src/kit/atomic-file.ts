@@ -18,8 +18,7 @@ export const writeFileAtomic = async (path: string, data: string | Uint8Array, o
     const file = await open(temporary, 'wx', options.mode ?? 0o600);
     try {
       // The mode of `open` is masked by the umask; this one is not.
-      await file.chmod(options.mode ?? 0o600);
-      await file.writeFile(data);
+      await Promise.all([file.chmod(options.mode ?? 0o600), file.writeFile(data)]);
       await file.sync();
     } finally {
       await file.close();

@@ -68,3 +68,14 @@ it('does nothing once its signal has aborted', async () => {
   call();
   expect(doneAt).toEqual([1_000]);
 });
+
+it('has also the first call wait for others when it is lazy', async () => {
+  const [clock, doneAt] = [createHands(), [] as number[]];
+  const call = coalesce(() => void doneAt.push(clock.monotonic()), { everyMs: 100, signal: new AbortController().signal, isLazy: true, clock });
+  call();
+  await clock.turn(60);
+  call();
+  await clock.turn(40);
+  await clock.turn(500);
+  expect(doneAt).toEqual([1_100]);
+});

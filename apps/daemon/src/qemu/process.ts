@@ -1,5 +1,5 @@
 /** The process of one machine: begun, found again, waited for. */
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -52,9 +52,9 @@ const stepMs = (sinceMs: number): number => Math.min(1_000, Math.max(2, (perform
 export const connectMonitor = async (dir: string, found: QemuProcess, signal: AbortSignal): Promise<Qmp | null> => {
   for (const since = performance.now(); ; ) {
     signal.throwIfAborted();
-    const socket = await connectSocket(join(dir, FILES.monitor)).catch(() => null);
+    const socket = existsSync(join(dir, FILES.monitor)) ? await connectSocket(join(dir, FILES.monitor)).catch(() => null) : null;
     if (socket !== null) return openQmp(socket);
-    if (performance.now() - since > 20 && !(await isAlive(found))) return null;
+    if (performance.now() - since > 50 && !(await isAlive(found))) return null;
     await delay(stepMs(since));
   }
 };

@@ -72,6 +72,16 @@ export const createOnceStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant
 
   const put = (id: string, row: MutationRow, lease: bigint): Op => ({ kind: 'put', key: keys.onceMutation(id), value: mutations.codec.encode(row), lease });
 
+  const unknown = (id: string) => [keys.onceMutation(id), keys.onceAnswer(id)].map((key) => ({ kind: 'create-revision' as const, key, equals: 0n }));
+
+  /** What makes a transaction the whole of a mutation. `id` null: it has no key. */
+  const wholeOf = async (id: string | null, write: CommitOptions) => {
+    const lease = id === null ? 0n : await shared.now(write);
+    const keep = (answer: AnswerRow | null): Op[] =>
+      id === null || answer === null ? [] : [{ kind: 'put', key: keys.onceAnswer(id), value: answers.encode(answer), lease }];
+    return { compares: id === null ? [] : unknown(id), keep, failed: shared.forget };
+  };
+
   const commitBeginning = async (txn: Txn & { readonly reads: readonly string[] }, { replica }: MutationRow, { fence, signal }: Beginning) => {
     signal?.throwIfAborted();
     if (fence === undefined) return commitShared(txn);
@@ -85,9 +95,8 @@ export const createOnceStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant
     begin: async (id: string, row: MutationRow, write: Beginning = {}): Promise<Begun> => {
       for (;;) {
         const lease = await shared.now(write);
-        const compares = [keys.onceMutation(id), keys.onceAnswer(id)].map((key) => ({ kind: 'create-revision' as const, key, equals: 0n }));
         const reads = [keys.onceAnswer(id), keys.onceMutation(id)];
-        const result = await commitBeginning({ compares, then: [put(id, row, lease)], reads }, row, write).catch((error: unknown) => {
+        const result = await commitBeginning({ compares: unknown(id), then: [put(id, row, lease)], reads }, row, write).catch((error: unknown) => {
           shared.forget();
           throw error;
         });
@@ -138,16 +147,15 @@ export const createOnceStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant
     /** Writes a whole mutation, and its first answer. `id` null: it has no key. False: nothing is written, for something is known of the id, or the
      * change itself does not hold. */
     whole: async ({ id, change, answer }: Whole, write: Pick<CommitOptions, 'signal'>): Promise<boolean> => {
-      const absent = id === null ? [] : [keys.onceMutation(id), keys.onceAnswer(id)].map((key) => ({ kind: 'create-revision' as const, key, equals: 0n }));
-      const kept: Op[] =
-        id === null || answer === null ? [] : [{ kind: 'put', key: keys.onceAnswer(id), value: answers.encode(answer), lease: await shared.now(write) }];
+      const { compares, keep } = await wholeOf(id, write);
       write.signal?.throwIfAborted();
-      const { ok } = await commitShared({ compares: [...change.compares, ...absent], then: [...change.then, ...kept] }).catch((error: unknown) => {
+      const { ok } = await commitShared({ compares: [...change.compares, ...compares], then: [...change.then, ...keep(answer)] }).catch((error: unknown) => {
         shared.forget();
         throw error;
       });
       return ok;
     },
+    wholeOf,
     /** What `reads` of a settlement that did not hold tell: null when the row is gone without an answer. */
     foundIn: (reads: readonly (KeyValue | null)[]): Begun | null => begunFrom(reads[0] ?? null, reads[1] ?? null),
     /** Mutations without an entry, by id. */

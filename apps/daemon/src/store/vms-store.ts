@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { VmSpecSchema } from '@quorate/core/compute/vm';
 import { z } from 'zod';
-import type { Compare, Op } from '../etcd/api';
+import type { Compare, EtcdClient, Op } from '../etcd/api';
 import { confirmedRead } from './confirmed-read';
 import { keysIn } from './keys';
 import { createCodec, createRecords, type RecordsEtcd, readable, type Stored } from './records';
@@ -89,3 +89,25 @@ export const createVmsStore = (etcd: RecordsEtcd) => {
   };
 };
 export type VmsStore = ReturnType<typeof createVmsStore>;
+
+/**
+ * The turn without a read: as this member had it a moment ago, or null. One that is too old does no harm: what is written with it does not hold. It is followed
+ * from the first call on, and anew from the next one when that has failed.
+ */
+export const followTurn = (etcd: Pick<EtcdClient, 'range' | 'watch'>, signal: AbortSignal): (() => Txn | null) => {
+  let [known, isFollowed]: [bigint | null, boolean] = [null, false];
+  const follow = async (): Promise<void> => {
+    const { kvs, revision } = await etcd.range({ prefix: TURN, serializable: true }, { signal });
+    known = kvs[0]?.modRevision ?? 0n;
+    for await (const { events } of etcd.watch({ prefix: TURN, fromRevision: revision + 1n, signal }))
+      for (const { kind, kv } of events) known = kind === 'put' ? kv.modRevision : 0n;
+  };
+  const forget = (): void => {
+    [known, isFollowed] = [null, false];
+  };
+  return () => {
+    if (!isFollowed) follow().then(forget, forget);
+    isFollowed = true;
+    return known === null ? null : turnAfter(known);
+  };
+};

@@ -4,7 +4,8 @@
  * Owns: the switch of the nat networks, the taps on bridges, and a file for each machine that says which it has. Never: carries a frame itself, so that no
  * guest notices the agent's death.
  */
-import { mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises';
+import { renameSync, writeFileSync } from 'node:fs';
+import { mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { inNaturalOrder } from '@quorate/core/cluster/natural-order';
 import { networkCalls, seedCalls } from '@quorate/core/compute/network-calls';
@@ -97,7 +98,7 @@ export const openNetworks = async (here: NetworksHere, { make, img, qemuVersion,
         return { args: ['-netdev', `tap,id=net${index},ifname=${name},script=no,downscript=no`], device, tap: { name, bridge }, plug: null };
       });
       const own = { plugs: planned.flatMap(({ plug }) => plug ?? []), taps: planned.flatMap(({ tap }) => tap ?? []) };
-      if (planned.length > 0) await cards.put(spec.id, own);
+      if (planned.length > 0) cards.put(spec.id, own);
       try {
         if (own.taps.length > 0) await inTurn(() => taps.make(own.taps, until), until);
       } catch (error) {
@@ -105,7 +106,7 @@ export const openNetworks = async (here: NetworksHere, { make, img, qemuVersion,
         throw error;
       }
       // Not waited for: a guest takes longer to its first frame, and says it again.
-      if (own.plugs.length > 0) void keeper.look(signal).catch(warn);
+      if (own.plugs.length > 0) setImmediate(() => void keeper.look(signal).catch(warn));
       return { args: planned.flatMap(({ args, device }) => [...args, ...device]) };
     },
     release,
@@ -135,9 +136,9 @@ const openCards = async (dir: string) => {
     of: (id: string) => known.get(id),
     hasPlugs: () => [...known.values()].some(({ plugs }) => plugs.length > 0),
     taps: () => [...known.values()].flatMap(({ taps }) => taps),
-    put: async (id: string, cards: Cards): Promise<void> => {
-      await writeFile(`${fileOf(id)}.new`, JSON.stringify(cards));
-      await rename(`${fileOf(id)}.new`, fileOf(id));
+    put: (id: string, cards: Cards): void => {
+      writeFileSync(`${fileOf(id)}.new`, JSON.stringify(cards));
+      renameSync(`${fileOf(id)}.new`, fileOf(id));
       known.set(id, cards);
     },
     forget: (id: string) => known.delete(id),

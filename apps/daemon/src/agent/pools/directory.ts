@@ -3,7 +3,7 @@
  * without one, and that is never written to. What is being made has a name that begins with a dot, until it is whole.
  */
 import { constants } from 'node:fs';
-import { link, lstat, mkdir, open, readdir, rename, rm, stat, statfs, writeFile } from 'node:fs/promises';
+import { link, lstat, mkdir, open, readdir, rename, rm, stat, statfs, unlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readQcow2Header } from '@quorate/core/compute/image-header';
 import type { FoundVolume } from '@quorate/core/compute/pool-calls';
@@ -93,7 +93,7 @@ export const directoryPool = (pool: PoolPlace, { dir, nowMs, sinceMs, promised }
       return await use(path);
     } finally {
       promise(-needsBytes);
-      await rm(path, { force: true });
+      await unlessMissing(unlink(path));
     }
   };
   return {

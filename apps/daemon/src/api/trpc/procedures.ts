@@ -15,7 +15,7 @@ import { type MiddlewareResult, middlewareMarker } from '@trpc/server/unstable-c
 import { isEtcdFailure } from '../../etcd/errors';
 import type { Actor } from '../../services/access/actor';
 import { auditWord } from '../../services/audit/redact-input';
-import type { Outcome, Ran } from '../../services/once/mutation';
+import type { Mutation, Outcome, Ran } from '../../services/once/mutation';
 import type { AuditNotes, Once } from '../../store/txn';
 import type { ApiServices, MutationsPort } from '../services';
 import { createStreamGuard } from './guard-stream';
@@ -123,7 +123,8 @@ const runOnce = async ({ ctx, path, meta, getRawInput, signal }: Passing, next: 
     const outcome: Outcome = result.ok ? { ok: true, data: result.data } : { ok: false, error: appErrorOf(result.error) };
     return ranOf(call, noted, outcome);
   };
-  const run = { key: record === 'once' ? ctx.idempotencyKey : null, execute, signal: signal ?? ctx.closing, isOneWrite: meta?.isOneWrite === true };
+  const way = { isOneWrite: meta?.isOneWrite === true, writesItself: meta?.writesItself === true };
+  const run = { key: record === 'once' ? ctx.idempotencyKey : null, execute, signal: signal ?? ctx.closing, ...way };
   const outcome = await (ctx.actor === null ? runOpen(call, execute) : runRecorded(call, run)).catch((error: unknown) => {
     throw toTrpcError(toAppError(error));
   });
@@ -255,7 +256,7 @@ export const recordRefusal = async (ctx: ApiContext, refused: { path: string; ra
   await services.mutations.refused({ ...plannedOf(call), code: refused.error.code }).catch(() => undefined);
 };
 
-type Run = { readonly key: string | null; readonly execute: (once: Once) => Promise<Ran>; readonly signal: AbortSignal; readonly isOneWrite: boolean };
+type Run = Pick<Mutation, 'key' | 'signal' | 'isOneWrite' | 'writesItself'> & { readonly execute: (once: Once) => Promise<Ran> };
 
 const runRecorded = async (call: Call, { execute, ...run }: Run): Promise<Outcome> => {
   const { ctx, rawInput } = call;

@@ -54,6 +54,7 @@ export const vmsRouter = t.router({
   console: openConsole,
 
   create: task('POST', '/v1/vms', 'Make a machine, and start it')
+    .meta({ writesItself: true })
     .input(CreateVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.create(input, changeOf(ctx, signal))),
   clone: task('POST', `${ONE}/clone`, 'Make a copy of a machine that is stopped')

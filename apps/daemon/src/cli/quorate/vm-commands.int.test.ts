@@ -143,6 +143,24 @@ describe.skipIf(qemuHere === null)('quorate vm', () => {
     expect([await names(), await volumes('copy'), await volumes('deaf')]).toEqual([['web'], 0, 0]);
   });
 
+  it('writes a new machine, its job and its audit entry at once, and each once however many ask together', async () => {
+    const create = async (name: string, key?: string) => {
+      const answer = await rest('POST', '/v1/vms', { body: { name, memoryBytes: 2 ** 24, start: false, nics: [] }, ...(key && { key }) });
+      return { status: answer.status, task: (await answer.json()) as VmTask };
+    };
+    const same = await Promise.all([create('twin', 'a-click'), create('twin', 'a-click')]);
+    expect([same[0].status, same[1], await create('twin', 'a-click')]).toEqual([202, same[0], same[0]]);
+    const rivals = await Promise.all([create('rival'), create('rival')]);
+    expect(rivals.map(({ status }) => status).sort()).toEqual([202, 409]);
+    const { entries } = (await host.call('query', 'audit.list', { action: 'vms.create' })) as { entries: { target: string; result: string }[] };
+    const told = entries.flatMap(({ target, result }) => (['twin', 'rival'].includes(target) ? [`${target} ${result}`] : []));
+    expect(told.sort()).toEqual(['rival done', 'rival refused', 'twin done']);
+    for (const { task } of [same[0], ...rivals.filter(({ status }) => status === 202)]) {
+      await said(`job wait ${task.jobId}`);
+      await said(`vm delete ${task.name} --yes`);
+    }
+  });
+
   it('boots from an ISO while its disk is empty; the image stays as long as it is in a drive', async () => {
     const file = join(quorated.directory, 'boot.iso');
     await writeFile(file, bootableIso());

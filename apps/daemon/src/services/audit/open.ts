@@ -43,7 +43,7 @@ export const openAuditRoom = (here: Pick<Here, 'clock' | 'logger' | 'self' | 'si
   return {
     ...log,
     /** An entry was written with its change, and waits for its number. */
-    onOwed: coalesce(() => owed.wake(), { everyMs: OWED_EVERY_MS, signal }),
+    onOwed: coalesce(() => owed.wake(), { everyMs: OWED_EVERY_MS, signal, isLazy: true }),
     /** Writes down what was refused before it ran, within bounds. Throws what etcd refuses with. */
     refused: refusals.note,
     /** A value as JSON text for the log, without the secrets of this procedure; null for undefined. */

@@ -12,7 +12,7 @@ import type { ClusterKey } from '../../pki/seal';
 import type { Appended, AppendWith } from '../../store/audit-store';
 import type { Fence } from '../../store/held-key';
 import type { AnswerRow, OnceStore, PlannedEntry } from '../../store/once-store';
-import type { CommitOptions, Together } from '../../store/txn';
+import type { CommitOptions, Once } from '../../store/txn';
 
 /** One request to change something. */
 export type Mutation = {
@@ -27,12 +27,14 @@ export type Mutation = {
   readonly signal: AbortSignal;
   /** All that it changes goes through `together`, where it is given one. */
   readonly isOneWrite: boolean;
+  /** All that it changes is one transaction, which takes `along` where it is given that. */
+  readonly writesItself?: boolean;
   /** The lease of the address at which it came in. Its first transaction compares it: refused with NOT_ACTIVE, it has written nothing. */
   readonly fence?: Fence | undefined;
 };
 
-/** What the mutation itself is given. `together`: takes its one write, to be committed with entry and answer; without it, it commits by itself. */
-type Scope = { readonly once: { readonly seed: (label: string) => Buffer; readonly isRepeat: boolean; readonly together?: Together } };
+/** What the mutation itself is given. */
+type Scope = { readonly once: Once };
 
 /** The result of running it: how it ended, and what the audit entry says beyond what was planned. */
 export type Ran = {
@@ -108,7 +110,7 @@ const resultOf = (outcome: Outcome): Pick<AuditRecord, 'result' | 'code'> => {
   return { result: finalityOf(outcome) === 'retry' && isDefectOrOutage(outcome.error) ? 'failed' : 'refused', code: outcome.error.code };
 };
 
-const isDefectOrOutage = (error: AppError): boolean => errorRow(error.code).http >= 500 || error.code === 'CANCELLED';
+export const isDefectOrOutage = (error: AppError): boolean => errorRow(error.code).http >= 500 || error.code === 'CANCELLED';
 
 /** How a mutation ended: its answer, or what it was refused with. */
 export type Outcome = { readonly ok: true; readonly data: unknown } | { readonly ok: false; readonly error: AppError };

@@ -33,8 +33,13 @@ export type PoolsDeps = PoolsHere & Neighbours & { readonly store: PoolsStore; r
 export type KnownPool = Pick<PoolRow, 'place' | 'nodes' | 'isShared' | 'locksHold'> & { readonly createdAt: string | null; readonly createdBy: string | null };
 
 /** `local` first. A node that was removed has none of them any more. */
-export const knownPools = async ({ nodes, store }: PoolsDeps, signal: AbortSignal): Promise<readonly KnownPool[]> => {
-  const [all, records] = await Promise.all([nodes(signal), store.pools.all(signal)]);
+/** `asked`: all nodes, of a caller that reads them anyway. */
+export const knownPools = async (
+  { nodes, store }: PoolsDeps,
+  signal: AbortSignal,
+  asked: Promise<readonly { readonly name: string }[]> = nodes(signal),
+): Promise<readonly KnownPool[]> => {
+  const [all, records] = await Promise.all([asked, store.pools.all(signal)]);
   const names = all.map(({ name }) => name);
   return [
     { place: { name: LOCAL_POOL, type: 'dir', path: null }, nodes: names, isShared: false, locksHold: null, createdAt: null, createdBy: null },

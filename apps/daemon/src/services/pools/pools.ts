@@ -69,9 +69,9 @@ export const createPools = (deps: PoolsDeps) => {
     (await describe([await findPool(deps, name, signal)], signal))[0] ?? Promise.reject(unknownPool(name));
   return {
     /** For placement: free bytes as last heard. A node is asked only when it never was, or had little. */
-    usable: async (signal: AbortSignal) =>
+    usable: async (signal: AbortSignal, asked?: Parameters<typeof knownPools>[2]) =>
       Promise.all(
-        (await knownPools(deps, signal)).map(async ({ place, isShared, locksHold, nodes }) => ({
+        (await knownPools(deps, signal, asked)).map(async ({ place, isShared, locksHold, nodes }) => ({
           ...{ place, isShared, locksHold },
           nodes: await Promise.all(nodes.map(async (node) => ({ node, freeBytes: await freeBytesOf(place, node, signal) }))),
         })),

@@ -20,6 +20,8 @@ export type ReadyImage = {
   readonly sizeBytes: number;
   readonly virtualBytes: number | null;
 };
+/** `meanwhile`: what takes only the name of the base, and is done while that is looked for. */
+type Wish = { readonly image: string; readonly node: string; readonly pool: PoolPlace; readonly meanwhile?: ((base: Volume) => Promise<unknown>) | undefined };
 type Named = Pick<ReadyImage, 'format' | 'name' | 'sha256'>;
 
 export const baseNameOf = ({ name, sha256, format }: Named): string => `image-${name}@${sha256.slice(0, 16)}.${format}`;
@@ -60,13 +62,16 @@ export const createProviding = (deps: PoolsDeps) => {
       const { format, virtualBytes, sizeBytes } = await findReady(deps, name, signal);
       return { name, kind: format === 'iso' ? ('iso' as const) : ('disk' as const), virtualBytes, sizeBytes };
     },
-    /** One call when it is there. Throws the same, and as `writeVolume` does. */
-    provideImage: async ({ image: name, node, pool }: { readonly image: string; readonly node: string; readonly pool: PoolPlace }, run: JobRun) => {
+    /** One call when it is there. Throws the same, and as `writeVolume` and `meanwhile` do. */
+    provideImage: async ({ image: name, node, pool, meanwhile }: Wish, run: JobRun) => {
       const { signal } = run;
       const image = await findReady(deps, name, signal);
       const volume = baseOf(image, pool);
       const isThere = async () => (await links.call({ node, call: volumeCalls.look }, { volume }, { signal })).sizeBytes !== null;
-      if (await isThere()) return volume;
+      const both = [isThere(), meanwhile?.(volume)] as const;
+      // Nothing is under way any more when this throws.
+      await Promise.allSettled(both);
+      if ((await Promise.all(both))[0]) return volume;
       const key = `${node} ${pool.name} ${volume.name}`;
       const lane = lanes.get(key) ?? createOneAtATime();
       lanes.set(key, lane);

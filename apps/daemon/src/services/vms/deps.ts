@@ -7,6 +7,7 @@ import type { NetworkPlace, PoolPlace, VmNic, Volume } from '@quorate/core/compu
 import type { Compare, Op } from '../../etcd/api';
 import type { Here, NodeLinks } from '../../here';
 import type { JobRun } from '../../kit/job-kind';
+import type { Txn } from '../../store/txn';
 import type { VmRow, VmsStore } from '../../store/vms-store';
 import type { Claims } from './claims';
 
@@ -54,11 +55,11 @@ export type Neighbours = {
   readonly links: NodeLinks;
   readonly nodes: (signal: AbortSignal) => Promise<readonly (PlacedNode & { readonly isAlive: boolean })[]>;
   readonly pools: {
-    readonly usable: (signal: AbortSignal) => Promise<readonly UsablePool[]>;
+    readonly usable: (signal: AbortSignal, nodes: Promise<readonly { readonly name: string }[]>) => Promise<readonly UsablePool[]>;
     /** Throws NOT_FOUND. */
     readonly image: (name: string, signal: AbortSignal) => Promise<UsableImage>;
     readonly carryVolume: (way: { readonly from: VolumeAt; readonly to: VolumeAt }, run: JobRun) => Promise<void>;
-    readonly provideImage: (wish: { readonly image: string; readonly node: string; readonly pool: PoolPlace }, run: JobRun) => Promise<Volume>;
+    readonly provideImage: (wish: ImageWish, run: JobRun) => Promise<Volume>;
   };
   readonly networks: {
     readonly planNics: (
@@ -84,8 +85,14 @@ export type Neighbours = {
   readonly queue: () => Queue;
 };
 
+type ImageWish = {
+  readonly image: string;
+  readonly node: string;
+  readonly pool: PoolPlace;
+  readonly meanwhile?: ((base: Volume) => Promise<unknown>) | undefined;
+};
 type VolumeAt = { readonly node: string; readonly volume: Volume };
-type Guard = { readonly compares: readonly Compare[]; readonly ops: (jobId: string) => readonly Op[] };
+type Guard = { readonly compares: readonly Compare[]; readonly ops: (jobId: string) => readonly Op[]; readonly written: (revision: bigint) => void };
 type Queue = {
   readonly maker: { readonly prepare: (job: EnqueueJob, by: string) => Promise<{ readonly enqueue: (guard: Guard) => Promise<string | null> }> };
   readonly jobs: {
@@ -94,4 +101,12 @@ type Queue = {
   };
 };
 
-export type VmsDeps = VmsHere & Neighbours & { readonly store: VmsStore; readonly claims: Claims };
+export type VmsDeps = VmsHere &
+  Neighbours & {
+    readonly store: VmsStore;
+    readonly claims: Claims;
+    /** The turn as it was a moment ago; null: not known. */
+    readonly lastTurn: () => Txn | null;
+    /** The record that the last task to begin here was written with. */
+    readonly begun: { last: { readonly row: VmRow; readonly revision: bigint } | null };
+  };

@@ -72,7 +72,7 @@ const needsSeed = (nics: readonly VmNic[]): boolean => nics.some(({ network, add
 const planCreate = async (deps: VmsDeps, input: CreateVmInput, asking: Asking): Promise<TaskPlan> => {
   const { signal } = asking;
   const { name, cpus, memoryBytes, ha, startOrder, start, spread, cloudInit = null, nics: wishes = DEFAULT_NICS } = input;
-  const now = await survey(deps, signal);
+  const now = await survey(deps, signal, asking.once?.along === undefined ? null : deps.lastTurn());
   const [image, iso, nics, user] = await Promise.all([
     input.image === undefined ? null : requireImage(deps, { name: input.image, kind: 'disk' }, signal),
     input.iso === undefined ? null : requireImage(deps, { name: input.iso, kind: 'iso' }, signal),
@@ -171,10 +171,12 @@ export const makingKinds = (deps: VmsDeps): readonly TaskKind[] => [
     shape: { iso: z.string().nullable(), user: SeedUserSchema.nullable() },
     work: async ({ iso, user }, at) => {
       const { row, run, call } = at;
-      const provide = (image: string, { pool }: Volume) => deps.pools.provideImage({ image, node: row.node, pool }, run);
+      const provide = (image: string, { pool }: Volume, meanwhile?: (base: Volume) => Promise<unknown>) =>
+        deps.pools.provideImage({ image, node: row.node, pool, meanwhile }, run);
       let { spec } = row;
       for (const { volume, sizeBytes, image } of spec.disks) {
-        await call(volumeCalls.create, { volume, sizeBytes, base: image === null ? null : await provide(image, volume) });
+        const create = (base: Volume | null) => call(volumeCalls.create, { volume, sizeBytes, base });
+        await (image === null ? create(null) : provide(image, volume, create));
         if (iso === null || spec.iso !== null) continue;
         spec = { ...spec, iso: { image: iso, volume: await provide(iso, volume) } };
         await saveUnder(deps, { name: spec.name, run }, (now) => ({ ...now, spec }));

@@ -1,7 +1,7 @@
 /** The parts of the room, put together. Loaded when the first node links or the first caller asks. */
 import type { JobRun } from '../../kit/job-kind';
 import { createRateLimit } from '../../kit/rate-limit';
-import { createVmsStore } from '../../store/vms-store';
+import { createVmsStore, followTurn } from '../../store/vms-store';
 import { createClaims } from './claims';
 import type { Neighbours, TaskKindName, VmsDeps, VmsHere } from './deps';
 import { superviseClaims } from './failover';
@@ -21,7 +21,15 @@ const SETTLED_MS = 5_000;
 export const createParts = (here: VmsHere, neighbours: Neighbours) => {
   const store = createVmsStore(here.etcd);
   const claims = createClaims({ ...here, store });
-  const deps: VmsDeps = { ...here, ...neighbours, logger: here.logger.child({ room: 'vms' }), store, claims };
+  const deps: VmsDeps = {
+    ...here,
+    ...neighbours,
+    logger: here.logger.child({ room: 'vms' }),
+    store,
+    claims,
+    lastTurn: followTurn(here.etcd, here.signal),
+    begun: { last: null },
+  };
   superviseClaims(deps);
   const { soon, watch } = createReconciling(deps);
   const { start, ...lifecycle } = createLifecycle(deps);

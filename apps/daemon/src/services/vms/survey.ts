@@ -2,6 +2,7 @@
 import { type PlacementWish, placeVm, whyPinned } from '@quorate/core/compute/placement';
 import type { VmNic, VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { Txn } from '../../store/txn';
 import type { UsablePool, VmsDeps } from './deps';
 
 type Wish = Omit<PlacementWish, 'lacks' | 'pools'> & {
@@ -10,10 +11,12 @@ type Wish = Omit<PlacementWish, 'lacks' | 'pools'> & {
   readonly nics: readonly VmNic[];
 };
 
-export const survey = async (deps: VmsDeps, signal: AbortSignal) => {
+/** `known`: a turn that was the last one at some time before. */
+export const survey = async (deps: VmsDeps, signal: AbortSignal, known: Txn | null = null) => {
   // Before the rest: who removes a node or a pool afterwards changes the turn.
-  const turn = await deps.store.turn(signal);
-  const [look, nodes, pools] = await Promise.all([deps.store.look(signal, turn), deps.nodes(signal), deps.pools.usable(signal)]);
+  const turn = known ?? (await deps.store.turn(signal));
+  const allNodes = deps.nodes(signal);
+  const [look, nodes, pools] = await Promise.all([deps.store.look(signal, turn), allNodes, deps.pools.usable(signal, allNodes)]);
   const vms = look.vms.flatMap(({ value: { spec, node, wanted, move, task } }) => {
     const isMoving = move !== undefined && move.to !== node && task?.kind === 'vm.move';
     return (isMoving ? [node, move.to] : [node]).map((on) => ({ name: spec.name, node: on, memoryBytes: spec.memoryBytes, isRunning: wanted === 'running' }));

@@ -65,13 +65,17 @@ type TaskWish = {
 /** Who asks: a caller, or Quorate itself (no `once`). */
 export type Asking = Pick<Change, 'actor' | 'signal'> & Partial<Pick<Change, 'once'>>;
 
-/** Records the task and enqueues its job, once for a request. Throws what `plan` does, and as a write does. */
+/**
+ * Records the task and enqueues its job, once for a request. Throws what `plan` does, and as a write does. With `once.along` it is for a new machine, and
+ * tries once, in the hope that the name is free: what else there is, the next run of the request finds out.
+ */
 export const beginTask = async (deps: VmsDeps, { name, kind, plan }: TaskWish, { actor, once, signal }: Asking): Promise<VmTask> => {
   const { generation, store } = deps;
   requireFeature('machines', deps.observer.feed.get().members);
   const asked = once?.seed(`task of ${name}`).toString('hex', 0, 8) ?? '';
+  const along = once?.along;
   for (;;) {
-    const found = await store.get(name, signal);
+    const found = along === undefined ? await store.get(name, signal) : null;
     if (asked !== '' && found?.value.task?.asked === asked) return { name, node: found.value.node, jobId: found.value.task.jobId };
     if (found !== null && !isConfirmed(deps, found.value)) {
       await confirm(deps, found, signal);
@@ -80,14 +84,22 @@ export const beginTask = async (deps: VmsDeps, { name, kind, plan }: TaskWish, {
     const { records, payload, secrets, turn } = await plan(found);
     const job = { ...machinesJob(kind, { ...payload, name }), secrets };
     const { enqueue } = await deps.queue().maker.prepare(job, actor.name);
+    const taskOf = (jobId: string): VmTask => ({ name, node: records[0].value.node, jobId });
+    const unchanged = records.map(({ value, modRevision }) => store.unchanged(value.spec.name, modRevision));
+    let rows: readonly VmRow[] = [];
     const jobId = await enqueue({
-      compares: [...records.map(({ value, modRevision }) => store.unchanged(value.spec.name, modRevision)), ...(turn?.compares ?? [])],
-      ops: (id) => [
-        ...records.map(({ value }) => store.put({ ...value, generation, task: { jobId: id, kind, isDone: false, asked, generation } })),
-        ...(turn?.then ?? []),
-      ],
+      compares: [...unchanged, ...(turn?.compares ?? []), ...(along?.compares ?? [])],
+      ops: (id) => {
+        rows = records.map(({ value }) => ({ ...value, generation, task: { jobId: id, kind, isDone: false, asked, generation } }));
+        return [...rows.map(store.put), ...(turn?.then ?? []), ...(along?.opsFor(taskOf(id)) ?? [])];
+      },
+      written: (revision) => {
+        deps.begun.last = rows[0] === undefined ? null : { row: rows[0], revision };
+        along?.written();
+      },
     });
-    if (jobId !== null) return { name, node: records[0].value.node, jobId };
+    if (jobId !== null) return taskOf(jobId);
+    if (along !== undefined) throw new AppError('CONFLICT', { message: `something has changed while ${name} was planned` });
   }
 };
 
@@ -133,7 +145,10 @@ const OPEN_NO_DISK: readonly TaskKindName[] = ['vm.stop', 'vm.reset', 'vm.pause'
 export const taskKind = <Shape extends z.ZodRawShape>(deps: VmsDeps, { kind, shape, work }: TaskWork<Shape>): TaskKind => ({
   kind,
   run: async ({ name, ...payload }, run) => {
-    const row = (await deps.store.get(name, run.signal))?.value;
+    const { last } = deps.begun;
+    // Claimed by the transaction that wrote it: whoever takes over comes later, as after a read.
+    const isAsWritten = last?.row.task?.jobId === run.id && String(last.revision) === run.fence;
+    const row = isAsWritten ? last.row : (await deps.store.get(name, run.signal))?.value;
     if (kind === 'vm.delete' && row?.task?.jobId !== run.id) return;
     if (row?.task?.jobId !== run.id) throw overtaken(name);
     if (row.task.isDone) return;
