@@ -1,7 +1,7 @@
 import { pageOf } from '@quorate/core/jobs/job-id';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '../etcd/testing/start-test-etcd';
-import { createBookkeepingTest, lookForChanges } from './changes-since';
+import { createBookkeepingTest, lookForChanges, REVISIONS_MAX } from './changes-since';
 import { queueIdOfClass } from './jobs-queues-store';
 import { keys } from './keys';
 
@@ -33,6 +33,14 @@ describe('changes since a revision', () => {
     expect(await look(before + 1n)).toEqual({ isChanged: false, upTo: now });
     await put(keys.backupState('n1'), keys.user('a'));
     expect(await look(now + 1n)).toMatchObject({ isChanged: true });
+  });
+
+  it('are taken for granted where the history is long: etcd is not made to read it', async () => {
+    const before = await put(keys.ca);
+    for (let at = 0n; at < REVISIONS_MAX; at += 100n) await Promise.all(Array.from({ length: 100 }, () => put(keys.backupState('n1'))));
+    expect(await look(before + 1n)).toMatchObject({ isChanged: false });
+    const watch = () => expect.unreachable('it was watched');
+    expect(await lookForChanges({ ...etcd.client, watch }, { from: before, isBookkeeping }, signal)).toMatchObject({ isChanged: true });
   });
 
   it('count a deletion, and a foreign key', async () => {

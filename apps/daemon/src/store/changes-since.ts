@@ -15,7 +15,13 @@ export type Changes = {
   readonly upTo: bigint;
 };
 
-/** Looks at every change from a revision on up to now, or to the first that counts. What is compacted counts as changed. Throws as a read does. */
+/**
+ * For a watch that begins in the past etcd reads all history since then into memory, again for each thousand revisions that it sends, and takes no write meanwhile:
+ * after a busy hour that was a gigabyte, and kept a member from answering for seconds. So much bookkeeping alone is rare, and costs one snapshot.
+ */
+export const REVISIONS_MAX = 1_000n;
+
+/** Looks at every change from a revision on up to now, or to the first that counts. What is compacted or too much counts as changed. Throws as a read does. */
 export const lookForChanges = async (
   etcd: ChangesEtcd,
   { from, isBookkeeping }: { readonly from: bigint; readonly isBookkeeping: (key: string) => boolean },
@@ -23,6 +29,7 @@ export const lookForChanges = async (
 ): Promise<Changes> => {
   const { revision: now } = await confirmedRead(etcd, () => etcd.range({ prefix: keys.ca, limit: 1, keysOnly: true }, { signal }));
   if (now < from) return { isChanged: false, upTo: now };
+  if (now - from >= REVISIONS_MAX) return { isChanged: true, upTo: now };
   const stopping = new AbortController();
   const stop = () => stopping.abort(signal.reason);
   signal.addEventListener('abort', stop, { once: true });
