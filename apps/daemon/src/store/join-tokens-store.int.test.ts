@@ -52,10 +52,11 @@ describe('join tokens', () => {
     expect(value).not.toContain('qrt_');
   });
 
-  it('are listed, the unreadable ones by their key', async () => {
+  it('are listed without the unreadable ones, and decoded again only when they have changed', async () => {
     await server.client.txn({ compares: [], then: [{ kind: 'put', key: keys.joinToken('zz-broken'), value: new Uint8Array([1]) }] });
-    const { records, unreadable } = await tokens.list();
-    expect(records.map(({ value }) => value.id)).toContain('once');
-    expect(unreadable).toEqual([keys.joinToken('zz-broken')]);
+    const { signal } = new AbortController();
+    const rows = await tokens.list(signal);
+    expect(rows.map(({ id }) => id)).toContain('once');
+    expect(await tokens.list(signal)).toBe(rows);
   });
 });

@@ -1,8 +1,10 @@
 import { JoinTokenKindSchema } from '@quorate/core/api/join-tokens';
 import { z } from 'zod';
 import type { EtcdClient } from '../etcd/api';
+import { rememberLast } from '../kit/remember';
 import { keys } from './keys';
-import { createRecords, createSharedLease, type ReadOptions, type RecordsEtcd, type RecordWrite, type Stored } from './records';
+import { createMirror } from './mirror';
+import { createRecords, createSharedLease, type ReadOptions, type RecordsEtcd, type RecordWrite, readable, type Stored } from './records';
 /** A join token at rest: its digest, never the plaintext. Times are wall-clock milliseconds of the replica that wrote them. */
 export const JoinTokenRowSchema = z.object({
   v: z.literal(1),
@@ -26,10 +28,13 @@ const KEEP_SECONDS = 8 * 24 * 3600;
 export const createJoinTokensStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant'>) => {
   const rows = createRecords(etcd, { schema: JoinTokenRowSchema, prefix: keys.joinTokens, keyOf: keys.joinToken });
   const shared = createSharedLease(etcd, KEEP_SECONDS);
+  const mirror = createMirror(etcd, { prefix: keys.joinTokens, pageSize: 1_000, keep: (kv) => readable(rows.codec, kv) });
+  const onlyReadable = rememberLast((all: readonly (JoinTokenRow | null)[]) => all.filter((row) => row !== null));
   return {
     codec: rows.codec,
     get: (id: string, read: ReadOptions = {}): Promise<Stored<JoinTokenRow> | null> => rows.get(id, read),
-    list: (read: ReadOptions = {}) => rows.list(read),
+    /** All that can be read: the very same array while none has changed. */
+    list: async (signal: AbortSignal): Promise<readonly JoinTokenRow[]> => onlyReadable(await mirror.read(signal)),
     /** The record removes itself about 8 days later: a week and more after the token expired. */
     create: async (row: JoinTokenRow, write: RecordWrite = {}): Promise<boolean> => {
       const lease = await shared.now(write);

@@ -18,6 +18,8 @@ type Mirrored<T> = {
 
 /** Up to so many records etcd goes through as quickly as it counts them. */
 const FEW = 200;
+/** … and up to so many in less time than a read takes that asks first whether anything was written at all. */
+const SOME = 2_000;
 
 export const createMirror = <T>(etcd: MirrorEtcd, { prefix, pageSize, keep }: Mirrored<T>) => {
   const rows = new Map<string, T>();
@@ -61,7 +63,7 @@ export const createMirror = <T>(etcd: MirrorEtcd, { prefix, pageSize, keep }: Mi
   const read = async (signal: AbortSignal): Promise<readonly T[]> => {
     // All who ask at a start share one reading; what has changed since it began they ask for themselves.
     if (revision === 0n) await inTurn(async () => (revision === 0n ? readWhole(signal) : undefined), signal);
-    if (rows.size <= FEW || (await count(signal)).revision > revision) await readChanges(signal);
+    if (rows.size <= SOME || (await count(signal)).revision > revision) await readChanges(signal);
     return all();
   };
 

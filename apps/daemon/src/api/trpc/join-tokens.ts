@@ -7,7 +7,9 @@ import {
   RevokeJoinTokenInputSchema,
   RevokeJoinTokenOutputSchema,
 } from '@quorate/core/api/join-tokens';
-import { searched } from '@quorate/core/api/search';
+import { firstWhere, searchable } from '@quorate/core/api/search';
+import { lazyFor } from '../../kit/lazy';
+import { placeOf } from '../../services/join/tokens';
 import { t } from './init';
 import { admissionProcedure, changeOf, operatorProcedure, viewerProcedure } from './procedures';
 
@@ -33,20 +35,17 @@ const listJoinTokens = viewerProcedure
   .input(ListJoinTokensInputSchema.strict())
   .output(ListJoinTokensOutputSchema)
   .query(async ({ ctx, input, signal }) => {
-    const all = searched(await ctx.services.tokens.list(signal ?? ctx.closing), input.search, textsOf).toSorted((one, other) =>
-      placeOf(one) > placeOf(other) ? -1 : 1,
-    );
-    const { cursor } = input;
-    const rest = cursor === undefined ? all : all.filter((token) => placeOf(token) < cursor);
-    const tokens = rest.slice(0, input.limit);
+    const { cursor, limit, search } = input;
+    const all = searchIn(await ctx.services.tokens.list(signal ?? ctx.closing))(search);
+    const begin = cursor === undefined ? 0 : firstWhere(all, (token) => placeOf(token) < cursor);
+    const tokens = all.slice(begin, begin + limit);
     const last = tokens.at(-1);
-    return { tokens, nextCursor: last !== undefined && rest.length > tokens.length ? placeOf(last) : null, total: all.length };
+    return { tokens, nextCursor: last !== undefined && begin + limit < all.length ? placeOf(last) : null, total: all.length };
   });
 
 const textsOf = ({ name, id, createdBy, state, uses }: JoinToken) => [name, id, createdBy, state, ...uses.flatMap((use) => [use.memberName, use.from])];
 
-/** Sorts by time, then by id: a place in the list that stays when tokens before it go. */
-const placeOf = ({ createdAt, id }: JoinToken): string => `${createdAt}.${id}`;
+const searchIn = lazyFor((all: readonly JoinToken[]) => searchable(all, textsOf));
 
 /** Ends a join token; joins it has admitted already go on. */
 const revokeJoinToken = operatorProcedure

@@ -8,6 +8,7 @@ import { formatInvitation, installCommand } from '@quorate/core/join/invitation'
 import { formatJoinToken, formatTokenId, parseJoinToken, TOKEN_ID_BYTES, TOKEN_SECRET_BYTES } from '@quorate/core/join/token';
 import type { Op } from '../../etcd/api';
 import type { Clock } from '../../kit/clock';
+import { lazy } from '../../kit/lazy';
 import type { JoinTokenRow, JoinTokensStore } from '../../store/join-tokens-store';
 import type { Stored } from '../../store/records';
 import type { AuditedChange } from '../../store/txn';
@@ -30,7 +31,7 @@ type TokensDeps = {
   readonly requireNodes?: () => void;
 };
 
-const DEFAULT_CLUSTER_TOKEN = ConfigSchema.parse({}).etcd.cluster_token;
+const defaultClusterToken = lazy(() => ConfigSchema.parse({}).etcd.cluster_token);
 
 export const createJoinTokens = (deps: TokensDeps) => ({
   create: async (input: CreateJoinTokenInput, { actor, once, audit, signal }: AuditedChange): Promise<CreateJoinTokenOutput> => {
@@ -66,7 +67,7 @@ export const createJoinTokens = (deps: TokensDeps) => ({
       token: plaintext,
       urls,
       caFingerprint: deps.caFingerprint,
-      ...(deps.clusterToken === DEFAULT_CLUSTER_TOKEN ? {} : { clusterToken: deps.clusterToken }),
+      ...(deps.clusterToken === defaultClusterToken() ? {} : { clusterToken: deps.clusterToken }),
     });
     return {
       token: describeToken(row, nowMs),
@@ -79,11 +80,8 @@ export const createJoinTokens = (deps: TokensDeps) => ({
     };
   },
 
-  list: async (signal: AbortSignal): Promise<readonly JoinToken[]> => {
-    const { records } = await deps.store.list({ signal });
-    const nowMs = deps.clock.now();
-    return records.map((stored) => describeToken(stored.value, nowMs)).sort((a, b) => Date.parse(b.createdAt) - Date.parse(a.createdAt));
-  },
+  /** Newest first: the very same array while none has changed or expired. */
+  list: createList(deps),
 
   /** Throws NOT_FOUND. Revoking a token twice is no error. */
   revoke: async (id: string, { actor, once, audit, signal }: AuditedChange): Promise<JoinToken> => {
@@ -102,6 +100,22 @@ export const createJoinTokens = (deps: TokensDeps) => ({
 });
 
 export type JoinTokens = ReturnType<typeof createJoinTokens>;
+
+/** Sorts by time, then by id: a place in the list that stays when tokens before it go. */
+export const placeOf = ({ createdAt, id }: JoinToken): string => `${createdAt}.${id}`;
+
+const createList = ({ store, clock }: TokensDeps) => {
+  let last: { readonly rows: unknown; readonly sinceMs: number; readonly untilMs: number; readonly tokens: readonly JoinToken[] } | null = null;
+  return async (signal: AbortSignal): Promise<readonly JoinToken[]> => {
+    const [rows, nowMs] = [await store.list(signal), clock.now()];
+    if (last?.rows !== rows || nowMs < last.sinceMs || nowMs >= last.untilMs) {
+      const untilMs = rows.reduce((first, { expiresAtMs }) => (expiresAtMs > nowMs ? Math.min(first, expiresAtMs) : first), Number.POSITIVE_INFINITY);
+      const tokens = rows.map((row) => describeToken(row, nowMs)).sort((one, other) => (placeOf(one) > placeOf(other) ? -1 : 1));
+      last = { rows, sinceMs: nowMs, untilMs, tokens };
+    }
+    return last.tokens;
+  };
+};
 
 /** The token that an earlier try of the same request made: the same id and the same secret. Throws CONFLICT for any other. */
 const madeBefore = async (store: Pick<JoinTokensStore, 'get'>, fresh: JoinTokenRow, signal: AbortSignal): Promise<JoinTokenRow> => {

@@ -73,7 +73,7 @@ export const createMemoryJoinTokensStore = (): Pick<JoinTokensStore, 'get' | 'li
   };
   return {
     get: async (id) => rows.get(id) ?? null,
-    list: async () => ({ records: [...rows.values()], unreadable: [] }),
+    list: async () => [...rows.values()].map(({ value }) => value),
     create: async (row) => put(row, 0n),
     replace: async (read, row) => put(row, read.modRevision),
   };
