@@ -41,18 +41,40 @@ const sharedSchemas = {
   },
 };
 
-/** What is alike for hundreds is kept once: the names of the traits of each kind of schema, and the function that the router compiles for the names in a path. */
+/** zod generates code for a schema of objects when that first parses one. Most parse a few in the life of a daemon: it is worth a megabyte to wait for more. */
+const generatedLate = {
+  name: 'generated-late',
+  setup: (build) =>
+    rewrite(build, /[\\/]zod[\\/]v4[\\/]core[\\/]schemas\.js$/, (text) =>
+      replaceIn(replaceIn(text, 'let fastpass;', 'let fastpass, uses = 0;'), 'if (jit && fastEnabled && ', '$&(fastpass || ++uses > 32) && '),
+    ),
+};
+
+/**
+ * What is alike for hundreds is kept once: the names of the traits of each kind of schema, and the functions that the router would compile for the names in a path
+ * and for each piece of one.
+ */
 const keptOnce = {
   name: 'kept-once',
   setup(build) {
     const change = (filter, old, instead) => rewrite(build, filter, (text) => replaceIn(text, old, instead));
     change(/[\\/]zod[\\/]v4[\\/]core[\\/]core\.js$/, 'const deferred = inst._zod.deferred;', 'inst._zod.traits = init.traits ??= inst._zod.traits; $&');
+    change(/[\\/]find-my-way[\\/]lib[\\/]node\.js$/, 'prefix.length >= LONG_PREFIX_MIN_LENGTH', 'true');
     change(
       /[\\/]find-my-way[\\/]lib[\\/]handler-storage\.js$/,
       'this._compileCreateParamsObject(params)',
       '((HandlerStorage.compiled ??= new NullObject())[JSON.stringify(params)] ??= $&)',
     );
   },
+};
+
+/** Whether its plugins fit its version Fastify asks at each start. All are pinned, and the tests start them unbundled. */
+const pinnedPlugins = {
+  name: 'pinned-plugins',
+  setup: (build) =>
+    rewrite(build, /[\\/]fastify[\\/]lib[\\/]plugin-utils\.js$/, (text) =>
+      replaceIn(replaceIn(text, "require('semver')", 'null'), 'if (meta?.fastify == null) return', 'return'),
+    ),
 };
 
 /**
@@ -210,7 +232,9 @@ export const bundleOptions = {
   plugins: [
     englishOnly,
     sharedSchemas,
+    generatedLate,
     keptOnce,
+    pinnedPlugins,
     nativeSpread,
     smallProgramsForEsbuild,
     // Makes certificates: once at the first start, then when a leaf is renewed or a replica joins.

@@ -39,14 +39,14 @@ describe('createFit', () => {
     expect(answers(...seconds(8, 0.01), 'burst', 'burst', 0.01).slice(8)).toEqual(['quick', null, null]);
   });
 
-  it('is steady after six seconds in a row that were not idle, once', () => {
-    expect(answers(...seconds(8, 0.2))).toEqual([null, null, null, null, null, 'steady', null, null]);
-    expect(answers(...seconds(5, 0.2), 0.01, ...seconds(5, 0.2))).not.toContain('steady');
+  it('is steady after nine seconds in a row that were not idle, once', () => {
+    expect(answers(...seconds(11, 0.2))).toEqual([...Array(8).fill(null), 'steady', null, null]);
+    expect(answers(...seconds(8, 0.2), 0.01, ...seconds(8, 0.2))).not.toContain('steady');
   });
 
   it('is steady too where it mostly waits for a processor', () => {
     const judge = createFit();
-    expect(seconds(6, 0.05).map((used) => judge(used, 0.8))).toContain('steady');
+    expect(seconds(9, 0.05).map((used) => judge(used, 0.8))).toContain('steady');
   });
 
   it('is not steady where it only waits long to be idle', () => {

@@ -22,7 +22,8 @@ const IDLE_ITSELF = 0.03;
 const BUSY_LOOKS = 3;
 /** Requests other than GET between two looks: so many are a busy time from their first moment. No start, join or page sends them. */
 const BURST = 128;
-const STEADY_LOOKS = 6;
+/** Longer than a slow host takes to start and let two others join: the compiler's 4 MB would stay. */
+const STEADY_LOOKS = 9;
 const IDLE_LOOKS = 10;
 /** Less than this is not worth a collection, which takes as long as a second of an idle replica's work. */
 const WORTH_BYTES = 4 * 1024 * 1024;

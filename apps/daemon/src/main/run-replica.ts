@@ -13,7 +13,7 @@ import type { EtcdFlags } from '../etcd/api';
 import { reapOrphan } from '../etcd/orphan';
 import type { Here } from '../here';
 import { refuseAwayVolume } from '../host/data-volume';
-import { untilAborted } from '../kit/abort';
+import { createLatch, untilAborted } from '../kit/abort';
 import { systemClock } from '../kit/clock';
 import { type Closer, createCloser } from '../kit/closer';
 import { openDataDir } from '../kit/data-dir';
@@ -60,8 +60,8 @@ import { startKeeper } from './start-keeper';
 const HASTY_MS = 20;
 /** Spawning etcd takes less; what holds it up for longer does not keep the listeners closed. */
 const SPAWN_MS = 200;
-/** By then etcd is spawned, unless something holds it back: what takes long is read while it reads its own. */
-const ETCD_FIRST_MS = 500;
+/** What takes long is read while etcd reads its own; after so long also where something holds etcd back. */
+const ETCD_FIRST_MS = 2_000;
 /** For what is done before a stop that was asked for begins. */
 const FIRST_MS = 500;
 
@@ -209,7 +209,8 @@ const joinAndServe = async (options: RunOptions, run: Run, opened: Opened): Prom
   if (joinedAs !== null) context.setMemberId(joinedAs);
   if (modeIgnored) context.setModeIgnored();
   await context.reloadPki(prepared.ca);
-  await context.accessRoom.loadCache(() => systemClock.sleep(ETCD_FIRST_MS, signal));
+  const etcdFirst = createLatch<true>();
+  await context.accessRoom.loadCache(() => Promise.race([etcdFirst.wait(signal), systemClock.sleep(ETCD_FIRST_MS, signal)]));
   const olderData = await openOlderData({ ...context, remembered });
   const listen = lazy(() => openListeners(door, { publicTls, prepared, context, describeGeneration: describe, known: olderData.known }));
   // A new member takes a while, one that is alone up to an election time-out: the listeners are built meanwhile. Not where a port is taken: such a start must
@@ -242,6 +243,7 @@ const joinAndServe = async (options: RunOptions, run: Run, opened: Opened): Prom
     },
   });
   opened.keeper = keeper;
+  void spawned.then(() => etcdFirst.resolve(true));
   closer.push('etcd', () => stopEtcd(keeper, paths), { deadlineMs: 15_000 });
   // What runs is finished, and what asks etcd again and again has ended, before etcd goes: whoever waited for it would hear of nothing but its end.
   closer.push('what asks etcd', context.stopAsking);

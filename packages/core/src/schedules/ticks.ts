@@ -89,6 +89,8 @@ const refused = (cron: string, why: string): AppError =>
   });
 
 const checkZone = (zone: string): void => {
+  // The usual one. To ask takes a third of a millisecond.
+  if (zone === 'UTC') return;
   try {
     new Intl.DateTimeFormat('en', { timeZone: zone });
   } catch (error) {
