@@ -53,6 +53,8 @@ const main = async (): Promise<number> => {
   const say = (text: string) => process.stderr.write(`${text}\n`);
   const build = chooseEtcd(ownBuild(), values.etcd);
   const beside = values.beside === undefined ? null : chooseEtcd(await prepareBuild(values.beside, say), values['beside-etcd']);
+  // Of this shell, and no unit's: with it every Node.js reads all roots of the web first, 0.1 s and megabytes. Set-up may have needed it.
+  delete process.env['NODE_EXTRA_CA_CERTS'];
   const wholeLoopback = await hasWholeLoopback();
   for (const part of only === undefined ? (beside ? TURNS : PARTS) : PARTS.filter(({ name }) => only.includes(name))) {
     figures.push(...(await runPart(part, { build, beside, rounds, share, wholeLoopback, dir: testDir(`bench-${part.name}`), say })));
