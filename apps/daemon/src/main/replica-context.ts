@@ -34,6 +34,7 @@ import { dataSince, restoreUnderWay } from '../services/restore/under-way';
 import type { KeeperState } from '../services/supervisor/etcd-keeper';
 import type { PreparedMember } from '../services/supervisor/prepare-member';
 import type { RunLog } from '../services/supervisor/run-log';
+import { createAuditIndex, createEventsIndex } from '../store/log-indexes';
 import { withMemberNames } from '../store/member-names';
 import { createStores } from '../store/stores';
 import type { Host } from './host';
@@ -115,7 +116,7 @@ export const createReplicaContext = (options: RunOptions, given: Given) => {
     /** What this replica knows of the newest recovery of its host, and of the newest restore. */
     asked: given.asked,
     journal: given.journal,
-    auditLog: createAuditLog({ store: stores.audit, clock, replica: self().name }),
+    auditLog: createAuditLog({ store: stores.audit, index: createAuditIndex({ etcd: own.etcd, logger, signal: own.signal }), clock, replica: self().name }),
     exposition,
     fullInMs: recorder.fullInMs,
     jobNotes: exposition.jobs,
@@ -184,7 +185,14 @@ const createBasis = (options: RunOptions, given: Given, looks: Looks) => {
     closer,
     clusterId,
     etcd,
-    events: createEventLog({ store: stores.events, clock, logger: logger.child({ room: 'events' }), memberName, signal }),
+    events: createEventLog({
+      store: stores.events,
+      index: createEventsIndex({ etcd, logger, signal }),
+      clock,
+      logger: logger.child({ room: 'events' }),
+      memberName,
+      signal,
+    }),
     gate: createOutwardGate(),
     generation,
     generationSinceMs,

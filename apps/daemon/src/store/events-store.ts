@@ -1,9 +1,11 @@
+import { keyAfter, laterOf } from '@quorate/core/browse/key-order';
 import { EventSchema, type QuorateEvent } from '@quorate/core/events/event';
 import type { EtcdClient, KeyValue, Op, WatchBatch } from '../etcd/api';
 import { confirmedRead } from './confirmed-read';
 import { keys } from './keys';
 import { readingNear } from './near-reads';
 import { createRecords, createSharedLease, type RecordsEtcd, sieveOf } from './records';
+import type { Span } from './search-index';
 import type { CommitOptions } from './txn';
 
 /** Events live for 30 days; those of an hour share a lease (no wall clock decides, etcd's lease does). */
@@ -41,16 +43,16 @@ export const createEventsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
       value,
       lease: await shared.now(write),
     }),
-    /** At most `limit` events older than `before` (an id), as they were at the revision. Unreadable ones are left out, and those that lack a word of `holding` may be. */
+    /** At most `limit` events older than `before` (an id), and `within` a span of the index, as they were at the revision. Unreadable ones are left out, and those that lack a word of `holding` may be. */
     page: async (
-      options: { limit: number; before?: string | undefined; holding?: readonly (string | undefined)[] },
+      options: { limit: number; before?: string | undefined; holding?: readonly (string | undefined)[]; within?: Span | undefined },
       signal?: AbortSignal,
     ): Promise<EventPage> => {
-      // "\0" makes the smallest key behind the one that was seen last.
-      const from = options.before === undefined ? {} : { from: `${keys.event(newestFirst(options.before))}\0` };
-      const { kvs, more, revision } = await confirmedRead(etcd, () =>
-        near.range({ prefix: keys.events, limit: options.limit, ...from }, signal ? { signal } : {}),
-      );
+      const { limit, within } = options;
+      const behind = options.before === undefined ? keys.events : keyAfter(keys.event(newestFirst(options.before)));
+      if (within !== undefined && within.last < behind) return { events: [], more: false, revision: 0n };
+      const bounds = within === undefined ? { from: behind } : { from: laterOf(within.first, behind), before: keyAfter(within.last) };
+      const { kvs, more, revision } = await confirmedRead(etcd, () => near.range({ prefix: keys.events, limit, ...bounds }, signal ? { signal } : {}));
       const events = kvs.filter(sieveOf(options.holding ?? [])).flatMap(readable);
       const last = kvs.at(-1)?.key.slice(keys.events.length);
       return { events, more, revision, lastId: last !== undefined && /^[0-9a-f]+$/.test(last) ? newestFirst(last) : events.at(-1)?.id };

@@ -117,15 +117,19 @@ export const readable = <T>(codec: Codec<T>, kv: KeyValue): T | null => {
 /** Of a word, what JSON writes as it is. */
 const AS_WRITTEN = /[!#-[\]-~]+/g;
 
+/** What a record holds, as `textIn` gives it, that holds each word of these texts. */
+export const wordsAsWritten = (texts: readonly (string | undefined)[]): readonly string[] => texts.join(' ').toLowerCase().match(AS_WRITTEN) ?? [];
+export const textIn = ({ value }: KeyValue): string => UTF_8.decode(value).toLowerCase();
+
 /**
  * Tells from its bytes that a record cannot fit a search, without decoding it. True: each word of these texts may occur in it, in
  * capitals or not.
  */
 export const sieveOf = (texts: readonly (string | undefined)[]): ((kv: KeyValue) => boolean) => {
-  const words = texts.join(' ').toLowerCase().match(AS_WRITTEN);
-  if (words === null) return () => true;
-  return ({ value }) => {
-    const text = UTF_8.decode(value).toLowerCase();
+  const words = wordsAsWritten(texts);
+  if (words.length === 0) return () => true;
+  return (kv) => {
+    const text = textIn(kv);
     return words.every((word) => text.includes(word));
   };
 };

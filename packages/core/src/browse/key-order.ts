@@ -16,6 +16,9 @@ export const compareKeys = (one: string, other: string): number => {
 /** The smallest key behind this one. */
 export const keyAfter = (key: string): string => `${key}\0`;
 
+/** Of two texts in ASCII the one that sorts last. */
+export const laterOf = (one: string, other: string): string => [one, other].sort()[1] ?? other;
+
 /** The first key behind all that begin with this prefix; null when that is not sure to be text, or there is none. */
 export const behindPrefix = (prefix: string): string | null => {
   const last = prefix.charCodeAt(prefix.length - 1);

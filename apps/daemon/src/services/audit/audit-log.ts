@@ -12,6 +12,7 @@ import type { ErrorCode } from '@quorate/core/errors/codes';
 import type { Op } from '../../etcd/api';
 import type { Clock } from '../../kit/clock';
 import { type Appended, type AppendWith, type AuditDraft, type AuditStore, sha256Hex } from '../../store/audit-store';
+import type { AuditIndex } from '../../store/log-indexes';
 import type { CommitOptions } from '../../store/txn';
 /** What is known before the mutation runs, and what became of it. */
 export type AuditRecord = Pick<AuditEntry, 'actor' | 'from' | 'action' | 'target' | 'input' | 'requestId' | 'before' | 'after' | 'result'> & {
@@ -22,6 +23,8 @@ export type AuditRecord = Pick<AuditEntry, 'actor' | 'from' | 'action' | 'target
 type AuditLogStore = Omit<AuditStore, 'trim'>;
 type AuditLogDeps = {
   readonly store: AuditLogStore;
+  /** Without one a search reads the log itself. */
+  readonly index?: AuditIndex;
   readonly clock: Pick<Clock, 'now'>;
   /** Name of this replica. */
   readonly replica: string;
@@ -29,7 +32,7 @@ type AuditLogDeps = {
 
 /** Entries read at once: at most about 3 MiB. */
 const BATCH = 200;
-/** Most entries that one page looks at. */
+/** Most entries that one page reads. */
 const SEARCH_LIMIT = 2_000;
 
 export const createAuditLog = (deps: AuditLogDeps) => {
@@ -42,7 +45,7 @@ export const createAuditLog = (deps: AuditLogDeps) => {
     owe: (record: AuditRecord): Op => store.owe(draftOf(record)),
     list: async (input: ListAuditInput, signal: AbortSignal): Promise<ListAuditOutput> => {
       await settleOwed(store, signal);
-      return listEntries(store, input, signal);
+      return listEntries(deps, input, signal);
     },
     export: (signal: AbortSignal): AsyncIterable<AuditEntry> => exportEntries(store, signal),
     verify: async (signal: AbortSignal): Promise<VerifyAuditOutput> => {
@@ -63,27 +66,34 @@ const settleOwed = async (store: AuditLogStore, signal: AbortSignal): Promise<vo
 };
 
 /** Newest first. A page is one bounded search: with a filter it may hold fewer entries than asked for and still not be the last. */
-const listEntries = async (store: AuditLogStore, input: ListAuditInput, signal: AbortSignal): Promise<ListAuditOutput> => {
+const listEntries = async ({ store, index }: AuditLogDeps, input: ListAuditInput, signal: AbortSignal): Promise<ListAuditOutput> => {
   const matches = matcherOf(input);
   const holding = [input.text, input.actor, input.action, input.target, input.result];
-  const [head, { start }] = await Promise.all([store.head({ signal }), store.anchor({ signal })]);
+  const [head, { start }, likely] = await Promise.all([store.head({ signal }), store.anchor({ signal }), index?.find(holding, signal)]);
   const newest = head?.seq ?? 0;
-  let before = input.cursor === undefined ? newest + 1 : Math.min(Number(input.cursor), newest + 1);
+  const top = input.cursor === undefined ? newest + 1 : Math.min(Number(input.cursor), newest + 1);
   const found: AuditEntry[] = [];
-  let searched = 0;
-  while (before > start.firstSeq && searched < SEARCH_LIMIT) {
-    // The first read is the whole page where all fit.
-    const from = Math.max(start.firstSeq, before - Math.min(searched === 0 ? input.limit : BATCH, SEARCH_LIMIT - searched));
-    for (const entry of (await store.sift(from, before - from, { holding, signal })).toReversed()) {
-      const verdict = matches(entry);
-      if (verdict === 'yes') found.push(entry);
-      if (verdict !== 'over' && found.length < input.limit) continue;
-      return { entries: found, nextCursor: verdict === 'over' ? null : cursorBefore(entry.seq, start.firstSeq), searched: searched + before - entry.seq };
+  const upTo = (seq: number, nextCursor = cursorBefore(seq, start.firstSeq)) => ({ entries: found, nextCursor, searched: Math.max(0, top - seq) });
+  let read = 0;
+  for (const span of (likely ?? [{ first: start.firstSeq, last: newest }]).toReversed()) {
+    const first = Math.max(start.firstSeq, span.first);
+    for (let before = Math.min(top, span.last + 1); before > first; ) {
+      if (read >= SEARCH_LIMIT) {
+        index?.want(holding);
+        return upTo(before);
+      }
+      // The first read is the whole page where all fit.
+      const from = Math.max(first, before - Math.min(read === 0 ? input.limit : BATCH, SEARCH_LIMIT - read));
+      for (const entry of (await store.sift(from, before - from, { holding, signal })).toReversed()) {
+        const verdict = matches(entry);
+        if (verdict === 'over') return upTo(entry.seq, null);
+        if (verdict === 'yes' && found.push(entry) === input.limit) return upTo(entry.seq);
+      }
+      read += before - from;
+      before = from;
     }
-    searched += before - from;
-    before = from;
   }
-  return { entries: found, nextCursor: cursorBefore(before, start.firstSeq), searched };
+  return upTo(start.firstSeq);
 };
 
 const cursorBefore = (seq: number, firstSeq: number): string | null => (seq > firstSeq ? String(seq) : null);

@@ -6,9 +6,18 @@ import type { Op } from '../../etcd/api';
 import type { Clock } from '../../kit/clock';
 import { createEventId } from '../../kit/ids';
 import type { Logger } from '../../kit/logger';
-import type { EventsStore } from '../../store/events-store';
+import type { EventPage, EventsStore } from '../../store/events-store';
+import type { EventsIndex } from '../../store/log-indexes';
 
-type EventLogDeps = { readonly store: EventsStore; readonly clock: Clock; readonly logger: Logger; readonly memberName: string; readonly signal: AbortSignal };
+type EventLogDeps = {
+  readonly store: EventsStore;
+  /** Without one a search reads the log itself. */
+  readonly index?: EventsIndex;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly memberName: string;
+  readonly signal: AbortSignal;
+};
 
 /** Things that happened, kept in the cluster. An event that cannot be written is logged instead: it is news, not state. */
 export const createEventLog = (deps: EventLogDeps) => {
@@ -47,25 +56,34 @@ export type EventLog = ReturnType<typeof createEventLog>;
 
 type ListInput = EventFilter & { readonly limit: number; readonly cursor?: string | undefined };
 
-/** Rows of each read of a search: together what one request may cost. */
-const SEARCH_ROWS = [200, 900, 900];
+/** Rows of the first read of a search and of the others, and what one request may cost in all. */
+const SEARCH_ROWS = { first: 200, next: 900, all: 2_000 };
+/** A span of the index counts as so many. */
+const SPAN_ROWS = 200;
 
 /** The cursor is the last event that was looked at, found or not: no event is told twice and none is left out. */
-const searchPage = async (deps: EventLogDeps, input: ListInput, signal: AbortSignal): Promise<ListEventsOutput> => {
+const searchPage = async ({ store, index }: EventLogDeps, input: ListInput, signal: AbortSignal): Promise<ListEventsOutput> => {
   const matches = eventMatcher(input);
-  const found: QuorateEvent[] = [];
-  let before = input.cursor;
   const holding = [input.text, input.subject, input.replica, input.type?.includes(',') ? undefined : input.type];
-  for (const limit of SEARCH_ROWS) {
-    const { events, more, lastId } = await deps.store.page({ limit, before, holding }, signal);
-    for (const [index, event] of events.entries()) {
-      if (!matches(event)) continue;
-      found.push(event);
-      const isLast = !more && index === events.length - 1;
-      if (found.length === input.limit) return { events: found, nextCursor: isLast ? null : event.id };
+  const found: QuorateEvent[] = [];
+  let [before, read] = [input.cursor, 0];
+  for (const within of (await index?.find(holding, signal)) ?? [undefined])
+    for (let more = true; more; ) {
+      if (read >= SEARCH_ROWS.all) {
+        index?.want(holding);
+        return { events: found, nextCursor: before ?? null };
+      }
+      const limit = read === 0 ? SEARCH_ROWS.first : SEARCH_ROWS.next;
+      const page = await store.page({ limit, before, holding, within }, signal);
+      const last = page.events.find((event) => matches(event) && found.push(event) === input.limit);
+      if (last !== undefined) return { events: found, nextCursor: cursorAt(last, page, within === undefined) };
+      if (page.lastId === undefined) break;
+      [before, more] = [page.lastId, page.more];
+      read += more ? limit : SPAN_ROWS;
     }
-    before = lastId;
-    if (!more || before === undefined) return { events: found, nextCursor: null };
-  }
-  return { events: found, nextCursor: before ?? null };
+  return { events: found, nextCursor: null };
 };
+
+/** `isOfAll`: the page was not read within a span, so where it has no more the log ends. */
+const cursorAt = (event: QuorateEvent, { events, more }: EventPage, isOfAll: boolean): string | null =>
+  isOfAll && !more && event === events.at(-1) ? null : event.id;

@@ -8,6 +8,7 @@ import { createBuckets } from '../../store/jobs-buckets';
 import { createQueuesReader, sumClasses } from '../../store/jobs-read-store';
 import type { JobsEtcd } from '../../store/jobs-worker-store';
 import { readingAs } from '../../store/local-reads';
+import type { JobsIndex } from '../../store/log-indexes';
 import { readingNear } from '../../store/near-reads';
 import { type Accepted, type Asking, createAcceptJobs } from './accept-jobs';
 import { createChangeJobs } from './change-jobs';
@@ -23,6 +24,8 @@ type ServiceDeps = {
   readonly clock: Clock;
   readonly engine: JobsEngine;
   readonly replica: string;
+  /** For searches. */
+  readonly index?: JobsIndex;
   /** Throws NO_SPACE when these are not to be taken any more. Default: all are. */
   readonly requireRoom?: (jobs: readonly EnqueueJob[]) => void;
 };
@@ -48,7 +51,7 @@ export type JobsService = {
   readonly queues: (signal: AbortSignal) => Promise<readonly Queue[]>;
 };
 
-export const createJobsService = ({ etcd, clock, engine, replica, requireRoom }: ServiceDeps): JobsService => {
+export const createJobsService = ({ etcd, clock, engine, replica, index, requireRoom }: ServiceDeps): JobsService => {
   const buckets = createBuckets(etcd);
   const { find, cancel, retry, remove } = createChangeJobs({ etcd, clock, engine, replica, buckets });
 
@@ -66,7 +69,11 @@ export const createJobsService = ({ etcd, clock, engine, replica, requireRoom }:
     watchLog: (input, signal) => watchJobLog({ etcd, clock }, input, signal),
     watch: (id, signal) => watchJob({ etcd, clock }, id, signal),
     list: (input, signal) =>
-      listJobs({ etcd: readingAs(near, input.consistency), counts: input.consistency === 'local' ? queuesHere : queuesNow }, input, signal),
+      listJobs(
+        { etcd: readingAs(near, input.consistency), ...(input.consistency === 'local' ? { counts: queuesHere } : { counts: queuesNow, index }) },
+        input,
+        signal,
+      ),
     cancel,
     retry,
     remove,

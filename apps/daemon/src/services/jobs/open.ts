@@ -9,6 +9,7 @@ import type { EtcdStatus } from '../../etcd/api';
 import type { EnqueueOne, Here } from '../../here';
 import type { AnyJobKind } from '../../kit/job-kind';
 import { readStoredVersions } from '../../store/jobs-worker-store';
+import { createJobsIndex } from '../../store/log-indexes';
 import { createJobsEngine } from './engine';
 import { createExternalWorkers } from './external-workers';
 import { createRequireCommand, createRequireReplica, jobsForPeople, type Waiting } from './for-people';
@@ -103,7 +104,7 @@ export const openJobsRoom = (here: JobsHere, backups: Backups, others: readonly 
     );
   }
   const requireRoom = createRoomForJobs(observer.etcdStatus, config.etcd.quota_backend_bytes);
-  const jobs = createJobsService({ etcd, clock, engine, replica, requireRoom });
+  const jobs = createJobsService({ etcd, clock, engine, replica, index: createJobsIndex({ etcd, logger: here.logger, signal }), requireRoom });
   const external = createExternalWorkers({ etcd, clock, random: Math.random, engine, replica, signal, mayGoOut: here.gate.isOpen });
   const requireReplica = createRequireReplica(here);
   const forPeople = jobsForPeople(jobs, here, { kinds: engine.kinds, requireReplica, requireCommand: createRequireCommand(external, here) });

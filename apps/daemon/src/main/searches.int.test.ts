@@ -1,0 +1,178 @@
+/** Searches in long logs: with their index they find what they find without it, in the same order, and read next to nothing. */
+import { setMaxListeners } from 'node:events';
+import { EnqueueJobSchema } from '@quorate/core/api/jobs';
+import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
+import { z } from 'zod';
+import type { EtcdClient } from '../etcd/api';
+import { startTestEtcd, type TestEtcd } from '../etcd/testing/start-test-etcd';
+import { systemClock } from '../kit/clock';
+import { randomHex } from '../kit/ids';
+import { anyKind } from '../kit/job-kind';
+import { silentLogger } from '../kit/logger';
+import { createFakeClock } from '../kit/testing/fake-clock';
+import { openPass } from '../kit/testing/open-pass';
+import { createAuditLog } from '../services/audit/audit-log';
+import { createEventLog } from '../services/events/event-log';
+import { createJobsEngine } from '../services/jobs/engine';
+import { createJobsService } from '../services/jobs/jobs-service';
+import { createAuditStore } from '../store/audit-store';
+import { createEventsStore } from '../store/events-store';
+import { createAuditIndex, createEventsIndex, createJobsIndex } from '../store/log-indexes';
+import type { SearchIndex } from '../store/search-index';
+
+const poll = { timeout: 30_000 };
+let server: TestEtcd;
+let over: AbortController;
+let signal: AbortSignal;
+let recordsRead = 0;
+beforeAll(async () => {
+  server = await startTestEtcd({ address: '127.0.59.12' });
+});
+afterAll(() => server?.stop());
+beforeEach(() => {
+  over = new AbortController();
+  ({ signal } = over);
+  setMaxListeners(0, signal);
+});
+afterEach(async () => {
+  over.abort();
+  await server.clear();
+});
+
+const counting = (): EtcdClient => ({
+  ...server.client,
+  range: async (...given) => {
+    const result = await server.client.range(...given);
+    recordsRead += result.kvs.length;
+    return result;
+  },
+});
+const indexDeps = () => ({ etcd: server.client, logger: silentLogger, signal });
+const isReady = async (index: SearchIndex<unknown>): Promise<boolean> => (await index.find(['word'], signal)) !== null;
+
+type Search = (text: string, cursor: string | undefined) => Promise<{ readonly names: readonly string[]; readonly nextCursor: string | null }>;
+
+const toTheEnd = async (search: Search, text: string) => {
+  const [names, before] = [[] as string[], recordsRead];
+  let calls = 0;
+  for (let cursor: string | null | undefined; cursor !== null; calls += 1) {
+    const page = await search(text, cursor);
+    names.push(...page.names);
+    cursor = page.nextCursor;
+  }
+  return { names, calls, records: recordsRead - before };
+};
+
+/** `texts`: each with how many fit. */
+const expectAlike = async ([plain, indexed]: readonly [Search, Search], texts: Readonly<Record<string, number>>) => {
+  for (const [text, count] of Object.entries(texts)) {
+    const { names } = await toTheEnd(plain, text);
+    expect([text, names.length, (await toTheEnd(indexed, text)).names]).toEqual([text, count, names]);
+  }
+};
+
+/** The first search is not helped by the index, and has it made. */
+const expectIndexed = async (search: Search, index: SearchIndex<unknown>, rare: string) => {
+  expect(await isReady(index)).toBe(false);
+  expect(await search('nowhere', undefined)).toEqual({ names: [], nextCursor: expect.any(String) });
+  await expect.poll(() => isReady(index), poll).toBe(true);
+  expect(await toTheEnd(search, 'nowhere')).toMatchObject({ calls: 1, records: expect.toSatisfy((records) => records < 10) });
+  expect((await toTheEnd(search, rare)).records).toBeLessThan(600);
+};
+
+const WORDS: Readonly<Record<number, string>> = { 0: 'Oldest', 77: 'Zebra "Übung"', 1500: 'zebra-crossing', 2999: 'newest' };
+const wordOf = (at: number): string => `${WORDS[at] ?? (at % 100 === 1 ? 'often' : 'usual')} ${randomHex(8)}`;
+const FITTING = { oldest: 1, ZEBRA: 2, 'bra "übung': 1, newest: 1, often: 30, zeb: 2, 'crossing zebra!': 0 };
+const ALL = Array.from({ length: 3_000 }, (_, at) => at);
+
+it('of the audit log', async () => {
+  const [store, index] = [createAuditStore(counting()), createAuditIndex(indexDeps())];
+  const [plain, indexed] = [{}, { index }].map((more) => createAuditLog({ store, clock: systemClock, replica: 'n1', ...more }));
+  const actor = { kind: 'session', name: 'ada', id: 'u1', role: 'admin' } as const;
+  const append = (target: string) =>
+    plain?.append({ actor, from: '10.0.0.9', action: 'kv.put', target, input: '{}', before: null, after: null, result: 'done', code: null, requestId: 'r' });
+  await Promise.all(ALL.map((at) => append(wordOf(at))));
+  const searchIn =
+    (log: typeof plain): Search =>
+    async (text, cursor) => {
+      const { entries = [], nextCursor = null } = (await log?.list({ text, cursor, limit: 7 }, signal)) ?? {};
+      return { names: entries.map(({ target }) => target), nextCursor };
+    };
+  await expectIndexed(searchIn(indexed), index, 'zebra-crossing');
+  expect(await indexed?.list({ text: 'nowhere', limit: 7 }, signal)).toMatchObject({ searched: ALL.length });
+  await append('just now');
+  expect((await toTheEnd(searchIn(indexed), 'just now')).names).toEqual(['just now']);
+  await expectAlike([searchIn(plain), searchIn(indexed)], { ...FITTING, 'bra "übung': 0 });
+});
+
+it('of events, also of one that is written late', async () => {
+  const [store, index, clock] = [createEventsStore(counting()), createEventsIndex(indexDeps()), createFakeClock(Date.now())];
+  const logOf = (more: object) => createEventLog({ store, clock, logger: silentLogger, memberName: 'n1', signal, ...more });
+  const events = [];
+  for (const at of ALL) {
+    events.push(logOf({}).compose({ type: 'token.created', subject: 'token', detail: wordOf(at) }));
+    await clock.advance(1_000);
+  }
+  const [late] = events.splice(1_500, 1);
+  for (let at = 0; at < events.length; at += 100)
+    await server.client.txn({ compares: [], then: await Promise.all(events.slice(at, at + 100).map((event) => store.toPut(event))) });
+  const searchIn =
+    (more: object): Search =>
+    async (text, cursor) => {
+      const page = await logOf(more).list({ text, cursor, limit: 7 }, signal);
+      return { names: page.events.map(({ detail }) => detail), nextCursor: page.nextCursor };
+    };
+  await expectIndexed(searchIn({ index }), index, 'zebra-crossing');
+  if (late !== undefined) await store.append(late);
+  await store.append(logOf({}).compose({ type: 'token.created', subject: 'token', detail: 'just now' }));
+  await expectAlike([searchIn({ index }), searchIn({})], { 'just now': 1, ...FITTING });
+});
+
+it('of jobs, in whichever phase, by payload, error and id', async () => {
+  const [etcd, index, stop] = [counting(), createJobsIndex(indexDeps()), new AbortController()];
+  const run = async ({ n }: { n: number }) => (n % 500 === 77 ? Promise.reject(new Error(`the printer ${n} is on fire`)) : null);
+  const kinds = [anyKind({ kind: 'test.run', schema: z.object({ n: z.number() }), run })];
+  const engine = createJobsEngine(
+    { etcd, clock: systemClock, logger: silentLogger, random: Math.random, signal },
+    { replica: 'n1', concurrency: 100, ttlSeconds: 30, kinds },
+  );
+  const serviceOf = (more: object) => createJobsService({ etcd, clock: systemClock, engine, replica: 'n1', ...more });
+  const jobs = serviceOf({});
+  const enqueue = async (numbers: readonly number[], more: object) => {
+    const wishes = numbers.map((n) => EnqueueJobSchema.parse({ kind: 'test.run', payload: { n, word: wordOf(n) }, retry: { attempts: 1 }, ...more }));
+    return (await jobs.enqueue(wishes, { by: 'ada', identity: 'ada', idempotencyKey: null, signal })).map(({ job }) => job.id);
+  };
+  const working = engine.work(openPass(stop.signal));
+  const ids: string[] = [];
+  for (let at = 0; at < 2_400; at += 200) ids.push(...(await enqueue(ALL.slice(at, at + 200), {})));
+  await expect.poll(async () => (await jobs.queues(signal))[0]?.counts, poll).toMatchObject({ succeeded: 2_395, failed: 5 });
+  stop.abort();
+  await working;
+  await enqueue(ALL.slice(2_400, 2_900), { delay: '1h' });
+  const searchIn = (service: typeof jobs): Search => {
+    return async (search, cursor) => {
+      const page = await service.list({ search, limit: 100, ...(cursor === undefined ? {} : { cursor }) }, signal);
+      return { names: page.jobs.map(({ id }) => id), nextCursor: page.nextCursor };
+    };
+  };
+  const indexed = searchIn(serviceOf({ index }));
+  await expectIndexed(indexed, index, 'zebra-crossing');
+  await enqueue(ALL.slice(2_900), {});
+  expect((await toTheEnd(indexed, 'newest')).names).toHaveLength(1);
+  await expectAlike([searchIn(jobs), indexed], { ...FITTING, 'bra "übung': 1, 'printer fire': 5, [ids[1_234] ?? '']: 1, [ids[199] ?? '']: 1 });
+});
+
+it('is made only for words that it can help with, and forgotten an hour after the last search', async () => {
+  const clock = createFakeClock(0);
+  const index = createEventsIndex({ ...indexDeps(), clock });
+  index.want(['ab', undefined]);
+  expect(await isReady(index)).toBe(false);
+  index.want(['word']);
+  await expect.poll(() => isReady(index), poll).toBe(true);
+  await clock.advance(59 * 60_000);
+  expect(await isReady(index)).toBe(true);
+  await clock.advance(59 * 60_000);
+  expect(await isReady(index)).toBe(true);
+  await clock.advance(61 * 60_000);
+  await expect.poll(() => isReady(index), poll).toBe(false);
+});

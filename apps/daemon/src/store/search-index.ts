@@ -1,0 +1,198 @@
+/**
+ * Tells which parts of a long log need not be read for a search. Records that lie side by side form a block, and each block has a Bloom filter of all runs of four
+ * characters in it (Harrison, "Implementation of the substring test by hashing", 1971): a sixteenth of their size. It may name a block in vain, and leaves none out.
+ *
+ * It is in memory alone, and there only while people search: made behind the first search that gave up, kept true by a watch, forgotten an hour after the last.
+ */
+import { setImmediate as giveWay } from 'node:timers/promises';
+import { firstWhere } from '@quorate/core/api/search';
+import { keyAfter } from '@quorate/core/browse/key-order';
+import type { EtcdClient, KeyValue } from '../etcd/api';
+import { type Clock, systemClock } from '../kit/clock';
+import type { Logger } from '../kit/logger';
+import { confirmedRead } from './confirmed-read';
+import { readingNear } from './near-reads';
+import { textIn, wordsAsWritten } from './records';
+
+export type IndexDeps = {
+  readonly etcd: Pick<EtcdClient, 'range' | 'status' | 'watch'>;
+  readonly logger: Pick<Logger, 'warn'>;
+  /** Ends it. */
+  readonly signal: AbortSignal;
+  readonly clock?: Pick<Clock, 'monotonic' | 'sleep'>;
+};
+type Log = {
+  /** One prefix above all of `prefixes`. */
+  readonly watched: string;
+  readonly prefixes: readonly string[];
+  /** Records that are read at once. */
+  readonly pageSize: number;
+  /** Keys among which is one that the last write below `watched` has changed. */
+  readonly newest: { readonly prefix: string; readonly limit?: number };
+  /** What a record is found by besides its value. */
+  readonly moreOf?: (kv: KeyValue) => string;
+};
+
+/** Keys, both included. */
+export type Span = { readonly first: string; readonly last: string };
+type Texts = readonly (string | undefined)[];
+
+/** `T`: where records lie that may hold each word of the texts. */
+export type SearchIndex<T> = {
+  /** With all that was acknowledged before the call. Null: anywhere, for there is no index now, or no word is long enough. Throws as `confirmedRead` does. */
+  readonly find: (texts: Texts, signal: AbortSignal) => Promise<T | null>;
+  /** A search for these has read as much as one call may. */
+  readonly want: (texts: Texts) => void;
+};
+
+const GRAM = 4;
+const BLOCK_CHARS = 32_768;
+/** Bits of a filter, as powers of two: of a block, and of the one for the whole log, which knows rare runs best. */
+const [BLOCK_BITS, WHOLE_BITS] = [14, 21];
+/** Behind so many, 32 MiB, the last ones grow instead; an index that has come to twice as many by what is written later is made anew. */
+const BLOCKS_MAX = 16_384;
+/** Blocks in one span at most: etcd walks the whole of what it is asked for. */
+const SPAN_BLOCKS = 8;
+const KEPT_MS = 3_600_000;
+/** How long a search waits for the watch. */
+const BEHIND = { ms: 200, stepMs: 2 };
+
+/** `find` gives, for each prefix, spans in the order of keys. */
+export const createSearchIndex = (deps: IndexDeps, log: Log): SearchIndex<(prefix: string) => readonly Span[]> => {
+  const { etcd, logger, clock = systemClock } = deps;
+  /** `revision`: up to which it is whole. */
+  let ready: { readonly filters: Filters; revision: bigint } | null = null;
+  const near = readingNear(etcd);
+  let isKept = false;
+  let usedAtMs = 0;
+
+  const keep = async (signal: AbortSignal): Promise<void> => {
+    const filters = createFilters(log);
+    const index = { filters, revision: (await etcd.range({ prefix: log.newest.prefix, limit: 1, keysOnly: true }, { signal })).revision };
+    for await (const kv of readLog(etcd, log, signal)) if (filters.add(kv, BLOCKS_MAX)) await giveWay();
+    signal.throwIfAborted();
+    ready = index;
+    for await (const { events } of etcd.watch({ prefix: log.watched, fromRevision: index.revision + 1n, signal })) {
+      for (const { kind, kv } of events) if (kind === 'put' && filters.add(kv, Number.POSITIVE_INFINITY)) await giveWay();
+      index.revision = events.at(-1)?.kv.modRevision ?? index.revision;
+      if (filters.blocks() > 2 * BLOCKS_MAX) return;
+    }
+  };
+  const untilUnused = async (signal: AbortSignal): Promise<void> => {
+    while (clock.monotonic() < usedAtMs + KEPT_MS) await clock.sleep(usedAtMs + KEPT_MS - clock.monotonic(), signal);
+  };
+  const live = async (): Promise<void> => {
+    const over = new AbortController();
+    const signal = AbortSignal.any([deps.signal, over.signal]);
+    await Promise.race([keep(signal), untilUnused(signal)]).catch((err: unknown) => {
+      if (!signal.aborted) logger.warn({ err, below: log.watched }, 'the index for searches is given up');
+    });
+    over.abort();
+    [ready, isKept] = [null, false];
+  };
+
+  return {
+    find: async (texts, signal) => {
+      const [index, grams] = [ready, gramsOf(texts)];
+      if (index === null || grams.length === 0) return null;
+      usedAtMs = clock.monotonic();
+      const { kvs } = await confirmedRead(etcd, () => near.range({ ...log.newest, keysOnly: true }, { signal }));
+      for (let waitedMs = 0; kvs.some(({ modRevision }) => modRevision > index.revision); waitedMs += BEHIND.stepMs) {
+        if (waitedMs >= BEHIND.ms) return null;
+        await systemClock.sleep(BEHIND.stepMs, signal);
+      }
+      return (prefix) => index.filters.spansOf(prefix, grams);
+    },
+    want: (texts) => {
+      if (gramsOf(texts).length === 0) return;
+      usedAtMs = clock.monotonic();
+      if (isKept) return;
+      isKept = true;
+      void live();
+    },
+  };
+};
+
+/** Each page as it is when it is read: what is written meanwhile, the watch tells. */
+async function* readLog(etcd: IndexDeps['etcd'], { prefixes, pageSize: limit }: Log, signal: AbortSignal): AsyncGenerator<KeyValue> {
+  const near = readingNear(etcd);
+  for (const prefix of prefixes)
+    for (let from: string | null = prefix; from !== null; ) {
+      // This member has reached the revision that the watch begins behind.
+      const { kvs, more }: { kvs: readonly KeyValue[]; more: boolean } = await near.range({ prefix, from, limit, serializable: true }, { signal });
+      yield* kvs;
+      from = more ? keyAfter(kvs.at(-1)?.key ?? from) : null;
+    }
+}
+
+type Block = { first: string; last: string; chars: number; readonly bits: Uint8Array };
+type Filters = ReturnType<typeof createFilters>;
+
+const createFilters = ({ prefixes, moreOf }: Log) => {
+  const whole = new Uint8Array(2 ** WHOLE_BITS / 8);
+  const below = new Map(prefixes.map((prefix) => [prefix, [] as Block[]]));
+  let count = 0;
+
+  /** The one that the key lies in; else one beside it that has room; else a new one between. */
+  const blockFor = (blocks: Block[], key: string, most: number): Block => {
+    const at = firstWhere(blocks, ({ last }) => last >= key);
+    const [before, behind] = [blocks[at - 1], blocks[at]];
+    if (behind !== undefined && behind.first <= key) return behind;
+    const beside = [before, behind].find((one) => one !== undefined && (one.chars < BLOCK_CHARS || count >= most));
+    if (beside !== undefined) return Object.assign(beside, beside === before ? { last: key } : { first: key });
+    const block = { first: key, last: key, chars: 0, bits: new Uint8Array(2 ** BLOCK_BITS / 8) };
+    blocks.splice(at, 0, block);
+    count += 1;
+    return block;
+  };
+
+  let chars = 0;
+  return {
+    blocks: () => count,
+    /** True now and then, when others should have a turn. `most`: blocks in all. */
+    add: (kv: KeyValue, most: number): boolean => {
+      const blocks = below.get(prefixes.find((prefix) => kv.key.startsWith(prefix)) ?? '');
+      if (blocks === undefined) return false;
+      const [block, text] = [blockFor(blocks, kv.key, most), `${textIn(kv)} ${moreOf?.(kv) ?? ''}`];
+      mark(text, block.bits, whole);
+      block.chars += text.length;
+      chars = (chars < BLOCK_CHARS ? chars : 0) + text.length;
+      return chars >= BLOCK_CHARS;
+    },
+    spansOf: (prefix: string, grams: readonly number[]): readonly Span[] => {
+      if (!hasAll(whole, WHOLE_BITS, grams)) return [];
+      const spans: { first: string; last: string }[] = [];
+      let inSpan = 0;
+      for (const { first, last, bits } of below.get(prefix) ?? []) {
+        inSpan = hasAll(bits, BLOCK_BITS, grams) ? (inSpan % SPAN_BLOCKS) + 1 : 0;
+        if (inSpan === 1) spans.push({ first, last });
+        else if (inSpan > 1) Object.assign(spans.at(-1) ?? {}, { last });
+      }
+      return spans;
+    },
+  };
+};
+
+/** Knuth's multiplicative hash: its highest bits are the best. */
+const GOLDEN = 0x9e3779b1;
+
+/** Runs for every character of the log. */
+const mark = (text: string, block: Uint8Array, whole: Uint8Array): void => {
+  for (let [at, run] = [0, 0]; at < text.length; at += 1) {
+    run = (run << 8) | (text.charCodeAt(at) & 0xff);
+    const hash = Math.imul(run, GOLDEN);
+    const inBlock = hash >>> (32 - BLOCK_BITS);
+    const inWhole = hash >>> (32 - WHOLE_BITS);
+    block[inBlock >> 3] = (block[inBlock >> 3] as number) | (1 << (inBlock & 7));
+    whole[inWhole >> 3] = (whole[inWhole >> 3] as number) | (1 << (inWhole & 7));
+  }
+};
+
+/** Hashes, as `mark` makes them. */
+const gramsOf = (texts: Texts): readonly number[] =>
+  wordsAsWritten(texts).flatMap((word) =>
+    Array.from({ length: Math.max(0, word.length - GRAM + 1) }, (_, at) => Math.imul(Buffer.from(word, 'latin1').readInt32BE(at), GOLDEN)),
+  );
+
+const hasAll = (filter: Uint8Array, bits: number, hashes: readonly number[]): boolean =>
+  hashes.every((hash) => ((filter[hash >>> (35 - bits)] as number) & (1 << ((hash >>> (32 - bits)) & 7))) !== 0);
