@@ -52,7 +52,8 @@ describe('the lab', () => {
     const cluster = present();
     const quorate = async (line: string) => expectSuccess(line, await cluster.replica(0).quorate(line.split(' ')));
     const states = async () => ListVmsOutputSchema.parse(await cluster.replica(0).ask('vms.list', {})).vms.map(({ name, state }) => `${name} ${state}`);
-    await furnish(cluster, buildLinux(new AbortController().signal));
+    const { signal } = new AbortController();
+    await furnish(cluster, buildLinux(signal), signal);
     for (const name of ['off', 'on']) await quorate(`vm create ${name} --image tiny --pool shared`);
     await quorate('vm stop off');
     await Promise.all(cluster.replicas.map((replica) => replica.stop()));
@@ -60,7 +61,7 @@ describe('the lab', () => {
     await powerOffMachines(cluster, progress);
     expect(nodeProcessesBelow(cluster.dir)).toEqual([]);
     await bringUp({ cluster, progress });
-    await furnish(cluster, Promise.resolve('it is not built twice'));
+    await furnish(cluster, Promise.resolve('it is not built twice'), signal);
     await expect.poll(states).toEqual(['off stopped', 'on running']);
     for (const name of ['off', 'on']) await cluster.replica(0).tell('vms.delete', { name, confirm: name });
     await expect.poll(states).toEqual([]);

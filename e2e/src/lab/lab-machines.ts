@@ -43,8 +43,11 @@ export const buildLinux = async (signal: AbortSignal): Promise<string | null> =>
 };
 
 /** Adds what is missing of pool and image, and tells what there is. `linux`: of `buildLinux`. */
-export const furnish = async (cluster: Cluster, linux: Promise<string | null>): Promise<string> => {
-  const [image] = await Promise.all([addImage(cluster.replica(0), linux), addPool(cluster)]);
+export const furnish = async (cluster: Cluster, linux: Promise<string | null>, signal: AbortSignal): Promise<string> => {
+  // Whoever tries the lab kills a replica first of all: any that runs goes on with the image.
+  const withAny = async (): Promise<string> => addImage(cluster.replicas.find((one) => one.pid() !== null) ?? cluster.replica(0), linux);
+  const imaged = withAny().catch(() => waitFor(withAny, { timeoutMs: READY_MS, everyMs: 1_000, signal, what: `the image ${LINUX} to be added` }));
+  const [image] = await Promise.all([imaged, addPool(cluster)]);
   return `each replica is a host, with the pool "${SHARED_POOL}" and the image ${image}`;
 };
 
