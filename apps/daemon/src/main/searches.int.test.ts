@@ -17,6 +17,7 @@ import { createJobsEngine } from '../services/jobs/engine';
 import { createJobsService } from '../services/jobs/jobs-service';
 import { createAuditStore } from '../store/audit-store';
 import { createEventsStore } from '../store/events-store';
+import { keys } from '../store/keys';
 import { createAuditIndex, createEventsIndex, createJobsIndex } from '../store/log-indexes';
 import type { SearchIndex } from '../store/search-index';
 
@@ -160,6 +161,36 @@ it('of jobs, in whichever phase, by payload, error and id', async () => {
   await enqueue(ALL.slice(2_900), {});
   expect((await toTheEnd(indexed, 'newest')).names).toHaveLength(1);
   await expectAlike([searchIn(jobs), indexed], { ...FITTING, 'bra "übung': 1, 'printer fire': 5, [ids[1_234] ?? '']: 1, [ids[199] ?? '']: 1 });
+});
+
+it('of jobs knows them as they are shown: neither a secret in the clear, nor less of one that cannot be read', async () => {
+  const [early, broken] = ['abc12340v5000000001aaaabbbb', 'abc12340v5000000002aaaabbbb'];
+  const retry = { attempts: 1, first: 1, factor: 1, cap: 1 };
+  const record = { v: 1, kind: 'mail.send', queue: 'mail', createdAtMs: 1, createdBy: 'ada', attempts: 0, retry, runAtMs: 2 };
+  const values = { [early]: JSON.stringify({ ...record, payload: { to: 'somebody', password: 'correct-horse' } }), [broken]: '{' };
+  const then = Object.entries(values).map(([id, text]) => ({ kind: 'put' as const, key: keys.jobs.waiting(id), value: Buffer.from(text) }));
+  await server.client.txn({ compares: [], then });
+  const index = createJobsIndex(indexDeps());
+  index.want(['word']);
+  await expect.poll(() => isReady(index), poll).toBe(true);
+  const mayFit = async (text: string) => (await index.find([text], signal))?.('scheduled', '') !== null;
+  expect(await Promise.all(['somebody', 'cannot be read', 'correct-horse'].map(mayFit))).toEqual([true, true, false]);
+});
+
+it('has what is written while it is made', async () => {
+  const store = createEventsStore(server.client);
+  const log = createEventLog({ store, clock: systemClock, logger: silentLogger, memberName: 'n1', signal });
+  let isWritten = false;
+  const range: EtcdClient['range'] = async (options, call) => {
+    const result = await server.client.range(options, call);
+    if (options.serializable === true && !isWritten) await store.append(log.compose({ type: 'token.created', subject: 'token', detail: 'meanwhile' }));
+    isWritten ||= options.serializable === true;
+    return result;
+  };
+  const index = createEventsIndex({ ...indexDeps(), etcd: { ...server.client, range } });
+  index.want(['word']);
+  await expect.poll(() => isReady(index), poll).toBe(true);
+  expect(await index.find(['meanwhile'], signal)).toHaveLength(1);
 });
 
 it('is made only for words that it can help with, and forgotten an hour after the last search', async () => {

@@ -54,7 +54,8 @@ export const createEventsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
       const bounds = within === undefined ? { from: behind } : { from: laterOf(within.first, behind), before: keyAfter(within.last) };
       const { kvs, more, revision } = await confirmedRead(etcd, () => near.range({ prefix: keys.events, limit, ...bounds }, signal ? { signal } : {}));
       const events = kvs.filter(sieveOf(options.holding ?? [])).flatMap(readable);
-      const last = kvs.at(-1)?.key.slice(keys.events.length);
+      // The events of a span may all have expired.
+      const last = ((more ? undefined : within?.last) ?? kvs.at(-1)?.key)?.slice(keys.events.length);
       return { events, more, revision, lastId: last !== undefined && /^[0-9a-f]+$/.test(last) ? newestFirst(last) : events.at(-1)?.id };
     },
     /**

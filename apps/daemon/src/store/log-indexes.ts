@@ -1,10 +1,13 @@
 /** The indexes of the three logs that are too long to be gone through: which keys each is of, and what it tells in the terms of that log's list. */
 import { laterOf } from '@quorate/core/browse/key-order';
 import { idInPage, newestFirst } from '@quorate/core/jobs/job-id';
+import { shownPayload } from '@quorate/core/jobs/payload-secrets';
 import type { JobPhase } from '@quorate/core/jobs/phase';
 import { PAGE_JOBS } from '@quorate/core/jobs/slots';
 import type { KeyValue } from '../etcd/api';
+import { seeJob, seeOver } from './jobs-records';
 import { keys } from './keys';
+import { textIn } from './records';
 import { createSearchIndex, type IndexDeps, type SearchIndex, type Span } from './search-index';
 
 const telling = <A, B>({ find, want }: SearchIndex<A>, tell: (found: A) => B): SearchIndex<B> => ({
@@ -41,7 +44,7 @@ const READY = [jobs.pages, jobs.own(''), jobs.lives];
 export const createJobsIndex = (deps: IndexDeps): JobsIndex => {
   // Every write of the queue changes the key of a lane.
   const log = { watched: jobs.root, prefixes: [...READY, jobs.waitings, ...OVER.map(jobs.overs)], pageSize: 100, newest: { prefix: jobs.lane('') } };
-  return telling(createSearchIndex(deps, { ...log, moreOf: idsIn }), (below) => (phase, after) => {
+  return telling(createSearchIndex(deps, { ...log, textOf: textOfJobs }), (below) => (phase, after) => {
     if (phase === 'running' || phase === 'quarantined') return after;
     if (phase === 'queued') return READY.some((prefix) => below(prefix).length > 0) ? after : null;
     const prefix = phase === 'scheduled' || phase === 'retrying' ? jobs.waitings : jobs.overs(phase);
@@ -54,13 +57,16 @@ export const createJobsIndex = (deps: IndexDeps): JobsIndex => {
   });
 };
 
-/** Those of a page end with each slot that it may have. */
-const idsIn = ({ key, value }: KeyValue): string => {
-  if (key.startsWith(jobs.lives)) return jobs.idOfLive(key);
-  const name = key.slice(key.lastIndexOf('/') + 1);
-  if (!key.startsWith(jobs.pages)) return name;
-  let slots = 0;
-  for (let at = value.indexOf(NEW_LINE); at !== -1 && slots < PAGE_JOBS; at = value.indexOf(NEW_LINE, at + 1)) slots += 1;
-  return `${name} ${Array.from({ length: slots }, (_, slot) => idInPage(name.slice(-3), slot)).join(' ')}`;
+/** As its list sees a job: a record that an early version wrote holds its secrets in the clear, and one that cannot be read is told as such. Pages hold none. */
+const textOfJobs = (kv: KeyValue): string => {
+  const name = kv.key.startsWith(jobs.lives) ? jobs.idOfLive(kv.key) : kv.key.slice(kv.key.lastIndexOf('/') + 1);
+  if (kv.key.startsWith(jobs.pages)) {
+    const text = textIn(kv);
+    const ids = Array.from({ length: Math.min(PAGE_JOBS, text.split('\n').length) }, (_, slot) => idInPage(name.slice(-3), slot));
+    return [text, name, ...ids].join(' ');
+  }
+  const phase = OVER.find((one) => kv.key.startsWith(jobs.overs(one)));
+  const { record } = phase === undefined ? seeJob(name, kv) : seeOver(name, phase, kv);
+  const { kind, queue, uniqueKey, createdBy, error } = record;
+  return JSON.stringify([name, kind, queue, uniqueKey, createdBy, error?.message, shownPayload(record)]).toLowerCase();
 };
-const NEW_LINE = 0x0a;

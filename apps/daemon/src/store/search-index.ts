@@ -29,8 +29,8 @@ type Log = {
   readonly pageSize: number;
   /** Keys among which is one that the last write below `watched` has changed. */
   readonly newest: { readonly prefix: string; readonly limit?: number };
-  /** What a record is found by besides its value. */
-  readonly moreOf?: (kv: KeyValue) => string;
+  /** What a record is found by, in lower case; never more than its readers may see. Default: its value. */
+  readonly textOf?: (kv: KeyValue) => string;
 };
 
 /** Keys, both included. */
@@ -53,6 +53,8 @@ const [BLOCK_BITS, WHOLE_BITS] = [14, 21];
 const BLOCKS_MAX = 16_384;
 /** Blocks in one span at most: etcd walks the whole of what it is asked for. */
 const SPAN_BLOCKS = 8;
+/** A log that grows by more while it is read gets no index for now. */
+const NEWS_BYTES_MAX = 64 * 2 ** 20;
 const KEPT_MS = 3_600_000;
 /** How long a search waits for the watch. */
 const BEHIND = { ms: 200, stepMs: 2 };
@@ -69,14 +71,28 @@ export const createSearchIndex = (deps: IndexDeps, log: Log): SearchIndex<(prefi
   const keep = async (signal: AbortSignal): Promise<void> => {
     const filters = createFilters(log);
     const index = { filters, revision: (await etcd.range({ prefix: log.newest.prefix, limit: 1, keysOnly: true }, { signal })).revision };
-    for await (const kv of readLog(etcd, log, signal)) if (filters.add(kv, BLOCKS_MAX)) await giveWay();
-    signal.throwIfAborted();
-    ready = index;
-    for await (const { events } of etcd.watch({ prefix: log.watched, fromRevision: index.revision + 1n, signal })) {
-      for (const { kind, kv } of events) if (kind === 'put' && filters.add(kv, Number.POSITIVE_INFINITY)) await giveWay();
-      index.revision = events.at(-1)?.kv.modRevision ?? index.revision;
-      if (filters.blocks() > 2 * BLOCKS_MAX) return;
-    }
+    /** What is written while the log is read. It is watched from the beginning: for a watch that begins in the past etcd reads all its history since. */
+    let news: KeyValue[] | null = [];
+    let newsBytes = 0;
+    const read = async (): Promise<void> => {
+      for await (const kv of readLog(etcd, log, signal)) if (filters.add(kv, BLOCKS_MAX)) await giveWay();
+      for (const kv of news ?? []) if (filters.add(kv, Number.POSITIVE_INFINITY)) await giveWay();
+      signal.throwIfAborted();
+      [news, ready] = [null, index];
+    };
+    const follow = async (): Promise<void> => {
+      for await (const { events } of etcd.watch({ prefix: log.watched, fromRevision: index.revision + 1n, signal })) {
+        for (const { kv } of events.filter(({ kind, kv }) => kind === 'put' && filters.takes(kv))) {
+          newsBytes = news === null ? 0 : newsBytes + kv.value.length;
+          if (news !== null) news.push(kv);
+          else if (filters.add(kv, Number.POSITIVE_INFINITY)) await giveWay();
+        }
+        index.revision = events.at(-1)?.kv.modRevision ?? index.revision;
+        if (filters.blocks() > 2 * BLOCKS_MAX || newsBytes > NEWS_BYTES_MAX) return;
+      }
+    };
+    const following = follow();
+    await Promise.race([following, read().then(() => following)]);
   };
   const untilUnused = async (signal: AbortSignal): Promise<void> => {
     while (clock.monotonic() < usedAtMs + KEPT_MS) await clock.sleep(usedAtMs + KEPT_MS - clock.monotonic(), signal);
@@ -128,7 +144,7 @@ async function* readLog(etcd: IndexDeps['etcd'], { prefixes, pageSize: limit }: 
 type Block = { first: string; last: string; chars: number; readonly bits: Uint8Array };
 type Filters = ReturnType<typeof createFilters>;
 
-const createFilters = ({ prefixes, moreOf }: Log) => {
+const createFilters = ({ prefixes, textOf = textIn }: Log) => {
   const whole = new Uint8Array(2 ** WHOLE_BITS / 8);
   const below = new Map(prefixes.map((prefix) => [prefix, [] as Block[]]));
   let count = 0;
@@ -149,11 +165,12 @@ const createFilters = ({ prefixes, moreOf }: Log) => {
   let chars = 0;
   return {
     blocks: () => count,
+    takes: ({ key }: KeyValue): boolean => prefixes.some((prefix) => key.startsWith(prefix)),
     /** True now and then, when others should have a turn. `most`: blocks in all. */
     add: (kv: KeyValue, most: number): boolean => {
       const blocks = below.get(prefixes.find((prefix) => kv.key.startsWith(prefix)) ?? '');
       if (blocks === undefined) return false;
-      const [block, text] = [blockFor(blocks, kv.key, most), `${textIn(kv)} ${moreOf?.(kv) ?? ''}`];
+      const [block, text] = [blockFor(blocks, kv.key, most), textOf(kv)];
       mark(text, block.bits, whole);
       block.chars += text.length;
       chars = (chars < BLOCK_CHARS ? chars : 0) + text.length;
