@@ -81,6 +81,8 @@ const named = ({ version, comparesFirst = true, defragmentsFirst = false }: Etcd
     // disarmed; reads go on, wrong ones too. An outage, but the alternative is to build on wrong values in silence. Four hours keep the cost of hashing
     // the database (one full read on every member) negligible.
     `--${isOld ? 'experimental-' : ''}corrupt-check-time=4h`,
+    // A watch that breaks goes on from the last revision that it has heard of, and etcd reads all history since then for it: by default ten minutes.
+    `--${isOld ? 'experimental-' : ''}watch-progress-notify-interval=1m`,
     // etcd would compare a peer's certificate with the source address of its connection, which behind NAT or on loopback is another. CA and name decide
     // who is a peer; an address proves nothing.
     `--${isOld ? 'experimental-' : ''}peer-skip-client-san-verification=true`,
