@@ -51,8 +51,8 @@ const generatedLate = {
 };
 
 /**
- * What is alike for hundreds is kept once: the names of the traits of each kind of schema, and the functions that the router would compile for the names in a path
- * and for each piece of one.
+ * What is alike for hundreds is kept once: the names of the traits of each kind of schema, and the functions that the router would compile for the names in a path,
+ * for each piece of one, and for constraints, which no route has.
  */
 const keptOnce = {
   name: 'kept-once',
@@ -60,10 +60,12 @@ const keptOnce = {
     const change = (filter, old, instead) => rewrite(build, filter, (text) => replaceIn(text, old, instead));
     change(/[\\/]zod[\\/]v4[\\/]core[\\/]core\.js$/, 'const deferred = inst._zod.deferred;', 'inst._zod.traits = init.traits ??= inst._zod.traits; $&');
     change(/[\\/]find-my-way[\\/]lib[\\/]node\.js$/, 'prefix.length >= LONG_PREFIX_MIN_LENGTH', 'true');
-    change(
-      /[\\/]find-my-way[\\/]lib[\\/]handler-storage\.js$/,
-      'this._compileCreateParamsObject(params)',
-      '((HandlerStorage.compiled ??= new NullObject())[JSON.stringify(params)] ??= $&)',
+    rewrite(build, /[\\/]find-my-way[\\/]lib[\\/]handler-storage\.js$/, (text) =>
+      replaceIn(
+        replaceIn(text, 'this._compileCreateParamsObject(params)', '((HandlerStorage.compiled ??= new NullObject())[JSON.stringify(params)] ??= $&)'),
+        'if (!isMergedTree) {',
+        'if (!isMergedTree && this.constraints.length > 0) {',
+      ),
     );
   },
 };

@@ -25,6 +25,8 @@ const BURST = 128;
 /** Longer than a slow host takes to start and let two others join: the compiler's 4 MB would stay. */
 const STEADY_LOOKS = 9;
 const IDLE_LOOKS = 10;
+/** The optimizing compiler takes a quarter of the processor time of a shorter burst, and gives less back. */
+const OPTIMIZE_AFTER_MS = 1_900;
 /** Less than this is not worth a collection, which takes as long as a second of an idle replica's work. */
 const WORTH_BYTES = 4 * 1024 * 1024;
 
@@ -71,6 +73,8 @@ export const fitMemory = (options: { readonly signal: AbortSignal; readonly logg
   let usedAfterBytes = 0;
   const look = createUtilization();
   let changes = 0;
+  /** Since when it is busy. */
+  let lastingMs: number | null = null;
   let fit: Fit = 'small';
   const count = (started: unknown): void => {
     if ((started as { readonly request: IncomingMessage }).request.method !== 'GET' && ++changes === BURST && fit !== 'quick') loop.wake();
@@ -84,11 +88,13 @@ export const fitMemory = (options: { readonly signal: AbortSignal; readonly logg
     logger: options.logger,
     run: async () => {
       const [utilization, withWaiting] = look();
-      const now = judge(changes >= BURST ? 'burst' : utilization, withWaiting);
+      const isBurst = changes >= BURST;
+      const now = judge(isBurst ? 'burst' : utilization, withWaiting);
+      lastingMs = utilization > BUSY_UTILIZATION || isBurst ? (lastingMs ?? performance.now()) : null;
       changes = 0;
       if ((now === 'small' && fit === 'quick') || (now === 'steady' && fit !== 'quick')) setFlags(LATE);
       if (now === 'quick' || now === 'small') fit = now;
-      if (now === 'steady' || now === 'quick') setFlags('--turbofan');
+      if (now === 'steady' || (fit === 'quick' && lastingMs !== null && performance.now() - lastingMs >= OPTIMIZE_AFTER_MS)) setFlags('--turbofan');
       if (now === 'quick') {
         setFlags('--sparkplug', '--no-optimize-for-size', `--heap-growing-percent=${GROWING_PERCENT}`, `--interrupt-budget=${DEFAULT_BUDGET}`);
         await growYoung(options.signal);

@@ -25,8 +25,8 @@ export type RecordWrite = CommitOptions & {
 
 /** Records that are read at once. */
 const PAGE = 1_000;
-/** Records of one kind after which its schema is compiled: more than a start reads of any in a new cluster. */
-const HOT_RECORDS = 100;
+/** When the schema of a kind is compiled: neither the start of a new cluster nor an idle one reads so many. */
+const HOT = { records: 100, withinMs: 2_000 };
 const UTF_8 = new TextDecoder();
 
 /**
@@ -86,7 +86,7 @@ export type Codec<T> = {
  * depth, is of a newer version: it stays with a record that is read, copied with changes, and written.
  */
 export const createCodec = <S extends z.ZodType>(schema: S): Codec<z.output<S>> => {
-  const used = compileWhenHot([schema], HOT_RECORDS);
+  const used = compileWhenHot([schema], HOT.records, HOT.withinMs);
   return {
     encode: (value) => {
       used();

@@ -31,7 +31,7 @@ export const registerDashboard = async (
   { directory, isTls }: { readonly directory: string | null; readonly isTls: boolean },
 ): Promise<Dashboard> => {
   if (directory === null) return withoutDashboard(fastify);
-  const shelf = await createShelf(directory, isTls);
+  const shelf = createShelf(directory, isTls);
   await fastify.register(fastifyStatic, { root: directory, serve: false, preCompressed: true, cacheControl: false, dotfiles: 'deny' });
   fastify.route({
     method: ['GET', 'HEAD'],
@@ -61,7 +61,8 @@ type Shelf = {
   readonly last: () => Contents;
 };
 
-const createShelf = async (directory: string, isTls: boolean): Promise<Shelf> => {
+/** Nothing is read before the first request: it is a tenth of a start, and most replicas never serve a page. */
+const createShelf = (directory: string, isTls: boolean): Shelf => {
   const read = async (): Promise<Contents | null> => {
     const files = await listFiles(directory);
     if (!files.includes(FIRST_PAGE)) return null;
@@ -70,18 +71,28 @@ const createShelf = async (directory: string, isTls: boolean): Promise<Shelf> =>
       policies: await readPolicies({ directory, files, isTls }),
     };
   };
-  let mark = await markOf(directory);
-  let contents: Contents = (await read()) ?? { byAddress: new Map(), policies: new Map() };
+  let mark: string | null = null;
+  let reading = Promise.resolve();
+  let contents: Contents = { byAddress: new Map(), policies: new Map() };
+  const readAnew = (): Promise<void> =>
+    read().then(
+      (found) => {
+        contents = found ?? contents;
+      },
+      (error: unknown) => {
+        mark = null;
+        throw error;
+      },
+    );
   return {
     last: () => contents,
     now: async (address) => {
       // A file that is known and no page stays what it is: its name holds its hash.
       if (contents.byAddress.get(address)?.endsWith('.html') === false) return contents;
       const present = await markOf(directory);
-      if (present !== null && present !== mark) {
-        contents = (await read()) ?? contents;
-        mark = present;
-      }
+      // Once for all who ask meanwhile.
+      if (present !== null && present !== mark) [mark, reading] = [present, readAnew()];
+      await reading;
       return contents;
     },
   };
