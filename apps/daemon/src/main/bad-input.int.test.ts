@@ -181,6 +181,12 @@ describe('bodies', () => {
     expect((await call('/trpc/access.users.create', { token, ...given })).status).toBe(expected[0]);
     expect((await users(token)).some(({ userName }) => userName === 'eve')).toBe(false);
   });
+
+  it('that reach for the prototype deep within a payload are refused too', async () => {
+    const { accessToken: token } = (await signIn()).session;
+    const text = '{"kind":"mail.send","payload":{"to":[{"__proto__":{"role":"admin"}}]}}';
+    for (const path of ['/v1/jobs', '/trpc/jobs.enqueue']) expect((await call(path, { token, text })).status).toBe(400);
+  });
 });
 
 describe('stale forms', () => {

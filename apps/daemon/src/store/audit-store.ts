@@ -238,6 +238,10 @@ export const createAuditStore = (etcd: RecordsEtcd) => {
       owes = true;
       return { kind: 'put', key: keys.auditOwedEntry(owedId(Date.parse(draft.at))), value: owedCodec.encode({ v: 1, ...draft }) };
     },
+    /** Such an entry is written: an entry that came between has not seen it. */
+    noteOwed: (): void => {
+      owes = true;
+    },
     /** Gives every entry that is owed its number. Resolves to how many there were. */
     settleOwed,
     head: async (read: ReadOptions = {}): Promise<AuditHead | null> => {

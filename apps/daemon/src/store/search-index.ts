@@ -72,21 +72,23 @@ export const createSearchIndex = (deps: IndexDeps, log: Log): SearchIndex<(prefi
     const filters = createFilters(log);
     const index = { filters, revision: (await etcd.range({ prefix: log.newest.prefix, limit: 1, keysOnly: true }, { signal })).revision };
     /** What is written while the log is read. It is watched from the beginning: for a watch that begins in the past etcd reads all its history since. */
-    let news: KeyValue[] | null = [];
+    let news: (readonly KeyValue[])[] | null = [];
     let newsBytes = 0;
+    const addAll = async (written: readonly KeyValue[]): Promise<void> => {
+      for (const kv of written) if (filters.add(kv, Number.POSITIVE_INFINITY)) await giveWay();
+    };
     const read = async (): Promise<void> => {
       for await (const kv of readLog(etcd, log, signal)) if (filters.add(kv, BLOCKS_MAX)) await giveWay();
-      for (const kv of news ?? []) if (filters.add(kv, Number.POSITIVE_INFINITY)) await giveWay();
+      for (const written of news ?? []) await addAll(written);
       signal.throwIfAborted();
       [news, ready] = [null, index];
     };
     const follow = async (): Promise<void> => {
       for await (const { events } of etcd.watch({ prefix: log.watched, fromRevision: index.revision + 1n, signal })) {
-        for (const { kv } of events.filter(({ kind, kv }) => kind === 'put' && filters.takes(kv))) {
-          newsBytes = news === null ? 0 : newsBytes + kv.value.length;
-          if (news !== null) news.push(kv);
-          else if (filters.add(kv, Number.POSITIVE_INFINITY)) await giveWay();
-        }
+        const written = events.flatMap(({ kind, kv }) => (kind === 'put' && filters.takes(kv) ? [kv] : []));
+        newsBytes = news === null ? 0 : written.reduce((sum, { value }) => sum + value.length, newsBytes);
+        if (news === null) await addAll(written);
+        else news.push(written);
         index.revision = events.at(-1)?.kv.modRevision ?? index.revision;
         if (filters.blocks() > 2 * BLOCKS_MAX || newsBytes > NEWS_BYTES_MAX) return;
       }

@@ -154,7 +154,12 @@ const servedBy = ({ ctx, meta }: Passing): ApiServices => {
 const requireBounded = async ({ getRawInput }: Passing): Promise<void> => {
   const rawInput = await getRawInput().catch((error: unknown) => Promise.reject(withStatus(error)));
   if (isTooDeep(rawInput)) throw toTrpcError(tooDeep());
+  if (namesPrototype(rawInput)) throw toTrpcError(new AppError('INVALID_INPUT', { message: 'no field may be named "__proto__"' }));
 };
+
+/** As REST refuses it: a payload goes on to programs that may merge it into their own objects. */
+const namesPrototype = (value: unknown): boolean =>
+  typeof value === 'object' && value !== null && (Object.hasOwn(value, '__proto__') || Object.values(value).some(namesPrototype));
 
 /** Gives an error of ours the status that belongs to its code. */
 const withStatus = (error: unknown): unknown => {

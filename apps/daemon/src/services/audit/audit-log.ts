@@ -20,7 +20,7 @@ export type AuditRecord = Pick<AuditEntry, 'actor' | 'from' | 'action' | 'target
 };
 
 /** Forgetting is not done here. */
-type AuditLogStore = Omit<AuditStore, 'trim'>;
+type AuditLogStore = Omit<AuditStore, 'trim' | 'noteOwed'>;
 type AuditLogDeps = {
   readonly store: AuditLogStore;
   /** Without one a search reads the log itself. */

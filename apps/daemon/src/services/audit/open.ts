@@ -31,6 +31,7 @@ export const openAuditRoom = (here: Pick<Here, 'clock' | 'logger' | 'self' | 'si
     if (mayWrite()) await store.settleOwed({ signal: at });
   };
   const owed = runLoop({ name: 'audit-owed', everyMs: TURN_EVERY_MS, signal, logger, run: settleOwed });
+  const settleSoon = coalesce(() => owed.wake(), { everyMs: OWED_EVERY_MS, signal, isLazy: true });
   const refusals = createRefusals({ clock, append: (record) => log.append(record, undefined, { signal, totalMs: REFUSAL_MS }) });
   let trimAtMs = 0;
   const trim = async (at: AbortSignal): Promise<void> => {
@@ -43,7 +44,10 @@ export const openAuditRoom = (here: Pick<Here, 'clock' | 'logger' | 'self' | 'si
   return {
     ...log,
     /** An entry was written with its change, and waits for its number. */
-    onOwed: coalesce(() => owed.wake(), { everyMs: OWED_EVERY_MS, signal, isLazy: true }),
+    onOwed: (): void => {
+      store.noteOwed();
+      settleSoon();
+    },
     /** Writes down what was refused before it ran, within bounds. Throws what etcd refuses with. */
     refused: refusals.note,
     /** A value as JSON text for the log, without the secrets of this procedure; null for undefined. */

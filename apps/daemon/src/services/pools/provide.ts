@@ -20,7 +20,7 @@ export type ReadyImage = {
   readonly sizeBytes: number;
   readonly virtualBytes: number | null;
 };
-/** `meanwhile`: what takes only the name of the base, and is done while that is looked for. */
+/** `meanwhile`: what takes only the name of the base, and is done while that is looked for. It must bear being repeated. */
 type Wish = { readonly image: string; readonly node: string; readonly pool: PoolPlace; readonly meanwhile?: ((base: Volume) => Promise<unknown>) | undefined };
 type Named = Pick<ReadyImage, 'format' | 'name' | 'sha256'>;
 
@@ -68,15 +68,17 @@ export const createProviding = (deps: PoolsDeps) => {
       const image = await findReady(deps, name, signal);
       const volume = baseOf(image, pool);
       const isThere = async () => (await links.call({ node, call: volumeCalls.look }, { volume }, { signal })).sizeBytes !== null;
-      const both = [isThere(), meanwhile?.(volume)] as const;
+      const [looked, early] = [isThere(), meanwhile?.(volume)];
       // Nothing is under way any more when this throws.
-      await Promise.allSettled(both);
-      if ((await Promise.all(both))[0]) return volume;
+      await Promise.allSettled([looked, early]);
+      if (await looked) return Promise.resolve(early).then(() => volume);
       const key = `${node} ${pool.name} ${volume.name}`;
       const lane = lanes.get(key) ?? createOneAtATime();
       lanes.set(key, lane);
       const bring = async () => (await isThere()) || writeVolume(links, { node, volume, as: 'image', ...bytesOf(deps, image, signal) }, run);
       await lane(bring, signal).finally(() => lanes.delete(key));
+      // A node of 0.3.0 has refused it without the base.
+      await early?.catch(() => meanwhile?.(volume));
       return volume;
     },
   };

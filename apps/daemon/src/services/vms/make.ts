@@ -165,12 +165,15 @@ const bringToLife = async (deps: VmsDeps, { row, run, fenced, call }: Working, s
 const makingKind = <Shape extends z.ZodRawShape>(deps: VmsDeps, { work, ...kind }: TaskWork<Shape, void>): TaskKind =>
   taskKind(deps, { ...kind, work: (payload, at) => orNothing(deps, at, () => work(payload, at)) });
 
-export const makingKinds = (deps: VmsDeps): readonly TaskKind[] => [
+/** `watch`: as for `createMaking`. */
+export const makingKinds = (deps: VmsDeps, watch: (task: VmTask) => void): readonly TaskKind[] => [
   makingKind(deps, {
     kind: 'vm.create',
     shape: { iso: z.string().nullable(), user: SeedUserSchema.nullable() },
     work: async ({ iso, user }, at) => {
       const { row, run, call } = at;
+      // Whoever wrote it may have died at that, and the repeat of its request is only given the answer.
+      if (deps.begun.last?.row !== row) watch({ name: row.spec.name, node: row.node, jobId: run.id });
       const provide = (image: string, { pool }: Volume, meanwhile?: (base: Volume) => Promise<unknown>) =>
         deps.pools.provideImage({ image, node: row.node, pool, meanwhile }, run);
       let { spec } = row;

@@ -34,7 +34,7 @@ export const createParts = (here: VmsHere, neighbours: Neighbours) => {
   const { soon, watch } = createReconciling(deps);
   const { start, ...lifecycle } = createLifecycle(deps);
   const limits = new Map<string, ReturnType<typeof createRateLimit>>();
-  const kinds = [...makingKinds(deps), ...lifecycleKinds(deps), moveKind(deps)];
+  const kinds = [...makingKinds(deps, watch), ...lifecycleKinds(deps), moveKind(deps)];
   return {
     ...createView(deps),
     ...createMaking(deps, watch),

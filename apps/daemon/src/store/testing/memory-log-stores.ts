@@ -41,7 +41,7 @@ export const createMemoryEventsStore = (): EventsStore => {
   };
 };
 
-export const createMemoryAuditStore = (): Omit<AuditStore, 'trim'> => {
+export const createMemoryAuditStore = (): Omit<AuditStore, 'trim' | 'noteOwed'> => {
   const entries: AuditEntry[] = [];
   const add = (draft: AuditDraft): void => {
     // In the form and the order of the schema, as a stored one is read.
