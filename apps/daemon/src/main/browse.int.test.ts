@@ -39,6 +39,8 @@ beforeAll(async () => {
   await replica.call('mutation', 'joinTokens.create', { kind: 'cluster', name: 'first' });
   await putSchedule('nightly', '24h');
   await putSchedule('weekly', '24h');
+  // Gives the entries of these changes their numbers.
+  await replica.call('query', 'audit.list', {});
   saveTo(BEFORE);
   await putSchedule('nightly', '12h');
   await replica.call('mutation', 'schedules.remove', { name: 'weekly' });

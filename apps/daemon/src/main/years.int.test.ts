@@ -122,7 +122,7 @@ describe('many jobs', () => {
     const queues = createQueuesReader(etcd);
     await queues(signal);
     await putAll(etcd, [[keys.jobs.count('l', queueId, 'succeeded-7'), { succeeded: 3 }]]);
-    expect((await costOf(() => queues(signal))).sent).toBe(3);
+    expect((await costOf(() => queues(signal))).sent).toBe(2);
     expect(await queues(signal)).toMatchObject([{ counts: { succeeded: 4_001 } }]);
   });
 });

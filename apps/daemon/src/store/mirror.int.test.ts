@@ -54,9 +54,9 @@ describe('a mirror', () => {
 
   it('is sent all once, however many ask at first, and then only what has changed', async () => {
     const { mirror, costOf } = await setUp();
-    expect((await costOf(() => Promise.all([1, 2, 3].map(() => mirror.read(NEVER))))).sent).toBe(MANY + 3);
+    expect((await costOf(() => Promise.all([1, 2, 3].map(() => mirror.read(NEVER))))).sent).toBe(MANY);
     await put(7, 70);
-    expect((await costOf(() => mirror.read(NEVER))).sent).toBe(2);
+    expect((await costOf(() => mirror.read(NEVER))).sent).toBe(1);
   });
 
   it('answers with the same array while only other keys change', async () => {
