@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { DatabaseUsageSchema } from '@quorate/core/api/database';
+import { z } from 'zod';
 import { ADMINISTRATOR, readPassword } from '../harness/administrator';
 import type { Cluster } from '../harness/cluster';
 import { expectStatus } from '../harness/operator';
@@ -31,6 +32,20 @@ export const call =
     expectStatus(route, answer, 200);
     return answer.durationMs;
   };
+
+/** A search that finds nothing, from page to page until the log ends; and, not timed, until it takes one call. */
+export const searchAll =
+  (route: string): Act =>
+  async (cluster) => {
+    const next = async (cursor: string) =>
+      PageSchema.parse(await get(cluster, cluster.replica(1), `${route}${cursor && `&cursor=${encodeURIComponent(cursor)}`}`)).nextCursor;
+    const tookMs = await timed(async () => {
+      for (let cursor: string | null = ''; cursor !== null; ) cursor = await next(cursor);
+    });
+    await waitFor(async () => (await next('')) === null, { timeoutMs: PATIENCE_MS, everyMs: 1_000, what: `the index for ${route}` });
+    return tookMs;
+  };
+const PageSchema = z.object({ nextCursor: z.string().nullable() });
 
 export const signIn: Act = (cluster) => {
   const body = { userName: ADMINISTRATOR, password: readPassword(cluster.replica(0)) };

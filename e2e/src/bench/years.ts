@@ -15,7 +15,7 @@ import { type BenchContext, type BenchPart, type Figure, notMeasured } from './p
 import { quorateEndpoints } from './quorate-endpoints';
 import { get, newestSnapshot, takeSnapshot, verifiedIn } from './snapshots';
 import { formatMs, median } from './stats';
-import { type Act, call, command, countRecords, restart, restartEtcdAlone, signIn, timed } from './years-acts';
+import { type Act, call, command, countRecords, restart, restartEtcdAlone, searchAll, signIn, timed } from './years-acts';
 import { A_PAGE, type Amounts, copyingEnded, fillRecords, PATIENCE_MS, placeSnapshots, shareOf, YEARS } from './years-fill';
 
 type Labs = { readonly filled: Cluster; readonly empty: Cluster };
@@ -35,10 +35,11 @@ const EMPTY_FIRST = 31;
 
 const LISTS = ['users', 'sessions?all=true', 'api-tokens', 'audit', 'events', 'jobs', 'jobs?phase=scheduled', 'jobs?phase=succeeded', 'schedules', 'backups'];
 const SUMS = ['queues', 'backups/status', 'cluster/database'];
-/** The first five find one row, or a few; nothing fits the others. */
+/** Nothing fits these. */
+const LOGS = ['audit?text=nowhere', 'events?text=nowhere', 'jobs?search=nowhere'];
 const SEARCHES = [
   ...['users?search=person-77+', 'sessions?all=true&search=person-77', 'api-tokens?search=tool-77', 'schedules?search=report-47', 'backups?search=on-demand'],
-  ...['audit?text=nowhere', 'events?text=nowhere', 'jobs?search=nowhere'],
+  ...LOGS,
 ];
 const ROUTES = [...LISTS, ...SUMS, ...SEARCHES].map((route) => `/v1/${route}`);
 
@@ -77,6 +78,8 @@ async function* measure(bench: Bench, amounts: Amounts): AsyncGenerator<Figure> 
   yield await whatIsIn(filled, amounts);
   yield row('token redeemed → voter, the faster of two', { filled: old.joinMs, empty: young.joinMs });
   yield row('what fills the database, counted for the first time', await inTurn(bench, countRecords, 1));
+  for (const route of LOGS)
+    yield row(`the first search to the end of a log, while its index is made: ${route}`, await inTurn(bench, searchAll(`/v1/${route}`), 1));
   const beside = new Map<string, Pair>();
   for (const route of ROUTES) beside.set(route, await calls(bench, route));
   yield* await idle(bench);
@@ -167,6 +170,8 @@ const idle = async ({ filled, empty, idleMs }: Bench): Promise<readonly Figure[]
     return { filled: over(filled), empty: over(empty) };
   };
   const spent = () => ({ daemon: mean((one) => ownProcessorMs(one.pid() ?? -1)), etcd: mean((one) => ownProcessorMs(one.etcdPid() ?? -1)) });
+  // A daemon gives back what the calls before have taken.
+  await sleep(idleMs / 3);
   const before = spent();
   await sleep(idleMs);
   const after = spent();
