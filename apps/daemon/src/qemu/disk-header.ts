@@ -21,7 +21,8 @@ const headOf = async (path: string): Promise<Buffer | null> => {
     const { buffer, bytesRead } = await file.read(Buffer.alloc(HEAD_BYTES), 0, HEAD_BYTES, 0);
     return buffer.subarray(0, bytesRead);
   } finally {
-    await file?.close();
+    // Nothing was written: nobody waits for it.
+    file?.close().catch(() => undefined);
   }
 };
 

@@ -39,8 +39,12 @@ export const poolStreams = {
 };
 
 export const volumeCalls = {
-  /** Never overwrites: finding it made is success. `base`: of the same pool. Throws POOL_FULL. */
-  create: nodeCall('volume.create', OfVolume.extend({ sizeBytes: Bytes.positive(), base: VolumeSchema.nullable() }), Nothing),
+  /** Never overwrites: finding it made is success. `base`: of the same pool; it may come later. Nodes before 0.3.2 do not say `hasBase`. Throws POOL_FULL. */
+  create: nodeCall(
+    'volume.create',
+    OfVolume.extend({ sizeBytes: Bytes.positive(), base: VolumeSchema.nullable() }),
+    z.object({ hasBase: z.boolean().optional() }),
+  ),
   /** `sizeBytes`: its length; null: it is not there. */
   look: nodeCall('volume.look', OfVolume, z.object({ sizeBytes: Bytes.nullable(), freeBytes: z.number() })),
   /** Throws IN_USE while a process has it. */

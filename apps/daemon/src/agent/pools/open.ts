@@ -40,8 +40,10 @@ export const openPools = (here: PoolsHere) => {
   handlePools(here, hands);
   serveVolumes(here, { ...hands, requireIdle });
   here.handle(volumeCalls.create, async ({ volume, sizeBytes, base }) => {
-    await driverOf(volume.pool).make(volume.name, (path) => writeEmptyDisk({ path, format: volume.format, sizeBytes, base }));
-    return {};
+    const driver = driverOf(volume.pool);
+    const length = base && driver.lengthOf(base.name).catch(() => null);
+    await driver.make(volume.name, (path) => writeEmptyDisk({ path, format: volume.format, sizeBytes, base }));
+    return base === null ? {} : { hasBase: (await length) !== null };
   });
   here.handle(volumeCalls.look, async ({ volume }) => {
     const driver = driverOf(volume.pool);

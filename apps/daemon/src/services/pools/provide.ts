@@ -20,8 +20,13 @@ export type ReadyImage = {
   readonly sizeBytes: number;
   readonly virtualBytes: number | null;
 };
-/** `meanwhile`: what takes only the name of the base, and is done while that is looked for. It must bear being repeated. */
-type Wish = { readonly image: string; readonly node: string; readonly pool: PoolPlace; readonly meanwhile?: ((base: Volume) => Promise<unknown>) | undefined };
+/** `use`: what takes only the name of the base, and may tell that it is there. It must bear being repeated. */
+type Wish = {
+  readonly image: string;
+  readonly node: string;
+  readonly pool: PoolPlace;
+  readonly use?: ((base: Volume) => Promise<{ readonly hasBase?: boolean | undefined }>) | undefined;
+};
 type Named = Pick<ReadyImage, 'format' | 'name' | 'sha256'>;
 
 export const baseNameOf = ({ name, sha256, format }: Named): string => `image-${name}@${sha256.slice(0, 16)}.${format}`;
@@ -62,23 +67,21 @@ export const createProviding = (deps: PoolsDeps) => {
       const { format, virtualBytes, sizeBytes } = await findReady(deps, name, signal);
       return { name, kind: format === 'iso' ? ('iso' as const) : ('disk' as const), virtualBytes, sizeBytes };
     },
-    /** One call when it is there. Throws the same, and as `writeVolume` and `meanwhile` do. */
-    provideImage: async ({ image: name, node, pool, meanwhile }: Wish, run: JobRun) => {
+    /** One call when it is there. Throws the same, and as `writeVolume` and `use` do. */
+    provideImage: async ({ image: name, node, pool, use }: Wish, run: JobRun) => {
       const { signal } = run;
       const image = await findReady(deps, name, signal);
       const volume = baseOf(image, pool);
       const isThere = async () => (await links.call({ node, call: volumeCalls.look }, { volume }, { signal })).sizeBytes !== null;
-      const [looked, early] = [isThere(), meanwhile?.(volume)];
-      // Nothing is under way any more when this throws.
-      await Promise.allSettled([looked, early]);
-      if (await looked) return Promise.resolve(early).then(() => volume);
+      // A node of 0.3.0 refuses it without the base.
+      const early = await use?.(volume).catch(() => undefined);
+      if (early?.hasBase === true) return volume;
       const key = `${node} ${pool.name} ${volume.name}`;
       const lane = lanes.get(key) ?? createOneAtATime();
-      lanes.set(key, lane);
       const bring = async () => (await isThere()) || writeVolume(links, { node, volume, as: 'image', ...bytesOf(deps, image, signal) }, run);
+      lanes.set(key, lane);
       await lane(bring, signal).finally(() => lanes.delete(key));
-      // A node of 0.3.0 has refused it without the base.
-      await early?.catch(() => meanwhile?.(volume));
+      if (early === undefined) await use?.(volume);
       return volume;
     },
   };

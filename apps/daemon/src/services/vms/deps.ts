@@ -55,7 +55,10 @@ export type Neighbours = {
   readonly links: NodeLinks;
   readonly nodes: (signal: AbortSignal) => Promise<readonly (PlacedNode & { readonly isAlive: boolean })[]>;
   readonly pools: {
-    readonly usable: (signal: AbortSignal, nodes: Promise<readonly { readonly name: string }[]>) => Promise<readonly UsablePool[]>;
+    readonly usable: (
+      signal: AbortSignal,
+      of: { readonly nodes: Promise<readonly { readonly name: string }[]>; readonly isLocal: boolean },
+    ) => Promise<readonly UsablePool[]>;
     /** Throws NOT_FOUND. */
     readonly image: (name: string, signal: AbortSignal) => Promise<UsableImage>;
     readonly carryVolume: (way: { readonly from: VolumeAt; readonly to: VolumeAt }, run: JobRun) => Promise<void>;
@@ -89,7 +92,7 @@ type ImageWish = {
   readonly image: string;
   readonly node: string;
   readonly pool: PoolPlace;
-  readonly meanwhile?: ((base: Volume) => Promise<unknown>) | undefined;
+  readonly use?: ((base: Volume) => Promise<{ readonly hasBase?: boolean | undefined }>) | undefined;
 };
 type VolumeAt = { readonly node: string; readonly volume: Volume };
 type Guard = { readonly compares: readonly Compare[]; readonly ops: (jobId: string) => readonly Op[]; readonly written: (revision: bigint) => void };

@@ -1,5 +1,6 @@
 /** New machines: from an image, empty, as a copy of another, or from a backup. Everything that can be refused is, before anything is written. */
 import { randomBytes } from 'node:crypto';
+import { LOCAL_POOL } from '@quorate/core/api/pools';
 import type { RestoreVmBackupInput } from '@quorate/core/api/vm-backups';
 import type { CloneVmInput, CreateVmInput, VmTask } from '@quorate/core/api/vms';
 import { type SeedUser, SeedUserSchema, seedCalls } from '@quorate/core/compute/network-calls';
@@ -72,7 +73,8 @@ const needsSeed = (nics: readonly VmNic[]): boolean => nics.some(({ network, add
 const planCreate = async (deps: VmsDeps, input: CreateVmInput, asking: Asking): Promise<TaskPlan> => {
   const { signal } = asking;
   const { name, cpus, memoryBytes, ha, startOrder, start, spread, cloudInit = null, nics: wishes = DEFAULT_NICS } = input;
-  const now = await survey(deps, signal, asking.once?.along === undefined ? null : deps.lastTurn());
+  const isLocal = (input.pool ?? LOCAL_POOL) === LOCAL_POOL && !ha;
+  const now = await survey(deps, signal, asking.once?.along === undefined ? {} : { turn: deps.lastTurn(), isLocal });
   const [image, iso, nics, user] = await Promise.all([
     input.image === undefined ? null : requireImage(deps, { name: input.image, kind: 'disk' }, signal),
     input.iso === undefined ? null : requireImage(deps, { name: input.iso, kind: 'iso' }, signal),
@@ -174,14 +176,13 @@ export const makingKinds = (deps: VmsDeps, watch: (task: VmTask) => void): reado
       const { row, run, call } = at;
       // Whoever wrote it may have died at that, and the repeat of its request is only given the answer.
       if (deps.begun.last?.row !== row) watch({ name: row.spec.name, node: row.node, jobId: run.id });
-      const provide = (image: string, { pool }: Volume, meanwhile?: (base: Volume) => Promise<unknown>) =>
-        deps.pools.provideImage({ image, node: row.node, pool, meanwhile }, run);
+      const wishFor = (image: string, { pool }: Volume) => ({ image, node: row.node, pool });
       let { spec } = row;
       for (const { volume, sizeBytes, image } of spec.disks) {
         const create = (base: Volume | null) => call(volumeCalls.create, { volume, sizeBytes, base });
-        await (image === null ? create(null) : provide(image, volume, create));
+        await (image === null ? create(null) : deps.pools.provideImage({ ...wishFor(image, volume), use: create }, run));
         if (iso === null || spec.iso !== null) continue;
-        spec = { ...spec, iso: { image: iso, volume: await provide(iso, volume) } };
+        spec = { ...spec, iso: { image: iso, volume: await deps.pools.provideImage(wishFor(iso, volume), run) } };
         await saveUnder(deps, { name: spec.name, run }, (now) => ({ ...now, spec }));
       }
       await writeSeed(at, user);

@@ -11,12 +11,14 @@ type Wish = Omit<PlacementWish, 'lacks' | 'pools'> & {
   readonly nics: readonly VmNic[];
 };
 
-/** `known`: a turn that was the last one at some time before. */
-export const survey = async (deps: VmsDeps, signal: AbortSignal, known: Txn | null = null) => {
+/** What spares reads. `turn`: one that was the last at some time before. `isLocal`: of the pools only the one that every node has matters. */
+type Known = { readonly turn?: Txn | null; readonly isLocal?: boolean };
+
+export const survey = async (deps: VmsDeps, signal: AbortSignal, { turn: known, isLocal = false }: Known = {}) => {
   // Before the rest: who removes a node or a pool afterwards changes the turn.
   const turn = known ?? (await deps.store.turn(signal));
   const allNodes = deps.nodes(signal);
-  const [look, nodes, pools] = await Promise.all([deps.store.look(signal, turn), allNodes, deps.pools.usable(signal, allNodes)]);
+  const [look, nodes, pools] = await Promise.all([deps.store.look(signal, turn), allNodes, deps.pools.usable(signal, { nodes: allNodes, isLocal })]);
   const vms = look.vms.flatMap(({ value: { spec, node, wanted, move, task } }) => {
     const isMoving = move !== undefined && move.to !== node && task?.kind === 'vm.move';
     return (isMoving ? [node, move.to] : [node]).map((on) => ({ name: spec.name, node: on, memoryBytes: spec.memoryBytes, isRunning: wanted === 'running' }));
