@@ -5,7 +5,7 @@ import { readdir } from 'node:fs/promises';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { readBuckets } from './database-file';
 import { databaseFileOf } from './etcd-data';
-import { readWal, walDirOf } from './wal';
+import { readWal, skimWal, walDirOf } from './wal';
 
 /** What is wrong with the data of a member that has ended; null: nothing that can be seen, or it has not written any yet. */
 export const findDamage = async (etcdDir: string): Promise<string | null> => {
@@ -22,11 +22,17 @@ export const findDamage = async (etcdDir: string): Promise<string | null> => {
  * runs, since the log always goes first. Throws DATA_DIR_DAMAGED for what cannot be read, which means nothing while etcd writes.
  */
 export const findLostLog = async (etcdDir: string): Promise<string | null> => {
-  const meta = (await readBuckets(databaseFileOf(etcdDir), ['meta']).catch(ifThere))?.get('meta');
-  const index = meta?.get('consistent_index');
+  const applied = await appliedIndex(etcdDir);
   const { lastIndex } = await readWal(etcdDir);
-  const applied = index?.length === 8 ? index.readBigUInt64BE() : 0n;
   return applied > lastIndex ? `its log ends at entry ${lastIndex}, but its database holds ${applied}` : null;
+};
+
+/** The same at a glance. That one takes seconds in which the daemon answers nobody: it is for where this has doubts. */
+export const seemsLogLost = async (etcdDir: string): Promise<boolean> => (await appliedIndex(etcdDir)) > ((await skimWal(etcdDir))?.lastIndex ?? 0n);
+
+const appliedIndex = async (etcdDir: string): Promise<bigint> => {
+  const index = (await readBuckets(databaseFileOf(etcdDir), ['meta']).catch(ifThere))?.get('meta')?.get('consistent_index');
+  return index?.length === 8 ? index.readBigUInt64BE() : 0n;
 };
 
 /** A member that has not written a database yet is whole. */

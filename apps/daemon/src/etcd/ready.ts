@@ -3,7 +3,7 @@ import { createBackoff } from '../kit/backoff';
 import { systemClock } from '../kit/clock';
 import type { EtcdClient, EtcdExit, EtcdProcess, EtcdStatus } from './api';
 import { cancelError } from './errors';
-import { findDamage, findLostLog } from './find-damage';
+import { findDamage, findLostLog, seemsLogLost } from './find-damage';
 import { damagedData, startDelay, startFailure } from './start-failure';
 
 const PROBE_TIMEOUT_MS = 1_000;
@@ -48,12 +48,12 @@ const explainExit = async ({ process }: WaitReadyOptions, exit: EtcdExit): Promi
 
 /** Rejects when etcd waits for entries that nobody has. Two looks: whoever waits for a quorum is left in peace after them. */
 const untilLostLog = async ({ process }: WaitReadyOptions, signal: AbortSignal): Promise<never> => {
-  const look = async (): Promise<string | null> => {
-    await systemClock.sleep(SUSPICIOUS_MS, signal);
-    return findLostLog(process.dataDir);
-  };
-  const isSuspicious = (await look().catch(() => null)) !== null;
-  const found = isSuspicious ? await look().catch(() => null) : null;
+  const look = <T>(at: (etcdDir: string) => Promise<T>): Promise<T | null> =>
+    systemClock
+      .sleep(SUSPICIOUS_MS, signal)
+      .then(() => at(process.dataDir))
+      .catch(() => null);
+  const found = (await look(seemsLogLost)) ? await look(findLostLog) : null;
   if (found !== null) throw damagedData(found, process.lastLines());
   return new Promise(() => undefined);
 };

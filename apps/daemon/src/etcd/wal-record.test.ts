@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { crc32c } from './crc32c';
-import { encodeWalRecord, readNumbers, scanWalFile, varintField, WAL_RECORD, type WalEnd } from './wal-record';
+import { encodeWalRecord, readNumbers, scanWalFile, skimRecords, varintField, WAL_RECORD, type WalEnd } from './wal-record';
 
 const entry = (index: bigint, size = 20): Buffer =>
   Buffer.concat([varintField(2, 7n), varintField(3, index), Buffer.from([0x22, size]), Buffer.alloc(size, 0x41)]);
@@ -63,6 +63,39 @@ describe('records of the log', () => {
     const { bytes } = logOf([entry(1n), entry(2n), entry(3n)]);
     bytes[70] = (bytes[70] ?? 0) ^ 1;
     expect(() => read(bytes)).toThrow(expect.objectContaining({ code: 'DATA_DIR_DAMAGED' }));
+  });
+});
+
+describe('a log that is skimmed', () => {
+  const skim = (bytes: Buffer) => {
+    const indexes: bigint[] = [];
+    return { indexes, ...skimRecords(bytes, (_type, data) => indexes.push(readNumbers(data)?.get(3) ?? 0n)) };
+  };
+
+  it('gives its last two entries, however many states follow, the last of these, and all that is neither', () => {
+    const of = (type: number, index: bigint) => encodeWalRecord(type, entry(index), 0);
+    const states = Array.from({ length: 100 }, () => of(WAL_RECORD.state, 99n));
+    const log = Buffer.concat([
+      of(WAL_RECORD.metadata, 50n),
+      logOf(
+        [1n, 2n, 3n, 4n].map((index) => entry(index)),
+        0,
+      ).bytes,
+      ...states,
+      of(WAL_RECORD.snapshot, 2n),
+    ]);
+    expect(skim(log)).toEqual({ indexes: [50n, 3n, 4n, 99n, 2n], offset: log.length, end: 'more' });
+  });
+
+  it('ends where a reading of all does, wherever the zeros begin', () => {
+    const whole = logOf([entry(1n), entry(2n), entry(3n, 120), entry(4n, 120)]).bytes;
+    const first = logOf([entry(1n)], 0).bytes.length;
+    for (let from = first; from < whole.length - 4096; from += 1) {
+      const ends = [1, 2, 3, 4].map((count) => logOf([entry(1n), entry(2n), entry(3n, 120), entry(4n, 120)].slice(0, count), 0).bytes);
+      const torn = Buffer.from(whole).fill(0, from);
+      const intact = ends.filter((bytes) => torn.subarray(0, bytes.length).equals(bytes)).length;
+      expect([from, skim(torn).indexes.at(-1)]).toEqual([from, BigInt(intact)]);
+    }
   });
 });
 

@@ -10,7 +10,8 @@ export const WAL_RECORD = { metadata: 1, entry: 2, state: 3, crc: 4, snapshot: 5
 const FRAME_BYTES = 8;
 /** What a disk writes as a whole: a part of a record that is all zeros was never written. */
 const SECTOR_BYTES = 512;
-const LENGTH_MASK = (1n << 56n) - 1n;
+/** Field 1 as a number: a record begins with its type. */
+const TYPE_TAG = 8;
 
 /** Where a file of the log ends. `isTorn`: the last record was being written when the host died; etcd drops it as well. */
 export type WalEnd = { readonly offset: number; readonly crc: number; readonly isTorn: boolean };
@@ -38,23 +39,50 @@ export const scanWalFile = (file: Uint8Array, crc: number, onRecord: (type: numb
   return { offset, crc: sum, isTorn: offset < bytes.length };
 };
 
+/** How skimmed bytes end: `more` may follow, `zeros` where nothing was written, `nonsense` in a record that is torn or damaged. */
+export type Skimmed = { readonly offset: number; readonly end: 'more' | 'zeros' | 'nonsense' };
+
 /**
- * Hands over the whole records at the beginning of `bytes`, without looking at checksums. `offset`: where the next one begins; `isOver`: nothing was written
- * there, or nothing that makes sense.
+ * Of the whole records at the beginning of `bytes`, hands over those that can tell whose log it is and where it ends: of entries the last two, of states the last.
+ * Only the very last record, which may be torn, is compared with its checksum. `offset`: where the next one begins.
  */
-export const skimRecords = (bytes: Buffer, onRecord: (type: number, data: Uint8Array) => void): { readonly offset: number; readonly isOver: boolean } => {
-  let offset = 0;
+export const skimRecords = (bytes: Buffer, onRecord: (type: number, data: Uint8Array) => void): Skimmed => {
+  const { offset, end, telling, last, beforeLast } = walkFrames(bytes);
+  const recordAt = (at: number) => readRecord(bytes.subarray(at + FRAME_BYTES, at + FRAME_BYTES + readFrame(bytes, at).length));
+  for (const at of telling) {
+    const record = recordAt(at);
+    const before = end !== 'more' && at === last && beforeLast >= 0 ? recordAt(beforeLast) : null;
+    if (record === null || (before !== null && sumWith(record, before.crc) !== record.crc)) return { offset: at, end: 'nonsense' };
+    onRecord(record.type, record.data);
+  }
+  return { offset, end };
+};
+
+/** A full file has some 400,000 records, and the code of a start is interpreted: of each only length and type are read. All are offsets; -1: there is none. */
+const walkFrames = (bytes: Buffer) => {
+  const others: number[] = [];
+  let [offset, last, beforeLast, entry, entryBefore, state] = [0, -1, -1, -1, -1, -1];
+  let end: Skimmed['end'] = 'more';
   while (offset + FRAME_BYTES <= bytes.length) {
     const { length, padding } = readFrame(bytes, offset);
-    if (length === 0) return { offset, isOver: true };
     const start = offset + FRAME_BYTES;
-    if (start + length + padding > bytes.length) return { offset, isOver: false };
-    const record = readRecord(bytes.subarray(start, start + length));
-    if (record === null) return { offset, isOver: true };
-    onRecord(record.type, record.data);
+    if (start + length + padding > bytes.length) break;
+    if (length === 0 || bytes[start] !== TYPE_TAG) {
+      end = length === 0 ? 'zeros' : 'nonsense';
+      break;
+    }
+    const type = bytes[start + 1];
+    if (type === WAL_RECORD.entry) {
+      entryBefore = entry;
+      entry = offset;
+    } else if (type === WAL_RECORD.state) state = offset;
+    else others.push(offset);
+    beforeLast = last;
+    last = offset;
     offset = start + length + padding;
   }
-  return { offset, isOver: false };
+  const telling = [...others, entryBefore, entry, state].filter((at) => at >= 0).sort((one, other) => one - other);
+  return { offset, end, last, beforeLast, telling };
 };
 
 /** One record, framed, as it follows a log whose checksum is `crc`. */
@@ -88,9 +116,9 @@ const sumWith = (record: { type: number; crc: number; data: Uint8Array }, sum: n
 };
 
 const readFrame = (bytes: Buffer, offset: number): { length: number; padding: number } => {
-  const frame = bytes.readBigUInt64LE(offset);
-  const top = Number(frame >> 56n);
-  return { length: Number(frame & LENGTH_MASK), padding: top & 0x80 ? top & 7 : 0 };
+  const high = bytes.readUInt32LE(offset + 4);
+  const top = high >>> 24;
+  return { length: (high & 0xff_ff_ff) * 2 ** 32 + bytes.readUInt32LE(offset), padding: top & 0x80 ? top & 7 : 0 };
 };
 
 const readRecord = (bytes: Uint8Array): { type: number; crc: number; data: Uint8Array } | null => {

@@ -1,4 +1,4 @@
-import { cp, mkdtemp, open, rm } from 'node:fs/promises';
+import { cp, mkdtemp, open, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -7,7 +7,8 @@ import { startPrivateEtcd } from './private-etcd';
 import { findEtcdTool, testPath } from './testing/etcd-binary';
 import { freeze, thaw } from './testing/freeze';
 import { startTestCluster, type TestCluster } from './testing/test-cluster';
-import { commitWalTail, readLastEntry, readWal, type WalFacts } from './wal';
+import { commitWalTail, lookAtWal, readWal, skimWal, type WalFacts, walDirOf } from './wal';
+import { encodeWalRecord, varintField, WAL_RECORD } from './wal-record';
 
 const NEVER = new AbortController().signal;
 const put = (key: string, value: string) => ({ compares: [], then: [{ kind: 'put' as const, key, value: Buffer.from(value) }] });
@@ -62,8 +63,9 @@ describe('the log of a leader that died with writes which its followers never sa
   };
 
   it('ends, for whoever only asks that, where it ends for whoever reads all of it', async () => {
-    expect(await readLastEntry(leaderDir)).toMatchObject({ memberId: facts.memberId, lastIndex: facts.lastIndex });
-    expect(await readLastEntry(join(directory, 'nothing'))).toBeNull();
+    const { end: _, ...told } = facts;
+    expect(await skimWal(leaderDir)).toEqual({ ...told, isPlain: true });
+    expect(await skimWal(join(directory, 'nothing'))).toBeNull();
   });
 
   it('goes further than what the leader knew to be committed', () => {
@@ -94,6 +96,7 @@ describe('the log of a leader that died with writes which its followers never sa
     await file.write(Buffer.from([0x58, 2, 0, 0, 0, 0, 0, 0]), 0, 8, end.offset);
     await file.close();
     expect(await readWal(dataDir)).toMatchObject({ lastIndex: facts.lastIndex, end: { isTorn: true, offset: end.offset } });
+    expect(await skimWal(dataDir)).toMatchObject({ lastIndex: facts.lastIndex, isPlain: false });
     expect((await commitWalTail(dataDir)).end.isTorn).toBe(false);
     expect(await replay(dataDir)).toMatchObject({ tail: 'there' });
   });
@@ -105,6 +108,18 @@ describe('the log of a leader that died with writes which its followers never sa
     await file.write(Buffer.from([0x77]), 0, 1, end.offset - 12);
     await file.close();
     await expect(readWal(dataDir)).rejects.toMatchObject({ code: 'DATA_DIR_DAMAGED', data: { file: end.file } });
+    await expect(lookAtWal(dataDir)).rejects.toMatchObject({ code: 'DATA_DIR_DAMAGED' });
+  });
+
+  it('is looked at without the files before its last entry, also where a newer one holds only an older snapshot', async () => {
+    const dataDir = await copyTo('several');
+    const { end } = await readWal(dataDir);
+    const named = (sequence: number) => join(walDirOf(dataDir), `${String(sequence).padStart(16, '0')}-${'0'.repeat(16)}.wal`);
+    await rename(end.file, named(1));
+    await writeFile(named(0), Buffer.alloc(64, 0x11));
+    await writeFile(named(2), encodeWalRecord(WAL_RECORD.snapshot, varintField(1, facts.lastIndex - 1n), end.crc));
+    await expect(readWal(dataDir)).rejects.toMatchObject({ code: 'DATA_DIR_DAMAGED' });
+    expect(await lookAtWal(dataDir)).toMatchObject({ lastIndex: facts.lastIndex, term: facts.term });
   });
 });
 

@@ -5,6 +5,7 @@
 import { open, readdir, readFile, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import { expectHardWork } from '../kit/small-memory';
 import { encodeWalRecord, readNumbers, scanWalFile, skimRecords, varintField, WAL_RECORD, type WalEnd } from './wal-record';
 
 export type WalFacts = {
@@ -27,8 +28,9 @@ type Draft = { -readonly [Field in Exclude<keyof WalFacts, 'end' | 'lastWriteAtM
 
 export const walDirOf = (etcdDir: string): string => join(etcdDir, 'member', 'wal');
 
-/** Throws DATA_DIR_DAMAGED when there is no log, or when it is damaged. */
+/** Checks every byte: some five files of 64 MB, after a while of use. Throws DATA_DIR_DAMAGED when there is no log, or when it is damaged. */
 export const readWal = async (etcdDir: string): Promise<WalFacts> => {
+  expectHardWork();
   const directory = walDirOf(etcdDir);
   const files = await filesOf(directory);
   const facts = blank();
@@ -48,30 +50,49 @@ export const readWal = async (etcdDir: string): Promise<WalFacts> => {
 
 const PIECE_BYTES = 1_048_576;
 
+/** `isPlain`: it ends as a log does that is whole. */
+export type SkimmedWal = Omit<WalFacts, 'end'> & { readonly isPlain: boolean };
+
 /**
- * Who a stopped member is, and its last entry. Reads the newest file of its log, seldom more, and leaves checksums to etcd: for every start. Null: there is no
- * log, or it holds no entry.
+ * What `readWal` says, without its proof: reads the newest file of the log, seldom more, and leaves most checksums to etcd. For every start, and for whoever
+ * waits for an answer. Null: there is no log, or it holds no entry.
  */
-export const readLastEntry = async (etcdDir: string): Promise<Pick<WalFacts, 'memberId' | 'lastIndex'> | null> => {
+export const skimWal = async (etcdDir: string): Promise<SkimmedWal | null> => {
   const directory = walDirOf(etcdDir);
+  const skimmed: SkimmedFile[] = [];
   for (const name of (await filesOf(directory)).reverse()) {
-    const facts = blank();
-    const handle = await open(join(directory, name));
-    try {
-      let rest: Buffer = Buffer.alloc(0);
-      for (let isOver = false; !isOver; ) {
-        const { bytesRead, buffer } = await handle.read(Buffer.allocUnsafe(PIECE_BYTES), 0, PIECE_BYTES);
-        const bytes = Buffer.concat([rest, buffer.subarray(0, bytesRead)]);
-        const skimmed = skimRecords(bytes, (type, data) => note(facts, type, data));
-        rest = bytes.subarray(skimmed.offset);
-        isOver = skimmed.isOver || bytesRead === 0;
-      }
-    } finally {
-      await handle.close();
-    }
-    if (facts.lastIndex > 0n) return facts;
+    skimmed.unshift(await skimFile(join(directory, name)));
+    if (skimmed[0]?.records.some(({ type }) => type === WAL_RECORD.entry)) break;
   }
-  return null;
+  const facts = blank();
+  for (const { type, numbers } of skimmed.flatMap(({ records }) => records)) note(facts, type, numbers);
+  const lastWriteAtMs = Math.round(Math.max(...skimmed.map(({ writtenAtMs }) => writtenAtMs)));
+  return facts.lastIndex === 0n ? null : { ...facts, lastWriteAtMs, isPlain: skimmed.every(({ isPlain }) => isPlain) };
+};
+
+/** Skims the log, and reads all of it only where that leaves a doubt. Throws as `readWal` does. */
+export const lookAtWal = async (etcdDir: string): Promise<Omit<WalFacts, 'end'>> => {
+  const skimmed = await skimWal(etcdDir);
+  return skimmed?.isPlain && skimmed.memberId !== 0n ? skimmed : readWal(etcdDir);
+};
+
+type Numbers = ReturnType<typeof readNumbers>;
+type SkimmedFile = { readonly records: readonly { type: number; numbers: Numbers }[]; readonly isPlain: boolean; readonly writtenAtMs: number };
+
+const skimFile = async (file: string): Promise<SkimmedFile> => {
+  const records: SkimmedFile['records'][number][] = [];
+  const handle = await open(file);
+  try {
+    for (let rest: Buffer = Buffer.alloc(0); ; ) {
+      const { bytesRead, buffer } = await handle.read(Buffer.allocUnsafe(PIECE_BYTES), 0, PIECE_BYTES);
+      const bytes = Buffer.concat([rest, buffer.subarray(0, bytesRead)]);
+      const { offset, end } = skimRecords(bytes, (type, data) => records.push({ type, numbers: readNumbers(data) }));
+      rest = bytes.subarray(offset);
+      if (end !== 'more' || bytesRead === 0) return { records, isPlain: end === 'zeros' || rest.length === 0, writtenAtMs: (await handle.stat()).mtimeMs };
+    }
+  } finally {
+    await handle.close();
+  }
 };
 
 const filesOf = async (directory: string): Promise<string[]> =>
@@ -102,14 +123,13 @@ export const commitWalTail = async (etcdDir: string): Promise<WalFacts> => {
 
 const scan = (bytes: Uint8Array, { file, crc, facts }: { file: string; crc: number; facts: Draft }): WalEnd => {
   try {
-    return scanWalFile(bytes, crc, (type, data) => note(facts, type, data));
+    return scanWalFile(bytes, crc, (type, data) => note(facts, type, readNumbers(data)));
   } catch (cause) {
     throw damaged(file, 'a record does not fit its checksum', cause);
   }
 };
 
-const note = (facts: Draft, type: number, data: Uint8Array): void => {
-  const numbers = readNumbers(data);
+const note = (facts: Draft, type: number, numbers: Numbers): void => {
   if (numbers === null) throw new AppError('DATA_DIR_DAMAGED', { message: `a record of type ${type} cannot be read` });
   const number = (field: number): bigint => numbers.get(field) ?? 0n;
   if (type === WAL_RECORD.metadata) Object.assign(facts, { memberId: number(1), clusterId: number(2) });

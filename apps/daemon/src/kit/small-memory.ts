@@ -36,6 +36,9 @@ export const withRoomToStart = <T>(load: (compiled: () => void) => T): T => {
   return loaded;
 };
 
+/** Before seconds of computing in one piece, which no look at the process comes between: interpreted, they take ten times as long. The compilers stay on. */
+export const expectHardWork = (): void => setFlags('--sparkplug', '--turbofan');
+
 /** Sets flags of V8 for this process, from now on. */
 export const setFlags = (...flags: readonly string[]): void => {
   for (const flag of knownTo(process.versions.node, flags)) v8.setFlagsFromString(flag);

@@ -6,7 +6,7 @@ import { type OtherMember, planRecovery, type RecoveryPlan } from '@quorate/core
 import { type SurvivorReport, SurvivorReportSchema } from '@quorate/core/recovery/survivor-report';
 import { beginningOf, highest } from '@quorate/core/restore/revision-bump';
 import type { ReplicaPaths } from '../config/paths';
-import { readWal } from '../etcd/wal';
+import { type lookAtWal, readWal } from '../etcd/wal';
 import { findEtcdutl } from '../host/executable';
 import type { ReplicaClient } from '../host/replica-client';
 import { probeTcp } from '../host/tcp';
@@ -32,11 +32,11 @@ const DIAL_MS = 1_500;
 
 export type RecoverHost = { readonly config: Config; readonly paths: ReplicaPaths; readonly searchPath: string };
 
-/** What this host holds. Reads only. */
-export const reportHost = async ({ paths }: RecoverHost): Promise<SurvivorReport> => {
+/** What this host holds. Reads only. `readLog`: a daemon is asked again and again, and has to answer within seconds; its rebuilding checks all in any case. */
+export const reportHost = async ({ paths }: RecoverHost, readLog: typeof lookAtWal = readWal): Promise<SurvivorReport> => {
   const [identity, wal, ca, members] = await Promise.all([
     readIdentity(paths.dataDir),
-    readWal(paths.etcdDataDir),
+    readLog(paths.etcdDataDir),
     readClusterCa({ certFile: paths.caCertFile, keyFile: paths.caKeyFile }),
     readMemberCache(paths.dataDir),
   ]);

@@ -16,6 +16,7 @@ import { secretFieldsByProcedure } from '../api/trpc/secret-fields';
 import { describeSettings } from '../config/describe-settings';
 import { databaseFileOf, readEtcdData } from '../etcd/etcd-data';
 import { saysRemoved } from '../etcd/start-failure';
+import { lookAtWal } from '../etcd/wal';
 import { systemClock } from '../kit/clock';
 import { onceForEach } from '../kit/file-mark';
 import { sealContext } from '../services/access/second-factor-check';
@@ -95,7 +96,7 @@ export const openRooms = (context: ReplicaContext, { host, isStopping, keeper, r
     neededMs: context.quorumLostMs,
     stopEtcd: () => keeper.stop('standing-aside'),
     obstacle: () => obstacleOf(context, runLog),
-    reportOwn: () => reportHost(context),
+    reportOwn: () => reportHost(context, lookAtWal),
     lookAt,
     hands: (report) => recoverDeps(context, { failpoint: context.failpoint, report, signal }),
   });

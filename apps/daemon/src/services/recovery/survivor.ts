@@ -5,7 +5,7 @@ import type { WalFacts } from '../../etcd/wal';
 
 export type SurvivorSources = {
   readonly identity: { readonly clusterId: string; readonly memberName: string; readonly generation: number } | null;
-  readonly wal: WalFacts;
+  readonly wal: Omit<WalFacts, 'end'>;
   readonly hasCaKey: boolean;
   readonly members: readonly SurvivorReport['members'][number][];
   readonly nowMs: number;

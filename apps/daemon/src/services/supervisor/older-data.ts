@@ -3,7 +3,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { KnownMember } from '@quorate/core/join/known-member';
 import { judgeStart, type KnownMemberAnswer, KnownMemberAnswerSchema, newestOf } from '@quorate/core/recovery/went-back';
 import { DATA_DAMAGED } from '../../etcd/start-failure';
-import { readLastEntry } from '../../etcd/wal';
+import { skimWal } from '../../etcd/wal';
 import type { Here } from '../../here';
 import { systemClock } from '../../kit/clock';
 import { runLoop } from '../../kit/loop';
@@ -33,7 +33,7 @@ export const openOlderData = async (here: OlderDataHere): Promise<OlderData> => 
   noteMembers(here, notes);
 
   const check = async (signal: AbortSignal): Promise<void> => {
-    const last = await readLastEntry(paths.etcdDataDir);
+    const last = await skimWal(paths.etcdDataDir);
     // Nothing is there yet, or etcd has to say what is wrong with it.
     if (last === null) return;
     const id = last.memberId.toString(16);
