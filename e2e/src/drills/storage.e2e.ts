@@ -90,6 +90,8 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
 
   it('restores it when the machine and its host are gone', async () => {
     const [{ id } = { id: '' }] = await backups();
+    await said(1, 'vm create spare --image guest --memory 16M --node quorate-1');
+    await said(1, 'vm backup take spare --node quorate-0 --no-prove');
     await at(0).killAll();
     for (const { pid } of nodeProcessesBelow(at(0).dataDir)) process.kill(pid, 'SIGKILL');
     rmSync(path.join(at(0).dataDir, 'node'), { recursive: true });
@@ -97,5 +99,10 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
     expect(await said(2, `vm backup restore ${id} --as web2 --node quorate-2 --start`)).toContain('web2 runs on quorate-2');
     expect(await typed('web2', 'D')).toBe('disk 3');
     expect(await said(1, `vm backup show ${id}`)).toContain('| Hello from the tiny guest');
+  });
+
+  it('says what a host has of machines and of backups before it is removed', async () => {
+    expect(await refused(1, 'node remove quorate-0 --yes')).toMatch(/machines are on quorate-0: .*web1; quorate-0 alone has backups of: spare/);
+    expect(await said(1, 'node remove quorate-0 --force --yes')).toMatch(/forgotten: .*web1/);
   });
 });

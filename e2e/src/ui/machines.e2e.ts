@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import path from 'node:path';
 import type { Page } from '@playwright/test';
 import { ListAuditOutputSchema } from '@quorate/core/api/audit';
+import { ListVmBackupsOutputSchema } from '@quorate/core/api/vm-backups';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { ADMINISTRATOR, readPassword } from '../harness/administrator';
 import { type Browser, chromiumPath, launchBrowser, takePicture } from '../harness/browser';
@@ -64,6 +65,12 @@ describe.runIf(executablePath !== null && hasQemu() && existsSync(LINUX))('a fir
     // On the replica that serves the page: it is to lose both at once.
     await page.getByText('Host, storage, network, SSH keys').click();
     await page.getByRole('dialog').getByLabel('Host', { exact: true }).selectOption(home.name);
+    await page.getByLabel('Processors').fill('255');
+    await page.getByLabel('Disk, GiB').fill('60000');
+    await expectPage(page.getByText(/No host has more than .* No pool has more than/)).toBeVisible();
+    await takePicture(page, 'first-machine-too-large');
+    await page.getByLabel('Processors').fill('1');
+    await page.getByLabel('Disk, GiB').clear();
     await machines.press('Create and start');
     await expectPage(page.getByRole('heading', { level: 1, name: NAME })).toBeVisible(patient);
     await takePicture(page, 'first-machine-coming');
@@ -156,5 +163,16 @@ describe.runIf(executablePath !== null && hasQemu() && existsSync(LINUX))('a fir
     await machines.confirm(NAME, 'Delete machine');
     await expectPage(page.getByText('There is no machine yet')).toBeVisible(patient);
     expect(qemus()).toEqual([]);
+  });
+
+  it('leaves a backup, of which whoever would remove its host is warned', slow, async () => {
+    const [backup] = ListVmBackupsOutputSchema.parse(await present().replica(0).ask('vmBackups.list', {})).backups;
+    await follow('Hosts');
+    await page
+      .getByRole('row', { name: backup?.place.kind === 'node' ? backup.place.node : '' })
+      .getByRole('button', { name: /Remove/ })
+      .click();
+    await expectPage(page.getByRole('alertdialog')).toContainText(`It alone has 1 backupOf ${NAME}.`);
+    await takePicture(page, 'first-machine-host-with-backup');
   });
 });

@@ -1,4 +1,5 @@
 /** Opens the rooms that are about machines, in this order. They are opened before the queue, which runs their kinds of jobs, and started once it is there. */
+import { backupsOnlyOn, type VmBackup } from '@quorate/core/api/vm-backups';
 import type { VmTask } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { AnyJobKind } from '../kit/job-kind';
@@ -30,6 +31,10 @@ export const openComputeRooms = (context: ReplicaContext, { files, policy, ...be
     drain: (node, change): Promise<VmTask[]> => machines.drain(node, change),
     poolsOf: (signal): Promise<(node: string) => string[]> => storage.poolsOf(signal),
     networksOf: (signal): Promise<(node: string) => readonly string[]> => networks.networksOf(signal),
+    backupsOn: async (node, signal): Promise<VmBackup[]> => {
+      const shared = (await storage.usable(signal)).flatMap(({ place, isShared }) => (isShared ? [place.name] : []));
+      return backupsOnlyOn(node, (await backups.forPeople.list({}, signal)).backups, shared);
+    },
   });
   const storage = openPoolsRoom(context, { links: nodes.links, nodes: nodes.all, files, queue });
   const networks = openNetworksRoom(context, { links: nodes.links });

@@ -31,6 +31,16 @@ export const useNetworks = () => {
   return useQuery({ queryKey: [COMPUTE, 'networks'], queryFn: ({ signal }) => api.networks.list.query(undefined, { signal }), refetchInterval: POLL_MS });
 };
 
+/** Of the machine of that name; without one, of all. */
+export const useVmBackups = (vm?: string) => {
+  const api = useApi();
+  return useQuery({
+    queryKey: [COMPUTE, 'backups', vm],
+    queryFn: ({ signal }) => api.vmBackups.list.query(vm ? { vm } : {}, { signal }),
+    refetchInterval: POLL_MS,
+  });
+};
+
 export const isJobOver = ({ phase }: Pick<Job, 'phase'>): boolean => ['succeeded', 'failed', 'cancelled', 'quarantined'].includes(phase);
 
 /** Followed until it is over. */

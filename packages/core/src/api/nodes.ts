@@ -28,7 +28,10 @@ export const DrainNodeOutputSchema = z.object({ node: NodeSchema, tasks: z.array
 export type DrainNodeOutput = z.infer<typeof DrainNodeOutputSchema>;
 
 export const RemoveNodeInputSchema = NamedNodeSchema.extend({
-  force: z.boolean().default(false).describe('Also while machines are recorded on it: they are forgotten, their disks stay where they are.'),
+  force: z
+    .boolean()
+    .default(false)
+    .describe('Also while machines or their backups are on it: machines are forgotten, backups out of reach; all files stay where they are.'),
   confirm: z.string().max(64).optional().describe('With force: its name once more.'),
 });
 export type RemoveNodeInput = z.output<typeof RemoveNodeInputSchema>;

@@ -78,3 +78,7 @@ export type DeleteVmBackupInput = z.output<typeof DeleteVmBackupInputSchema>;
 
 /** 202: its job will run, and says in its result how many were `found`, and how many are `gone`. */
 export const ScanVmBackupsOutputSchema = z.object({ jobId: JobIdSchema });
+
+/** Those that nobody reaches without this node. `sharedPools`: names. */
+export const backupsOnlyOn = (node: string, backups: readonly VmBackup[], sharedPools: readonly string[]): VmBackup[] =>
+  backups.filter(({ place }) => place.kind === 'node' && place.node === node && !sharedPools.includes(place.pool));

@@ -19,6 +19,8 @@ export type Neighbours = {
   /** Names of the pools, and of the networks, that each node has. */
   readonly poolsOf: (signal: AbortSignal) => Promise<(node: string) => readonly string[]>;
   readonly networksOf: (signal: AbortSignal) => Promise<(node: string) => readonly string[]>;
+  /** Backups of machines that nobody reaches without it. */
+  readonly backupsOn: (node: string, signal: AbortSignal) => Promise<readonly { readonly vm: string }[]>;
 };
 type Deps = Pick<Here, 'clock' | 'etcd' | 'events'> & Neighbours & { readonly store: NodesStore; readonly links: NodeLinks };
 
@@ -93,6 +95,22 @@ const describer = async ({ etcd, links, networksOf, poolsOf }: Deps, signal: Abo
   };
 };
 
+const someOf = (names: readonly string[]): string => `${names.slice(0, 10).join(', ')}${names.length > 10 ? ', …' : ''}`;
+
+/** One refusal names both: whoever forces it then knows all that it costs. */
+const requireEmpty = async ({ backupsOn }: Deps, { name, vms }: { readonly name: string; readonly vms: readonly string[] }, signal: AbortSignal) => {
+  const backedUp = [...new Set((await backupsOn(name, signal)).map(({ vm }) => vm))];
+  const found = [
+    { names: vms, what: `machines are on ${name}`, todo: `Move or delete the machines: "quorate node drain ${name}".` },
+    { names: backedUp, what: `${name} alone has backups of`, todo: 'Take backups elsewhere, and delete these: "quorate vm backup list".' },
+  ].filter(({ names }) => names.length > 0);
+  if (found.length > 0)
+    throw new AppError('IN_USE', {
+      message: found.map(({ what, names }) => `${what}: ${someOf(names)}`).join('; '),
+      hint: `${found.map(({ todo }) => todo).join(' ')} If the host is gone for good, --force gives them up.`,
+    });
+};
+
 const remove = async (deps: Deps, { name, force, confirm }: RemoveNodeInput, { actor, audit, once, signal }: AuditedChange): Promise<RemoveNodeOutput> => {
   const { clock, etcd, events, store } = deps;
   if (force && confirm !== name)
@@ -106,11 +124,7 @@ const remove = async (deps: Deps, { name, force, confirm }: RemoveNodeInput, { a
     if (publicKeyPem === null && value.isAlive)
       throw new AppError('CONFLICT', { message: `the replica ${name} would be a node again at once`, hint: 'Set node.enabled: false there, and restart it.' });
     const on = vms.filter((vm) => vm.value.node === name).map((vm) => vm.value.spec.name);
-    if (on.length > 0 && !force)
-      throw new AppError('IN_USE', {
-        message: `machines are on ${name}: ${on.slice(0, 10).join(', ')}${on.length > 10 ? ', …' : ''}`,
-        hint: `Move or delete them: "quorate node drain ${name}". If the host is gone for good, --force forgets them.`,
-      });
+    if (!force) await requireEmpty(deps, { name, vms: on }, signal);
     const now = on.slice(0, FORGET_AT_ONCE);
     const then = [...turn.then, ...now.map(machines.remove)];
     const isLast = now.length === on.length;

@@ -2,6 +2,7 @@
 
 import type { CreateJoinTokenOutput } from '@quorate/core/api/join-tokens';
 import type { Node } from '@quorate/core/api/nodes';
+import { backupsOnlyOn } from '@quorate/core/api/vm-backups';
 import { KeyRound, Trash2, Wrench } from 'lucide-react';
 import { useState } from 'react';
 import { Code, FormDialog, INSTALL_QEMU } from '../../components/compute-parts';
@@ -9,7 +10,7 @@ import { ConfirmDialog } from '../../components/confirm-dialog';
 import { useFrame } from '../../components/frame';
 import { RelativeTime } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
-import { useComputeChange, useNodes } from '../../lib/compute-queries';
+import { useComputeChange, useNodes, usePools, useVmBackups } from '../../lib/compute-queries';
 import { formatList, formatPlural } from '../../lib/format';
 import { Button } from '../../ui/button';
 import { CopyBlock } from '../../ui/copy-block';
@@ -89,13 +90,16 @@ export const DrainHostDialog = ({ node: { name, used }, onClose }: Props) => {
 
 export const RemoveHostDialog = ({ node: { name, used, isReplica }, onClose }: Props) => {
   const api = useApi();
-  const force = used.vms > 0;
+  const [pools, kept] = [usePools(), useVmBackups()];
+  const shared = (pools.data?.pools ?? []).flatMap((pool) => (pool.isShared ? [pool.name] : []));
+  const backups = backupsOnlyOn(name, kept.data?.backups ?? [], shared);
+  const force = used.vms > 0 || backups.length > 0;
   const remove = useComputeChange({ run: (_input: undefined, once) => api.nodes.remove.mutate({ name, force, confirm: name }, once), onSuccess: onClose });
   return (
     <ConfirmDialog
       title={`Remove ${name}?`}
       name={name}
-      verb={force ? `Remove it, and forget ${formatPlural(used.vms, 'machine')}` : 'Remove host'}
+      verb={used.vms > 0 ? `Remove it, and forget ${formatPlural(used.vms, 'machine')}` : 'Remove host'}
       icon={Trash2}
       refusal={useFrame().refusalFor('admin')}
       busy={remove.isPending}
@@ -110,9 +114,14 @@ export const RemoveHostDialog = ({ node: { name, used, isReplica }, onClose }: P
           : 'Its certificate ends: to come back, it needs a new token.'}{' '}
         Nothing on its disks is deleted.
       </p>
-      {force && (
+      {used.vms > 0 && (
         <Notice tone="warning" title={`It still has ${formatPlural(used.vms, 'machine')}`}>
           <p>The cluster forgets them, and stops none. To keep them, drain the host first.</p>
+        </Notice>
+      )}
+      {backups.length > 0 && (
+        <Notice tone="warning" title={`It alone has ${formatPlural(backups.length, 'backup')}`}>
+          <p>Of {formatList([...new Set(backups.map(({ vm }) => vm))])}. What lies there cannot be restored until it is a host again.</p>
         </Notice>
       )}
     </ConfirmDialog>

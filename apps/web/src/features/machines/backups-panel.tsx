@@ -11,7 +11,7 @@ import { ListState } from '../../components/list-state';
 import { PageLink } from '../../components/page-link';
 import { RelativeTime, TimeText } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
-import { COMPUTE, POLL_MS, useComputeChange } from '../../lib/compute-queries';
+import { COMPUTE, useComputeChange, useVmBackups } from '../../lib/compute-queries';
 import { formatBytes } from '../../lib/format';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
@@ -28,11 +28,7 @@ type Followed = { readonly jobId: string; readonly doing: string };
 export const BackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
   const api = useApi();
   const refusal = useFrame().refusalFor('operator');
-  const query = useQuery({
-    queryKey: [COMPUTE, 'backups', vm?.name],
-    queryFn: ({ signal }) => api.vmBackups.list.query(vm ? { vm: vm.name } : {}, { signal }),
-    refetchInterval: POLL_MS,
-  });
+  const query = useVmBackups(vm?.name);
   const [doing, setDoing] = useState<Doing | null>(null);
   const [followed, setFollowed] = useState<Followed | null>(null);
   const follow = (words: string) => (task: { readonly jobId: string }) => setFollowed({ jobId: task.jobId, doing: words });

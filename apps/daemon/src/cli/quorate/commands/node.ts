@@ -99,7 +99,7 @@ const undrainCommand: AddCommand = (run) =>
 const removeCommand: AddCommand = (run) =>
   verb('remove', 'Take a node out of the cluster. Its certificate ends; nothing on the host is deleted.', ['quorate node remove rack-4 --yes'])
     .argument(...NAME)
-    .option('--force', 'also while machines are on it: the cluster forgets them')
+    .option('--force', 'also while machines or backups are on it: the cluster forgets the first and cannot reach the others')
     .option('--yes', 'do not ask')
     .action(
       run(async (session, { yes, force = false }: { readonly yes?: boolean; readonly force?: boolean }, [name = '']) => {
