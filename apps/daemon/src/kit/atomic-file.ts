@@ -63,7 +63,8 @@ export const syncDirectory = async (directory: string): Promise<void> => {
   try {
     await handle.sync();
   } finally {
-    await handle.close();
+    // Nothing was written: nobody waits for it.
+    handle.close().catch(() => undefined);
   }
 };
 

@@ -39,7 +39,15 @@ export const openComputeRooms = (context: ReplicaContext, { files, policy, ...be
   const storage = openPoolsRoom(context, { links: nodes.links, nodes: nodes.all, files, queue });
   const networks = openNetworksRoom(context, { links: nodes.links });
   const backups = openVmBackupsRoom(context, { links: nodes.links, nodes: nodes.all, pools: storage, policy, queue });
-  const machines = openVmsRoom(context, { links: nodes.links, nodes: nodes.all, pools: storage, networks, backups: backups.forMachines, queue });
+  const machines = openVmsRoom(context, {
+    links: nodes.links,
+    nodes: nodes.all,
+    lastNodes: nodes.last,
+    pools: storage,
+    networks,
+    backups: backups.forMachines,
+    queue,
+  });
   const kinds: readonly AnyJobKind[] = [...storage.kinds, ...backups.kinds, ...machines.kinds];
   return {
     nodes,

@@ -5,9 +5,9 @@
 import { randomUUID } from 'node:crypto';
 import { VmSpecSchema } from '@quorate/core/compute/vm';
 import { z } from 'zod';
-import type { Compare, EtcdClient, Op } from '../etcd/api';
+import type { Compare, EtcdClient, KeyValue, Op } from '../etcd/api';
 import { confirmedRead } from './confirmed-read';
-import { keysIn } from './keys';
+import { keys, keysIn } from './keys';
 import { createCodec, createRecords, type RecordsEtcd, readable, type Stored } from './records';
 import type { Txn } from './txn';
 
@@ -58,6 +58,20 @@ const turnAfter = (revision: bigint): Txn => ({
   then: [{ kind: 'put', key: TURN, value: Buffer.from(JSON.stringify({ v: 1, by: randomUUID() })) }],
 });
 
+/** `record` null: it cannot be read. */
+type Read = { readonly name: string; readonly record: VmRecord | null };
+
+const readOf = (kv: KeyValue): Read => {
+  const value = readable(vmCodec, kv);
+  return { name: kv.key.slice(VMS.prefix.length), record: value && { value, modRevision: kv.modRevision } };
+};
+
+const lookOf = (read: readonly Read[], at: Pick<VmsLook, 'revision' | 'turn'>): VmsLook => ({
+  vms: read.flatMap(({ record }) => record ?? []),
+  unreadable: read.flatMap(({ name, record }) => (record === null ? [name] : [])),
+  ...at,
+});
+
 export const createVmsStore = (etcd: RecordsEtcd) => {
   const records = createRecords(etcd, { schema: RowSchema, ...VMS });
   const readTurn = async (signal: AbortSignal): Promise<Txn> => turnAfter((await confirmedRead(etcd, () => etcd.get(TURN, { signal })))?.modRevision ?? 0n);
@@ -69,13 +83,7 @@ export const createVmsStore = (etcd: RecordsEtcd) => {
     look: async (signal: AbortSignal, known?: Txn): Promise<VmsLook> => {
       const turn = known ?? (await readTurn(signal));
       const { kvs, revision } = await confirmedRead(etcd, () => etcd.range({ prefix: VMS.prefix }, { signal }));
-      const read = kvs.map((kv) => ({ kv, value: readable(vmCodec, kv) }));
-      return {
-        vms: read.flatMap(({ kv, value }) => (value === null ? [] : [{ value, modRevision: kv.modRevision }])),
-        unreadable: read.flatMap(({ kv, value }) => (value === null ? [kv.key.slice(VMS.prefix.length)] : [])),
-        revision,
-        turn,
-      };
+      return lookOf(kvs.map(readOf), { revision, turn });
     },
     turnAfter,
     /** Parts of transactions. 0: there is none. */
@@ -91,23 +99,37 @@ export const createVmsStore = (etcd: RecordsEtcd) => {
 export type VmsStore = ReturnType<typeof createVmsStore>;
 
 /**
- * The turn without a read: as this member had it a moment ago, or null. One that is too old does no harm: what is written with it does not hold. It is followed
- * from the first call on, and anew from the next one when that has failed.
+ * A look without a read: as this member had it a moment ago, or null. One that is too old does no harm: what is written with its turn does not hold. It is
+ * followed from the first call on, and anew from the next one when that has failed.
  */
-export const followTurn = (etcd: Pick<EtcdClient, 'range' | 'watch'>, signal: AbortSignal): (() => Txn | null) => {
-  let [known, isFollowed]: [bigint | null, boolean] = [null, false];
+export const followLook = (etcd: Pick<EtcdClient, 'range' | 'watch'>, signal: AbortSignal): (() => VmsLook | null) => {
+  const records = new Map<string, Read>();
+  /** `revision` 0: nothing is known. */
+  let [turn, revision, isFollowed] = [0n, 0n, false];
+  const take = (kv: KeyValue, isThere: boolean): void => {
+    if (kv.key === TURN) turn = isThere ? kv.modRevision : 0n;
+    else if (isThere && kv.key.startsWith(VMS.prefix)) records.set(kv.key, readOf(kv));
+    else records.delete(kv.key);
+  };
   const follow = async (): Promise<void> => {
-    const { kvs, revision } = await etcd.range({ prefix: TURN, serializable: true }, { signal });
-    known = kvs[0]?.modRevision ?? 0n;
-    for await (const { events } of etcd.watch({ prefix: TURN, fromRevision: revision + 1n, signal }))
-      for (const { kind, kv } of events) known = kind === 'put' ? kv.modRevision : 0n;
+    const first = await etcd.range({ prefix: TURN, serializable: true }, { signal });
+    const { kvs } = await etcd.range({ prefix: VMS.prefix, serializable: true, revision: first.revision }, { signal });
+    for (const kv of [...first.kvs, ...kvs]) take(kv, true);
+    revision = first.revision;
+    // One watch for both: no turn is known before the records that were written with it.
+    for await (const { events } of etcd.watch({ prefix: keys.compute, fromRevision: revision + 1n, signal })) {
+      for (const { kind, kv } of events) take(kv, kind === 'put');
+      revision = events.at(-1)?.kv.modRevision ?? revision;
+    }
   };
   const forget = (): void => {
-    [known, isFollowed] = [null, false];
+    [turn, revision, isFollowed] = [0n, 0n, false];
+    records.clear();
   };
   return () => {
     if (!isFollowed) follow().then(forget, forget);
     isFollowed = true;
-    return known === null ? null : turnAfter(known);
+    const read = [...records.values()].sort((one, other) => (one.name < other.name ? -1 : 1));
+    return revision === 0n ? null : lookOf(read, { revision, turn: turnAfter(turn) });
   };
 };

@@ -45,12 +45,14 @@ export const launch = async (machine: Machine, spec: VmSpec, { signal, board = n
   if (spec.ha && around.claims === undefined) throw new AppError('NODE_UNFIT', { message: `this node cannot hold the claim that ${spec.name} needs for ha` });
   const run = { name: `quorate-vm-${spec.name}-${randomBytes(3).toString('hex')}`, boot: around.boot, spec };
   const [disks, others] = [spec.disks.map(({ volume }) => around.pathOf(volume)), around.runs()];
-  const bases = await basesOf(spec, around.pathOf);
   machine.passing = 'starting';
   try {
     rmSync(join(dir, FILES.hostStops), { force: true });
     // The one write of a start, and before the process: whoever dies from here on, the next agent looks for it.
-    await machine.save({ spec, run, ...machine.stated({ state: isIncoming ? 'migrating' : 'running' }) });
+    const saved = machine.save({ spec, run, ...machine.stated({ state: isIncoming ? 'migrating' : 'running' }) });
+    const looked = basesOf(spec, around.pathOf);
+    await Promise.allSettled([saved, looked]);
+    const [bases] = await Promise.all([looked, saved]);
     const { args } = await around.networks.connect(spec, { dir, uid: null }, signal);
     signal.throwIfAborted();
     const runsAtOnce = andThen === undefined && !spec.ha;

@@ -7,8 +7,7 @@ import type { NetworkPlace, PoolPlace, VmNic, Volume } from '@quorate/core/compu
 import type { Compare, Op } from '../../etcd/api';
 import type { Here, NodeLinks } from '../../here';
 import type { JobRun } from '../../kit/job-kind';
-import type { Txn } from '../../store/txn';
-import type { VmRow, VmsStore } from '../../store/vms-store';
+import type { VmRow, VmsLook, VmsStore } from '../../store/vms-store';
 import type { Claims } from './claims';
 
 /** The kinds of jobs that are tasks. */
@@ -54,6 +53,8 @@ type BackupShape = {
 export type Neighbours = {
   readonly links: NodeLinks;
   readonly nodes: (signal: AbortSignal) => Promise<readonly (PlacedNode & { readonly isAlive: boolean })[]>;
+  /** As they were a moment ago, each with what holds while it is so; null: not known. */
+  readonly lastNodes: () => readonly (PlacedNode & { readonly isAlive: boolean; readonly unchanged: Compare })[] | null;
   readonly pools: {
     readonly usable: (
       signal: AbortSignal,
@@ -108,8 +109,8 @@ export type VmsDeps = VmsHere &
   Neighbours & {
     readonly store: VmsStore;
     readonly claims: Claims;
-    /** The turn as it was a moment ago; null: not known. */
-    readonly lastTurn: () => Txn | null;
+    /** As it was a moment ago; null: not known. */
+    readonly lastLook: () => VmsLook | null;
     /** The record that the last task to begin here was written with. */
     readonly begun: { last: { readonly row: VmRow; readonly revision: bigint } | null };
   };

@@ -74,7 +74,7 @@ const planCreate = async (deps: VmsDeps, input: CreateVmInput, asking: Asking): 
   const { signal } = asking;
   const { name, cpus, memoryBytes, ha, startOrder, start, spread, cloudInit = null, nics: wishes = DEFAULT_NICS } = input;
   const isLocal = (input.pool ?? LOCAL_POOL) === LOCAL_POOL && !ha;
-  const now = await survey(deps, signal, asking.once?.along === undefined ? {} : { turn: deps.lastTurn(), isLocal });
+  const now = await survey(deps, signal, asking.once?.along === undefined ? {} : { isHopeful: true, isLocal });
   const [image, iso, nics, user] = await Promise.all([
     input.image === undefined ? null : requireImage(deps, { name: input.image, kind: 'disk' }, signal),
     input.iso === undefined ? null : requireImage(deps, { name: input.iso, kind: 'iso' }, signal),
@@ -90,7 +90,7 @@ const planCreate = async (deps: VmsDeps, input: CreateVmInput, asking: Asking): 
   const seed = cloudInit !== null || (image !== null && needsSeed(nics)) ? volume(pool, 'seed', 'raw') : null;
   const spec = { ...fields, cpus, memoryBytes, disks, iso: null, seed, nics: [...nics], ha, startOrder };
   requireQuota(deps.config, now.look, spec);
-  return { records: [fresh(spec, node, start)], payload: { iso: iso?.name ?? null, user }, secrets: ['user'], turn: now.look.turn };
+  return { records: [fresh(spec, node, start)], payload: { iso: iso?.name ?? null, user }, secrets: ['user'], turn: now.turnOn(node) };
 };
 
 /** On the node and in the pools of the original, which is held still meanwhile. It has addresses of its own, and no forwards: those are taken. */

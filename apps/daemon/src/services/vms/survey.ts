@@ -11,14 +11,22 @@ type Wish = Omit<PlacementWish, 'lacks' | 'pools'> & {
   readonly nics: readonly VmNic[];
 };
 
-/** What spares reads. `turn`: one that was the last at some time before. `isLocal`: of the pools only the one that every node has matters. */
-type Known = { readonly turn?: Txn | null; readonly isLocal?: boolean };
+/**
+ * What spares reads. `isHopeful`: machines and nodes are taken as watches last told them, by one who asks anew where that refuses or does not hold.
+ * `isLocal`: of the pools only the one that every node has matters.
+ */
+type Sparing = { readonly isHopeful?: boolean; readonly isLocal?: boolean };
 
-export const survey = async (deps: VmsDeps, signal: AbortSignal, { turn: known, isLocal = false }: Known = {}) => {
+export const survey = async (deps: VmsDeps, signal: AbortSignal, { isHopeful = false, isLocal = false }: Sparing = {}) => {
+  const [lastLook, lastNodes] = isHopeful ? [deps.lastLook(), deps.lastNodes()] : [null, null];
   // Before the rest: who removes a node or a pool afterwards changes the turn.
-  const turn = known ?? (await deps.store.turn(signal));
-  const allNodes = deps.nodes(signal);
-  const [look, nodes, pools] = await Promise.all([deps.store.look(signal, turn), allNodes, deps.pools.usable(signal, { nodes: allNodes, isLocal })]);
+  const turn = lastLook?.turn ?? (await deps.store.turn(signal));
+  const allNodes = lastNodes === null ? deps.nodes(signal) : Promise.resolve(lastNodes);
+  const [look, nodes, pools] = await Promise.all([
+    lastLook ?? deps.store.look(signal, turn),
+    allNodes,
+    deps.pools.usable(signal, { nodes: allNodes, isLocal }),
+  ]);
   const vms = look.vms.flatMap(({ value: { spec, node, wanted, move, task } }) => {
     const isMoving = move !== undefined && move.to !== node && task?.kind === 'vm.move';
     return (isMoving ? [node, move.to] : [node]).map((on) => ({ name: spec.name, node: on, memoryBytes: spec.memoryBytes, isRunning: wanted === 'running' }));
@@ -33,6 +41,11 @@ export const survey = async (deps: VmsDeps, signal: AbortSignal, { turn: known, 
   const othersThan = (name: string) => look.vms.flatMap(({ value }) => (value.spec.name === name ? [] : [value]));
   return {
     look,
+    /** The turn, for what is placed on this node. */
+    turnOn: (node: string): Txn => ({
+      ...turn,
+      compares: [...turn.compares, ...(lastNodes ?? []).flatMap(({ name, unchanged }) => (name === node ? [unchanged] : []))],
+    }),
     othersThan,
     nodes,
     pools,
