@@ -128,12 +128,12 @@ export class Machine {
     for (const one of this.pending) one.abort(new AppError('CANCELLED', { message: `${this.record.spec.name} ${why}` }));
   }
 
-  /** Changes the record, on disk too; when that fails it is as it was. */
-  async save(change: Partial<MachineRecord>): Promise<void> {
+  /** Changes the record, on disk too; when that fails it is as it was. `first`: how, if it has none yet. */
+  async save(change: Partial<MachineRecord>, first: 'write' | 'draft' = 'write'): Promise<void> {
     const before = Object.fromEntries(Object.keys(change).map((key) => [key, this.record[key as keyof MachineRecord]]));
     this.record = { ...this.record, ...change };
     try {
-      await this.write(true);
+      await this.write(first);
     } catch (error) {
       this.record = { ...this.record, ...before };
       throw error;
@@ -143,14 +143,15 @@ export class Machine {
   /** Changes the record, and writes it if that can be done: a full disk must not keep a machine from being stopped. */
   async note(change?: Partial<MachineRecord>): Promise<void> {
     if (change !== undefined) this.record = { ...this.record, ...change };
-    await this.write(false).catch((err: unknown) => this.around.logger.warn({ vm: this.record.spec.name, err }, 'the state of a machine could not be written'));
+    await this.write(null).catch((err: unknown) => this.around.logger.warn({ vm: this.record.spec.name, err }, 'the state of a machine could not be written'));
   }
 
-  private write(mayBeFirst: boolean): Promise<void> {
+  private write(first: 'write' | 'draft' | null): Promise<void> {
     return this.writes(async () => {
       const { record } = this;
-      if (record === this.written || (this.written === null && !mayBeFirst)) return;
-      await this.around.records.write(record);
+      const how = this.written === null ? first : 'write';
+      if (record === this.written || how === null) return;
+      await this.around.records[how](record);
       this.written = record;
     }, NEVER);
   }

@@ -1,10 +1,11 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { detachedLauncher, type Launcher } from '../../qemu/launcher';
 import { openQmp } from '../../qemu/qmp';
 import { connectSocket } from '../../qemu/sockets';
 import { qemuHere } from '../../qemu/testing/installed';
@@ -91,6 +92,27 @@ describe.skipIf(qemuHere === null)('a machine', () => {
     expect(await node.status(second)).toMatchObject({ state: 'stopped', pid: null });
     const without = await openTestNode({ qemu: null });
     await expect(without.call(vmCalls.start, without.make())).rejects.toMatchObject({ code: 'QEMU_MISSING' });
+  });
+
+  it('that is new has a draft of its record before its process and the flushed one before the answer; an empty draft is none', async () => {
+    const own = detachedLauncher('');
+    const seen = (dir: string) => ({ text: readFileSync(join(dir, 'machine.json'), 'utf8'), inode: statSync(join(dir, 'machine.json')).ino });
+    const drafts: ReturnType<typeof seen>[] = [];
+    const launch: Launcher['launch'] = (wish) => {
+      drafts.push(seen(wish.dir));
+      return own.launch(wish);
+    };
+    const node = await openTestNode({ launcher: { ...own, launch } });
+    const vm = node.make();
+    await node.restart(async () => {
+      mkdirSync(vm.dir);
+      writeFileSync(join(vm.dir, 'machine.json'), '');
+    });
+    expect(await node.status(vm)).toBeUndefined();
+    await node.call(vmCalls.start, vm);
+    expect(JSON.parse(drafts[0]?.text ?? '')).toMatchObject({ run: { spec: vm.spec } });
+    expect(seen(vm.dir).text).toBe(drafts[0]?.text);
+    expect(seen(vm.dir).inode).not.toBe(drafts[0]?.inode);
   });
 
   it('is neither started nor changed when its disk leads to another file than its image', async () => {

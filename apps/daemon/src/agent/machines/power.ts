@@ -48,9 +48,9 @@ export const launch = async (machine: Machine, spec: VmSpec, { signal, board = n
   machine.passing = 'starting';
   try {
     rmSync(join(dir, FILES.hostStops), { force: true });
-    // The one write of a start, and before the process: whoever dies from here on, the next agent looks for it.
-    const saved = machine.save({ spec, run, ...machine.stated({ state: isIncoming ? 'migrating' : 'running' }) });
-    const looked = basesOf(spec, around.pathOf);
+    const [isNew, looked] = [!machine.isKept, basesOf(spec, around.pathOf)];
+    // Before the process: whoever dies from here on, the next agent looks for it.
+    const saved = machine.save({ spec, run, ...machine.stated({ state: isIncoming ? 'migrating' : 'running' }) }, 'draft');
     await Promise.allSettled([saved, looked]);
     const [bases] = await Promise.all([looked, saved]);
     const { args } = await around.networks.connect(spec, { dir, uid: null }, signal);
@@ -58,7 +58,8 @@ export const launch = async (machine: Machine, spec: VmSpec, { signal, board = n
     const runsAtOnce = andThen === undefined && !spec.ha;
     const command = [system, ...qemuArguments({ spec, accel, pathOf: around.pathOf, bases, network: args, board, isIncoming, runsAtOnce })];
     const found = await launchQemu(around.launcher, { spec, name: run.name, dir, command, disks, others });
-    const qmp = found === null ? null : await answering(machine.follow(found, run), signal);
+    // The disk takes the record of a new one while QEMU begins.
+    const [qmp] = await Promise.all([found && answering(machine.follow(found, run), signal), isNew && machine.save({})]);
     if (qmp === null) throw new AppError('QEMU_FAILED', { message: 'QEMU has ended' });
     if (!runsAtOnce) await (andThen === undefined ? letRun(machine, signal) : andThen(qmp));
     machine.keepWatch();

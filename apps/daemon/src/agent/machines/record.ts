@@ -1,4 +1,5 @@
 /** What a node keeps of its machines: a directory for each, and the fences of those that it has forgotten. */
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { MoveMarkSchema } from '@quorate/core/compute/move-calls';
@@ -39,7 +40,8 @@ export const openRecords = async (root: string, logger: Logger) => {
   const read = async <S extends z.ZodType>(file: string, schema: S): Promise<z.output<S> | null> => {
     try {
       const text = await readFileIfExists(file);
-      return text === null ? null : schema.parse(JSON.parse(text));
+      // Empty: a draft that a power cut has overtaken.
+      return text === null || text === '' ? null : schema.parse(JSON.parse(text));
     } catch (err) {
       logger.error({ file, err }, 'a file about machines cannot be read');
       return null;
@@ -59,6 +61,11 @@ export const openRecords = async (root: string, logger: Logger) => {
     write: async (record: MachineRecord): Promise<void> => {
       await mkdir(dirOf(record.spec.id), { recursive: true, mode: 0o700 });
       await writeFileAtomic(join(dirOf(record.spec.id), FILE), JSON.stringify(record));
+    },
+    /** A first record, which has none to lose: it outlasts the agent, but not a power cut. Nothing may be answered before `write` has followed. */
+    draft: (record: MachineRecord): void => {
+      mkdirSync(dirOf(record.spec.id), { recursive: true, mode: 0o700 });
+      writeFileSync(join(dirOf(record.spec.id), FILE), JSON.stringify(record), { mode: 0o600 });
     },
     /** Its fence stays, so that a late call cannot bring it back. */
     forget: async (id: string, fence: string): Promise<void> => {
