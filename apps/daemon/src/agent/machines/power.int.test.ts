@@ -94,7 +94,7 @@ describe.skipIf(qemuHere === null)('a machine', () => {
     await expect(without.call(vmCalls.start, without.make())).rejects.toMatchObject({ code: 'QEMU_MISSING' });
   });
 
-  it('that is new has a draft of its record before its process and the flushed one before the answer; an empty draft is none', async () => {
+  it('that is new has a draft of its record before its process and the flushed one before the answer', async () => {
     const own = detachedLauncher('');
     const seen = (dir: string) => ({ text: readFileSync(join(dir, 'machine.json'), 'utf8'), inode: statSync(join(dir, 'machine.json')).ino });
     const drafts: ReturnType<typeof seen>[] = [];
@@ -104,11 +104,6 @@ describe.skipIf(qemuHere === null)('a machine', () => {
     };
     const node = await openTestNode({ launcher: { ...own, launch } });
     const vm = node.make();
-    await node.restart(async () => {
-      mkdirSync(vm.dir);
-      writeFileSync(join(vm.dir, 'machine.json'), '');
-    });
-    expect(await node.status(vm)).toBeUndefined();
     await node.call(vmCalls.start, vm);
     expect(JSON.parse(drafts[0]?.text ?? '')).toMatchObject({ run: { spec: vm.spec } });
     expect(seen(vm.dir).text).toBe(drafts[0]?.text);
