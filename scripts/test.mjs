@@ -1,7 +1,7 @@
 // `npm test [-- --only CLASS] [-- file filters…]`: what a change is likely to break, in one command. `npm run test:all` adds the long drills.
 // Static checks run together and report together; tests run after them. The first class that fails ends the run.
-// The last line is always "N passed, N failed" (", N skipped" when some were, ", N unsteady" for files that passed only when run again by themselves).
-import { join } from 'node:path';
+// The last line is always "N passed, N failed" (", N skipped" when some were). Skipped tests and flaky files are listed above it.
+import { join, relative } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { parseArgs } from 'node:util';
 import { etcdVersions } from './lib/etcd-versions.mjs';
@@ -18,13 +18,14 @@ const { only, all, filters } = readArguments();
 process.exitCode = await main();
 
 async function main() {
-  const total = { passed: 0, failed: 0, skipped: 0, unsteady: [] };
+  const total = { passed: 0, failed: 0, skipped: 0, flaky: [], skippedFiles: [], skipReasons: [] };
   const wanted = projects.filter(({ name, isLong = false }) => (only === undefined ? all || !isLong : only === name));
   const classes = [];
   if (only === undefined || only === 'checks') classes.push({ name: 'checks', run: () => runChecks() });
   let prepared;
   try {
-    prepared = await setup(needsOf(wanted, classes));
+    prepared = await setup(needsOf(wanted, classes), { require: all || wanted.some(({ isLong }) => isLong) ? 'all' : 'installable' });
+    total.skipReasons = prepared.skipReasons;
   } catch (error) {
     printProblem(error);
     return finish({ ...total, failed: 1 }, 'set-up');
@@ -34,7 +35,7 @@ async function main() {
   for (const [index, step] of classes.entries()) {
     const counts = await step.run();
     for (const key of ['passed', 'failed', 'skipped']) total[key] += counts[key];
-    total.unsteady.push(...(counts.unsteady ?? []));
+    for (const key of ['flaky', 'skippedFiles']) total[key].push(...(counts[key] ?? []));
     if (counts.failed > 0) return finish(total, step.name, classes.slice(index + 1));
   }
   return finish(total);
@@ -73,12 +74,11 @@ async function runChecks() {
   return counts;
 }
 
-async function runProject(project, { env, chromiumProblem }) {
+async function runProject(project, { env }) {
   const startedAt = performance.now();
   const chosen = project.etcd === undefined ? env : { ...env, TEST_ETCD_DIR: join(etcdVersionsDir, etcdVersions[project.etcd]) };
   const counts = await runVitestProject({ project: project.project ?? project.name, filters, env: chosen, repeats: project.repeats });
   report(project.name, { ok: counts.failed === 0, startedAt, counts });
-  if (project.needs.chromium && chromiumProblem !== undefined) printSkip(chromiumProblem);
   return counts;
 }
 
@@ -87,21 +87,26 @@ function report(name, { ok, startedAt, counts }) {
   process.stdout.write(`${name.padEnd(14)} ${ok ? 'ok    ' : 'FAILED'} ${seconds.padStart(6)} s${counts ? `  ${summary(counts)}` : ''}\n`);
 }
 
-function printSkip(problem) {
-  process.stdout.write(`browser tests were skipped: ${problem.message}. ${problem.detail}\n`);
+function printSkipped({ skippedFiles, skipReasons }) {
+  if (skippedFiles.length > 0) process.stdout.write('\nSkipped tests:\n');
+  for (const { file, titles } of skippedFiles) {
+    const more = titles.length > 1 ? ` (and ${titles.length - 1} more)` : '';
+    process.stdout.write(`  ${relative(root, file)}: ${titles[0]}${more}\n`);
+  }
+  for (const reason of skipReasons) process.stdout.write(`${reason}\n`);
 }
 
 function finish(total, failedClass, notRun = []) {
+  printSkipped(total);
   if (failedClass !== undefined) {
     const rest = notRun.map((step) => step.name).join(', ');
     process.stdout.write(`\n${failedClass} failed${rest === '' ? '' : `; not run: ${rest}`}\n`);
   }
-  for (const file of total.unsteady) process.stdout.write(`unsteady: ${file} failed at first and passed by itself; its first failure is above. Find it.\n`);
+  for (const file of total.flaky) process.stdout.write(`Flaky: ${relative(root, file)} failed and then passed when run alone. The failure is printed above.\n`);
   process.stdout.write(`${summary(total)}\n`);
   return total.failed > 0 ? 1 : 0;
 }
 
-function summary({ passed, failed, skipped, unsteady = [] }) {
-  const rest = [skipped > 0 ? `, ${skipped} skipped` : '', unsteady.length > 0 ? `, ${unsteady.length} unsteady` : ''];
-  return `${passed} passed, ${failed} failed${rest.join('')}`;
+function summary({ passed, failed, skipped }) {
+  return `${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}`;
 }

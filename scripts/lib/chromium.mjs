@@ -1,4 +1,4 @@
-// Finds a Chromium for the browser tests. Nothing but the tests needs one, so a missing browser is a report and not a failure.
+// Finds a Chromium for the browser tests. `optional-tools.mjs` decides whether a missing browser fails the run.
 import { existsSync } from 'node:fs';
 import { capture, which } from './exec.mjs';
 import { SetupProblem } from './problem.mjs';

@@ -6,8 +6,10 @@ import { ensureEtcd } from './etcd.mjs';
 import { ensureEtcdVersions } from './etcd-versions.mjs';
 import { withSetupLock } from './lock.mjs';
 import { ensureNodeModules } from './node-modules.mjs';
+import { canInstallPackages, provideTool } from './optional-tools.mjs';
 import { SetupProblem } from './problem.mjs';
-import { prepareQemu } from './qemu.mjs';
+import { ensureQemu } from './qemu.mjs';
+import { ensureTinyLinux } from './tiny-linux.mjs';
 
 /** Node releases before this lack features of the bundles; the same number stands in package.json. */
 const minimumNode = [20, 19];
@@ -16,10 +18,16 @@ const minimumNode = [20, 19];
  * Prepares this checkout.
  *
  * @param {{ etcd?: boolean, etcdVersions?: boolean, chromium?: boolean, qemu?: boolean, build?: boolean, dashboard?: boolean }} needs `dashboard`: whether it is part of the build
- * @returns {Promise<{ env: NodeJS.ProcessEnv, etcdVersion?: string, chromiumProblem?: SetupProblem }>} `env` is for children: CHROME_PATH is set when known
+ * @param {{ require?: 'none' | 'installable' | 'all' }} [options] Which of Chromium, QEMU and the Linux guest fail the set-up when they are needed and
+ *   missing. `installable` means Chromium and QEMU, and only if set-up could have installed them.
+ * @returns {Promise<{ env: NodeJS.ProcessEnv, etcdVersion?: string, skipReasons: string[] }>} `env` is for child processes, with CHROME_PATH if a browser
+ *   was found. `skipReasons` has one sentence for each missing tool that was not required.
  * @throws {SetupProblem} for the first thing that is missing; all of them are printed
  */
-export async function setup({ etcd = true, etcdVersions = false, chromium = false, qemu = false, build = true, dashboard = true } = {}) {
+export async function setup(
+  { etcd = true, etcdVersions = false, chromium = false, qemu = false, build = true, dashboard = true } = {},
+  { require = 'none' } = {},
+) {
   const startedAt = performance.now();
   checkNode();
   const say = (line) => process.stdout.write(`set-up  ${line}\n`);
@@ -32,17 +40,13 @@ export async function setup({ etcd = true, etcdVersions = false, chromium = fals
         ensureNodeModules({ say }).then(() => (build ? ensureBuilt({ say, except: dashboard ? undefined : '@quorate/web' }) : undefined)),
         etcd ? ensureEtcd({ say }).then((found) => Object.assign(tools, { etcd: found })) : undefined,
         etcdVersions ? ensureEtcdVersions({ say }) : undefined,
-        // One after the other: apt installs for one at a time.
-        (async () => {
-          if (chromium) Object.assign(tools, await findChromium({ say }));
-          if (qemu) await prepareQemu({ say });
-        })(),
+        provideTestTools({ chromium, qemu, require, say }).then((found) => Object.assign(tools, found)),
       ]);
       const problems = outcomes.filter((outcome) => outcome.status === 'rejected').map((outcome) => outcome.reason);
       for (const problem of problems.slice(1)) printProblem(problem);
       if (problems.length > 0) throw problems[0];
       say(`${describe(tools)} (${((performance.now() - startedAt) / 1000).toFixed(1)} s)`);
-      return { env: childEnv(tools), etcdVersion: tools.etcd?.version, chromiumProblem: tools.chromiumProblem };
+      return { env: childEnv(tools), etcdVersion: tools.etcd?.version, skipReasons: tools.skipReasons };
     },
   });
 }
@@ -63,14 +67,17 @@ function checkNode() {
   throw new SetupProblem(`Node.js ${minimumNode.join('.')} or newer is needed; this is ${process.versions.node}`);
 }
 
-async function findChromium({ say }) {
-  try {
-    return { chromium: await ensureChromium({ say }) };
-  } catch (error) {
-    if (!(error instanceof SetupProblem)) throw error;
-    say(`${error.message}: the browser tests will be skipped. ${error.detail}`);
-    return { chromiumProblem: error };
-  }
+/** The tools are provided in sequence, because apt runs one installation at a time. */
+async function provideTestTools({ chromium, qemu, require, say }) {
+  const isRequired = require === 'all' || (require === 'installable' && canInstallPackages());
+  const browser = chromium ? await provideTool(() => ensureChromium({ say }), { isRequired, skips: 'Browser tests' }) : {};
+  const emulator = qemu ? await provideTool(() => ensureQemu({ say }), { isRequired, skips: 'VM tests' }) : {};
+  // The guest is built from Debian's packages, so root alone is not enough to get it on another distribution.
+  const guestOptions = { isRequired: require === 'all', skips: 'Tests with a Linux guest' };
+  const guest = qemu && emulator.skipReason === undefined ? await provideTool(() => ensureTinyLinux({ say }), guestOptions) : {};
+  const skipReasons = [browser, emulator, guest].flatMap(({ skipReason }) => skipReason ?? []);
+  for (const reason of skipReasons) say(reason);
+  return { chromium: browser.value, skipReasons };
 }
 
 function describe({ etcd, chromium }) {

@@ -21,23 +21,26 @@ export const checks = [
 ];
 
 /**
- * Test projects of vitest.config.ts, the quick ones first. `repeats`: see `runVitestProject`; `isLong`: only `npm run test:all` runs it; `etcd`: runs
- * `project` with that minor version of etcd, where the one of set-up is another.
+ * Test projects of vitest.config.ts, the quick ones first.
+ *
+ * - `repeats`: failed files are run once more (see `runVitestProject`). Projects that run whole clusters never set it,
+ *   because a retry would hide a race that breaks a guarantee only now and then.
+ * - `isLong`: only `npm run test:all` runs the project.
+ * - `etcd`: runs `project` with that minor version of etcd, unless set-up chose the same version.
  */
 export const projects = [
   { name: 'unit', needs: {} },
   { name: 'int', needs: { etcd: true, build: true, qemu: true }, repeats: true },
   { name: 'pages', needs: { build: true, chromium: true }, repeats: true },
-  { name: 'story', needs: { etcd: true, build: true, qemu: true }, repeats: true },
+  { name: 'story', needs: { etcd: true, build: true, qemu: true } },
   ...['3.5', '3.6', '3.7'].map((etcd) => ({
     name: `etcd-${etcd}`,
     project: 'versions',
     etcd,
     needs: { etcd: true, etcdVersions: true, build: true },
-    repeats: true,
     isLong: true,
   })),
-  { name: 'drills', needs: { etcd: true, etcdVersions: true, build: true, chromium: true, qemu: true }, repeats: true, isLong: true },
+  { name: 'drills', needs: { etcd: true, etcdVersions: true, build: true, chromium: true, qemu: true }, isLong: true },
 ];
 
 /** Every workspace with sources to check. */

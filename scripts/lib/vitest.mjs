@@ -8,21 +8,21 @@ import { root, testDir } from './paths.mjs';
 const mostRepeated = 3;
 
 /**
- * Runs a project. When `repeats` is set, a few files that failed are run once more, by themselves: where processes are killed and cut off, one test
- * that waits for too little shall not hide what all the others say. Whoever passes only then is told as unsteady, and is a bug to find.
+ * Runs a project. If `repeats` is set and at most three files fail, those files are run once more, alone. A file that
+ * passes only then is reported as flaky, which is a bug to fix.
  *
  * @param {{ project: string, filters: string[], env: NodeJS.ProcessEnv, repeats?: boolean }} options
- * @returns {Promise<{ passed: number, failed: number, skipped: number, unsteady: string[] }>}
+ * @returns {Promise<{ passed: number, failed: number, skipped: number, flaky: string[], skippedFiles: { file: string, titles: string[] }[] }>}
  */
 export async function runVitestProject({ project, filters, env, repeats = false }) {
   const first = await runOnce({ project, name: project, filters, env });
   const files = failedFiles(first.report);
-  if (!repeats || !isWorthRepeating(first, files)) return { ...countResults(first), unsteady: [] };
+  if (!repeats || !isWorthRepeating(first, files)) return { ...countResults(first), flaky: [], skippedFiles: skippedFiles(first.report) };
   process.stdout.write(`\n${project}: once more, by themselves: ${files.join(', ')}\n`);
   const second = await runOnce({ project, name: `${project}-again`, filters: files, env, extra: ['--no-file-parallelism'] });
   const failedAgain = failedFiles(second.report);
-  const unsteady = second.report === undefined ? [] : files.filter((file) => !failedAgain.includes(file));
-  return { ...countResults(afterRepeat(first.report, second)), unsteady };
+  const flaky = second.report === undefined ? [] : files.filter((file) => !failedAgain.includes(file));
+  return { ...countResults(afterRepeat(first.report, second)), flaky, skippedFiles: skippedFiles(first.report) };
 }
 
 async function runOnce({ project, name, filters, env, extra = [] }) {
@@ -46,6 +46,14 @@ function readReport(file) {
 /** Names of the files with a failure. */
 export function failedFiles(report) {
   return (report?.testResults ?? []).filter(({ status }) => status === 'failed').map(({ name }) => name);
+}
+
+/** The files of a report that have skipped tests, each with the full titles of those tests. */
+export function skippedFiles(report) {
+  return (report?.testResults ?? []).flatMap(({ name, assertionResults }) => {
+    const titles = assertionResults.filter(({ status }) => status !== 'passed' && status !== 'failed').map(({ fullName }) => fullName);
+    return titles.length === 0 ? [] : [{ file: name, titles }];
+  });
 }
 
 /** Not a run that broke down as a whole, nor one in which much is wrong. */

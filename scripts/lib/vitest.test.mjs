@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { afterRepeat, countResults, failedFiles, isWorthRepeating } from './vitest.mjs';
+import { projects } from './steps.mjs';
+import { afterRepeat, countResults, failedFiles, isWorthRepeating, skippedFiles } from './vitest.mjs';
 
 const file = (status, ...tests) => ({ status, assertionResults: tests.map((test) => ({ status: test })) });
 
@@ -23,7 +24,22 @@ describe('counting test results', () => {
   });
 });
 
+describe('listing skipped tests', () => {
+  it('names each file that has skipped tests, with their titles', () => {
+    const test = (status, fullName) => ({ status, fullName });
+    const testResults = [
+      { name: 'a', assertionResults: [test('passed', 'runs'), test('skipped', 'needs root')] },
+      { name: 'b', assertionResults: [test('failed', 'fails')] },
+    ];
+    expect(skippedFiles({ testResults })).toEqual([{ file: 'a', titles: ['needs root'] }]);
+  });
+});
+
 describe('running failed files again', () => {
+  it('never retries a drill or another project that runs whole clusters', () => {
+    expect(projects.filter(({ repeats }) => repeats).map(({ name }) => name)).toEqual(['int', 'pages']);
+  });
+
   const named = (name, status, ...tests) => ({ name, ...file(status, ...tests) });
   const first = { testResults: [named('a', 'passed', 'passed', 'skipped'), named('b', 'failed', 'passed', 'failed')] };
 
