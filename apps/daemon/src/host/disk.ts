@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { access, constants, open, rm, stat, statfs } from 'node:fs/promises';
+import { access, constants, open, realpath, rm, stat, statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { percentile } from './percentile';
@@ -56,6 +56,16 @@ export const nearestDirectory = async (path: string): Promise<string> => {
 
 /** Whether a directory lies on another file system than the system itself. Throws while it is not there. */
 export const isOnOwnDisk = async (dir: string): Promise<boolean> => !(await isSameFileSystem(dir, '/'));
+
+/**
+ * The mount point of the file system that holds `path`, or that would hold it if it were created. Follows symbolic links.
+ * A bind mount of the same file system is not a mount point here, so the result is the same inside a systemd sandbox.
+ */
+export const mountPointOf = async (path: string): Promise<string> => {
+  let dir = await realpath(await nearestDirectory(path));
+  while (dirname(dir) !== dir && (await isSameFileSystem(dir, dirname(dir)))) dir = dirname(dir);
+  return dir;
+};
 
 /** Whether both (existing) paths lie on one file system. */
 export const isSameFileSystem = async (one: string, other: string): Promise<boolean> => (await stat(one)).dev === (await stat(other)).dev;

@@ -1,11 +1,14 @@
-import { mkdtemp, readdir, rename, rm } from 'node:fs/promises';
+import { spawnSync } from 'node:child_process';
+import { mkdir, mkdtemp, readdir, rename, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { InitOutputSchema } from '@quorate/core/api/access';
 import { ListAuditOutputSchema } from '@quorate/core/api/audit';
 import { BackupPolicyOutputSchema } from '@quorate/core/api/backup-policy';
+import { SnapshotJobOutputSchema } from '@quorate/core/api/backups';
+import { JobSchema } from '@quorate/core/api/jobs';
 import { snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { METRICS_PATH } from '../api/rest/metrics-exposition';
 import { prepareSnapshotDir } from '../services/backup/snapshot-dir';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
@@ -72,5 +75,59 @@ describe('a replica with backups enabled', () => {
     const { entries } = ListAuditOutputSchema.parse(await replica.call('query', 'audit.list', { action: 'backups.policy.reset' }));
     expect(JSON.parse(entries[0]?.before ?? '')).toMatchObject({ enabled: false, interval: '1h', retention: 5 });
     await expect.poll(status, PATIENCE).toEqual([{ enabled: true, intervalMs: 2_000, isPlanned: true }]);
+  });
+});
+
+describe('a replica with a separate backup disk', () => {
+  const run = (...command: string[]): boolean => spawnSync(command[0] ?? '', command.slice(1)).status === 0;
+  type Status = { conditions: { code: string; remedy: string }[] };
+
+  it('writes nothing below the mount point while the disk is unmounted, and names the retention that fits when the disk is full', async ({ skip }) => {
+    const base = await mkdtemp(join(tmpdir(), 'quorate-backup-disk-'));
+    const disk = join(base, 'disk');
+    const mountPoint = join(base, 'mnt');
+    const host = await createLocalReplica('127.0.81.108', 'n1');
+    onTestFinished(async () => {
+      await host.remove();
+      for (const path of [mountPoint, disk]) run('umount', '--lazy', path);
+      await rm(base, { recursive: true, force: true });
+    });
+    for (const path of [disk, mountPoint]) await mkdir(path);
+    // The first mount keeps the contents of the tmpfs while the second one comes and goes.
+    const mount = () => run('mount', '--bind', disk, mountPoint);
+    if (!run('mount', '-t', 'tmpfs', '-o', 'size=80m', 'tmpfs', disk) || !mount()) skip('mounting a file system requires root');
+    const config = { workers: { backup: { enabled: true, dir: mountPoint, interval: '1h', retention: 9 } } };
+    const remedy = async () => ((await host.call('query', 'cluster.status')) as Status).conditions.find(({ code }) => code === 'BACKUP_FAILING')?.remedy;
+    const backUp = async () => {
+      const { jobId: id } = SnapshotJobOutputSchema.parse(await host.call('mutation', 'backups.create', {}));
+      const show = async () => JobSchema.parse(await host.call('query', 'jobs.show', { id }));
+      await expect.poll(() => show().then(({ error, phase }) => error !== null || phase === 'succeeded'), PATIENCE).toBe(true);
+      const { error } = await show();
+      if (error !== null) await host.call('mutation', 'jobs.cancel', { id });
+      return error?.code ?? 'ok';
+    };
+    const stored = async () => (await readdir(mountPoint)).filter((name) => snapshotTimeOf(name) !== null);
+    const first = await host.serve(config);
+    await expect.poll(stored, PATIENCE).toHaveLength(1);
+    expect(await backUp()).toBe('ok');
+    await first.stop();
+
+    expect(run('umount', '--lazy', mountPoint)).toBe(true);
+    await host.serve(config);
+    await expect.poll(remedy, PATIENCE).toContain(`mount ${mountPoint}`);
+    expect(await backUp()).toBe('BACKUP_DIR_UNUSABLE');
+    await expect(host.call('mutation', 'backups.upload', { name: 'quorate-20200101T000000Z.db' })).rejects.toThrow('is not mounted');
+    expect(await readdir(mountPoint)).toEqual([]);
+
+    expect(mount()).toBe(true);
+    expect(await backUp()).toBe('ok');
+    await expect.poll(remedy, PATIENCE).toBeUndefined();
+
+    // A backup needs 64 MiB of reserve in addition to its own size.
+    const { bavail, bsize } = await statfs(disk);
+    const { size } = await stat(join(mountPoint, (await stored()).toSorted()[0] ?? ''));
+    await writeFile(join(disk, 'filler'), new Uint8Array(bavail * bsize - 64 * 2 ** 20 - size));
+    expect(await backUp()).toBe('DISK_FULL');
+    await expect.poll(remedy, PATIENCE).toMatch(/retention is 9|would not free enough space/);
   });
 });

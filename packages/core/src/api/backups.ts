@@ -72,7 +72,7 @@ export const ListSnapshotsOutputSchema = z.object({ snapshots: z.array(SnapshotS
 export const SnapshotInputSchema = z.object({ name: SnapshotNameSchema });
 export const SnapshotOutputSchema = z.object({ snapshot: SnapshotSchema });
 
-const FailureSchema = z.object({ at: z.string(), code: z.string(), message: z.string() });
+const FailureSchema = z.object({ at: z.string(), code: z.string(), message: z.string(), hint: z.string().optional().describe('How to fix the failure.') });
 
 /** How backups stand: what each replica is set to do, how it went, and how old the newest proven copies are. */
 export const BackupStatusSchema = z.object({

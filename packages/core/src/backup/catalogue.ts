@@ -1,7 +1,7 @@
 /** What the cluster knows of the snapshots on the disks of its replicas: one record for each file on each replica, written by the replica that has it. */
 import { z } from 'zod';
 import { BackupPlaceSchema, BackupRulesSchema } from '../config/backup-schema';
-import { OffSiteStateSchema, PingStateSchema } from './follow-up';
+import { OffSiteStateSchema, PingStateSchema, StoredFailureSchema } from './follow-up';
 import { ManifestSchema } from './manifest';
 import { BackupRulesTextSchema } from './rules-text';
 import { VerificationSchema } from './verification';
@@ -52,7 +52,7 @@ export const BackupStateSchema = z.object({
   freeBytes: z.number().nullable(),
   lastSuccessAtMs: z.number().nullable(),
   /** Why the newest attempt failed; null: it did not. */
-  lastFailure: z.object({ atMs: z.number(), code: z.string(), message: z.string() }).nullable(),
+  lastFailure: StoredFailureSchema.nullable(),
   failuresInRow: z.number().int().nonnegative(),
   /** Null: nothing is planned (off, or another replica takes them). */
   nextAtMs: z.number().nullable(),

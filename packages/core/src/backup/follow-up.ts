@@ -1,10 +1,13 @@
 /** What follows a backup and may fail without it: its copy in an object store, the sign of life that is sent. Kept in the state of the replica that does it. */
 import { z } from 'zod';
 
+/** A failed attempt. `hint` says how to fix the failure; version 0.3.2 did not store it. */
+export const StoredFailureSchema = z.object({ atMs: z.number(), code: z.string(), message: z.string(), hint: z.string().optional() });
+
 const fields = {
   lastSuccessAtMs: z.number().nullable(),
   /** Why the newest attempt failed; null: it did not. */
-  lastFailure: z.object({ atMs: z.number(), code: z.string(), message: z.string() }).nullable(),
+  lastFailure: StoredFailureSchema.nullable(),
   failuresInRow: z.number().int().nonnegative(),
 };
 
@@ -23,8 +26,8 @@ export const NEVER_FOLLOWED: Going = { lastSuccessAtMs: null, lastFailure: null,
 export const wentWell = (nowMs: number): Going => ({ lastSuccessAtMs: nowMs, lastFailure: null, failuresInRow: 0 });
 
 /** As it goes after one more that did not. */
-export const wentWrong = (before: Going, failure: { readonly code: string; readonly message: string }, nowMs: number): Going => ({
+export const wentWrong = (before: Going, failure: { readonly code: string; readonly message: string; readonly hint?: string }, nowMs: number): Going => ({
   lastSuccessAtMs: before.lastSuccessAtMs,
-  lastFailure: { atMs: nowMs, code: failure.code, message: failure.message },
+  lastFailure: { atMs: nowMs, code: failure.code, message: failure.message, hint: failure.hint },
   failuresInRow: before.failuresInRow + 1,
 });

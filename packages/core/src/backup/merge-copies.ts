@@ -150,7 +150,7 @@ const replicaOf = ({ replica, policy, freeBytes, lastSuccessAtMs, lastFailure, n
 });
 
 const failureOf = (failure: BackupState['lastFailure']): BackupStatus['replicas'][number]['lastFailure'] =>
-  failure === null ? null : { at: iso(failure.atMs), code: failure.code, message: failure.message };
+  failure === null ? null : { at: iso(failure.atMs), code: failure.code, message: failure.message, hint: failure.hint };
 
 const iso = (ms: number): string => new Date(ms).toISOString();
 const isoOrNull = (ms: number | null): string | null => (ms === null ? null : iso(ms));

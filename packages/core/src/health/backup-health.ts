@@ -10,6 +10,7 @@ export type BackupHealth = {
     readonly name: string;
     readonly code: string;
     readonly message: string;
+    readonly hint?: string | undefined;
     readonly failuresInRow: number;
     readonly atMs: number;
   }[];
@@ -20,6 +21,7 @@ export type BackupHealth = {
     /** Of the object store; empty for signs of life. */
     readonly place: string;
     readonly message: string;
+    readonly hint?: string | undefined;
     readonly failuresInRow: number;
     readonly atMs: number;
   }[];

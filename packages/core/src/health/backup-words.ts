@@ -6,7 +6,7 @@ import type { Condition } from './condition';
 import { list } from './list';
 import { ago } from './spans';
 
-type Failing = { readonly name: string; readonly message: string; readonly failuresInRow: number; readonly agoMs: number };
+type Failing = { readonly name: string; readonly message: string; readonly hint?: string | undefined; readonly failuresInRow: number; readonly agoMs: number };
 
 export type BackupFacts = {
   BACKUP_FAILING: Failing;
@@ -25,12 +25,12 @@ export type BackupFacts = {
 };
 
 export const aboutBackups = {
-  BACKUP_FAILING: ({ name, message, failuresInRow, agoMs }) => ({
+  BACKUP_FAILING: ({ name, message, hint, failuresInRow, agoMs }) => ({
     severity: 'warning',
     title: `Backups on ${name} fail.`,
     why: 'What changes from now on is in no backup, until one succeeds. It is tried again by itself, ever more seldom.',
     evidence: `${message}; ${timesFailed(failuresInRow)}, last ${ago(agoMs)}`,
-    remedy: `Put right what is named, then take one: "quorate backup create --replica ${name}".`,
+    remedy: `${hint ?? 'Run "quorate backup status" to see the cause and its fix.'} Afterwards, run "quorate backup create --replica ${name}" to test the fix.`,
     subject: name,
   }),
   BACKUP_STALE: ({ ageMs, targetAgeMs }) => ({
@@ -84,12 +84,12 @@ export const aboutBackups = {
     remedy: 'Make another one and keep it apart from the backups: page Certificates, or "quorate recovery-kit create".',
     subject: null,
   }),
-  BACKUP_OFF_SITE_FAILING: ({ name, place, message, failuresInRow, agoMs }) => ({
+  BACKUP_OFF_SITE_FAILING: ({ name, place, message, hint, failuresInRow, agoMs }) => ({
     severity: 'warning',
     title: `Copies of backups do not get from ${name} to ${place}.`,
     why: 'Backups themselves go on. What is taken from now on lies on the hosts of the cluster alone, until this works again; it is tried again by itself.',
     evidence: `${message}; ${timesFailed(failuresInRow)}, last ${ago(agoMs)}`,
-    remedy: `Put right what is named: its settings ("quorate backup policy show" says where they are from), or the object store.`,
+    remedy: `${hint ?? 'Check the object store and the workers.backup.s3 settings.'} "quorate backup policy show" shows where each setting is defined.`,
     subject: name,
   }),
   BACKUP_PING_FAILING: ({ name, message, failuresInRow, agoMs }) => ({
@@ -105,7 +105,10 @@ export const aboutBackups = {
     title: `The continuous copy in ${place} is behind.`,
     why: 'If all replicas were lost now, more than the last seconds would be lost with them. It catches up by itself as soon as it can.',
     evidence: `it lacks the last ${formatDuration(Math.round(lagMs / 1_000) * 1_000)}: ${problem ?? 'the changes get there more slowly than they are made'}`,
-    remedy: 'Put right what is named; "quorate backup status" says how it goes with the object store and with snapshots.',
+    remedy:
+      problem === null
+        ? `Check the network bandwidth to ${place}. The upload is slower than the rate of changes.`
+        : 'Run "quorate backup status". If uploads fail, fix the workers.backup.s3 settings. If the object store has no backup yet, run "quorate backup create".',
     subject: null,
   }),
 } satisfies { [Code in keyof BackupFacts]: (facts: BackupFacts[Code]) => Omit<Condition, 'code'> };

@@ -257,8 +257,8 @@ const evaluateBackups = ({ backups, members, nowMs }: HealthView): Condition[] =
   const stale = staleBackups(backups, nowMs);
   const lone = loneBackups(backups, nowMs);
   return [
-    ...backups.failing.map(({ name, message, failuresInRow, atMs }) =>
-      buildCondition('BACKUP_FAILING', { name, message, failuresInRow, agoMs: Math.max(0, nowMs - atMs) }),
+    ...backups.failing.map(({ name, message, hint, failuresInRow, atMs }) =>
+      buildCondition('BACKUP_FAILING', { name, message, hint, failuresInRow, agoMs: Math.max(0, nowMs - atMs) }),
     ),
     ...(stale === null ? [] : [buildCondition('BACKUP_STALE', stale)]),
     ...(lone === null ? [] : [buildCondition('BACKUP_ON_ONE_DISK', { name: lone, isAlone: members.length <= 1 })]),

@@ -88,7 +88,9 @@ const followingOf = ({ replica, offSite, ping }: BackupState): BackupHealth['fol
     { what: 'ping' as const, place: '', going: ping },
   ].flatMap(({ what, place, going }) => {
     const { lastFailure = null, failuresInRow = 0 } = going ?? {};
-    return lastFailure === null ? [] : [{ what, name: replica, place, message: lastFailure.message, atMs: lastFailure.atMs, failuresInRow }];
+    return lastFailure === null
+      ? []
+      : [{ what, name: replica, place, message: lastFailure.message, hint: lastFailure.hint, atMs: lastFailure.atMs, failuresInRow }];
   });
 
 type BrokenSnapshot = { readonly replica: string; readonly name: string; readonly check: string; readonly detail: string; readonly hasOther: boolean };

@@ -142,7 +142,7 @@ const expectCopied = async (dir: string, manifest: Manifest): Promise<void> => {
     clock: systemClock,
     logger: silentLogger,
   };
-  await pullCopies(deps, signal);
+  await pullCopies({ ...deps, requireMounted: async () => undefined }, signal);
   expect(verified).toEqual([manifest.name]);
   expect((await readFile(join(there, manifest.name))).equals(await readFile(join(dir, manifest.name)))).toBe(true);
   expect(JSON.parse(await readFile(join(there, manifestNameOf(manifest.name)), 'utf8'))).toEqual(manifest);

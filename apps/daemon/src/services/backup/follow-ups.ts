@@ -178,6 +178,7 @@ export const sharedWithMachines = (here: BackupHere) => {
 const bucketOf = (here: BackupHere, s3: S3Config) => ({
   open: () => openStore(here, s3),
   dir: here.backupPolicy.now().dir,
+  requireMounted: here.backupPolicy.requireMounted,
   replica: here.self().name,
   bytesPerSecond: here.backupPolicy.now().rate_limit,
   clock: here.clock,

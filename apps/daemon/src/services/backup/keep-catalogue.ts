@@ -39,6 +39,7 @@ export const keepCatalogue = (here: BackupHere, keeping: Keeping): void => {
   const deps = { store, dir, inspect, replica, clock: here.clock, logger, agreed: new Set<string>() };
   const run = async (at: AbortSignal): Promise<void> => {
     await ready;
+    await here.backupPolicy.requireMounted(dir);
     while (!(await refreshCatalogue(deps, at))) await systemClock.sleep(LOOK_AGAIN_MS, at);
   };
   const loop = runLoop({ name: 'backup catalogue', everyMs: LOOK_EVERY_MS, signal, logger, run });
@@ -91,6 +92,7 @@ const startCopies = (here: BackupHere, { place, verify }: Keeping): Loop => {
     verify,
     owed: new Set<string>(),
     dir: backup.dir,
+    requireMounted: policy.requireMounted,
     replica: here.self().name,
     clock,
     logger,

@@ -377,7 +377,14 @@ describe('a copy that is fetched', () => {
   const fetchTo = async (replica: Replica, name: string, at = signal) => {
     const verified: string[] = [];
     const seen: number[] = [];
-    const deps = { ...replica.deps, places: [OWN], bytesPerSecond: 0, retention, verify: async (file: string) => verified.push(file) };
+    const deps = {
+      ...replica.deps,
+      places: [OWN],
+      requireMounted: async () => undefined,
+      bytesPerSecond: 0,
+      retention,
+      verify: async (file: string) => verified.push(file),
+    };
     const fetched = await fetchCopy(deps, name, { onProgress: ({ bytes }) => void seen.push(bytes), signal: at });
     return { fetched, verified, seen };
   };

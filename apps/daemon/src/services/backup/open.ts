@@ -45,7 +45,8 @@ export const openBackupRoom = (here: BackupHere) => {
   const logger = here.logger.child({ room: 'backup' });
   const store = here.stores.backups;
   const policies = createBackupPolicyStore(here.etcd);
-  const isOnDataDisk = (dir: string) => isSameFileSystem(dir, here.paths.etcdDataDir);
+  // While the backup disk is unmounted, the directory would seem to be on the data disk.
+  const isOnDataDisk = (dir: string) => policy.requireMounted(dir).then(() => isSameFileSystem(dir, here.paths.etcdDataDir));
   const state = createOwnState(
     { store, clock, logger, onTold: () => status?.wake(), isOnDataDisk },
     { replica, ...policy.planning(), fileRules: rulesTextOf(policy.file), said: policy.said, ...followingOf(policy.now()) },
@@ -123,6 +124,7 @@ const createForPeople = (here: BackupHere, enqueue: EnqueueOne) => {
     get dir() {
       return here.backupPolicy.now().dir;
     },
+    requireMounted: here.backupPolicy.requireMounted,
     replica,
     inspect: (file, signal) => inspectStored(file, here.snapshots.keys, signal),
     replicas: () => replicasNow(here),
@@ -159,6 +161,7 @@ const createVerify = (here: BackupHere) => {
     get dir() {
       return here.backupPolicy.now().dir;
     },
+    requireMounted: here.backupPolicy.requireMounted,
     replica,
     store: here.stores.backups,
     recordEvent: here.events.record,

@@ -47,13 +47,13 @@ export const createOwnState = (
     succeeded: (): void => {
       state = { ...state, lastSuccessAtMs: clock.now(), lastFailure: null, failuresInRow: 0 };
     },
-    failed: ({ code, message }: AppError): void => {
-      state = { ...state, lastFailure: { atMs: clock.now(), code, message }, failuresInRow: state.failuresInRow + 1 };
+    failed: ({ code, message, hint }: AppError): void => {
+      state = { ...state, lastFailure: { atMs: clock.now(), code, message, hint }, failuresInRow: state.failuresInRow + 1 };
     },
     /** The newest backup is good, and something else about it is not. False: that is known already. */
-    troubled: ({ code, message }: AppError): boolean => {
+    troubled: ({ code, message, hint }: AppError): boolean => {
       if (state.lastFailure?.code === code && state.lastFailure.message === message) return false;
-      state = { ...state, lastFailure: { atMs: clock.now(), code, message } };
+      state = { ...state, lastFailure: { atMs: clock.now(), code, message, hint } };
       return true;
     },
     /** What was wrong with the directory is over. */

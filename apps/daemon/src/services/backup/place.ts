@@ -4,15 +4,16 @@ import { isDeepStrictEqual } from 'node:util';
 import { isOfUnusedCluster } from '@quorate/core/backup/held';
 import type { BackupConfig } from '@quorate/core/config/backup-schema';
 import { AppError, errorChain, isAppError, toAppError } from '@quorate/core/errors/app-error';
-import { isOnOwnDisk } from '../../host/disk';
 import { systemClock } from '../../kit/clock';
 import { runLoop } from '../../kit/loop';
 import type { BackupHere } from './here';
 import { moveSnapshots } from './move-snapshots';
 import type { OwnState } from './own-state';
-import { listSnapshots, prepareSnapshotDir, readSnapshots, removeLeftovers, removeSnapshot } from './snapshot-dir';
+import { prepareSnapshotDir, readSnapshots, removeLeftovers, removeSnapshot } from './snapshot-dir';
 
 const AGAIN_MS = { first: 1_000, then: 30_000 };
+/** A check of the mount costs a few calls of stat. */
+const CHECK_MOUNT_MS = 10_000;
 
 /** One place of backups: where they lie, and whom they tell. */
 export type PlaceNow = {
@@ -51,6 +52,7 @@ export const inEachPlace = (here: BackupHere, state: OwnState, work: (place: Pla
         setMaxListeners(0, signal);
         const ready = prepare(here, { state, dir }, signal);
         ready.catch(() => undefined);
+        watchMount(here, state, { backup, ready, signal });
         work({ backup, ready, signal });
       }
     },
@@ -65,9 +67,8 @@ const prepare = async (here: BackupHere, { state, dir }: { readonly state: OwnSt
   const logger = here.logger.child({ room: 'backup' });
   for (let isFirst = true; ; isFirst = false) {
     try {
+      await policy.requireMounted(dir);
       await prepareSnapshotDir(dir);
-      const isApart = await isOnOwnDisk(dir);
-      if (policy.wasOnOwnDisk(dir) && !isApart && (await listSnapshots(dir)).length === 0) throw notMounted(dir);
       const unused = (await readSnapshots(dir, UNUSED_AMONG)).filter(({ manifest }) => manifest !== null && isOfUnusedCluster(manifest, here.ca()));
       for (const { name } of unused) await removeSnapshot(dir, name);
       const removed = [...unused.map(({ name }) => name), ...(await removeLeftovers(dir, { replica, nowMs: here.clock.now() }))];
@@ -76,7 +77,7 @@ const prepare = async (here: BackupHere, { state, dir }: { readonly state: OwnSt
       await state.load(signal).catch(() => undefined);
       if (state.now().lastFailure?.code === 'BACKUP_DIR_UNUSABLE') state.cleared();
       const from = policy.formerDir();
-      if (from === null || (await bringAlong({ from, to: dir, replica, logger }, signal))) await policy.lieIn({ dir, isOnOwnDisk: isApart });
+      if (from === null || (await bringAlong({ from, to: dir, replica, logger }, signal))) await policy.useDir(dir);
       return;
     } catch (error) {
       signal.throwIfAborted();
@@ -100,8 +101,22 @@ const bringAlong = async (moving: Parameters<typeof moveSnapshots>[0], signal: A
   }
 };
 
-const notMounted = (dir: string): AppError =>
-  new AppError('BACKUP_DIR_UNUSABLE', {
-    message: `${dir} is empty and lies on the disk of the system; snapshots lay on another one, which is not mounted`,
-    hint: 'Mount it: backups go on by themselves. Or set another directory: "quorate backup policy set --dir".',
+/** Reports a backup disk that is unmounted while the replica runs, without waiting for the next backup to fail. */
+const watchMount = (here: BackupHere, state: OwnState, { backup, ready, signal }: PlaceNow): void => {
+  let reported: string | null = null;
+  runLoop({
+    name: 'backup disk',
+    everyMs: CHECK_MOUNT_MS,
+    signal,
+    logger: here.logger.child({ room: 'backup' }),
+    run: async (at) => {
+      await ready;
+      const problem = await here.backupPolicy.requireMounted(backup.dir).then(() => null, toAppError);
+      const current = state.now().lastFailure?.message ?? null;
+      if (problem !== null && problem.message !== current) state.failed(problem);
+      else if (problem === null && reported !== null && reported === current) state.cleared();
+      if (problem !== null || reported !== null) await state.tell(at);
+      reported = problem?.message ?? null;
+    },
   });
+};

@@ -16,6 +16,7 @@ import { readFileIfExists, writeFileAtomic } from '../../kit/atomic-file';
 import { createFeed } from '../../kit/feed';
 import type { Logger } from '../../kit/logger';
 import { type FoundBackupPolicy, rulesOf } from '../../store/backup-policy-store';
+import { checkBackupDisk, type KnownDisk } from './backup-disk';
 
 /** How often it is looked whether something is due: a part of the interval, within bounds. */
 const LOOK_MS = { part: 0.1, min: 1_000, max: 30_000 };
@@ -29,8 +30,9 @@ const BackupMemorySchema = z.object({
   clusterId: z.string(),
   /** Where the snapshots of this replica lie. */
   dir: z.string(),
-  /** Whether that is another disk than the system's: then an empty directory on this one means that it is not mounted. */
+  /** This field and the next describe the disk of `dir`: see `KnownDisk`. */
   isOnOwnDisk: z.boolean(),
+  mountPoint: z.string().nullable().optional(),
   generation: z.number(),
   edit: z.string().nullable(),
   retention: z.object({ newest: count, hourly: count, daily: count, weekly: count, monthly: count }),
@@ -62,6 +64,7 @@ type PolicyDeps = {
   readonly said: SaidHere;
   readonly cluster: () => { readonly clusterId: string; readonly generation: number };
   readonly memory: BackupMemory | null;
+  readonly dataDir: string;
   readonly remember: (memory: BackupMemory) => Promise<void>;
   readonly logger: Pick<Logger, 'info' | 'error' | 'warn'>;
 };
@@ -95,13 +98,19 @@ export const createPolicyHere = (deps: PolicyDeps) => {
     const { retention: wanted } = planningPolicyOf(config, config.dir);
     const { clusterId, generation } = deps.cluster();
     const inForce = guardRetention(memory, { generation, edit, retention: wanted });
-    memory = { v: 1, clusterId, dir: memory?.dir ?? config.dir, isOnOwnDisk: memory?.isOnOwnDisk ?? false, ...inForce };
+    memory = { v: 1, clusterId, dir: config.dir, isOnOwnDisk: false, ...memory, ...inForce };
     const { newest, hourly, daily, weekly, monthly } = inForce.retention;
     const kept = { retention: newest, keep_hourly: hourly, keep_daily: daily, keep_weekly: weekly, keep_monthly: monthly };
     return { config: { ...config, ...kept }, edit, wanted: inForce.isHeld ? wanted : null };
   };
   /** Before the cluster was asked: the file, and the directory that was used last. */
   const now = (): BackupConfig => held.get()?.config ?? (memory === null || isSaid('dir') ? file : { ...file, dir: memory.dir });
+  const rememberDir = async (dir: string, disk: KnownDisk): Promise<void> => {
+    if (memory === null || (memory.dir === dir && memory.isOnOwnDisk === disk.isOnOwnDisk && memory.mountPoint === disk.mountPoint)) return;
+    memory = { ...memory, dir, ...disk };
+    await remember();
+  };
+  const checkDisk = (dir: string) => checkBackupDisk({ dir, dataDir: deps.dataDir }, memory?.dir === dir ? memory : null);
 
   return {
     file,
@@ -131,14 +140,17 @@ export const createPolicyHere = (deps: PolicyDeps) => {
     },
     /** Where snapshots of this replica still lie that belong in another directory now; null: none do. */
     formerDir: (): string | null => (memory === null || memory.dir === now().dir ? null : memory.dir),
-    /** Whether the directory lay on a disk of its own when it was last used. */
-    wasOnOwnDisk: (dir: string): boolean => memory?.dir === dir && memory.isOnOwnDisk,
-    /** They lie here now. */
-    lieIn: async (place: Pick<BackupMemory, 'dir' | 'isOnOwnDisk'>): Promise<void> => {
-      if (memory === null || (memory.dir === place.dir && memory.isOnOwnDisk === place.isOnOwnDisk)) return;
-      memory = { ...memory, ...place };
-      await remember();
+    /**
+     * Must be awaited before anything in the backup directory is created, changed or deleted.
+     *
+     * @throws AppError `BACKUP_DIR_UNUSABLE` if the disk that held the directory is not mounted.
+     */
+    requireMounted: async (dir: string): Promise<void> => {
+      const disk = await checkDisk(dir);
+      if (memory?.dir === dir) await rememberDir(dir, disk);
     },
+    /** Records that this replica's backups are now stored in `dir`. Throws as `requireMounted` does. */
+    useDir: async (dir: string): Promise<void> => rememberDir(dir, await checkDisk(dir)),
     /** Writes what holds now to the disk of this replica. Never throws. */
     remember,
     /** Resolves once the cluster was asked. Throws the signal's reason. */
@@ -152,6 +164,9 @@ export const createPolicyHere = (deps: PolicyDeps) => {
 };
 export type PolicyHere = ReturnType<typeof createPolicyHere>;
 
+/** The dependency of every function that writes to the backup directory. */
+export type MountGuard = Pick<PolicyHere, 'requireMounted'>;
+
 type Opening = Pick<Here, 'config' | 'logger' | 'paths'> &
   Pick<PolicyDeps, 'cluster' | 'memory'> & { readonly sources: Readonly<Record<string, ConfigOrigin>> };
 
@@ -160,6 +175,7 @@ export const openPolicyHere = ({ config, paths, logger, sources, ...given }: Ope
   const { backup } = config.workers;
   return createPolicyHere({
     ...given,
+    dataDir: paths.dataDir,
     file: { ...backup, dir: backup.dir === '' ? paths.backups : backup.dir },
     said: saidIn(sources, backup),
     remember: (memory) => writeBackupMemory(paths.dataDir, memory),

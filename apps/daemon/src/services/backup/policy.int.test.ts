@@ -36,6 +36,7 @@ const hereOf = (
     said: { ...given.said },
     cluster: () => ({ clusterId: 'c1', generation: given.generation ?? 2 }),
     memory: given.memory ?? null,
+    dataDir: '/nowhere',
     remember: async (memory) => given.remember?.(memory),
     logger: silentLogger,
   });

@@ -15,10 +15,11 @@ import { type Clock, systemClock } from '../../kit/clock';
 import type { Logger } from '../../kit/logger';
 import { createRateLimit } from '../../kit/rate-limit';
 import type { BackupsStore } from '../../store/backups-store';
+import type { MountGuard } from './policy-here';
 import { listSnapshots, roomIn, temporaryNameOf, toDirFailure } from './snapshot-dir';
 import { placeSnapshot, writeSnapshotFile } from './write-snapshot';
 
-export type PullDeps = {
+export type PullDeps = MountGuard & {
   readonly store: Pick<BackupsStore, 'find' | 'deletions' | 'change'>;
   /** All that the cluster knows of, newest first. */
   readonly snapshots: (signal: AbortSignal) => Promise<readonly Snapshot[]>;
@@ -64,6 +65,7 @@ const unwantedNames = async ({ store }: PullDeps, signal: AbortSignal): Promise<
 /** One file from wherever it is; it has its name here only when it is the one that was recorded. */
 export const pullOne = async (deps: PullDeps, source: CopySource, signal: AbortSignal): Promise<void> => {
   const { dir, replica } = deps;
+  await deps.requireMounted(dir);
   await roomIn(dir, source.sizeBytes);
   const temporary = join(dir, temporaryNameOf(source.name, replica));
   const limit = createRateLimit(deps.bytesPerSecond, deps.clock);

@@ -10,7 +10,7 @@ import { type Taking, takeSnapshot, takingHere } from './take-snapshot';
 const PRIORITY = 9;
 
 /** Resolves to its name. Throws what the taking throws. */
-export const takeBeforeRestore = async (here: Taking & Pick<BackupHere, 'backupPolicy'>, signal: AbortSignal): Promise<string> => {
+export const takeBeforeRestore = async (here: Taking, signal: AbortSignal): Promise<string> => {
   const { encoding } = here.backupPolicy.writing();
   const { dir } = here.backupPolicy.now();
   return (await takeSnapshot({ ...takingHere(here), encoding }, { dir, origin: 'safety', bytesPerSecond: 0, isUrgent: true, signal })).name;

@@ -4,13 +4,14 @@
  */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { CatalogueRecord } from '@quorate/core/backup/catalogue';
+import type { BackupState, CatalogueRecord } from '@quorate/core/backup/catalogue';
 import type { EncodingWish } from '@quorate/core/backup/encoding';
+import { adviseOnFullDisk } from '@quorate/core/backup/full-disk-advice';
 import { heldOn, type Lineage } from '@quorate/core/backup/held';
 import type { Manifest } from '@quorate/core/backup/manifest';
 import { planPrune, type Retention } from '@quorate/core/backup/retention';
 import { manifestNameOf, snapshotNameAt } from '@quorate/core/backup/snapshot-name';
-import { errorChain, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { AppError, errorChain, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import type { EtcdClient, EtcdStatus } from '../../etcd/api';
@@ -25,7 +26,8 @@ import { countFamilies, type FamilyCounts } from '../../store/key-families';
 import type { BackupsNow } from './backups-now';
 import { type BackupHere, hasOldReaders } from './here';
 import type { OwnState } from './own-state';
-import { listSnapshots, removeSnapshot, requireRoom, signManifest, temporaryNameOf, toDirFailure } from './snapshot-dir';
+import type { MountGuard } from './policy-here';
+import { listSnapshots, readSnapshots, removeSnapshot, requireRoom, signManifest, temporaryNameOf, toDirFailure } from './snapshot-dir';
 import { fileKeyFor, publishSnapshot, type StoredFile, writeStored } from './write-snapshot';
 
 type TakerDeps = {
@@ -87,7 +89,8 @@ export const createBackupTaker = (deps: TakerDeps) => {
       try {
         return await takeSnapshot({ ...deps.taking, ...stored }, options);
       } catch (error) {
-        if (!isAppError(error, 'DISK_FULL') || deps.mayKeepFewer?.() !== true || !(await removeOldest(wish.signal))) throw error;
+        if (!isAppError(error, 'DISK_FULL')) throw error;
+        if (deps.mayKeepFewer?.() !== true || !(await removeOldest(wish.signal))) throw await withRetentionAdvice(error, state.now());
       }
     }
   };
@@ -123,6 +126,7 @@ export const createBackupTaker = (deps: TakerDeps) => {
       const nowMs = deps.taking.clock.now();
       const held = new Set([...(await heldNow(signal)), ...(taken === undefined ? [] : [taken])]);
       const { dir, retention } = state.now().policy;
+      await deps.taking.requireMounted(dir);
       const removed = await pruneSnapshots({ dir, names: await listOwn(dir, signal), retention, held, nowMs }, (name) =>
         deps.store.forget({ replica, name }, { signal }),
       );
@@ -149,6 +153,15 @@ export const createBackupTaker = (deps: TakerDeps) => {
   };
 };
 export type BackupTaker = ReturnType<typeof createBackupTaker>;
+
+/** Replaces the general hint of a DISK_FULL error with the setting and the value that would make backups fit. */
+const withRetentionAdvice = async (error: AppError, { policy, said = {} }: BackupState): Promise<AppError> => {
+  const stored = await readSnapshots(policy.dir, Number.MAX_SAFE_INTEGER).catch(() => []);
+  const { neededBytes, freeBytes } = error.data;
+  const missingBytes = typeof neededBytes === 'number' && typeof freeBytes === 'number' ? neededBytes - freeBytes : 1;
+  const hint = adviseOnFullDisk({ sizesBytes: stored.map(({ sizeBytes }) => sizeBytes), missingBytes, retention: policy.retention, setIn: said });
+  return new AppError('DISK_FULL', { message: error.message, hint, cause: error.cause, data: error.data });
+};
 
 const noteFailure = async ({ state, logger, recordEvent, notes }: TakerDeps, error: unknown, signal: AbortSignal): Promise<void> => {
   const failure = toAppError(error);
@@ -184,7 +197,7 @@ const pruneSnapshots = async ({ dir, names, retention, held, nowMs }: PruneOptio
   return removable;
 };
 
-export type TakeDeps = {
+export type TakeDeps = MountGuard & {
   readonly stream: StreamSnapshot;
   readonly clusterKey: () => ClusterKey | null;
   /** How it is stored; absent: as etcd writes it. */
@@ -198,10 +211,11 @@ export type TakeDeps = {
   readonly hasOldReaders?: () => boolean;
 };
 
-export type Taking = Pick<BackupHere, 'ca' | 'clock' | 'clusterKey' | 'etcd' | 'generation' | 'observer' | 'self' | 'streamSnapshot'>;
+export type Taking = Pick<BackupHere, 'backupPolicy' | 'ca' | 'clock' | 'clusterKey' | 'etcd' | 'generation' | 'observer' | 'self' | 'streamSnapshot'>;
 
 /** What taking one needs to know, however it is stored. */
 export const takingHere = (here: Taking): Omit<TakeDeps, 'encoding'> => ({
+  requireMounted: here.backupPolicy.requireMounted,
   etcd: here.etcd,
   stream: here.streamSnapshot,
   clock: here.clock,
@@ -241,6 +255,7 @@ export const takeSnapshot = async (deps: TakeDeps, options: TakeOptions): Promis
   const ofBytes = Number(status.dbSizeBytes);
   // Before anything is written.
   const key = fileKeyFor(deps.encoding, deps.clusterKey);
+  await deps.requireMounted(dir);
   await requireRoom(options, ofBytes);
   // At a revision that is surely in the snapshot, and while that is written: dozens of small reads.
   const counting = countFamilies(deps.etcd, { revision: status.revision, signal });

@@ -61,6 +61,7 @@ describe('a copy', () => {
     await at.store.change({ replica: at.there, name: at.name }, () => makeCatalogueRecord(manifest, { currentAtMs: 1e15 }), { signal });
     const verified: string[] = [];
     const deps: PullDeps = {
+      requireMounted: async () => undefined,
       store: at.store,
       snapshots: (by) =>
         snapshotsNow(
@@ -140,6 +141,7 @@ describe('a file that people bring', () => {
     const imported: string[] = [];
     const tickets = createTransferTickets({ clock: systemClock, secret: () => SECRET });
     const transfers = createTransfers({
+      requireMounted: async () => undefined,
       store: at.store,
       tickets,
       dir: at.dir,

@@ -13,10 +13,11 @@ import type { ByteRange, TransferTickets } from '../../kit/transfer-tickets';
 import type { BackupsStore } from '../../store/backups-store';
 import { foreignManifest } from './catalogue';
 import { onlyOffSite, type ReplicaNow } from './choose-replica';
+import type { MountGuard } from './policy-here';
 import { readSnapshot, roomIn, type SnapshotOnDisk, temporaryNameOf, toDirFailure } from './snapshot-dir';
 import { placeSnapshot, writeSnapshotFile } from './write-snapshot';
 
-type TransferDeps = {
+type TransferDeps = MountGuard & {
   readonly store: Pick<BackupsStore, 'list' | 'find' | 'change'>;
   readonly tickets: TransferTickets;
   /** Of backups, on this replica. */
@@ -41,6 +42,7 @@ export const createTransfers = (deps: TransferDeps) => ({
     return { file: path('file'), manifest: path('manifest'), sizeBytes: source.sizeBytes, sha256, expiresAt };
   },
   upload: async (name: string): Promise<SnapshotUpload> => {
+    await deps.requireMounted(deps.dir);
     if ((await readSnapshot(deps.dir, name)) !== null) throw taken(deps, name);
     const { ticket, expiresAt } = deps.tickets.give('upload', name);
     return { file: `/v1/backups/${name}/file?ticket=${ticket}`, expiresAt };
@@ -129,6 +131,7 @@ type Receiving = { readonly name: string; readonly ticket: string; readonly size
 const receive = async (deps: TransferDeps, { name, ticket, sizeBytes, content }: Receiving, signal: AbortSignal): Promise<ImportedSnapshot> => {
   deps.tickets.require('upload', name, ticket);
   const { dir, replica } = deps;
+  await deps.requireMounted(dir);
   if ((await readSnapshot(dir, name)) !== null) throw taken(deps, name);
   const limit = await roomIn(dir, sizeBytes);
   const temporary = join(dir, temporaryNameOf(name, replica));

@@ -41,6 +41,7 @@ const put = (key: string, value: unknown) =>
 const take = () =>
   takeSnapshot(
     {
+      requireMounted: async () => undefined,
       etcd: etcd.client,
       stream: streamOf(etcd),
       clock: systemClock,

@@ -24,6 +24,7 @@ import { readCaRow } from '../../store/ca-store';
 import { countFamilies, countKinds, OTHER_FAMILY } from '../../store/key-families';
 import { formProblemOf } from '../../store/record-forms';
 import { walkRecords } from '../../store/walk-records';
+import type { MountGuard } from './policy-here';
 import { isSignedBy, readManifestBeside } from './snapshot-dir';
 
 type Check = Verification['checks'][number];
@@ -298,7 +299,7 @@ const readRecords = async (etcd: OpenedSnapshot['client'], { revision, signal, o
   };
 };
 
-type VerifyHeldDeps = {
+type VerifyHeldDeps = MountGuard & {
   readonly dir: string;
   readonly replica: string;
   /** Asked each time: the cluster key may come later. */
@@ -313,6 +314,7 @@ type VerifyHeldDeps = {
  * Throws as `verifySnapshot` does, and what writing the file or the record throws; a snapshot that is bad is a value.
  */
 export const verifyHeld = async (deps: VerifyHeldDeps, name: string, options: VerifyHooks & { readonly signal: AbortSignal }): Promise<Verification> => {
+  await deps.requireMounted(deps.dir);
   const file = join(deps.dir, name);
   const verification = await verifySnapshot(deps.verify(), file, options);
   await writeFileAtomic(join(deps.dir, verificationNameOf(name)), `${JSON.stringify(verification, null, 2)}\n`);

@@ -42,9 +42,9 @@ const failingVerdict = (failing: readonly Replica[], { isStale, isUnproven }: { 
   tone: isStale || isUnproven ? 'critical' : 'warning',
   title: `Snapshots fail on ${formatList(failing.map(({ replica }) => replica))}`,
   sentences: [
-    ...failing.map(({ replica, lastFailure }) => `${replica}: ${lastFailure?.message ?? ''}`),
+    ...failing.map(({ replica, lastFailure }) => `${replica}: ${lastFailure?.message ?? ''}${lastFailure?.hint ? `. ${lastFailure.hint}` : ''}`),
     ...(isUnproven ? ['There is no verified snapshot.'] : isStale ? ['The newest verified snapshot is older than the configuration promises.'] : []),
-    'It is tried again at the next time. Put right what is named, then take a snapshot here to see that it works.',
+    'Failed backups are retried automatically. After you fix the cause, take a snapshot here to test the fix.',
   ],
 });
 

@@ -82,8 +82,14 @@ export const backupStatusView = (status: BackupStatus, nowMs: number): string =>
     ],
     status.replicas,
   );
-  return `${facts}\n${replicas}${follows.length === 0 ? '' : `\n${follows.join('')}`}`;
+  const notes = [...follows, ...status.replicas.flatMap(fixText)];
+  return `${facts}\n${replicas}${notes.length === 0 ? '' : `\n${notes.join('')}`}`;
 };
+
+const fixText = ({ replica, lastFailure, offSite }: BackupStatus['replicas'][number]): readonly string[] =>
+  [lastFailure, offSite?.lastFailure].flatMap((failure) =>
+    failure?.hint === undefined ? [] : [`To fix ${failure.code} on ${replica}: ${oneLine(failure.hint)}\n`],
+  );
 
 /** "n1 → s3:backups: last copy 5 min ago", and why the newest attempt failed. */
 const continuousText = ({ lagMs, replica, place, base, problem }: NonNullable<BackupStatus['continuous']>): string =>

@@ -20,6 +20,7 @@ const [line] = (await once(process.stdin, 'data')) as [Buffer];
 const { dir, encoding, key, source } = JSON.parse(line.toString('utf8')) as Options;
 const taking = {
   etcd: createEtcdClient(source.member),
+  requireMounted: async () => undefined,
   stream: createSnapshotStream(source),
   clock: systemClock,
   clusterKey: () => parseClusterKey(key, 'stdin').key,

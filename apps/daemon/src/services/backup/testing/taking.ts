@@ -14,6 +14,7 @@ export const streamOf = (etcd: TestEtcd): StreamSnapshot => createSnapshotStream
 
 /** Takes snapshots of a test etcd as replica `n1`. */
 export const takingFrom = (etcd: TestEtcd): TakeDeps => ({
+  requireMounted: async () => undefined,
   etcd: etcd.client,
   stream: streamOf(etcd),
   clock: systemClock,

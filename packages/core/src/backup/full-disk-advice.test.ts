@@ -1,0 +1,28 @@
+import { describe, expect, it } from 'vitest';
+import { adviseOnFullDisk } from './full-disk-advice';
+
+const retention = { newest: 30, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
+const disk = { sizesBytes: [10, 10, 10, 10, 10], missingBytes: 15, retention, setIn: {} };
+
+describe('advice for a full backup disk', () => {
+  it('names the command and a retention that leaves space for the next backup', () => {
+    expect(adviseOnFullDisk(disk)).toBe(
+      'The disk can keep 3 backups and still take the next one, but retention is 30. Enlarge the disk, or run "quorate backup policy set --retention 3".',
+    );
+  });
+
+  it('names the file and line when the configuration overrides the policy', () => {
+    const advice = adviseOnFullDisk({ ...disk, setIn: { retention: '/etc/quorate/quorate.yaml:12' } });
+    expect(advice).toContain('set workers.backup.retention to 3 in /etc/quorate/quorate.yaml:12 and restart the replica');
+    expect(advice).not.toContain('policy set');
+  });
+
+  it('names the tiers that keep older backups', () => {
+    expect(adviseOnFullDisk({ ...disk, retention: { ...retention, newest: 2, daily: 14 } })).toContain('--retention 2 --keep-daily 0');
+  });
+
+  it('advises another directory when deleting backups cannot help', () => {
+    expect(adviseOnFullDisk({ ...disk, missingBytes: 45 })).toContain('"quorate backup policy set --dir DIR"');
+    expect(adviseOnFullDisk({ ...disk, sizesBytes: [] })).toContain('would not free enough space');
+  });
+});

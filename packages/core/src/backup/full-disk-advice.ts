@@ -1,0 +1,48 @@
+/** Says which setting to change, and to which value, when a cluster backup does not fit on its disk. */
+import type { Retention } from './retention';
+
+type FullDisk = {
+  /** Sizes of the stored backups, oldest first. */
+  readonly sizesBytes: readonly number[];
+  /** How much more free space the next backup needs. */
+  readonly missingBytes: number;
+  readonly retention: Retention;
+  /** The `workers.backup` keys that the replica's configuration sets, each with its location: "/etc/quorate/quorate.yaml:12". */
+  readonly setIn: Readonly<Record<string, string>>;
+};
+
+const TIERS = ['hourly', 'daily', 'weekly', 'monthly'] as const;
+
+/**
+ * Returns the hint for a DISK_FULL error of a backup. A key in the replica's configuration overrides the cluster's policy,
+ * so the hint names the file for such a key and the command for the others.
+ */
+export const adviseOnFullDisk = ({ sizesBytes, missingBytes, retention, setIn }: FullDisk): string => {
+  const fitting = countFitting(sizesBytes, missingBytes);
+  if (fitting === 0) return `Deleting old backups would not free enough space. Enlarge the disk, or use a larger one: ${howToSet({ dir: 'DIR' }, setIn)}.`;
+  const tiers = TIERS.filter((tier) => retention[tier] > 0);
+  const values = { retention: Math.min(fitting, retention.newest), ...Object.fromEntries(tiers.map((tier) => [`keep_${tier}`, 0])) };
+  const policy = [`retention is ${retention.newest}`, ...tiers.map((tier) => `keep_${tier} is ${retention[tier]}`)].join(', ');
+  return `The disk can keep ${fitting} ${fitting === 1 ? 'backup' : 'backups'} and still take the next one, but ${policy}. Enlarge the disk, or ${howToSet(values, setIn)}.`;
+};
+
+/** How many of the latest backups can stay if the oldest are deleted until `missingBytes` are free. */
+const countFitting = (sizesBytes: readonly number[], missingBytes: number): number => {
+  let freedBytes = 0;
+  for (const [index, sizeBytes] of sizesBytes.entries()) {
+    freedBytes += sizeBytes;
+    if (freedBytes >= missingBytes) return sizesBytes.length - index - 1;
+  }
+  return 0;
+};
+
+const howToSet = (values: Readonly<Record<string, string | number>>, setIn: FullDisk['setIn']): string => {
+  const entries = Object.entries(values);
+  const flags = entries.filter(([key]) => setIn[key] === undefined).map(([key, value]) => `--${key.replace('_', '-')} ${value}`);
+  const edits = entries.filter(([key]) => setIn[key] !== undefined).map(([key, value]) => `workers.backup.${key} to ${value} in ${setIn[key]}`);
+  const steps = [
+    ...(flags.length === 0 ? [] : [`run "quorate backup policy set ${flags.join(' ')}"`]),
+    ...(edits.length === 0 ? [] : [`set ${edits.join(' and ')} and restart the replica`]),
+  ];
+  return steps.join(', then ');
+};
