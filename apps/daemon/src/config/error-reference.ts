@@ -61,6 +61,7 @@ const MORE: readonly { readonly task: string; readonly codes: readonly ErrorCode
   },
   { task: 'run-jobs.md#if-a-job-does-not-run', codes: ['JOB_FAILED', 'JOB_CANCELLED', 'JOB_QUARANTINED', 'JOB_NOT_ALLOWED', 'DEPENDENCY_FAILED'] },
   { task: 'run-jobs.md#queues-and-limits', codes: ['TOO_MANY_UPDATES'] },
+  { task: 'automate.md#when-the-result-of-a-change-is-unknown', codes: ['OUTCOME_UNKNOWN'] },
   { task: 'automate.md#changes-that-do-not-overwrite-anothers', codes: ['STALE_EDIT'] },
   { task: 'automate.md#changes-that-happen-once', codes: ['IDEMPOTENCY_MISMATCH'] },
 ];

@@ -6,6 +6,7 @@ import type { ReactNode } from 'react';
 import { useNow } from '../components/clock';
 import { type Frame, FrameProvider, type Reader } from '../components/frame';
 import { HeldBanner } from '../components/held-banner';
+import { UnconfirmedChangesBanner } from '../components/unconfirmed-changes-banner';
 import { capitalise } from '../lib/format';
 import { isStaleStatus, readObstacle, writeRefusal } from '../lib/live/freshness';
 import { useLive } from '../lib/live/live-context';
@@ -55,6 +56,7 @@ export const AppFrame = ({ title, description, actions, ownHeading = false, chil
       {fault === 'stale' && <StaleBanner status={status} failure={failure} />}
       {fault === 'quorum' && <QuorumBanner status={status} />}
       {fault === null && <HeldBanner conditions={status.conditions} />}
+      <UnconfirmedChangesBanner />
       {!ownHeading && (
         <div className="flex flex-wrap items-end gap-x-4 gap-y-2">
           <div className="flex min-w-0 grow flex-col gap-0.5">

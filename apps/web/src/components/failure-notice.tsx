@@ -14,15 +14,33 @@ type FailureNoticeProps = {
   readonly hint?: string | null;
 };
 
-/** An error where it happened: what, why, what to do, and the numbers to quote. */
-export const FailureNotice = ({ failure, what, tone = 'critical', hint = null }: FailureNoticeProps) => (
-  <Notice tone={tone} role={tone === 'critical' ? 'alert' : 'status'} title={what}>
-    <p>
-      {failure.message} <span className="text-soft">{hint ?? failure.hint}</span>
-    </p>
-    <FailureFacts failure={failure} />
-  </Notice>
-);
+/** Shows an error: what failed, why, and what to do. A change that may have been applied is shown as unknown instead. */
+export const FailureNotice = ({ failure, what, tone = 'critical', hint = null }: FailureNoticeProps) => {
+  if (failure.outcome !== undefined) return <UnknownOutcomeNotice failure={failure} />;
+  return (
+    <Notice tone={tone} role={tone === 'critical' ? 'alert' : 'status'} title={what}>
+      <p>
+        {failure.message} <span className="text-soft">{hint ?? failure.hint}</span>
+      </p>
+      <FailureFacts failure={failure} />
+    </Notice>
+  );
+};
+
+const UnknownOutcomeNotice = ({ failure }: { readonly failure: ApiFailure }) => {
+  const isChecking = failure.outcome === 'checking';
+  return (
+    <Notice tone="warning" role="alert" title={isChecking ? 'Result unknown, checking…' : 'Result unknown'}>
+      <p>{failure.message}</p>
+      <p className="text-soft">
+        {isChecking
+          ? 'The dashboard resends the change until the cluster confirms it, and the change is applied only once. Closing the dialog or opening another page does not cancel the change.'
+          : 'The change may have been applied. Check the audit log, or submit the same values again here: the change is applied only once.'}
+      </p>
+      <FailureFacts failure={failure} />
+    </Notice>
+  );
+};
 
 type ReadFailureProps = {
   /** Whatever the call threw; null: nothing. */

@@ -1,4 +1,5 @@
 import { toClientError } from '@quorate/core/client/client-error';
+import type { AppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
 import { beginSentence } from './format';
 
@@ -9,11 +10,17 @@ export type ApiFailure = {
   readonly hint: string;
   /** Empty when the request never reached a daemon. */
   readonly requestId: string;
+  /** Set for a change that may have been applied. `checking`: the dashboard is still finding out. `unknown`: it has stopped. */
+  readonly outcome?: 'checking' | 'unknown';
 };
 
 /** Reads whatever a call threw. */
 export const readFailure = (thrown: unknown): ApiFailure => {
   const error = toClientError(thrown);
+  return error.data.mayBeApplied === true ? { ...describe(error), outcome: 'unknown' } : describe(error);
+};
+
+const describe = (error: AppError): ApiFailure => {
   if (error.code === 'INTERNAL' && error.data.requestId === undefined) return foreign(error.data.reason === 'not-quorate' ? sentence(error.message) : null);
   const { requestId = '' } = error.data;
   return { code: error.code, message: sentence(error.message), hint: hintOf(error.code) ?? error.hint, requestId: String(requestId) };
@@ -47,7 +54,7 @@ const UNKNOWN_OUTCOMES: ReadonlySet<string> = new Set([
 ] satisfies ApiFailure['code'][]);
 
 /** True when nobody knows whether the change was made. */
-export const isOutcomeUnknown = (failure: ApiFailure): boolean => UNKNOWN_OUTCOMES.has(failure.code);
+export const isOutcomeUnknown = (failure: ApiFailure): boolean => failure.outcome !== undefined || UNKNOWN_OUTCOMES.has(failure.code);
 
 /** True when the credentials are no longer good: the reader has to sign in. */
 export const endsSession = (failure: ApiFailure): boolean => failure.code === 'UNAUTHENTICATED' || failure.code === 'SESSION_ENDED';

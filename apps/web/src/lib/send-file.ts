@@ -1,6 +1,7 @@
 /** Sends a file to an address of a replica that gave leave for it. By XMLHttpRequest, because fetch cannot tell how far an upload is. */
 import { refusalOf, unreachable } from '@quorate/core/client/exchange';
 import { readJson } from '@quorate/core/client/read-answer';
+import { AppError } from '@quorate/core/errors/app-error';
 
 type SendFile = {
   readonly origin: string;
@@ -21,7 +22,15 @@ export const sendFile = ({ origin, path, file, signal, onPercent }: SendFile): P
     };
     request.upload.onprogress = ({ loaded, total }) => onPercent(total === 0 ? 0 : (loaded / total) * 100);
     request.onload = onEnd;
-    request.onerror = () => reject(unreachable(origin, 'broken off'));
+    let isSent = false;
+    request.upload.onload = () => {
+      isSent = true;
+    };
+    request.onerror = () => {
+      const error = unreachable(origin, 'broken off');
+      // The replica may have stored a file that was sent completely.
+      reject(isSent ? new AppError(error.code, { message: error.message, data: { ...error.data, mayBeApplied: true } }) : error);
+    };
     request.onabort = () => reject(signal.reason);
     signal.addEventListener('abort', () => request.abort(), { once: true });
     request.open('PUT', origin + path);

@@ -8,6 +8,7 @@ import type { AppError } from '../errors/app-error';
 import { type CallDeps, call } from './call';
 import { toClientError } from './client-error';
 import { follow } from './follow';
+import { type OutcomeCheck, sendUntilKnown } from './unknown-outcome';
 
 /** What a caller may put beside the input: `api.noun.verb.mutate(input, { context: { idempotencyKey } })`. */
 export type CallContext = {
@@ -15,6 +16,8 @@ export type CallContext = {
   readonly idempotencyKey?: string;
   /** For the call that renews the access token: a refusal of it is final. */
   readonly isRenewal?: boolean;
+  /** For a change: keeps resending it while its outcome is unknown. */
+  readonly checkOutcome?: OutcomeCheck;
 };
 
 type Options = { readonly signal?: AbortSignal; readonly context?: CallContext };
@@ -61,9 +64,12 @@ const proxyAt = (path: readonly string[], apply: Apply): unknown => {
   });
 };
 
-const callOnce = async (deps: CallDeps, request: Parameters<typeof call>[1], { signal, context }: Options): Promise<unknown> => {
+const callOnce = async (deps: CallDeps, request: Parameters<typeof call>[1], options: Options): Promise<unknown> => {
+  const { signal = new AbortController().signal, context } = options;
+  const send = (isResend: boolean) => call(deps, request, { signal, mayRenew: context?.isRenewal !== true, isResend });
+  const check = context?.checkOutcome;
   try {
-    return await call(deps, request, { signal: signal ?? new AbortController().signal, mayRenew: context?.isRenewal !== true });
+    return await (check === undefined ? send(false) : sendUntilKnown(send, { ports: deps.ports, check, signal }));
   } catch (error) {
     throw toClientError(error);
   }

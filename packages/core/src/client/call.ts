@@ -5,14 +5,13 @@ import type { ClientPorts } from './ports';
 import { readReplicas } from './read-answer';
 import { blamesEndpoint, decideRetry } from './retry';
 import type { Serving } from './serving';
+import { markIfUnknown, mayHaveApplied } from './unknown-outcome';
 import type { Watchdog } from './watchdog';
 
 /** Longest wait for one answer: the slowest are changes of membership, which wait for etcd to settle. */
 const ANSWER_MS = { query: 30_000, mutation: 60_000 } as const;
 /** How long after its first failure a call is tried again: an election and a fail-over fit in; a person does not wait longer without word. */
 const RETRY_MS = { query: 6_000, mutation: 15_000 } as const;
-/** Reasons with which a connection fails before anything was sent, where the fetch port tells them apart; else it may have been. */
-const NEVER_SENT: ReadonlySet<string> = new Set(['refused', 'dns', 'no-route', 'no-socket', 'tls']);
 const FIRST_PAUSE_MS = 100;
 const LONGEST_PAUSE_MS = 1_000;
 
@@ -25,11 +24,17 @@ export type Credentials = {
 };
 
 export type CallDeps = { readonly ports: ClientPorts; readonly serving: Serving; readonly watchdog: Watchdog; readonly credentials: Credentials };
-export type CallOptions = { readonly signal: AbortSignal /** False for the call that renews the token itself. */; readonly mayRenew: boolean };
+export type CallOptions = {
+  readonly signal: AbortSignal;
+  /** False for the call that renews the token itself. */
+  readonly mayRenew: boolean;
+  /** An earlier call with the same idempotency key may have been applied. */
+  readonly isResend?: boolean;
+};
 
 /** The answer. Throws AppError, or the reason of the signal. */
-export const call = async (deps: CallDeps, question: Question, { signal, mayRenew }: CallOptions): Promise<unknown> => {
-  const past: Past = { firstFailureMs: null, failures: 0, canRenew: mayRenew, canSeek: true, maybeDone: false };
+export const call = async (deps: CallDeps, question: Question, { signal, mayRenew, isResend = false }: CallOptions): Promise<unknown> => {
+  const past: Past = { firstFailureMs: null, failures: 0, canRenew: mayRenew, canSeek: true, maybeDone: isResend };
   for (;;) {
     const { url } = deps.serving.current();
     const token = deps.credentials.get();
@@ -37,7 +42,11 @@ export const call = async (deps: CallDeps, question: Question, { signal, mayRene
       return await tryOnce(deps, question, { url, token, signal });
     } catch (thrown) {
       signal.throwIfAborted();
-      await recover(deps, question, { past, url, token, signal, error: toAppError(thrown) });
+      const error = toAppError(thrown);
+      past.maybeDone ||= mayHaveApplied(question, error);
+      await recover(deps, question, { past, url, token, signal, error }).catch((last: unknown) => {
+        throw past.maybeDone ? markIfUnknown(question, toAppError(last)) : last;
+      });
     }
   }
 };
@@ -56,14 +65,13 @@ const recover = async (deps: CallDeps, question: Question, { past, url, token, s
   const verdict = decideRetry({ kind: question.kind, hasKey: question.key !== null, code: error.code });
   if (verdict.next === 'give-up') throw error;
   past.firstFailureMs ??= ports.now();
-  past.maybeDone ||= question.kind === 'mutation' && !NEVER_SENT.has(reasonOf(error));
   if (ports.now() - past.firstFailureMs > RETRY_MS[question.kind]) throw error;
   if (verdict.next === 'look-for-quorum') {
     if (past.canSeek && (await serving.seekReady('no quorum'))) past.canSeek = false;
     else throw error;
     return;
   }
-  if (blamesEndpoint(error.code) && !(await serving.suspect(url, reasonOf(error)))) throw silence(serving, past, error);
+  if (blamesEndpoint(error.code) && !(await serving.suspect(url, reasonOf(error)))) throw silence(serving, error);
   past.failures += 1;
   const hasMoved = serving.current().url !== url;
   if (!hasMoved || verdict.afterMs > 0) await ports.sleep(Math.max(verdict.afterMs, pauseAfter(past.failures)), signal);
@@ -103,9 +111,8 @@ const tryOnce = async ({ ports, serving, watchdog }: CallDeps, question: Questio
 };
 
 /** Nobody answered: says who was asked and with what result. */
-const silence = (serving: Serving, { maybeDone }: Past, last: AppError): AppError => {
+const silence = (serving: Serving, last: AppError): AppError => {
   if (last.code !== 'DAEMON_UNREACHABLE') return last;
   const asked = serving.state().endpoints.map(({ url, name, failure }) => `${name ?? url} (${failure?.reason ?? 'no answer'})`);
-  const what = maybeDone ? '; the change may have been made' : '';
-  return new AppError('DAEMON_UNREACHABLE', { message: `no replica answers: ${asked.join(', ')}${what}`, cause: last, data: last.data });
+  return new AppError('DAEMON_UNREACHABLE', { message: `no replica answers: ${asked.join(', ')}`, cause: last, data: last.data });
 };

@@ -75,7 +75,11 @@ export async function* openStream(
 
 /** The AppError for silence, a refused or broken connection, or an answer that comes from something in between. */
 export const unreachable = (url: string, reason: string, cause?: unknown): AppError =>
-  new AppError('DAEMON_UNREACHABLE', { message: `no answer from ${url} (${reason})`, cause, data: { url, reason } });
+  new AppError('DAEMON_UNREACHABLE', {
+    message: reason === 'left' ? `the client switched to another replica before ${url} responded` : `no answer from ${url} (${reason})`,
+    cause,
+    data: { url, reason },
+  });
 
 type Sent = Pick<FetchInit, 'method' | 'headers' | 'body'> & { readonly path: string };
 

@@ -18,7 +18,14 @@ export type QuorateError<Code extends string = string> = Error & {
 export type CallOptions = {
   readonly signal?: AbortSignal;
   /** Of a change: repeats with the same key happen once, also in a later run of your program. Without one each change gets its own. */
-  readonly context?: { readonly idempotencyKey?: string };
+  readonly context?: {
+    readonly idempotencyKey?: string;
+    /**
+     * If the outcome of a change is unknown, resends the change with the same key for up to `forMs` milliseconds. Without this option, or
+     * after that time, the call throws an error whose `data.mayBeApplied` is true.
+     */
+    readonly checkOutcome?: { readonly forMs: number; readonly onStart: (error: QuorateError) => void };
+  };
 };
 
 export type StreamOptions<Data> = {

@@ -49,4 +49,10 @@ export const decideRetry = ({ kind, hasKey, code }: Failed): Verdict => {
 /** True when the replica is to blame, so that it is left; an election is nobody's fault. */
 export const blamesEndpoint = (code: string): boolean => isPassing(code) && code !== 'NO_LEADER' && code !== 'NO_QUORUM';
 
+/** Whether another attempt may get a different response. */
+export const isTransient = (code: string): boolean => isPassing(code);
+
+/** Whether a replica may have run a request that failed with this code. */
+export const mayHaveRun = (code: string): boolean => isPassing(code) && passing[code].mayBeDone;
+
 const isPassing = (code: string): code is keyof typeof passing => Object.hasOwn(passing, code);

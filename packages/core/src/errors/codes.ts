@@ -208,6 +208,12 @@ export const errorTable = {
   STARTING: { http: 503, trpc: 'SERVICE_UNAVAILABLE', exit: 75, remedy: 'This replica is still starting. Repeat in a few seconds or use another one.' },
   STOPPING: { http: 503, trpc: 'SERVICE_UNAVAILABLE', exit: 75, remedy: 'This replica is stopping. Use another one.' },
   TIMEOUT: { http: 504, trpc: 'TIMEOUT', exit: 75, remedy: 'Repeat; if it stays so, look at "quorate cluster status".' },
+  OUTCOME_UNKNOWN: {
+    http: 504,
+    trpc: 'TIMEOUT',
+    exit: 13,
+    remedy: 'The change may have been applied. When the cluster responds again, check "quorate audit list" before you run the command again.',
+  },
   CANCELLED: { http: 499, trpc: 'TIMEOUT', exit: 130, remedy: 'It was cancelled. Repeat when you are ready.' },
   UNSUPPORTED: { http: 501, trpc: 'PRECONDITION_FAILED', exit: 69, remedy: 'This machine lacks what is needed; the message says what.' },
   INTERNAL: { http: 500, trpc: 'INTERNAL_SERVER_ERROR', exit: 70, remedy: "This is a defect of Quorate. Report it with the request id and the daemon's log." },

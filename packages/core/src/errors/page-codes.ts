@@ -138,6 +138,7 @@ const remedies: Readonly<Record<ErrorCode, string>> = {
   STARTING: '',
   STOPPING: '',
   TIMEOUT: 'Repeat; if it stays so, look at "quorate cluster status".',
+  OUTCOME_UNKNOWN: '',
   CANCELLED: 'It was cancelled. Repeat when you are ready.',
   UNSUPPORTED: '',
   INTERNAL: "This is a defect of Quorate. Report it with the request id and the daemon's log.",

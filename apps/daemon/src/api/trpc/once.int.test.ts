@@ -238,6 +238,14 @@ describe('an idempotency key', () => {
     ]);
   });
 
+  it('does not say "not applied" when a change that had started fails at one of its writes', async () => {
+    const removeMember = () => Promise.reject(new AppError('NO_QUORUM', { message: 'the second write failed', data: { outcome: 'not-applied' } }));
+    const replica = createRecordingReplica(server.client, { services: ({ cluster }) => ({ cluster: { ...cluster, removeMember } }) });
+    await expect(replica.as('ada', 'click-partial').cluster.removeMember({ id: '6e31', force: false })).rejects.toMatchObject({
+      cause: { code: 'NO_QUORUM', data: { outcome: 'unknown' } },
+    });
+  });
+
   it('of a removal that an earlier try made answers what is true now', async () => {
     const gone = createRecordingReplica(server.client, {
       failpoint: dies,

@@ -30,6 +30,8 @@ The client of a cluster. Every command takes the options of the program, before 
 - **Answers** go to standard output, everything else to standard error. With \`--json\` (or \`--output json\`) the answer is one line of the very JSON that
   the [API](api.md) gives, a watch one line per change, and an error one problem document on standard error.
 - **Errors** say what, why, and how to fix it, with a stable code; the exit status follows from the [code](errors.md).
+- **Lost responses.** If the result of a change is unknown, the command says so and checks for up to a minute. If the result stays unknown, the
+  exit status is 13 (\`OUTCOME_UNKNOWN\`): the change may have been applied.
 - Colours only on a terminal and without \`NO_COLOR\`; they never say anything that the words do not.
 `;
 

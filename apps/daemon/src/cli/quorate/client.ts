@@ -5,6 +5,7 @@ import { type ClusterStatus, ClusterStatusSchema, type MemberList, MemberListSch
 import type { VmConsole } from '@quorate/core/api/vm-console';
 import { toClientError } from '@quorate/core/client/client-error';
 import { createQuorateClient, type QuorateClient as SharedClient } from '@quorate/core/client/quorate-client';
+import { isOutcomeUnknown, type OutcomeCheck } from '@quorate/core/client/unknown-outcome';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { z } from 'zod';
 import type { AppRouter } from '../../api/trpc/router';
@@ -18,7 +19,7 @@ import { createTrust } from './transport/trust';
 import { upload } from './transport/upload';
 
 export type Api = SharedClient<AppRouter>['api'];
-type At = { readonly signal: AbortSignal };
+type At = { readonly signal: AbortSignal; readonly context: { readonly checkOutcome?: OutcomeCheck } };
 
 export type QuorateClient = {
   /** The answer to one question, parsed. */
@@ -50,10 +51,12 @@ export type ClientOptions = Omit<Connection, 'contextName' | 'token'> & {
   /** The present token, or one that may change while the command runs. */
   readonly token: string | null | (() => string | null);
   readonly signal: AbortSignal;
+  /** Finds out the result of a change whose response was lost. */
+  readonly checkOutcome?: OutcomeCheck;
 };
 
 /** A client for these targets. Throws INVALID_INPUT for what is wrong with the CA. */
-export const createClient = ({ targets, known, trust, token, signal }: ClientOptions): QuorateClient => {
+export const createClient = ({ targets, known, trust, token, signal, checkOutcome }: ClientOptions): QuorateClient => {
   const socket = targets.find((target) => target.kind === 'socket');
   const [trusting, socketPath] = [createTrust(trust), socket === undefined ? null : endpointPath(endpointOf(socket))];
   const fetch = createNodeFetch(trusting, socketPath);
@@ -66,7 +69,7 @@ export const createClient = ({ targets, known, trust, token, signal }: ClientOpt
     learns: socket === undefined,
   });
   const ask: QuorateClient['ask'] = async (schema, question) => {
-    const answer = await question(api, { signal }).catch((thrown: unknown) => {
+    const answer = await question(api, { signal, context: checkOutcome === undefined ? {} : { checkOutcome } }).catch((thrown: unknown) => {
       signal.throwIfAborted();
       throw explain(toClientError(thrown));
     });
@@ -115,6 +118,12 @@ const parseAnswer = <S extends z.ZodType>(schema: S, answer: unknown): z.output<
 
 /** What can be done about it from a command line. */
 const explain = (error: AppError): AppError => {
+  if (isOutcomeUnknown(error))
+    return new AppError('OUTCOME_UNKNOWN', {
+      message: `the result of ${String(error.data.procedure)} is unknown`,
+      cause: error,
+      data: { ...error.data, lastCode: error.code },
+    });
   const hint = HINTS[String(error.data.reason)];
   if (hint === undefined) return error;
   return new AppError('DAEMON_UNREACHABLE', { message: error.message, cause: error.cause, hint, data: error.data });

@@ -303,6 +303,43 @@ quorum: 3 of 3 voters reachable, 2 needed; survives 1 more failure
   });
 });
 
+describe('a command whose result is unknown', () => {
+  /** A cluster that cannot confirm the first `count` requests to remove a member. */
+  const unconfirmed = (count: number, outcome = 'unknown'): FakeServices => {
+    let calls = 0;
+    return withCluster({
+      removeMember: (...args) => {
+        calls += 1;
+        if (calls > count) return fake.cluster.removeMember(...args);
+        throw new AppError('NO_QUORUM', { message: 'too few voters are reachable', data: { outcome } });
+      },
+    });
+  };
+  const remove = ['cluster', 'member', 'remove', 'n2', '--yes', '--force'];
+
+  it('says so, finds out, and succeeds', async () => {
+    await serve(unconfirmed(2));
+    const { status, err } = await quorate(remove, { checkOutcomeForMs: 60_000 });
+    expect(err).toContain('Result unknown: too few voters are reachable. Checking whether the change was applied');
+    expect(err).not.toContain('error');
+    expect(status).toBe(0);
+  });
+
+  it('exits with its own status if the result stays unknown', async () => {
+    await serve(unconfirmed(Number.POSITIVE_INFINITY));
+    const { status, err } = await quorate([...remove, '--json']);
+    expect(JSON.parse(err.trim().split('\n').at(-1) ?? '')).toMatchObject({ code: 'OUTCOME_UNKNOWN', data: { lastCode: 'NO_QUORUM' } });
+    expect(status).toBe(13);
+  });
+
+  it('fails immediately if the replica knows that nothing was changed', async () => {
+    await serve(unconfirmed(Number.POSITIVE_INFINITY, 'not-applied'));
+    const { err } = await quorate(remove, { checkOutcomeForMs: 60_000 });
+    expect(err).toContain('error NO_QUORUM');
+    expect(err).not.toContain('unknown');
+  });
+});
+
 describe('quorate cluster member promote', () => {
   const learner = (part: object = {}) => member('n4', { id: '4d', role: 'learner', phase: 'catching-up', ...part });
   const withMember = (one: ReturnType<typeof member>) => withCluster({ members: () => ({ quorum, members: [...clusterStatus().members, one] }) });

@@ -7,7 +7,7 @@ export const errorText = (error: AppError): string => {
   const [what = '', ...why] = errorChain(error);
   const { requestId } = error.data;
   const lines = [
-    `error ${error.code}: ${oneLine(what)}`,
+    `${error.code === 'OUTCOME_UNKNOWN' ? '' : 'error '}${error.code}: ${oneLine(what)}`,
     ...why.map((reason) => `  because: ${oneLine(reason)}`),
     ...(typeof requestId === 'string' && error.code === 'INTERNAL' ? [`  request: ${requestId}`] : []),
     `  to fix: ${oneLine(error.hint)}`,

@@ -1,9 +1,14 @@
+import type { OutcomeCheck } from '@quorate/core/client/unknown-outcome';
 import type { Environment } from '../../config/environment';
 import { createClient, type QuorateClient } from './client';
 import { type ConnectionOptions, chooseConnection } from './context/connection';
 import { type ContextsFile, contextNamed, createContextsFile, withContext } from './context/contexts';
 import type { Terminal } from './terminal';
 import { splitPins } from './transport/trust';
+import { oneLine } from './view/table';
+
+/** Long enough for a failover or the restart of a replica. */
+const CHECK_OUTCOME_MS = 60_000;
 
 /** Options of every command, as commander names them. */
 export type GlobalOptions = ConnectionOptions & { readonly json?: boolean; readonly output?: 'text' | 'json' };
@@ -29,7 +34,10 @@ export type Session = {
   readonly defaultSockets?: readonly string[];
 };
 
-export type SessionDeps = Pick<Session, 'terminal' | 'env' | 'signal' | 'defaultSockets'>;
+export type SessionDeps = Pick<Session, 'terminal' | 'env' | 'signal' | 'defaultSockets'> & {
+  /** How long a command checks the result of a change whose response was lost, in milliseconds. */
+  readonly checkOutcomeForMs?: number;
+};
 
 /** True when the answer is for a program. */
 export const wantsJson = (options: GlobalOptions): boolean => options.json === true || options.output === 'json';
@@ -38,6 +46,13 @@ export const wantsJson = (options: GlobalOptions): boolean => options.json === t
 export const createSession = (deps: SessionDeps, options: GlobalOptions): Session => {
   const contexts = createContextsFile(deps.env);
   let connected: { readonly client: QuorateClient; readonly contextName: string } | null = null;
+  const checkOutcome: OutcomeCheck = {
+    forMs: deps.checkOutcomeForMs ?? CHECK_OUTCOME_MS,
+    onStart: ({ message }) => {
+      // With --json, standard error holds only the problem document.
+      if (!wantsJson(options)) deps.terminal.err(`Result unknown: ${oneLine(message)}. Checking whether the change was applied…\n`);
+    },
+  };
   return {
     ...deps,
     options,
@@ -45,13 +60,13 @@ export const createSession = (deps: SessionDeps, options: GlobalOptions): Sessio
     isJson: wantsJson(options),
     connect: async () => {
       const connection = await chooseConnection({ ...deps, contexts: await contexts.read() }, options);
-      const client = createClient({ ...connection, signal: deps.signal });
+      const client = createClient({ ...connection, signal: deps.signal, checkOutcome });
       if (connection.contextName !== null) connected = { client, contextName: connection.contextName };
       return client;
     },
     connectIn: async (context) => {
       const connection = await chooseConnection({ env: {}, contexts: await contexts.read() }, { context });
-      return createClient({ ...connection, signal: deps.signal });
+      return createClient({ ...connection, signal: deps.signal, checkOutcome });
     },
     keepPins: async (fingerprints) => {
       if (connected !== null) await keepPins(contexts, connected.contextName, fingerprints).catch(() => undefined);

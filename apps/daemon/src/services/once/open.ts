@@ -68,7 +68,12 @@ export const createOnce = (deps: OnceDeps) => {
     if ('answer' in held) return held.answer;
     const ran = await run({ once: { seed: seedOf(deps, request), isRepeat: held.isRepeat } });
     deps.failpoint('once:ran');
-    return settle(deps, { mutation: request.mutation, held, ran });
+    const outcome = await settle(deps, { mutation: request.mutation, held, ran }).catch((error: unknown) => {
+      throw withUnknownOutcome(toAppError(error));
+    });
+    // "Not applied" describes only the last write. A change with several writes may have applied the earlier ones.
+    const isPartial = !outcome.ok && outcome.error.data.outcome === 'not-applied' && isDefectOrOutage(outcome.error) && outcome.error.code !== 'NO_SPACE';
+    return isPartial ? { ok: false, error: withUnknownOutcome(outcome.error) } : outcome;
   };
 
   return {
@@ -98,6 +103,15 @@ export const createOnce = (deps: OnceDeps) => {
     },
   };
 };
+
+/** For an error that happened after the change had started to run. */
+const withUnknownOutcome = (error: AppError): AppError =>
+  new AppError(error.code, {
+    message: 'the change may have been applied, but the replica could not confirm it',
+    hint: 'Send the request again with the same Idempotency-Key to get the result. "quorate cluster status" shows the state of the cluster.',
+    cause: error,
+    data: { ...error.data, outcome: 'unknown' },
+  });
 
 const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
 

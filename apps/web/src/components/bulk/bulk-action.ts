@@ -1,4 +1,5 @@
 import type { LucideIcon } from 'lucide-react';
+import type { Once } from '../../lib/use-change';
 
 /** Something that is done to many, one call each: each has its own entry in the audit log, and fails alone. */
 export type BulkAction<Item> = {
@@ -13,5 +14,5 @@ export type BulkAction<Item> = {
   readonly isHarmless?: boolean;
   /** Absent: to each. */
   readonly appliesTo?: (item: Item) => boolean;
-  readonly run: (item: Item, once: { readonly context: { readonly idempotencyKey: string } }) => Promise<unknown>;
+  readonly run: (item: Item, once: Once) => Promise<unknown>;
 };

@@ -2,7 +2,7 @@
 
 import { createIdempotencyKey } from '@quorate/core/client/api-proxy';
 import { useEffect, useRef, useState } from 'react';
-import { type ApiFailure, isOutcomeUnknown } from '../../lib/api-failure';
+import { type ApiFailure, isOutcomeUnknown, readFailure } from '../../lib/api-failure';
 import { formatCount, formatPlural } from '../../lib/format';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
@@ -48,11 +48,11 @@ export const BulkDialog = <Item,>(props: BulkDialogProps<Item>) => {
         <Names label="Meant" rows={items.map((item) => ({ key: keyOf(item), name: nameOf(item) }))} />
       </ConfirmDialog>
     );
-  const failed = items.flatMap((item) => {
+  const problems = items.flatMap((item) => {
     const failure = outcomes.get(item);
-    return failure ? [{ key: keyOf(item), name: nameOf(item), why: `${isOutcomeUnknown(failure) ? 'It may have been done. ' : ''}${failure.message}` }] : [];
+    return failure ? [{ key: keyOf(item), name: nameOf(item), why: failure.message, outcome: failure.outcome }] : [];
   });
-  const done = outcomes.size - failed.length;
+  const done = outcomes.size - problems.length;
   const untried = items.length - outcomes.size;
   const sum = `${formatCount(done)} of ${formatPlural(items.length, noun)} ${action.done}`;
   const footer =
@@ -84,10 +84,29 @@ export const BulkDialog = <Item,>(props: BulkDialogProps<Item>) => {
           {untried > 0 && <p>Stopped: {formatCount(untried)} not tried.</p>}
         </Notice>
       )}
-      {failed.length > 0 && <Names label="Failed" rows={failed} />}
+      {PROBLEM_GROUPS.map(({ outcome, label }) => {
+        const rows = problems.filter((problem) => problem.outcome === outcome);
+        return (
+          rows.length > 0 && (
+            <div key={label} className="flex flex-col gap-1">
+              <h3 className="font-semibold">{label}</h3>
+              <Names label={label} rows={rows} />
+            </div>
+          )
+        );
+      })}
     </Dialog>
   );
 };
+
+const PROBLEM_GROUPS = [
+  { outcome: 'checking', label: 'Result unknown, checking…' },
+  { outcome: 'unknown', label: 'Result unknown' },
+  { outcome: undefined, label: 'Failed' },
+] as const;
+
+/** Shorter than for a single change, because the dialog stays open until the check ends. */
+const CHECK_OUTCOME_MS = 60_000;
 
 const useBulk = <Item,>({ action, items, onSettled }: BulkDialogProps<Item>) => {
   const [phase, setPhase] = useState<'asking' | 'running' | 'over'>('asking');
@@ -99,7 +118,8 @@ const useBulk = <Item,>({ action, items, onSettled }: BulkDialogProps<Item>) => 
   const run = (item: Item) => {
     const idempotencyKey = keys.get(item) ?? createIdempotencyKey();
     keys.set(item, idempotencyKey);
-    return action.run(item, { context: { idempotencyKey } });
+    const onStart = (error: unknown) => onEach(item, { ...readFailure(error), outcome: 'checking' });
+    return action.run(item, { context: { idempotencyKey, checkOutcome: { forMs: CHECK_OUTCOME_MS, onStart } } });
   };
   const onEach = (item: Item, failure: ApiFailure | null): void => {
     if (failure !== null && !isOutcomeUnknown(failure)) keys.delete(item);

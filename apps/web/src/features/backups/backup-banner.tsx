@@ -4,6 +4,7 @@ import type { BackupStatus } from '@quorate/core/api/backups';
 import type { Condition } from '@quorate/core/health/condition';
 import { HardDriveUpload, LifeBuoy, Power } from 'lucide-react';
 import type { ReactNode } from 'react';
+import { FailureNotice } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
 import { beginSentence, formatList } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
@@ -65,11 +66,7 @@ const SetRules = ({ part, icon, refusal = null, children }: SetRulesProps) => {
       <Button look="primary" {...(icon === undefined ? {} : { icon })} disabledReason={reason} busy={change.isPending} onClick={() => set(part)}>
         {children}
       </Button>
-      {change.failure && (
-        <p role="alert" className="max-w-prose text-xs wrap-anywhere text-critical">
-          {change.failure.message}
-        </p>
-      )}
+      {change.failure && <FailureNotice failure={change.failure} what="The backup policy was not changed" />}
     </div>
   );
 };

@@ -2,6 +2,7 @@
 
 import { useQueryClient } from '@tanstack/react-query';
 import { Camera } from 'lucide-react';
+import { FailureNotice } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
 import { useApi } from '../../lib/api-context';
 import { useAddressQuery } from '../../lib/use-address-query';
@@ -34,9 +35,9 @@ export const TakeSnapshotButton = ({ replica, look = 'secondary', size = 'normal
         {replica === null ? 'Take a snapshot' : 'Take one'}
       </Button>
       {change.failure && (
-        <p role="alert" className="basis-full text-xs wrap-anywhere text-critical">
-          No snapshot was started: {change.failure.message} {change.failure.hint}
-        </p>
+        <div className="basis-full">
+          <FailureNotice failure={change.failure} what="The backup was not started" />
+        </div>
       )}
     </>
   );

@@ -8,7 +8,7 @@ import { FailureNotice } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
 import { WizardStep } from '../../components/wizard-step';
 import { useApi } from '../../lib/api-context';
-import { isOutcomeUnknown, readFailure } from '../../lib/api-failure';
+import { readFailure } from '../../lib/api-failure';
 import { restoreMemory } from '../../lib/restore-memory';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
@@ -98,13 +98,8 @@ export const RestoreDialog = ({ name, onClose, onAsked }: RestoreDialogProps) =>
               />
             </form>
           )}
-          {change.isPending && <p role="status">The cluster is asked to begin. This closes by itself as soon as it does.</p>}
-          {change.failure &&
-            (isOutcomeUnknown(change.failure) ? (
-              <FailureNotice tone="warning" failure={change.failure} what="Whether it was begun is not known yet: this closes when it was" />
-            ) : (
-              <FailureNotice failure={change.failure} what="The restore was not begun" />
-            ))}
+          {change.isPending && !change.failure && <p role="status">The cluster is asked to begin. This closes by itself as soon as it does.</p>}
+          {change.failure && <FailureNotice failure={change.failure} what="The restore was not started" />}
         </WizardStep>
       </ol>
     </Dialog>
@@ -113,7 +108,7 @@ export const RestoreDialog = ({ name, onClose, onAsked }: RestoreDialogProps) =>
 
 const whyNot = (plan: RestorePlan | null, isTyped: boolean, name: string): string | null => {
   if (plan === null) return 'It has to be planned first.';
-  if (!plan.isAllowed) return 'Put right what failed, then check again.';
+  if (!plan.isAllowed) return 'Apply the fix shown with each failed check, then check again.';
   return isTyped ? null : `Type ${name} to confirm.`;
 };
 

@@ -174,8 +174,10 @@ type Call = { readonly client: QuorateClient; readonly jobs: readonly JobInput[]
 const enqueueSome = async ({ signal }: Session, { client, jobs, key }: Call): Promise<z.output<typeof EnqueuedJobsSchema>> => {
   for (let tries = 1; ; tries += 1) {
     try {
-      const context = key === null ? {} : { context: { idempotencyKey: key } };
-      return await client.ask(EnqueuedJobsSchema, (api, at) => api.jobs.enqueueMany.mutate({ jobs: [...jobs] }, { ...at, ...context }));
+      const context = key === null ? {} : { idempotencyKey: key };
+      return await client.ask(EnqueuedJobsSchema, (api, at) =>
+        api.jobs.enqueueMany.mutate({ jobs: [...jobs] }, { ...at, context: { ...at.context, ...context } }),
+      );
     } catch (thrown) {
       const { code } = toAppError(thrown);
       if ((code !== 'TOO_MANY_UPDATES' && code !== 'RATE_LIMITED') || tries === BUSY_TRIES) throw thrown;
@@ -229,8 +231,8 @@ const enqueue = async (session: Session, options: EnqueueOptions, kind: string |
     ...(uniqueKey === undefined ? {} : { uniqueKey }),
   });
   const client = await session.connect();
-  const context = idempotencyKey === undefined ? {} : { context: { idempotencyKey } };
-  const enqueued = await client.ask(EnqueuedSchema, (api, at) => api.jobs.enqueue.mutate(job, { ...at, ...context }));
+  const context = idempotencyKey === undefined ? {} : { idempotencyKey };
+  const enqueued = await client.ask(EnqueuedSchema, (api, at) => api.jobs.enqueue.mutate(job, { ...at, context: { ...at.context, ...context } }));
   if (options.wait !== true) return show(session, enqueued, () => enqueuedView(enqueued, session.terminal.now()));
   if (!session.isJson) session.terminal.err(enqueuedView(enqueued, session.terminal.now()));
   return awaitJobs(session, { client, ids: [enqueued.job.id], timeoutMs: null });

@@ -14,6 +14,8 @@ export type CommandOptions = {
   readonly hasColor?: boolean;
   readonly columns?: number;
   readonly signal?: AbortSignal;
+  /** How long the result of a change is checked, in milliseconds. Default: 0. */
+  readonly checkOutcomeForMs?: number;
   /** Default: NOW_MS. */
   readonly now?: () => number;
   /** Told after each piece of output with all of it so far. */
@@ -52,6 +54,7 @@ export const runCommand = async (args: readonly string[], options: CommandOption
     ...(options.raw ? { raw: options.raw } : {}),
     now: options.now ?? (() => NOW_MS),
   };
-  const status = await runQuorate(args, { terminal, env: options.env ?? {}, signal: options.signal ?? new AbortController().signal, defaultSockets: [] });
+  const { env = {}, signal = new AbortController().signal, checkOutcomeForMs = 0 } = options;
+  const status = await runQuorate(args, { terminal, env, signal, checkOutcomeForMs, defaultSockets: [] });
   return { status, out, err, questions };
 };
