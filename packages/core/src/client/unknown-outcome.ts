@@ -40,7 +40,7 @@ export const markIfUnknown = (question: Question, error: AppError): AppError => 
 };
 
 /** Whether the client threw `error` for a change that may have been applied. Never report such a change as failed. */
-export const isOutcomeUnknown = (error: unknown): error is AppError => isAppError(error) && error.data.mayBeApplied === true;
+export const isOutcomeUnknown = (error: unknown): boolean => isAppError(error) && error.data.mayBeApplied === true;
 
 /** Asks the client to find out the outcome of a change instead of throwing while the outcome is unknown. */
 export type OutcomeCheck = {
@@ -64,7 +64,7 @@ export const sendUntilKnown = async (send: (isResend: boolean) => Promise<unknow
     try {
       return await send(startedAtMs !== null);
     } catch (error) {
-      if (!isOutcomeUnknown(error) || !isWorthResending(error)) throw error;
+      if (!isAppError(error) || !isOutcomeUnknown(error) || !isWorthResending(error)) throw error;
       if (startedAtMs === null) check.onStart(error);
       startedAtMs ??= ports.now();
       if (ports.now() - startedAtMs >= check.forMs) throw error;
