@@ -1,4 +1,5 @@
 /** What a kind of job is: a schema for its payload and the work itself. Any room may bring some; the queue runs them. */
+import type { BuiltInKind } from '@quorate/core/jobs/built-in-kinds';
 import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
 import type { RetryPolicy } from '@quorate/core/jobs/retry';
 import type { z } from 'zod';
@@ -20,8 +21,8 @@ export type JobRun = {
 };
 
 /** `run` throws AppError; with `data.isFinal` true another attempt cannot do better. */
-export type JobKind<S extends z.ZodType = z.ZodType> = {
-  readonly kind: string;
+export type JobKind<S extends z.ZodType = z.ZodType, K extends string = string> = {
+  readonly kind: K;
   readonly schema: S;
   readonly retry?: RetryPolicy;
   /** Of one attempt, unless the job says otherwise. */
@@ -30,32 +31,39 @@ export type JobKind<S extends z.ZodType = z.ZodType> = {
   readonly concurrency?: number;
   /** Reads and writes nothing outside of the cluster: it also runs where that is held as a copy. */
   readonly isInward?: boolean;
-  /** Made by its room, together with a record: where people ask for one as a job, this is what they are told instead. */
-  readonly instead?: string;
   readonly run: (payload: z.output<S>, run: JobRun) => Promise<JobResult> | JobResult;
 };
 
 /** A kind among others, its payload checked where it is run. */
-export type AnyJobKind = {
-  readonly kind: string;
+export type AnyJobKind<K extends string = string> = {
+  readonly kind: K;
   readonly retry: RetryPolicy | null;
   readonly timeoutMs: number | null;
   readonly concurrency: number | null;
   readonly isInward: boolean;
-  readonly instead: string | null;
   /** Null: the payload fits; else what does not. */
   readonly problem: (payload: unknown) => string | null;
   readonly run: (payload: unknown, run: JobRun) => Promise<JobResult>;
 };
 
+/** A kind whose permissions are declared in `BUILT_IN_KINDS`. A replica runs only these. */
+export type DeclaredJobKind = AnyJobKind<BuiltInKind>;
+
 /** Forgets the type of the payload: from here on the schema tells it. */
-export const anyKind = <S extends z.ZodType>({ kind, schema, retry, timeoutMs, concurrency, isInward, instead, run }: JobKind<S>): AnyJobKind => ({
+export const anyKind = <S extends z.ZodType, K extends string>({
+  kind,
+  schema,
+  retry,
+  timeoutMs,
+  concurrency,
+  isInward,
+  run,
+}: JobKind<S, K>): AnyJobKind<K> => ({
   kind,
   retry: retry ?? null,
   timeoutMs: timeoutMs ?? null,
   concurrency: concurrency ?? null,
   isInward: isInward ?? false,
-  instead: instead ?? null,
   problem: (payload) => {
     const issue = schema.safeParse(payload).error?.issues[0];
     return issue === undefined ? null : [issue.path.join('.'), issue.message].filter((part) => part !== '').join(': ');

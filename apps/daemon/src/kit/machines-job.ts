@@ -1,14 +1,16 @@
 /** What the jobs have in common that drive nodes: their queue, and that what may pass is tried again while a refusal ends them. */
+
 import { type EnqueueJob, JOB_PRIORITY } from '@quorate/core/api/jobs';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { errorRow } from '@quorate/core/errors/codes';
+import type { BuiltInKind } from '@quorate/core/jobs/built-in-kinds';
 import type { z } from 'zod';
-import { type AnyJobKind, anyKind, type JobKind } from './job-kind';
+import { anyKind, type DeclaredJobKind, type JobKind } from './job-kind';
 
 /** For some two minutes: a node that restarts is waited for, one that is lost is not. */
 export const MACHINES_RETRY = { attempts: 16, first: 250, factor: 2, cap: 10_000 };
 
-export const machinesJob = (kind: string, payload: EnqueueJob['payload']): EnqueueJob => ({
+export const machinesJob = (kind: BuiltInKind, payload: EnqueueJob['payload']): EnqueueJob => ({
   kind,
   payload,
   queue: 'machines',
@@ -22,7 +24,7 @@ export const mayPass = ({ code, data }: AppError): boolean =>
     ? !data.isFinal
     : errorRow(code).http === 503 || ['TIMEOUT', 'HOST_UNREACHABLE', 'FILE_UNAVAILABLE', 'OUTWARD_HELD'].includes(code);
 
-export const machinesKind = <S extends z.ZodType>({ run, ...kind }: JobKind<S>): AnyJobKind =>
+export const machinesKind = <S extends z.ZodType>({ run, ...kind }: JobKind<S, BuiltInKind>): DeclaredJobKind =>
   anyKind({
     retry: MACHINES_RETRY,
     ...kind,

@@ -2,7 +2,7 @@
 import { backupsOnlyOn, type VmBackup } from '@quorate/core/api/vm-backups';
 import type { VmTask } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { AnyJobKind } from '../kit/job-kind';
+import type { DeclaredJobKind } from '../kit/job-kind';
 import { openConsolesRoom } from '../services/consoles/open';
 import type { FilesRoom } from '../services/files/open';
 import type { openJobsRoom } from '../services/jobs/open';
@@ -48,7 +48,7 @@ export const openComputeRooms = (context: ReplicaContext, { files, policy, ...be
     backups: backups.forMachines,
     queue,
   });
-  const kinds: readonly AnyJobKind[] = [...storage.kinds, ...backups.kinds, ...machines.kinds];
+  const kinds: readonly DeclaredJobKind[] = [...storage.kinds, ...backups.kinds, ...machines.kinds];
   return {
     nodes,
     kinds,

@@ -2,14 +2,17 @@
  * What of a record in a snapshot is put back, and as what. Only what people said comes back: how far a schedule was done with its ticks, or what proves
  * who somebody is, stays as it is now, or begins anew. Each kind has one judge; a kind without one is refused.
  */
+
 import { compareFields } from '@quorate/core/browse/compare-fields';
 import { kindOf, type RestorableKind } from '@quorate/core/browse/kinds';
 import { isRestorableKind, refusalOfKind } from '@quorate/core/browse/restorable';
 import { AppError } from '@quorate/core/errors/app-error';
+import { effectiveQueue } from '@quorate/core/jobs/built-in-kinds';
+import { type JobCaller, requireChangeKind, requireControlQueue } from '@quorate/core/jobs/job-access';
 import type { KeyValue } from '../etcd/api';
 import { queueIdOfName } from './jobs-queues-store';
 import { queueCodec } from './jobs-records';
-import type { JudgeContext, Judged, RecordPair } from './judged-record';
+import type { JudgeContext, Judged, KeyWrite, RecordPair } from './judged-record';
 import { keys } from './keys';
 import { readable } from './records';
 import { judgeUser } from './restorable-users';
@@ -56,6 +59,24 @@ export const undoneRecord = (kv: KeyValue, mark: bigint): Uint8Array | null => {
   if (kindOf(pathOf(kv.key)) !== 'jobs/queues') return null;
   const { name } = queueCodec.decode(kv).value;
   return queueCodec.encode({ v: 1, name, isPaused: false, replicaLimit: null, clusterLimit: null, mark: mark.toString(16) });
+};
+
+/**
+ * Checks that the caller could also make this change to a schedule or a queue through the job API. Both the record that
+ * is written and the record that it replaces are checked. Other kinds of records, and unreadable ones, pass.
+ *
+ * @throws AppError `FORBIDDEN`.
+ */
+export const requireJobPermissions = (caller: JobCaller, { key, value, before }: KeyWrite): void => {
+  const recordKind = kindOf(pathOf(key));
+  for (const bytes of [value, before]) {
+    if (bytes === null) continue;
+    const kv = { key, value: bytes, createRevision: 0n, modRevision: 0n, lease: 0n };
+    const job = recordKind === 'schedules' ? readable(scheduleCodec, kv)?.job : undefined;
+    if (job !== undefined) requireChangeKind(caller, job.kind);
+    const queue = recordKind === 'jobs/queues' ? readable(queueCodec, kv)?.name : job && effectiveQueue(job);
+    if (queue !== undefined) requireControlQueue(caller, queue);
+  }
 };
 
 const refused = (reason: string): Judged => ({ action: 'refused', reason });

@@ -57,12 +57,7 @@ type Given = {
 };
 
 /** The part of the queue that the edges ask for, over these jobs; one that is there several times is watched through all of these states. */
-export const fakeJobs = ({
-  jobs = [job()],
-  queues = [queue()],
-  lines = [],
-  record = () => undefined,
-}: Given = {}): Pick<JobsService, 'enqueue' | 'show' | 'watch' | 'log' | 'watchLog' | 'list' | 'cancel' | 'retry' | 'remove' | 'queues'> => {
+export const fakeJobs = ({ jobs = [job()], queues = [queue()], lines = [], record = () => undefined }: Given = {}): JobsService => {
   const find = (id: string): Job => {
     const found = jobs.find((one) => one.id === id);
     if (found === undefined) throw new AppError('NOT_FOUND', { message: `there is no job ${id}`, data: { id } });
@@ -83,6 +78,7 @@ export const fakeJobs = ({
       }));
     },
     show: async (id) => find(id),
+    kindsOf: async (ids) => jobs.filter(({ id }) => ids.includes(id)).map(({ kind }) => kind),
     watch: async function* (id, signal) {
       for (const one of jobs.filter((each) => each.id === find(id).id)) yield one;
       await aborted(signal);

@@ -298,6 +298,7 @@ const noJobs: JobsService = {
     yield await noJob(id);
   },
   list: async () => ({ jobs: [], nextCursor: null }),
+  kindsOf: async () => [],
   cancel: noJob,
   retry: noJob,
   remove: noJob,

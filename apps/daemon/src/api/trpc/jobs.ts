@@ -2,6 +2,7 @@ import { type JobLogMessage, JobLogMessageSchema, JobLogSchema, ReadJobLogInputS
 import {
   EnqueuedJobsSchema,
   EnqueuedSchema,
+  type EnqueueJob,
   EnqueueJobSchema,
   EnqueueJobsInputSchema,
   JOB_BODY_MAX_BYTES,
@@ -15,32 +16,72 @@ import {
   WatchJobInputSchema,
 } from '@quorate/core/api/jobs';
 import { SearchInputSchema, searched } from '@quorate/core/api/search';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { canReadKind, requireChangeKind, requireCreateJob, requireReadKind } from '@quorate/core/jobs/job-access';
 import { type TrackedEnvelope, tracked } from '@trpc/server';
 import type { Actor } from '../../services/access/actor';
 import type { Asking } from '../../services/jobs/accept-jobs';
-import { t } from './init';
-import { ageOf, operatorProcedure, viewerProcedure, writesOfJobs } from './procedures';
+import type { ApiServices } from '../services';
+import { type ApiContext, t } from './init';
+import { ageOf, operatorProcedure, recordRefusal, viewerProcedure, writesOfJobs } from './procedures';
 import { streamUntil } from './stream';
+
+type JobContext = ApiContext & { readonly actor: Actor; readonly services: ApiServices };
+
+/** The kind of a job never changes, so it is safe to check it before the transaction that changes the job. */
+const requireChangeJob = async ({ actor, services, closing }: JobContext, id: string, signal: AbortSignal | undefined): Promise<void> =>
+  requireChangeKind(actor, (await services.jobs.show(id, signal ?? closing)).kind);
+
+const requireReadJobs = async ({ actor, services, closing }: JobContext, ids: readonly string[], signal: AbortSignal | undefined): Promise<void> => {
+  // Only scopes restrict reading.
+  if (actor.scopes === null || ids.length === 0) return;
+  for (const kind of await services.jobs.kindsOf([...new Set(ids)], signal ?? closing)) requireReadKind(actor, kind);
+};
+
+type EnqueueCall = { readonly ctx: JobContext; readonly path: string; readonly signal: AbortSignal | undefined };
+
+/** Checks all jobs before any of them is written. Enqueueing is not audited, but a denied attempt is. */
+const enqueueChecked = async ({ ctx, path, signal }: EnqueueCall, jobs: readonly EnqueueJob[]) => {
+  try {
+    for (const job of jobs) requireCreateJob(ctx.actor, job);
+    // A dependent job reveals the outcome of the jobs that it waits for.
+    const dependencies = jobs.flatMap(({ after }) => after);
+    await requireReadJobs(ctx, dependencies, signal);
+  } catch (error) {
+    const rawInput = async () => ({ kinds: [...new Set(jobs.map(({ kind }) => kind))] });
+    if (isAppError(error, 'FORBIDDEN')) await recordRefusal(ctx, { path, rawInput, error });
+    throw error;
+  }
+  return ctx.services.jobs.enqueue(jobs, askingOf(ctx, signal));
+};
 
 /** A queued job is cancelled at once; one that runs is told to end, and may still run in the answer. */
 const cancelJob = operatorProcedure
   .meta({ rest: { method: 'POST', path: '/v1/jobs/{id}/cancel', aliases: ['/v1/tasks/{id}/cancel'], status: 202, summary: 'Cancel a job', tag: 'jobs' } })
   .input(JobInputSchema.strict())
   .output(JobSchema)
-  .mutation(({ ctx, input, signal }) => ctx.services.jobs.cancel(input.id, signal ?? ctx.closing));
+  .mutation(async ({ ctx, input, signal }) => {
+    await requireChangeJob(ctx, input.id, signal);
+    return ctx.services.jobs.cancel(input.id, signal ?? ctx.closing);
+  });
 
 const retryJob = operatorProcedure
   .meta({ rest: { method: 'POST', path: '/v1/jobs/{id}/retry', status: 202, summary: 'Queue a job again, now', tag: 'jobs' } })
   .input(JobInputSchema.strict())
   .output(JobSchema)
-  .mutation(({ ctx, input, signal }) => ctx.services.jobs.retry(input.id, signal ?? ctx.closing));
+  .mutation(async ({ ctx, input, signal }) => {
+    await requireChangeJob(ctx, input.id, signal);
+    return ctx.services.jobs.retry(input.id, signal ?? ctx.closing);
+  });
 
 const removeJob = operatorProcedure
   .meta({ rest: { method: 'DELETE', path: '/v1/jobs/{id}', status: 200, summary: 'Delete the record of a job that is over or set aside', tag: 'jobs' } })
   .input(JobInputSchema.strict())
   .output(JobSchema)
-  .mutation(({ ctx, input, signal }) => ctx.services.jobs.remove(input.id, signal ?? ctx.closing));
+  .mutation(async ({ ctx, input, signal }) => {
+    await requireChangeJob(ctx, input.id, signal);
+    return ctx.services.jobs.remove(input.id, signal ?? ctx.closing);
+  });
 
 // Taking jobs in. Not in the audit log one by one (the job itself tells who made it, when, and what became of it), and not through the room that
 // keeps first answers: the queue knows idempotency keys itself, in the very transaction that writes the jobs.
@@ -54,8 +95,8 @@ const enqueueJob = operatorProcedure
   })
   .input(EnqueueJobSchema.strict())
   .output(EnqueuedSchema)
-  .mutation(async ({ ctx, input, signal }) => {
-    const [accepted] = await ctx.services.jobs.enqueue([input], askingOf(ctx, signal));
+  .mutation(async (call) => {
+    const [accepted] = await enqueueChecked(call, [call.input]);
     if (accepted === undefined) throw new AppError('INTERNAL', { message: 'a job without an answer' });
     return linked(accepted);
   });
@@ -76,7 +117,7 @@ const enqueueJobs = operatorProcedure
   })
   .input(EnqueueJobsInputSchema.strict())
   .output(EnqueuedJobsSchema)
-  .mutation(async ({ ctx, input, signal }) => ({ jobs: (await ctx.services.jobs.enqueue(input.jobs, askingOf(ctx, signal))).map(linked) }));
+  .mutation(async (call) => ({ jobs: (await enqueueChecked(call, call.input.jobs)).map(linked) }));
 
 type Asker = { readonly actor: Actor; readonly idempotencyKey: string | null; readonly closing: AbortSignal };
 
@@ -103,7 +144,10 @@ const readJobLog = viewerProcedure
   })
   .input(ReadJobLogInputSchema.strict())
   .output(JobLogSchema)
-  .query(({ ctx, input, signal }) => ctx.services.jobs.log(input, signal ?? ctx.closing));
+  .query(async ({ ctx, input, signal }) => {
+    await requireReadJobs(ctx, [input.id], signal);
+    return ctx.services.jobs.log(input, signal ?? ctx.closing);
+  });
 
 /** What a job says, as it says it. The id of each event is the number of its last line: a client that comes back goes on behind it, on any replica. */
 const watchJobLog = viewerProcedure
@@ -119,6 +163,7 @@ const watchJobLog = viewerProcedure
   })
   .input(WatchJobLogInputSchema.strict())
   .subscription(async function* ({ ctx, input, signal }): AsyncGenerator<TrackedEnvelope<JobLogMessage>, void, unknown> {
+    await requireReadJobs(ctx, [input.id], signal);
     const wish = { id: input.id, after: Number(input.lastEventId ?? 0) };
     const messages = streamUntil({ closing: ctx.closing, signal }, (until) => ctx.services.jobs.watchLog(wish, until));
     for await (const { seq, message } of messages) yield tracked(String(seq), JobLogMessageSchema.parse(message));
@@ -128,14 +173,21 @@ const showJob = viewerProcedure
   .meta({ rest: { method: 'GET', path: '/v1/jobs/{id}', aliases: ['/v1/tasks/{id}'], status: 200, summary: 'Show a job with its attempts', tag: 'jobs' } })
   .input(JobInputSchema.strict())
   .output(JobSchema)
-  .query(({ ctx, input, signal }) => ctx.services.jobs.show(input.id, signal ?? ctx.closing));
+  .query(async ({ ctx, input, signal }) => {
+    const job = await ctx.services.jobs.show(input.id, signal ?? ctx.closing);
+    requireReadKind(ctx.actor, job.kind);
+    return job;
+  });
 
 /** Page by page; a filtered page may hold fewer jobs than asked for although more follow. */
 const listJobs = viewerProcedure
   .meta({ rest: { method: 'GET', path: '/v1/jobs', aliases: ['/v1/tasks'], status: 200, summary: 'List jobs, by phase, queue or kind', tag: 'jobs' } })
   .input(ListJobsInputSchema.strict())
   .output(ListJobsOutputSchema)
-  .query(async ({ ctx, input, signal }) => ({ ...ageOf(ctx, input), ...(await ctx.services.jobs.list(input, signal ?? ctx.closing)) }));
+  .query(async ({ ctx, input, signal }) => {
+    const isKindVisible = (kind: string) => canReadKind(ctx.actor, kind);
+    return { ...ageOf(ctx, input), ...(await ctx.services.jobs.list({ ...input, isKindVisible }, signal ?? ctx.closing)) };
+  });
 
 const listQueues = viewerProcedure
   .meta({ rest: { method: 'GET', path: '/v1/queues', status: 200, summary: 'List queues with their counts per phase', tag: 'jobs' } })
@@ -163,6 +215,7 @@ const watchJob = viewerProcedure
     let count = 0;
     const jobs = streamUntil({ closing: ctx.closing, signal }, (until) => ctx.services.jobs.watch(input.id, until));
     for await (const job of jobs) {
+      requireReadKind(ctx.actor, job.kind);
       count += 1;
       yield tracked(String(count), JobSchema.parse(job));
     }

@@ -1,6 +1,8 @@
 /** Changing queues. Who lists them asks `jobs.queues`. */
+
 import { type Queue, QueueSchema } from '@quorate/core/api/jobs';
 import { ChangeQueueInputSchema, DrainQueueInputSchema, DrainQueueOutputSchema, QueueInputSchema } from '@quorate/core/api/queues';
+import { requireControlQueue } from '@quorate/core/jobs/job-access';
 import type { ChangedQueue } from '../../services/jobs/queue-settings';
 import type { AuditNotes } from '../../store/txn';
 import { t } from './init';
@@ -11,20 +13,29 @@ const changeQueue = operatorProcedure
   .meta({ rest: { method: 'PATCH', path: '/v1/queues/{name}', status: 200, summary: 'Change the limits of a queue', tag: 'jobs' } })
   .input(ChangeQueueInputSchema.strict())
   .output(QueueSchema)
-  .mutation(async ({ ctx, input, signal }) => noted(ctx, await ctx.services.queues.change(input, signal ?? ctx.closing)));
+  .mutation(async ({ ctx, input, signal }) => {
+    requireControlQueue(ctx.actor, input.name);
+    return noted(ctx, await ctx.services.queues.change(input, signal ?? ctx.closing));
+  });
 
 /** What runs goes on; nothing begins any more. */
 const pauseQueue = operatorProcedure
   .meta({ rest: { method: 'POST', path: '/v1/queues/{name}/pause', status: 200, summary: 'Let nothing of a queue begin', tag: 'jobs' } })
   .input(QueueInputSchema.strict())
   .output(QueueSchema)
-  .mutation(async ({ ctx, input, signal }) => noted(ctx, await ctx.services.queues.pause(input.name, signal ?? ctx.closing)));
+  .mutation(async ({ ctx, input, signal }) => {
+    requireControlQueue(ctx.actor, input.name);
+    return noted(ctx, await ctx.services.queues.pause(input.name, signal ?? ctx.closing));
+  });
 
 const resumeQueue = operatorProcedure
   .meta({ rest: { method: 'POST', path: '/v1/queues/{name}/resume', status: 200, summary: 'Let a paused queue go on', tag: 'jobs' } })
   .input(QueueInputSchema.strict())
   .output(QueueSchema)
-  .mutation(async ({ ctx, input, signal }) => noted(ctx, await ctx.services.queues.resume(input.name, signal ?? ctx.closing)));
+  .mutation(async ({ ctx, input, signal }) => {
+    requireControlQueue(ctx.actor, input.name);
+    return noted(ctx, await ctx.services.queues.resume(input.name, signal ?? ctx.closing));
+  });
 
 /** Waits for what runs: so it does not count in the window of writes. */
 const drainQueue = operatorProcedure
@@ -35,6 +46,7 @@ const drainQueue = operatorProcedure
   .input(DrainQueueInputSchema.strict())
   .output(DrainQueueOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
+    requireControlQueue(ctx.actor, input.name);
     const changed = await ctx.services.queues.drain(input, signal ?? ctx.closing);
     noted(ctx, changed);
     return changed.drained;

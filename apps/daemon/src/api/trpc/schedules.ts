@@ -7,6 +7,7 @@ import {
   ScheduleInputSchema,
   ScheduleOutputSchema,
 } from '@quorate/core/api/schedules';
+import { canReadKind, requireReadKind } from '@quorate/core/jobs/job-access';
 import type { ScheduleChanged } from '../../services/schedules/schedules';
 import { t } from './init';
 import { changeOf, operatorProcedure, viewerProcedure } from './procedures';
@@ -80,14 +81,22 @@ const showSchedule = viewerProcedure
   .meta({ rest: { method: 'GET', path: '/v1/schedules/{name}', status: 200, summary: 'Show a schedule with its next ticks', tag: 'jobs' } })
   .input(ScheduleInputSchema.strict())
   .output(ScheduleOutputSchema)
-  .query(async ({ ctx, input, signal }) => ({ schedule: await ctx.services.schedules.get(input.name, signal ?? ctx.closing) }));
+  .query(async ({ ctx, input, signal }) => {
+    const schedule = await ctx.services.schedules.get(input.name, signal ?? ctx.closing);
+    requireReadKind(ctx.actor, schedule.job.kind);
+    return { schedule };
+  });
 
 /** By name. */
 const listSchedules = viewerProcedure
   .meta({ rest: { method: 'GET', path: '/v1/schedules', status: 200, summary: 'List schedules', tag: 'jobs' } })
   .input(ListSchedulesInputSchema.strict())
   .output(ListSchedulesOutputSchema)
-  .query(({ ctx, input, signal }) => ctx.services.schedules.list(input, signal ?? ctx.closing));
+  .query(({ ctx, input, signal }) => {
+    // Filtering reads every large schedule, so it is skipped for callers that may read all kinds.
+    const filter = ctx.actor.scopes === null ? {} : { isKindVisible: (kind: string) => canReadKind(ctx.actor, kind) };
+    return ctx.services.schedules.list({ ...input, ...filter }, signal ?? ctx.closing);
+  });
 
 export const schedulesRouter = t.router({
   put: putSchedule,

@@ -1,6 +1,8 @@
 /** What people change of one job: each change is one transaction that compares what was read, repeated while the job moves under our hands. */
+
 import type { Job } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
+import { builtInRule, canRetryKind } from '@quorate/core/jobs/built-in-kinds';
 import { parseJobId } from '@quorate/core/jobs/job-id';
 import { type JobPhase, jobCan } from '@quorate/core/jobs/phase';
 import type { Clock } from '../../kit/clock';
@@ -74,6 +76,7 @@ export const createChangeJobs = ({ etcd, clock, engine, replica, buckets }: Chan
   const retry = async (id: string, signal: AbortSignal): Promise<Job> => {
     await engine.board.knowCrew();
     const before = await change({ id, action: 'retry', signal }, (job, write) => {
+      requireRetryable(job);
       if (job.isReadable) return write(retryResting(job, engine.home()));
       throw new AppError('JOB_NOT_ALLOWED', {
         message: `the record of the job ${id} cannot be read`,
@@ -96,6 +99,15 @@ export const createChangeJobs = ({ etcd, clock, engine, replica, buckets }: Chan
   };
 
   return { find, cancel, retry, remove };
+};
+
+const requireRetryable = ({ id, record: { kind } }: FoundJob): void => {
+  if (canRetryKind(kind)) return;
+  throw new AppError('JOB_NOT_ALLOWED', {
+    message: `the job ${id} cannot be retried, because ${kind} is destructive`,
+    hint: `If you still want this change, run "${builtInRule(kind)?.command}" again.`,
+    data: { kind },
+  });
 };
 
 const notAllowed = (job: FoundJob, action: keyof typeof jobCan): AppError =>

@@ -3,7 +3,6 @@ import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
 import { isStranded, waitsFor } from '@quorate/core/jobs/waits-for';
 import type { Here } from '../../here';
-import type { AnyJobKind } from '../../kit/job-kind';
 import type { ExternalWorkers } from './external-workers';
 import type { JobsService } from './jobs-service';
 
@@ -33,7 +32,6 @@ export const createRequireReplica =
 
 type RequireCommand = (jobs: readonly Pick<EnqueueJob, 'kind' | 'payload' | 'replica'>[], signal: AbortSignal) => Promise<void>;
 type Checks = {
-  readonly kinds: ReadonlyMap<string, Pick<AnyJobKind, 'instead'>>;
   readonly requireReplica: RequireReplica;
   readonly requireCommand: RequireCommand;
 };
@@ -66,7 +64,7 @@ export const createRequireCommand =
 export const jobsForPeople = (
   jobs: JobsService,
   { observer, waits, outward }: Pick<Here, 'observer'> & Waiting,
-  { kinds, requireReplica, requireCommand }: Checks,
+  { requireReplica, requireCommand }: Checks,
 ): JobsService => {
   const waited = (job: Job): string | null =>
     job.phase === 'queued' && outward.told().hold !== null
@@ -78,10 +76,6 @@ export const jobsForPeople = (
   return {
     ...jobs,
     enqueue: async (wanted, asking) => {
-      for (const { kind } of wanted) {
-        const hint = kinds.get(kind)?.instead ?? null;
-        if (hint !== null) throw new AppError('INVALID_INPUT', { message: `a job ${kind} is not enqueued by hand`, hint });
-      }
       if (wanted.some(({ kind, replica }) => replica !== undefined || kind === COMMAND)) {
         for (const replica of new Set(wanted.flatMap((job) => job.replica ?? []))) await requireReplica(replica, asking.signal);
         await requireCommand(wanted, asking.signal);

@@ -2,10 +2,11 @@
 
 import type { JobLog, JobLogMessage, ReadJobLogInputSchema } from '@quorate/core/api/job-log';
 import type { EnqueueJob, Job, ListJobsOutputSchema, Queue } from '@quorate/core/api/jobs';
+import { parseJobId } from '@quorate/core/jobs/job-id';
 import type { z } from 'zod';
 import type { Clock } from '../../kit/clock';
 import { createBuckets } from '../../store/jobs-buckets';
-import { createQueuesReader, sumClasses } from '../../store/jobs-read-store';
+import { createQueuesReader, findJobs, sumClasses } from '../../store/jobs-read-store';
 import type { JobsEtcd } from '../../store/jobs-worker-store';
 import { readingAs } from '../../store/local-reads';
 import type { JobsIndex } from '../../store/log-indexes';
@@ -34,6 +35,8 @@ export type JobsService = {
   /** Throws INVALID_INPUT, PAYLOAD_TOO_LARGE, IDEMPOTENCY_MISMATCH, and what etcd refuses with. */
   readonly enqueue: (jobs: readonly AskedJob[], asking: Asking) => Promise<readonly Accepted[]>;
   readonly show: (id: string, signal: AbortSignal) => Promise<Job>;
+  /** Returns the distinct kinds of these jobs. IDs that do not exist are ignored. */
+  readonly kindsOf: (ids: readonly string[], signal: AbortSignal) => Promise<readonly string[]>;
   /** Lines behind a number, oldest first. Throws NOT_FOUND. */
   readonly log: (input: z.output<typeof ReadJobLogInputSchema>, signal: AbortSignal) => Promise<JobLog>;
   /** Lines as they come, until the job is over; `seq` is the number of the last one told. */
@@ -65,6 +68,10 @@ export const createJobsService = ({ etcd, clock, engine, replica, index, require
       return accept(jobs, asking);
     },
     show: async (id, signal) => viewOf(etcd, await find(id, signal), signal),
+    kindsOf: async (ids, signal) => {
+      const validIds = ids.filter((id) => parseJobId(id) !== null);
+      return [...new Set((await findJobs(etcd, validIds, signal)).map(({ record }) => record.kind))];
+    },
     log: (input, signal) => readJobLog(etcd, input, signal),
     watchLog: (input, signal) => watchJobLog({ etcd, clock }, input, signal),
     watch: (id, signal) => watchJob({ etcd, clock }, id, signal),

@@ -14,6 +14,8 @@ import { toJob, withProgress } from './job-view';
 export type ListInput = z.output<typeof ListJobsInputSchema> & {
   /** Only jobs of the classes of which this holds. */
   readonly isOfClass?: (record: QueueRecord) => boolean;
+  /** Hides the jobs whose kind the caller may not read. */
+  readonly isKindVisible?: (kind: string) => boolean;
 };
 
 type ListDeps = {
@@ -78,7 +80,8 @@ const toJobs = async (etcd: JobsEtcd, { phase, found }: { phase: JobPhase; found
 /** The payload as it is shown: a secret cannot be guessed by searching for it. */
 const textsOf = (job: Job) => [job.id, job.kind, job.queue, job.uniqueKey, job.createdBy, job.error?.message, JSON.stringify(job.payload)];
 
-const fits = ({ queue, kind }: ListInput, job: Job): boolean => (queue === undefined || job.queue === queue) && (kind === undefined || job.kind === kind);
+const fits = ({ queue, kind, isKindVisible }: ListInput, job: Job): boolean =>
+  (queue === undefined || job.queue === queue) && (kind === undefined || job.kind === kind) && isKindVisible?.(job.kind) !== false;
 
 /** Whether jobs of this class can be among those that are asked for. */
 const isAsked = ({ queue, kind }: ListInput, { name, kind: only }: QueueRecord): boolean =>

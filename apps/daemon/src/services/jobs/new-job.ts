@@ -1,6 +1,8 @@
 /** A job as it is asked for becomes a job to be: everything checked and decided but its id. */
+
 import { type EnqueueJob, JOB_PAYLOAD_MAX_BYTES } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
+import { effectiveQueue } from '@quorate/core/jobs/built-in-kinds';
 import { isBuiltInKind } from '@quorate/core/jobs/job-class';
 import { RETRY_DEFAULTS } from '@quorate/core/jobs/retry';
 import type { Clock } from '../../kit/clock';
@@ -40,13 +42,14 @@ export const newJobOf = async (
   const nowMs = clock.now();
   const runAtMs = input.runAt === undefined ? nowMs + (input.delay ?? 0) : Date.parse(input.runAt);
   const { attempts, firstMs: first, factor, capMs: cap } = RETRY_DEFAULTS;
+  const queue = effectiveQueue(input);
   return {
-    queueId: await engine.queueId(input.queue, kind === null ? { kind: input.kind } : { replica: input.replica ?? null }),
+    queueId: await engine.queueId(queue, kind === null ? { kind: input.kind } : { replica: input.replica ?? null }),
     priority: input.priority,
     record: {
       v: 1,
       kind: input.kind,
-      queue: input.queue,
+      queue,
       ...(sealed === undefined ? engine.vault.keep(input.kind, input.payload, input.secrets) : { payload: input.payload, sealed }),
       createdAtMs: nowMs,
       createdBy: by,

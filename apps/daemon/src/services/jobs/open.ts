@@ -7,7 +7,7 @@ import { hasRoomForJobs } from '@quorate/core/health/database-room';
 import { type Feature, without } from '@quorate/core/versions/features';
 import type { EtcdStatus } from '../../etcd/api';
 import type { EnqueueOne, Here } from '../../here';
-import type { AnyJobKind } from '../../kit/job-kind';
+import type { DeclaredJobKind } from '../../kit/job-kind';
 import { readStoredVersions } from '../../store/jobs-worker-store';
 import { createJobsIndex } from '../../store/log-indexes';
 import { createJobsEngine } from './engine';
@@ -47,7 +47,7 @@ type JobsHere = Pick<
 type Backups = Parameters<typeof backupSnapshotKind>[0] & Parameters<typeof backupVerifyKind>[0] & Parameters<typeof backupFetchKind>[0];
 
 /** `others`: the kinds that other rooms bring. */
-export const openJobsRoom = (here: JobsHere, backups: Backups, others: readonly AnyJobKind[] = []) => {
+export const openJobsRoom = (here: JobsHere, backups: Backups, others: readonly DeclaredJobKind[] = []) => {
   const { clock, config, etcd, observer, signal } = here;
   const { workers } = config;
   const replica = here.self().name;
@@ -107,7 +107,7 @@ export const openJobsRoom = (here: JobsHere, backups: Backups, others: readonly 
   const jobs = createJobsService({ etcd, clock, engine, replica, index: createJobsIndex({ etcd, logger: here.logger, signal }), requireRoom });
   const external = createExternalWorkers({ etcd, clock, random: Math.random, engine, replica, signal, mayGoOut: here.gate.isOpen });
   const requireReplica = createRequireReplica(here);
-  const forPeople = jobsForPeople(jobs, here, { kinds: engine.kinds, requireReplica, requireCommand: createRequireCommand(external, here) });
+  const forPeople = jobsForPeople(jobs, here, { requireReplica, requireCommand: createRequireCommand(external, here) });
   return {
     /** As people ask the queue. */
     jobs: forPeople,
@@ -149,7 +149,7 @@ const enqueueOneIn =
     return accepted;
   };
 
-const kindsOf = (here: JobsHere, backups: Backups): readonly AnyJobKind[] => {
+const kindsOf = (here: JobsHere, backups: Backups): readonly DeclaredJobKind[] => {
   const { clock, etcd, gate } = here;
   const { workers } = here.config;
   const votes = () => reportQuorum(here.observer.feed.get().members.map(toQuorumMember));

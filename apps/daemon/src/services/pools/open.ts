@@ -10,7 +10,6 @@ import { lazy, onceLoaded } from '../../kit/lazy';
 import { machinesKind } from '../../kit/machines-job';
 import type { Neighbours, PoolsHere } from './deps';
 
-const INSTEAD = 'Jobs of images are made by "quorate image …" and /v1/images.';
 const DAY_MS = 24 * 3_600_000;
 
 export const openPoolsRoom = (here: PoolsHere, neighbours: Neighbours) => {
@@ -39,10 +38,9 @@ export const openPoolsRoom = (here: PoolsHere, neighbours: Neighbours) => {
         schema: z.object({ name: ImageNameSchema, url: z.string().nullable(), format: ImageFormatSchema.nullable() }),
         retry: { attempts: 6, first: 1_000, factor: 2, cap: 30_000 },
         timeoutMs: DAY_MS,
-        instead: INSTEAD,
         run: importImage,
       }),
-      machinesKind({ kind: 'image.delete', schema: z.object({ name: ImageNameSchema }), instead: INSTEAD, run: ({ name }, run) => deleteImage(name, run) }),
+      machinesKind({ kind: 'image.delete', schema: z.object({ name: ImageNameSchema }), run: ({ name }, run) => deleteImage(name, run) }),
     ],
   };
 };

@@ -3,6 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { RecordRestorePlan } from '@quorate/core/api/record-restore';
+import type { JobCaller } from '@quorate/core/jobs/job-access';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { EtcdClient, Op } from '../../etcd/api';
 import { createSnapshotOpener } from '../../etcd/open-snapshot';
@@ -47,10 +48,10 @@ const read = async (prefix: string): Promise<ReadonlyMap<string, string>> =>
   new Map((await etcd.client.range({ prefix })).kvs.map(({ key, value }) => [key, Buffer.from(value).toString()]));
 
 /** A change as the edge makes it; the same `key` is the same request. */
-const changeOf = (key: string, part: Partial<AuditedChange> = {}) => {
+const changeOf = (key: string, part: Partial<AuditedChange<JobCaller>> = {}) => {
   const notes: { target?: string; before?: unknown; after?: unknown }[] = [];
-  const change: AuditedChange = {
-    actor: { name: 'ada' },
+  const change: AuditedChange<JobCaller> = {
+    actor: { name: 'ada', role: 'admin', scopes: null },
     once: { seed: (label) => createHash('sha256').update(`${key} ${label}`).digest(), isRepeat: false },
     audit: { change: (note) => void notes.push(note) },
     signal,
@@ -114,6 +115,21 @@ afterAll(async () => {
 });
 
 describe('schedules', () => {
+  it("are restored, and their restore is undone, only with the scope of the schedule's old and new job kind", async () => {
+    const changeWith = (scopes: JobCaller['scopes']) => changeOf(`scopes ${scopes}`, { actor: { name: 'ci', role: 'admin', scopes } }).change;
+    const job = { ...scheduleRow('same').job, kind: 'vm.backup' };
+    await putAll([schedule('same', { job, edit: 'e9' })]);
+    const paths = ['schedules/same'];
+    const input = { name: NAME, paths, revision: (await room().plan({ name: NAME, paths }, signal)).live.revision };
+    await expect(room().apply(input, changeWith(['backups', 'jobs']))).rejects.toMatchObject({ data: { neededScope: 'machines' } });
+    await expect(room().apply(input, changeWith(['backups', 'machines']))).rejects.toMatchObject({ data: { neededScope: 'jobs' } });
+    const { restore } = await room({ recordEvent: () => undefined }).apply(input, changeWith(['backups', 'jobs', 'machines']));
+    const undo = room().undo({ id: restore?.id ?? '', skipChanged: true }, changeWith(['backups', 'jobs']));
+    await expect(undo).rejects.toMatchObject({ data: { neededScope: 'machines' } });
+    await putAll([schedule('same')]);
+    await clear(keys.recordRestores);
+  });
+
   it('are planned, put back as planned, and undone', async () => {
     await clear(keys.schedule('weekly'));
     await putAll([schedule('nightly', { isPaused: true, edit: 'e2' }), schedule('new')]);

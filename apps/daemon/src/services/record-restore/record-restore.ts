@@ -3,6 +3,7 @@
  * are named in core may be put back, only over what is still as it was when the plan was made, and what is there now and not in the snapshot stays.
  * The whole state is never its business: that is the room `restore`.
  */
+
 import type {
   ApplyRecordRestoreInput,
   ApplyRecordRestoreOutput,
@@ -14,12 +15,14 @@ import type {
 } from '@quorate/core/api/record-restore';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
+import type { JobCaller } from '@quorate/core/jobs/job-access';
 import type { EtcdClient } from '../../etcd/api';
 import type { Clock } from '../../kit/clock';
 import type { Failpoint } from '../../kit/failpoint';
 import { confirmedRead } from '../../store/confirmed-read';
 import type { JudgeContext } from '../../store/judged-record';
 import type { RecordRestoreRow, RecordRestoresStore } from '../../store/record-restores-store';
+import { requireJobPermissions } from '../../store/restorable-records';
 import type { AuditedChange } from '../../store/txn';
 import { keyOfPath } from '../../store/walk-records';
 import { applyUnits } from './apply-restore';
@@ -45,14 +48,15 @@ export const createRecordRestore = (deps: RecordRestoreDeps) => ({
   plan: async ({ name, ...selection }: PlanRecordRestoreInput, signal: AbortSignal): Promise<RecordRestorePlan> =>
     (await planAt(deps, { name, selection, revision: null, context: { nowMs: deps.clock.now(), mark: () => 0n } }, signal)).plan,
 
-  /** Throws STALE_EDIT when something changed since the plan, or when the store has forgotten what it was like then. */
-  apply: async ({ name, revision, ...selection }: ApplyRecordRestoreInput, change: AuditedChange): Promise<ApplyRecordRestoreOutput> => {
+  /** Throws FORBIDDEN, and STALE_EDIT when something changed since the plan, or when the store has forgotten what it was like then. */
+  apply: async ({ name, revision, ...selection }: ApplyRecordRestoreInput, change: AuditedChange<JobCaller>): Promise<ApplyRecordRestoreOutput> => {
     const { once, audit, signal } = change;
     const context = contextOf(deps, change);
     const target = selectionText(selection);
     audit.change({ target: `${name} ${target}` });
     const id = once.seed('record restore').toString('hex').slice(0, 32);
     const { plan, units } = await planAt(deps, { name, selection, revision: BigInt(revision), context }, signal);
+    for (const write of units.flatMap(({ judged }) => judged.writes)) requireJobPermissions(change.actor, write);
     const counts = { equal: plan.counts.equal, refused: plan.counts.refused };
     const stored = await deps.store.find(id, signal);
     if (units.length === 0 && stored === null) {
@@ -75,8 +79,8 @@ export const createRecordRestore = (deps: RecordRestoreDeps) => ({
     }
   },
 
-  /** Throws NOT_FOUND, STALE_EDIT. One that is undone already stays so. */
-  undo: async ({ id, skipChanged }: UndoRecordRestoreInput, change: AuditedChange): Promise<UndoRecordRestoreOutput> => {
+  /** Throws NOT_FOUND, FORBIDDEN, STALE_EDIT. One that is undone already stays so. */
+  undo: async ({ id, skipChanged }: UndoRecordRestoreInput, change: AuditedChange<JobCaller>): Promise<UndoRecordRestoreOutput> => {
     const { audit, actor, signal } = change;
     const stored = await deps.store.find(id, signal);
     if (stored === null)
@@ -87,7 +91,7 @@ export const createRecordRestore = (deps: RecordRestoreDeps) => ({
     const { snapshot, selection, undone } = stored.value;
     audit.change({ target: `${snapshot} ${selection}`, before: { written: stored.value.written, undone } });
     if (stored.value.left === 0) return { restore: toRecordRestore(stored.value), skipped: [] };
-    const { row, skipped } = await undoParts(deps.store, { stored, skipChanged, context: contextOf(deps, change), signal });
+    const { row, skipped } = await undoParts(deps.store, { stored, skipChanged, caller: actor, context: contextOf(deps, change), signal });
     audit.change({ after: { written: row.written, undone: row.undone, skipped: skipped.length } });
     const left = skipped.length === 0 ? '' : `, ${skipped.length} left as they are`;
     deps.recordEvent({ type: 'records.restore-undone', subject: snapshot, detail: `${selection} by ${actor.name}: ${row.undone - undone} records${left}` });

@@ -1,9 +1,11 @@
 /** Takes a restore back, part by part, with what its parts remember. What somebody changed since is never touched. */
+
 import { AppError } from '@quorate/core/errors/app-error';
+import type { JobCaller } from '@quorate/core/jobs/job-access';
 import type { KeyValue } from '../../etcd/api';
 import type { AdminShift, KeyWrite } from '../../store/judged-record';
 import type { PartRecord, RecordRestoreRow, RecordRestoresStore, StoredPart, StoredRestore } from '../../store/record-restores-store';
-import { judgeRecord, saidIn, undoneRecord } from '../../store/restorable-records';
+import { judgeRecord, requireJobPermissions, saidIn, undoneRecord } from '../../store/restorable-records';
 import { keyOfPath } from '../../store/walk-records';
 import { recordAs } from './parts';
 import type { RefreshDeps } from './refresh';
@@ -11,6 +13,7 @@ import type { RefreshDeps } from './refresh';
 export type Undoing = {
   readonly stored: StoredRestore;
   readonly skipChanged: boolean;
+  readonly caller: JobCaller;
   readonly context: RefreshDeps['context'];
   readonly signal: AbortSignal;
 };
@@ -22,11 +25,10 @@ const TRIES = 5;
 export const undoParts = async (store: Store, undoing: Undoing): Promise<{ readonly row: RecordRestoreRow; readonly skipped: readonly string[] }> => {
   const { skipChanged, signal } = undoing;
   const id = undoing.stored.value.id;
-  if (!skipChanged) {
-    const changed: string[] = [];
-    for await (const part of store.parts(id, signal)) changed.push(...(await lookAt(store, part, undoing)).skipped);
-    if (changed.length > 0) throw changedAfter(changed);
-  }
+  // This pass also checks the caller's permissions for all parts before the first part is written.
+  const changed: string[] = [];
+  for await (const part of store.parts(id, signal)) changed.push(...(await lookAt(store, part, undoing)).skipped);
+  if (changed.length > 0 && !skipChanged) throw changedAfter(changed);
   let { stored } = undoing;
   const skipped: string[] = [];
   for await (const part of store.parts(id, signal)) {
@@ -52,7 +54,7 @@ const undoPart = async (store: Store, part: StoredPart, undoing: Undoing): Promi
 type Looked = { readonly writes: readonly KeyWrite[]; readonly shifts: readonly AdminShift[]; readonly undone: number; readonly skipped: readonly string[] };
 
 /** What is to be written to undo a part, as its records are now. */
-const lookAt = async (store: Store, { records }: StoredPart, { context, signal }: Undoing): Promise<Looked> => {
+const lookAt = async (store: Store, { records }: StoredPart, { caller, context, signal }: Undoing): Promise<Looked> => {
   const now = await store.read(
     records.flatMap(({ keys }) => keys.map(({ path }) => keyOfPath(path))),
     signal,
@@ -70,6 +72,7 @@ const lookAt = async (store: Store, { records }: StoredPart, { context, signal }
     writes.push(...(await writesBack(record, now, context)));
     if (record.admin !== null) shifts.push({ id: record.admin.id, isAdmin: !record.admin.isAdmin });
   }
+  for (const write of writes) requireJobPermissions(caller, write);
   return { writes, shifts, undone: records.length - skipped.length, skipped };
 };
 

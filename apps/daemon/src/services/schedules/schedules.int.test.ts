@@ -1,6 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import { PutScheduleInputSchema } from '@quorate/core/api/schedules';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import type { JobCaller } from '@quorate/core/jobs/job-access';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import type { EtcdClient } from '../../etcd/api';
@@ -95,11 +96,11 @@ const replica = (name: string, { clock = systemClock, works = false, mayFire = a
 };
 
 let seeds = 0;
-const change = (part: Partial<Change['once']> = {}): Change => {
+const change = (part: Partial<Change['once']> = {}): Change<JobCaller> => {
   seeds += 1;
   const own = Buffer.alloc(32, seeds);
   return {
-    actor: { name: 'ada' },
+    actor: { name: 'ada', role: 'admin', scopes: null },
     once: { seed: (label) => Buffer.from([...own].map((byte, at) => byte ^ (label.charCodeAt(at) || 0))), isRepeat: false, ...part },
     signal: NEVER,
   };

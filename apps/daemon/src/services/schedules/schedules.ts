@@ -1,9 +1,12 @@
 /** What people ask of schedules: make, look, change, remove, run now. */
+
 import type { Job } from '@quorate/core/api/jobs';
 import type { ChangeSchedule, ListSchedulesInputSchema, ListSchedulesOutputSchema, PutSchedule, Schedule } from '@quorate/core/api/schedules';
 import { firstWhere, searchFor, searchTextOf } from '@quorate/core/api/search';
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { effectiveQueue } from '@quorate/core/jobs/built-in-kinds';
+import { type JobCaller, requireChangeKind, requireCreateJob } from '@quorate/core/jobs/job-access';
 import { shownPayload } from '@quorate/core/jobs/payload-secrets';
 import { nextTicks, ticksOf } from '@quorate/core/schedules/ticks';
 import type { z } from 'zod';
@@ -20,7 +23,10 @@ type SchedulesDeps = {
   readonly requireReplica: RequireReplica;
   readonly clock: Pick<Clock, 'now'>;
 };
-type ListInput = z.output<typeof ListSchedulesInputSchema>;
+type ListInput = z.output<typeof ListSchedulesInputSchema> & {
+  /** Hides the schedules whose job kind the caller may not read. */
+  readonly isKindVisible?: (kind: string) => boolean;
+};
 /** `before` null: there was none, or none that could be read. */
 export type ScheduleChanged = { readonly before: Schedule | null; readonly after: Schedule };
 
@@ -29,29 +35,33 @@ export const SCHEDULES_MAX = 1_000;
 
 export type Schedules = ReturnType<typeof createSchedules>;
 
+/** Every change throws FORBIDDEN unless the caller has the permissions of the schedule's job kind. */
 export const createSchedules = (deps: SchedulesDeps) => ({
   /** What is there already stays as it is, with its etag. Throws INVALID_INPUT, PAYLOAD_TOO_LARGE, STALE_EDIT. */
-  put: (input: PutSchedule, changing: Change) => putSchedule(deps, input, changing),
+  put: (input: PutSchedule, changing: Change<JobCaller>) => putSchedule(deps, input, changing),
   get: async (name: string, signal: AbortSignal): Promise<Schedule> => toSchedule((await need(deps, name, signal)).value, deps.clock.now()),
   list: createList(deps),
-  pause: (input: ChangeSchedule, changing: Change) => edit(deps, input, { changing, to: (row) => ({ ...row, isPaused: true }) }),
+  pause: (input: ChangeSchedule, changing: Change<JobCaller>) => edit(deps, input, { changing, to: (row) => ({ ...row, isPaused: true }) }),
   /** Ticks that came while it was paused are not missed ones. */
-  resume: (input: ChangeSchedule, changing: Change) =>
+  resume: (input: ChangeSchedule, changing: Change<JobCaller>) =>
     edit(deps, input, { changing, to: (row) => ({ ...row, isPaused: false, doneMs: deps.clock.now(), problem: null }) }),
   /** The schedule as it was; null when it could not be read, or an earlier try of the same request removed it. */
-  remove: (input: ChangeSchedule, changing: Change) => removeSchedule(deps, input, changing),
+  remove: (input: ChangeSchedule, changing: Change<JobCaller>) => removeSchedule(deps, input, changing),
   /** The job of a tick, now, besides the schedule; also while that is paused. */
-  run: async (name: string, { once, signal }: Change): Promise<{ job: Job; isNew: boolean }> => {
+  run: async (name: string, { actor, once, signal }: Change<JobCaller>): Promise<{ job: Job; isNew: boolean }> => {
     const { value } = await need(deps, name, signal);
+    requireCreateJob(actor, value.job);
     return deps.jobs.enqueue(jobOf(value), { by: makerOf(name), idempotencyKey: once.seed('run schedule').toString('hex'), signal });
   },
 });
 
-const putSchedule = async (deps: SchedulesDeps, input: PutSchedule, { actor, once, signal }: Change): Promise<ScheduleChanged> => {
+const putSchedule = async (deps: SchedulesDeps, input: PutSchedule, { actor, once, signal }: Change<JobCaller>): Promise<ScheduleChanged> => {
+  requireCreateJob(actor, input.job);
   const tag = editOf(once.seed('put schedule'));
   for (;;) {
     const found = await deps.store.find(input.name, signal);
     const old = found?.stored?.value ?? null;
+    if (old !== null) requireChangeKind(actor, old.job.kind);
     const nowMs = deps.clock.now();
     if (old?.edit === tag && once.isRepeat) return { before: null, after: toSchedule(old, nowMs) };
     requireMatch(input, old);
@@ -125,29 +135,32 @@ const isSame = ({ jobs }: SchedulesDeps, old: ScheduleRow, row: ScheduleRow): bo
 const timingOf = ({ timing }: Pick<PutSchedule, 'timing'>): ScheduleRow['timing'] =>
   'cron' in timing ? { cron: timing.cron.trim(), zone: timing.zone } : { everyMs: timing.every };
 
-type Edit = { readonly changing: Change; readonly to: (row: ScheduleRow) => ScheduleRow };
+type Edit = { readonly changing: Change<JobCaller>; readonly to: (row: ScheduleRow) => ScheduleRow };
 
 const edit = async (deps: SchedulesDeps, input: ChangeSchedule, { changing, to }: Edit): Promise<ScheduleChanged> => {
-  const { once, signal } = changing;
+  const { actor, once, signal } = changing;
   const tag = editOf(once.seed('change schedule'));
   for (;;) {
     const stored = await need(deps, input.name, signal);
+    requireChangeKind(actor, stored.value.job.kind);
     const nowMs = deps.clock.now();
     const before = toSchedule(stored.value, nowMs);
     if (stored.value.edit === tag && once.isRepeat) return { before, after: before };
     requireMatch(input, stored.value);
     const row = { ...to(stored.value), edit: tag };
+    if (!row.isPaused) requireCreateJob(actor, row.job);
     if (row.isPaused === stored.value.isPaused) return { before, after: before };
     if (await deps.store.put(row, stored.modRevision, { signal, together: once.together })) return { before, after: toSchedule(row, nowMs) };
   }
 };
 
-const removeSchedule = async (deps: SchedulesDeps, input: ChangeSchedule, { once, signal }: Change): Promise<Schedule | null> => {
+const removeSchedule = async (deps: SchedulesDeps, input: ChangeSchedule, { actor, once, signal }: Change<JobCaller>): Promise<Schedule | null> => {
   for (;;) {
     const found = await deps.store.find(input.name, signal);
     if (found === null && once.isRepeat) return null;
     if (found === null) throw unknown(input.name);
     const old = found.stored?.value ?? null;
+    if (old !== null) requireChangeKind(actor, old.job.kind);
     requireMatch(input, old);
     const result = await deps.store.remove(input.name, found.modRevision, { signal });
     if (result.ok) return old === null ? null : toSchedule(old, deps.clock.now());
@@ -160,16 +173,18 @@ const createList = ({ store, clock }: SchedulesDeps) => {
   const shownOf = rememberEach(createShown);
   const whole = async (kept: FoundSchedule | string, signal: AbortSignal) => (typeof kept === 'string' ? store.find(kept, signal) : kept);
   /** Large ones are read one after the other, and not kept. */
-  const fitting = async (search: string, signal: AbortSignal) => {
+  const fitting = async ({ search = '', isKindVisible }: ListInput, signal: AbortSignal) => {
     const [fits, found] = [searchFor(search), [] as (FoundSchedule | string)[]];
     for (const kept of await store.all(signal)) {
       const one = typeof kept === 'string' ? await store.find(kept, signal) : kept;
-      if (one !== null && fits(textOf(one))) found.push(kept);
+      const isHidden = one?.stored && isKindVisible?.(one.stored.value.job.kind) === false;
+      if (one !== null && !isHidden && fits(textOf(one))) found.push(kept);
     }
     return found;
   };
-  return async ({ cursor = '', limit, search }: ListInput, signal: AbortSignal): Promise<z.output<typeof ListSchedulesOutputSchema>> => {
-    const all = await (search ? fitting(search, signal) : store.all(signal));
+  return async (input: ListInput, signal: AbortSignal): Promise<z.output<typeof ListSchedulesOutputSchema>> => {
+    const { cursor = '', limit, search, isKindVisible } = input;
+    const all = await (search || isKindVisible ? fitting(input, signal) : store.all(signal));
     const begin = firstWhere(all, (kept) => nameOf(kept) > cursor);
     const asked = all.slice(begin, begin + limit);
     const page = (await Promise.all(asked.map((kept) => whole(kept, signal)))).filter((found) => found !== null);
@@ -196,7 +211,7 @@ const createShown = (row: ScheduleRow): ((nowMs: number) => Schedule) => {
 
 const textsOf = ({ name, stored }: FoundSchedule) => {
   const job = stored?.value.job;
-  return job ? [name, job.kind, job.queue, job.replica, JSON.stringify(shownPayload(job))] : [name];
+  return job ? [name, job.kind, effectiveQueue(job), job.replica, JSON.stringify(shownPayload(job))] : [name];
 };
 
 /** Throws NOT_FOUND, RECORD_UNREADABLE. */
@@ -228,7 +243,7 @@ const toSchedule = (row: ScheduleRow, nowMs: number): Schedule => {
     timing: row.timing,
     job: {
       kind: job.kind,
-      queue: job.queue,
+      queue: effectiveQueue(job),
       priority: job.priority,
       replica: job.replica ?? null,
       payload: shownPayload(job),

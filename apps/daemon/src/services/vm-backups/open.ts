@@ -21,12 +21,7 @@ export const openVmBackupsRoom = (here: BackupsHere, neighbours: Neighbours) => 
       machinesKind({ ...LONG, kind: VM_BACKUP_KIND, schema: TakeVmBackupInputSchema.strict(), run: work.takeBackup }),
       machinesKind({ ...LONG, kind: 'vm.backup-prove', schema: OneVmBackupSchema, run: ({ id }, run) => work.proveBackup(id, run) }),
       machinesKind({ kind: 'vm.backup-scan', schema: z.object({}), run: (_, run) => work.scanBackups(run) }),
-      machinesKind({
-        kind: 'vm.backup-delete',
-        schema: OneVmBackupSchema,
-        instead: 'A backup is deleted by "quorate vm backup delete" and /v1/vm-backups.',
-        run: ({ id }, run) => work.deleteBackup(id, run),
-      }),
+      machinesKind({ kind: 'vm.backup-delete', schema: OneVmBackupSchema, run: ({ id }, run) => work.deleteBackup(id, run) }),
     ],
   };
 };

@@ -43,7 +43,7 @@ export const openVmsRoom = (here: VmsHere, neighbours: Neighbours) => {
   links.answer(moveAsks.verdict, (asked, by) => judge({ ...asked, ...by }));
   links.answer(claimAsks.hold, async (wish, by) => (await parts()).holdClaim(wish, by));
   links.answer(claimAsks.release, async (wish, by) => (await parts()).releaseClaim(wish, by));
-  const task = { schema: z.looseObject({ name: ComputeNameSchema }), instead: 'Jobs of machines are made by "quorate vm …" and /v1/vms.' };
+  const task = { schema: z.looseObject({ name: ComputeNameSchema }) };
   return {
     kinds: TASK_KINDS.map((kind) => machinesKind({ ...task, kind, run: (payload, run) => runTask(kind, payload, run) })),
     drain,

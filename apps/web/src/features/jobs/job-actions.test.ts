@@ -7,8 +7,13 @@ const job = { kind: 'command.run', attempts: 1, maxAttempts: 25, history: [] };
 describe('the actions on a job', () => {
   it.each(JOB_PHASES)('offers for %s what the core allows', (phase) => {
     const inCore = JOB_ACTIONS.filter((action) => (jobCan[action] as readonly string[]).includes(phase));
-    expect(actionsOf(phase)).toEqual(inCore);
+    expect(actionsOf({ ...job, phase })).toEqual(inCore);
     expect(isOver(phase)).toBe(isJobOver(phase));
+  });
+
+  it('does not offer or promise a retry of a destructive job', () => {
+    expect(actionsOf({ kind: 'vm.delete', phase: 'cancelled' })).toEqual(['delete']);
+    expect(planAction({ ...job, kind: 'vm.delete', phase: 'queued' }, 'cancel').consequences[0]).toContain('cannot be retried');
   });
 
   it('wants a word for what cannot be taken back, and for what may kill a process', () => {
@@ -23,9 +28,12 @@ describe('the actions on a job', () => {
     expect(planAction({ ...job, phase: 'queued' }, 'cancel').consequences[0]).toBe('It will not run. You can retry it later.');
   });
 
-  it.each(JOB_PHASES.flatMap((phase) => actionsOf(phase).map((action) => [action, phase] as const)))('says what %s does to a %s job', (action, phase) => {
-    const plan = planAction({ ...job, phase }, action);
-    expect(plan.consequences.length).toBeGreaterThan(0);
-    expect(plan.title.endsWith('?')).toBe(true);
-  });
+  it.each(JOB_PHASES.flatMap((phase) => actionsOf({ ...job, phase }).map((action) => [action, phase] as const)))(
+    'says what %s does to a %s job',
+    (action, phase) => {
+      const plan = planAction({ ...job, phase }, action);
+      expect(plan.consequences.length).toBeGreaterThan(0);
+      expect(plan.title.endsWith('?')).toBe(true);
+    },
+  );
 });

@@ -1,5 +1,7 @@
 /** What a person may ask of a job in each phase, and what will happen then, in words. Pure. */
+
 import type { Job } from '@quorate/core/api/jobs';
+import { canRetryKind } from '@quorate/core/jobs/built-in-kinds';
 import type { JobPhase } from '@quorate/core/jobs/phase';
 
 export const JOB_ACTIONS = ['retry', 'cancel', 'delete'] as const;
@@ -17,7 +19,9 @@ const allowed = {
   quarantined: ['retry', 'cancel', 'delete'],
 } as const satisfies Record<JobPhase, readonly JobAction[]>;
 
-export const actionsOf = (phase: JobPhase): readonly JobAction[] => allowed[phase];
+/** The actions that the API accepts for a job of this phase and kind. */
+export const actionsOf = ({ phase, kind }: Pick<Job, 'phase' | 'kind'>): readonly JobAction[] =>
+  allowed[phase].filter((action) => action !== 'retry' || canRetryKind(kind));
 export const isOver = (phase: JobPhase): boolean => phase === 'succeeded' || phase === 'failed' || phase === 'cancelled';
 
 export type ActionPlan = {
@@ -73,9 +77,10 @@ export const planAction = (job: Pick<Job, 'phase' | 'kind' | 'attempts' | 'maxAt
   };
 };
 
-const cancelConsequences = ({ phase }: Pick<Job, 'phase'>): readonly string[] => {
+const cancelConsequences = ({ phase, kind }: Pick<Job, 'phase' | 'kind'>): readonly string[] => {
   if (phase === 'running')
     return ['It is told to stop, and what it has started ends with it. Until it has stopped, it is still shown as running.', 'What it did so far stays done.'];
+  if (!canRetryKind(kind)) return ['The job will not run, and it cannot be retried.'];
   if (phase === 'quarantined') return ['It will not run any more, unless you retry it.'];
   return ['It will not run. You can retry it later.'];
 };

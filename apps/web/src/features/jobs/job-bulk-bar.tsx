@@ -40,7 +40,7 @@ const bulkActions = ({ jobs }: ApiClient): readonly BulkAction<Job>[] => [
     icon: Ban,
     word: null,
     consequence: 'Those that wait will not run, unless you retry them; those that run are told to stop. Jobs that come after them are cancelled too.',
-    appliesTo: ({ phase }) => actionsOf(phase).includes('cancel'),
+    appliesTo: (job) => actionsOf(job).includes('cancel'),
     run: ({ id }, once) => jobs.cancel.mutate({ id }, once),
   },
   {
@@ -51,7 +51,7 @@ const bulkActions = ({ jobs }: ApiClient): readonly BulkAction<Job>[] => [
     isHarmless: true,
     consequence: 'Each is queued now, with the same input. What earlier attempts did is not undone.',
     // What may have killed its process is let out one by one.
-    appliesTo: ({ phase }) => phase !== 'quarantined' && actionsOf(phase).includes('retry'),
+    appliesTo: (job) => job.phase !== 'quarantined' && actionsOf(job).includes('retry'),
     run: ({ id }, once) => jobs.retry.mutate({ id }, once),
   },
   {
@@ -60,7 +60,7 @@ const bulkActions = ({ jobs }: ApiClient): readonly BulkAction<Job>[] => [
     icon: Trash2,
     word: 'delete',
     consequence: 'Their records, logs and results go, for everybody and for good. What they did stays done.',
-    appliesTo: ({ phase }) => actionsOf(phase).includes('delete'),
+    appliesTo: (job) => actionsOf(job).includes('delete'),
     run: ({ id }, once) => jobs.remove.mutate({ id }, once),
   },
 ];

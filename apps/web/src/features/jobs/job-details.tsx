@@ -99,7 +99,7 @@ type JobButtonsProps = { readonly job: Job; readonly refusal: string | null; rea
 
 const JobButtons = ({ job, refusal, onAct }: JobButtonsProps) => (
   <div role="group" aria-label="Actions" className="flex flex-wrap gap-2">
-    {actionsOf(job.phase).map((action) => (
+    {actionsOf(job).map((action) => (
       <Button key={action} icon={actionIcons[action]} disabledReason={refusal} onClick={() => onAct(action)}>
         {verbs[action]}…
       </Button>

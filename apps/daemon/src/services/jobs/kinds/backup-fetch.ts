@@ -1,7 +1,7 @@
 /** `backup.fetch`: brings a snapshot back from an object store into the directory of the replica it runs on. */
 import { SnapshotNameSchema } from '@quorate/core/api/backups';
 import { z } from 'zod';
-import { type AnyJobKind, anyKind } from '../../../kit/job-kind';
+import { anyKind, type DeclaredJobKind } from '../../../kit/job-kind';
 
 type FetchKindDeps = {
   readonly fetch: (
@@ -12,7 +12,7 @@ type FetchKindDeps = {
 
 const TIMEOUT_MS = 6 * 3_600_000;
 
-export const backupFetchKind = ({ fetch }: FetchKindDeps): AnyJobKind =>
+export const backupFetchKind = ({ fetch }: FetchKindDeps): DeclaredJobKind =>
   anyKind({
     kind: 'backup.fetch',
     isInward: true,

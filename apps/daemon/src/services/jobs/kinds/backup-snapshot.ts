@@ -2,7 +2,7 @@
 import type { Manifest } from '@quorate/core/backup/manifest';
 import { enqueuedAtOf } from '@quorate/core/jobs/job-id';
 import { z } from 'zod';
-import { type AnyJobKind, anyKind } from '../../../kit/job-kind';
+import { anyKind, type DeclaredJobKind } from '../../../kit/job-kind';
 
 export const BackupSnapshotSchema = z.strictObject({ origin: z.enum(['on-demand', 'scheduled', 'safety']).default('on-demand') });
 
@@ -19,7 +19,7 @@ type SnapshotKindDeps = {
 /** Gigabytes over a narrow limit. */
 const TIMEOUT_MS = 6 * 3_600_000;
 
-export const backupSnapshotKind = ({ take }: SnapshotKindDeps): AnyJobKind =>
+export const backupSnapshotKind = ({ take }: SnapshotKindDeps): DeclaredJobKind =>
   anyKind({
     kind: 'backup.snapshot',
     isInward: true,

@@ -2,7 +2,7 @@
 import { SnapshotNameSchema } from '@quorate/core/api/backups';
 import { isVerified, type Verification } from '@quorate/core/backup/verification';
 import { z } from 'zod';
-import { type AnyJobKind, anyKind } from '../../../kit/job-kind';
+import { anyKind, type DeclaredJobKind } from '../../../kit/job-kind';
 
 const TIMEOUT_MS = 60 * 60_000;
 
@@ -14,7 +14,7 @@ export type VerifyOptions = {
 export type BackupVerifyDeps = { readonly verify: (name: string, options: VerifyOptions) => Promise<Verification> };
 
 /** A snapshot that is bad is a result, not a failure: another attempt would find the same. */
-export const backupVerifyKind = ({ verify }: BackupVerifyDeps): AnyJobKind =>
+export const backupVerifyKind = ({ verify }: BackupVerifyDeps): DeclaredJobKind =>
   anyKind({
     kind: 'backup.verify',
     isInward: true,

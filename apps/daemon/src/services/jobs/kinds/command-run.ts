@@ -2,7 +2,7 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import { exec } from '../../../kit/exec';
-import { type AnyJobKind, anyKind } from '../../../kit/job-kind';
+import { anyKind, type DeclaredJobKind } from '../../../kit/job-kind';
 import { createOutputLines } from '../../../kit/output-lines';
 
 const KEPT_BYTES = 16 * 1024;
@@ -32,7 +32,7 @@ const CommandRunSchema = z.strictObject({
 });
 
 /** `allowed` are full paths; the environment of the daemon does not reach the command. */
-export const commandRunKind = ({ allowed }: { readonly allowed: readonly string[] }): AnyJobKind =>
+export const commandRunKind = ({ allowed }: { readonly allowed: readonly string[] }): DeclaredJobKind =>
   anyKind({
     kind: 'command.run',
     schema: CommandRunSchema,

@@ -3,7 +3,7 @@
 import { JsonSchema } from '@quorate/core/api/json';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
-import { type AnyJobKind, anyKind } from '../../../kit/job-kind';
+import { anyKind, type DeclaredJobKind } from '../../../kit/job-kind';
 import { type OutgoingAnswer, type OutgoingRequest, sendOutgoing, signatureHeader } from '../../../kit/outgoing-request';
 import type { OutwardGate } from '../../../kit/outward-gate';
 
@@ -28,7 +28,7 @@ type HttpDeps = {
 };
 
 /** A status from 500 on, 408, 425 and 429 are tried again; other refusals are final. */
-export const httpRequestKind = ({ allowLocal, secret, nowMs, pass, send = sendOutgoing }: HttpDeps): AnyJobKind =>
+export const httpRequestKind = ({ allowLocal, secret, nowMs, pass, send = sendOutgoing }: HttpDeps): DeclaredJobKind =>
   anyKind({
     kind: 'http.request',
     schema: HttpRequestSchema,

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import type { EtcdClient } from '../../../etcd/api';
-import { type AnyJobKind, anyKind } from '../../../kit/job-kind';
+import { anyKind, type DeclaredJobKind } from '../../../kit/job-kind';
 
 /** Whoever follows records and is not further behind than this goes on without reading everything anew. */
 const KEEP = { min: 1_000, default: 10_000, max: 100_000_000 } as const;
@@ -14,7 +14,7 @@ const CompactSchema = z.strictObject({
   keep: z.number().int().min(KEEP.min).max(KEEP.max).default(KEEP.default).describe('How many of the newest revisions stay.'),
 });
 
-export const compactKind = ({ etcd }: { readonly etcd: Pick<EtcdClient, 'status' | 'compact'> }): AnyJobKind =>
+export const compactKind = ({ etcd }: { readonly etcd: Pick<EtcdClient, 'status' | 'compact'> }): DeclaredJobKind =>
   anyKind({
     kind: 'maintenance.compact',
     isInward: true,

@@ -7,7 +7,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import type { EtcdClient } from '../../../etcd/api';
 import type { Clock } from '../../../kit/clock';
-import { type AnyJobKind, anyKind, type JobRun } from '../../../kit/job-kind';
+import { anyKind, type DeclaredJobKind, type JobRun } from '../../../kit/job-kind';
 import type { Held } from '../../../store/held-key';
 import type { MaintenanceStore } from '../../../store/maintenance-store';
 
@@ -29,7 +29,7 @@ const LOOK_MS = 250;
 const LEADER_PATIENCE_MS = 3_000;
 const TIMEOUT_MS = 30 * 60_000;
 
-export const defragmentKind = (deps: DefragmentDeps): AnyJobKind =>
+export const defragmentKind = (deps: DefragmentDeps): DeclaredJobKind =>
   anyKind({
     kind: 'maintenance.defragment',
     isInward: true,

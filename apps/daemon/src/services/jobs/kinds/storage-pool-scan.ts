@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import type { Clock } from '../../../kit/clock';
-import { type AnyJobKind, anyKind, type JobResult, type JobRun } from '../../../kit/job-kind';
+import { anyKind, type DeclaredJobKind, type JobResult, type JobRun } from '../../../kit/job-kind';
 import { type CompareDeps, compareRest, compareSeen, emptyTally, type Told } from './storage-pool-scan-compare';
 import { type InventoryReader, readInventory, writeInventory } from './storage-pool-scan-inventory';
 import { reasonOf, walkTree } from './storage-pool-scan-walk';
@@ -30,7 +30,7 @@ const PoolScanSchema = z.strictObject({
 /** `pools` are full paths, as the configuration of this replica names them; `directory` is where inventories are kept. */
 type ScanDeps = { readonly pools: readonly string[]; readonly directory: string; readonly clock: Pick<Clock, 'monotonic'> };
 
-export const storagePoolScanKind = (deps: ScanDeps): AnyJobKind =>
+export const storagePoolScanKind = (deps: ScanDeps): DeclaredJobKind =>
   anyKind({
     kind: KIND,
     schema: PoolScanSchema,
@@ -45,11 +45,11 @@ export const storagePoolScanKind = (deps: ScanDeps): AnyJobKind =>
   });
 
 /** One kind for both: a pool is named by the path of a directory of the replica, or by its name, and is then scanned on its nodes by the room that has those. */
-export const withDirectoryScans = (kinds: readonly AnyJobKind[]): readonly AnyJobKind[] => {
+export const withDirectoryScans = (kinds: readonly DeclaredJobKind[]): readonly DeclaredJobKind[] => {
   const [byPath, byName] = kinds.filter(({ kind }) => kind === KIND);
   if (byPath === undefined || byName === undefined) return kinds;
-  const kindOf = (payload: unknown): AnyJobKind => (byName.problem(payload) === null ? byName : byPath);
-  const both: AnyJobKind = { ...byPath, problem: (payload) => kindOf(payload).problem(payload), run: (payload, run) => kindOf(payload).run(payload, run) };
+  const kindOf = (payload: unknown): DeclaredJobKind => (byName.problem(payload) === null ? byName : byPath);
+  const both: DeclaredJobKind = { ...byPath, problem: (payload) => kindOf(payload).problem(payload), run: (payload, run) => kindOf(payload).run(payload, run) };
   return [...kinds.filter(({ kind }) => kind !== KIND), both];
 };
 

@@ -1,0 +1,68 @@
+/**
+ * The job kinds that Quorate runs itself, and the permissions that each one needs. The daemon only accepts handlers for
+ * kinds in this table, so a new kind does not compile until it has a row here.
+ */
+import type { Role, Scope } from '../access/role';
+
+/** Queues that are reserved for built-in kinds. Using or controlling one requires the permissions of its kinds. */
+export const SYSTEM_QUEUES = ['machines', 'backup', 'cluster-maintenance'] as const;
+
+export type KindRule = {
+  /** The lowest role that may enqueue, schedule, retry, cancel or delete jobs of this kind. Every role may read them. */
+  readonly role: Role;
+  /** The scope that an API token needs to read or change jobs of this kind. */
+  readonly scope: Scope;
+  /** Jobs of this kind always run in this queue, so that pausing an ordinary queue cannot hold them back. */
+  readonly queue?: (typeof SYSTEM_QUEUES)[number];
+  /** The command that creates these jobs together with a record. They cannot be enqueued or scheduled directly. */
+  readonly command?: string;
+  /** The job destroys data or a guest's running state. It cannot be retried by hand, because the request may be stale. */
+  readonly isDestructive?: true;
+};
+
+const GENERAL = { role: 'operator', scope: 'jobs' } as const;
+const MAINTENANCE = { role: 'operator', scope: 'cluster', queue: 'cluster-maintenance' } as const;
+const CLUSTER_BACKUP = { role: 'operator', scope: 'backups', queue: 'backup' } as const;
+const COMPUTE = { role: 'operator', scope: 'machines', queue: 'machines' } as const;
+
+export const BUILT_IN_KINDS = {
+  'http.request': GENERAL,
+  'command.run': GENERAL,
+  'maintenance.compact': MAINTENANCE,
+  'maintenance.defragment': MAINTENANCE,
+  'backup.snapshot': CLUSTER_BACKUP,
+  'backup.verify': CLUSTER_BACKUP,
+  'backup.fetch': CLUSTER_BACKUP,
+  'storage-pool.scan': COMPUTE,
+  'image.import': { ...COMPUTE, command: 'quorate image add' },
+  'image.delete': { ...COMPUTE, command: 'quorate image delete', isDestructive: true },
+  'vm.create': { ...COMPUTE, command: 'quorate vm create' },
+  'vm.clone': { ...COMPUTE, command: 'quorate vm clone' },
+  'vm.restore': { ...COMPUTE, command: 'quorate vm backup restore' },
+  'vm.start': { ...COMPUTE, command: 'quorate vm start' },
+  'vm.stop': { ...COMPUTE, command: 'quorate vm stop', isDestructive: true },
+  'vm.reset': { ...COMPUTE, command: 'quorate vm reset', isDestructive: true },
+  'vm.pause': { ...COMPUTE, command: 'quorate vm pause' },
+  'vm.resume': { ...COMPUTE, command: 'quorate vm resume' },
+  'vm.edit': { ...COMPUTE, command: 'quorate vm edit' },
+  'vm.grow': { ...COMPUTE, command: 'quorate vm grow' },
+  'vm.snapshot': { ...COMPUTE, command: 'quorate vm snapshot create' },
+  'vm.revert': { ...COMPUTE, command: 'quorate vm snapshot revert', isDestructive: true },
+  'vm.delete-snapshot': { ...COMPUTE, command: 'quorate vm snapshot delete', isDestructive: true },
+  'vm.move': { ...COMPUTE, command: 'quorate vm move' },
+  'vm.delete': { ...COMPUTE, command: 'quorate vm delete', isDestructive: true },
+  'vm.backup': COMPUTE,
+  'vm.backup-prove': COMPUTE,
+  'vm.backup-scan': COMPUTE,
+  'vm.backup-delete': { ...COMPUTE, command: 'quorate vm backup delete', isDestructive: true },
+} as const satisfies Record<string, KindRule>;
+export type BuiltInKind = keyof typeof BUILT_IN_KINDS;
+
+/** Returns the rule of a built-in kind, or null for any other name. */
+export const builtInRule = (kind: string): KindRule | null => (Object.hasOwn(BUILT_IN_KINDS, kind) ? BUILT_IN_KINDS[kind as BuiltInKind] : null);
+
+/** Returns the queue in which a job runs: the system queue of its kind if it has one, otherwise the requested queue. */
+export const effectiveQueue = ({ kind, queue }: { readonly kind: string; readonly queue: string }): string => builtInRule(kind)?.queue ?? queue;
+
+/** Returns false for destructive kinds. Their command must be run again instead, which checks the current state. */
+export const canRetryKind = (kind: string): boolean => builtInRule(kind)?.isDestructive !== true;

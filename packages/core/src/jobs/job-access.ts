@@ -1,0 +1,84 @@
+/**
+ * Decides who may read and change jobs, schedules and queues. These checks come in addition to the role and the scope
+ * `jobs` that the API routes require.
+ */
+import { type Role, type Scope, scopeAllows } from '../access/role';
+import { roleAllows } from '../access/role-allows';
+import { AppError } from '../errors/app-error';
+import { BUILT_IN_KINDS, builtInRule, type KindRule, SYSTEM_QUEUES } from './built-in-kinds';
+import { isBuiltInKind } from './job-class';
+
+/** `scopes` is null for sessions and for API tokens that are not limited to scopes. */
+export type JobCaller = { readonly name: string; readonly role: Role; readonly scopes: readonly Scope[] | null };
+
+/** `scope` null means that only callers without a scope limit are allowed. */
+type Permission = { readonly role: Role; readonly scope: Scope | null };
+
+const EXTERNAL_KIND: Permission = { role: 'operator', scope: 'jobs' };
+/** For a reserved name without a row, such as a kind that a newer replica created during an upgrade. */
+const UNDECLARED_KIND: Permission = { role: 'admin', scope: null };
+
+const SYSTEM_QUEUE_RULES: ReadonlyMap<string, readonly Permission[]> = new Map(
+  SYSTEM_QUEUES.map((queue) => [queue, Object.values<KindRule>(BUILT_IN_KINDS).filter((rule) => rule.queue === queue)]),
+);
+
+const permissionOf = (kind: string): Permission => builtInRule(kind) ?? (isBuiltInKind(kind) ? UNDECLARED_KIND : EXTERNAL_KIND);
+
+const hasScope = ({ scopes }: JobCaller, scope: Scope | null): boolean => (scope === null ? scopes === null : scopeAllows(scopes, scope));
+
+const requirePermission = (caller: JobCaller, { role, scope }: Permission, subject: string): void => {
+  if (!roleAllows(caller.role, role))
+    throw new AppError('FORBIDDEN', {
+      message: `${subject} requires the role ${role}, but ${caller.name} has the role ${caller.role}`,
+      data: { neededRole: role, role: caller.role },
+    });
+  if (hasScope(caller, scope)) return;
+  throw new AppError('FORBIDDEN', {
+    message: `${subject} requires ${scope === null ? 'all scopes' : `the scope ${scope}`}, which the API token ${caller.name} does not have`,
+    hint: scope === null ? 'Use an API token that is not limited to scopes.' : `Use an API token whose scopes include ${scope}. See "quorate token create".`,
+    data: { neededScope: scope, scopes: caller.scopes },
+  });
+};
+
+/** Returns true if the caller may see jobs and schedules of this kind, including their payloads, logs and results. */
+export const canReadKind = (caller: JobCaller, kind: string): boolean => hasScope(caller, permissionOf(kind).scope);
+
+/** @throws AppError `FORBIDDEN` unless {@link canReadKind} is true. */
+export const requireReadKind = (caller: JobCaller, kind: string): void =>
+  requirePermission(caller, { role: 'viewer', scope: permissionOf(kind).scope }, `the job kind ${kind}`);
+
+/** @throws AppError `FORBIDDEN` unless the caller may change jobs and schedules of this kind. */
+export const requireChangeKind = (caller: JobCaller, kind: string): void => requirePermission(caller, permissionOf(kind), `the job kind ${kind}`);
+
+/**
+ * Checks that the caller may pause, resume, drain or limit a queue. Controlling a system queue affects all of its kinds,
+ * so the caller needs the permissions of each.
+ *
+ * @throws AppError `FORBIDDEN`.
+ */
+export const requireControlQueue = (caller: JobCaller, queue: string): void => {
+  const subject = `the queue ${queue}`;
+  for (const permission of SYSTEM_QUEUE_RULES.get(queue) ?? [EXTERNAL_KIND]) requirePermission(caller, permission, subject);
+};
+
+/**
+ * Checks that the caller may enqueue or schedule a job.
+ *
+ * @throws AppError `FORBIDDEN`, or `INVALID_INPUT` for an unknown reserved kind and for a kind that only its own command creates.
+ */
+export const requireCreateJob = (caller: JobCaller, job: { readonly kind: string; readonly queue: string }): void => {
+  const { kind } = job;
+  const rule = builtInRule(kind);
+  if (rule === null && isBuiltInKind(kind)) {
+    const available = Object.keys(BUILT_IN_KINDS).filter((name) => builtInRule(name)?.command === undefined);
+    throw new AppError('INVALID_INPUT', { message: `there is no kind of job ${kind}`, hint: `Known kinds: ${available.join(', ')}.` });
+  }
+  requireChangeKind(caller, kind);
+  if (rule?.command !== undefined)
+    throw new AppError('INVALID_INPUT', {
+      message: `jobs of the kind ${kind} cannot be enqueued or scheduled directly`,
+      hint: `Run "${rule.command}", or use the corresponding API call.`,
+    });
+  // An unrelated job in a system queue could use up that queue's concurrency limit.
+  if (rule?.queue === undefined) requireControlQueue(caller, job.queue);
+};
