@@ -151,10 +151,10 @@ const bringIntoSight = (element: HTMLElement | null): void => element?.scrollInt
 type JobFailureProps = { readonly title: string; readonly jobId: string; readonly error: NonNullable<Job['error']>; readonly children?: ReactNode };
 
 /** Why a job did not do its work, and what to do. */
-export const JobFailure = ({ title, jobId, error: { code, message }, children }: JobFailureProps) => (
+export const JobFailure = ({ title, jobId, error: { code, message, hint }, children }: JobFailureProps) => (
   <Notice tone="critical" role="status" title={title}>
     <p className="wrap-anywhere">
-      {beginSentence(message).replace(/(?<![.!?])$/, '.')} <span className="text-soft">{REMEDIES[code]}</span>
+      {beginSentence(message).replace(/(?<![.!?])$/, '.')} <span className="text-soft">{hint ?? REMEDIES[code]}</span>
     </p>
     <div className="flex flex-wrap items-center gap-x-3 gap-y-2 text-xs">
       {children}

@@ -54,6 +54,9 @@ export const EnqueueJobSchema = z.object({
 export type EnqueueJob = z.output<typeof EnqueueJobSchema>;
 export const EnqueueJobsInputSchema = z.object({ jobs: z.array(EnqueueJobSchema).min(1).max(JOB_BULK_MAX) });
 
+/** Why an attempt failed. `hint` is absent if the worker gave none, or if a version before 0.4.0 recorded the error. */
+export const JobErrorSchema = z.object({ code: z.string(), message: z.string(), hint: z.string().optional().describe('How to fix the error.') });
+
 export const JobAttemptSchema = z.object({
   number: z.number().int().positive(),
   replica: z.string(),
@@ -61,7 +64,7 @@ export const JobAttemptSchema = z.object({
   startedAt: z.string(),
   endedAt: z.string().nullable(),
   outcome: z.enum(['running', 'succeeded', 'failed', 'cancelled', 'handed-back', 'worker-lost']),
-  error: z.object({ code: z.string(), message: z.string() }).nullable(),
+  error: JobErrorSchema.nullable(),
 });
 
 export const JobSchema = z.object({
@@ -92,7 +95,7 @@ export const JobSchema = z.object({
   /** 0 to 100, and words; null: the handler does not tell. */
   progress: z.object({ percent: z.number().min(0).max(100).nullable(), words: z.string() }).nullable(),
   result: JsonSchema.nullable(),
-  error: z.object({ code: z.string(), message: z.string() }).nullable(),
+  error: JobErrorSchema.nullable(),
   /** Newest last; the last ten. */
   history: z.array(JobAttemptSchema),
 });

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { ComputeNameSchema, ForwardSchema, VmSampleSchema, VmSnapshotSchema, VmStateSchema } from '../compute/vm';
 import { DurationSchema } from '../config/duration';
-import { JobIdSchema } from './jobs';
+import { JobErrorSchema, JobIdSchema } from './jobs';
 import { SearchSchema } from './search';
 
 const MIB = 2 ** 20;
@@ -41,7 +41,7 @@ export const VmSchema = z.object({
   /** The job that works on it now; until that is over only a stop by force is taken. */
   task: z.object({ jobId: z.string(), kind: z.string() }).nullable(),
   /** The last job, if it failed. */
-  failure: z.object({ jobId: z.string(), kind: z.string(), code: z.string(), message: z.string() }).nullable(),
+  failure: JobErrorSchema.extend({ jobId: z.string(), kind: z.string() }).nullable(),
   createdAt: z.string(),
   createdBy: z.string(),
 });

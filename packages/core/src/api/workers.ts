@@ -93,7 +93,11 @@ export const CompleteJobInputSchema = z.object({ ...Attempt, result: JsonSchema.
 /** `POST /v1/workers/{id}/jobs/{jobId}/fail`. */
 export const FailJobInputSchema = z.object({
   ...Attempt,
-  error: z.object({ code: z.string().min(1).max(64).default('FAILED'), message: z.string().max(2_000) }),
+  error: z.object({
+    code: z.string().min(1).max(64).default('FAILED'),
+    message: z.string().max(2_000),
+    hint: z.string().max(1_000).optional().describe('How to fix the error.'),
+  }),
   isFinal: z.boolean().default(false).describe('Another attempt cannot do better.'),
 });
 /** `POST /v1/workers/{id}/jobs/{jobId}/hand-back`: no attempt is counted. */

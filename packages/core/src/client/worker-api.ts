@@ -19,7 +19,7 @@ export type WorkerApi = {
     readonly heartbeat: Call<{ id: string }, z.infer<typeof HeartbeatOutputSchema>>;
     readonly progress: Call<Attempt & { percent?: number | null; words?: string; lines: Line[] }, unknown>;
     readonly complete: Call<Attempt & { result: Json }, unknown>;
-    readonly fail: Call<Attempt & { error: { code: string; message: string }; isFinal: boolean }, unknown>;
+    readonly fail: Call<Attempt & { error: { code: string; message: string; hint?: string }; isFinal: boolean }, unknown>;
     readonly handBack: Call<Attempt, unknown>;
   };
 };
@@ -39,6 +39,6 @@ export type WorkerRun = {
   readonly log: (text: string, stream?: 'out' | 'err') => void;
 };
 
-/** What it resolves to is the result of the job. An error with a `code` keeps it; with `isFinal: true` the job is not tried again. */
+/** What it resolves to is the result of the job. The job keeps the `code` and the `hint` of an error; with `isFinal: true` the job is not tried again. */
 // biome-ignore lint/suspicious/noConfusingVoidType: a handler may return nothing.
 export type WorkerHandler = (payload: Record<string, Json>, run: WorkerRun) => Promise<Json | void> | Json | void;

@@ -57,7 +57,7 @@ const answerOf = async ({ api, worker, handler }: AttemptDeps, { job, fence, att
     if (signal.reason === ENDED.lost) return null;
     if (signal.reason === ENDED.stopping || signal.reason === ENDED.unsure) return () => api.workers.handBack.mutate(at);
     const failure = signal.aborted ? signal.reason : thrown;
-    const error = { code: codeOf(failure, running.timeout), message: messageOf(failure) };
+    const error = { code: codeOf(failure, running.timeout), message: messageOf(failure), ...hintOf(failure) };
     return () => api.workers.fail.mutate({ ...at, error, isFinal: flagOf(failure, 'isFinal') });
   }
 };
@@ -87,6 +87,11 @@ const codeOf = (failure: unknown, timeout: Error): string => {
   return typeof code === 'string' && code !== '' ? code.slice(0, 64) : 'FAILED';
 };
 const messageOf = (failure: unknown): string => (failure instanceof Error ? failure.message : String(failure)).slice(0, MESSAGE_CHARS_MAX);
+const HINT_CHARS_MAX = 1_000;
+const hintOf = (failure: unknown): { hint?: string } =>
+  failure instanceof Error && 'hint' in failure && typeof failure.hint === 'string' && failure.hint !== ''
+    ? { hint: failure.hint.slice(0, HINT_CHARS_MAX) }
+    : {};
 const flagOf = (failure: unknown, name: 'isFinal'): boolean =>
   failure instanceof Error && name in failure && failure[name as keyof Error] === (true as unknown);
 

@@ -8,9 +8,10 @@ import { retryDelayMs } from './retry';
 export const LOST_LIMIT = 3;
 const HISTORY_LIMIT = 10;
 const MESSAGE_LIMIT = 2_000;
+const HINT_LIMIT = 1_000;
 
 type Json = z.infer<ReturnType<typeof z.json>>;
-type Failure = { readonly code: string; readonly message: string };
+type Failure = { readonly code: string; readonly message: string; readonly hint?: string | undefined };
 
 export type AttemptEnd =
   | { readonly kind: 'succeeded'; readonly result: Json }
@@ -96,5 +97,6 @@ const errorOf = (end: AttemptEnd): Failure | null => {
   if (end.kind === 'worker-lost')
     return { code: 'WORKER_LOST', message: `the lease of the worker ended while ${end.wasClusterAway ? 'the cluster was away' : 'it ran this job'}` };
   if (end.kind !== 'failed' && end.kind !== 'cancelled') return null;
-  return { code: end.error.code, message: end.error.message.slice(0, MESSAGE_LIMIT) };
+  const { code, message, hint } = end.error;
+  return { code, message: message.slice(0, MESSAGE_LIMIT), ...(hint ? { hint: hint.slice(0, HINT_LIMIT) } : {}) };
 };

@@ -4,7 +4,7 @@ import { JsonSchema } from '../api/json';
 import { takeUnknown } from '../versions/unknown-fields';
 import { SlotsSchema } from './slots';
 
-const ErrorSchema = z.object({ code: z.string(), message: z.string() });
+const ErrorSchema = z.object({ code: z.string(), message: z.string(), hint: z.string().optional() });
 
 export const AttemptRecordSchema = z.object({
   number: z.number().int().positive(),

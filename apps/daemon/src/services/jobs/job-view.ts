@@ -1,5 +1,7 @@
 /** A stored job as the API shows it. */
+
 import type { Job } from '@quorate/core/api/jobs';
+import { jobErrorOf } from '@quorate/core/jobs/job-error';
 import { parseJobId } from '@quorate/core/jobs/job-id';
 import { shownPayload } from '@quorate/core/jobs/payload-secrets';
 import type { Progress } from '../../store/jobs-progress-store';
@@ -28,7 +30,7 @@ export const toJob = ({ id, phase, record, over, claim }: Omit<FoundJob, 'kv' | 
   waitsFor: null,
   progress: null,
   result: over?.result ?? null,
-  error: record.error ?? null,
+  error: jobErrorOf({ id, phase, record }),
   history: [
     ...(record.history ?? []).map((one) => ({ ...one, startedAt: new Date(one.startedAtMs).toISOString(), endedAt: timeOrNull(one.endedAtMs) })),
     ...runningAttempt(id, claim),

@@ -143,6 +143,6 @@ const endOf = (told: Error | null, error: unknown): AttemptEnd | null => {
 
 const failed = (error: AppError, isFinal: boolean): AttemptEnd => ({
   kind: 'failed',
-  error: { code: error.code, message: errorChain(error).join(': ') },
+  error: { code: error.code, message: errorChain(error).join(': '), hint: error.hint },
   isFinal,
 });

@@ -107,16 +107,17 @@ type Sampling = Pick<PoolsDeps, 'links' | 'nodes'> & { readonly bytes: (signal: 
 export const sampleImage = async ({ links, nodes, bytes }: Sampling, image: ReadyImage, run: JobRun): Promise<void> => {
   const volume = baseOf(image, { name: LOCAL_POOL, type: 'dir', path: null });
   const ready = (await nodes(run.signal)).filter(({ state }) => state === 'ready').sort((a, b) => Number(b.isReplica) - Number(a.isReplica));
-  const refusals: string[] = [];
+  const refusals: { message: string; hint: string }[] = [];
   for (const { name: node } of ready.slice(0, SAMPLE.nodes)) {
     const signal = withTimeout(run.signal, SAMPLE.leastMs + image.sizeBytes / SAMPLE.bytesPerMs);
     const error = await writeVolume(links, { node, volume, as: 'sample', ...bytes(signal) }, { ...run, signal }).then(() => null, toAppError);
     run.signal.throwIfAborted();
     if (error === null) return;
     run.log(`checking it on ${node}: ${error.message}`, 'note');
-    if (error.code === 'IMAGE_INVALID' && refusals.push(error.message.replace(`${node}: ${volume.name}`, image.name)) === 2) break;
+    const message = error.message.replace(`${node}: ${volume.name}`, image.name);
+    if (error.code === 'IMAGE_INVALID' && refusals.push({ message, hint: error.hint }) === 2) break;
   }
-  if (refusals[0] !== undefined) throw new AppError('IMAGE_INVALID', { message: refusals[0] });
+  if (refusals[0] !== undefined) throw new AppError('IMAGE_INVALID', refusals[0]);
   run.log('only its header was inspected: no node could check the rest now, and each does before it uses it', 'note');
 };
 

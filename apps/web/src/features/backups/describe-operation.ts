@@ -31,7 +31,8 @@ export const describeOperation = (job: Pick<Job, 'kind' | 'phase' | 'history' | 
       return 'Cancelled.';
     case 'failed':
     case 'quarantined':
-      return job.error?.message ?? `Did not succeed${where}.`;
+      if (job.error === null) return `Did not succeed${where}.`;
+      return job.error.hint ? `${job.error.message.replace(/\.$/, '')}. ${job.error.hint}` : job.error.message;
   }
 };
 

@@ -57,6 +57,11 @@ export const JobDetails = ({ job, isQueuePaused, refusal, onNews, onGone }: JobD
           <p className="font-mono text-xs text-soft">{job.error.code}</p>
         </Notice>
       )}
+      {job.error?.hint && job.phase !== 'succeeded' && (
+        <Part title="How to fix it">
+          <p className="wrap-anywhere whitespace-pre-wrap">{job.error.hint}</p>
+        </Part>
+      )}
       <Part title="Attempts">
         <JobAttempts job={job} />
       </Part>

@@ -69,5 +69,9 @@ const stepOf = ({ progress }: Job): number => Math.floor((progress?.percent ?? 0
 
 const outcomeError = ({ id, phase, error }: Job): AppError => {
   const code = CODES[phase as keyof typeof CODES] ?? 'JOB_FAILED';
-  return new AppError(code, { message: `the job ${id} is ${phase}${error === null ? '' : `: ${error.code}: ${error.message}`}`, data: { id, phase } });
+  return new AppError(code, {
+    message: `the job ${id} is ${phase}${error === null ? '' : `: ${error.code}: ${error.message}`}`,
+    ...(error?.hint ? { hint: error.hint } : {}),
+    data: { id, phase, errorCode: error?.code ?? null },
+  });
 };

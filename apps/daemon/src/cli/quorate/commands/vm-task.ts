@@ -42,7 +42,12 @@ export const followTask = async (session: Session, client: QuorateClient, jobId:
   }
   if (last?.phase === 'succeeded') return last;
   const code = last?.phase === 'cancelled' ? 'JOB_CANCELLED' : (last?.error?.code ?? '');
-  throw new AppError(isErrorCode(code) ? code : 'JOB_FAILED', { message: last?.error?.message ?? `the job is ${last?.phase}`, data: { jobId } });
+  const hint = last?.error?.hint;
+  throw new AppError(isErrorCode(code) ? code : 'JOB_FAILED', {
+    message: last?.error?.message ?? `the job is ${last?.phase}`,
+    ...(hint ? { hint } : {}),
+    data: { jobId },
+  });
 };
 
 const newsOf = ({ phase, progress, error, waitsFor }: Job): string => {

@@ -23,6 +23,7 @@ export const jobView = (job: Job, nowMs: number): string => {
     ['after', job.after.length === 0 ? null : job.after.join(', ')],
     ['unique key', job.uniqueKey],
     ['error', job.error === null ? null : `${job.error.code}: ${job.error.message}`],
+    ['to fix', job.error?.hint ? oneLine(job.error.hint) : null],
     ['payload', JSON.stringify(job.payload)],
     ['result', job.result === null ? null : JSON.stringify(job.result)],
   ]);

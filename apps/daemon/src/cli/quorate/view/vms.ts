@@ -34,6 +34,7 @@ export const vmView = (vm: Vm, nowMs: number): string =>
     ['Changed', vm.isRestartNeeded ? 'since it was started: stop and start it to take that up' : null],
     ['Job', vm.task && `${vm.task.kind} ${vm.task.jobId}`],
     ['Failed', vm.failure && `${vm.failure.kind}: ${vm.failure.code}: ${vm.failure.message}`],
+    ['To fix', vm.failure?.hint ?? null],
     ['Node', `${vm.node}${vm.pid === null ? '' : `, process ${vm.pid}`}${vm.ha ? '; runs elsewhere when that is lost' : ''}`],
     ['Processors', String(vm.cpus)],
     ['Memory', bytes(vm.memoryBytes)],

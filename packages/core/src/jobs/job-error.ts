@@ -1,0 +1,32 @@
+/** Adds advice to the errors that the queue itself records, which have no handler that could give a hint. */
+import { builtInRule, canRetryKind } from './built-in-kinds';
+import type { JobRecord } from './job-record';
+import type { JobPhase } from './phase';
+
+type JobState = { readonly id: string; readonly phase: JobPhase; readonly record: Pick<JobRecord, 'kind' | 'payload' | 'error'> };
+
+/** These kinds write the VM's record together with the job, so the VM exists before the first attempt starts. */
+const VM_CREATING_KINDS: readonly string[] = ['vm.create', 'vm.clone', 'vm.restore'];
+
+/** Returns the job's last error with the hint that fits the job's current phase, or null if the job has no error. */
+export const jobErrorOf = (job: JobState): NonNullable<JobRecord['error']> | null => {
+  const { error } = job.record;
+  if (error === undefined) return null;
+  const hint = error.hint ?? queueHint(job, error.code);
+  return hint === null ? error : { ...error, hint };
+};
+
+const queueHint = ({ id, phase, record: { kind, payload } }: JobState, code: string): string | null => {
+  const repeatCommand = `run "${builtInRule(kind)?.command}" again`;
+  if (phase === 'cancelled') return canRetryKind(kind) ? null : `This job cannot be retried. If you still want the change, ${repeatCommand}.`;
+  if (code !== 'WORKER_LOST') return null;
+  if (phase !== 'quarantined') return 'The job runs again automatically.';
+  const cause = 'Check whether the replica that ran the job is overloaded or was restarted.';
+  if (!VM_CREATING_KINDS.includes(kind)) return `${cause} Then ${canRetryKind(kind) ? `run "quorate job retry ${id}"` : repeatCommand}.`;
+  const name = String(payload['name']);
+  return [
+    `The VM ${name} exists and may be running, so do not create it again. See "quorate vm show ${name}".`,
+    `Run "quorate job retry ${id}" to finish creating the VM, or "quorate vm delete ${name}" to remove it.`,
+    cause,
+  ].join(' ');
+};
