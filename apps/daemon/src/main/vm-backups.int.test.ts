@@ -69,6 +69,32 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
     await expect(tell('vmBackups.restore', { id, as: 'web1' })).rejects.toThrow(/CONFLICT/);
   });
 
+  it('show the console output of their verification to operators but not to viewers', async () => {
+    await tell('access.init', { userName: 'ada', password: 'a password that is long enough' });
+    const { id } = (await backups())[0] ?? {};
+    for (const role of ['viewer', 'operator']) {
+      const { plaintext } = z.object({ plaintext: z.string() }).parse(await tell('access.tokens.create', { name: role, role }));
+      const showsConsole = async (path: string) => {
+        const answer = await fetch(`http://${ADDRESS}:8080/v1/${path}`, { headers: { authorization: `Bearer ${plaintext}` } });
+        expect([path, answer.status]).toEqual([path, 200]);
+        return (await answer.text()).includes(TINY_GREETING);
+      };
+      for (const path of ['vm-backups', `vm-backups/${id}`]) expect([path, await showsConsole(path)]).toEqual([path, role === 'operator']);
+      for (const path of [`jobs/${id}`, `jobs/${id}/log`, 'events']) expect([path, await showsConsole(path)]).toEqual([path, false]);
+    }
+  });
+
+  it('open a console once per ticket, also when the ticket is used concurrently', async () => {
+    const ticket = z.object({ path: z.string(), protocols: z.array(z.string()) }).parse(await tell('vms.console', { name: 'web1', kind: 'serial' }));
+    const connect = () => {
+      const socket = new WebSocket(`ws://${ADDRESS}:8080${ticket.path}`, ticket.protocols);
+      onTestFinished(() => socket.terminate());
+      return once(socket, 'open').then(() => 'open', String);
+    };
+    const denied = expect.stringContaining('403');
+    expect((await Promise.all([connect(), connect(), connect()])).sort()).toEqual([denied, denied, 'open']);
+  });
+
   it('leave nothing when the store refuses, and cost none that is there', async () => {
     const before = [await backups(), await inBucket()];
     store.refuse({ status: 403, code: 'AccessDenied' });

@@ -17,7 +17,7 @@ export const VmBackupProofSchema = z.object({
   isGood: z.boolean(),
   /** What was seen, or what failed. */
   words: z.string(),
-  consoleText: z.string(),
+  consoleText: z.string().describe('The end of the console output during verification. Empty for the role viewer.'),
 });
 export type VmBackupProof = z.infer<typeof VmBackupProofSchema>;
 

@@ -91,7 +91,10 @@ const admit = async (deps: ConsoleDeps, reply: FastifyReply) => {
   const refusal = (): AppError | null => whyNot(holder());
   const refused = refusal();
   if (refused !== null) throw refused;
-  return { services, machine: await services.consoles.find(asked.name, ctx.closing), kind: asked.kind, refusal };
+  const machine = await services.consoles.find(asked.name, ctx.closing);
+  if (!(await services.authenticate.spendTicket(ticket ?? '', ctx.closing)))
+    throw new AppError('FORBIDDEN', { message: 'this console ticket was already used', hint: `Request a new ticket: POST /v1/vms/${asked.name}/console.` });
+  return { services, machine, kind: asked.kind, refusal };
 };
 
 const ticketAmong = (protocols: readonly string[]): string | undefined => protocols.find((one) => one.includes('.'));

@@ -122,6 +122,7 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
   const version = createFeed(0);
   let needsSetup = false;
   const tickets: { readonly who: Actor; readonly purpose: string }[] = [];
+  const usedTickets = new Set<string>();
   const ended = (): AppError => new AppError('SESSION_ENDED', { message: 'the session has ended', data: { reason: 'session-ended' } });
   return {
     endSession: () => {
@@ -138,6 +139,7 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
         const given = tickets.find((one, at) => text === `ticket.${at}` && one.purpose === purpose);
         return given === undefined ? null : () => (isEnded && given.who.kind === 'session' ? null : given.who);
       },
+      spendTicket: async (text) => !usedTickets.has(text) && usedTickets.add(text).has(text),
       isKnown: () => true,
       changes: (signal) => version.watch(signal),
       byBearer: (secret, { from }) => {

@@ -1,3 +1,4 @@
+import { roleAllows } from '@quorate/core/access/role-allows';
 import {
   DeleteVmBackupInputSchema,
   ListVmBackupsInputSchema,
@@ -6,10 +7,12 @@ import {
   RestoreVmBackupInputSchema,
   ScanVmBackupsOutputSchema,
   TakeVmBackupInputSchema,
+  type VmBackup,
   VmBackupSchema,
   VmBackupTaskSchema,
 } from '@quorate/core/api/vm-backups';
 import { VmTaskSchema } from '@quorate/core/api/vms';
+import type { Actor } from '../../services/access/actor';
 import { type RestMeta, t } from './init';
 import { changeOf, operatorProcedure, viewerProcedure } from './procedures';
 
@@ -21,15 +24,22 @@ const read = (path: RestMeta['path'], summary: string) => viewerProcedure.meta({
 const task = (method: RestMeta['method'], path: RestMeta['path'], summary: string) =>
   operatorProcedure.meta({ rest: { method, path, status: 202, tag: 'vms', summary } });
 
+/** Console output can contain secrets, so it requires the same role as `vms.consoleLog`. */
+const visibleTo = ({ role }: Actor, backup: VmBackup): VmBackup =>
+  roleAllows(role, 'operator') || backup.proof === null ? backup : { ...backup, proof: { ...backup.proof, consoleText: '' } };
+
 export const vmBackupsRouter = t.router({
   list: read(ALL, 'List backups of machines, newest first')
     .input(ListVmBackupsInputSchema.strict())
     .output(ListVmBackupsOutputSchema)
-    .query(({ ctx, input, signal }) => ctx.services.vmBackups.list(input, signal ?? ctx.closing)),
+    .query(async ({ ctx, input, signal }) => {
+      const list = await ctx.services.vmBackups.list(input, signal ?? ctx.closing);
+      return { ...list, backups: list.backups.map((backup) => visibleTo(ctx.actor, backup)) };
+    }),
   get: read(ONE, 'Show a backup of a machine, and what its proof has seen')
     .input(OneVmBackupSchema.strict())
     .output(VmBackupSchema)
-    .query(({ ctx, input, signal }) => ctx.services.vmBackups.get(input.id, signal ?? ctx.closing)),
+    .query(async ({ ctx, input, signal }) => visibleTo(ctx.actor, await ctx.services.vmBackups.get(input.id, signal ?? ctx.closing))),
   take: task('POST', ALL, 'Back a machine up, also while it runs')
     .input(TakeVmBackupInputSchema.strict())
     .output(VmBackupTaskSchema)

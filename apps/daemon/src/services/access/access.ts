@@ -63,7 +63,7 @@ export const createAccessRoom = (deps: AccessDeps) => {
   const setupSecret = createSetupSecret({ ...deps, store: stores.setup, users, view, announce: deps.announceSetup });
   let following: ReturnType<typeof view.start> | null = null;
   return {
-    authenticate: createAuthenticate({ view, key, clock, lastUsed, dataSinceMs: deps.dataSinceMs, accessTokenMs: deps.accessTokenMs }),
+    authenticate: createAuthenticate({ view, key, clock, sessions, lastUsed, dataSinceMs: deps.dataSinceMs, accessTokenMs: deps.accessTokenMs }),
     ...createPeople({ stores, view, lastUsed, key, clock, logger, replicas: deps.replicas, ...signInDeps(deps) }),
     apiTokens: createApiTokens({ view, store: apiTokens, lastUsed, clock }),
     /** What the last run knew, before etcd answers. */

@@ -29,6 +29,7 @@ const user = {
 /** A replica that knows of no session, up to this revision, and serves its data since this time. */
 const ask = (token: { readonly issuedAtMs: number; readonly revision: bigint }, { revision, dataSinceMs }: { revision: bigint; dataSinceMs?: number }) => {
   const authenticate = createAuthenticate({
+    sessions: { spend: async () => true },
     view: {
       isKnown: () => true,
       revision: () => revision,

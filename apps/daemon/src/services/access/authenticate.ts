@@ -1,26 +1,32 @@
 /** Who a caller is, from memory alone: see `access-view.ts`. Every comparison of a secret takes constant time. */
+
 import { hash, timingSafeEqual } from 'node:crypto';
 import { ROLES, type Role } from '@quorate/core/access/role';
 import { parseStoredSecret } from '@quorate/core/access/secret';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '../../kit/clock';
+import { randomHex } from '../../kit/ids';
 import type { ApiTokenRow } from '../../store/api-tokens-store';
-import type { SessionRow } from '../../store/sessions-store';
+import type { SessionRow, SessionsStore } from '../../store/sessions-store';
 import type { AccessView } from './access-view';
 import { type Actor, LOCAL_ADMINISTRATOR, type Origin } from './actor';
 import type { LastUsed } from './last-used';
 import { type AccessKeyPort, openSecret } from './signed-secrets';
-import { openTicket, signTicket, TICKET_MS, type Ticket } from './tickets';
+import { openTicket, signTicket, TICKET_MS, type Ticket, ticketId } from './tickets';
 
 /** A session ends when it was not used for this long. */
 export const IDLE_MS = 12 * 3_600_000;
 /** Life of an access token and of a hand-over code. */
 export const ACCESS_TOKEN_MS = 10 * 60_000;
 
+/** How long a used ticket is remembered. This is much longer than a ticket is valid, because clocks can differ. */
+const USED_TICKET_SECONDS = 10 * 60;
+
 export type AuthenticateDeps = {
   readonly view: Pick<AccessView, 'isKnown' | 'revision' | 'version' | 'users' | 'marks' | 'sessions' | 'apiTokens'>;
   readonly key: AccessKeyPort;
   readonly clock: Pick<Clock, 'now'>;
+  readonly sessions: Pick<SessionsStore, 'spend'>;
   readonly lastUsed: Pick<LastUsed, 'touchSession' | 'touchToken' | 'ofSession'>;
   /** Since when this replica serves the present data: another set was put in their place then. 0: ever since. */
   readonly dataSinceMs?: number | undefined;
@@ -87,6 +93,13 @@ export const createAuthenticate = (deps: AuthenticateDeps) => {
       const ticket = openTicket(deps.key, purpose, text);
       return ticket === null || ticket.expiresAtMs <= clock.now() ? null : () => behind(ticket, origin);
     },
+    /**
+     * Marks a ticket that `byTicket` accepted as used. Resolves to true for exactly one call in the whole cluster.
+     *
+     * @throws AppError as a write to etcd does.
+     */
+    spendTicket: (text: string, signal: AbortSignal): Promise<boolean> =>
+      deps.sessions.spend({ id: ticketId(text), by: randomHex(16), ttlSeconds: USED_TICKET_SECONDS }, { signal }),
     isKnown: view.isKnown,
     accessTokenMs,
     changes: (signal: AbortSignal): AsyncIterable<unknown> => view.version.watch(signal),

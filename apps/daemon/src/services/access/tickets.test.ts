@@ -4,7 +4,7 @@ import { createFeed } from '../../kit/feed';
 import { openClusterKey } from '../../pki/seal';
 import { type Actor, LOCAL_ADMINISTRATOR } from './actor';
 import { ACCESS_TOKEN_MS, type AuthenticateDeps, createAuthenticate } from './authenticate';
-import { TICKET_MS } from './tickets';
+import { TICKET_MS, ticketId } from './tickets';
 
 const ORIGIN = { from: '192.0.2.7', agent: '' };
 const PURPOSE = 'console web serial';
@@ -27,7 +27,13 @@ const replica = (clusterKey = openClusterKey(randomBytes(32))) => {
     apiTokens: () => new Map([['t1', { value: token }]]),
   } as unknown as AuthenticateDeps['view'];
   const lastUsed = { touchSession: () => undefined, touchToken: () => undefined, ofSession: () => now.ms };
-  const { giveTicket, byTicket } = createAuthenticate({ view, key: () => clusterKey, clock: { now: () => now.ms }, lastUsed });
+  const { giveTicket, byTicket } = createAuthenticate({
+    view,
+    key: () => clusterKey,
+    clock: { now: () => now.ms },
+    lastUsed,
+    sessions: { spend: async () => true },
+  });
   return {
     now,
     user,
@@ -49,6 +55,13 @@ describe('a ticket', () => {
     expect(other.show(`${one.give(LOCAL_ADMINISTRATOR).split('.')[0]}.${ticket.split('.')[1]}`)).toBeNull();
     other.now.ms += TICKET_MS;
     expect(other.show(ticket)).toBeNull();
+  });
+
+  it('has an ID of its own, which does not depend on the spelling of its signature', () => {
+    const { give } = replica();
+    const ticket = give(SESSION);
+    expect(ticketId(give(SESSION))).not.toBe(ticketId(ticket));
+    expect(ticketId(`${ticket.split('.')[0]}.other`)).toBe(ticketId(ticket));
   });
 
   it('follows its session beyond the life of an access token, through a change of role, to its end', () => {

@@ -1,8 +1,8 @@
 /**
- * Tickets stand in for credentials where a browser can show none: at a WebSocket. One is good for one purpose, for half a minute, at every replica. It names
+ * Tickets stand in for credentials where a browser can show none: at a WebSocket. One is good for one purpose, once, within half a minute, at any replica. It names
  * the session or token that asked for it, so that what was opened with it can end with that.
  */
-import { createHmac, timingSafeEqual } from 'node:crypto';
+import { createHash, createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { z } from 'zod';
 import type { Actor } from './actor';
 import { type AccessKey, requireKey } from './signed-secrets';
@@ -13,7 +13,9 @@ export type Ticket = Pick<Actor, 'kind' | 'id' | 'sessionId'> & { readonly expir
 
 /** Throws LEARNER_READ_ONLY. */
 export const signTicket = (key: () => AccessKey | null, purpose: string, { kind, id, sessionId, expiresAtMs, revision }: Ticket): string => {
-  const payload = Buffer.from(JSON.stringify({ kind, id, sessionId, expiresAtMs, revision: String(revision) })).toString('base64url');
+  // The nonce makes two tickets from the same millisecond distinct.
+  const nonce = randomBytes(12).toString('base64url');
+  const payload = Buffer.from(JSON.stringify({ kind, id, sessionId, expiresAtMs, revision: String(revision), nonce })).toString('base64url');
   return `${payload}.${macOf(requireKey(key), purpose, payload).toString('base64url')}`;
 };
 
@@ -31,6 +33,15 @@ export const openTicket = (key: () => AccessKey | null, purpose: string, text: s
     revision: z.coerce.bigint(),
   });
   return schema.parse(JSON.parse(Buffer.from(payload, 'base64url').toString('utf8')));
+};
+
+/**
+ * Identifies a valid ticket in the record of used tickets. Only the signed payload is hashed, because base64url has
+ * several spellings of the same signature.
+ */
+export const ticketId = (text: string): string => {
+  const [payload = ''] = text.split('.');
+  return `ticket-${createHash('sha256').update(payload).digest('hex')}`;
 };
 
 const macOf = (key: Pick<AccessKey, 'deriveKey'>, purpose: string, payload: string): Buffer =>
