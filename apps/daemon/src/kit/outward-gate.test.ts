@@ -10,7 +10,9 @@ describe('the gate', () => {
     const done: string[] = [];
     const waiting = gate.during(signal, async () => done.push('sent'));
     expect([gate.isOpen(), done]).toEqual([false, []]);
-    expect(() => gate.pass(signal)).toThrow('held as a copy');
+    expect(() => gate.pass(signal)).toThrow(expect.objectContaining({ code: 'STARTING' }));
+    gate.set(false);
+    expect(() => gate.pass(signal)).toThrow(expect.objectContaining({ code: 'OUTWARD_HELD' }));
     gate.set(true);
     await waiting;
     expect([gate.isOpen(), done]).toEqual([true, ['sent']]);

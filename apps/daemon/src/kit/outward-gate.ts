@@ -12,6 +12,8 @@ export type OutwardPass = AbortSignal & { readonly [pass]: true };
 export type OutwardGate = {
   /** False until it is known. */
   readonly isOpen: () => boolean;
+  /** False between the start of the replica and the first `set`. */
+  readonly isKnown: () => boolean;
   readonly set: (isOpen: boolean) => void;
   /** Waits until it is open. Throws the signal's reason. */
   readonly opened: (signal: AbortSignal) => Promise<void>;
@@ -19,20 +21,23 @@ export type OutwardGate = {
   readonly during: <T>(signal: AbortSignal, run: (pass: OutwardPass) => Promise<T>) => Promise<T>;
   /** Runs what stays within the cluster until the gate opens, or the signal aborts. */
   readonly whileClosed: <T>(signal: AbortSignal, run: (signal: AbortSignal) => Promise<T>) => Promise<T>;
-  /** For what runs within `during` already and has only a signal of its own. Throws OUTWARD_HELD. */
+  /** For what runs within `during` already and has only a signal of its own. Throws OUTWARD_HELD, or STARTING until the state is known. */
   readonly pass: (signal: AbortSignal) => OutwardPass;
 };
 
 export const createOutwardGate = (): OutwardGate => {
   /** Aborts when the gate closes; null: it is closed. */
   const open = createFeed<AbortController | null>(null);
+  let isKnown = false;
   const opened = async (signal: AbortSignal): Promise<AbortController> => {
     for await (const one of open.watch(signal)) if (one !== null) return one;
     throw signal.reason;
   };
   return {
     isOpen: () => open.get() !== null,
+    isKnown: () => isKnown,
     set: (isOpen) => {
+      isKnown = true;
       const before = open.get();
       if (isOpen === (before !== null)) return;
       open.set(isOpen ? new AbortController() : null);
@@ -68,6 +73,7 @@ export const createOutwardGate = (): OutwardGate => {
       }
     },
     pass: (signal) => {
+      if (!isKnown) throw stateUnknown();
       if (open.get() === null) throw held();
       return signal as OutwardPass;
     },
@@ -76,5 +82,8 @@ export const createOutwardGate = (): OutwardGate => {
 
 /** The same leave, for a shorter time. */
 export const bounded = (leave: OutwardPass, ms: number): OutwardPass => AbortSignal.any([leave, AbortSignal.timeout(ms)]) as OutwardPass;
+
+/** The error for a request that arrives before the replica has read whether the cluster is held as a copy. */
+export const stateUnknown = (): AppError => new AppError('STARTING', { message: 'this replica is still reading the state of the cluster' });
 
 const held = (): AppError => new AppError('OUTWARD_HELD', { message: 'this cluster is held as a copy of another one: it does nothing outwards' });

@@ -2,11 +2,13 @@
  * Who is a node. A token buys a record with the host's key in it, and a certificate. The key is what counts from then on: a node that was off while its
  * certificate ran out, or the CA was replaced, is still itself. The certificate alone counts only where it is older than the data that have no record of it.
  */
+
 import type { X509Certificate } from 'node:crypto';
 import { BACKDATE_MS } from '@quorate/core/cluster/certificate-life';
 import type { NodeJoinRequest } from '@quorate/core/compute/node-wire';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Here } from '../../here';
+import { stateUnknown } from '../../kit/outward-gate';
 import type { PeerIdentity } from '../../pki/api';
 import { publicKeySha256 } from '../../pki/chain';
 import { readCsr } from '../../pki/csr';
@@ -63,7 +65,7 @@ export const refusalOf = (here: Pick<AdmissionHere, 'ended' | 'gate'>, known: Kn
   if (here.ended.endedAt(caller) !== null) return removed(caller.name);
   if (row !== undefined && !isRecorded) return taken(caller.name);
   if (row === undefined && !caller.needsNoRecord) return new AppError('UNAUTHENTICATED', { message: `this cluster has no node ${caller.name}` });
-  return here.gate.isOpen() ? null : held();
+  return here.gate.isOpen() ? null : gateClosed(here);
 };
 
 export const createAdmission = (here: AdmissionHere, { store, proveToken }: { readonly store: NodesStore; readonly proveToken: ProveToken }) => {
@@ -74,7 +76,7 @@ export const createAdmission = (here: AdmissionHere, { store, proveToken }: { re
   };
 
   const requireFree = (name: string, publicKeyPem: string, row: NodeRow | null): void => {
-    if (!here.gate.isOpen()) throw held();
+    if (!here.gate.isOpen()) throw gateClosed(here);
     if (here.ended.endedAt({ serialNumber: serialOfKey(publicKeyPem) }) !== null) throw removed(name);
     const isMember = here.observer.feed.get().members.some((member) => member.name === name);
     if (row === null ? isMember : row.publicKeyPem !== publicKeyPem) throw taken(name);
@@ -128,4 +130,5 @@ const taken = (name: string): AppError =>
     hint: `Choose another name. If that host is gone for good: "quorate node remove ${name}".`,
   });
 
-const held = (): AppError => new AppError('OUTWARD_HELD', { message: 'this cluster is held as a copy of another one: it commands no node' });
+const gateClosed = ({ gate }: Pick<AdmissionHere, 'gate'>): AppError =>
+  !gate.isKnown() ? stateUnknown() : new AppError('OUTWARD_HELD', { message: 'this cluster is held as a copy of another one: it commands no node' });
