@@ -145,10 +145,16 @@ export const findJobs = async (etcd: ReadEtcd, ids: readonly string[], signal: A
 /** Null: no such job, or its record has been taken away. */
 export const findJob = async (etcd: ReadEtcd, id: string, signal: AbortSignal): Promise<JobNow | null> => (await findJobs(etcd, [id], signal))[0] ?? null;
 
-export type QueueCounts = { readonly queueId: string; readonly record: QueueRecord; readonly counts: Readonly<Record<JobPhase, number>> };
+export type QueueCounts = {
+  readonly queueId: string;
+  readonly record: QueueRecord;
+  readonly counts: Readonly<Record<JobPhase, number>>;
+  /** The last revision at which a count of this class was written. */
+  readonly changedAtRevision: bigint;
+};
 
 /** The classes of jobs that there are. */
-export const readClasses = async (etcd: ReadEtcd, signal: AbortSignal): Promise<readonly Omit<QueueCounts, 'counts'>[]> => {
+export const readClasses = async (etcd: ReadEtcd, signal: AbortSignal): Promise<readonly Pick<QueueCounts, 'queueId' | 'record'>[]> => {
   const { kvs } = await confirmedRead(etcd, () => etcd.range({ prefix: keys.jobs.queues }, { signal }));
   return kvs.map((kv) => ({ queueId: kv.key.slice(keys.jobs.queues.length), record: queueCodec.decode(kv).value }));
 };
@@ -158,14 +164,18 @@ const COUNTS_AT_ONCE = 5_000;
 
 /** What `readQueues` reads, for whoever asks again and again: there is a count for each lane, class and hour of a month, and few of them change. */
 export const createQueuesReader = (etcd: ReadEtcd): ((signal: AbortSignal) => Promise<readonly QueueCounts[]>) => {
-  const keep = (kv: KeyValue): Counted => ({ queueId: kv.key.split('/').at(-2) ?? '', by: CountsSchema.safeParse(jsonOf(textOf(kv))).data ?? {} });
+  const keep = (kv: KeyValue): Counted => ({
+    queueId: kv.key.split('/').at(-2) ?? '',
+    by: CountsSchema.safeParse(jsonOf(textOf(kv))).data ?? {},
+    modRevision: kv.modRevision,
+  });
   const counted = createMirror(etcd, { prefix: keys.jobs.counts, pageSize: COUNTS_AT_ONCE, keep });
   const sumsOf = rememberLast(sumCounts);
   return async (signal) => {
     const [classes, sums] = await Promise.all([readClasses(etcd, signal), counted.read(signal).then(sumsOf)]);
     return classes.map(({ queueId, record }) => {
-      const counts = Object.fromEntries(JOB_PHASES.map((phase) => [phase, Math.max(0, sums.get(queueId)?.[phase] ?? 0)])) as Record<JobPhase, number>;
-      return { queueId, record, counts };
+      const counts = Object.fromEntries(JOB_PHASES.map((phase) => [phase, Math.max(0, sums.get(queueId)?.by[phase] ?? 0)])) as Record<JobPhase, number>;
+      return { queueId, record, counts, changedAtRevision: sums.get(queueId)?.modRevision ?? 0n };
     });
   };
 };
@@ -173,13 +183,14 @@ export const createQueuesReader = (etcd: ReadEtcd): ((signal: AbortSignal) => Pr
 /** Queues and how many jobs each has in each phase: sums of what the lanes counted. */
 export const readQueues = (etcd: ReadEtcd, signal: AbortSignal): Promise<readonly QueueCounts[]> => createQueuesReader(etcd)(signal);
 
-type Counted = { readonly queueId: string; readonly by: Readonly<Record<string, number>> };
+type Counted = { readonly queueId: string; readonly by: Readonly<Record<string, number>>; readonly modRevision: bigint };
 
-const sumCounts = (counted: readonly Counted[]): ReadonlyMap<string, Counted['by']> => {
-  const sums = new Map<string, Record<string, number>>();
-  for (const { queueId, by } of counted) {
-    const sum = sums.get(queueId) ?? {};
-    for (const phase in by) sum[phase] = (sum[phase] ?? 0) + (by[phase] ?? 0);
+const sumCounts = (counted: readonly Counted[]): ReadonlyMap<string, Omit<Counted, 'queueId'>> => {
+  const sums = new Map<string, { by: Record<string, number>; modRevision: bigint }>();
+  for (const { queueId, by, modRevision } of counted) {
+    const sum = sums.get(queueId) ?? { by: {}, modRevision };
+    for (const phase in by) sum.by[phase] = (sum.by[phase] ?? 0) + (by[phase] ?? 0);
+    if (modRevision > sum.modRevision) sum.modRevision = modRevision;
     sums.set(queueId, sum);
   }
   return sums;

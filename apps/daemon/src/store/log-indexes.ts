@@ -10,8 +10,9 @@ import { keys } from './keys';
 import { textIn } from './records';
 import { createSearchIndex, type IndexDeps, type SearchIndex, type Span } from './search-index';
 
-const telling = <A, B>({ find, want }: SearchIndex<A>, tell: (found: A) => B): SearchIndex<B> => ({
+const telling = <A, B>({ find, want, coversRevision }: SearchIndex<A>, tell: (found: A) => B): SearchIndex<B> => ({
   want,
+  coversRevision,
   find: (texts, signal) => find(texts, signal).then((found) => (found === null ? null : tell(found))),
 });
 

@@ -43,6 +43,8 @@ export type SearchIndex<T> = {
   readonly find: (texts: Texts, signal: AbortSignal) => Promise<T | null>;
   /** A search for these has read as much as one call may. */
   readonly want: (texts: Texts) => void;
+  /** Whether the index includes every record that existed at this revision, even those that were deleted since. */
+  readonly coversRevision: (revision: bigint) => boolean;
 };
 
 const GRAM = 4;
@@ -64,6 +66,8 @@ export const createSearchIndex = (deps: IndexDeps, log: Log): SearchIndex<(prefi
   const { etcd, logger, clock = systemClock } = deps;
   /** `revision`: up to which it is whole. */
   let ready: { readonly filters: Filters; revision: bigint } | null = null;
+  /** The revision at which the log had been read completely. Nothing is ever removed from the filters. */
+  let builtAtRevision = 0n;
   const near = readingNear(etcd);
   let isKept = false;
   let usedAtMs = 0;
@@ -79,6 +83,7 @@ export const createSearchIndex = (deps: IndexDeps, log: Log): SearchIndex<(prefi
     };
     const read = async (): Promise<void> => {
       for await (const kv of readLog(etcd, log, signal)) if (filters.add(kv, BLOCKS_MAX)) await giveWay();
+      builtAtRevision = (await etcd.range({ prefix: log.newest.prefix, limit: 1, keysOnly: true, serializable: true }, { signal })).revision;
       for (const written of news ?? []) await addAll(written);
       signal.throwIfAborted();
       [news, ready] = [null, index];
@@ -121,6 +126,7 @@ export const createSearchIndex = (deps: IndexDeps, log: Log): SearchIndex<(prefi
       }
       return (prefix) => index.filters.spansOf(prefix, grams);
     },
+    coversRevision: (revision) => ready !== null && builtAtRevision <= revision,
     want: (texts) => {
       if (gramsOf(texts).length === 0) return;
       usedAtMs = clock.monotonic();

@@ -117,7 +117,7 @@ export const ListJobsInputSchema = z.object({
   search: SearchSchema,
   stranded: z.boolean().optional().describe('Only jobs that are ready and that nobody can run.'),
   limit: z.number().int().min(1).max(200).default(50),
-  cursor: z.string().max(256).optional().describe('`nextCursor` of the page before.'),
+  cursor: z.string().max(256).optional().describe('`nextCursor` of the page before. All pages show the jobs as they were at the first page.'),
   consistency: ConsistencySchema,
 });
 export const ListJobsOutputSchema = z.object({ jobs: z.array(JobSchema), nextCursor: z.string().nullable(), maxAgeMs: MaxAgeSchema });

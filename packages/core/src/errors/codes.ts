@@ -121,6 +121,12 @@ export const errorTable = {
     exit: 75,
     remedy: 'Somebody changed it meanwhile. Read it again, and repeat the change if you still want it.',
   },
+  CURSOR_EXPIRED: {
+    http: 410,
+    trpc: 'PRECONDITION_FAILED',
+    exit: 75,
+    remedy: 'Start the list again without a cursor. A cursor is valid for about an hour.',
+  },
   IDEMPOTENCY_MISMATCH: {
     http: 422,
     trpc: 'CONFLICT',

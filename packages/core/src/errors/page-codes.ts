@@ -36,6 +36,7 @@ const remedies: Readonly<Record<ErrorCode, string>> = {
   OIDC_UNAVAILABLE: '',
   OIDC_REFUSED: '',
   STALE_EDIT: '',
+  CURSOR_EXPIRED: '',
   IDEMPOTENCY_MISMATCH: '',
   AUDIT_BROKEN: '',
   CONFIG_INVALID: '',

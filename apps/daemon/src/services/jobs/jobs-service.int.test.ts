@@ -162,6 +162,43 @@ describe('the record of a job', () => {
     expect(seen).toHaveLength(120);
   });
 
+  it.each([{}, { queue: 'few' }])('is listed exactly once although jobs change phase between pages, with the filter %j', async (filter) => {
+    const [jobs, otherReplica] = [start('n1', null), start('n2', null)];
+    const enqueue = async (count: number, part: object) => {
+      const wishes = Array.from({ length: count }, (_, n) => wish(n, part));
+      return (await jobs.enqueue(wishes, by())).map(({ job }) => job.id);
+    };
+    const cancelled = await enqueue(3, { queue: 'few' });
+    const queued = await enqueue(6, { queue: 'few' });
+    const scheduled = await enqueue(2, { queue: 'few', delay: '1h' });
+    // With this many other jobs in a phase, the list relies on the counts to skip that phase.
+    const others = await enqueue(110, { delay: '1h', priority: 0 });
+    const newer = await enqueue(110, { queue: 'many', delay: '1h' });
+    for (const id of cancelled) await jobs.cancel(id, NEVER);
+
+    let page = await jobs.list({ ...filter, limit: 4 }, NEVER);
+    const seen = page.jobs.map(({ id }) => id);
+    for (const id of [...queued, ...scheduled]) await jobs.cancel(id, NEVER);
+    for (const id of cancelled) await jobs.retry(id, NEVER);
+    while (page.nextCursor !== null) {
+      page = await otherReplica.list({ ...filter, limit: 20, cursor: page.nextCursor }, NEVER);
+      seen.push(...page.jobs.map(({ id }) => id));
+    }
+    expect(seen.toSorted()).toEqual([...cancelled, ...queued, ...scheduled, ...('queue' in filter ? [] : [...others, ...newer])].toSorted());
+  });
+
+  it('is listed with a cursor from 0.3.2, but not with an expired or malformed cursor', async () => {
+    const jobs = start('n1', null);
+    await jobs.enqueue([wish(1), wish(2)], by());
+    const cursor = (await jobs.list({ limit: 1 }, NEVER)).nextCursor ?? '';
+    await jobs.enqueue([wish(3)], by());
+    await server.client.compact((await server.client.status()).revision);
+    await expect(jobs.list({ limit: 5, cursor }, NEVER)).rejects.toMatchObject({ code: 'CURSOR_EXPIRED' });
+    await expect(jobs.list({ limit: 5, cursor: `${cursor}999999` }, NEVER)).rejects.toMatchObject({ code: 'CURSOR_EXPIRED' });
+    await expect(jobs.list({ limit: 5, cursor: `${cursor}x` }, NEVER)).rejects.toMatchObject({ code: 'INVALID_INPUT' });
+    expect((await jobs.list({ limit: 5, cursor: cursor.replace(/!.*/, '') }, NEVER)).jobs).toHaveLength(2);
+  });
+
   it('is found among very many others at once: those that run before all that wait, one of another queue behind them', async () => {
     const working = start('n1', (_, { signal }) => untilAborted(signal));
     const first = await working.enqueue(

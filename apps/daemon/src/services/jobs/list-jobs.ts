@@ -1,13 +1,18 @@
 /** Lists of jobs, page by page. Each phase has its keys in order; only a search goes through them, or where its index leads. */
+
 import type { Job, ListJobsInputSchema, ListJobsOutputSchema } from '@quorate/core/api/jobs';
 import { searched } from '@quorate/core/api/search';
+import { AppError } from '@quorate/core/errors/app-error';
 import type { QueueRecord } from '@quorate/core/jobs/job-record';
 import type { JobPhase } from '@quorate/core/jobs/phase';
 import type { z } from 'zod';
+import { isEtcdFailure } from '../../etcd/errors';
+import { confirmedRead } from '../../store/confirmed-read';
 import { readPage } from '../../store/jobs-list-store';
 import { readProgress } from '../../store/jobs-progress-store';
-import { type FoundJob, type QueueCounts, readClasses } from '../../store/jobs-read-store';
+import { atOneRevision, type FoundJob, type QueueCounts, readClasses } from '../../store/jobs-read-store';
 import type { JobsEtcd } from '../../store/jobs-worker-store';
+import { keys } from '../../store/keys';
 import type { JobsIndex, SkipJobs } from '../../store/log-indexes';
 import { toJob, withProgress } from './job-view';
 
@@ -33,12 +38,44 @@ const SEARCH_MAX = 2_000;
 /** A read of fewer costs as much as one of so many. */
 const READ_COSTS = 100;
 
-/** One phase, or all of them one after the other. A page may hold fewer jobs than asked for although more follow. */
-export const listJobs = async ({ etcd, counts, index }: ListDeps, input: ListInput, signal: AbortSignal): Promise<z.output<typeof ListJobsOutputSchema>> => {
-  const [cursorPhase, cursorAfter] = splitCursor(input.cursor);
+type Page = z.output<typeof ListJobsOutputSchema>;
+/** `after` is a position within the phase, as `readPage` takes it. `revision` is the etcd revision that the list shows. */
+type Cursor = { readonly phase: string; readonly after: string; readonly revision: bigint };
+
+/**
+ * Lists one phase, or all phases in turn. A page may hold fewer jobs than the limit although more follow.
+ *
+ * All pages of one list are read at the etcd revision of its first page, like a Kubernetes list with a continue token.
+ * A job that changes its phase meanwhile therefore appears exactly once, in the phase that it had at that revision.
+ *
+ * @throws AppError `CURSOR_EXPIRED` if etcd no longer has the cursor's revision.
+ */
+export const listJobs = async (deps: ListDeps, input: ListInput, signal: AbortSignal): Promise<Page> => {
+  const { etcd } = deps;
+  const { revision, ...position } = parseCursor(input.cursor);
+  if (revision === null)
+    return atOneRevision(async () => {
+      const now = await confirmedRead(etcd, () => etcd.range({ prefix: keys.jobs.queues, limit: 1, keysOnly: true }, { signal }));
+      return listAt(deps, { input, cursor: { ...position, revision: now.revision } }, signal);
+    });
+  return listAt(deps, { input, cursor: { ...position, revision } }, signal).catch((cause: unknown) => {
+    if (!isEtcdFailure(cause, 'compacted', 'future-revision')) throw cause;
+    throw new AppError('CURSOR_EXPIRED', { message: 'the cursor has expired: the state of the jobs at the first page is no longer available', cause });
+  });
+};
+
+const listAt = async (
+  { etcd: latest, counts, index }: ListDeps,
+  { input, cursor }: { input: ListInput; cursor: Cursor },
+  signal: AbortSignal,
+): Promise<Page> => {
+  const { phase: cursorPhase, after: cursorAfter, revision } = cursor;
+  const etcd: JobsEtcd = { ...latest, range: (options, call) => latest.range({ ...options, revision }, call) };
   const order = input.phase === undefined ? LIST_ORDER : [input.phase];
   const [known, likely] = await Promise.all([readClasses(etcd, signal), index?.find([input.search], signal)]);
-  const skip: SkipJobs = likely ?? ((_phase, after) => after);
+  // An index that was built after the first page lacks jobs that have left their phase since. Succeeded jobs never leave theirs.
+  const isIndexComplete = index?.coversRevision(revision) === true;
+  const skip: SkipJobs = (phase, after) => (likely && (isIndexComplete || phase === 'succeeded') ? likely(phase, after) : after);
   const classes = known.filter(({ record }) => isAsked(input, record) && input.isOfClass?.(record) !== false);
   const queueIds = classes.map(({ queueId }) => queueId);
   /** Jobs of all classes lie together, and those that wait whatever for: among very many others nobody looks for those that are counted as none. */
@@ -46,7 +83,8 @@ export const listJobs = async ({ etcd, counts, index }: ListDeps, input: ListInp
     const all = await counts(signal);
     const beside = phase === 'retrying' || phase === 'scheduled' ? (['retrying', 'scheduled'] as const) : [phase];
     const others = all.reduce((sum, one) => sum + beside.reduce((within, each) => within + one.counts[each], 0), 0);
-    return others > READ_COSTS && all.every((one) => one.counts[phase] === 0 || !queueIds.includes(one.queueId));
+    // The counts are current, so they describe the list's revision only if they have not changed since.
+    return others > READ_COSTS && all.every((one) => (one.counts[phase] === 0 && one.changedAtRevision <= revision) || !queueIds.includes(one.queueId));
   };
   const jobs: Job[] = [];
   let lookedAt = 0;
@@ -60,10 +98,10 @@ export const listJobs = async ({ etcd, counts, index }: ListDeps, input: ListInp
       jobs.push(...searched(fitting, input.search, textsOf));
       after = page.next === null || (fitting.length === 0 && (await isInVain(phase))) ? null : skip(phase, page.next);
       if (lookedAt >= SEARCH_MAX) index?.want([input.search]);
-      if (after !== null && (jobs.length > 0 || lookedAt >= SEARCH_MAX)) return { jobs, nextCursor: `${phase}:${after}` };
+      if (after !== null && (jobs.length > 0 || lookedAt >= SEARCH_MAX)) return { jobs, nextCursor: formatCursor({ phase, after, revision }) };
     }
     const following = order[from + at + 1];
-    if (jobs.length >= input.limit && following !== undefined) return { jobs, nextCursor: `${following}:` };
+    if (jobs.length >= input.limit && following !== undefined) return { jobs, nextCursor: formatCursor({ phase: following, after: '', revision }) };
   }
   return { jobs, nextCursor: null };
 };
@@ -87,7 +125,15 @@ const fits = ({ queue, kind, isKindVisible }: ListInput, job: Job): boolean =>
 const isAsked = ({ queue, kind }: ListInput, { name, kind: only }: QueueRecord): boolean =>
   (queue === undefined || name === queue) && (kind === undefined || only === undefined || only === kind);
 
-const splitCursor = (cursor = ':'): [string, string] => {
-  const at = cursor.indexOf(':');
-  return [cursor.slice(0, at), cursor.slice(at + 1)];
+/**
+ * A cursor is `<phase>:<after>!<revision>`. A 0.3.2 replica reads the revision as part of the position, which is harmless
+ * because "!" sorts before every character of a position.
+ */
+const formatCursor = ({ phase, after, revision }: Cursor): string => `${phase}:${after}!${revision}`;
+
+/** The revision is null for the first page and for a cursor from a 0.3.2 replica. */
+const parseCursor = (cursor = ':'): Omit<Cursor, 'revision'> & { readonly revision: bigint | null } => {
+  const [, phase, after = '', revision] = /^([a-z]*):([^!]*)(?:!([1-9]\d{0,17}))?$/.exec(cursor || ':') ?? [];
+  if (phase === undefined) throw new AppError('INVALID_INPUT', { message: 'the cursor is not valid', hint: 'Pass nextCursor of the previous page unchanged.' });
+  return { phase, after, revision: revision === undefined ? null : BigInt(revision) };
 };

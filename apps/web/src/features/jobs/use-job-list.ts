@@ -5,6 +5,7 @@ import { useInfiniteQuery, useQuery, useQueryClient } from '@tanstack/react-quer
 import { useCallback, useEffect, useMemo, useRef, useState } from 'react';
 import { type ReadOn, useReadOn } from '../../components/read-on';
 import { useApi } from '../../lib/api-context';
+import { readFailure } from '../../lib/api-failure';
 import { type QueryChanges, useAddressQuery } from '../../lib/use-address-query';
 import { type JobFilter, NO_FILTER, readJobFilter } from './job-filter';
 import { jobListQuery, keepFirstPage, queuesQuery } from './job-queries';
@@ -77,6 +78,7 @@ export const useJobList = (): JobList => {
   }, [queues.dataUpdatedAt, isHeld]);
 
   const jobs = useMemo(() => onlyOnce(query.data?.pages.flatMap((page) => page.jobs) ?? []), [query.data]);
+  const isCursorExpired = query.error !== null && readFailure(query.error).code === 'CURSOR_EXPIRED';
   return {
     filter,
     changeFilter,
@@ -95,13 +97,13 @@ export const useJobList = (): JobList => {
     },
     readOn: useReadOn(query, { sizes: query.data?.pages.map((page) => page.jobs.length) ?? [], listKey: search }),
     refresh,
-    readAgain: () => void (query.data ? query.fetchNextPage() : query.refetch()),
+    readAgain: () => void (query.data && !isCursorExpired ? query.fetchNextPage() : query.refetch()),
     onTopChange: useCallback((isAtTop: boolean) => setIsScrolled(!isAtTop), []),
     listKey: `${search} ${turn}`,
   };
 };
 
-/** A job that went on to another phase between two pages is in both. */
+/** A 0.3.2 replica lists a job twice if the job changes its phase between two pages. */
 const onlyOnce = (jobs: readonly Job[]): readonly Job[] => {
   const seen = new Set<string>();
   return jobs.filter(({ id }) => !seen.has(id) && seen.add(id));
