@@ -4,6 +4,7 @@ import type { EtcdClient, KeyValue, Op, WatchBatch } from '../etcd/api';
 import { confirmedRead } from './confirmed-read';
 import { keys } from './keys';
 import { readingNear } from './near-reads';
+import { watchRecent } from './recent-watch';
 import { createRecords, createSharedLease, type RecordsEtcd, sieveOf } from './records';
 import type { Span } from './search-index';
 import type { CommitOptions } from './txn';
@@ -60,10 +61,10 @@ export const createEventsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
     },
     /**
      * Everything that was written from this revision on, one item for each revision, without gaps or repeats, until the signal aborts. Throws
-     * with `data.etcd` "compacted" when the store no longer knows what was written then.
+     * with `data.etcd` "compacted" when the store no longer knows what was written then, or the revision is too old for `watchRecent`.
      */
     follow: async function* (fromRevision: bigint, signal: AbortSignal): AsyncGenerator<EventNews> {
-      for await (const batch of etcd.watch({ prefix: keys.events, fromRevision, signal })) yield* newsIn(batch, readable);
+      for await (const batch of watchRecent(etcd, { prefix: keys.events, fromRevision, signal })) yield* newsIn(batch, readable);
     },
   };
 };

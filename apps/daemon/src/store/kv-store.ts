@@ -2,11 +2,13 @@
  * Keys and values of one's own. One more record holds how much they take and the newest version, and every change compares and writes it: so the quota is exact, and
  * changes have one order. Each leaves a receipt, by which it is known as made whatever was written over it: when its answer was lost, and to its repeat.
  */
+
 import type { KvEntry, KvMessage, WatchKvInput } from '@quorate/core/api/kv';
 import { z } from 'zod';
 import type { EtcdClient, KeyValue, Op } from '../etcd/api';
 import { confirmedRead } from './confirmed-read';
 import { keys, keysIn } from './keys';
+import { watchRecent } from './recent-watch';
 import { createCodec, createSharedLease, type RecordsEtcd, readAll, readable } from './records';
 import { type CommitOptions, commit } from './txn';
 
@@ -75,9 +77,9 @@ export const createKvStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' 
       const { kvs, revision } = await range(wanted, signal);
       return { entries: kvs.flatMap(entriesOf), revision };
     },
-    /** Each change behind that revision, until the signal aborts. Throws as `EtcdClient.watch` does. */
+    /** Each change behind that revision, until the signal aborts. Throws as `watchRecent` does. */
     changes: async function* (at: { readonly prefix: string; readonly after: bigint }, signal: AbortSignal) {
-      for await (const { events } of etcd.watch({ prefix: ENTRIES.keyOf(at.prefix), fromRevision: at.after + 1n, signal }))
+      for await (const { events } of watchRecent(etcd, { prefix: ENTRIES.keyOf(at.prefix), fromRevision: at.after + 1n, signal }))
         for (const { kind, kv } of events) {
           const [entry] = kind === 'put' ? entriesOf(kv) : [];
           const message: KvMessage = entry ? { kind: 'put', entry } : { kind: 'delete', key: nameOf(kv) };

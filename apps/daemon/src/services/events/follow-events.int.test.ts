@@ -4,6 +4,8 @@ import { etcdctl } from '../../etcd/testing/etcdctl';
 import { startTestEtcd, type TestEtcd } from '../../etcd/testing/start-test-etcd';
 import { createEventId } from '../../kit/ids';
 import { createEventsStore, type EventsStore } from '../../store/events-store';
+import { createKvStore } from '../../store/kv-store';
+import { MAX_RESUME_REVISIONS } from '../../store/recent-watch';
 import { type EventsUpdate, followEvents } from './follow-events';
 import { shareEvents } from './share-events';
 
@@ -88,6 +90,18 @@ describe('the log of events, followed', () => {
     expect(second.subjects().slice(0, 2)).toEqual(['newest', 'compacted away']);
     await second.stop();
   });
+
+  it('sends a reset to a reader that is too many revisions behind, and so does the key store', async () => {
+    const { revision } = await store.page({ limit: 1 });
+    await write('long ago');
+    const put = () => server.client.txn({ compares: [], then: [{ kind: 'put', key: 'unrelated', value: Buffer.alloc(0) }] });
+    for (let written = 0n; written < MAX_RESUME_REVISIONS; written += 100n) await Promise.all(Array.from({ length: 100 }, put));
+    const follower = reader(String(revision), shareEvents(store));
+    await expect.poll(() => follower.seen[0]?.message.kind, { timeout: 10_000 }).toBe('reset');
+    await follower.stop();
+    const changes = createKvStore(server.client).changes({ prefix: '', after: revision }, AbortSignal.timeout(10_000));
+    await expect(changes.next()).rejects.toMatchObject({ data: { etcd: 'compacted' } });
+  }, 120_000);
 
   it('begins anew for a reader of another history, which this one has not reached', async () => {
     const follower = reader('999999999');
