@@ -23,6 +23,8 @@ const RowSchema = z.object({
   wanted: z.enum(['running', 'stopped']),
   /** In which it was last known to be true. One of an earlier generation may be older than its machine. */
   generation: z.number().int().optional(),
+  /** The VM's size was reported by its node, not requested by a user. It does not count toward the quota until a user starts or changes the VM. */
+  isAdopted: z.boolean().optional(),
   /** Of the last state that its node has told unasked: so it is told once. */
   heardSince: z.string().optional(),
   /** Where a task is moving it: it takes its memory there, too. `attempt`: the only one that may decide that. */

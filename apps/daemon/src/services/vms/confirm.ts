@@ -2,6 +2,7 @@
  * A record that was restored or recovered may be older than its machine, which may have other disks by now, and another node. Nothing is done to a machine
  * until the nodes have been asked about that.
  */
+
 import { hasProcess, type VmStatus } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -9,6 +10,7 @@ import { withTimeout } from '../../kit/abort';
 import { commit } from '../../store/txn';
 import type { VmRecord, VmRow } from '../../store/vms-store';
 import type { VmsDeps } from './deps';
+import { isLarger } from './quota';
 
 const ASK_MS = 3_000;
 
@@ -28,7 +30,7 @@ export const mayKnowBetter = ({ value, modRevision }: VmRecord, { node, status, 
  */
 export const confirm = async (deps: VmsDeps, { value: row, modRevision }: VmRecord, signal: AbortSignal): Promise<void> => {
   const { claims, events, generation, links, store } = deps;
-  const { id, name } = row.spec;
+  const { id, name, createdAt, createdBy } = row.spec;
   const ask = async (node: string) => {
     const answer = await links.call({ node, call: vmCalls.specs }, { id }, { signal: withTimeout(signal, ASK_MS) }).catch(() => null);
     return { node, isSilent: answer === null, kept: answer?.vms.find(({ spec }) => spec.id === id) };
@@ -49,13 +51,14 @@ export const confirm = async (deps: VmsDeps, { value: row, modRevision }: VmReco
     });
 
   const isToRunAgain = last?.spec.ha && !hasProcess(last.status.state);
-  const told = last && { node: last.node, spec: { ...last.spec, name }, wanted: isToRunAgain ? row.wanted : wantedBy(last.status) };
+  const told = last && { node: last.node, spec: { ...last.spec, name, createdAt, createdBy }, wanted: isToRunAgain ? row.wanted : wantedBy(last.status) };
+  const adopted = last !== undefined && isLarger(last.spec, row.spec) ? { isAdopted: true } : {};
   const isMoved = told !== undefined && told.node !== row.node;
   const event = isMoved
     ? [await events.toPut({ type: 'vm.adopted', subject: name, detail: `${name} is on ${told.node}, not on ${row.node} as its record said` }, signal)]
     : [];
   const compares = [store.unchanged(name, modRevision), ...(isMoved ? [claims.unclaimed(id)] : [])];
-  const { ok } = await commit(deps, { compares, then: [store.put({ ...row, ...told, generation }), ...event] }, { signal });
+  const { ok } = await commit(deps, { compares, then: [store.put({ ...row, ...told, ...adopted, generation }), ...event] }, { signal });
   if (!ok && (await store.get(name, signal))?.modRevision === modRevision)
     throw new AppError('VM_BUSY', { message: `${name} still runs under a claim of ${row.node}` });
 };

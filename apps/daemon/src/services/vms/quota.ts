@@ -3,17 +3,28 @@ import type { ListVmsOutput } from '@quorate/core/api/vms';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import type { Config } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { VmsLook } from '../../store/vms-store';
+import type { VmRow, VmsLook } from '../../store/vms-store';
 
 type Amounts = ListVmsOutput['used'];
 
 const SETTINGS = { vms: 'quota_count', cpus: 'quota_cpus', memoryBytes: 'quota_memory_bytes', diskBytes: 'quota_disk_bytes' } as const;
 const WORDS = { vms: 'machines', cpus: 'processors', memoryBytes: 'bytes of memory', diskBytes: 'bytes of disks' } as const;
 
-export const amountsOf = (specs: readonly VmSpec[]): Amounts => {
+const amountsOf = (specs: readonly VmSpec[]): Amounts => {
   const sum = (of: (spec: VmSpec) => number) => specs.reduce((total, spec) => total + of(spec), 0);
   const diskBytes = sum(({ disks }) => disks.reduce((total, { sizeBytes }) => total + sizeBytes, 0));
   return { vms: specs.length, cpus: sum(({ cpus }) => cpus), memoryBytes: sum(({ memoryBytes }) => memoryBytes), diskBytes };
+};
+
+const countedSpecs = (rows: readonly VmRow[]): readonly VmSpec[] => rows.filter(({ isAdopted }) => isAdopted !== true).map(({ spec }) => spec);
+
+/** The resources that count toward the quota. Adopted VMs are left out, so that a node cannot use up the quota. */
+export const usedAmounts = (rows: readonly VmRow[]): Amounts => amountsOf(countedSpecs(rows));
+
+/** Whether `spec` needs more CPUs, memory or disk space than `recorded`. */
+export const isLarger = (spec: VmSpec, recorded: VmSpec): boolean => {
+  const [now, before] = [amountsOf([spec]), amountsOf([recorded])];
+  return now.cpus > before.cpus || now.memoryBytes > before.memoryBytes || now.diskBytes > before.diskBytes;
 };
 
 export const quotaOf = ({ vms }: Pick<Config, 'vms'>): Amounts => ({
@@ -25,7 +36,8 @@ export const quotaOf = ({ vms }: Pick<Config, 'vms'>): Amounts => ({
 
 /** Throws QUOTA_EXCEEDED when this machine, new or changed, takes more of something than is left. What takes no more than before always passes. */
 export const requireQuota = (config: Pick<Config, 'vms'>, { vms }: VmsLook, spec: VmSpec): void => {
-  const specs = vms.map(({ value }) => value.spec);
+  // An adopted VM that is being changed counts on both sides, so that it can always be made smaller.
+  const specs = countedSpecs(vms.map(({ value }) => (value.spec.id === spec.id ? { ...value, isAdopted: false } : value)));
   const [before, after, quota] = [amountsOf(specs), amountsOf([...specs.filter(({ id }) => id !== spec.id), spec]), quotaOf(config)];
   for (const what of ['vms', 'cpus', 'memoryBytes', 'diskBytes'] as const)
     if (quota[what] > 0 && after[what] > Math.max(quota[what], before[what]))

@@ -1,13 +1,17 @@
 /** What records become of what nodes tell, against a real etcd. */
+
 import { randomUUID } from 'node:crypto';
 import type { VmSpec } from '@quorate/core/compute/vm';
+import { ConfigSchema } from '@quorate/core/config/schema';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { Op } from '../../etcd/api';
 import { startTestEtcd, type TestEtcd } from '../../etcd/testing/start-test-etcd';
 import { createClaimsStore } from '../../store/claims-store';
-import { createVmsStore, type VmRow } from '../../store/vms-store';
+import { createVmsStore, type VmRecord, type VmRow } from '../../store/vms-store';
 import type { VmsDeps } from './deps';
+import { requireQuota, usedAmounts } from './quota';
 import { reconcile } from './reconcile';
-import { beginTask } from './tasks';
+import { type Asking, beginTask } from './tasks';
 
 const { signal } = new AbortController();
 const GENERATION = 2;
@@ -56,6 +60,37 @@ describe('the machines that a node tells of', () => {
     const [first, second] = [specOf('twin'), specOf('twin')];
     await compare('n1', { n1: [first, second] });
     expect([await nodeOf('twin'), await nodeOf(`twin-${second.id.slice(0, 8)}`)]).toEqual(['n1', 'n1']);
+  });
+
+  it('cannot name a user as their creator or use up the quota, whether they are new or restored', async () => {
+    const [planted, restored] = [{ ...specOf('planted'), cpus: 500 }, specOf('inflated')];
+    await record(restored, 'n3', GENERATION - 1);
+    await compare('n3', { n3: [planted, { ...restored, cpus: 500, createdBy: 'grace' }] });
+    const look = await createVmsStore(server.client).look(signal);
+    const specs = look.vms.filter(({ value }) => value.node === 'n3').map(({ value }) => value.spec);
+    expect(specs).toMatchObject([
+      { name: 'inflated', createdBy: 'ada', cpus: 500 },
+      { name: 'planted', createdBy: 'node:n3', cpus: 500 },
+    ]);
+    const config = ConfigSchema.parse({ vms: { quota_count: 1, quota_cpus: 1 } });
+    const ofNode = { ...look, vms: look.vms.filter(({ value }) => value.node === 'n3') };
+    expect(() => requireQuota(config, ofNode, specOf('new'))).not.toThrow();
+    expect(() => requireQuota(config, ofNode, { ...planted, cpus: 499 })).not.toThrow();
+    expect(() => requireQuota(config, ofNode, { ...planted, cpus: 501 })).toThrow(expect.objectContaining({ code: 'QUOTA_EXCEEDED' }));
+  });
+
+  it('count toward the quota once a user starts them, but not after a failover', async () => {
+    const store = createVmsStore(server.client);
+    await compare('n4', { n4: [specOf('accepted')] });
+    const enqueue = async ({ ops }: { ops: (id: string) => Op[] }) => server.client.txn({ compares: [], then: ops('job1') }, { signal }).then(() => 'job1');
+    const queue = () => ({ maker: { prepare: async () => ({ enqueue }) } });
+    const deps = { store, generation: GENERATION, observer: { feed: { get: () => ({ members: [] }) } }, queue } as unknown as VmsDeps;
+    const countAfterStart = async (asking: Asking) => {
+      await beginTask(deps, { name: 'accepted', kind: 'vm.start', plan: async (found) => ({ records: [found as VmRecord] }) }, asking);
+      return usedAmounts((await store.look(signal)).vms.map(({ value }) => value).filter(({ node }) => node === 'n4')).vms;
+    };
+    expect(await countAfterStart({ actor: { name: 'quorate' }, signal })).toBe(0);
+    expect(await countAfterStart({ actor: { name: 'ada' }, once: { seed: () => Buffer.alloc(32), isRepeat: false }, signal })).toBe(1);
   });
 
   it('are not taken from another node on its word', async () => {

@@ -110,7 +110,8 @@ const adoption = ({ vms, unreadable }: VmsLook, { node, spec, status }: Kept, ge
   const name = isTaken ? `${spec.name.slice(0, 30)}-${spec.id.slice(0, 8)}` : spec.name;
   if (vms.filter(({ value }) => value.node === node).length >= NODE_VMS_MAX) return null;
   if (unreadable.includes(name) || vms.some(({ value }) => value.spec.name === name)) return null;
-  const row: VmRow = { v: 1, spec: { ...spec, name }, node, wanted: wantedBy(status), task: null, generation };
+  // The cluster cannot verify who created the VM, so the record names the node that reported it.
+  const row: VmRow = { v: 1, spec: { ...spec, name, createdBy: `node:${node}` }, node, wanted: wantedBy(status), task: null, generation, isAdopted: true };
   return { row, modRevision: 0n, told: `${node} has ${spec.name}, of which there was no record${isTaken ? `; that name is taken, it is called ${name}` : ''}` };
 };
 

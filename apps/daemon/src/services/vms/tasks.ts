@@ -62,6 +62,9 @@ type TaskWish = {
   /** Decides on the record as it is, again whenever somebody else was faster; refuses by throwing. */
   readonly plan: (found: VmRecord | null) => Promise<TaskPlan>;
 };
+/** With one of these requests a user accepts the size of an adopted VM, which then counts toward the quota. */
+const ACCEPTS_ADOPTED_VM: readonly TaskKindName[] = ['vm.start', 'vm.edit', 'vm.grow'];
+
 /** Who asks: a caller, or Quorate itself (no `once`). */
 export type Asking = Pick<Change, 'actor' | 'signal'> & Partial<Pick<Change, 'once'>>;
 
@@ -86,11 +89,13 @@ export const beginTask = async (deps: VmsDeps, { name, kind, plan }: TaskWish, {
     const { enqueue } = await deps.queue().maker.prepare(job, actor.name);
     const taskOf = (jobId: string): VmTask => ({ name, node: records[0].value.node, jobId });
     const unchanged = records.map(({ value, modRevision }) => store.unchanged(value.spec.name, modRevision));
+    // Failover and clean-up have no `once`. A node can trigger those, so they must not make an adopted VM count.
+    const accepted = once !== undefined && ACCEPTS_ADOPTED_VM.includes(kind) ? { isAdopted: undefined } : {};
     let rows: readonly VmRow[] = [];
     const jobId = await enqueue({
       compares: [...unchanged, ...(turn?.compares ?? []), ...(along?.compares ?? [])],
       ops: (id) => {
-        rows = records.map(({ value }) => ({ ...value, generation, task: { jobId: id, kind, isDone: false, asked, generation } }));
+        rows = records.map(({ value }) => ({ ...value, ...accepted, generation, task: { jobId: id, kind, isDone: false, asked, generation } }));
         return [...rows.map(store.put), ...(turn?.then ?? []), ...(along?.opsFor(taskOf(id)) ?? [])];
       },
       written: (revision) => {

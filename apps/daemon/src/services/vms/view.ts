@@ -7,7 +7,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '../../kit/abort';
 import type { VmRow } from '../../store/vms-store';
 import type { VmsDeps } from './deps';
-import { amountsOf, quotaOf } from './quota';
+import { quotaOf, usedAmounts } from './quota';
 import { findVm, isAlive, openJobOf } from './tasks';
 
 /** A node answers from memory. */
@@ -81,7 +81,7 @@ export const createView = (deps: VmsDeps) => {
         vms: await Promise.all(rows.map((row) => toVm(deps, { row, heard }, signal))),
         total: fitting.length,
         nextCursor: rest.length > limit ? (rows.at(-1)?.spec.name ?? null) : null,
-        used: amountsOf(all.map(({ spec }) => spec)),
+        used: usedAmounts(all),
         quota: quotaOf(deps.config),
       };
     },
