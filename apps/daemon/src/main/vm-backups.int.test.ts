@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
+import { EnqueuedSchema, JobSchema } from '@quorate/core/api/jobs';
 import { GetPoolOutputSchema } from '@quorate/core/api/pools';
 import { ListVmBackupsOutputSchema } from '@quorate/core/api/vm-backups';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
@@ -118,6 +119,20 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
     ]);
     const { volumes } = await ask(GetPoolOutputSchema, 'pools.get', { name: 'local' });
     expect([inPool().length, volumes.filter(({ owner }) => owner?.kind === 'backup').length]).toEqual([4, 4]);
+  });
+
+  it('that were taken manually are not pruned by a schedule', async () => {
+    const manual = (await backups()).map(({ id }) => id);
+    await tell('schedules.put', { name: 'often', timing: { every: '24h' }, job: { kind: 'vm.backup', payload: { vm: 'web1', node: 'n1', prove: false } } });
+    const runSchedule = async (): Promise<string> => {
+      const { id } = EnqueuedSchema.parse(await tell('schedules.run', { name: 'often' })).job;
+      await expect.poll(async () => (await ask(JobSchema, 'jobs.show', { id })).phase, PATIENT).toBe('succeeded');
+      return id;
+    };
+    await runSchedule();
+    const newest = await runSchedule();
+    expect((await backups()).map(({ id }) => id)).toEqual([newest, ...manual]);
+    await done('vmBackups.delete', { id: newest, confirm: 'web1' });
   });
 
   it('fail their proof when a byte is another, and make no machine then', async () => {

@@ -78,12 +78,18 @@ export const deleteBackup = async (deps: BackupsDeps, id: string, { signal }: Jo
   return { id };
 };
 
-/** By the rules of snapshots, for each machine, and apart for nodes and for the object store. The newest that was proven stays in any case. */
+/** The schedule that took a backup, or null for a backup that was requested directly. */
+const scheduleOf = ({ takenBy }: VmBackupRow): string | null => (takenBy.startsWith('schedule:') ? takenBy : null);
+
+/**
+ * Applies the retention of cluster backups to the backups of one VM. Nodes and the object store are counted separately. So is
+ * each schedule, so that a frequent schedule cannot displace other backups. The newest verified backup of each group is always kept.
+ */
 const superfluousOf = async ({ clock, policy }: BackupsDeps, { rows, like }: { rows: readonly VmBackupRow[]; like: VmBackupRow }, signal: AbortSignal) => {
   const shelfOf = ({ place }: VmBackupRow): string => (place.kind === 'node' ? '' : place.bucket);
   const nameOf = ({ takenAtMs }: VmBackupRow): string => snapshotNameAt(takenAtMs, String(takenAtMs % 1_000).padStart(8, '0'));
   const its = rows
-    .filter((row) => row.phase === 'kept' && row.vm.id === like.vm.id && shelfOf(row) === shelfOf(like))
+    .filter((row) => row.phase === 'kept' && row.vm.id === like.vm.id && shelfOf(row) === shelfOf(like) && scheduleOf(row) === scheduleOf(like))
     .sort((a, b) => b.takenAtMs - a.takenAtMs);
   // Where none is known to be good and the newest is not, one that was never tried may be the last that is.
   const best = its.find(({ proof }) => proof?.isGood);
