@@ -39,6 +39,7 @@ const ROWS: readonly Row[] = [
   { name: 'job-new', path: '/jobs', button: 'New job', shows: 'Enqueue' },
   { name: 'job-running', path: '/jobs?id=01jobofphase2runn', shows: 'halfway there' },
   { name: 'job-failed', path: '/jobs?id=01jobofphase5fail', shows: 'answered 503' },
+  { name: 'job-hint', path: '/jobs?id=01jobofphase5fail', shows: 'Check that the receiver is running.' },
   { name: 'job-retrying', path: '/jobs?id=01jobofphase3retr', shows: 'The next one is due at' },
   { name: 'job-succeeded', path: '/jobs?id=01jobofphase4succ', shows: 'Attempt 1 succeeded' },
   { name: 'job-quarantined', path: '/jobs?id=01jobofphase7quar', shows: 'Quarantined' },

@@ -90,7 +90,7 @@ describe('the console of a machine', () => {
   it('takes no message beyond its bound, and only so many viewers', async () => {
     const { open, ask, refusal, ticket } = await serve();
     const protocols = await ticket();
-    const [first] = await Promise.all(Array.from({ length: VIEWERS_OF_ONE }, () => open(protocols)));
+    const [first] = await Promise.all(Array.from({ length: VIEWERS_OF_ONE }, async () => open(await ticket())));
     expect(await refusal(PATH, protocols)).toBe('RATE_LIMITED');
     expect((await ask('web')).status).toBe(429);
     first?.socket.send(Buffer.alloc(CONSOLE_MESSAGE_BYTES + 1));

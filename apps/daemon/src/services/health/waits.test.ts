@@ -9,6 +9,7 @@ const queue = (name: string, kind: string | null, queued: number): QueueCounts =
   queueId: `${name}-${kind}`,
   record: { v: 1, name, isPaused: false, replicaLimit: null, clusterLimit: null, ...(kind === null ? {} : { kind }) },
   counts: { ...none, queued },
+  changedAtRevision: 0n,
 });
 
 it('a kind that no worker takes is known at once, and worth a word when it stays so', async () => {

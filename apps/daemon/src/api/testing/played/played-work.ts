@@ -74,7 +74,7 @@ const attempt = (number: number, outcome: Job['history'][number]['outcome'], err
 });
 
 const pastJobs = (): readonly Job[] => {
-  const refused = { code: 'HTTP_STATUS', message: 'https://hooks.example/build answered 503' };
+  const refused = { code: 'HTTP_STATUS', message: 'https://hooks.example/build answered 503', hint: 'Check that the receiver is running.' };
   const made: Readonly<Record<JobPhase, Partial<Job>>> = {
     scheduled: { kind: 'http.request', runAt: new Date(Date.now() + 30 * MINUTE_MS).toISOString() },
     queued: { kind: 'thumbnail.make', queue: 'images', payload: { file: 'harbour.jpg' } },
