@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { mkdir, mkdtemp, readdir, rename, rm, stat, statfs, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, mkdtemp, readdir, rename, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { InitOutputSchema } from '@quorate/core/api/access';
@@ -11,9 +11,10 @@ import { snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { METRICS_PATH } from '../api/rest/metrics-exposition';
 import { prepareSnapshotDir } from '../services/backup/snapshot-dir';
-import { createLocalReplica, type LocalReplica } from './testing/local-replica';
+import { createLocalReplica, type LocalReplica, type Run } from './testing/local-replica';
 
 let replica: LocalReplica;
+let running: Run;
 let dir: string;
 let token: string;
 
@@ -41,7 +42,7 @@ afterAll(async () => {
 describe('a replica with backups enabled', () => {
   it('takes the first by itself, and shows it proven', async () => {
     await prepareSnapshotDir(dir);
-    await replica.serve({ workers: { backup: { enabled: true, dir, interval: '2s', retention: 5 } } });
+    running = await replica.serve({ workers: { backup: { enabled: true, dir, interval: '2s', retention: 5 } } });
     const found = async () => ((await replica.call('query', 'backups.list', {})) as { snapshots: { state: string; origin: string }[] }).snapshots;
     await expect.poll(async () => (await found()).map(({ state, origin }) => `${state} ${origin}`), PATIENCE).toContain('verified scheduled');
     const user = { userName: 'ada', displayName: 'Ada', password: 'quartz-lantern-forty-two' };
@@ -75,6 +76,21 @@ describe('a replica with backups enabled', () => {
     const { entries } = ListAuditOutputSchema.parse(await replica.call('query', 'audit.list', { action: 'backups.policy.reset' }));
     expect(JSON.parse(entries[0]?.before ?? '')).toMatchObject({ enabled: false, interval: '1h', retention: 5 });
     await expect.poll(status, PATIENCE).toEqual([{ enabled: true, intervalMs: 2_000, isPlanned: true }]);
+  });
+});
+
+describe('a replica whose files were copied without their modes', () => {
+  it('repairs its own files at the next start, and reports a file that an administrator supplied', async () => {
+    const keyFile = join(replica.dataDir, 'ca', 'cluster.key');
+    const secretFile = join(dir, '..', 'oidc-secret');
+    await running.stop();
+    await writeFile(secretFile, 'secret');
+    for (const path of [keyFile, secretFile]) await chmod(path, 0o644);
+    await replica.serve({ access: { oidc: { issuer: 'https://127.0.81.8:9', client_id: 'quorate', client_secret_path: secretFile } } });
+    expect((await stat(keyFile)).mode & 0o777).toBe(0o600);
+    const status = async () => ((await replica.call('query', 'cluster.status')) as { conditions: unknown[] }).conditions;
+    const condition = { code: 'FILE_PERMISSIONS_UNSAFE', remedy: expect.stringContaining(`"chmod 0640 ${secretFile}"`) };
+    await expect.poll(status, PATIENCE).toContainEqual(expect.objectContaining(condition));
   });
 });
 

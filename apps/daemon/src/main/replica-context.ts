@@ -95,6 +95,7 @@ export const createReplicaContext = (options: RunOptions, given: Given) => {
         outward: { waiting: waits.all(), ...outward.told() },
         restore: restoreUnderWay(given.journal.current()),
         disks: disks.now(),
+        permissionProblems: given.permissionProblems(),
       }),
     },
     given.remembered,
@@ -152,6 +153,7 @@ type Given = {
   readonly beforeStop: Here['beforeStop'];
   readonly keeperState: () => KeeperState | null;
   readonly fence: () => Fence | null;
+  readonly permissionProblems: () => ClusterFacts['permissionProblems'];
   /** Where this cluster comes from, and who else does. */
   readonly lineage: () => Pick<ClusterFacts, 'recovered' | 'rivals'>;
   readonly publicTls: Pick<PublicTls, 'certificates' | 'problem'>;

@@ -56,6 +56,7 @@ import { restoreAtBoot, setGeneration } from './restore-fresh';
 import type { RunOptions } from './run-options';
 import { serveReplica } from './serve-replica';
 import { startKeeper } from './start-keeper';
+import { watchFilePermissions } from './watch-permissions';
 
 const HASTY_MS = 20;
 /** Spawning etcd takes less; what holds it up for longer does not keep the listeners closed. */
@@ -124,6 +125,7 @@ const startAndServe = async (given: RunOptions, run: Run): Promise<void> => {
   const { paths } = given;
   const { closer, signal } = run;
   await refuseAwayVolume(given);
+  const permissionProblems = await watchFilePermissions(given, signal);
   await openDataDir(paths.dataDir);
   const lock = await acquireLock(join(paths.dataDir, 'quorated.lock'));
   closer.push('lock', () => lock.release());
@@ -154,7 +156,7 @@ const startAndServe = async (given: RunOptions, run: Run): Promise<void> => {
     restart: run.restart,
     stopEtcd: async () => opened.keeper?.stop('run-over'),
   });
-  const opened: Opened = { host, edges, journal, asked, failedJoin, tellNode, keeper: null, fence: null, relay: null, defragments: false };
+  const opened: Opened = { host, edges, journal, asked, failedJoin, tellNode, permissionProblems, keeper: null, fence: null, relay: null, defragments: false };
   try {
     await joinAndServe(options, run, opened);
   } catch (error) {
@@ -171,6 +173,7 @@ type Opened = {
   readonly asked: AskedJournal;
   readonly failedJoin: FailedJoin;
   readonly tellNode: ReturnType<typeof openOwnNode> | null;
+  readonly permissionProblems: Awaited<ReturnType<typeof watchFilePermissions>>;
   keeper: EtcdKeeper | null;
   fence: Fence | null;
   relay: EtcdFlags['relay'];
@@ -194,6 +197,7 @@ const joinAndServe = async (options: RunOptions, run: Run, opened: Opened): Prom
     backupMemory: await readBackupMemory(paths.dataDir),
     journal: opened.journal,
     asked: opened.asked,
+    permissionProblems: opened.permissionProblems,
     ...run,
     keeperState: () => opened.keeper?.state.get() ?? null,
     fence: () => opened.fence,

@@ -283,7 +283,7 @@ export const clusterRows = {
     exit: 75,
     remedy: 'A copy does nothing outwards. If it takes the place of the cluster that its data are from: "quorate cluster take-over".',
   },
-  RECOVERY_REFUSED: { http: 409, trpc: 'CONFLICT', exit: 75, remedy: 'Do what is named, then repeat "quorated recover plan".' },
+  RECOVERY_REFUSED: { http: 409, trpc: 'CONFLICT', exit: 75, remedy: 'Run "quorated recover plan". The plan lists each blocker with its fix.' },
   RECOVERY_UNFINISHED: {
     http: 409,
     trpc: 'CONFLICT',
@@ -306,6 +306,6 @@ export const clusterRows = {
     http: 412,
     trpc: 'PRECONDITION_FAILED',
     exit: 75,
-    remedy: 'Nothing has changed. Correct what is named; "quorate restore plan" shows every check.',
+    remedy: 'Nothing has changed. Run "quorate restore plan NAME" to see each failed check with its fix.',
   },
 } as const satisfies Record<string, ErrorRow>;

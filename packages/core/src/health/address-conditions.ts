@@ -16,7 +16,7 @@ export const aboutAddresses = {
     title: `${name} cannot hold the address of the cluster as it should.`,
     why: 'Clients of that address are left without an answer when no other replica can.',
     evidence: why,
-    remedy: `Correct that on the host of ${name}; it tries again by itself.`,
+    remedy: `Compare virtual.address, virtual.interface and virtual.script in the configuration of ${name} with the output of "ip address" on that host. The replica retries automatically.`,
     subject: name,
   }),
   ADDRESS_MOVED: ({ name, from, to, others }) => ({

@@ -185,7 +185,7 @@ const aboutMembers = {
     title: `The join of ${name} was undone.`,
     why: 'The cluster is as it was before, and the use of the token was given back.',
     evidence: `${reason || 'no reason was recorded'}; ${ago(agoMs)}`,
-    remedy: `Correct the reason and run the same "quorated join" command on ${name} again.`,
+    remedy: `Run the same "quorated join" command on ${name} again. The command repeats every check and prints the fix for each one that fails.`,
     subject: name,
   }),
   MEMBER_CORRUPT: ({ name, revision, hash, majorityHash, majority }) => ({
@@ -248,7 +248,7 @@ const aboutMembers = {
     remedy:
       stoppedWhy === null
         ? 'Nothing: it goes on by itself. "quorate upgrade status" says whom it waits for.'
-        : 'Put right what is named, then "quorate upgrade resume"; or begin another one: "quorate upgrade plan" shows the way from here.',
+        : 'Run "quorate upgrade plan" to see which check fails and on which replica. After you fix the cause, run "quorate upgrade resume".',
     subject: null,
   }),
 } satisfies Partial<{ [Code in ConditionCode]: Entry<Code> }>;

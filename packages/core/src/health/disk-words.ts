@@ -3,6 +3,11 @@ import type { Condition } from './condition';
 import { type Disk, judgeDisk } from './disk';
 
 export type DiskFacts = {
+  /** `problem` completes a sentence that starts with the path: "has mode 0644". `command` fixes the problem. */
+  FILE_PERMISSIONS_UNSAFE: {
+    readonly name: string;
+    readonly problems: readonly { readonly path: string; readonly problem: string; readonly command: string }[];
+  };
   DISK_NEARLY_FULL: { readonly name: string; readonly disk: Disk };
   DISK_READ_ONLY: { readonly name: string; readonly disk: Disk };
 };
@@ -13,7 +18,22 @@ const FEW_FILES = 10_000;
 const mebibytes = (bytes: number): string => `${Math.round(bytes / 1_048_576)} MiB`;
 const hours = (ms: number): string => `${Math.max(1, Math.round(ms / 3_600_000))} h`;
 
+/** How many files one health check names. */
+const MAX_FILES_NAMED = 3;
+
 export const aboutDisks = {
+  FILE_PERMISSIONS_UNSAFE: ({ name, problems }) => {
+    const named = problems.slice(0, MAX_FILES_NAMED);
+    const more = problems.length > named.length ? `; and ${problems.length - named.length} more` : '';
+    return {
+      severity: 'warning',
+      title: `Other users on ${name} can access keys or data.`,
+      why: 'A user who can read these files can steal credentials. A user who can change them can take over the cluster.',
+      evidence: named.map(({ path, problem }) => `${path} ${problem}`).join('; ') + more,
+      remedy: `Run as root on ${name}: "${named.map(({ command }) => command).join(' && ')}". No restart is needed.`,
+      subject: name,
+    };
+  },
   DISK_NEARLY_FULL: ({ name, disk }) => {
     const { use, path, freeBytes, totalBytes, freeFiles, fullInMs } = disk;
     const isFull = judgeDisk(disk) === 'full';
@@ -23,7 +43,7 @@ export const aboutDisks = {
       title: `The disk of ${use === 'data' ? 'the data' : 'the backups'} on ${name} is ${isFull ? 'full' : 'nearly full'}.`,
       why: use === 'data' ? 'etcd stops when it cannot write, and the cluster then survives one failure less.' : 'Backups fail when there is no room for them.',
       evidence: `${path}: ${mebibytes(freeBytes)} of ${mebibytes(totalBytes)} free${freeFiles !== null && freeFiles < FEW_FILES ? `, room for ${freeFiles} more files` : ''}${soon}`,
-      remedy: `Make room on ${name}, or give the disk more of it. ${use === 'data' ? 'Its etcd starts again by itself.' : 'Keep fewer backups: "quorate backup policy set --retention".'}`,
+      remedy: `Make room on ${name}, or give the disk more of it. ${use === 'data' ? 'Its etcd starts again by itself.' : 'To keep fewer backups, run "quorate backup policy set --retention N". If workers.backup.retention is set in the configuration file, change it there.'}`,
       subject: name,
     };
   },

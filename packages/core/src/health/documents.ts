@@ -38,6 +38,7 @@ export const conditionDocuments = {
   UPGRADE_RUNNING: 'tasks/upgrade',
   VERSION_SKEW: 'tasks/upgrade',
   CLOCK_SKEW: 'bad-days#clocks-that-are-wrong',
+  FILE_PERMISSIONS_UNSAFE: 'tasks/configure#permissions-of-keys-and-data',
   MODE_IGNORED: 'tasks/grow#by-configuration',
   REJOIN_WAITING: 'tasks/lost-quorum#coming-back-after-a-removal-or-a-recovery',
   WORK_FOR_NOBODY: 'tasks/run-jobs#if-a-job-does-not-run',

@@ -58,6 +58,8 @@ export type HealthView = {
   readonly certificates: readonly { readonly file: string; readonly notAfterMs: number; readonly isRenewed: boolean }[];
   /** Why the operator's own files cannot be used; null when they can, or there are none. */
   readonly tlsFilesProblem: string | null;
+  /** Keys or data of this replica that other users can access. */
+  readonly permissionProblems?: ConditionFacts['FILE_PERMISSIONS_UNSAFE']['problems'] | undefined;
   /** Why this replica cannot hold the address of the cluster; null when it can, or there is none. */
   readonly virtualProblem: string | null;
   readonly hasCaKey: boolean;
@@ -311,6 +313,7 @@ const evaluateSelf = (view: HealthView): Condition[] => {
       found.push(buildCondition('CERTIFICATE_EXPIRING', { name, file, leftMs, notAfter: new Date(notAfterMs).toISOString(), isRenewed }));
   }
   if (view.tlsFilesProblem !== null) found.push(buildCondition('TLS_FILES_BROKEN', { name, reason: view.tlsFilesProblem }));
+  if (view.permissionProblems?.length) found.push(buildCondition('FILE_PERMISSIONS_UNSAFE', { name, problems: view.permissionProblems }));
   for (const node of view.silentNodes ?? []) found.push(buildCondition('NODE_NOT_READY', node));
   if (view.lackingFiles?.length) found.push(buildCondition('FILES_LACKING', { name, files: view.lackingFiles }));
   if (self?.role === 'voter' && !view.hasCaKey) found.push(buildCondition('CA_KEY_MISSING', { name }));

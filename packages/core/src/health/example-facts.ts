@@ -67,6 +67,10 @@ export const exampleFacts: { readonly [Code in ConditionCode]: ConditionFacts[Co
   UPGRADE_RUNNING: { to: 'etcd 3.6.17', now: 'n1 restarts', stoppedWhy: null, sinceMs: 1_000 },
   CLOCK_SKEW: { name: 'quorate-1', offsetMs: -5_000, others: ['quorate-0'], isOutvoted: false },
   VERSION_SKEW: { what: 'etcd', versions: ['3.5.1', '3.6.0'], downgradeTo: null, defects: ['3.5.1'] },
+  FILE_PERMISSIONS_UNSAFE: {
+    name: 'quorate-1',
+    problems: [{ path: '/etc/quorate/s3-secret', problem: 'has mode 0644', command: 'chmod 0640 /etc/quorate/s3-secret' }],
+  },
   MODE_IGNORED: { name: 'quorate-1' },
   RECORD_UNREADABLE: { keys: ['a', 'b', 'c', 'd', 'e', 'f', 'g'] },
 };

@@ -52,7 +52,7 @@ export const aboutWaits = {
     title: `Alerts do not reach ${channel}.`,
     why: 'Whoever relies on that channel hears nothing. What stands is sent again and again until it arrives.',
     evidence: failure,
-    remedy: `Mend the receiver or the channel ("quorate alert channel set"), then try it: "quorate alert channel test ${channel}".`,
+    remedy: `Fix the receiver, or change the channel with "quorate alert channel set ${channel}". Then test the channel: "quorate alert channel test ${channel}".`,
     subject: channel,
   }),
   CA_ROTATION_RUNNING: ({ phase, now, isHeld, sinceMs }) => ({

@@ -14,6 +14,7 @@ import { AGENT_UNIT, notifyUnit, UNIT, unitState } from '../../host/systemd';
 import { untilAborted } from '../../kit/abort';
 import { systemClock as clock } from '../../kit/clock';
 import { createCloser } from '../../kit/closer';
+import { checkFilePermissions } from '../../host/file-permissions';
 import { openDataDir } from '../../kit/data-dir';
 import { exec } from '../../kit/exec';
 import { fitMemory } from '../../kit/fit-memory';
@@ -49,6 +50,8 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
   try {
     await untilInterrupted(async (signal) => {
       signal.addEventListener('abort', end, { once: true });
+      const problems = await checkFilePermissions({ config, paths: resolvePaths(config), configFile: null }, logger);
+      if (problems.length > 0) logger.warn({ problems }, 'other users have access to keys or data; run the commands to fix this');
       await openDataDir(dataDir);
       await lockAgentDir(here);
       const joined: Joined | null = invitation === null ? await readJoined(dir) : await joinAsNode({ dir, name, invitation }, signal);

@@ -23,6 +23,7 @@ type Input = {
   readonly cluster_join?: object;
   readonly maintenance?: object;
   readonly replica?: object;
+  readonly access?: object;
   readonly kv?: object;
   readonly files?: object;
   readonly node?: object;

@@ -172,10 +172,18 @@ const requireLimits = ({ config }: FilesDeps, wanted: FileContent, { files }: Fi
     });
   const same = files.find((one) => one.sha256 === sha256 && one.sizeBytes !== sizeBytes);
   if (same !== undefined) throw new AppError('CONFLICT', { message: `${same.name} has this SHA-256, and another size`, hint: 'One of the two is wrong.' });
-  if (files.length >= FILES_MAX) throw new AppError('QUOTA_EXCEEDED', { message: `there are ${FILES_MAX} files, and may be no more`, hint: 'Delete some.' });
+  if (files.length >= FILES_MAX)
+    throw new AppError('QUOTA_EXCEEDED', {
+      message: `there are ${FILES_MAX} files, and may be no more`,
+      hint: 'Delete a file with "quorate file delete NAME".',
+    });
   const neededBytes = bytesOf([...files, wanted]);
   if (neededBytes > quotaBytes)
-    throw new AppError('QUOTA_EXCEEDED', { message: `files would take ${neededBytes} bytes, and may take ${quotaBytes}`, data: { neededBytes, quotaBytes } });
+    throw new AppError('QUOTA_EXCEEDED', {
+      message: `files would take ${neededBytes} bytes, and may take ${quotaBytes}`,
+      hint: 'Delete files with "quorate file delete", or raise files.quota_bytes in the configuration of every replica.',
+      data: { neededBytes, quotaBytes },
+    });
 };
 
 /** Who does not answer may have room: it shows when the file is copied. */

@@ -92,6 +92,7 @@ export const drawCluster = (facts: ClusterFacts): ClusterStatus => {
       address: facts.address,
       certificates: facts.certificates.map(({ file, notAfter, isRenewed }) => ({ file, notAfterMs: notAfter.getTime(), isRenewed })),
       tlsFilesProblem: facts.tlsFilesProblem,
+      permissionProblems: facts.permissionProblems,
       hasCaKey: facts.hasCaKey,
       hasClusterKey: facts.hasClusterKey,
       unreadableKeys: facts.unreadableKeys,

@@ -77,6 +77,7 @@ export type ClusterFacts = {
   readonly certificates: readonly { readonly file: string; readonly notAfter: Date; readonly isRenewed: boolean }[];
   /** Why the operator's own TLS files cannot be used; null when they can, or there are none. */
   readonly tlsFilesProblem: string | null;
+  readonly permissionProblems?: HealthView['permissionProblems'];
   readonly hasCaKey: boolean;
   readonly hasClusterKey: boolean;
   /** Newest event this replica has heard of. */

@@ -65,6 +65,7 @@ export type ObserverDeps = {
     | 'address'
     | 'certificates'
     | 'tlsFilesProblem'
+    | 'permissionProblems'
     | 'hasCaKey'
     | 'hasClusterKey'
     | 'links'

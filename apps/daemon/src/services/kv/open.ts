@@ -97,6 +97,7 @@ const requireRoom = (look: KvLook, { row, quotaBytes }: { readonly row: KvRow; r
   if (neededBytes <= quotaBytes || (look.row !== null && Buffer.byteLength(row.value) <= Buffer.byteLength(look.row.value))) return;
   throw new AppError('QUOTA_EXCEEDED', {
     message: `keys and values would take ${neededBytes} bytes, and may take ${quotaBytes}`,
+    hint: 'Delete keys with "quorate kv delete", or raise kv.quota_bytes in the configuration of every replica.',
     data: { neededBytes, quotaBytes },
   });
 };

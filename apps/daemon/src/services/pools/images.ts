@@ -70,7 +70,10 @@ const add = async (deps: PoolsDeps, input: AddImageInput, { actor, audit, once, 
       if (isOpen && phase === 'deleting') throw taken;
       if (isOpen) return { name, jobId };
     } else if ((await images.all(signal)).length >= IMAGES_MAX)
-      throw new AppError('QUOTA_EXCEEDED', { message: `there are ${IMAGES_MAX} images, and may be no more`, hint: 'Delete some.' });
+      throw new AppError('QUOTA_EXCEEDED', {
+        message: `there are ${IMAGES_MAX} images, and may be no more`,
+        hint: 'Delete an image with "quorate image delete NAME".',
+      });
     const row = {
       v: 1,
       name,

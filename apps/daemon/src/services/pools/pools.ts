@@ -129,7 +129,11 @@ const create = async (deps: PoolsDeps, { name, path, nodes, shared: isShared }: 
   audit.change({ target: name });
   if (same?.place.path === path && once.isRepeat) return;
   if (same !== undefined) throw taken;
-  if (others.length > POOLS_MAX) throw new AppError('QUOTA_EXCEEDED', { message: `there are ${POOLS_MAX} pools, and may be no more`, hint: 'Delete one.' });
+  if (others.length > POOLS_MAX)
+    throw new AppError('QUOTA_EXCEEDED', {
+      message: `there are ${POOLS_MAX} pools, and may be no more`,
+      hint: 'Delete a pool with "quorate pool delete NAME".',
+    });
   const place = { name, type: 'dir', path } as const;
   const record = async (locksHold: boolean | null): Promise<void> => {
     const row: PoolRow = { v: 1, place, nodes, isShared, locksHold, createdAt: new Date(deps.clock.now()).toISOString(), createdBy: actor.name };

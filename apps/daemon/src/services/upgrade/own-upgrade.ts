@@ -37,7 +37,8 @@ export const followUpgrade = async (deps: OwnUpgradeDeps, signal: AbortSignal): 
     await takeTurn(deps, { upgrade, round, choice, running }, signal);
   } catch (error) {
     signal.throwIfAborted();
-    const why = toAppError(error).message;
+    const { message, hint } = toAppError(error);
+    const why = `${message}. ${hint}`;
     deps.logger.warn({ ...round, why }, 'this replica stays as it is');
     await writeEtcdChoice(deps.dataDir, { ...choice, trial: null, failed: { attempt: attemptOf(upgrade), version: round.version, why } });
   }

@@ -32,7 +32,10 @@ const followUpgrade = async (session: Session, client: QuorateClient, begun: Upg
     if (!session.isJson && line !== told) session.terminal.out(`${line}\n`);
     told = line;
     if (state.state === 'stopped')
-      throw new AppError('CONFLICT', { message: `the upgrade stopped: ${state.now}`, hint: 'Put right what is named, then "quorate upgrade resume".' });
+      throw new AppError('CONFLICT', {
+        message: `the upgrade stopped: ${state.now}`,
+        hint: 'Run "quorate upgrade plan" to see which check fails. After you fix the cause, run "quorate upgrade resume".',
+      });
     if (state.state !== 'running') return show(session, { upgrade: state }, () => `\n${upgradeView(state)}`);
     await sleep(LOOK_EVERY_MS, undefined, { signal: session.signal });
     const next = await client

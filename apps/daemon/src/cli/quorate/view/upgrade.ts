@@ -38,7 +38,7 @@ export const upgradeView = (upgrade: UpgradeStatus | null): string => {
 const STATES: Readonly<Record<UpgradeStatus['state'], string>> = {
   running: 'running',
   paused: 'paused: "quorate upgrade resume" lets it go on',
-  stopped: 'STOPPED: put right what is named, then "quorate upgrade resume"',
+  stopped: 'STOPPED: fix the cause shown here, then run "quorate upgrade resume"',
   done: 'done',
 };
 
