@@ -97,59 +97,6 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
     expect(problems).toEqual([]);
   });
 
-  /** Responds to each request to create a VM as a replica does that cannot confirm the write, until `release` is called. */
-  const loseResponses = async () => {
-    const keys = new Set<string | undefined>();
-    const problem = {
-      type: '',
-      title: '',
-      status: 503,
-      code: 'NO_QUORUM',
-      detail: 'too few voters are reachable',
-      hint: '',
-      requestId: 'r',
-      data: { outcome: 'unknown' },
-    };
-    await page.route('**/trpc/vms.create', async (route) => {
-      keys.add(route.request().headers()['idempotency-key']);
-      await route.fulfill({ status: 503, json: { error: { message: '', code: -32000, data: { problem } } } });
-    });
-    return { keys, release: () => page.unroute('**/trpc/vms.create') };
-  };
-
-  it('says that the result is unknown when a response is lost, and then shows the new VM with its password', async () => {
-    await show('/machines', { isEmpty: true });
-    const { keys, release } = await loseResponses();
-    await machines.press('Create your first machine');
-    const password = await page.getByLabel('Password').inputValue();
-    await machines.press('Create and start');
-    await sees('Result unknown, checking…');
-    await expectPage(page.getByText('was not created')).toHaveCount(0);
-    await expectLooks(page, 'result-unknown');
-    const resent = page.waitForRequest('**/trpc/vms.create');
-    await release();
-    keys.add((await resent).headers()['idempotency-key']);
-    await sees(password);
-    expect(keys.size).toBe(1);
-  });
-
-  it('reports the result in a banner when the dialog is closed while the result is unknown', async () => {
-    await show('/machines', { isEmpty: true });
-    const { release } = await loseResponses();
-    await machines.press('Create your first machine');
-    const password = await page.getByLabel('Password').inputValue();
-    await machines.press('Create and start');
-    await sees('Result unknown, checking…');
-    await machines.press('Cancel');
-    await sees('Your earlier change (vms.create) is not confirmed yet');
-    await takePicture(page, 'result-unknown-banner');
-    await release();
-    await sees('Your earlier change (vms.create) was applied.');
-    await sees(password);
-    await machines.press('Dismiss');
-    await expectPage(page.getByText('Your earlier change')).toHaveCount(0);
-  });
-
   it('opens a console again that has ended, and shows its log once', async () => {
     await show('/machines?name=web1');
     await expectPage(machines.terminal).toContainText('web1 login:');
@@ -285,5 +232,60 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
     await machines.press('Try and add');
     await expectPage(page.getByRole('dialog').getByRole('alert')).toContainText('there is no directory /mnt/away');
     expect(asked.at(-1)).toEqual({ name: 'fast', path: '/mnt/away', shared: false, nodes: ['quorate-0', 'quorate-2'] });
+  });
+
+  /** Responds to each request to create a VM as a replica does that cannot confirm the write, until `release` is called. */
+  const loseResponses = async () => {
+    const keys = new Set<string | undefined>();
+    const problem = {
+      type: '',
+      title: '',
+      status: 503,
+      code: 'NO_QUORUM',
+      detail: 'too few voters are reachable',
+      hint: '',
+      requestId: 'r',
+      data: { outcome: 'unknown' },
+    };
+    await page.route('**/trpc/vms.create', async (route) => {
+      keys.add(route.request().headers()['idempotency-key']);
+      await route.fulfill({ status: 503, json: { error: { message: '', code: -32000, data: { problem } } } });
+    });
+    return { keys, release: () => page.unroute('**/trpc/vms.create') };
+  };
+
+  it('says that the result is unknown when a response is lost, and then shows the new VM with its password', async () => {
+    await show('/machines', { isEmpty: true });
+    const { keys, release } = await loseResponses();
+    await machines.press('Create your first machine');
+    await page.getByLabel('Name', { exact: true }).fill('unconfirmed-1');
+    const password = await page.getByLabel('Password').inputValue();
+    await machines.press('Create and start');
+    await sees('Result unknown, checking…');
+    await expectPage(page.getByText('was not created')).toHaveCount(0);
+    await expectLooks(page, 'result-unknown');
+    const resent = page.waitForRequest('**/trpc/vms.create');
+    await release();
+    keys.add((await resent).headers()['idempotency-key']);
+    await sees(password);
+    expect(keys.size).toBe(1);
+  });
+
+  it('reports the result in a banner when the dialog is closed while the result is unknown', async () => {
+    await show('/machines', { isEmpty: true });
+    const { release } = await loseResponses();
+    await machines.press('Create your first machine');
+    await page.getByLabel('Name', { exact: true }).fill('unconfirmed-2');
+    const password = await page.getByLabel('Password').inputValue();
+    await machines.press('Create and start');
+    await sees('Result unknown, checking…');
+    await machines.press('Cancel');
+    await sees('Your earlier change (vms.create) is not confirmed yet');
+    await takePicture(page, 'result-unknown-banner');
+    await release();
+    await sees('Your earlier change (vms.create) was applied.');
+    await sees(password);
+    await machines.press('Dismiss');
+    await expectPage(page.getByText('Your earlier change')).toHaveCount(0);
   });
 });

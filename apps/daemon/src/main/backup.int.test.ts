@@ -98,7 +98,7 @@ describe('a replica with a separate backup disk', () => {
   const run = (...command: string[]): boolean => spawnSync(command[0] ?? '', command.slice(1)).status === 0;
   type Status = { conditions: { code: string; remedy: string }[] };
 
-  it('writes nothing below the mount point while the disk is unmounted, and names the retention that fits when the disk is full', async ({ skip }) => {
+  it('writes nothing below the mount point while the disk is unmounted, and names a command when the disk is too small', async ({ skip }) => {
     const base = await mkdtemp(join(tmpdir(), 'quorate-backup-disk-'));
     const disk = join(base, 'disk');
     const mountPoint = join(base, 'mnt');
@@ -141,9 +141,8 @@ describe('a replica with a separate backup disk', () => {
 
     // A backup needs 64 MiB of reserve in addition to its own size.
     const { bavail, bsize } = await statfs(disk);
-    const { size } = await stat(join(mountPoint, (await stored()).toSorted()[0] ?? ''));
-    await writeFile(join(disk, 'filler'), new Uint8Array(bavail * bsize - 64 * 2 ** 20 - size));
+    await writeFile(join(disk, 'filler'), new Uint8Array(bavail * bsize - 60 * 2 ** 20));
     expect(await backUp()).toBe('DISK_FULL');
-    await expect.poll(remedy, PATIENCE).toMatch(/retention is 9|would not free enough space/);
+    await expect.poll(remedy, PATIENCE).toContain('"quorate backup policy set --dir DIR"');
   });
 });

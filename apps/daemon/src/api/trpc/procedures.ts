@@ -130,7 +130,7 @@ const runOnce = async ({ ctx, path, meta, getRawInput, signal }: Passing, next: 
   });
   // The very error of this run where there was one: tRPC may have said more of it.
   const own = results.at(-1);
-  if (!outcome.ok) throw own?.ok === false ? own.error : toTrpcError(outcome.error);
+  if (!outcome.ok) throw own?.ok === false && outcome.error.data.outcome !== 'unknown' ? own.error : toTrpcError(outcome.error);
   return { ok: true, marker: middlewareMarker, data: outcome.data };
 };
 
