@@ -285,7 +285,7 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
     await release();
     await sees('Your earlier change (vms.create) was applied.');
     await sees(password);
-    await machines.press('Dismiss');
+    await page.getByRole('status').filter({ hasText: 'Change applied' }).getByRole('button', { name: 'Dismiss' }).click();
     await expectPage(page.getByText('Your earlier change')).toHaveCount(0);
   });
 });
