@@ -49,9 +49,10 @@ export const playMachines = async ([replica, agent]: readonly [SystemdHost, Syst
 
   await step('a replica that is a node, and a host that is only that', async () => {
     await Promise.all([replica, agent].map((host) => host.must(`${INSTALL} && echo 'node: { accel: tcg }' >> /etc/quorate/quorate.yaml`, WAIT)));
-    await replica.must("sed -i 's/accel:/enabled: true, accel:/' /etc/quorate/quorate.yaml && mkdir /srv/fast && systemctl start quorated", WAIT);
+    await replica.must('mkdir /srv/fast && systemctl start quorated && quorated node enable', WAIT);
     await agent.must(`quorated agent --invite ${JSON.parse(await quorate('node token create --json')).invitation}`, WAIT);
-    await until('two nodes', async () => (await quorate('node list')).match(/ ready/g)?.length === 2);
+    must((await quorate('node list')).match(/ ready/g)?.length === 2, 'a command returned before its node was ready');
+    for (const host of [replica, agent]) must(!(await host.must('quorated node enable', WAIT)).includes('restarting'), `${host.name} was restarted needlessly`);
     const exposures = await replica.must('systemd-analyze security --no-pager quorated quorate-agent | grep -o "level for .*: [0-9.]*"');
     return exposures.trim().replaceAll('\n', ', ');
   });

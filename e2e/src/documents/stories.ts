@@ -33,6 +33,8 @@ const install: readonly Step[] = [
     sees: /1 of 1 voter/,
   }),
   type(0, ['quorated init --user ada', 'quorate cluster join-token create --max-uses 2', 'quorate cluster join-token list'], { after: 'invite' }),
+  // These hosts have neither QEMU nor a package mirror. "npm run prove:install -- machines" covers a host with QEMU.
+  type(0, 'quorated node enable', { ends: 'refused', sees: /QEMU_MISSING/ }),
   type(0, 'ss -ltnp', { sees: /LISTEN/ }),
   type(1, ['apt-get install ./quorate-runtime', START, 'nc -vz']),
   type(1, 'quorated join --invite qri_… --check-only', { sees: /pass +dial-peer/ }),

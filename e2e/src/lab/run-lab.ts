@@ -118,7 +118,10 @@ const growWithMachines = async ({ cluster, progress }: Pick<Life, 'cluster' | 'p
   if (linux !== null) makeNodes(cluster);
   await bringUp({ cluster, progress });
   if (linux === null)
-    return progress.warn('machines', 'to run virtual machines install QEMU (apt install qemu-system-x86 qemu-utils), and start the lab again');
+    return progress.warn(
+      'machines',
+      'to run virtual machines install QEMU (apt install --no-install-recommends qemu-system-x86 qemu-utils), and start the lab again',
+    );
   void furnish(cluster, linux, signal).then(
     (words) => progress.step('machines', words),
     (error: unknown) => signal.aborted || progress.warn('machines', error instanceof Error ? error.message : String(error)),

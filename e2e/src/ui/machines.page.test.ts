@@ -73,7 +73,7 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
     await expectLooks(page, 'machines-no-host');
     await show('/machines', { isEmpty: true, nodes: (all) => all.slice(0, 2).map((node) => ({ ...node, qemuVersion: null, accel: null })) });
     await sees('QEMU is not installed on quorate-0 and quorate-1');
-    await sees('apt install qemu-system-x86 qemu-utils');
+    await sees('sudo quorated node enable');
   });
 
   it('leads from nothing to a console with two presses, and tells there what to sign in with', async () => {

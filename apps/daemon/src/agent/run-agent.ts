@@ -5,10 +5,12 @@ import { join } from 'node:path';
 import type { NodeFacts } from '@quorate/core/compute/node';
 import { nodeAsks, nodeCalls } from '@quorate/core/compute/node-wire';
 import type { Config } from '@quorate/core/config/schema';
+import { toAppError } from '@quorate/core/errors/app-error';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { freeBytes } from '../host/disk';
 import { acquireLock } from '../kit/file-lock';
 import { runLoop } from '../kit/loop';
+import type { AgentStatus } from './agent-status';
 import { createDialler, type Membership } from './dial';
 import type { AgentHere } from './here';
 import { openParts } from './open';
@@ -35,11 +37,15 @@ export const hostFacts = (): NodeFacts => ({
   quorateVersion: QUORATE_VERSION,
 });
 
+type AgentSetup = {
+  readonly config: Config['node'];
+  readonly membership: Membership;
+  /** Called after every heartbeat, whether it succeeded or not. */
+  readonly onHeartbeat?: (status: AgentStatus) => Promise<void>;
+};
+
 /** Resolves once its machines are adopted, to what makes it dial these replica listeners. It runs until the signal aborts. */
-export const startAgent = async (
-  given: Given,
-  { config, membership }: { readonly config: Config['node']; readonly membership: Membership },
-): Promise<(urls: readonly string[]) => void> => {
+export const startAgent = async (given: Given, { config, membership, onHeartbeat }: AgentSetup): Promise<(urls: readonly string[]) => void> => {
   const { clock, dir, logger, signal } = given;
   const { handle, serve, answer } = createSwitchboard(given);
   const { ask, dial, changes } = createDialler(given, { membership, answer });
@@ -47,7 +53,13 @@ export const startAgent = async (
   const facts = { ...hostFacts(), ...(await openParts({ ...given, handle, serve, ask }, config)) };
   let everyMs = config.heartbeat;
   const beat = async (at: AbortSignal): Promise<void> => {
-    ({ everyMs } = await ask(nodeAsks.heartbeat, { facts }, at));
+    try {
+      ({ everyMs } = await ask(nodeAsks.heartbeat, { facts }, at));
+    } catch (error) {
+      await onHeartbeat?.({ qemuVersion: facts.qemuVersion, heartbeatError: toAppError(error).message });
+      throw error;
+    }
+    await onHeartbeat?.({ qemuVersion: facts.qemuVersion, heartbeatError: null });
   };
   runLoop({
     name: 'heartbeat',

@@ -33,15 +33,21 @@ export const startUnit = async (unit: string, { signal, run = exec }: Options = 
   if (code !== 0) throw new AppError('UNSUPPORTED', { message: `systemctl could not start ${unit}: ${stderr.trim() || `status ${code}`}` });
 };
 
-/** Starts or restarts the unit and waits until systemd calls it up. Throws UNSUPPORTED with what systemctl said. */
-export const restartUnit = async (options: Options = {}): Promise<void> => {
-  const { signal, run = exec } = options;
-  const result = await run('systemctl', ['restart', UNIT], { signal, timeoutMs: 120_000 });
+/** Starts or restarts a unit (by default the daemon's) and waits until systemd reports it as started. Throws UNSUPPORTED with systemctl's message. */
+export const restartUnit = async (options: Options & { readonly unit?: string } = {}): Promise<void> => {
+  const { signal, run = exec, unit = UNIT } = options;
+  const result = await run('systemctl', ['restart', unit], { signal, timeoutMs: 120_000 });
   if (result.code === 0) return;
   throw new AppError('UNSUPPORTED', {
-    message: `systemctl could not restart ${UNIT}: ${result.stderr.trim() || `status ${result.code}`}`,
-    hint: `Look at it: "systemctl status ${UNIT}" and "journalctl -u ${UNIT} -n 50".`,
+    message: `systemctl could not restart ${unit}: ${result.stderr.trim() || `status ${result.code}`}`,
+    hint: `Look at it: "systemctl status ${unit}" and "journalctl -u ${unit} -n 50".`,
   });
+};
+
+/** Stops the daemon's unit and waits until it has stopped. Throws UNSUPPORTED with systemctl's message. */
+export const stopUnit = async (): Promise<void> => {
+  const { code, stderr } = await exec('systemctl', ['stop', UNIT], { timeoutMs: 120_000 });
+  if (code !== 0) throw new AppError('UNSUPPORTED', { message: `systemctl could not stop ${UNIT}: ${stderr.trim() || `status ${code}`}` });
 };
 
 /**

@@ -21,13 +21,13 @@ import { useFrame } from './frame';
 import { PageLink } from './page-link';
 
 export const LINK = 'rounded-sm font-medium text-accent underline underline-offset-4';
-export const INSTALL_QEMU = 'apt install qemu-system-x86 qemu-utils';
+export const ENABLE_NODE = 'sudo quorated node enable';
 
 /** What to do on the page, where the remedy of a code names a command; a job keeps none at all. */
 const REMEDIES: Readonly<Record<string, string>> = {
   NODE_UNREACHABLE: 'See under Hosts whether it runs and reaches the replicas.',
   NODE_UNFIT: 'Ask for less, choose another host, or give one what it lacks.',
-  QEMU_MISSING: `Install QEMU on that host: ${INSTALL_QEMU}.`,
+  QEMU_MISSING: `Run "${ENABLE_NODE}" on that host. The command installs QEMU.`,
   QEMU_FAILED: 'These are the words of QEMU. Correct what they name, and try again.',
   VM_BUSY: 'Wait for the job that works on the machine, or cancel it.',
   VM_IGNORES_STOP: 'Shut it down from its console, give it more time, or pull its plug.',

@@ -2,7 +2,7 @@ import type { Node } from '@quorate/core/api/nodes';
 import { formatList } from '../lib/format';
 import { CopyBlock } from '../ui/copy-block';
 import { Notice } from '../ui/notice';
-import { Code, INSTALL_QEMU, LINK } from './compute-parts';
+import { Code, ENABLE_NODE, LINK } from './compute-parts';
 import { PageLink } from './page-link';
 
 /** Why no machine can run anywhere, and what to do; nothing where one can. */
@@ -12,12 +12,7 @@ export const HostsLack = ({ nodes }: { readonly nodes: readonly Node[] }) => {
   if (nodes.length === 0)
     return (
       <Notice tone="info" title="Machines need a host, and there is none yet">
-        <CopyBlock label="A host needs QEMU" hint="as root, on Debian and Ubuntu" text={INSTALL_QEMU} />
-        <p className="pt-1">
-          The lab of <Code>npm start</Code> needs no more than that, and a new start. An installed replica becomes a host with this in{' '}
-          <Code>/etc/quorate/quorate.yaml</Code>, and a restart:
-        </p>
-        <CopyBlock label="Configuration" text={'node:\n  enabled: true'} />
+        <CopyBlock label="Run VMs on a replica" hint="on the replica's host; installs QEMU" text={ENABLE_NODE} />
         <p>
           Or{' '}
           <PageLink href="/hosts?new=1" className={LINK}>
@@ -25,13 +20,17 @@ export const HostsLack = ({ nodes }: { readonly nodes: readonly Node[] }) => {
           </PageLink>
           , with one command.
         </p>
+        <p>
+          In the <Code>npm start</Code> lab, install QEMU with <Code>apt install --no-install-recommends qemu-system-x86 qemu-utils</Code> and start the lab
+          again. The Compose lab does not run VMs.
+        </p>
       </Notice>
     );
   if (bare.length > 0)
     return (
       <Notice tone="warning" title={`QEMU is not installed on ${formatList(bare)}`}>
-        <p>It is what runs machines. Install it, then restart Quorate there.</p>
-        <CopyBlock label="Command" hint="as root, on Debian and Ubuntu" text={INSTALL_QEMU} />
+        <p>VMs need QEMU. This command installs QEMU and restarts Quorate.</p>
+        <CopyBlock label="Command" hint="on each of these hosts" text={ENABLE_NODE} />
       </Notice>
     );
   return (

@@ -78,9 +78,12 @@ const unfitOf = (node: PlacedNode, wish: PlacementWish, takenBytes: number): Unf
   return wish.memoryBytes > leftBytes ? { code: 'NODE_UNFIT', words: `has ${mib(leftBytes)} of memory left, where ${mib(wish.memoryBytes)} are needed` } : null;
 };
 
+const NO_NODES_HINT =
+  'Run "sudo quorated node enable" on a replica, or add a host with "quorate node token create". A node that has just started needs a few seconds to register.';
+
 const noNode = ({ name, node }: PlacementWish, nodes: readonly PlacedNode[]): AppError => {
   const names = nodes.map((one) => one.name).join(', ');
-  const hint = nodes.length === 0 ? 'Set node.enabled: true on a replica, or add a host: "quorate node token create".' : `Nodes: ${names}.`;
+  const hint = nodes.length === 0 ? NO_NODES_HINT : `Nodes: ${names}.`;
   if (node !== undefined) return new AppError('NOT_FOUND', { message: `there is no node ${node}`, hint });
   return new AppError('NODE_UNFIT', { message: `there is no ${nodes.length === 0 ? '' : 'other '}node that could run ${name}`, hint });
 };

@@ -6,7 +6,7 @@ const refused = { http: 409, trpc: 'CONFLICT', exit: 65 } as const;
 export const computeRows = {
   NODE_UNREACHABLE: { http: 503, trpc: 'SERVICE_UNAVAILABLE', exit: 69, remedy: 'See that the host runs and reaches the replicas: "quorate node list".' },
   NODE_UNFIT: { ...refused, remedy: 'Choose another node, or give this one what it lacks; the message says what.' },
-  QEMU_MISSING: { ...refused, remedy: 'Install QEMU on that host: "apt install qemu-system-x86 qemu-utils".' },
+  QEMU_MISSING: { ...refused, remedy: 'Run "sudo quorated node enable" on that host. The command installs QEMU.' },
   QEMU_FAILED: { http: 502, trpc: 'INTERNAL_SERVER_ERROR', exit: 70, remedy: "The message has QEMU's own words. Correct what they name, and repeat." },
   VM_BUSY: { ...refused, exit: 75, remedy: 'Wait for the job that works on the machine, or cancel it: "quorate vm show".' },
   VM_STATE: { ...refused, remedy: 'The machine cannot do this as it is now; the message says what it takes.' },

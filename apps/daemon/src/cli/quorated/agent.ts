@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { MemberNameSchema } from '@quorate/core/cluster/member';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import { parseInvitation } from '@quorate/core/join/invitation';
+import { clearAgentStatus, createAgentStatusWriter, waitForAgentConnection } from '../../agent/agent-status';
 import { type Joined, joinAsNode, ownMembership, readJoined } from '../../agent/own-membership';
 import { agentDirOf, lockAgentDir, startAgent } from '../../agent/run-agent';
 import { readEnvironment } from '../../config/environment';
@@ -33,7 +34,7 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
   if (existsSync(join(dataDir, 'identity.json')))
     throw new AppError('CONFLICT', {
       message: `${dataDir} holds a replica`,
-      hint: 'A replica is a node too with "node: { enabled: true }" in its configuration.',
+      hint: 'To run VMs on a replica, run "sudo quorated node enable" instead.',
     });
   const name = nameOf(options.name ?? (await readJoined(dir))?.name ?? hostname());
   const isPlain = invitation !== null && !options.foreground && options.config === undefined && !options.set?.length && process.getuid?.() === 0;
@@ -54,11 +55,15 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
       if (problems.length > 0) logger.warn({ problems }, 'other users have access to keys or data; run the commands to fix this');
       await openDataDir(dataDir);
       await lockAgentDir(here);
+      await clearAgentStatus(dir);
+      if (invitation !== null && unit !== 'absent') process.stdout.write(`joining the cluster as node ${name}\n`);
       const joined: Joined | null = invitation === null ? await readJoined(dir) : await joinAsNode({ dir, name, invitation }, signal);
       if (joined === null)
         throw new AppError('CONFIG_INVALID', { message: 'this host is no node yet', hint: 'Run the command that "quorate node token create" prints.' });
       if (unit !== 'absent') return;
-      const dial = await startAgent(here, { config: config.node, membership: ownMembership(here, joined) });
+      closer.push('status file', () => clearAgentStatus(dir));
+      const onHeartbeat = createAgentStatusWriter(dir, logger);
+      const dial = await startAgent(here, { config: config.node, membership: ownMembership(here, joined), onHeartbeat });
       dial(joined.replicaUrls);
       fitMemory({ signal, logger });
       logger.info({ name: joined.name }, 'ready');
@@ -74,7 +79,10 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
   // At the next boot it would begin a cluster of its own.
   await systemctl('disable', '--quiet', UNIT);
   await systemctl('enable', '--now', '--quiet', AGENT_UNIT);
-  process.stdout.write(`${name} is a node now, and ${AGENT_UNIT} runs. On a replica: quorate node list\n`);
+  process.stdout.write(`started ${AGENT_UNIT}; waiting for it to connect to the cluster\n`);
+  const { qemuVersion } = await waitForAgentConnection(dir);
+  const next = qemuVersion === null ? 'It cannot run VMs until QEMU is installed: sudo quorated node enable' : 'On a replica: quorate node list';
+  process.stdout.write(`${name} is a node now. ${next}\n`);
 };
 
 const nameOf = (text: string): string => {

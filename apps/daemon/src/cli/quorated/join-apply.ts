@@ -1,25 +1,37 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
-import { restartUnit, unitState } from '../../host/systemd';
+import { DEFAULT_CONFIG_PATH } from '../../config/load-config';
+import { restartUnit, stopUnit, UNIT, unitState } from '../../host/systemd';
 import { removeFile, writeFileAtomic } from '../../kit/atomic-file';
 import { systemClock } from '../../kit/clock';
+import { isProcessAlive } from '../../kit/process-info';
 import { writeJoinerState } from '../../services/join/joiner-state';
 import { endPushedJoin } from '../../services/join/pushed-join';
-import type { JoinOptions } from './join-options';
 import type { JoinPlan } from './join-plan';
 import { clearLastError, readLastError } from './last-error';
 import { readLocalState, restartLocalDaemon } from './local-daemon';
 
+type Say = (line: string) => void;
+/** How the daemon ran on this host before the join. `process` is a daemon that systemd does not manage. */
+type Daemon = 'running-service' | 'stopped-service' | 'process';
+/** `role` is null while the join has not finished. */
+type Progress = { readonly role: 'voter' | 'standby' | null; readonly lastStep: string };
+
 const POLL_MS = 300;
-/** A daemon that was restarted has this long to come back. */
+/** After this long without an answer from the daemon, check whether its process still exists. */
 const SILENCE_MS = 15_000;
 
 /** What becomes of a join that was pushed to this host and is still under way. */
 const OVERTAKEN = { code: 'JOIN_UNDONE', message: '"quorated join" on this host took its place', hint: 'See what that command says.' };
 
-/** Writes token and configuration, then lets the daemon go on; follows it to a voter. On failure the former configuration is put back. */
-export const applyJoin = async (options: JoinOptions, plan: JoinPlan, say: (line: string) => void): Promise<void> => {
+/**
+ * Writes the token and the configuration, starts or restarts the daemon, and prints its progress until this host is a
+ * voter or a standby. If the join fails on a host that was already running, the former configuration is restored.
+ *
+ * @throws AppError The daemon's error, or `JOIN_TIMEOUT` after `waitMs`. After a timeout, the daemon continues the join.
+ */
+export const applyJoin = async (options: { readonly restart: boolean; readonly waitMs: number }, plan: JoinPlan, say: Say): Promise<void> => {
   const { paths } = plan;
   const { token, tokenFile } = plan.ticket;
   if (token !== '') await writeFileAtomic(plan.tokenPath, `${token}\n`);
@@ -36,53 +48,107 @@ export const applyJoin = async (options: JoinOptions, plan: JoinPlan, say: (line
     say(`not restarted, as asked; the join goes on at the next start of quorated`);
     return;
   }
-  if (!(await restartDaemon(plan))) {
+  const daemon = await findDaemon(plan);
+  if (daemon === null) {
     say(`no running quorated found; start it and the join goes on:\n  quorated serve --config ${plan.configPath}`);
     return;
   }
+  const deadline = performance.now() + options.waitMs;
+  let progress: Progress;
   try {
-    await follow(plan, say);
+    await launch(daemon, plan, say);
+    progress = await follow(plan, { daemon, deadline, say });
   } catch (error) {
-    if (plan.formerText !== null) {
-      await writeFileAtomic(plan.configPath, plan.formerText);
-      say(`put the former ${plan.configPath} back`);
-    }
+    await cleanUp(plan, { daemon, error, say });
     throw error;
   }
+  if (progress.role === null)
+    throw new AppError('JOIN_TIMEOUT', {
+      message: `this host has not become a voter yet; the last step was "${progress.lastStep}"`,
+      hint: 'quorated continues the join in the background. Check "quorate cluster status" on another replica, and "journalctl -u quorated" on this host.',
+    });
+  say(`this host is a ${progress.role} of the cluster`);
 };
 
-/** False when there is nothing to restart. */
-const restartDaemon = async (plan: JoinPlan): Promise<boolean> => {
-  if ((await unitState()) === 'active') {
+/** Returns null if no daemon is running and there is no service that would read the plan's configuration file. */
+const findDaemon = async (plan: JoinPlan): Promise<Daemon | null> => {
+  const unit = await unitState();
+  if (unit === 'active') return 'running-service';
+  if (plan.isDaemonRunning) return 'process';
+  return unit === 'inactive' && plan.configPath === DEFAULT_CONFIG_PATH && process.getuid?.() === 0 ? 'stopped-service' : null;
+};
+
+const launch = async (daemon: Daemon, { paths }: JoinPlan, say: Say): Promise<void> => {
+  if (daemon === 'process') return restartLocalDaemon(paths.adminSocket);
+  say(`${daemon === 'stopped-service' ? 'starting' : 'restarting'} ${UNIT}`);
+  try {
     await restartUnit();
-    return true;
+  } catch (error) {
+    // The daemon's own error explains more than systemctl's.
+    await throwLastError(paths.dataDir);
+    // On a slow host, systemctl can time out while the service is still starting.
+    if ((await unitState()) !== 'active') throw error;
   }
-  if (!plan.isDaemonRunning) return false;
-  await restartLocalDaemon(plan.paths.adminSocket);
-  return true;
 };
 
-/** Prints what the daemon does until it serves as a voter. Throws what it failed with. */
-const follow = async (plan: JoinPlan, say: (line: string) => void): Promise<void> => {
-  // What the daemon did before this command is not its news.
-  let shown = plan.formerLogLines;
+const cleanUp = async (plan: JoinPlan, { daemon, error, say }: { readonly daemon: Daemon; readonly error: unknown; readonly say: Say }): Promise<void> => {
+  if (daemon === 'stopped-service') {
+    // Unless the cluster undid the join, this host may be a member, so its service and configuration must stay.
+    if (!isAppError(error, 'JOIN_UNDONE')) {
+      if ((await unitState()) === 'active') say(`${UNIT} keeps running and retries the join`);
+      return;
+    }
+    // With the former configuration, the service would create a new cluster on its next attempt.
+    await stopUnit();
+    say(`stopped ${UNIT}`);
+  }
+  if (plan.formerText === null) return;
+  await writeFileAtomic(plan.configPath, plan.formerText);
+  say(`put the former ${plan.configPath} back`);
+};
+
+/** Prints the daemon's steps until it serves or the deadline (`performance.now()`) passes. Throws the daemon's error. */
+const follow = async (plan: JoinPlan, given: { readonly daemon: Daemon; readonly deadline: number; readonly say: Say }): Promise<Progress> => {
+  const { daemon, deadline, say } = given;
+  // A process that restarts in place may still report the steps of its previous run.
+  let shown = daemon === 'process' ? plan.formerLogLines : 0;
+  let lastStep = 'starting';
+  let pid: number | null = null;
   let hasJoined = false;
   let lastHeard = performance.now();
-  for (;;) {
+  while (performance.now() < deadline) {
     const state = await readLocalState(plan.paths.adminSocket);
     if (state !== null) {
       lastHeard = performance.now();
+      pid = state.pid;
       if (state.log.length < shown) shown = 0;
       for (const line of state.log.slice(shown)) say(`  ${line}`);
       shown = state.log.length;
+      lastStep = state.log.at(-1) ?? lastStep;
       hasJoined ||= state.stage === 'joining';
-      if (state.stage === 'serving' && state.log.includes('kept as a standby')) return say('this host is a standby of the cluster');
-      if (state.stage === 'serving' && (hasJoined || state.log.includes('promoted to voter'))) return say('this host is a voter of the cluster');
+      if (state.stage === 'serving' && state.log.includes('kept as a standby')) return { role: 'standby', lastStep };
+      if (state.stage === 'serving' && state.log.includes('promoted to voter')) return { role: 'voter', lastStep };
     }
-    const failure = await readLastError(plan.paths.dataDir);
-    if (failure !== null) throw new AppError(isErrorCode(failure.code) ? failure.code : 'INTERNAL', { message: failure.message, hint: failure.hint });
-    if (performance.now() - lastHeard > SILENCE_MS)
-      throw new AppError('DAEMON_UNREACHABLE', { message: 'quorated did not come back after its restart', hint: 'Look at its log: "journalctl -u quorated".' });
+    // A host also serves after a failed join, with its old data, so check for an error before reporting success.
+    await throwLastError(plan.paths.dataDir);
+    if (state?.stage === 'serving' && hasJoined) return { role: 'voter', lastStep };
+    if (performance.now() - lastHeard > SILENCE_MS) {
+      await requireAlive(daemon, pid);
+      lastHeard = performance.now();
+    }
     await sleep(POLL_MS);
   }
+  return { role: null, lastStep };
+};
+
+/** A daemon that does not answer may only be slow, so the join fails only if the process has exited. */
+const requireAlive = async (daemon: Daemon, pid: number | null): Promise<void> => {
+  const isAlive = daemon === 'process' ? pid !== null && (await isProcessAlive(pid, null)) : (await unitState()) !== 'inactive';
+  if (isAlive) return;
+  throw new AppError('DAEMON_UNREACHABLE', { message: 'quorated exited before the join finished', hint: 'Look at its log: "journalctl -u quorated".' });
+};
+
+const throwLastError = async (dataDir: string): Promise<void> => {
+  const failure = await readLastError(dataDir);
+  if (failure !== null) throw new AppError(isErrorCode(failure.code) ? failure.code : 'INTERNAL', { message: failure.message, hint: failure.hint });
 };

@@ -10,6 +10,8 @@ export type JoinOptions = ConfigOptions & {
   readonly invite?: string;
   readonly tokenDest?: string;
   readonly timeout?: string;
+  /** How long to follow the join, as a duration such as "15m". */
+  readonly wait: string;
   /** commander turns --no-restart into restart: false. */
   readonly restart: boolean;
   readonly force?: boolean;

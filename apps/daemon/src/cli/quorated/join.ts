@@ -2,6 +2,7 @@
 
 import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { parseDurationMs } from '@quorate/core/config/duration';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { parseInvitation } from '@quorate/core/join/invitation';
 import type { JoinCheck } from '@quorate/core/join/saga';
@@ -27,6 +28,7 @@ export const joinCommand = (): Command =>
     .option('--name <name>', "this replica's name in the cluster (default: the host name)")
     .option('--token-dest <file>', 'where a token given inline is kept until it is used (default <data_dir>/cluster-join-token)')
     .option('--timeout <duration>', 'how long the cluster may take to answer', '30s')
+    .option('--wait <duration>', 'how long to wait for this host to become a voter; the join continues in the background after that', '15m')
     .option('--no-restart', 'write the configuration and leave the daemon for a later restart')
     .option('--force', 'set aside the data of a host that belongs to a cluster of several members; undo another join of this host that is not finished')
     .option('--check-only', 'run the checks of both sides and change nothing')
@@ -51,6 +53,8 @@ const join = async (options: JoinOptions): Promise<void> => {
   };
   const checks: JoinCheck[] = [];
   try {
+    const waitMs = parseDurationMs(options.wait);
+    if (waitMs === null) throw new AppError('INVALID_INPUT', { message: `--wait ${options.wait} is not a duration, such as 90s or 15m` });
     const plan = await prepareJoin(options, readTicketOptions(options), say);
     if (plan.resumes) say(`an earlier join of this host goes on (${plan.state.phase})`);
     else {
@@ -59,7 +63,7 @@ const join = async (options: JoinOptions): Promise<void> => {
       const failure = checksError(checks);
       if (failure) throw failure;
     }
-    if (!options.checkOnly) await applyJoin(options, plan, say);
+    if (!options.checkOnly) await applyJoin({ restart: options.restart, waitMs }, plan, say);
     else if (!plan.resumes) await plan.abandon();
     if (options.json) process.stdout.write(`${JSON.stringify({ ok: true, checkOnly: options.checkOnly ?? false, checks })}\n`);
     else if (options.checkOnly) say(plan.resumes ? 'nothing was changed' : 'all checks passed; nothing was changed and the token is not spent');

@@ -45,11 +45,13 @@ Examples:
   quorated serve                                   start this replica with /etc/quorate/quorate.yaml
   quorated config check                            say what is wrong with the configuration
   quorated init --user ada                         make the first administrator of a new cluster
+  quorated node enable                             let this host run VMs
   quorated join --invite qri_… --name "$(hostname)"   make this host a replica of a running cluster`,
     );
   program.addCommand(serveCommand());
   program.addCommand(joinCommand());
   program.addCommand(agentCommand());
+  program.addCommand(nodeCommand());
   program.addCommand(initCommand());
   program.addCommand(userCommand());
   program.addCommand(caCommand());
@@ -85,6 +87,15 @@ const agentCommand = (): Command =>
     .option('--foreground', 'with --invite: run here, also where there is a unit')
     .addHelpText('after', '\nExample:\n  sudo quorated agent --invite qri_… --name "$(hostname)"')
     .action((options: AgentOptions) => runCommand(async () => (await import('./agent')).runAgent(options)));
+
+const nodeCommand = (): Command =>
+  new Command('node').description('Run VMs on this host.').addCommand(
+    new Command('enable')
+      .description('Make this host a node: install QEMU, set node.enabled, restart the replica when that is safe, and wait until the node is ready.')
+      .option('--config <file>', 'configuration file (default /etc/quorate/quorate.yaml, or QUORATE_CONFIG)')
+      .addHelpText('after', '\nThe command skips the steps that are already done, so it is safe to run again.\n\nExample:\n  sudo quorated node enable')
+      .action((options: ConfigOptions) => runCommand(async () => (await import('./node-enable')).enableNode(options))),
+  );
 
 const backupCommand = (): Command =>
   new Command('backup')

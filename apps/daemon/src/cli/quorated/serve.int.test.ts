@@ -1,9 +1,10 @@
-import { cp, readFile } from 'node:fs/promises';
+import { chmod, cp, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { MemberListSchema } from '@quorate/core/api/cluster';
 import { CreateJoinTokenOutputSchema, ListJoinTokensOutputSchema } from '@quorate/core/api/join-tokens';
 import { errorRow } from '@quorate/core/errors/codes';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { qemuHere } from '../../qemu/testing/installed';
 import { readLastError } from './last-error';
 import { createHost, type Daemon, type Host, openQuorated, type Quorated } from './testing/quorated';
 
@@ -42,6 +43,24 @@ describe('quorated serve', () => {
     await expect.poll(async () => (await host.etcdPid().catch(() => before)) !== before, { timeout: 20_000 }).toBe(true);
     await expect.poll(() => tokens(host).then((list) => list.length), { timeout: 20_000 }).toBe(1);
   });
+
+  it.skipIf(qemuHere === null)(
+    'becomes a ready node with "quorated node enable", which does nothing the second time',
+    async () => {
+      await chmod(host.configFile, 0o640);
+      const before = await readFile(host.configFile, 'utf8');
+      const first = await quorated.run('node', 'enable', '--config', host.configFile);
+      expect(first, first.stderr).toMatchObject({ code: 0, stdout: expect.stringMatching(/restarting n0.*node n0 is ready/s) });
+      expect(await host.call('query', 'nodes.list')).toMatchObject({ nodes: [{ name: 'n0', state: 'ready', qemuVersion: qemuHere?.version }] });
+      const etcdPid = await host.etcdPid();
+      const second = await quorated.run('node', 'enable', '--config', host.configFile);
+      expect(second, second.stderr).toMatchObject({ code: 0, stdout: expect.not.stringContaining('restarting') });
+      expect(await host.etcdPid()).toBe(etcdPid);
+      expect(await readFile(host.configFile, 'utf8')).toBe(`${before}node:\n  enabled: true\n`);
+      expect((await stat(host.configFile)).mode & 0o777).toBe(0o640);
+    },
+    120_000,
+  );
 
   it('cannot be started twice on the same data: terminal and exit status say why, and the one that runs is not said to have failed', async () => {
     const second = await quorated.run('serve', '--config', host.configFile);

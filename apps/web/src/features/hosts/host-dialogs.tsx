@@ -5,7 +5,7 @@ import type { Node } from '@quorate/core/api/nodes';
 import { backupsOnlyOn } from '@quorate/core/api/vm-backups';
 import { KeyRound, Trash2, Wrench } from 'lucide-react';
 import { useState } from 'react';
-import { Code, FormDialog, INSTALL_QEMU } from '../../components/compute-parts';
+import { Code, ENABLE_NODE, FormDialog } from '../../components/compute-parts';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { useFrame } from '../../components/frame';
 import { RelativeTime } from '../../components/time-text';
@@ -38,7 +38,7 @@ export const AddHostDialog = ({ onClose }: { readonly onClose: () => void }) => 
         replicas.
       </p>
       <p className="text-soft">
-        A replica needs no command: set <Code>node.enabled: true</Code> in its configuration, and restart it.
+        To run VMs on a replica, run <Code>{ENABLE_NODE}</Code> on its host instead.
       </p>
     </FormDialog>
   );
@@ -50,9 +50,9 @@ const HostCommand = ({ issued, onClose }: { readonly issued: CreateJoinTokenOutp
   const come = names.filter((name) => !before.includes(name));
   return (
     <Dialog open sticky title="Add a host" onClose={onClose} footer={<Button onClick={onClose}>Done</Button>}>
-      <CopyBlock label="First, QEMU" hint="as root on the new host" text={INSTALL_QEMU} />
-      <CopyBlock label="Then join" hint="where Quorate is installed" text={issued.joinCommand} />
+      <CopyBlock label="Join" hint="where Quorate is installed" text={issued.joinCommand} />
       {issued.installCommand !== null && <CopyBlock label="Or install Quorate and join" hint="from this replica" text={issued.installCommand} />}
+      <CopyBlock label="Then install QEMU" hint="on the new host, if QEMU is missing" text={ENABLE_NODE} />
       <p className="text-xs text-soft">
         Shown once. It lets one host in, and ends <RelativeTime at={issued.token.expiresAt} />.
       </p>

@@ -2,7 +2,7 @@
 
 import type { Node } from '@quorate/core/api/nodes';
 import { Plus, Server } from 'lucide-react';
-import { Actions, Code, ComputeFailure, Heads, INSTALL_QEMU, LINK, Meter, RowButton } from '../../components/compute-parts';
+import { Actions, Code, ComputeFailure, ENABLE_NODE, Heads, LINK, Meter, RowButton } from '../../components/compute-parts';
 import { useFrame } from '../../components/frame';
 import { HostsLack } from '../../components/hosts-lack';
 import { ListState } from '../../components/list-state';
@@ -126,7 +126,7 @@ const Engine = ({ accel, qemuVersion }: Pick<Node, 'accel' | 'qemuVersion'>) => 
       {accel === 'kvm' ? 'KVM' : accel === 'tcg' ? 'emulation' : 'no QEMU'}
     </ToneMark>
     <span className="block min-w-32 text-xs text-soft">
-      {qemuVersion === null ? <Code>{INSTALL_QEMU}</Code> : `QEMU ${qemuVersion}${accel === 'tcg' ? '; slow without KVM' : ''}`}
+      {qemuVersion === null ? <Code>{ENABLE_NODE}</Code> : `QEMU ${qemuVersion}${accel === 'tcg' ? '; slow without KVM' : ''}`}
     </span>
   </>
 );

@@ -13,7 +13,7 @@ const qemuOf = ({ accel, qemuVersion }: Node): string => (qemuVersion === null ?
 const freeOf = (free: number | null): string => (free === null ? '?' : bytes(free));
 
 const listView = (nodes: readonly Node[], { terminal }: Session): string => {
-  if (nodes.length === 0) return 'There is no such node. Set node.enabled on a replica, or add a host: "quorate node token create".\n';
+  if (nodes.length === 0) return 'There is no such node. Run "sudo quorated node enable" on a replica, or add a host: "quorate node token create".\n';
   return table<Node>(
     [
       { title: 'NAME', cell: ({ name }) => name },
@@ -39,7 +39,7 @@ const nodeView = (node: Node, nowMs: number): string =>
     ['processors', `${node.cpus}, ${node.arch}`],
     ['memory', `${bytes(node.memoryBytes)}, free: ${freeOf(node.freeMemoryBytes)}`],
     ['free disk', freeOf(node.freeDiskBytes)],
-    ['QEMU', node.qemuVersion === null ? 'none: "apt install qemu-system-x86 qemu-utils" there, and restart Quorate' : qemuOf(node)],
+    ['QEMU', node.qemuVersion === null ? 'none: run "sudo quorated node enable" on that host' : qemuOf(node)],
     ['Quorate', node.quorateVersion],
     ['pools', node.pools.join(', ')],
     ['networks', node.networks.join(', ')],
