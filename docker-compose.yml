@@ -1,15 +1,21 @@
-# Three replicas on one machine. The first begins a cluster, the others join it, as hosts do.
+# A lab of three replicas on one host. The first replica creates a cluster, and the other two join it.
 #
-#   npm run package && docker load -i .quorate/packages/quorate-image-*.tar
-#   docker compose up --wait
+#   docker compose up        builds the image, starts the lab, and prints its URL and first password
 #   docker compose exec quorate-1 quorate cluster status
-#   docker compose exec quorate-1 quorated init --user ada      # the first administrator
+#   docker compose down --volumes
 #
-# Dashboards: https://127.0.0.1:8081, :8082 and :8083. Stop one with "docker compose stop quorate-2" and watch.
-# Valid for Compose v2 and for docker-compose 1.29.
+# With "up --detach", read the password with "docker compose logs quorate-1". After updating the source, add --build.
+# The dashboards are at https://127.0.0.1:8081, :8082 and :8083. The lab has no QEMU, so it does not run VMs.
+# This file works with Compose v2 and with docker-compose 1.29.
 
 x-replica: &replica
-  image: quorate
+  build:
+    context: .
+    # Set BUILD_NETWORK=host if containers cannot reach the package registries.
+    network: ${BUILD_NETWORK:-default}
+    # Taken from the environment if they are set there. The Dockerfile describes them.
+    args: [BASE_IMAGE, ETCD_RELEASES_URL]
+  entrypoint: ["sh", "/usr/lib/quorate/compose-lab.sh"]
   restart: unless-stopped
   read_only: true
   tmpfs: [/tmp]
@@ -20,27 +26,18 @@ x-replica: &replica
   healthcheck:
     test: ["CMD", "node", "/usr/lib/quorate/healthcheck.mjs"]
     interval: 5s
-    timeout: 5s
-    start_period: 60s
+    timeout: 10s
+    start_period: 180s
 
 x-joiner: &joiner
   <<: *replica
   # Started, not healthy: from the second start on, the first one has no quorum without these.
   depends_on: [quorate-1]
-  entrypoint: ["sh", "-ec"]
-  # Once, before its first start. The first replica gives the invitation to whoever may write to its admin socket.
-  command:
-    - |
-      if [ ! -e /etc/quorate/quorate.yaml ]; then
-        until quorate --socket /first/admin.sock cluster events 2> /dev/null | grep -q replica.started; do sleep 1; done
-        invitation=$$(quorate --socket /first/admin.sock cluster join-token create --json | sed 's/.*"invitation":"\([^"]*\)".*/\1/')
-        quorated join --no-restart --name "$$REPLICA" --invite "$$invitation"
-      fi
-      exec quorated serve
 
 services:
   quorate-1:
     <<: *replica
+    command: [first]
     environment:
       QUORATE_ETCD__NAME: quorate-1
       QUORATE_LISTENERS__ADMIN_SOCKET__PATH: /run/quorate/admin.sock
@@ -53,8 +50,8 @@ services:
 
   quorate-2:
     <<: *joiner
+    command: [join, quorate-2]
     environment:
-      REPLICA: quorate-2
       QUORATE_LISTENERS__PUBLIC__ADVERTISE_URL: https://127.0.0.1:8082
     ports: ["127.0.0.1:8082:8080"]
     volumes: ["data-2:/var/lib/quorate", "first:/first"]
@@ -64,8 +61,8 @@ services:
 
   quorate-3:
     <<: *joiner
+    command: [join, quorate-3]
     environment:
-      REPLICA: quorate-3
       QUORATE_LISTENERS__PUBLIC__ADVERTISE_URL: https://127.0.0.1:8083
     ports: ["127.0.0.1:8083:8080"]
     volumes: ["data-3:/var/lib/quorate", "first:/first"]

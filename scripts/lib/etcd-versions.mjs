@@ -1,7 +1,7 @@
 // The other versions of etcd that `npm run test:all` tests with: the newer ones, and one from before 3.5.20, whose data do not fit them.
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { etcdPrograms } from './etcd.mjs';
+import { etcdPrograms } from './etcd-programs.mjs';
 import { capture, which } from './exec.mjs';
 import { etcdVersionsDir, root } from './paths.mjs';
 import { SetupProblem } from './problem.mjs';
@@ -20,18 +20,24 @@ export async function ensureEtcdVersions({ say }) {
     const bin = join(etcdVersionsDir, version);
     if (etcdPrograms.every((name) => existsSync(join(bin, name)))) continue;
     say(`building etcd ${version}, for the tests of upgrades`);
-    await build(version, bin);
+    try {
+      await buildEtcd(version, bin);
+    } catch (error) {
+      if (!(error instanceof SetupProblem)) throw error;
+      const detail = [error.message, error.detail, `Or put ${etcdPrograms.join(', ')} of etcd ${version} into ${bin}.`].filter(Boolean).join('\n');
+      throw new SetupProblem(`etcd ${version} is missing, with which npm run test:all tests upgrades`, { detail, cause: error });
+    }
   }
 }
 
-/** Builds beside the final place and renames, so that an interrupted build is never mistaken for a finished one. */
-async function build(version, bin) {
-  const missing = (detail) =>
-    new SetupProblem(`etcd ${version} is missing, with which npm run test:all tests upgrades`, {
-      detail: `${detail}\nOr put ${etcdPrograms.join(', ')} of etcd ${version} into ${bin}.`,
-    });
+/**
+ * Builds the three etcd programs of a version into the directory `bin`. An interrupted build leaves `bin` unchanged.
+ *
+ * @throws {SetupProblem} if Go is not installed or the build fails
+ */
+export async function buildEtcd(version, bin) {
   const go = which('go', [process.env.PATH ?? '', '/usr/local/go/bin'].join(delimiter));
-  if (go === undefined) throw missing('Go was not found, so it cannot be built: install Go 1.24 or newer, so that "go" is on the PATH.');
+  if (go === undefined) throw new SetupProblem('Go was not found', { detail: 'Install Go 1.24 or newer, so that "go" is on the PATH.' });
   mkdirSync(etcdVersionsDir, { recursive: true });
   const dir = mkdtempSync(join(etcdVersionsDir, 'build-'));
   try {
@@ -42,8 +48,9 @@ async function build(version, bin) {
     const modules = Object.values(sources).map((name) => `go.etcd.io/etcd/${name}/v3@v${version}`);
     const builds = Object.entries(sources).map(([program, source]) => ['build', '-mod=mod', '-o', join(dir, 'bin', program), `go.etcd.io/etcd/${source}/v3`]);
     for (const args of [['get', ...modules], ...builds]) {
-      const { status, stderr } = await capture(go, args, { cwd: dir });
-      if (status !== 0) throw missing(`"go ${args[0]}" failed:\n${stderr.trim().split('\n').slice(-5).join('\n')}`);
+      // Without cgo the programs are static, like the etcd project's releases, so they can be packaged for other hosts.
+      const { status, stderr } = await capture(go, args, { cwd: dir, env: { ...process.env, CGO_ENABLED: '0' } });
+      if (status !== 0) throw new SetupProblem(`"go ${args[0]}" failed`, { detail: stderr.trim().split('\n').slice(-5).join('\n') });
     }
     rmSync(bin, { recursive: true, force: true });
     renameSync(join(dir, 'bin'), bin);

@@ -1,14 +1,16 @@
-// Chooses the etcd, etcdctl and etcdutl of this checkout: sound ones on the search path, else a project-local copy out of Debian's archive.
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, symlinkSync } from 'node:fs';
+// Chooses the etcd, etcdctl and etcdutl of this checkout: those on the search path if they are new enough, else a project-local copy.
+// The copy comes from Debian's archive. On other systems, such as Ubuntu, it is the pinned release of the etcd project.
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { delimiter, dirname, join, relative } from 'node:path';
 import { unpackDebianPackages } from './apt.mjs';
-import { capture, which } from './exec.mjs';
+import { etcdPrograms, inspectEtcd } from './etcd-programs.mjs';
+import { ensurePinnedEtcd } from './etcd-release.mjs';
+import { which } from './exec.mjs';
 import { etcdBin, root, toolsDir } from './paths.mjs';
 import { SetupProblem } from './problem.mjs';
 
 /** The first release without the defects that the product warns of. It runs on older ones too, but tests and figures shall not be about those defects. */
 const { version: minimum } = JSON.parse(readFileSync(join(root, 'packages/core/src/health/sound-etcd.json'), 'utf8'));
-export const etcdPrograms = ['etcd', 'etcdctl', 'etcdutl'];
 
 /** The Debian release whose etcd is sound: the next one. Its packages run on the two before it as well. */
 const suite = 'forky';
@@ -18,14 +20,14 @@ const copyBin = join(copyDir, 'usr', 'bin');
 /**
  * Chooses the three programs, fetching a copy when there are no sound ones, and links them to where everything in this checkout takes them from.
  *
- * @param {{ say: (line: string) => void }} options
+ * @param {{ say: (line: string) => void, pinned?: typeof ensurePinnedEtcd }} options `pinned` obtains the pinned release
  * @returns {Promise<{ bin: string, version: string }>} `bin` is the directory that holds them
  * @throws {SetupProblem} when neither is possible, saying what to install
  */
-export async function ensureEtcd({ say }) {
+export async function ensureEtcd({ say, pinned = ensurePinnedEtcd }) {
   const { found, passedOver } = await chooseEtcd();
   if (passedOver !== undefined) say(`${passedOver}, so it is not used`);
-  const etcd = found ?? (await fetchCopy({ say }));
+  const etcd = found ?? (await fetchCopy({ say, pinned }));
   linkPrograms(etcd.bin);
   return etcd;
 }
@@ -36,43 +38,39 @@ export async function ensureEtcd({ say }) {
  * @param {{ searchPath?: string, copy?: string }} [options]
  * @returns {Promise<{ found?: { bin: string, version: string }, passedOver?: string }>} `passedOver` says what is wrong with the one on the search path
  */
-export async function chooseEtcd({ searchPath = process.env.PATH ?? '', copy = copyBin } = {}) {
+export async function chooseEtcd({ searchPath, copy = copyBin } = {}) {
+  const onPath = await findEtcdOnPath({ searchPath, minimum });
+  if (onPath.found !== undefined) return onPath;
+  return { found: (await inspectEtcd(copy, minimum)).found, passedOver: onPath.problem };
+}
+
+/**
+ * @param {{ searchPath?: string, minimum: string }} options
+ * @returns {Promise<{ found?: { bin: string, version: string }, problem?: string }>} Neither field is set if the search path has no etcd.
+ */
+export async function findEtcdOnPath({ searchPath = process.env.PATH ?? '', minimum: oldest }) {
   // Our own links are the choice of an earlier run, not something to choose.
   const others = searchPath.split(delimiter).filter((dir) => dir !== etcdBin);
   const file = which('etcd', others.join(delimiter));
-  const onPath = file === undefined ? {} : await inspect(dirname(file));
-  if (onPath.found !== undefined) return onPath;
-  return { found: (await inspect(copy)).found, passedOver: onPath.problem };
+  return file === undefined ? {} : inspectEtcd(dirname(file), oldest);
 }
 
-/** Asks every program in `bin` for its version. */
-async function inspect(bin) {
-  let version = '';
-  for (const name of etcdPrograms) {
-    const file = join(bin, name);
-    if (!existsSync(file)) return { problem: `${file} does not exist` };
-    const answer = await capture(file, [name === 'etcd' ? '--version' : 'version'], { timeoutMs: 10_000, env: { ...process.env, ETCDCTL_API: '3' } });
-    version = /[Vv]ersion: (\d+\.\d+\.\d+)/.exec(answer.stdout)?.[1];
-    if (answer.status !== 0 || version === undefined) return { problem: `${file} does not answer with a version (${answer.stderr.trim().split('\n')[0]})` };
-    if (isOlder(version, minimum)) return { problem: `${file} is ${version}, older than ${minimum} and with known defects` };
+async function fetchCopy({ say, pinned }) {
+  const fromDebian = (dir, target) => {
+    say(`fetching etcd from Debian ${suite} into the project`);
+    return unpackDebianPackages({ suite, packages: ['etcd-server', 'etcd-client'], dir, target });
+  };
+  const fromRelease = async (_dir, target) => cpSync((await pinned({ say })).bin, join(target, 'usr', 'bin'), { recursive: true });
+  const failures = [];
+  for (const fill of [fromDebian, fromRelease]) {
+    try {
+      return await replaceCopy(fill);
+    } catch (error) {
+      if (!(error instanceof SetupProblem)) throw error;
+      failures.push(`${error.message}\n${error.detail}`.trim());
+    }
   }
-  return { found: { bin, version } };
-}
-
-function isOlder(version, other) {
-  const [one, two] = [version, other].map((text) => text.split('.').map(Number));
-  const at = one.findIndex((part, index) => part !== two[index]);
-  return at !== -1 && one[at] < two[at];
-}
-
-async function fetchCopy({ say }) {
-  say(`fetching etcd from Debian ${suite} into the project`);
-  try {
-    return await unpackCopy();
-  } catch (error) {
-    if (!(error instanceof SetupProblem)) throw error;
-    throw new SetupProblem(`etcd ${minimum} or newer is needed, and ${error.message}`, { detail: `${error.detail}\n${installAdvice}`.trim(), cause: error });
-  }
+  throw new SetupProblem(`etcd ${minimum} or newer is needed, and it could not be fetched`, { detail: [...failures, installAdvice].join('\n') });
 }
 
 const installAdvice = [
@@ -83,16 +81,16 @@ const installAdvice = [
 ].join('\n');
 
 /** Unpacks beside the final place and renames, so an interrupted fetch is never mistaken for a finished one. An older copy is replaced. */
-async function unpackCopy() {
+async function replaceCopy(fill) {
   mkdirSync(toolsDir, { recursive: true });
   for (const left of readdirSync(toolsDir).filter((name) => name.startsWith('fetch-'))) rmSync(join(toolsDir, left), { recursive: true, force: true });
   const dir = mkdtempSync(join(toolsDir, 'fetch-'));
   try {
     const target = join(dir, 'root');
     mkdirSync(target);
-    await unpackDebianPackages({ suite, packages: ['etcd-server', 'etcd-client'], dir, target });
-    const { found, problem } = await inspect(join(target, 'usr', 'bin'));
-    if (found === undefined) throw new SetupProblem(`the one of Debian ${suite} cannot be used here: ${problem}`);
+    await fill(dir, target);
+    const { found, problem } = await inspectEtcd(join(target, 'usr', 'bin'), minimum);
+    if (found === undefined) throw new SetupProblem(`the fetched etcd cannot be used here: ${problem}`);
     rmSync(copyDir, { recursive: true, force: true });
     renameSync(target, copyDir);
     return { ...found, bin: copyBin };

@@ -7,7 +7,7 @@ import { QUORATE_VERSION } from '@quorate/core/version';
 import { playMachines } from '../checks/machines-under-systemd';
 import { startContainerEngine } from '../harness/container-engine';
 import { makeOtherVersion, makePackages } from '../harness/packages';
-import { createSystemdHosts, type SystemdHost, systemdHostsObstacle } from '../harness/systemd-hosts';
+import { createSystemdHosts, makeHostImage, type SystemdHost, systemdHostsObstacle } from '../harness/systemd-hosts';
 import { GaveUp, waitFor } from '../harness/wait-for';
 
 const HELP = `npm run prove:install [-- OPTIONS] [SYSTEM…]: installs, grows, upgrades and removes Quorate on hosts with a real systemd, and in containers
@@ -15,6 +15,7 @@ const HELP = `npm run prove:install [-- OPTIONS] [SYSTEM…]: installs, grows, u
   SYSTEM          a suite of Debian, compose, or machines: virtual machines under systemd; machines:SUITE on that (default: bookworm trixie compose machines)
   --from DIR      packages of an earlier release: the cluster begins with those, and is upgraded
   --packages DIR  made before; without it they are made anew
+  --docker DIR    keeps Docker's images and build cache in this directory for the next run
 `;
 
 const NEXT = '90.0.0';
@@ -24,6 +25,7 @@ const FAILS = "if (process.argv.includes('serve')) process.exit(78);";
 const MOST_EXPOSURE = 2.5;
 const LINE_MS = 10_000;
 const WAIT_MS = 120_000;
+const BUILD_MS = 1_800_000;
 type Hosts = readonly [SystemdHost, SystemdHost, SystemdHost];
 
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
@@ -31,7 +33,7 @@ const say = (line: string): void => void process.stdout.write(`${line}\n`);
 const main = async (): Promise<number> => {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
-    options: { from: { type: 'string' }, packages: { type: 'string' }, help: { type: 'boolean', short: 'h' } },
+    options: { from: { type: 'string' }, packages: { type: 'string' }, docker: { type: 'string' }, help: { type: 'boolean', short: 'h' } },
   });
   const obstacle = values.help ? HELP : await systemdHostsObstacle();
   if (obstacle !== null) {
@@ -47,7 +49,7 @@ const main = async (): Promise<number> => {
   const hasFormer = values.from !== undefined;
   for (const system of positionals.length === 0 ? ['bookworm', 'trixie', 'compose', 'machines'] : positionals) {
     if (system.startsWith('machines')) await proveMachines(system.split(':')[1] ?? 'bookworm', packages);
-    else await (system === 'compose' ? proveCompose(packages, hasFormer) : prove(system, packages, hasFormer));
+    else await (system === 'compose' ? proveCompose(packages, values.docker && path.resolve(values.docker)) : prove(system, packages, hasFormer));
   }
   return 0;
 };
@@ -63,30 +65,41 @@ const step = async (what: string, act: () => Promise<string>): Promise<void> => 
   say(`  ${((performance.now() - beganMs) / 1_000).toFixed(1).padStart(6)} s  ${what}: ${seen}`);
 };
 
-const proveCompose = async (packages: string, hasFormer: boolean): Promise<void> => {
+const proveCompose = async (packages: string, dockerDir: string | undefined): Promise<void> => {
   say('\nCompose');
-  const { must, close } = await startContainerEngine();
+  const { must, buildBaseImage, close } = await startContainerEngine(dockerDir);
   takeAway = close;
-  const load = (dir: string) => must(`docker load -i '${dir}'/quorate-image-*.tar`);
   const quorate = (command: string) => must(`compose exec -T quorate-2 quorate ${command}`);
   const whole = async (): Promise<string> => {
     await must('for port in 8081 8082 8083; do until curl -fsk https://127.0.0.1:$port/readyz; do sleep .3; done; done');
     const look = async () => /.*3 of 3 voters.*/.exec(await quorate('cluster status'))?.[0] ?? null;
     return waitFor(look, { timeoutMs: WAIT_MS, everyMs: 200, what: 'three voters' });
   };
+  const waitForLog = (pattern: RegExp): Promise<RegExpExecArray> =>
+    waitFor(async () => pattern.exec(await must('compose logs --no-color quorate-1')), { timeoutMs: WAIT_MS, everyMs: 1_000, what: `${pattern} in the log` });
   try {
-    await load(hasFormer ? path.join(packages, 'former') : packages);
-    await step('one begins, two join', () => must('compose up -d').then(whole));
-    await step('a user, and a backup', async () => {
-      await must('compose exec -T quorate-1 quorated init --user ada');
-      return headOf(await quorate('backup create --wait'));
+    await must('compose down --volumes');
+    await step('a local base image', async () => {
+      await buildBaseImage({ debianImage: await makeHostImage(say), packages });
+      return 'built';
     });
+    await step('"compose up" builds the image, one replica creates the cluster, and two join', () =>
+      must('compose up -d --build', { timeoutMs: BUILD_MS }).then(whole),
+    );
+    await step('the URL and the password in the log sign in', async () => {
+      const [, url, password] = await waitForLog(/Dashboard: (\S+).*?Password: +(\S+)/s);
+      const body = JSON.stringify({ userName: 'admin', password });
+      await must(`curl -fsSk ${url}/ | grep -qi '<html'`);
+      await must(`curl -fsSk -H 'origin: ${url}' -H 'content-type: application/json' -d '${body}' ${url}/trpc/session.signIn`);
+      return `${url}, with ${headOf(await must('compose exec -T quorate-1 etcd --version'))}`;
+    });
+    await step('a backup', async () => headOf(await quorate('backup create --wait')));
     await step('all are killed, and started', () => must('compose kill; compose start').then(whole));
     await step('all are taken down, and brought up', () => must('compose down; compose up -d').then(whole));
-    await step('the image of this checkout, one container after the other', async () => {
-      await load(packages);
+    await step('a later start keeps the password', async () => (await waitForLog(/Password: +already set/))[0]);
+    await step('the containers are replaced one after the other', async () => {
       for (const name of ['quorate-3', 'quorate-2', 'quorate-1']) await must(`compose up -d --no-deps --force-recreate ${name}`).then(whole);
-      await quorate('user list | grep ada');
+      await quorate('user list | grep admin');
       return headOf(await quorate(`--version | grep -F ${QUORATE_VERSION}`));
     });
     await step('removed', () => must('compose down --volumes; [ -z "$(docker ps -aq; docker volume ls -q)" ]; printf "nothing is left"'));
@@ -124,7 +137,9 @@ const play = async (hosts: Hosts, hasFormer: boolean): Promise<void> => {
   const [first, second, third] = hosts;
   const folder = hasFormer ? '/packages/former' : '/packages';
   await step('two packages on the first host, and its start', async () => {
-    await first.must(`dpkg -i ${folder}/quorate*.deb && systemctl start quorated`, { timeoutMs: WAIT_MS });
+    const extras = await first.must('dpkg-deb --field /packages/quorate_*.deb Recommends');
+    if (extras.trim() !== '') throw new Error(`apt would also install ${extras}`);
+    await first.must(`apt-get install --yes ${folder}/quorate*.deb && systemctl start quorated`, { timeoutMs: WAIT_MS });
     return headOf(await first.must('quorate cluster status'));
   });
   await step('systemd-analyze security', async () => {
@@ -132,8 +147,9 @@ const play = async (hosts: Hosts, hasFormer: boolean): Promise<void> => {
     if (!(exposure <= MOST_EXPOSURE)) throw new Error(`the service is exposed by ${exposure}, more than ${MOST_EXPOSURE}`);
     return String(exposure);
   });
+  await second.must(`dpkg -i ${folder}/quorate-runtime*.deb`, { timeoutMs: WAIT_MS });
+  if (!hasFormer) await step('the pasted line fails when the cluster undoes the join', () => pasteAndUndo(first, second));
   await step('the pasted line on a host that has Node.js and etcd', async () => {
-    await second.must('dpkg -i /packages/quorate-runtime*.deb', { timeoutMs: WAIT_MS });
     const beganMs = performance.now();
     await paste(first, second);
     await untilVoters(first, 2);
@@ -169,6 +185,12 @@ const play = async (hosts: Hosts, hasFormer: boolean): Promise<void> => {
         await host.must('install -m 0644 /usr/lib/quorate-upgrades/current/quorated.service /etc/systemd/system/ && systemctl daemon-reload');
       return seen;
     });
+  if (hasFormer) await step('the runtime package on the other hosts, and the upgrade of etcd under writes', () => upgradeRuntime(hosts));
+  await step('"node enable" without a package mirror', async () => {
+    const { code, stderr } = await first.run('quorated node enable', { timeoutMs: WAIT_MS });
+    if (code === 0 || !stderr.includes('--no-install-recommends')) throw new Error(`it exited with ${code}: ${stderr}`);
+    return headOf(stderr);
+  });
   await step('one address for the cluster, and its holder is killed', () => moveAddress(hosts));
   await step('a program that does not start', async () => {
     await first.must(`quorate upgrade give /packages/quorate-${BROKEN}.tar.gz`, { timeoutMs: WAIT_MS });
@@ -191,7 +213,7 @@ const play = async (hosts: Hosts, hasFormer: boolean): Promise<void> => {
     return seen;
   });
   await step('removed', async () => {
-    await third.must('quorated uninstall --purge --yes', { timeoutMs: WAIT_MS });
+    await third.must(`quorated uninstall --purge --yes${hasFormer ? ' && dpkg --purge quorate-runtime' : ''}`, { timeoutMs: WAIT_MS });
     await second.must('quorated uninstall --purge --yes && test -x /usr/lib/quorate-runtime/bin/etcd && dpkg --purge quorate-runtime', { timeoutMs: WAIT_MS });
     await first.must('dpkg --purge quorate quorate-runtime', { timeoutMs: WAIT_MS });
     const left = await Promise.all(
@@ -227,11 +249,54 @@ const moveAddress = async (hosts: Hosts): Promise<string> => {
 
 const headOf = (text: string): string => text.split('\n')[0] ?? '';
 
-/** What the page and the command offer for a new host. */
-const paste = async (from: SystemdHost, to: SystemdHost): Promise<void> => {
+/** The join command that the dashboard and the CLI offer for a host without Quorate. */
+const createInstallCommand = async (from: SystemdHost): Promise<string> => {
   const minted = CreateJoinTokenOutputSchema.parse(JSON.parse(await from.must('quorate cluster join-token create --json')));
   if (minted.installCommand === null) throw new Error('there is no line to paste');
-  await to.must(minted.installCommand.replace(/^sudo /, ''), { timeoutMs: WAIT_MS });
+  return minted.installCommand.replace(/^sudo /, '');
+};
+
+const paste = async (from: SystemdHost, to: SystemdHost): Promise<void> => {
+  await to.must(await createInstallCommand(from), { timeoutMs: WAIT_MS });
+};
+
+/** Gives the new host an etcd that never catches up, and removes the learner while the pasted command is waiting. */
+const pasteAndUndo = async (from: SystemdHost, to: SystemdHost): Promise<string> => {
+  await to.write('/root/stalled-etcd', '#!/bin/sh\n[ "$1" = --version ] && exec /usr/lib/quorate-runtime/bin/etcd --version\nexec sleep 600\n');
+  await to.must('install /root/stalled-etcd /usr/local/bin/');
+  const command = (await createInstallCommand(from)).replace(/'$/, " --set etcd.binary=/usr/local/bin/stalled-etcd'");
+  const pasted = to.run(command, { timeoutMs: 2 * WAIT_MS });
+  const hasStarted = async () => (await to.run('journalctl --unit quorated | grep -q "etcd started as a learner"')).code === 0;
+  await waitFor(hasStarted, { timeoutMs: WAIT_MS, everyMs: 500, what: 'the learner to start' });
+  await from.must(`quorate cluster member remove ${to.name} --yes`);
+  const { code, stdout, stderr } = await pasted;
+  if (code === 0 || !stderr.includes('JOIN_UNDONE') || !stdout.includes('etcd started as a learner'))
+    throw new Error(`it exited with ${code}: ${stdout}${stderr}`);
+  // The host must not go on to create a cluster of its own, now or at the next boot.
+  await to.must('! systemctl is-active quorated && ! systemctl is-enabled quorated');
+  return `exit status ${code}, ${headOf(stderr)}`;
+};
+
+/** Follows docs/tasks/upgrade.md while a client writes keys, and verifies that every acknowledged key exists afterwards. */
+const upgradeRuntime = async ([first, ...others]: Hosts): Promise<string> => {
+  for (const host of others) await host.must('dpkg -i /packages/quorate-runtime*.deb', { timeoutMs: WAIT_MS });
+  const writer = first.must(
+    'i=0; until [ -e /root/stop ]; do i=$((i + 1)); if quorate kv put upgrade/$i value > /dev/null 2>&1; then echo upgrade/$i; fi; sleep 1; done',
+    {
+      timeoutMs: 6 * WAIT_MS,
+    },
+  );
+  await upgradeTo(first, '').finally(() => first.must('touch /root/stop'));
+  const acknowledged = (await writer).split('\n').filter(Boolean);
+  const stored = new Set((await first.must('quorate kv list upgrade/ --json')).match(/upgrade\/\d+/g));
+  const lost = acknowledged.filter((key) => !stored.has(key));
+  if (acknowledged.length === 0 || lost.length > 0) throw new Error(`of ${acknowledged.length} acknowledged writes, these are lost: ${lost.join(', ')}`);
+  const packaged = headOf(await first.must('/usr/lib/quorate-runtime/bin/etcd --version'));
+  for (const host of [first, ...others]) {
+    const running = headOf(await host.must('/proc/$(pgrep -x etcd)/exe --version'));
+    if (running !== packaged) throw new Error(`${host.name} runs ${running}, not ${packaged}`);
+  }
+  return `${packaged} on all hosts; all ${acknowledged.length} acknowledged writes are there`;
 };
 
 const untilVoters = (host: SystemdHost, count: number) =>

@@ -59,7 +59,7 @@ type HostsOptions = {
 
 export const createSystemdHosts = async (count: number, say: (line: string) => void, options: HostsOptions = {}): Promise<SystemdHosts> => {
   const { areNodes = false } = options;
-  const plain = await makeImage(say, options.suite);
+  const plain = await makeHostImage(say, options.suite);
   const image = areNodes ? await addQemu(say, plain) : plain;
   const packages = options.packages ?? (await makePackages(say));
   const prefix = `qs${randomBytes(2).toString('hex')}`;
@@ -155,7 +155,7 @@ const createHost = async ({ name, wire, image, address, volumes, number, areNode
 export const INSTALL = 'dpkg -i /packages/quorate*.deb';
 
 /** Once for each machine: less than a minute. Resolves to its name. */
-const makeImage = async (say: (line: string) => void, wanted?: string): Promise<string> => {
+export const makeHostImage = async (say: (line: string) => void, wanted?: string): Promise<string> => {
   const own = /^VERSION_CODENAME=(\w+)/m.exec(readFileSync('/etc/os-release', 'utf8'))?.[1] ?? 'bookworm';
   const suite = wanted ?? own;
   const image = `localhost/quorate-host:${suite}-${createHash('sha256').update(PACKAGES).digest('hex').slice(0, 8)}`;

@@ -1,0 +1,40 @@
+# The Quorate container image. "docker compose up" builds it for the lab; "docker build -t quorate ." builds it alone.
+
+# Any glibc-based image with Node.js 20.19 or newer, npm, a shell and GNU tar.
+ARG BASE_IMAGE=node:22-bookworm-slim
+
+FROM ${BASE_IMAGE} AS build
+# A mirror of the etcd project's release downloads. The archive is verified against a pinned checksum.
+ARG ETCD_RELEASES_URL
+# Makes Node.js use the HTTPS_PROXY build argument for that download.
+ENV NODE_USE_ENV_PROXY=1
+WORKDIR /src
+# The dependencies have their own layer, so a change to the source does not install them again.
+COPY package.json package-lock.json ./
+COPY apps/daemon/package.json apps/daemon/
+COPY apps/web/package.json apps/web/
+COPY packages/core/package.json packages/core/
+COPY e2e/package.json e2e/
+RUN npm install --no-save --ignore-scripts --include=dev --no-audit --no-fund
+COPY . .
+RUN node scripts/stage-image.mjs && chmod -R a+rX .quorate/image
+
+FROM ${BASE_IMAGE}
+LABEL org.opencontainers.image.title=Quorate org.opencontainers.image.licenses=Apache-2.0
+COPY --from=build /src/.quorate/image/usr /usr
+# The configuration is stored with the data, so one volume holds the whole replica and the rest can be read-only.
+RUN echo 'quorate:x:10001:10001::/var/lib/quorate:/bin/sh' >> /etc/passwd \
+    && echo 'quorate:x:10001:' >> /etc/group \
+    && install -d -m 0700 -o quorate -g quorate /var/lib/quorate /var/lib/quorate/config /run/quorate \
+    && ln -s /var/lib/quorate/config /etc/quorate
+# The same settings as in deploy/quorated.service.
+ENV NODE_ENV=production MALLOC_ARENA_MAX=1 MALLOC_MMAP_THRESHOLD_=65536 MALLOC_TRIM_THRESHOLD_=65536
+ENV PATH=/usr/lib/quorate-runtime/bin:${PATH}
+# Kubernetes can verify runAsNonRoot only for a numeric user.
+USER 10001:10001
+WORKDIR /var/lib/quorate
+VOLUME /var/lib/quorate
+EXPOSE 8080 8443 2380
+HEALTHCHECK --interval=10s --timeout=10s --start-period=60s CMD ["node", "/usr/lib/quorate/healthcheck.mjs"]
+ENTRYPOINT ["quorated"]
+CMD ["serve"]

@@ -1,0 +1,34 @@
+// The three programs of an etcd installation, and how to read their version.
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { capture } from './exec.mjs';
+
+export const etcdPrograms = ['etcd', 'etcdctl', 'etcdutl'];
+
+/**
+ * Asks each etcd program in the directory `bin` for its version.
+ *
+ * @param {string} bin
+ * @param {string} minimum The oldest acceptable version, such as "3.6.0".
+ * @returns {Promise<{ found?: { bin: string, version: string }, problem?: string }>} Exactly one of the two fields.
+ */
+export async function inspectEtcd(bin, minimum) {
+  const versions = [];
+  for (const name of etcdPrograms) {
+    const file = join(bin, name);
+    if (!existsSync(file)) return { problem: `${file} does not exist` };
+    const answer = await capture(file, [name === 'etcd' ? '--version' : 'version'], { timeoutMs: 60_000, env: { ...process.env, ETCDCTL_API: '3' } });
+    const version = /[Vv]ersion: (\d+\.\d+\.\d+)/.exec(answer.stdout)?.[1];
+    if (answer.status !== 0 || version === undefined) return { problem: `${file} does not answer with a version (${answer.stderr.trim().split('\n')[0]})` };
+    if (isOlder(version, minimum)) return { problem: `${file} is ${version}, older than ${minimum}` };
+    versions.push(version);
+  }
+  return { found: { bin, version: versions[0] } };
+}
+
+/** Compares two versions that have the same number of parts, such as "3.5.30" and "3.6.0". */
+export function isOlder(version, other) {
+  const [one, two] = [version, other].map((text) => text.split('.').map(Number));
+  const at = one.findIndex((part, index) => part !== two[index]);
+  return at !== -1 && one[at] < two[at];
+}

@@ -1,0 +1,66 @@
+// Chooses the Node.js and the etcd that the package quorate-runtime and the container image contain.
+import { join } from 'node:path';
+import { ensureEtcd, findEtcdOnPath } from './etcd.mjs';
+import { etcdPrograms, isOlder } from './etcd-programs.mjs';
+import { ensurePinnedEtcd, pinnedEtcd } from './etcd-release.mjs';
+import { SetupProblem } from './problem.mjs';
+import { whyNotSelfContained } from './self-contained.mjs';
+
+/** Standbys need etcd 3.6, because etcd 3.5 allows only one learner. */
+const wantedEtcd = '3.6.0';
+
+/** @throws {SetupProblem} with what to install, if `node` would not run on a host that only has the package */
+export async function requireSelfContainedNode(node = process.execPath) {
+  const problem = await whyNotSelfContained(node);
+  if (problem === undefined) return;
+  throw new SetupProblem(`this Node.js cannot be packaged, because it is not self-contained: ${problem}`, {
+    detail: [
+      'The packages contain the Node.js that builds them, and other hosts do not have these libraries.',
+      'Install an official Linux build of Node.js 22 or 24, put it first on the PATH, and run the command again.',
+      'The archives at https://nodejs.org/en/download, nvm and the NodeSource packages all provide such a build.',
+    ].join('\n'),
+  });
+}
+
+/**
+ * Chooses etcd 3.6 or newer from the PATH, else the pinned release, else the etcd that set-up finds.
+ *
+ * @param {{ say: (line: string) => void, searchPath?: string, pinned?: typeof ensurePinnedEtcd, fallback?: typeof ensureEtcd }} options
+ * @returns {Promise<{ bin: string, version: string, warning?: string }>} `warning` says what the chosen version cannot do.
+ * @throws {SetupProblem} if there is no usable etcd
+ */
+export async function chooseEtcdToPack({ say, searchPath, pinned = ensurePinnedEtcd, fallback = ensureEtcd }) {
+  const onPath = await findEtcdOnPath({ searchPath, minimum: wantedEtcd });
+  const problem = onPath.found === undefined ? onPath.problem : await whyEtcdIsNotSelfContained(onPath.found.bin);
+  if (problem !== undefined) say(`${problem}, so it is not packaged`);
+  else if (onPath.found !== undefined) return withWarning(onPath.found);
+  let etcd;
+  try {
+    etcd = await pinned({ say });
+  } catch (error) {
+    if (!(error instanceof SetupProblem)) throw error;
+    etcd = await fallback({ say, pinned: () => Promise.reject(error) });
+  }
+  const unusable = await whyEtcdIsNotSelfContained(etcd.bin);
+  if (unusable !== undefined) throw new SetupProblem(`etcd ${etcd.version} cannot be packaged: ${unusable}`, { detail: howToGetEtcd });
+  return withWarning(etcd);
+}
+
+const howToGetEtcd = `Put ${etcdPrograms.join(', ')} from the etcd project's ${pinnedEtcd.version} release on the PATH, or install Go 1.24 or newer, and build again.`;
+
+function withWarning(etcd) {
+  if (isOlder(etcd.version, wantedEtcd)) {
+    const lacks = 'Standbys do not work with it, and it cannot serve or join a cluster that already runs etcd 3.6.';
+    return { ...etcd, warning: `This build contains etcd ${etcd.version}, because etcd 3.6 was not available. ${lacks}\n${howToGetEtcd}` };
+  }
+  if (isOlder(etcd.version, '3.7.0')) return etcd;
+  return {
+    ...etcd,
+    warning: `This build contains etcd ${etcd.version}. A cluster that runs etcd 3.5 must be upgraded to etcd 3.6 before it can use this build.`,
+  };
+}
+
+async function whyEtcdIsNotSelfContained(bin) {
+  const problems = await Promise.all(etcdPrograms.map((name) => whyNotSelfContained(join(bin, name))));
+  return problems.find((problem) => problem !== undefined);
+}

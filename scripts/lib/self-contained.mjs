@@ -1,0 +1,62 @@
+// Checks that a program can be copied to another host on its own, as the package quorate-runtime does.
+import { closeSync, openSync, readSync, realpathSync } from 'node:fs';
+import { basename } from 'node:path';
+import { isOlder } from './etcd-programs.mjs';
+import { capture } from './exec.mjs';
+import { SetupProblem } from './problem.mjs';
+
+/** What the Depends field in deploy/debian/quorate-runtime.control guarantees: libc6 2.34, libstdc++6 and its libgcc. */
+const guaranteedLibrary = /^(?:ld-linux[\w-]*|libc|libdl|libm|libpthread|libresolv|librt|libutil|libgcc_s|libstdc\+\+)\.so\.\d+$/;
+const guaranteedGlibc = '2.34';
+const systemDirectory = /^(?:\/usr)?\/lib(?:64)?\//;
+
+/**
+ * @param {string} program The path of an executable.
+ * @returns {Promise<string | undefined>} Why the program would not run on a minimal host, or undefined if it would.
+ * @throws {SetupProblem} if ldd is not installed
+ */
+export async function whyNotSelfContained(program) {
+  const file = realpathSync(program);
+  if (!isElf(file)) return `${file} is not a Linux executable`;
+  const { status, stdout, stderr } = await capture('ldd', ['-v', file], { env: { PATH: process.env.PATH, LC_ALL: 'C' } });
+  if (/not a dynamic executable|statically linked/.test(stdout + stderr)) return undefined;
+  if (status !== 0) throw new SetupProblem(`ldd could not inspect ${file}`, { detail: stderr.trim() });
+  const missing = findMissingDependencies(stdout);
+  if (missing.length === 0) return undefined;
+  return `${file} needs ${missing.slice(0, 4).join(', ')}${missing.length > 4 ? ` and ${missing.length - 4} more libraries` : ''}`;
+}
+
+/**
+ * @param {string} lddOutput The output of `ldd -v`.
+ * @returns {string[]} The libraries, and the glibc version, that a minimal host lacks.
+ */
+export function findMissingDependencies(lddOutput) {
+  const [libraries, versions = ''] = lddOutput.split('Version information:');
+  const missing = [];
+  for (const line of libraries.split('\n')) {
+    const [name, path = name] = line
+      .trim()
+      .replace(/ \(0x\w+\)$/, '')
+      .split(' => ');
+    if (name === '' || name.startsWith('linux-vdso')) continue;
+    if (!guaranteedLibrary.test(basename(name))) missing.push(basename(name));
+    // The loader is listed by its absolute path, and a program from Nix or Homebrew names a loader of its own.
+    else if (name.startsWith('/') && !systemDirectory.test(name)) missing.push(name);
+    else if (!systemDirectory.test(path)) missing.push(path.startsWith('/') ? path : name);
+  }
+  // The first block is about the program itself. The following blocks are about this host's libraries.
+  const [, ownBlock = ''] = versions.split(/^\t\S.*:$/m);
+  const tooNew = [...ownBlock.matchAll(/\(GLIBC_(\d+\.\d+)/g)].map(([, version]) => version).filter((version) => isOlder(guaranteedGlibc, version));
+  return tooNew.length === 0 ? missing : [...missing, `glibc ${tooNew.sort().at(-1)}`];
+}
+
+function isElf(file) {
+  const magic = Buffer.alloc(4);
+  const descriptor = openSync(file, 'r');
+  try {
+    readSync(descriptor, magic);
+  } finally {
+    closeSync(descriptor);
+  }
+  return magic.toString('latin1') === '\x7fELF';
+}

@@ -1,0 +1,67 @@
+// Lays out Quorate's files as they are installed. The Debian packages and the container image share this layout.
+import { chmodSync, copyFileSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { etcdPrograms } from './etcd-programs.mjs';
+import { root } from './paths.mjs';
+
+const units = ['quorated.service', 'quorate-agent.service', 'quorate-install.service'];
+
+/**
+ * Copies the built programs, the dashboard and the systemd units into `dir`.
+ *
+ * @param {string} dir
+ * @param {{ version: string, commit: string, node: string, etcd: string }} build Written to build.json.
+ */
+export function stageProgram(dir, build) {
+  mkdirSync(dir, { recursive: true });
+  const built = join(root, 'apps/daemon/dist');
+  // The code cache is that of one version of Node.js, and differs from build to build.
+  for (const file of readdirSync(built).filter((one) => !/\.(?:map|cache)$/.test(one))) copyFileSync(join(built, file), join(dir, file));
+  cpSync(join(root, 'apps/web/out'), join(dir, 'web'), { recursive: true });
+  for (const file of [...units, 'launch.sh', 'install.sh']) copyFileSync(join(root, 'deploy', file), join(dir, file));
+  copyFileSync(join(root, 'LICENSE'), join(dir, 'LICENSE'));
+  writeFileSync(join(dir, 'build.json'), `${JSON.stringify(build)}\n`);
+}
+
+/** Creates `dir`/usr with the files of the package quorate. `program` is a directory filled by `stageProgram`. */
+export function stageInstallation(dir, program) {
+  const here = join(dir, 'usr/lib/quorate');
+  cpSync(program, here, { recursive: true });
+  mkdirSync(join(dir, 'usr/lib/systemd/system'), { recursive: true });
+  for (const unit of units) copyFileSync(join(here, unit), join(dir, 'usr/lib/systemd/system', unit));
+  mkdirSync(join(dir, 'usr/lib/quorate-upgrades'));
+  mkdirSync(join(dir, 'usr/bin'), { recursive: true });
+  const launch = readFileSync(join(here, 'launch.sh'), 'utf8');
+  for (const name of ['quorated', 'quorate']) {
+    writeFileSync(join(dir, 'usr/bin', name), launch.replaceAll('NAME', name), { mode: 0o755 });
+    chmodSync(join(here, `${name}.mjs`), 0o755);
+  }
+  const doc = join(dir, 'usr/share/doc/quorate');
+  mkdirSync(doc, { recursive: true });
+  copyFileSync(join(here, 'LICENSE'), join(doc, 'copyright'));
+}
+
+/**
+ * Creates `dir`/usr with the files of the package quorate-runtime.
+ *
+ * @param {string} dir
+ * @param {{ node?: string, etcdBin: string }} programs The Node.js executable (left out if undefined) and etcd's directory.
+ */
+export function stageRuntime(dir, { node, etcdBin }) {
+  const bin = join(dir, 'usr/lib/quorate-runtime/bin');
+  const doc = join(dir, 'usr/share/doc/quorate-runtime');
+  for (const one of [bin, doc]) mkdirSync(one, { recursive: true });
+  for (const name of etcdPrograms) copyExecutable(join(etcdBin, name), join(bin, name));
+  copyFileSync(join(root, 'deploy/debian/quorate-runtime.copyright'), join(doc, 'copyright'));
+  if (node === undefined) return;
+  copyExecutable(node, join(bin, 'node'));
+  // The first path is that of the official archives, and the others are those of NodeSource's packages.
+  const licenses = ['LICENSE', 'share/doc/nodejs/LICENSE', 'share/doc/nodejs/copyright'].map((path) => join(realpathSync(node), '../..', path));
+  const license = licenses.find((file) => existsSync(file) && readFileSync(file, 'utf8').startsWith('Node.js is licensed'));
+  if (license !== undefined) copyFileSync(license, join(doc, 'LICENSE.node'));
+}
+
+function copyExecutable(from, to) {
+  copyFileSync(from, to);
+  chmodSync(to, 0o755);
+}

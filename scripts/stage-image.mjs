@@ -1,0 +1,31 @@
+// The build step of the Dockerfile: builds Quorate and writes the files of the image to .quorate/image/usr.
+import { copyFileSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { root, stateDir } from './lib/paths.mjs';
+import { chooseEtcdToPack } from './lib/runtime.mjs';
+import { whyNotSelfContained } from './lib/self-contained.mjs';
+import { printProblem, setup } from './lib/setup.mjs';
+import { stageInstallation, stageProgram, stageRuntime } from './lib/stage.mjs';
+
+const say = (line) => process.stdout.write(`image   ${line}\n`);
+
+try {
+  const etcd = await chooseEtcdToPack({ say });
+  await setup({ etcd: false });
+  const image = join(stateDir, 'image');
+  const program = join(image, 'program');
+  rmSync(image, { recursive: true, force: true });
+  const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+  // The build context has no .git directory.
+  stageProgram(program, { version, commit: 'unknown', node: process.versions.node, etcd: etcd.version });
+  for (const file of ['healthcheck.mjs', 'compose-lab.sh']) copyFileSync(join(root, 'deploy', file), join(program, file));
+  stageInstallation(image, program);
+  // The container can use the base image's Node.js. The copy is what a replica serves to hosts that run the join command.
+  const isPortable = (await whyNotSelfContained(process.execPath)) === undefined;
+  stageRuntime(image, { node: isPortable ? process.execPath : undefined, etcdBin: etcd.bin });
+  say(`Quorate ${version} with etcd ${etcd.version}`);
+  if (etcd.warning !== undefined) say(`warning: ${etcd.warning}`);
+} catch (error) {
+  printProblem(error);
+  process.exitCode = 1;
+}
