@@ -57,6 +57,13 @@ describe('the log of an etcd', () => {
     expect(log.appliedIndexSeen()).toBe(108n);
   });
 
+  it('does not warn about the listeners that etcd 3.6 closes when it stops', () => {
+    const { lines, log } = collect();
+    for (const error of ['mux: server closed', 'http: Server closed', 'accept tcp 127.0.0.1:2380: use of closed network connection', 'too many open files'])
+      log.add(JSON.stringify({ level: 'error', msg: 'setting up serving from embedded etcd failed.', error }));
+    expect(lines.map((line) => (line as string[])[0])).toEqual(['debug', 'debug', 'debug', 'warn']);
+  });
+
   it('passes routine lines on as debug and what kills etcd as warning', () => {
     const { log, lines } = collect();
     log.add('{"level":"warn","msg":"slow","took":"1s"}');

@@ -43,9 +43,13 @@ export const createEtcdLog = (deps: { readonly logger: Pick<Logger, 'debug' | 'w
 /** etcd's warnings are about single slow requests and unreachable peers, which the daemon judges by other means; what kills it is ours to tell. */
 const FATAL: ReadonlySet<string> = new Set(['error', 'dpanic', 'panic', 'fatal', 'raw']);
 
+/** etcd 3.6 logs an error for each listener that it closes during a normal shutdown. */
+const isClosedListener = ({ message, fields }: ZapLine): boolean =>
+  message.startsWith('setting up serving from embedded etcd failed') && /server closed|use of closed network connection/i.test(String(fields['error']));
+
 const passOn = (logger: Pick<Logger, 'debug' | 'warn'>, line: ZapLine): void => {
   const fields = { level: line.level, message: line.message, ...line.fields };
-  if (FATAL.has(line.level)) logger.warn({ etcd: fields }, 'etcd reports an error');
+  if (FATAL.has(line.level) && !isClosedListener(line)) logger.warn({ etcd: fields }, 'etcd reports an error');
   else logger.debug({ etcd: fields }, 'etcd says');
 };
 
