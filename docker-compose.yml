@@ -13,8 +13,10 @@ x-replica: &replica
     context: .
     # Set BUILD_NETWORK=host if containers cannot reach the package registries.
     network: ${BUILD_NETWORK:-default}
-    # Taken from the environment if they are set there. The Dockerfile describes them.
-    args: [BASE_IMAGE, ETCD_RELEASES_URL]
+    # The Dockerfile describes these. docker-compose 1.29 passes an unset variable as empty, so the default is repeated here.
+    args:
+      BASE_IMAGE: ${BASE_IMAGE:-node:22-bookworm-slim}
+      ETCD_RELEASES_URL: ${ETCD_RELEASES_URL:-}
   entrypoint: ["sh", "/usr/lib/quorate/compose-lab.sh"]
   restart: unless-stopped
   read_only: true

@@ -137,9 +137,9 @@ const play = async (hosts: Hosts, hasFormer: boolean): Promise<void> => {
   const [first, second, third] = hosts;
   const folder = hasFormer ? '/packages/former' : '/packages';
   await step('two packages on the first host, and its start', async () => {
-    const extras = await first.must('dpkg-deb --field /packages/quorate_*.deb Recommends');
-    if (extras.trim() !== '') throw new Error(`apt would also install ${extras}`);
-    await first.must(`apt-get install --yes ${folder}/quorate*.deb && systemctl start quorated`, { timeoutMs: WAIT_MS });
+    const summary = await first.must('apt-get install --simulate /packages/quorate*.deb | grep "newly installed"', { timeoutMs: WAIT_MS });
+    if (!summary.includes(' 2 newly installed')) throw new Error(`apt would install other packages too: ${summary}`);
+    await first.must(`dpkg -i ${folder}/quorate*.deb && systemctl start quorated`, { timeoutMs: WAIT_MS });
     return headOf(await first.must('quorate cluster status'));
   });
   await step('systemd-analyze security', async () => {
