@@ -85,7 +85,8 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
     await at(1).killAll();
     at(1).start();
     await said(2, `job wait ${id}`);
-    expect([copies(0), copies(1).length]).toEqual([[], 2]);
+    // The manifest, the disk and the cloud-init seed.
+    expect([copies(0), copies(1).length]).toEqual([[], 3]);
   });
 
   it('restores it when the machine and its host are gone', async () => {

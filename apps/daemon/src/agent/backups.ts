@@ -88,7 +88,7 @@ const flawOf = async ({ pools }: Deps, { volume, sha256 }: Proving['disks'][numb
   return hash.digest('hex') === sha256 ? flawOfStandalone(pools.tool, pools.pathOf(volume), signal) : 'does not have its SHA-256';
 };
 
-const prove = async (deps: Deps, { cpus, memoryBytes, disks }: Proving, { signal, progress }: Run): Promise<Started> => {
+const prove = async (deps: Deps, { cpus, memoryBytes, disks, seed }: Proving, { signal, progress }: Run): Promise<Started> => {
   const { qemu, launcher, pools, proofs } = deps;
   if (qemu === null) throw new AppError('QEMU_MISSING', { message: 'this node has no QEMU to start a backup with' });
   progress({ percent: null, words: 'comparing and checking its disks' });
@@ -96,6 +96,8 @@ const prove = async (deps: Deps, { cpus, memoryBytes, disks }: Proving, { signal
     const flaw = await flawOf(deps, disk, signal);
     if (flaw !== null) return { isGood: false, words: `disk ${index} ${flaw}`, consoleText: '' };
   }
+  const seedFlaw = seed === undefined ? null : await flawOf(deps, seed, signal);
+  if (seedFlaw !== null) return { isGood: false, words: `the cloud-init seed ${seedFlaw}`, consoleText: '' };
   if (freemem() < memoryBytes)
     throw new AppError('NODE_UNFIT', { message: `a start takes ${memoryBytes} bytes of memory, and this node has ${freemem()} to spare` });
   const id = randomUUID();

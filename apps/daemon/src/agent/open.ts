@@ -13,13 +13,15 @@ import type { AgentHere } from './here';
 import { openMachines } from './machines/open';
 import { openNetworks } from './networks/open';
 import { openPools } from './pools/open';
+import { openSeeds } from './seeds';
 
 /** Opens the parts, each given what it needs of those before it. No replica is dialled before this is done. Resolves to what the node says of its QEMU. */
 export const openParts = async (here: AgentHere, config: Config['node']): Promise<Pick<NodeFacts, 'accel' | 'qemuVersion'>> => {
   const qemu = await probeQemu({ searchPath: here.searchPath, accel: config.accel, dir: here.dir }, here.signal);
   const launcher = await chooseLauncher({ searchPath: here.searchPath, version: qemu?.version ?? null });
   const pools = openPools(here);
-  const networks = await openNetworks(here, { make: pools.make, img: qemu?.img ?? null, qemuVersion: qemu?.version, forwarding: config, launcher });
+  const networks = await openNetworks(here, { qemuVersion: qemu?.version, forwarding: config, launcher });
+  const seeds = await openSeeds(here, { img: qemu?.img ?? null, pools });
   const claims = openClaims(here, launcher);
   const machines = await openMachines(here, {
     qemu,
@@ -27,6 +29,7 @@ export const openParts = async (here: AgentHere, config: Config['node']): Promis
     claims,
     pathOf: pools.pathOf,
     removeVolume: ({ pool, name }) => pools.driverOf(pool).remove(name),
+    updateSeed: seeds.update,
     networks,
   });
   await openBackups(here, { qemu, launcher, pools, machines });

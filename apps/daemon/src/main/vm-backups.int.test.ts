@@ -5,12 +5,14 @@ import { Readable } from 'node:stream';
 import { EnqueuedSchema, JobSchema } from '@quorate/core/api/jobs';
 import { GetPoolOutputSchema } from '@quorate/core/api/pools';
 import { ListVmBackupsOutputSchema } from '@quorate/core/api/vm-backups';
+import { VmSchema } from '@quorate/core/api/vms';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { createWebSocketStream, WebSocket } from 'ws';
 import { z } from 'zod';
 import { consoleOn, killQemusBelow, signal } from '../agent/testing/machines';
 import { type ObjectStore, openObjectStore } from '../host/object-store';
 import { startTestStore, type TestStore } from '../host/testing/test-store';
+import { readSeed } from '../qemu/seed';
 import { qemuHere } from '../qemu/testing/installed';
 import { TINY_GREETING } from '../qemu/tiny-guest';
 import { keysIn } from '../store/keys';
@@ -164,5 +166,32 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
     await expect(tell('vmBackups.delete', { id: ids[0] })).rejects.toThrow(/CONFIRMATION_REQUIRED/);
     for (const id of ids) await done('vmBackups.delete', { id, confirm: 'web1' });
     expect([await backups(), await inBucket(), inPool()]).toEqual([[], [], []]);
+  });
+
+  it('include the cloud-init seed, whose user reaches restores and clones together with their own NICs', async () => {
+    const seedOf = async (vm: string) => {
+      const name = readdirSync(pool()).find((one) => one.startsWith(`${vm}-`) && one.includes('-seed.')) ?? '';
+      const format = name.endsWith('.raw') ? 'raw' : 'qcow2';
+      return Object.values((await readSeed({ img: qemuHere?.img ?? '', path: join(pool(), name), format, scratch: replica.dataDir }, signal)) ?? {}).join('');
+    };
+    const cloudInit = { user: 'ada', password: 'secret' };
+    await done('vms.create', { name: 'seeded', image: 'tiny', memoryBytes: 16 * 2 ** 20, nics: [], cloudInit, start: false });
+    const [hash = 'no hash'] = /\$6\$[^"]+/.exec(await seedOf('seeded')) ?? [];
+    const id = await take({ vm: 'seeded' });
+    expect((await backups()).find((one) => one.id === id)).toMatchObject({ disks: [{}], proof: { isGood: true } });
+    await done('vms.delete', { name: 'seeded', confirm: 'seeded' });
+
+    await done('vmBackups.restore', { id, as: 'restored' });
+    await done('vms.clone', { name: 'restored', as: 'cloned' });
+    await done('vms.edit', { name: 'cloned', nics: [{ network: 'default' }] });
+    await done('vms.start', { name: 'cloned' });
+    const cloned = await ask(VmSchema, 'vms.get', { name: 'cloned' });
+    expect(cloned.disks).toHaveLength(1);
+    for (const part of [hash, '"local-hostname": "cloned"', `"macaddress": "${cloned.nics[0]?.mac}"`]) expect(await seedOf('cloned')).toContain(part);
+
+    // The backup of a running VM reads a seed that QEMU has open.
+    await take({ vm: 'cloned', prove: false });
+    await done('vms.delete', { name: 'cloned', confirm: 'cloned' });
+    expect(readdirSync(pool()).filter((name) => name.startsWith('cloned-'))).toEqual([]);
   });
 });

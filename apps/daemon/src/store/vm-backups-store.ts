@@ -12,7 +12,12 @@ export const VmBackupManifestSchema = z.object({
   id: JobIdSchema,
   /** Of the attempt that took it: part of the names of its files, so that no two attempts meet. */
   fence: z.string().regex(/^\d{1,20}$/),
-  vm: VmSpecSchema.pick({ id: true, name: true, cpus: true, memoryBytes: true }).extend({ networks: z.array(ComputeNameSchema), hasSeed: z.boolean() }),
+  vm: VmSpecSchema.pick({ id: true, name: true, cpus: true, memoryBytes: true }).extend({
+    networks: z.array(ComputeNameSchema),
+    hasSeed: z.boolean(),
+    /** The last entry of `disks` is the cloud-init seed. A VM that has never booted has its user only there. */
+    includesSeed: z.boolean().optional(),
+  }),
   takenAtMs: z
     .number()
     .min(0)
@@ -46,6 +51,9 @@ export const vmBackupCodec = createCodec(RowSchema);
 
 export const createVmBackupsStore = (etcd: RecordsEtcd) => recordsOf(etcd, { schema: RowSchema, kind: 'compute/vm-backups' });
 export type VmBackupsStore = ReturnType<typeof createVmBackupsStore>;
+
+/** Returns the entries of a per-disk list that belong to the VM's disks, without the entry of the seed. */
+export const withoutSeed = <T>({ vm }: Pick<VmBackupRow, 'vm'>, entries: readonly T[]): readonly T[] => (vm.includesSeed ? entries.slice(0, -1) : entries);
 
 type Named = Pick<VmBackupRow, 'fence' | 'id'>;
 export const backupFileOf = ({ id, fence }: Named, part: string): string => `backup-${id}-${fence}-${part}`;

@@ -72,18 +72,16 @@ export const NicWishSchema = z.strictObject({
 export type NicWish = z.output<typeof NicWishSchema>;
 const Nics = z.array(NicWishSchema).max(8);
 
+/**
+ * One line of authorized_keys: optional options, the key type, the key, and an optional comment. Options contain spaces
+ * only inside double quotes. Source: sshd(8), "AUTHORIZED_KEYS FILE FORMAT".
+ */
+const AUTHORIZED_KEY = /^([A-Za-z]([^\s"]|"([^"\\\r\n]|\\.)*")*[ \t]+)?(ssh|ecdsa|sk)-[\w@.-]+[ \t]+[A-Za-z0-9+/=]+([ \t][^\r\n]*)?$/;
+
 export const CloudInitSchema = z.strictObject({
   user: z.string().regex(/^[a-z_][a-z0-9_-]{0,31}$/, 'a user is 1 to 32 lower-case letters, digits, "_" or "-"'),
   password: z.string().min(1).max(128).optional().meta({ secret: true, description: 'For the console. The guest is given its hash.' }),
-  sshKeys: z
-    .array(
-      z
-        .string()
-        .max(4_096)
-        .regex(/^[a-z][\w@.-]+ [A-Za-z0-9+/=]+( [^\r\n]*)?$/, 'must be one public key, as in authorized_keys'),
-    )
-    .max(16)
-    .default([]),
+  sshKeys: z.array(z.string().max(4_096).regex(AUTHORIZED_KEY, 'must be one public key, as in authorized_keys')).max(16).default([]),
 });
 export type CloudInit = z.output<typeof CloudInitSchema>;
 

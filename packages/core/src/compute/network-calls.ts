@@ -1,7 +1,10 @@
 /** What is asked of a node about its networks, and about what a guest is told of itself at its first start. */
 import { z } from 'zod';
 import { nodeCall } from './link';
-import { ComputeNameSchema, VmNicSchema, VolumeSchema } from './vm';
+import { ComputeNameSchema, VmNicSchema, VmSpecSchema, VolumeSchema } from './vm';
+
+/** The virtual size of a seed volume: a 1.44 MB floppy disk. */
+export const SEED_BYTES = 1_474_560;
 
 /** Whom cloud-init lets in. `passwordHash`: as in /etc/shadow; null: by key alone. */
 export const SeedUserSchema = z.object({ user: z.string(), passwordHash: z.string().nullable(), sshKeys: z.array(z.string()) });
@@ -15,9 +18,14 @@ export const SeedSchema = z.object({
 });
 export type Seed = z.infer<typeof SeedSchema>;
 
+const SeedVmSchema = VmSpecSchema.pick({ id: true, name: true, seed: true, nics: true });
+export type SeedVm = z.infer<typeof SeedVmSchema>;
+
 export const seedCalls = {
   /** A raw volume, to be given to the machine as a disk that is only read. Never overwrites: finding it made is success. */
   write: nodeCall('seed.write', SeedSchema.extend({ volume: VolumeSchema }), z.object({})),
+  /** Adapts a seed that was copied from another VM to this VM, and keeps its user. Nodes before 0.4.0 reject the call. */
+  update: nodeCall('seed.update', SeedVmSchema, z.object({})),
 };
 
 export const networkCalls = {

@@ -59,6 +59,11 @@ export const VmSnapshotSchema = z.object({
   hasMemory: z.boolean(),
   /** The machine that its memory fits. */
   fits: z.object({ hardware: z.string().max(256), board: BoardSchema }).optional(),
+  /** The NICs that the guest in the saved memory has configured. 0.3.2 did not record them. */
+  nics: z
+    .array(VmNicSchema.pick({ mac: true, address: true }))
+    .max(8)
+    .optional(),
 });
 export type VmSnapshot = z.infer<typeof VmSnapshotSchema>;
 
@@ -71,7 +76,7 @@ export const VmSpecSchema = z.object({
   /** It boots from the first, and from the ISO while that has nothing to boot. */
   disks: z.array(VmDiskSchema).max(16),
   iso: z.object({ image: Words, volume: VolumeSchema }).nullable(),
-  /** What cloud-init reads: written once, when the machine is made. */
+  /** The cloud-init seed. The node rewrites it before a start if the NICs have changed. */
   seed: VolumeSchema.nullable(),
   nics: z.array(VmNicSchema).max(8),
   /** Runs only under a claim, and elsewhere when its node is lost. */
@@ -89,6 +94,9 @@ export const ownVolumesOf = ({ disks, seed }: Pick<VmSpec, 'disks' | 'seed'>): r
   ...disks.map(({ volume }) => volume),
   ...(seed === null ? [] : [seed]),
 ];
+
+/** The part of each NIC that a running guest holds in its memory. A NIC that changes its network gets a new MAC. */
+export const nicAddressesOf = (nics: readonly VmNic[]): NonNullable<VmSnapshot['nics']> => nics.map(({ mac, address }) => ({ mac, address }));
 
 /** Whether one of them is that volume, by pool and name. */
 export const isAmong = (volumes: readonly Volume[], { pool, name }: Volume): boolean => volumes.some((one) => one.pool.name === pool.name && one.name === name);

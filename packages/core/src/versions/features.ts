@@ -36,6 +36,8 @@ export const features = {
   'job-pages': '0.3.0',
   /** Two hosts join at once: an older replica would free the admission when the first is done, and give a vote to one that died while it waited. */
   'joins-in-company': '0.3.1',
+  /** VM backups include the cloud-init seed: an older replica would restore the seed as a second disk. */
+  'seed-in-vm-backups': '0.4.0',
 } as const satisfies Record<string, string>;
 export type Feature = keyof typeof features;
 

@@ -24,6 +24,8 @@ export type MachineNeeds = {
   readonly qemu: Qemu | null;
   readonly pathOf: (volume: Volume) => string;
   readonly removeVolume: (volume: Volume) => Promise<void>;
+  /** Brings the VM's cloud-init seed in line with its NICs. */
+  readonly updateSeed: (spec: VmSpec, signal: AbortSignal) => Promise<void>;
   readonly networks: {
     /** Before each process, which runs in `dir`. It opens all that its arguments name as the agent's user. */
     readonly connect: (spec: VmSpec, where: { readonly dir: string; readonly uid: null }, signal: AbortSignal) => Promise<{ readonly args: readonly string[] }>;

@@ -53,6 +53,8 @@ export const launch = async (machine: Machine, spec: VmSpec, { signal, board = n
     const saved = machine.save({ spec, run, ...machine.stated({ state: isIncoming ? 'migrating' : 'running' }) }, 'draft');
     await Promise.allSettled([saved, looked]);
     const [bases] = await Promise.all([looked, saved]);
+    // A guest that is migrated here keeps the seed that it booted with.
+    if (!isIncoming) await around.updateSeed(spec, signal);
     const { args } = await around.networks.connect(spec, { dir, uid: null }, signal);
     signal.throwIfAborted();
     const runsAtOnce = andThen === undefined && !spec.ha;

@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process';
+import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { describe, expect, it } from 'vitest';
 import { qemuHere } from '../../qemu/testing/installed';
@@ -12,6 +13,22 @@ const imageOf = (disk: string) => {
 };
 
 describe.skipIf(qemuHere === null)('snapshots', () => {
+  it('boot the guest again if their memory was saved with other NICs', async () => {
+    const node = await openTestNode();
+    const nic = { network: DEFAULT_NETWORK, mac: '52:54:00:00:00:01', address: null, forwards: [] };
+    const vm = await node.boot({ nics: [nic] });
+    await vm.terminal.type('CW', 'disk 1');
+    const snapshots = [await node.call(vmCalls.snapshot, { ...vm, name: 'before' })];
+    await vm.terminal.type('CW', 'disk 2');
+    await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, snapshots, nics: [{ ...nic, mac: '52:54:00:00:00:02' }] } });
+
+    const status = await node.call(vmCalls.revert, { ...vm, name: 'before', hasMemory: true });
+    expect(status).toMatchObject({ state: 'running', detail: expect.stringContaining('its network has changed') });
+    await vm.terminal.shows(TINY_GREETING);
+    await vm.terminal.type('D', 'disk 1');
+    expect(node.told).toEqual([]);
+  });
+
   it('bring back memory and disk, or the disk alone; a disk that has grown since stays as large', async () => {
     const node = await openTestNode();
     const vm = await node.boot();

@@ -1,12 +1,16 @@
 /** What changes the disks of a machine: growing them, and snapshots within them. Each is called in the machine's turn. */
-import type { VmSnapshot } from '@quorate/core/compute/vm';
+import { isDeepStrictEqual } from 'node:util';
+import { nicAddressesOf, type VmSnapshot } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { hardwareOf } from '../../qemu/arguments';
 import { basesOf } from '../../qemu/disk-chain';
 import { type Disks, heldDisks, restingDisks, snapshotIn } from '../../qemu/disks';
 import type { Qmp } from '../../qemu/qmp';
 import type { Machine } from './machine';
-import { claim, launch, qemuOf } from './power';
+import { claim, launch, qemuOf, stop } from './power';
+
+/** How long a reverted guest has to shut down before it is restarted by force. */
+const SHUTDOWN_MS = 120_000;
 
 const disksOf = async (machine: Machine): Promise<Disks> => {
   const { around, live, record } = machine;
@@ -43,7 +47,7 @@ export const snapshot = async (machine: Machine, name: string, signal: AbortSign
   if (live !== null && record.state !== 'running' && record.state !== 'paused') machine.refuse('a snapshot takes one that runs, is paused or is stopped');
   // One that no spec names is what an attempt left behind, of any age.
   await deleteSnapshot(machine, name);
-  const fits = live?.qmp ? { fits: { hardware: hardwareOf(live.run.spec), board: await boardOf(live.qmp) } } : {};
+  const fits = live?.qmp ? { fits: { hardware: hardwareOf(live.run.spec), board: await boardOf(live.qmp) }, nics: nicAddressesOf(live.run.spec.nics) } : {};
   try {
     await disks.snapshot(name);
     signal.throwIfAborted();
@@ -65,7 +69,8 @@ export const revert = async (machine: Machine, { name, hasMemory }: { readonly n
   const images = await (await disksOf(machine)).look();
   if (images.length === 0 || images.some((image) => snapshotIn(image, name) === undefined))
     throw new AppError('NOT_FOUND', { message: `the disks of ${spec.name} hold no snapshot ${name}` });
-  const memory = hasMemory ? spec.snapshots.find((one) => one.name === name)?.fits : undefined;
+  const saved = spec.snapshots.find((one) => one.name === name);
+  const memory = hasMemory ? saved?.fits : undefined;
   // QEMU finds that out only after it has put the disks back.
   if (memory !== undefined && memory.hardware !== hardwareOf(spec))
     throw new AppError('VM_STATE', {
@@ -94,4 +99,10 @@ export const revert = async (machine: Machine, { name, hasMemory }: { readonly n
     await qmp.run('cont', {}, { signal });
   };
   await launch(machine, spec, { signal, board: memory?.board ?? null, andThen });
+  if (saved?.nics === undefined || isDeepStrictEqual(saved.nics, nicAddressesOf(spec.nics))) return;
+  // The saved memory is configured for other NICs, and cloud-init applies the current ones only at boot. The memory
+  // is still loaded first, so that the guest can flush the writes that it had cached when the snapshot was taken.
+  await stop(machine, { waitMs: SHUTDOWN_MS, isForced: true, state: 'running' }, signal);
+  await launch(machine, spec, { signal });
+  await machine.note({ detail: `The VM was restarted because its network has changed since the snapshot ${name}.` });
 };

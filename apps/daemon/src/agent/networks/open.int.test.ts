@@ -18,6 +18,7 @@ import { testPath } from '../../etcd/testing/etcd-binary';
 import { detachedLauncher, type Launcher } from '../../qemu/launcher';
 import { qemuHere } from '../../qemu/testing/installed';
 import { openMachines } from '../machines/open';
+import { openSeeds } from '../seeds';
 import { linkInMemory } from '../testing/link-in-memory';
 import { consoleOn, killQemusBelow, signal } from '../testing/machines';
 import { openNetworks } from './open';
@@ -71,13 +72,12 @@ describe.skipIf(qemuHere === null || !existsSync(IMAGE))('guests in networks', {
       },
     };
     const make = (volume: Volume, fill: (path: string) => Promise<void>) => fill(pathOf(volume));
+    const seeds = await openSeeds(link.here, { img: qemuHere?.img ?? null, pools: { make, replace: make, pathOf } });
     const networks = await openNetworks(link.here, {
-      make,
-      img: qemuHere?.img ?? null,
       forwarding: { forward_address: FORWARDED_AT, forward_ports: '80,18000-18099' },
       launcher,
     });
-    await openMachines(link.here, { qemu: qemuHere, pathOf, removeVolume: async () => undefined, networks, launcher });
+    await openMachines(link.here, { qemu: qemuHere, pathOf, removeVolume: async () => undefined, updateSeed: seeds.update, networks, launcher });
     const consoleOf = async ({ id }: VmSpec) => consoleOn(await link.links.open({ node: link.node, stream: vmStreams.serial }, { id }, signal));
     return { ...link, networks, consoleOf, to: <Call>(call: Call) => ({ node: link.node, call }) };
   };

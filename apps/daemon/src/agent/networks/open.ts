@@ -1,5 +1,5 @@
 /**
- * Connects the machines of this node to their networks, and writes their seeds.
+ * Connects the machines of this node to their networks.
  *
  * Owns: the switch of the nat networks, the taps on bridges, and a file for each machine that says which it has. Never: carries a frame itself, so that no
  * guest notices the agent's death.
@@ -8,15 +8,14 @@ import { renameSync, writeFileSync } from 'node:fs';
 import { mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { inNaturalOrder } from '@quorate/core/cluster/natural-order';
-import { networkCalls, seedCalls } from '@quorate/core/compute/network-calls';
-import type { VmSpec, Volume } from '@quorate/core/compute/vm';
+import { networkCalls } from '@quorate/core/compute/network-calls';
+import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import { withTimeout } from '../../kit/abort';
 import { readFileIfExists } from '../../kit/atomic-file';
 import { createOneAtATime } from '../../kit/one-at-a-time';
 import type { Launcher } from '../../qemu/launcher';
-import { writeSeed } from '../../qemu/seed';
 import type { AgentHere } from '../here';
 import { createSwitchKeeper, type Forwarding, planNat, requireFreePort } from './nat';
 import { SWITCH_FILES } from './switch';
@@ -24,10 +23,6 @@ import { createTaps } from './taps';
 
 type NetworksHere = Pick<AgentHere, 'clock' | 'closer' | 'dir' | 'handle' | 'logger' | 'searchPath' | 'signal'>;
 type Others = {
-  /** Of the pools. */
-  readonly make: (volume: Volume, fill: (path: string) => Promise<void>) => Promise<void>;
-  /** Path of qemu-img. */
-  readonly img: string | null;
   readonly qemuVersion?: string | undefined;
   readonly forwarding: Forwarding;
   readonly launcher: Pick<Launcher, 'helper'>;
@@ -50,7 +45,7 @@ const requireNat = ({ nics }: VmSpec, qemuVersion = NAT_QEMU): void => {
   });
 };
 
-export const openNetworks = async (here: NetworksHere, { make, img, qemuVersion, forwarding, launcher }: Others) => {
+export const openNetworks = async (here: NetworksHere, { qemuVersion, forwarding, launcher }: Others) => {
   const { clock, logger, signal } = here;
   const dir = join(here.dir, 'networks');
   const [cards, keeper, taps] = [await openCards(join(dir, SWITCH_FILES.cards)), createSwitchKeeper({ clock, logger, dir }, launcher), createTaps(here)];
@@ -66,11 +61,6 @@ export const openNetworks = async (here: NetworksHere, { make, img, qemuVersion,
   let counted = { atMs: clock.monotonic(), all: tend() };
 
   here.handle(networkCalls.bridges, async (_, run) => ({ bridges: await taps.bridges(run.signal) }));
-  here.handle(seedCalls.write, async ({ volume, ...seed }, run) => {
-    if (img === null) throw new AppError('QEMU_MISSING', { message: 'this node has no qemu-img' });
-    await make(volume, (path) => writeSeed(seed, { img, path, scratch: dir }, run.signal));
-    return {};
-  });
   here.closer.push('switch without machines', async () => {
     if (!cards.hasPlugs()) await keeper.end(withTimeout(undefined, 2_000));
   });

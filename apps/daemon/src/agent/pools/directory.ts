@@ -28,6 +28,8 @@ export type PoolDriver = {
   readonly describe: (name: string) => Promise<FoundVolume | null>;
   /** The volume is there whole, or not at all; one that is there stays, and `fill` is not called. `fill` has what it writes on disk. Throws POOL_FULL. */
   readonly make: (name: string, fill: (path: string) => Promise<void>, needsBytes?: number) => Promise<void>;
+  /** Replaces a volume atomically with what `fill` writes to disk. A process that has it open keeps the old one. Throws POOL_FULL. */
+  readonly replace: (name: string, fill: (path: string) => Promise<void>) => Promise<void>;
   /** An empty volume without a name, for as long as `use` runs. Throws POOL_FULL. */
   readonly scratch: <T>(use: (path: string) => Promise<T>, needsBytes?: number) => Promise<T>;
   readonly remove: (name: string) => Promise<void>;
@@ -125,6 +127,11 @@ export const directoryPool = (pool: PoolPlace, { dir, nowMs, sinceMs, promised }
       within(async () => {
         if ((await unlessMissing(lstat(pathOf(name)))) !== null) return;
         await scratch((path) => fill(path).then(() => giveName(path, pathOf(name))), needsBytes);
+        await syncDirectory(root);
+      }),
+    replace: (name, fill) =>
+      within(async () => {
+        await scratch((path) => fill(path).then(() => rename(path, pathOf(name))));
         await syncDirectory(root);
       }),
     scratch: (use, needsBytes) => within(() => scratch(use, needsBytes)),

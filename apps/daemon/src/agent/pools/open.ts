@@ -1,7 +1,7 @@
 /**
  * The pools of this node, and the volumes in them. It keeps nothing: each call says which pool it means.
  *
- * Never: overwrites a volume, removes or reads one that a process has locked, or lets QEMU guess a format.
+ * Never: overwrites a volume other than a seed, removes or reads one that a process has locked, or lets QEMU guess a format.
  */
 import { open } from 'node:fs/promises';
 import { type FoundVolume, poolCalls, poolStreams, VOLUMES_MAX, volumeCalls } from '@quorate/core/compute/pool-calls';
@@ -16,6 +16,7 @@ import { directoryPool, type PoolDriver } from './directory';
 import { duplexOf, serveVolumes } from './streams';
 
 type PoolsHere = Pick<AgentHere, 'clock' | 'dir' | 'handle' | 'searchPath' | 'serve'>;
+type Fill = (path: string) => Promise<void>;
 type Hands = { readonly driverOf: (pool: PoolPlace) => PoolDriver; readonly tool: DiskTool };
 
 /** Another type of pool is another row. */
@@ -68,17 +69,22 @@ export const openPools = (here: PoolsHere) => {
     pathOf,
     freeBytes: async (pool: PoolPlace): Promise<number> => (await driverOf(pool).space()).freeBytes,
     /** Has `fill` write a volume that is not there yet, at the path that it is given. Throws POOL_FULL, POOL_UNUSABLE. */
-    make: (volume: Volume, fill: (path: string) => Promise<void>): Promise<void> =>
-      driverOf(volume.pool).make(volume.name, async (path) => {
-        await fill(path);
-        const file = await open(path, 'r');
-        await file.sync().finally(() => file.close());
-      }),
+    make: (volume: Volume, fill: Fill): Promise<void> => driverOf(volume.pool).make(volume.name, synced(fill)),
+    /** Like `make`, but atomically replaces an existing volume. */
+    replace: (volume: Volume, fill: Fill): Promise<void> => driverOf(volume.pool).replace(volume.name, synced(fill)),
     /** For parts that need more of a pool. */
     ...hands,
   };
 };
 export type Pools = ReturnType<typeof openPools>;
+
+const synced =
+  (fill: Fill): Fill =>
+  async (path) => {
+    await fill(path);
+    const file = await open(path, 'r');
+    await file.sync().finally(() => file.close());
+  };
 
 const isFinished = (name: string): boolean => !name.startsWith('.');
 

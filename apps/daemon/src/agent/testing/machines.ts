@@ -69,6 +69,7 @@ export const openTestNode = async (given: Partial<MachineNeeds> = {}, openMore?:
       qemu: qemuHere,
       pathOf,
       removeVolume: async (volume) => rmSync(pathOf(volume)),
+      updateSeed: async () => undefined,
       networks,
       launcher: detachedLauncher(link.here.searchPath),
       ...given,

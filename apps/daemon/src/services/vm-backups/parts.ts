@@ -14,7 +14,7 @@ import { requireFeature } from '@quorate/core/versions/features';
 import type { JobRun } from '../../kit/job-kind';
 import { machinesJob } from '../../kit/machines-job';
 import type { AuditedChange } from '../../store/txn';
-import { createVmBackupsStore, type VmBackupRow } from '../../store/vm-backups-store';
+import { createVmBackupsStore, type VmBackupRow, withoutSeed } from '../../store/vm-backups-store';
 import { createVmsStore } from '../../store/vms-store';
 import type { BackupsDeps, BackupsHere, Neighbours } from './deps';
 import { changeRow, deleteBackup, endWork, findKept, scanBackups, unknownBackup } from './keep';
@@ -54,10 +54,10 @@ export const createParts = (here: BackupsHere, neighbours: Neighbours) => {
     remove: (input: DeleteVmBackupInput, change: AuditedChange): Promise<VmBackupTask> => remove(deps, input, change),
     /** What a machine is like that is made of it. Throws NOT_FOUND. */
     shapeOf: async (id: string, signal: AbortSignal) => {
-      const { vm, disks } = await findKept(deps, id, signal);
-      return { ...vm, disks };
+      const row = await findKept(deps, id, signal);
+      return { ...row.vm, disks: withoutSeed(row, row.disks) };
     },
-    /** Makes these volumes its disks. */
+    /** Writes the backup's disks to these volumes, followed by its seed if it includes one. */
     fill: async ({ id, ...to }: { readonly id: string; readonly node: string; readonly volumes: readonly Volume[] }, run: JobRun): Promise<void> => {
       const kept = await findKept(deps, id, run.signal);
       // So it is neither pruned nor deleted meanwhile, also between two attempts.
@@ -77,7 +77,7 @@ const describe = ({ id, vm, takenAtMs, takenBy, wasRunning, place, disks, proof 
   ...{ id, vm: vm.name, takenAt: new Date(takenAtMs).toISOString(), takenBy, wasRunning, cpus: vm.cpus, memoryBytes: vm.memoryBytes, proof },
   place: place.kind === 'node' ? { ...place, pool: place.pool.name } : { kind: place.kind, isSealed: disks.every(({ key }) => key !== null) },
   sizeBytes: disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
-  disks: disks.map(({ sizeBytes, virtualBytes, sha256 }) => ({ sizeBytes, virtualBytes, sha256 })),
+  disks: withoutSeed({ vm }, disks).map(({ sizeBytes, virtualBytes, sha256 }) => ({ sizeBytes, virtualBytes, sha256 })),
 });
 
 const remove = async ({ queue, store }: BackupsDeps, { id, confirm }: DeleteVmBackupInput, { actor, audit, signal }: AuditedChange): Promise<VmBackupTask> => {

@@ -4,12 +4,15 @@ import { Readable } from 'node:stream';
 import { LOCAL_POOL } from '@quorate/core/api/pools';
 import type { TakeVmBackupInput, VmBackupProof } from '@quorate/core/api/vm-backups';
 import { backupCalls } from '@quorate/core/compute/backup-calls';
+import { SEED_BYTES } from '@quorate/core/compute/network-calls';
+import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import type { Volume } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { without } from '@quorate/core/versions/features';
 import type { JobRun } from '../../kit/job-kind';
 import { MACHINES_RETRY, mayPass } from '../../kit/machines-job';
 import { commit } from '../../store/txn';
-import { backupFileOf, diskFileOf, manifestFileOf, VmBackupManifestSchema, type VmBackupRow } from '../../store/vm-backups-store';
+import { backupFileOf, diskFileOf, manifestFileOf, VmBackupManifestSchema, type VmBackupRow, withoutSeed } from '../../store/vm-backups-store';
 import type { VmRow } from '../../store/vms-store';
 import type { BackupsDeps } from './deps';
 import { changeRow, discard, endWork, findKept, rescue, tidy, unknownBackup } from './keep';
@@ -63,17 +66,34 @@ const begin = async (deps: BackupsDeps, wish: TakeVmBackupInput, { id, fence, si
     const vm = vms.find(({ value }) => value.spec.name === wish.vm)?.value;
     if (vm === undefined) throw unknownVm(wish.vm);
     const { spec, node } = vm;
-    const volumes = spec.disks.map(({ volume }, at): Volume => ({ ...volume, name: backupFileOf({ id, fence }, `taken${at}.qcow2`), format: 'qcow2' }));
+    const versions = deps.observer.feed.get().members.map(({ quorateVersion }) => ({ version: quorateVersion }));
+    const seed =
+      without(
+        'seed-in-vm-backups',
+        versions.filter(({ version }) => version !== null),
+      ).length === 0
+        ? spec.seed
+        : null;
+    const sources = [...spec.disks, ...(seed === null ? [] : [{ volume: seed, sizeBytes: SEED_BYTES }])];
+    const volumes = sources.map(({ volume }, at): Volume => ({ ...volume, name: backupFileOf({ id, fence }, `taken${at}.qcow2`), format: 'qcow2' }));
     const { cpus, memoryBytes, name } = spec;
     const row: VmBackupRow = {
       ...{ v: 1, id, fence, phase: 'taking', takenAtMs: Math.round(deps.clock.now()), takenBy: createdBy, wasRunning: false, proof: null },
-      vm: { id: spec.id, name, cpus, memoryBytes, networks: spec.nics.map(({ network }) => network.name), hasSeed: spec.seed !== null },
-      disks: spec.disks.map(({ sizeBytes }) => ({ sizeBytes: 0, virtualBytes: sizeBytes, sha256: '', key: null })),
+      vm: {
+        id: spec.id,
+        name,
+        cpus,
+        memoryBytes,
+        networks: spec.nics.map(({ network }) => network.name),
+        hasSeed: spec.seed !== null,
+        ...(seed !== null && { includesSeed: true }),
+      },
+      disks: sources.map(({ sizeBytes }) => ({ sizeBytes: 0, virtualBytes: sizeBytes, sha256: '', key: null })),
       place: await choosePlace(deps, { wish, vm }, signal),
       work: { jobId: id, scratch: { node, volumes } },
     };
     const txn = { compares: [store.unchanged(id, 0n), ...turn.compares], then: [store.put(id, row), ...turn.then] };
-    if ((await commit(deps, txn, { signal })).ok) return { row, node, volumes };
+    if ((await commit(deps, txn, { signal })).ok) return { row, node, volumes, seed };
     if ((await store.get(id, signal)) !== null) throw overtaken();
   }
 };
@@ -83,14 +103,20 @@ const overtaken = (): AppError => new AppError('CLAIM_LOST', { message: 'another
 /** It is a backup from the moment that its record says `kept`: by then all its files are on disk where they belong. */
 const take = async (deps: BackupsDeps, wish: TakeVmBackupInput, run: JobRun): Promise<VmBackupRow> => {
   const { signal, progress: onProgress } = run;
-  const { row, node, volumes } = await begin(deps, wish, run);
+  const { row, node, volumes, seed } = await begin(deps, wish, run);
   try {
-    const { wasRunning, virtualBytes } = await deps.links.call({ node, call: backupCalls.take }, { id: row.vm.id, volumes }, { signal, onProgress });
+    const { wasRunning, virtualBytes } = await deps.links.call(
+      { node, call: backupCalls.take },
+      { id: row.vm.id, volumes: [...withoutSeed(row, volumes)] },
+      { signal, onProgress },
+    );
+    const seedCopy = volumes.at(-1);
+    if (seed !== null && seedCopy !== undefined) await deps.links.call({ node, call: volumeCalls.copy }, { from: seed, to: seedCopy }, { signal });
     const disks: VmBackupRow['disks'] = [];
     for (const [index, volume] of volumes.entries()) {
       const bytes = await deps.pools.readVolume({ node, volume }, signal);
       const key = await putDisk(deps, { row, index, bytes }, run);
-      disks.push({ sizeBytes: bytes.sizeBytes, virtualBytes: virtualBytes[index] ?? 0, sha256: bytes.sha256(), key });
+      disks.push({ sizeBytes: bytes.sizeBytes, virtualBytes: virtualBytes[index] ?? SEED_BYTES, sha256: bytes.sha256(), key });
     }
     const manifest = Buffer.from(`${JSON.stringify(VmBackupManifestSchema.parse({ ...row, wasRunning, disks }), null, 2)}\n`);
     const sha256 = () => createHash('sha256').update(manifest).digest('hex');
@@ -184,7 +210,7 @@ const prove = async (deps: BackupsDeps, id: string, run: JobRun): Promise<string
     const disks = bench.volumes.map((volume, at) => ({ volume, sha256: row.disks[at]?.sha256 ?? '' }));
     return deps.links.call(
       { node: bench.node, call: backupCalls.prove },
-      { cpus: row.vm.cpus, memoryBytes: row.vm.memoryBytes, disks },
+      { cpus: row.vm.cpus, memoryBytes: row.vm.memoryBytes, disks: [...withoutSeed(row, disks)], seed: row.vm.includesSeed ? disks.at(-1) : undefined },
       { signal, onProgress },
     );
   };

@@ -42,10 +42,14 @@ export type UsablePool = {
 };
 export type UsableImage = { readonly name: string; readonly kind: 'disk' | 'iso'; readonly virtualBytes: number | null; readonly sizeBytes: number };
 type BackupShape = {
+  /** The ID of the VM that was backed up. */
+  readonly id: string;
   readonly cpus: number;
   readonly memoryBytes: number;
   readonly networks: readonly string[];
   readonly hasSeed: boolean;
+  /** Whether the backup contains that seed. Backups of 0.3.2 do not. */
+  readonly includesSeed?: boolean | undefined;
   readonly disks: readonly { readonly sizeBytes: number; readonly virtualBytes: number }[];
 };
 
@@ -82,7 +86,7 @@ export type Neighbours = {
   readonly backups: {
     /** What a machine is like that is made of one. Throws NOT_FOUND. */
     readonly shapeOf: (id: string, signal: AbortSignal) => Promise<BackupShape>;
-    /** Makes these volumes its disks. */
+    /** Writes the backup's disks to these volumes, followed by its seed if it includes one. */
     readonly fill: (to: { readonly id: string; readonly node: string; readonly volumes: readonly Volume[] }, run: JobRun) => Promise<void>;
   };
   /** Opened after this room, whose kinds it runs. */

@@ -1,6 +1,6 @@
 /** What is done to a machine that is there: each a request that records a task, and the kind of job that does it. */
 import type { DeleteVmInput, EditVmInput, GrowVmInput, StopVmInput, VmSnapshotInput, VmTask } from '@quorate/core/api/vms';
-import { ComputeNameSchema, type VmSpec } from '@quorate/core/compute/vm';
+import { ComputeNameSchema, nicAddressesOf, type VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
@@ -114,7 +114,9 @@ const planEdit = async (deps: VmsDeps, { row, input }: { readonly row: VmRow; re
   if (typeof input.iso === 'string') await requireImage(deps, { name: input.iso, kind: 'iso' }, signal);
   const others = othersThan(had.name);
   const nics = input.nics === undefined ? had.nics : [...(await deps.networks.planNics({ wishes: input.nics, had: had.nics, node, others }, signal))];
-  const spec = { ...had, cpus, memoryBytes, ha, startOrder, nics, iso: input.iso === null ? null : had.iso };
+  // Memory snapshots of 0.3.2 do not record their NICs. A revert must know whether this edit changed them.
+  const snapshots = had.snapshots.map((one) => (one.hasMemory ? { ...one, nics: one.nics ?? nicAddressesOf(had.nics) } : one));
+  const spec = { ...had, cpus, memoryBytes, ha, startOrder, nics, snapshots, iso: input.iso === null ? null : had.iso };
   requireQuota(deps.config, look, spec);
   if (row.wanted === 'running' && memoryBytes > had.memoryBytes) await place({ ...needsOf(spec), node });
   return { row: { ...row, spec }, payload: { iso: input.iso ?? null }, turn: look.turn };

@@ -1,11 +1,12 @@
 /** New machines: from an image, empty, as a copy of another, or from a backup. Everything that can be refused is, before anything is written. */
 import { randomBytes } from 'node:crypto';
+import { TINY_IMAGE } from '@quorate/core/api/images';
 import { LOCAL_POOL } from '@quorate/core/api/pools';
 import type { RestoreVmBackupInput } from '@quorate/core/api/vm-backups';
 import type { CloneVmInput, CreateVmInput, VmTask } from '@quorate/core/api/vms';
-import { type SeedUser, SeedUserSchema, seedCalls } from '@quorate/core/compute/network-calls';
+import { type Seed, SeedUserSchema, seedCalls } from '@quorate/core/compute/network-calls';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
-import { ComputeNameSchema, type PoolPlace, type VmNic, type VmSpec, type Volume } from '@quorate/core/compute/vm';
+import { ComputeNameSchema, ownVolumesOf, type PoolPlace, type VmSpec, type Volume } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
@@ -67,8 +68,8 @@ const diskBytesOf = ({ diskBytes }: CreateVmInput, image: UsableImage | null): n
   });
 };
 
-/** Nobody gives a machine on a bridge the address of its record: it has to be told. */
-const needsSeed = (nics: readonly VmNic[]): boolean => nics.some(({ network, address }) => network.type === 'bridge' && address !== null);
+/** Without a seed, a cloud image configures no network and does not grow its partition. `tiny` has no operating system. */
+const needsSeed = (image: UsableImage | null): boolean => image !== null && image.name !== TINY_IMAGE;
 
 const planCreate = async (deps: VmsDeps, input: CreateVmInput, asking: Asking): Promise<TaskPlan> => {
   const { signal } = asking;
@@ -87,7 +88,7 @@ const planCreate = async (deps: VmsDeps, input: CreateVmInput, asking: Asking): 
   const node = await now.place({ name, memoryBytes: start ? memoryBytes : 0, pools, nics, node: input.node, spread });
   const { fields, volume } = birthOf(deps, name, asking);
   const disks = [{ volume: volume(pool, 'disk0', 'qcow2'), sizeBytes: diskBytesOf(input, image), image: image?.name ?? null }];
-  const seed = cloudInit !== null || (image !== null && needsSeed(nics)) ? volume(pool, 'seed', 'raw') : null;
+  const seed = cloudInit !== null || needsSeed(image) ? volume(pool, 'seed', 'raw') : null;
   const spec = { ...fields, cpus, memoryBytes, disks, iso: null, seed, nics: [...nics], ha, startOrder };
   requireQuota(deps.config, now.look, spec);
   return { records: [fresh(spec, node, start)], payload: { iso: iso?.name ?? null, user }, secrets: ['user'], turn: now.turnOn(node) };
@@ -108,7 +109,7 @@ const planClone = async (deps: VmsDeps, { name, as, start }: CloneVmInput, askin
   await now.place({ name: as, memoryBytes: start ? from.memoryBytes : 0, pools, nics, node });
   const { fields, volume } = birthOf(deps, as, asking);
   const disks = from.disks.map((disk, at) => ({ ...disk, volume: volume(disk.volume.pool, `disk${at}`, disk.volume.format) }));
-  const spec = { ...from, ...fields, disks, nics, seed: from.seed && volume(from.seed.pool, 'seed', 'raw') };
+  const spec = { ...from, ...fields, disks, nics, seed: from.seed && volume(from.seed.pool, 'seed', from.seed.format) };
   requireQuota(deps.config, now.look, spec);
   return { records: [fresh(spec, node, start), original], payload: { from: name }, turn: now.look.turn };
 };
@@ -118,7 +119,7 @@ const planRestore = async (deps: VmsDeps, input: RestoreVmBackupInput, asking: A
   const { signal } = asking;
   const { id, as: name, start } = input;
   const now = await survey(deps, signal);
-  const { cpus, memoryBytes, networks, hasSeed, disks: kept } = await deps.backups.shapeOf(id, signal);
+  const { cpus, memoryBytes, networks, hasSeed, includesSeed, disks: kept } = await deps.backups.shapeOf(id, signal);
   const wishes = input.nics ?? networks.map((network) => ({ network, forwards: [] }));
   const nics = [...(await deps.networks.planNics({ wishes, had: [], node: '', others: now.othersThan(name) }, signal))];
   const pool = now.pool(input.pool ?? 'local').place;
@@ -126,7 +127,7 @@ const planRestore = async (deps: VmsDeps, input: RestoreVmBackupInput, asking: A
   const node = await now.place({ name, memoryBytes: start ? memoryBytes : 0, pools, nics, node: input.node });
   const { fields, volume } = birthOf(deps, name, asking);
   const disks = kept.map(({ virtualBytes }, at) => ({ volume: volume(pool, `disk${at}`, 'qcow2'), sizeBytes: virtualBytes, image: null }));
-  const seed = hasSeed ? volume(pool, 'seed', 'raw') : null;
+  const seed = hasSeed ? volume(pool, 'seed', includesSeed ? 'qcow2' : 'raw') : null;
   const spec = { ...fields, cpus, memoryBytes, disks, iso: null, seed, nics, ha: false, startOrder: 100 };
   requireQuota(deps.config, now.look, spec);
   return { records: [fresh(spec, node, start)], payload: { backup: id }, turn: now.look.turn };
@@ -153,8 +154,13 @@ export const createMaking = (deps: VmsDeps, watch: (task: VmTask) => void) => {
   };
 };
 
-const writeSeed = async ({ row: { spec }, call }: Working, cloudInit: SeedUser | null): Promise<void> => {
-  if (spec.seed !== null) await call(seedCalls.write, { volume: spec.seed, instanceId: spec.id, hostname: spec.name, cloudInit, nics: spec.nics });
+const writeSeed = async ({ row: { spec }, call }: Working, { instanceId, cloudInit }: Pick<Seed, 'cloudInit' | 'instanceId'>): Promise<void> => {
+  if (spec.seed !== null) await call(seedCalls.write, { volume: spec.seed, instanceId, hostname: spec.name, cloudInit, nics: spec.nics });
+};
+
+/** Gives the seed of a copy its own identity. A node of 0.3.2 rejects this, instead of booting with the original's. */
+const adoptSeed = async ({ row: { spec }, call }: Working): Promise<void> => {
+  if (spec.seed !== null) await call(seedCalls.update, spec);
 };
 
 /** From here on its node knows it, and it stays whatever becomes of the job. */
@@ -185,7 +191,7 @@ export const makingKinds = (deps: VmsDeps, watch: (task: VmTask) => void): reado
         spec = { ...spec, iso: { image: iso, volume: await deps.pools.provideImage(wishFor(iso, volume), run) } };
         await saveUnder(deps, { name: spec.name, run }, (now) => ({ ...now, spec }));
       }
-      await writeSeed(at, user);
+      await writeSeed(at, { instanceId: spec.id, cloudInit: user });
       await bringToLife(deps, at, spec);
     },
   }),
@@ -194,8 +200,11 @@ export const makingKinds = (deps: VmsDeps, watch: (task: VmTask) => void): reado
     shape: { backup: z.string() },
     work: async ({ backup: id }, at) => {
       const { node, spec } = at.row;
-      await deps.backups.fill({ id, node, volumes: spec.disks.map(({ volume }) => volume) }, at.run);
-      await writeSeed(at, null);
+      const original = await deps.backups.shapeOf(id, at.run.signal);
+      // For a backup without the seed, the original's seed is reconstructed, but its user is unknown.
+      if (!original.includesSeed) await writeSeed(at, { instanceId: original.id, cloudInit: null });
+      await deps.backups.fill({ id, node, volumes: ownVolumesOf(spec) }, at.run);
+      await adoptSeed(at);
       await bringToLife(deps, at, spec);
     },
   }),
@@ -206,11 +215,12 @@ export const makingKinds = (deps: VmsDeps, watch: (task: VmTask) => void): reado
       const { row, run, call } = at;
       const { value: original } = await findVm(deps, from, run.signal);
       if (original.task?.jobId !== run.id) throw new AppError('CONFLICT', { message: `${from} was changed since it was to be cloned` });
+      if (original.spec.seed !== null && row.spec.seed !== null) await call(volumeCalls.copy, { from: original.spec.seed, to: row.spec.seed });
+      await adoptSeed(at);
       for (const [index, { volume: to }] of row.spec.disks.entries()) {
         const volume = original.spec.disks[index]?.volume;
         if (volume !== undefined) await call(volumeCalls.copy, { from: volume, to }, `disk${index}`);
       }
-      await writeSeed(at, null);
       await bringToLife(deps, at, row.spec);
       await saveUnder(deps, { name: from, run }, done);
     },

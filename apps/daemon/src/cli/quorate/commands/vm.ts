@@ -80,7 +80,10 @@ const cloudInitOf = async (session: Session, { user, passwordStdin, sshKey = [] 
   if (user === undefined) throw new AppError('INVALID_INPUT', { message: 'a password or a key is that of a user', hint: 'Name one with --user.' });
   const read = (file: string) =>
     readFile(file, 'utf8').catch((cause: unknown) => Promise.reject(new AppError('INVALID_INPUT', { message: `cannot read ${file}`, cause })));
-  const sshKeys = (await Promise.all(sshKey.map(read))).flatMap((text) => text.split(/\r?\n/)).filter((line) => /^[^#\s]/.test(line));
+  const sshKeys = (await Promise.all(sshKey.map(read)))
+    .flatMap((text) => text.split(/\r?\n/))
+    .map((line) => line.trim())
+    .filter((line) => /^[^#]/.test(line));
   const [password] = passwordStdin ? await readSecretLines(session, ['password']) : [];
   return { user, password, sshKeys };
 };
