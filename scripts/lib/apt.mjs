@@ -53,7 +53,7 @@ function findKeyring() {
  * Base addresses of the archives this machine is set up for, the one with the machine's own release first. Asks for what an update would
  * fetch and fetches nothing: that answers also where no package lists were ever downloaded, as in most containers.
  */
-async function findMirrors() {
+export async function findMirrors() {
   const listed = await capture('apt-get', ['update', '--print-uris']);
   const mirrors = parseMirrors(listed.stdout, ownCodename());
   if (mirrors.length === 0) throw new SetupProblem('apt on this machine names no Debian mirror', { detail: tail(listed.stderr) });

@@ -2,6 +2,7 @@
 import { performance } from 'node:perf_hooks';
 import { ensureBuilt, quietEnv } from './build.mjs';
 import { ensureChromium } from './chromium.mjs';
+import { ensureDebianGuest } from './debian-guest.mjs';
 import { ensureEtcd } from './etcd.mjs';
 import { ensureEtcdVersions } from './etcd-versions.mjs';
 import { withSetupLock } from './lock.mjs';
@@ -17,7 +18,7 @@ const minimumNode = [20, 19];
 /**
  * Prepares this checkout.
  *
- * @param {{ etcd?: boolean, etcdVersions?: boolean, chromium?: boolean, qemu?: boolean, build?: boolean, dashboard?: boolean }} needs `dashboard`: whether it is part of the build
+ * @param {{ etcd?: boolean, etcdVersions?: boolean, chromium?: boolean, qemu?: boolean, debianGuest?: boolean, build?: boolean, dashboard?: boolean }} needs `dashboard`: whether it is part of the build
  * @param {{ require?: 'none' | 'installable' | 'all' }} [options] Which of Chromium, QEMU and the Linux guest fail the set-up when they are needed and
  *   missing. `installable` means Chromium and QEMU, and only if set-up could have installed them.
  * @returns {Promise<{ env: NodeJS.ProcessEnv, etcdVersion?: string, skipReasons: string[] }>} `env` is for child processes, with CHROME_PATH if a browser
@@ -25,7 +26,7 @@ const minimumNode = [20, 19];
  * @throws {SetupProblem} for the first thing that is missing; all of them are printed
  */
 export async function setup(
-  { etcd = true, etcdVersions = false, chromium = false, qemu = false, build = true, dashboard = true } = {},
+  { etcd = true, etcdVersions = false, chromium = false, qemu = false, debianGuest = false, build = true, dashboard = true } = {},
   { require = 'none' } = {},
 ) {
   const startedAt = performance.now();
@@ -40,7 +41,7 @@ export async function setup(
         ensureNodeModules({ say }).then(() => (build ? ensureBuilt({ say, except: dashboard ? undefined : '@quorate/web' }) : undefined)),
         etcd ? ensureEtcd({ say }).then((found) => Object.assign(tools, { etcd: found })) : undefined,
         etcdVersions ? ensureEtcdVersions({ say }) : undefined,
-        provideTestTools({ chromium, qemu, require, say }).then((found) => Object.assign(tools, found)),
+        provideTestTools({ chromium, qemu, debianGuest, require, say }).then((found) => Object.assign(tools, found)),
       ]);
       const problems = outcomes.filter((outcome) => outcome.status === 'rejected').map((outcome) => outcome.reason);
       for (const problem of problems.slice(1)) printProblem(problem);
@@ -68,14 +69,17 @@ function checkNode() {
 }
 
 /** The tools are provided in sequence, because apt runs one installation at a time. */
-async function provideTestTools({ chromium, qemu, require, say }) {
+async function provideTestTools({ chromium, qemu, debianGuest, require, say }) {
   const isRequired = require === 'all' || (require === 'installable' && canInstallPackages());
   const browser = chromium ? await provideTool(() => ensureChromium({ say }), { isRequired, skips: 'Browser tests' }) : {};
   const emulator = qemu ? await provideTool(() => ensureQemu({ say }), { isRequired, skips: 'VM tests' }) : {};
   // The guest is built from Debian's packages, so root alone is not enough to get it on another distribution.
   const guestOptions = { isRequired: require === 'all', skips: 'Tests with a Linux guest' };
   const guest = qemu && emulator.skipReason === undefined ? await provideTool(() => ensureTinyLinux({ say }), guestOptions) : {};
-  const skipReasons = [browser, emulator, guest].flatMap(({ skipReason }) => skipReason ?? []);
+  // Like the other drills that need root, the cloud-init drill is skipped for other users.
+  const debianOptions = { isRequired: require === 'all' && canInstallPackages(), skips: 'Tests with real cloud-init' };
+  const debian = debianGuest && emulator.skipReason === undefined ? await provideTool(() => ensureDebianGuest({ say }), debianOptions) : {};
+  const skipReasons = [browser, emulator, guest, debian].flatMap(({ skipReason }) => skipReason ?? []);
   for (const reason of skipReasons) say(reason);
   return { chromium: browser.value, skipReasons };
 }

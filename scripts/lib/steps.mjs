@@ -40,7 +40,7 @@ export const projects = [
     needs: { etcd: true, etcdVersions: true, build: true },
     isLong: true,
   })),
-  { name: 'drills', needs: { etcd: true, etcdVersions: true, build: true, chromium: true, qemu: true }, isLong: true },
+  { name: 'drills', needs: { etcd: true, etcdVersions: true, build: true, chromium: true, qemu: true, debianGuest: true }, isLong: true },
 ];
 
 /** Every workspace with sources to check. */

@@ -1,0 +1,60 @@
+// Builds and caches the Debian guest with real cloud-init that the drill `cloud-init` boots.
+import { createHash } from 'node:crypto';
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { findMirrors } from './apt.mjs';
+import { capture, which } from './exec.mjs';
+import { canInstallPackages } from './optional-tools.mjs';
+import { root, toolsDir } from './paths.mjs';
+import { SetupProblem } from './problem.mjs';
+
+const suite = 'bookworm';
+const buildScript = join(root, 'scripts', 'debian-guest', 'build.sh');
+const image = join(toolsDir, 'debian-guest.qcow2');
+const stampFile = join(toolsDir, 'debian-guest.sha256');
+
+/** Debian package by program. The drill uses dnsmasq as the DHCP server of its bridge, and ssh to log in. */
+const packageOf = { mmdebstrap: 'mmdebstrap', mke2fs: 'e2fsprogs', dnsmasq: 'dnsmasq-base', ssh: 'openssh-client' };
+
+/**
+ * Builds `.quorate/tools/debian-guest.qcow2` from this host's Debian mirror, unless the build script is unchanged since
+ * the last build. Installs the programs that the build and the drill need. A build takes a few minutes and 3 GB of disk space.
+ *
+ * @param {{ say: (line: string) => void }} options
+ * @throws {SetupProblem} without root, on a host that is not x86-64 or has no Debian mirror, or if the build fails
+ */
+export async function ensureDebianGuest({ say }) {
+  if (process.arch !== 'x64' || !canInstallPackages()) throw new SetupProblem('the Debian guest requires root on an x86-64 host with apt');
+  await installPrograms({ say });
+  const digest = createHash('sha256').update(suite).update(readFileSync(buildScript)).digest('hex');
+  if (existsSync(image) && existsSync(stampFile) && readFileSync(stampFile, 'utf8') === digest) return;
+
+  say('building the Debian guest for the cloud-init drill; this takes a few minutes');
+  const [mirror] = await findMirrors();
+  const dir = join(toolsDir, 'debian-guest-build');
+  rmSync(dir, { recursive: true, force: true });
+  mkdirSync(dir, { recursive: true });
+  try {
+    // In its own mount namespace, an interrupted build cannot leave /dev or /proc mounted below `dir`.
+    const { status, stderr } = await capture('unshare', ['--mount', 'sh', buildScript, suite, mirror], { cwd: dir });
+    if (status !== 0) throw new SetupProblem('the Debian guest could not be built', { detail: lastLines(stderr) });
+    renameSync(join(dir, 'disk.qcow2'), image);
+    writeFileSync(stampFile, digest);
+  } finally {
+    rmSync(dir, { recursive: true, force: true });
+  }
+}
+
+async function installPrograms({ say }) {
+  const missing = Object.entries(packageOf).flatMap(([program, name]) => (which(program) === undefined ? [name] : []));
+  if (missing.length === 0) return;
+  say(`installing ${missing.join(', ')} with apt-get`);
+  const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
+  await capture('apt-get', ['-q', 'update'], { env });
+  const { status, stderr } = await capture('apt-get', ['-q', 'install', '-y', '--no-install-recommends', ...missing], { env });
+  if (status !== 0) throw new SetupProblem(`apt-get could not install ${missing.join(', ')}`, { detail: lastLines(stderr) });
+}
+
+function lastLines(text) {
+  return text.trim().split('\n').slice(-6).join('\n');
+}
