@@ -99,8 +99,8 @@ const restart = async (deps: VmsDeps, { record, state, restartsMs }: Restart, si
     const wish = { ...needs, pools: needs.pools.map((pool) => ({ ...pool, bytes: 0 })) };
     // Where it has just failed twice is the last place to try.
     const node = await now.place(restartsMs.length === 1 ? { ...wish, node: row.node } : { ...wish, notOn: [row.node] }).catch(() => now.place(wish));
-    const why = state === 'lost' ? `${row.node} is lost, and its claim has run out` : `it is ${state} on ${row.node}`;
-    const told = await deps.events.toPut({ type: 'vm.restarted', subject: name, detail: `${name} is started on ${node}: ${why}` }, signal);
+    const detail = `Restarting ${name} on ${node} because ${restartReason(state, row.node)}.`;
+    const told = await deps.events.toPut({ type: 'vm.restarted', subject: name, detail }, signal);
     const turn = whileUnclaimed(deps, row, now);
     return {
       records: [{ value: { ...row, node, restartsMs, isStranded: false, move: undefined }, modRevision }],
@@ -118,6 +118,13 @@ const restart = async (deps: VmsDeps, { record, state, restartsMs }: Restart, si
     if (!isAppError(error, 'CONFLICT')) throw error;
   }
   return { againMs: SOON_MS, holdsUp: true };
+};
+
+const restartReason = (state: Unclaimed['state'], node: string): string => {
+  if (state === 'lost') return `its node ${node} is unreachable and the VM's lease has expired`;
+  if (state === 'crashed') return `its QEMU process on ${node} ended unexpectedly`;
+  if (state === 'absent') return `it should be running, but its node ${node} has no record of it`;
+  return `it should be running, but its node ${node} reported it as ${state}`;
 };
 
 type Note = { readonly record: VmRecord; readonly change: Partial<VmRow>; readonly told: string | null };
