@@ -13,6 +13,7 @@ import { z } from 'zod';
 import type { VmRecord } from '../../store/vms-store';
 import { confirm, isConfirmed } from './confirm';
 import type { TaskKindName, UsableImage, VmsDeps } from './deps';
+import { waitForFirstNode } from './own-node';
 import { requireQuota } from './quota';
 import { orNothing } from './remove';
 import { type Survey, survey } from './survey';
@@ -140,6 +141,7 @@ export const createMaking = (deps: VmsDeps, watch: (task: VmTask) => void) => {
       requireFree(found);
       return plan();
     };
+    await waitForFirstNode(deps, asking.signal);
     const task = await beginTask(deps, { ...wish, plan: planned }, asking);
     watch(task);
     return task;
