@@ -5,13 +5,14 @@
 import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { processStartTime } from '../kit/process-info';
+import { GUARD_MESSAGE } from '../qemu/exit-report';
 import type { Launcher } from '../qemu/launcher';
 import type { QemuProcess } from '../qemu/process';
 
 /** However the shell ends, the process does not outlive it; and a pid counts only with the time of its start. The file may change while it is read. */
 const SCRIPT = `pid=$1 began=$2 file=$3 due=0
 runs() { read -r stat < "/proc/$pid/stat" && set -- \${stat##*) } && [ "\${20}" = "$began" ] && [ "$1" != Z ]; } 2> /dev/null
-trap 'runs && kill -KILL "$pid" && echo "its claim was not renewed in time, so its guard has ended it"' EXIT
+trap 'runs && kill -KILL "$pid" && echo "${GUARD_MESSAGE}"' EXIT
 trap exit HUP INT TERM
 while runs; do
   while read -r told _ < "$file" && read -r again _ < "$file"; do [ "$told" != "$again" ] || { due=$told; break; }; done 2> /dev/null

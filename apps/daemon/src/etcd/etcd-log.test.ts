@@ -21,6 +21,15 @@ describe('the log of an etcd', () => {
     expect(log.lastLines().at(-1)).toBe('info line 410');
   });
 
+  it('does not count a line from several minutes ago as recent', () => {
+    let nowMs = 0;
+    const log = createEtcdLog({ logger: silentLogger, clock: { monotonic: () => nowMs } });
+    log.add('{"level":"warn","msg":"old"}');
+    nowMs += 480_000;
+    log.add('{"level":"fatal","msg":"new"}');
+    expect([log.recentLines(), log.lastLines()]).toEqual([['fatal new'], ['warn old', 'fatal new']]);
+  });
+
   it('reads a line as level, message and facts, without time and place', () => {
     const log = createEtcdLog({ logger: silentLogger });
     log.add(

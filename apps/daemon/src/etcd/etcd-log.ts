@@ -1,9 +1,12 @@
 import { z } from 'zod';
+import { type Clock, systemClock } from '../kit/clock';
 import { createLogTail, type LogTail } from '../kit/log-tail';
 import type { Logger } from '../kit/logger';
 
 /** A member that ends writes some hundred lines while it stops; why it stops stands before them. */
 const KEPT_LINES = 400;
+/** A member that stops by itself logs the reason first. The shutdown that follows takes seconds, even on a slow host. */
+const RECENT_MS = 60_000;
 const GO_STACK = /^goroutine \d+ /;
 
 export type EtcdLog = {
@@ -11,14 +14,17 @@ export type EtcdLog = {
   readonly add: (line: string) => void;
   /** The newest lines, oldest first, readable. */
   readonly lastLines: () => readonly string[];
+  /** Those of `lastLines` that were written in the last minute. Only these can explain an exit that happens now. */
+  readonly recentLines: () => readonly string[];
   readonly appliedIndexSeen: () => bigint | null;
   /** The newest lines as etcd wrote them. */
   readonly tail: LogTail;
 };
 
 /** Listens to one etcd: keeps its last words, and what they prove about its progress. */
-export const createEtcdLog = (deps: { readonly logger: Pick<Logger, 'debug' | 'warn'> }): EtcdLog => {
-  const kept: string[] = [];
+export const createEtcdLog = (deps: { readonly logger: Pick<Logger, 'debug' | 'warn'>; readonly clock?: Pick<Clock, 'monotonic'> }): EtcdLog => {
+  const { clock = systemClock } = deps;
+  const kept: { readonly text: string; readonly atMs: number }[] = [];
   let applied: bigint | null = null;
   let inTrace = false;
   const tail = createLogTail();
@@ -30,12 +36,13 @@ export const createEtcdLog = (deps: { readonly logger: Pick<Logger, 'debug' | 'w
       inTrace = line.level === 'raw' && (inTrace || GO_STACK.test(text));
       if (inTrace) return deps.logger.debug({ line: text }, 'etcd prints its stack');
       tail.add(text, line.level !== 'info' && line.level !== 'debug');
-      kept.push(readableLine(line));
+      kept.push({ text: readableLine(line), atMs: clock.monotonic() });
       if (kept.length > KEPT_LINES) kept.shift();
       applied = highest(applied, appliedIndexOf(line));
       passOn(deps.logger, line);
     },
-    lastLines: () => [...kept],
+    lastLines: () => kept.map(({ text }) => text),
+    recentLines: () => kept.filter(({ atMs }) => clock.monotonic() - atMs <= RECENT_MS).map(({ text }) => text),
     appliedIndexSeen: () => applied,
   });
 };

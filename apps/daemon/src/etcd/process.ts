@@ -131,7 +131,7 @@ const createHandle = (running: Running, signal: AbortSignal): EtcdProcess => {
   const exited = running.exited.then((exit): EtcdExit => {
     clearTimeout(killTimer);
     signal.removeEventListener('abort', onAbort);
-    return { ...exit, planned, lastLines: log.lastLines() };
+    return { ...exit, planned, lastLines: log.recentLines() };
   });
 
   const stop = ({ graceMs = DEFAULT_GRACE_MS }: { readonly graceMs?: number } = {}): Promise<EtcdExit> => {

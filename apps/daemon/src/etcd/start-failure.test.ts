@@ -41,6 +41,12 @@ describe('the meaning of the last words of etcd', () => {
     expect(error.data.reason).toBe('data-damaged');
   });
 
+  it('is the signal when another process killed etcd, whatever etcd had survived before', () => {
+    const survived = exit('warn request cluster ID mismatch', 'error failed to purge snap file error=permission denied');
+    const error = startFailure({ ...survived, code: null, signal: 'SIGKILL' });
+    expect([error.message, error.data.reason, error.data.permanent]).toEqual(['etcd was ended by SIGKILL', 'unknown', false]);
+  });
+
   it('is not guessed from routine lines, which quote all flags', () => {
     expect(startFailure(exit(routine)).data.reason).toBe('unknown');
   });

@@ -163,10 +163,12 @@ export const saysRemoved = (lastLines: readonly string[]): boolean => findCause(
 
 /** Why an etcd that exited did not start. `data` = { reason, permanent, exitCode, signal, lastLines }. */
 export const startFailure = (exit: EtcdExit): AppError => {
-  const cause = findCause(exit.lastLines);
+  // When another process kills etcd, the errors and warnings that etcd had survived are not the reason.
+  const isKilled = exit.signal !== null && !exit.planned;
+  const evidence = isKilled ? exit.lastLines.filter((line) => rank(line) === 0) : exit.lastLines;
+  const cause = findCause(evidence);
   return new AppError(cause?.code ?? 'ETCD_START_FAILED', {
-    message:
-      cause?.message ?? `${exit.signal === null ? `etcd ended with status ${exit.code}` : `etcd was ended by ${exit.signal}`}${lastWords(exit.lastLines)}`,
+    message: cause?.message ?? `${exit.signal === null ? `etcd ended with status ${exit.code}` : `etcd was ended by ${exit.signal}`}${lastWords(evidence)}`,
     ...(cause?.hint === undefined ? {} : { hint: cause.hint }),
     data: {
       reason: cause?.reason ?? 'unknown',

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { execDetached } from '../kit/exec-detached';
 import { FILES } from './arguments';
+import { exitOf, exitRecord } from './exit-report';
 
 export type Launch = {
   readonly spec: VmSpec;
@@ -39,11 +40,12 @@ export type Launcher = {
 /** As a process in a session of its own: where no service manager ends all that the agent has started. */
 export const detachedLauncher = (searchPath: string): Launcher => ({
   helper: ({ file, args, cwd, logPath }) => execDetached(file, args, { cwd, env: { PATH: searchPath }, logFile: logPath }),
-  launch: ({ dir, command: [file = '', ...args] }) =>
+  launch: ({ name, dir, command: [file = '', ...args] }) =>
     execDetached(file, [...args, '-sandbox', 'on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny'], {
       cwd: dir,
       env: { PATH: searchPath },
       logFile: join(dir, FILES.log),
+      exitLine: (status, signal) => exitRecord(name, exitOf(status, signal)),
     }),
   kill: async ({ pid }) => {
     try {

@@ -1,6 +1,5 @@
 /** The process of one machine: begun, found again, waited for. */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { isProcessAlive, processStartTime } from '../kit/process-info';
@@ -28,7 +27,7 @@ const identify = async (pid: number): Promise<QemuProcess | null> => {
   return startTime === null ? null : { pid, startTime };
 };
 
-/** Null: it has ended already, and `lastWords` says why. */
+/** Null: it has ended already, and its log says why. */
 export const launchQemu = async (launcher: Launcher, launch: Launch): Promise<QemuProcess | null> => {
   writeFileSync(join(launch.dir, FILES.log), '', { mode: 0o600 });
   writeFileSync(join(launch.dir, FILES.consoleLog), '', { mode: 0o600, flag: 'a' });
@@ -63,21 +62,6 @@ export const connectMonitor = async (dir: string, found: QemuProcess, signal: Ab
 export const isGoneWithin = async (found: QemuProcess, ms: number): Promise<boolean> => {
   for (const since = performance.now(); await isAlive(found); await delay(stepMs(since))) if (performance.now() - since > ms) return false;
   return true;
-};
-
-/** The last lines that QEMU printed, warnings aside; null when there are none. */
-export const lastWords = async (dir: string): Promise<string | null> => {
-  const file = await open(join(dir, FILES.log)).catch(() => null);
-  if (file === null) return null;
-  try {
-    const { buffer, bytesRead } = await file.read(Buffer.alloc(4_096), 0, 4_096, Math.max(0, (await file.stat()).size - 4_096));
-    const lines = buffer.toString('utf8', 0, bytesRead).split('\n');
-    const said = lines.filter((line) => line.trim() !== '' && !line.includes(': warning: ')).slice(-3);
-    // Before its words it puts its name, and the whole option that it did not like.
-    return said.map((line) => line.replace(/^\S*qemu-system-\w+: (-\w+ \{.*\}: )?/, '')).join(' ') || null;
-  } finally {
-    await file.close();
-  }
 };
 
 /** Processor time and memory; null when it is gone. */

@@ -8,9 +8,10 @@ import type { VmSpec, Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import { FILES, qemuArguments } from './arguments';
+import { describeExit } from './exit-report';
 import type { Launcher } from './launcher';
 import type { Qemu } from './probe';
-import { connectMonitor, isAlive, isGoneWithin, lastWords, launchQemu } from './process';
+import { connectMonitor, isAlive, isGoneWithin, launchQemu } from './process';
 import type { Qmp } from './qmp';
 import { TINY_GREETING } from './tiny-guest';
 
@@ -43,7 +44,7 @@ export const startOnTrial = async ({ qemu, launcher, spec, dir, pathOf }: Wish, 
   try {
     qmp = process && (await connectMonitor(dir, process, signal));
     if (qmp === null || (await qmp.run('cont', {}, { signal }).catch(() => null)) === null)
-      throw new AppError('QEMU_FAILED', { message: `no machine could be started on the backup: ${await lastWords(dir)}` });
+      throw new AppError('QEMU_FAILED', { message: `no machine could be started on the backup: ${await describeExit(dir, { run: name, aliveAtBytes: 0 })}` });
     return await watch(qmp, dir, signal);
   } finally {
     qmp?.close();

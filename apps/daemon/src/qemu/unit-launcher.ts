@@ -9,6 +9,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { readFileIfExists } from '../kit/atomic-file';
 import { exec } from '../kit/exec';
 import { FILES } from './arguments';
+import { exitRecord, SYSTEMD_EXIT } from './exit-report';
 import { detachedLauncher, type Launch, type Launcher } from './launcher';
 
 /** A unit waits for the agent's own to have started. */
@@ -124,6 +125,7 @@ const unitOf = ({ spec, name, dir, command, disks, others }: Launch, { version, 
       // The agent has to reach sockets that the other user makes; nobody else gets into the directory.
       'UMask=0000',
       ...['ExecStartPre=/usr/bin/mkfifo -m 0600 host.in host.out', 'ExecStop=/bin/sh host-stops.sh', `TimeoutStopSec=${GUEST_SECONDS}`],
+      `ExecStopPost=-/bin/echo ${exitRecord(name, SYSTEMD_EXIT)}`,
       // Units stop in the reverse of their order: guests first, while their agent, network and pools are there.
       `After=${unit} network.target remote-fs.target`,
       ...ordered.map((other) => `${other.startOrder < spec.startOrder ? 'After' : 'Before'}=${other.name}.service`),

@@ -9,7 +9,8 @@ import { raceAbort, withTimeout } from '../../kit/abort';
 import { createOneAtATime } from '../../kit/one-at-a-time';
 import { FILES, isSameMachine } from '../../qemu/arguments';
 import { diskCounters, failedDisk } from '../../qemu/disks';
-import { connectMonitor, isAlive, isGoneWithin, lastWords, type QemuProcess, usageOf } from '../../qemu/process';
+import { describeExit, logSize } from '../../qemu/exit-report';
+import { connectMonitor, isAlive, isGoneWithin, type QemuProcess, usageOf } from '../../qemu/process';
 import type { Qmp } from '../../qemu/qmp';
 import { createSerial, type Serial } from '../../qemu/serial';
 import type { Surroundings } from './needs';
@@ -45,6 +46,8 @@ type Live = {
   readonly samples: Samples;
   readonly over: AbortController;
   qmp: Qmp | null;
+  /** The size of QEMU's log when QEMU last answered. Null until then. */
+  aliveAtBytes: number | null;
   asked: Seen | null;
   gone: Promise<void> | null;
 };
@@ -114,6 +117,7 @@ export class Machine {
         try {
           return await work(mine.signal);
         } finally {
+          void this.markAlive();
           await this.note();
         }
       }, mine.signal);
@@ -207,7 +211,7 @@ export class Machine {
 
   /** Follows a process until it is gone. Resolves once its monitor is connected, which proves nothing yet; to null when it ended first. */
   follow(process: QemuProcess, run: Live['run']): Promise<Qmp | null> {
-    const live: Live = { process, run, samples: createSamples(), over: new AbortController(), qmp: null, asked: null, gone: null };
+    const live: Live = { process, run, samples: createSamples(), over: new AbortController(), qmp: null, aliveAtBytes: null, asked: null, gone: null };
     this.live = live;
     const connect = async (): Promise<Qmp | null> => {
       const qmp = await connectMonitor(this.dir, process, live.over.signal).catch(() => null);
@@ -279,6 +283,7 @@ export class Machine {
   private async sample(live: Live): Promise<void> {
     const { clock, networks } = this.around;
     if (live.qmp === null) return;
+    void this.markAlive();
     const silent = setTimeout(() => {
       // Saving its memory keeps QEMU from answering, too.
       if (this.live === live && this.isIdle) this.passing ??= 'unresponsive';
@@ -287,6 +292,19 @@ export class Machine {
     if (this.passing === 'unresponsive') this.lookSoon();
     const [{ receivedBytes, sentBytes }, usage] = [await networks.counters(live.run.spec), usageOf(live.process)];
     if (usage !== null) live.samples.add({ atMs: clock.now(), ...usage, ...disks, networkReceivedBytes: receivedBytes, networkSentBytes: sentBytes });
+  }
+
+  /** If QEMU still answers, records that the lines in its log so far did not end it. Never rejects. */
+  private async markAlive(): Promise<void> {
+    const { live } = this;
+    try {
+      const bytes = logSize(this.dir);
+      if (!live?.qmp || bytes === live.aliveAtBytes) return;
+      await live.qmp.run('query-status', {}, { timeoutMs: null });
+      live.aliveAtBytes = bytes;
+    } catch {
+      // QEMU has ended, so the new lines may say why.
+    }
   }
 
   /** Ends its process, if it has one, without asking the guest. QEMU has a moment to write out what it holds. */
@@ -316,7 +334,7 @@ export class Machine {
   private bury(live: Live): Promise<void> {
     live.gone ??= (async () => {
       // A start that fails is told to whoever asked for it, and is no news.
-      const seen = live.asked ?? (this.passing === 'starting' ? { state: 'stopped' as const } : await this.death());
+      const seen = live.asked ?? (this.passing === 'starting' ? { state: 'stopped' as const } : await this.death(live.run.name, live.aliveAtBytes));
       await this.release(live.run.spec);
       this.live = null;
       if (this.passing === 'unresponsive') this.passing = null;
@@ -328,8 +346,8 @@ export class Machine {
   }
 
   /** How a process ended that nobody had asked to. */
-  async death(): Promise<Seen> {
-    return { state: 'crashed', detail: (await lastWords(this.dir).catch(() => null)) ?? 'its process was killed', isNews: true };
+  async death(run: string, aliveAtBytes: number | null): Promise<Seen> {
+    return { state: 'crashed', detail: await describeExit(this.dir, { run, aliveAtBytes }), isNews: true };
   }
 
   /** Records that the run is over; but one that the host ended as it went down stays, and begins again after the boot. */

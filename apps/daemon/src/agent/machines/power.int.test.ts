@@ -1,6 +1,6 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -65,6 +65,41 @@ describe.skipIf(qemuHere === null)('a machine', () => {
     killQemusBelow(node.dir);
     await expect.poll(() => node.told.map(({ state }) => state)).toEqual(['panicked', 'powered-off', 'crashed']);
     expect([...node.connected]).toEqual([]);
+  });
+
+  it.each([
+    ['SIGKILL', /^QEMU was killed by SIGKILL\. If nobody killed it, check .* out-of-memory killer\.$/],
+    ['SIGVTALRM', /^QEMU was terminated by SIGVTALRM\.$/],
+    ['SIGTERM', /^QEMU exited with status 0\. Last output: terminating on signal 15 from pid \d+ \(.*\)$/],
+  ] as const)('that is ended by %s reports that, and not an earlier line of its log', async (signal, detail) => {
+    const node = await openTestNode();
+    const vm = await node.boot();
+    appendFileSync(join(vm.dir, 'qemu.log'), 'an earlier error that QEMU survived\n');
+    // The second answer proves that the agent has heard from QEMU after the first operation.
+    for (const _ of ['first', 'second']) await node.call(vmCalls.resume, vm);
+    process.kill(vm.pid, signal);
+    await node.becomes(vm, 'crashed');
+    expect((await node.status(vm))?.detail).toMatch(detail);
+  });
+
+  it('that died while no agent was running does not report a log line of unknown age', async () => {
+    const node = await openTestNode();
+    const vm = await node.boot();
+    await node.restart(async () => {
+      process.kill(vm.pid, 'SIGKILL');
+      await expect.poll(() => readFileSync(join(vm.dir, 'qemu.log'), 'utf8')).toContain('killed KILL');
+      // A launcher that ends with its agent writes no exit record.
+      writeFileSync(join(vm.dir, 'qemu.log'), 'an earlier error that QEMU survived\n');
+    });
+    expect(await node.status(vm)).toMatchObject({ state: 'crashed', detail: 'QEMU ended unexpectedly, and its exit status is unknown.' });
+  });
+
+  it('that fails to start before QEMU is launched does not report the log of its previous run', async () => {
+    const node = await openTestNode({ updateSeed: () => Promise.reject(new AppError('QEMU_FAILED', { message: 'the seed is unreadable' })) });
+    const vm = node.make();
+    await node.call(vmCalls.define, vm);
+    writeFileSync(join(vm.dir, 'qemu.log'), 'an error of the previous run\n');
+    await expect(node.call(vmCalls.start, vm)).rejects.toMatchObject({ message: 'the seed is unreadable' });
   });
 
   it('that ignores its button goes on, until a stop by force interrupts the one that waits; a lower fence is refused', async () => {

@@ -9,8 +9,9 @@ import { isTimeout, raceAbort, withTimeout } from '../../kit/abort';
 import { FILES, qemuArguments } from '../../qemu/arguments';
 import { basesOf } from '../../qemu/disk-chain';
 import { failedDisk } from '../../qemu/disks';
+import { describeExit, lastOutput } from '../../qemu/exit-report';
 import type { Qemu } from '../../qemu/probe';
-import { findQemu, isGoneWithin, lastWords, launchQemu } from '../../qemu/process';
+import { findQemu, isGoneWithin, launchQemu } from '../../qemu/process';
 import type { Qmp } from '../../qemu/qmp';
 import type { Machine } from './machine';
 import type { Surroundings } from './needs';
@@ -46,6 +47,7 @@ export const launch = async (machine: Machine, spec: VmSpec, { signal, board = n
   const run = { name: `quorate-vm-${spec.name}-${randomBytes(3).toString('hex')}`, boot: around.boot, spec };
   const [disks, others] = [spec.disks.map(({ volume }) => around.pathOf(volume)), around.runs()];
   machine.passing = 'starting';
+  let isLaunched = false;
   try {
     rmSync(join(dir, FILES.hostStops), { force: true });
     const [isNew, looked] = [!machine.isKept, basesOf(spec, around.pathOf)];
@@ -60,13 +62,15 @@ export const launch = async (machine: Machine, spec: VmSpec, { signal, board = n
     const runsAtOnce = andThen === undefined && !spec.ha;
     const command = [system, ...qemuArguments({ spec, accel, pathOf: around.pathOf, bases, network: args, board, isIncoming, runsAtOnce })];
     const found = await launchQemu(around.launcher, { spec, name: run.name, dir, command, disks, others });
+    isLaunched = true;
     // The disk takes the record of a new one while QEMU begins.
     const [qmp] = await Promise.all([found && answering(machine.follow(found, run), signal), isNew && machine.save({})]);
     if (qmp === null) throw new AppError('QEMU_FAILED', { message: 'QEMU has ended' });
     if (!runsAtOnce) await (andThen === undefined ? letRun(machine, signal) : andThen(qmp));
     machine.keepWatch();
   } catch (error) {
-    throw await takeBack(machine, spec, error);
+    // Until the launch, the log is that of the previous run.
+    throw await takeBack(machine, spec, isLaunched ? await explainFailure(machine, run, error) : error);
   } finally {
     machine.passing = null;
   }
@@ -82,17 +86,21 @@ const answering = async (connected: Promise<Qmp | null>, outer: AbortSignal): Pr
   return qmp;
 };
 
-const takeBack = async (machine: Machine, spec: VmSpec, error: unknown): Promise<unknown> => {
-  const isOfQemu = isAppError(error, 'QEMU_FAILED');
+/** Adds what QEMU wrote during this start, or how it ended, to an error that came from QEMU. */
+const explainFailure = async ({ live, dir }: Machine, run: { readonly name: string; readonly spec: VmSpec }, error: unknown): Promise<unknown> => {
+  if (!isAppError(error, 'QEMU_FAILED')) return error;
   // If it is ending by itself, it may not have said why yet.
-  if (isOfQemu && machine.live !== null) await isGoneWithin(machine.live.process, 200);
-  const words = isOfQemu ? await lastWords(machine.dir) : null;
-  const told = words === null ? error : new AppError('QEMU_FAILED', { message: `QEMU could not start ${spec.name}: ${words}` });
-  const stopped = { state: 'stopped', detail: errorChain(told)[0] ?? null } as const;
+  const hasEnded = live === null || (await isGoneWithin(live.process, 200));
+  const reason = hasEnded ? await describeExit(dir, { run: run.name, aliveAtBytes: 0 }) : await lastOutput(dir);
+  return reason === null ? error : new AppError('QEMU_FAILED', { message: `${run.spec.name} could not start: ${reason}` });
+};
+
+const takeBack = async (machine: Machine, spec: VmSpec, error: unknown): Promise<unknown> => {
+  const stopped = { state: 'stopped', detail: errorChain(error)[0] ?? null } as const;
   if (machine.live !== null) await machine.end(stopped);
   else if (machine.record.run !== null) await machine.release(spec);
   await machine.note({ ...machine.stated(stopped), run: null });
-  return told;
+  return error;
 };
 
 /** Lets the guest of a new process run, under its claim if it needs one. */
@@ -119,7 +127,7 @@ export const adopt = async (machine: Machine): Promise<boolean> => {
     const isDue = !isSameBoot && !run.spec.ha && record.move === null;
     // Its record stays as it is, in case the power fails again.
     if (isDue) machine.passing = 'starting';
-    else if (isSameBoot) await machine.afterRun(await machine.death());
+    else if (isSameBoot) await machine.afterRun(await machine.death(run.name, null));
     else await machine.become({ state: 'stopped', detail: 'its host went down' }, { run: null });
     return isDue;
   }

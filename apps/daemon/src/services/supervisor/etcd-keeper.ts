@@ -81,6 +81,7 @@ export const startEtcdKeeper = (deps: KeeperDeps): EtcdKeeper => {
 
   const keepRunning = async (): Promise<void> => {
     for (let first = true; ; first = false) {
+      const previous = child;
       let { served, error } = await runChild();
       while (isRenewed && !stopping.signal.aborted) {
         isRenewed = false;
@@ -93,7 +94,8 @@ export const startEtcdKeeper = (deps: KeeperDeps): EtcdKeeper => {
         return;
       }
       restarts += 1;
-      const lastLines = child?.lastLines() ?? [];
+      // If no process could be spawned, `child` is still the previous one, and its log is about an earlier failure.
+      const lastLines = child === previous ? [] : (child?.lastLines() ?? []);
       state.set({ phase: 'restarting', restarts, reason: errorChain(error).join(': '), remedy: isKnown(error) ? error.hint : null, lastLines });
       deps.logger.error({ restarts, chain: errorChain(error), lastLines: lastLines.slice(-5) }, 'etcd ended unexpectedly; restarting');
       await deps.clock.sleep(backoff.next(), stopping.signal).catch(() => undefined);

@@ -1,0 +1,90 @@
+/**
+ * Explains why a QEMU process ended, from its log file.
+ *
+ * QEMU writes to the log during its whole run, so a line explains the exit only if it was written at the end. After
+ * the exit, the launcher appends an exit record with the signal or the exit status.
+ */
+import { createReadStream, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { setTimeout as delay } from 'node:timers/promises';
+import { FILES } from './arguments';
+
+/** What the guard of a high-availability VM writes to the log after it has killed QEMU. Guards of 0.3.2 write the same. */
+export const GUARD_MESSAGE = 'its claim was not renewed in time, so its guard has ended it';
+
+const RECORD_PREFIX = 'quorate-exit';
+const TAIL_BYTES = 4_096;
+const SHOWN_LINES = 3;
+/** The record follows the exit within milliseconds. It never comes if the launcher's process has ended. */
+const RECORD_WAIT_MS = 1_000;
+const RECORD_POLL_MS = 20;
+
+/** The values of systemd's `$SERVICE_RESULT`, `$EXIT_CODE` and `$EXIT_STATUS`. Source: systemd.exec(5). */
+type Exit = { readonly result: string; readonly code: string; readonly status: string };
+
+/** Converts the arguments of a child process's `exit` event. */
+export const exitOf = (status: number | null, signal: string | null): Exit =>
+  signal === null ? { result: 'exit-code', code: 'exited', status: String(status) } : { result: 'signal', code: 'killed', status: signal.replace(/^SIG/, '') };
+
+/** systemd substitutes these variables in a unit's `ExecStopPost=`. */
+export const SYSTEMD_EXIT: Exit = { result: '$SERVICE_RESULT', code: '$EXIT_CODE', status: '$EXIT_STATUS' };
+
+/** One line without its line break. It names the run, because it may be written after the next run has begun. */
+export const exitRecord = (run: string, { result, code, status }: Exit): string => `${RECORD_PREFIX} ${run} ${result} ${code} ${status}`;
+
+/** The current size of the QEMU log in a VM's directory, in bytes. */
+export const logSize = (dir: string): number => statSync(join(dir, FILES.log), { throwIfNoEntry: false })?.size ?? 0;
+
+/** The last lines that QEMU printed in its current or latest run, without warnings. Null if there are none. */
+export const lastOutput = async (dir: string): Promise<string | null> => outputOf(await readLines(dir, 0));
+
+/**
+ * Describes the end of a process that nobody asked to stop, and claims no more than is known.
+ *
+ * @param run - The name of the run that ended.
+ * @param aliveAtBytes - The size of the log when QEMU last answered. Earlier lines are ignored. Null if the agent was not running.
+ */
+export const describeExit = async (dir: string, { run, aliveAtBytes }: { readonly run: string; readonly aliveAtBytes: number | null }): Promise<string> => {
+  const exit = await waitForExit(dir, run);
+  const tail = await readLines(dir, 0);
+  if (tail.includes(GUARD_MESSAGE)) return 'QEMU was killed because the high-availability lease of the VM was not renewed in time.';
+  if (exit?.result === 'oom-kill') return "QEMU was killed by the kernel's out-of-memory killer.";
+  // SIGKILL gives QEMU no chance to write anything.
+  if (exit?.status === 'KILL') return 'QEMU was killed by SIGKILL. If nobody killed it, check the kernel log of its host for the out-of-memory killer.';
+
+  const output = outputOf(aliveAtBytes === null ? tail.slice(-1).filter(isFatal) : await readLines(dir, aliveAtBytes));
+  const summary = exit === null ? 'QEMU ended unexpectedly, and its exit status is unknown.' : summaryOf(exit);
+  return output === null ? summary : `${summary} Last output: ${output}`;
+};
+
+const summaryOf = ({ code, status }: Exit): string => (code === 'exited' ? `QEMU exited with status ${status}.` : `QEMU was terminated by SIG${status}.`);
+
+/** Whether QEMU always exits after this line, so that it explains the exit even if its age is unknown. */
+const isFatal = (line: string): boolean => /terminating on signal|[Aa]ssertion .*failed/.test(line);
+
+const waitForExit = async (dir: string, run: string): Promise<Exit | null> => {
+  for (const deadline = performance.now() + RECORD_WAIT_MS; ; await delay(RECORD_POLL_MS)) {
+    const record = new RegExp(`${RECORD_PREFIX} ${run} (\\S+) (\\S+) (\\S+)\\n`).exec(await readTail(dir, 0));
+    if (record !== null) return { result: record[1] ?? '', code: record[2] ?? '', status: record[3] ?? '' };
+    if (performance.now() > deadline) return null;
+  }
+};
+
+const readTail = (dir: string, fromByte: number): Promise<string> => {
+  const read = async () => {
+    const start = Math.max(fromByte, logSize(dir) - TAIL_BYTES);
+    return text(createReadStream(join(dir, FILES.log), { start, end: start + TAIL_BYTES }));
+  };
+  // A log that cannot be read must not keep the exit from being reported.
+  return read().catch(() => '');
+};
+
+const readLines = async (dir: string, fromByte: number): Promise<string[]> =>
+  (await readTail(dir, fromByte)).split('\n').filter((line) => line.trim() !== '' && !line.startsWith(RECORD_PREFIX));
+
+const outputOf = (lines: readonly string[]): string | null => {
+  const errors = lines.filter((line) => !/(^|: )warning: /i.test(line)).slice(-SHOWN_LINES);
+  // QEMU prefixes a message with its own name and with the whole option that it rejected.
+  return errors.map((line) => line.replace(/^\S*qemu-system-\w+: (-\w+ \{.*\}: )?/, '')).join(' ') || null;
+};
