@@ -95,7 +95,7 @@ const cleanUp = async (plan: JoinPlan, { daemon, error, say }: { readonly daemon
   if (daemon === 'stopped-service') {
     // Unless the cluster undid the join, this host may be a member, so its service and configuration must stay.
     if (!isAppError(error, 'JOIN_UNDONE')) {
-      if ((await unitState()) === 'active') say(`${UNIT} keeps running and retries the join`);
+      if ((await unitState()) === 'active') say(`${UNIT} is still running and may retry the join; see "systemctl status quorated"`);
       return;
     }
     // With the former configuration, the service would create a new cluster on its next attempt.
