@@ -18,7 +18,7 @@ import { openSeeds } from './seeds';
 /** Opens the parts, each given what it needs of those before it. No replica is dialled before this is done. Resolves to what the node says of its QEMU. */
 export const openParts = async (here: AgentHere, config: Config['node']): Promise<Pick<NodeFacts, 'accel' | 'qemuVersion'>> => {
   const qemu = await probeQemu({ searchPath: here.searchPath, accel: config.accel, dir: here.dir }, here.signal);
-  const launcher = await chooseLauncher({ searchPath: here.searchPath, version: qemu?.version ?? null });
+  const launcher = await chooseLauncher({ searchPath: here.searchPath, version: qemu?.version ?? null, signal: here.signal });
   const pools = openPools(here);
   const networks = await openNetworks(here, { qemuVersion: qemu?.version, forwarding: config, launcher });
   const seeds = await openSeeds(here, { img: qemu?.img ?? null, pools });

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { exec } from './exec';
+import { isProcessAlive } from './process-info';
 
 describe('exec', () => {
   it('reports status and output, without a shell', async () => {
@@ -26,6 +27,17 @@ describe('exec', () => {
     const running = exec('sleep', ['30'], { signal: stop.signal });
     stop.abort(new Error('stopping'));
     await expect(running).rejects.toThrow('stopping');
+  });
+
+  it('kills the processes that a cancelled command started, when asked to', async () => {
+    const stop = new AbortController();
+    let grandchild = 0;
+    const onOutput = (_: unknown, chunk: Buffer): void => {
+      grandchild = Number(chunk);
+      stop.abort(new Error('stopping'));
+    };
+    await expect(exec('sh', ['-c', 'sleep 300 & echo $!; wait'], { signal: stop.signal, killsGroup: true, onOutput })).rejects.toThrow('stopping');
+    await expect.poll(() => isProcessAlive(grandchild, null)).toBe(false);
   });
 
   it('says which command is missing', async () => {

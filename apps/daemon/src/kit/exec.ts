@@ -3,6 +3,8 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from './abort';
 
 const DEFAULT_TIMEOUT_MS = 10_000;
+/** How long to wait for a killed command to exit. A process that waits for an unresponsive disk cannot exit. */
+const KILLED_EXIT_MS = 5_000;
 const DEFAULT_MAX_BYTES = 256 * 1024;
 
 export type ExecOptions = {
@@ -16,6 +18,8 @@ export type ExecOptions = {
   readonly input?: string;
   /** Its input stays open: it goes on until it is cancelled, its time is up, or this process ends. */
   readonly keepsInputOpen?: boolean;
+  /** Runs the command in its own process group, so that an abort or a timeout also kills the processes that it started. */
+  readonly killsGroup?: boolean;
   /** Kept of each stream, from its beginning; the rest is read and dropped. Default 256 KiB. */
   readonly maxBytes?: number;
   /** Hears all output as it comes, also what is not kept. */
@@ -40,6 +44,7 @@ export const exec = async (file: string, args: readonly string[], options: ExecO
   const child = spawn(file, args, {
     stdio: 'pipe',
     shell: false,
+    detached: options.killsGroup === true,
     ...(options.env === undefined ? {} : { env: options.env as NodeJS.ProcessEnv }),
     ...(options.cwd === undefined ? {} : { cwd: options.cwd }),
   });
@@ -54,8 +59,11 @@ export const exec = async (file: string, args: readonly string[], options: ExecO
     child.stdout.on('data', (chunk: Buffer) => onOutput('out', chunk));
     child.stderr.on('data', (chunk: Buffer) => onOutput('err', chunk));
   }
+  let abandon = (): void => undefined;
   const kill = () => {
+    if (options.killsGroup === true && child.pid !== undefined) killGroup(child.pid);
     child.kill('SIGKILL');
+    setTimeout(() => abandon(), KILLED_EXIT_MS).unref();
     // A grandchild may hold the pipes open; nobody waits for it.
     child.stdout.destroy();
     child.stderr.destroy();
@@ -65,6 +73,10 @@ export const exec = async (file: string, args: readonly string[], options: ExecO
     const code = await new Promise<number | null>((resolve, reject) => {
       child.once('error', reject);
       child.once('close', resolve);
+      abandon = () => {
+        child.unref();
+        resolve(null);
+      };
     });
     if (!limit.aborted) return { code, stdout: stdout(), stderr: stderr() };
   } catch (error) {
@@ -74,6 +86,14 @@ export const exec = async (file: string, args: readonly string[], options: ExecO
   }
   options.signal?.throwIfAborted();
   throw new AppError('TIMEOUT', { message: `${file} did not end within ${timeoutMs} ms`, cause: limit.reason, data: { file, timeoutMs } });
+};
+
+const killGroup = (leaderPid: number): void => {
+  try {
+    process.kill(-leaderPid, 'SIGKILL');
+  } catch {
+    // All of the group's processes have already exited.
+  }
 };
 
 const collect = (stream: NodeJS.ReadableStream, maxBytes: number): (() => string) => {

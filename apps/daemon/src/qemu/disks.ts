@@ -32,10 +32,17 @@ export const snapshotIn = ({ snapshots }: Image, name: string) => snapshots.find
 export const diskFailure = (words: string): AppError =>
   new AppError(/No space left|quota exceeded/i.test(words) ? 'POOL_FULL' : 'QEMU_FAILED', { message: words });
 
-/** While no process holds them. */
-export const restingDisks = (img: string, files: readonly { readonly path: string; readonly format: string }[]): Disks => {
+/**
+ * While no process holds them.
+ *
+ * @param stopping - Aborts when the agent stops. After that no command starts, and a command that only reads is killed.
+ * A command that is changing a disk may finish.
+ */
+export const restingDisks = (img: string, files: readonly { readonly path: string; readonly format: string }[], stopping: AbortSignal): Disks => {
   const run = async (...args: string[]): Promise<string> => {
-    const { code, stdout, stderr } = await exec(img, args, { timeoutMs: 3_600_000, maxBytes: 4 * 2 ** 20 });
+    stopping.throwIfAborted();
+    const abortable = args[0] === 'info' ? { signal: stopping } : {};
+    const { code, stdout, stderr } = await exec(img, args, { timeoutMs: 3_600_000, maxBytes: 4 * 2 ** 20, ...abortable });
     if (code !== 0) throw diskFailure(stderr.trim().replaceAll('\n', ' ') || `qemu-img ${args[0]} failed`);
     return stdout;
   };

@@ -16,6 +16,8 @@ export type Launch = {
   readonly disks: readonly string[];
   /** Runs of other machines. */
   readonly others: readonly { readonly name: string; readonly startOrder: number }[];
+  /** Aborts a start that still waits for the service manager. No process is left then. */
+  readonly signal: AbortSignal;
 };
 
 /** A program that machines need beside them. `name`: a word or two with hyphens, for its unit. `mayKill`: it may send signals to a QEMU. */

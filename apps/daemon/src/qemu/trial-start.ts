@@ -39,7 +39,7 @@ export const trialRunOf = (id: string): string => `quorate-proof-${id}`;
 export const startOnTrial = async ({ qemu, launcher, spec, dir, pathOf }: Wish, signal: AbortSignal): Promise<Started> => {
   const name = trialRunOf(spec.id);
   const command = [qemu.system, ...qemuArguments({ spec, accel: qemu.accel, pathOf, network: [], board: null, isIncoming: false }), ...TRIAL];
-  const process = await launchQemu(launcher, { spec, name, dir, command, disks: [], others: [] });
+  const process = await launchQemu(launcher, { spec, name, dir, command, disks: [], others: [], signal });
   let qmp: Qmp | null = null;
   try {
     qmp = process && (await connectMonitor(dir, process, signal));

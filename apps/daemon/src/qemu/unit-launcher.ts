@@ -6,14 +6,16 @@ import { randomBytes } from 'node:crypto';
 import { chmodSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import { withTimeout } from '../kit/abort';
 import { readFileIfExists } from '../kit/atomic-file';
 import { exec } from '../kit/exec';
 import { FILES } from './arguments';
 import { exitRecord, SYSTEMD_EXIT } from './exit-report';
-import { detachedLauncher, type Launch, type Launcher } from './launcher';
+import { detachedLauncher, type Helper, type Launch, type Launcher } from './launcher';
 
 /** A unit waits for the agent's own to have started. */
 const START_MS = 120_000;
+const REQUEST_MS = 25_000;
 /** What a guest has when its host shuts down. */
 const GUEST_SECONDS = 120;
 /** From here on systemd and the distributions give out no users. */
@@ -40,64 +42,108 @@ exit 0
 `;
 
 /** Units where this process is one of Quorate's own, run by the system; else detached processes. `version`: of QEMU. */
-export const chooseLauncher = async ({ searchPath, version }: { readonly searchPath: string; readonly version: string | null }): Promise<Launcher> => {
+export const chooseLauncher = async ({
+  searchPath,
+  version,
+  signal,
+}: Pick<Host, 'searchPath' | 'signal'> & { readonly version: string | null }): Promise<Launcher> => {
   const unit = /\/system\.slice\/(quorate[\w-]*\.service)$/m.exec((await readFileIfExists('/proc/self/cgroup')) ?? '')?.[1];
   if (unit === undefined || process.getuid?.() !== 0) return detachedLauncher(searchPath);
   const hasAllUsers = /^\s*0\s+0\s+4294967295$/m.test((await readFileIfExists('/proc/self/uid_map')) ?? '');
-  return unitLauncher({ searchPath, version: version ?? '', unit, hasAllUsers });
+  return unitLauncher({ searchPath, version: version ?? '', unit, hasAllUsers, signal });
 };
 
-type Host = { readonly searchPath: string; readonly version: string; readonly unit: string; readonly hasAllUsers: boolean };
+type Host = {
+  readonly searchPath: string;
+  readonly version: string;
+  readonly unit: string;
+  readonly hasAllUsers: boolean;
+  /** Aborts when the agent stops. */
+  readonly signal: AbortSignal;
+};
 type Unit = { readonly name: string; readonly dir: string; readonly log: string; readonly properties: readonly string[]; readonly command: readonly string[] };
 
 const writable = (paths: readonly string[]): string[] => paths.map((path) => `ReadWritePaths=${JSON.stringify(`-${path}`)}`);
 
-const unitLauncher = (host: Host): Launcher => {
-  const run = (file: string, args: readonly string[]) => exec(file, args, { timeoutMs: START_MS, env: { PATH: host.searchPath } });
-  const start = async ({ name, dir, log, properties, command }: Unit): Promise<number> => {
+/** Starts and removes transient units. */
+const createUnits = ({ searchPath, signal: agentSignal }: Host) => {
+  const env = { PATH: searchPath };
+  /** For requests that systemd answers at once. They are not aborted, because they also clean up after an abort. */
+  const request = (file: string, args: readonly string[]) => exec(file, args, { timeoutMs: REQUEST_MS, env });
+  const argumentsOf = ({ name, dir, log, properties, command }: Unit): string[] => {
     const all = [...SANDBOX, ...writable([dir]), `WorkingDirectory=${dir}`, `StandardOutput=append:${log}`, 'Type=exec', ...properties];
     // systemd would put variables in.
     const words = command.map((word) => word.replaceAll('$', '$$$$'));
-    try {
-      const { code, stderr } = await run('systemd-run', ['--quiet', '--collect', `--unit=${name}`, ...all.map((one) => `--property=${one}`), '--', ...words]);
+    return ['--quiet', '--collect', `--unit=${name}`, ...all.map((one) => `--property=${one}`), '--', ...words];
+  };
+  const kill = (name: string) => request('systemctl', ['kill', '--signal=KILL', name]);
+  return {
+    kill,
+    /** Resolves to the unit's main process ID. systemd delays a start for as long as the agent's own unit is stopping. */
+    start: async (unit: Unit, signal: AbortSignal = agentSignal): Promise<number> => {
+      const { name } = unit;
+      const { code, stderr } = await exec('systemd-run', argumentsOf(unit), { timeoutMs: START_MS, env, signal });
       if (code !== 0)
         throw new AppError('NODE_UNFIT', { message: `systemd could not start ${name}: ${stderr.trim()}`, hint: `Look at it there: "journalctl -u ${name}".` });
-      const shown = await run('systemctl', ['show', '--value', '--property=MainPID', name]);
+      const shown = await request('systemctl', ['show', '--value', '--property=MainPID', name]);
       if (shown.code !== 0) throw new AppError('TIMEOUT', { message: `systemd does not tell the process of ${name}: ${shown.stderr.trim()}` });
       return Number(shown.stdout);
-    } catch (error) {
-      // It may still be waiting for its turn.
-      await run('systemctl', ['stop', '--no-block', name]).catch(() => undefined);
-      throw error;
-    }
+    },
+    /** Queues the unit's start without waiting for it. Has no effect if the unit already exists. */
+    enqueue: (unit: Unit) => request('systemd-run', ['--no-block', ...argumentsOf(unit)]).catch(() => undefined),
+    /** Cancels a queued start, and kills the unit's processes if it has already started. */
+    remove: async (name: string): Promise<void> => {
+      await request('systemctl', ['stop', '--no-block', name]).catch(() => undefined);
+      await kill(name).catch(() => undefined);
+    },
   };
+};
+
+/** Runs VMs and helpers as transient systemd units. */
+export const unitLauncher = (host: Host): Launcher => {
+  const units = createUnits(host);
   return {
-    helper: ({ name, file, args, cwd, logPath, mayKill = false }) =>
-      start({
-        name: `quorate-helper-${name}-${randomBytes(3).toString('hex')}`,
-        dir: cwd,
-        log: logPath,
-        command: [file, ...args],
-        // So it is stopped after the agent, which is after the machines.
-        properties: [
-          `Description=Quorate: ${name}`,
-          `Before=${host.unit}`,
-          `CapabilityBoundingSet=${mayKill ? 'CAP_KILL' : ''}`,
-          'UMask=0077',
-          'OOMScoreAdjust=-500',
-        ],
-      }),
-    launch: (launch) => {
+    helper: async (helper) => {
+      const unit = helperUnitOf(helper, host);
+      try {
+        return await units.start(unit);
+      } catch (error) {
+        // Running VMs need their guard and their switch after the agent has stopped. Both exit when no VM needs them.
+        await (host.signal.aborted ? units.enqueue(unit) : units.remove(unit.name));
+        throw error;
+      }
+    },
+    launch: async (launch) => {
       // The other user may pass through, since it is in there already. The agent's umask would not let it.
       chmodSync(launch.dir, 0o711);
       for (const pipe of ['host.in', 'host.out']) rmSync(join(launch.dir, pipe), { force: true });
       writeFileSync(join(launch.dir, 'host-stops.sh'), STOP_SCRIPT);
-      return start(unitOf(launch, host));
+      try {
+        return await units.start(unitOf(launch, host), AbortSignal.any([launch.signal, withTimeout(host.signal, 2 * START_MS)]));
+      } catch (error) {
+        await units.remove(launch.name);
+        throw error;
+      }
     },
     // It is another user by now. A unit that is gone is no failure: whoever asks looks at the process.
-    kill: async ({ name }) => void (await run('systemctl', ['kill', '--signal=KILL', name])),
+    kill: async ({ name }) => void (await units.kill(name)),
   };
 };
+
+const helperUnitOf = ({ name, file, args, cwd, logPath, mayKill = false }: Helper, host: Host): Unit => ({
+  name: `quorate-helper-${name}-${randomBytes(3).toString('hex')}`,
+  dir: cwd,
+  log: logPath,
+  command: [file, ...args],
+  // So it is stopped after the agent, which is after the machines.
+  properties: [
+    `Description=Quorate: ${name}`,
+    `Before=${host.unit}`,
+    `CapabilityBoundingSet=${mayKill ? 'CAP_KILL' : ''}`,
+    'UMask=0077',
+    'OOMScoreAdjust=-500',
+  ],
+});
 
 const unitOf = ({ spec, name, dir, command, disks, others }: Launch, { version, unit, hasAllUsers }: Host): Unit => {
   const uid = hasAllUsers ? FIRST_UID + Number.parseInt(spec.id.slice(0, 6), 16) : NOBODY;

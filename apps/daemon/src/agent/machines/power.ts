@@ -61,7 +61,7 @@ export const launch = async (machine: Machine, spec: VmSpec, { signal, board = n
     signal.throwIfAborted();
     const runsAtOnce = andThen === undefined && !spec.ha;
     const command = [system, ...qemuArguments({ spec, accel, pathOf: around.pathOf, bases, network: args, board, isIncoming, runsAtOnce })];
-    const found = await launchQemu(around.launcher, { spec, name: run.name, dir, command, disks, others });
+    const found = await launchQemu(around.launcher, { spec, name: run.name, dir, command, disks, others, signal });
     isLaunched = true;
     // The disk takes the record of a new one while QEMU begins.
     const [qmp] = await Promise.all([found && answering(machine.follow(found, run), signal), isNew && machine.save({})]);

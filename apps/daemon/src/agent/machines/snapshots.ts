@@ -18,7 +18,7 @@ const disksOf = async (machine: Machine): Promise<Disks> => {
   if (live === null) {
     // qemu-img, too, opens what a header names.
     await basesOf(record.spec, around.pathOf);
-    return restingDisks(qemuOf(around).img, files);
+    return restingDisks(qemuOf(around).img, files, around.signal);
   }
   if (machine.status().state === 'unresponsive') machine.refuse('its disks cannot be reached');
   return heldDisks(machine.monitor('its disks cannot be reached'), live.run.spec.disks.length);

@@ -42,10 +42,12 @@ const uninstall = async (options: UninstallOptions): Promise<void> => {
       hint: 'Repeat with --yes. To keep them, leave --purge out.',
     });
   const { dataDir } = resolvePaths((await loadFrom(options)).config);
-  await systemctl('stop', 'quorate-vm-*');
   // An upgrade of the cluster brings no units, so one may be missing.
-  await systemctl('disable', '--now', ...UNITS.filter((unit) => unit === 'quorated' || existsSync(`/etc/systemd/system/${unit}.service`)));
-  await systemctl('stop', 'quorate-helper-*');
+  const units = UNITS.filter((unit) => unit === 'quorated' || existsSync(`/etc/systemd/system/${unit}.service`));
+  await systemctl('disable', ...units);
+  // The same order as in deploy/debian/quorate.prerm, which explains it.
+  await systemctl('stop', 'quorate-vm-*', ...units);
+  await systemctl('stop', 'quorate-vm-*', 'quorate-proof-*', 'quorate-helper-*');
   // What a package brought is for the package to take away.
   const runtime = (await isPackage('quorate-runtime')) ? [] : [`${PROGRAM_DIR}-runtime`];
   const gone = [...FILES, PROGRAM_DIR, UPGRADES_DIR, ...runtime, ...(options.purge === true ? [dataDir, CONFIG_DIR] : [])];

@@ -25,7 +25,7 @@ export const handsFor = (virtual: Virtual, { name, searchPath }: { readonly name
   const call = (verb: 'add' | 'remove'): Promise<void> =>
     inTurn(async () => {
       for (const address of addresses) {
-        const { code, stderr } = await exec(script, [verb, device, address], { env: { PATH: searchPath }, timeoutMs: SCRIPT_MS });
+        const { code, stderr } = await exec(script, [verb, device, address], { env: { PATH: searchPath }, timeoutMs: SCRIPT_MS, killsGroup: true });
         if (code !== 0) throw new AppError('UNSUPPORTED', { message: `${script} ${verb} ended with status ${code}: ${stderr.trim().slice(-200)}` });
       }
     }, never);

@@ -50,6 +50,7 @@ export const commandRunKind = ({ allowed }: { readonly allowed: readonly string[
         env,
         timeoutMs: TIMEOUT_MS,
         maxBytes: KEPT_BYTES,
+        killsGroup: true,
         onOutput: (stream: 'out' | 'err', chunk: Buffer) => lines[stream].push(chunk),
       };
       const { code, stdout, stderr } = await exec(command, args, options).finally(() => {

@@ -1,0 +1,49 @@
+/** Uses stand-ins for systemd's commands. `npm run prove:install -- machines` runs the launcher under a real systemd. */
+import { randomUUID } from 'node:crypto';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { VmSpec } from '@quorate/core/compute/vm';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { unitLauncher } from './unit-launcher';
+
+/** A systemd that queues every start and never runs it, as it does while the daemon's unit is stopping. */
+const arrange = () => {
+  const dir = mkdtempSync(join(tmpdir(), 'quorate-units-'));
+  onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
+  const log = join(dir, 'calls');
+  writeFileSync(join(dir, 'systemctl'), `#!/bin/sh\necho "systemctl $*" >> ${log}\n`, { mode: 0o755 });
+  writeFileSync(join(dir, 'systemd-run'), `#!/bin/sh\necho "systemd-run $1" >> ${log}\n[ "$1" = --no-block ] || exec sleep 600\n`, { mode: 0o755 });
+  const agent = new AbortController();
+  const start = new AbortController();
+  const launcher = unitLauncher({ searchPath: `${dir}:/usr/bin:/bin`, version: '7.2.0', unit: 'quorated.service', hasAllUsers: true, signal: agent.signal });
+  const hardware = { cpus: 1, memoryBytes: 2 ** 24, disks: [], iso: null, seed: null, nics: [] };
+  const spec: VmSpec = { id: randomUUID(), name: 'web', ...hardware, ha: false, startOrder: 1, snapshots: [], createdAt: '', createdBy: '' };
+  return {
+    agent,
+    start,
+    calls: () => (existsSync(log) ? readFileSync(log, 'utf8').trim().split('\n') : []),
+    startVm: () => launcher.launch({ spec, name: 'quorate-vm-web', dir, command: ['qemu'], disks: [], others: [], signal: start.signal }),
+    startHelper: () => launcher.helper({ name: 'guard', file: '/bin/sh', args: [], cwd: dir, logPath: log }),
+  };
+};
+
+describe('a start that waits for systemd', () => {
+  it.each(['agent', 'start'] as const)('of a VM is aborted with the %s, and its unit is removed', async (aborted) => {
+    const host = arrange();
+    const starting = host.startVm();
+    await expect.poll(host.calls).toHaveLength(1);
+    host[aborted].abort(new Error('stopping'));
+    await expect(starting).rejects.toThrow('stopping');
+    expect(host.calls().slice(1)).toEqual(['systemctl stop --no-block quorate-vm-web', 'systemctl kill --signal=KILL quorate-vm-web']);
+  });
+
+  it('of a helper stays queued when the agent stops, so that running VMs get their guard', async () => {
+    const host = arrange();
+    const starting = host.startHelper();
+    await expect.poll(host.calls).toHaveLength(1);
+    host.agent.abort(new Error('stopping'));
+    await expect(starting).rejects.toThrow('stopping');
+    expect(host.calls().slice(1)).toEqual(['systemd-run --no-block']);
+  });
+});
