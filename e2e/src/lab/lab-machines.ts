@@ -27,7 +27,7 @@ export const makeNodes = (cluster: Cluster, accel: 'auto' | 'tcg' = 'auto'): voi
   for (const replica of cluster.replicas) {
     replica.ensureConfig();
     if (/^node:/m.test(readFileSync(replica.configFile, 'utf8'))) continue;
-    appendFileSync(replica.configFile, `node:\n  enabled: true\n  accel: ${accel}\n  forward_address: "${replica.address.host}"\n`);
+    appendFileSync(replica.configFile, `node:\n  enabled: true\n  allow_shared_user: true\n  accel: ${accel}\n  forward_address: "${replica.address.host}"\n`);
   }
 };
 

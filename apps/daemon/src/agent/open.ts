@@ -16,9 +16,9 @@ import { openPools } from './pools/open';
 import { openSeeds } from './seeds';
 
 /** Opens the parts, each given what it needs of those before it. No replica is dialled before this is done. Resolves to what the node says of its QEMU. */
-export const openParts = async (here: AgentHere, config: Config['node']): Promise<Pick<NodeFacts, 'accel' | 'qemuVersion'>> => {
+export const openParts = async (here: AgentHere, config: Config['node']): Promise<Pick<NodeFacts, 'accel' | 'qemuVersion' | 'hasUnexpectedSharedUser'>> => {
   const qemu = await probeQemu({ searchPath: here.searchPath, accel: config.accel, dir: here.dir }, here.signal);
-  const launcher = await chooseLauncher({ searchPath: here.searchPath, version: qemu?.version ?? null, signal: here.signal });
+  const launcher = await chooseLauncher({ searchPath: here.searchPath, agentDir: here.dir, version: qemu?.version ?? '', signal: here.signal });
   const pools = openPools(here);
   const networks = await openNetworks(here, { qemuVersion: qemu?.version, forwarding: config, launcher });
   const seeds = await openSeeds(here, { img: qemu?.img ?? null, pools });
@@ -33,5 +33,6 @@ export const openParts = async (here: AgentHere, config: Config['node']): Promis
     networks,
   });
   await openBackups(here, { qemu, launcher, pools, machines });
-  return { accel: qemu?.accel ?? null, qemuVersion: qemu?.version ?? null };
+  const hasUnexpectedSharedUser = qemu !== null && launcher.users === null && !config.allow_shared_user;
+  return { accel: qemu?.accel ?? null, qemuVersion: qemu?.version ?? null, hasUnexpectedSharedUser };
 };

@@ -235,6 +235,7 @@ type Noted = {
   upgrade: ClusterFacts['upgrade'];
   failingChannels: ClusterFacts['failingChannels'];
   lackingFiles: ClusterFacts['lackingFiles'];
+  sharedUserNodes: ClusterFacts['sharedUserNodes'];
   silentNodes: ClusterFacts['silentNodes'];
   virtual: ClusterFacts['virtual'];
   versions: Pick<ClusterFacts, 'etcdUnfit' | 'etcdData'>;
@@ -250,6 +251,7 @@ const createNoted = (memberId: string) => {
     address: null,
     failingChannels: [],
     lackingFiles: [],
+    sharedUserNodes: [],
     silentNodes: [],
     virtual: null,
     versions: { etcdUnfit: null, etcdData: null },
@@ -263,6 +265,7 @@ const createNoted = (memberId: string) => {
       upgrade: now.upgrade,
       failingChannels: now.failingChannels,
       lackingFiles: now.lackingFiles,
+      sharedUserNodes: now.sharedUserNodes,
       silentNodes: now.silentNodes,
       virtual: now.virtual,
       ...now.versions,
@@ -290,6 +293,9 @@ const createNoted = (memberId: string) => {
       },
       setLackingFiles: (lacking: Noted['lackingFiles']) => {
         now.lackingFiles = lacking;
+      },
+      setSharedUserNodes: (names: Noted['sharedUserNodes']) => {
+        now.sharedUserNodes = names;
       },
       setSilentNodes: (silent: Noted['silentNodes']) => {
         now.silentNodes = silent;

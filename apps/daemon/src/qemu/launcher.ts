@@ -1,9 +1,11 @@
 /** How a QEMU comes to run apart from the agent, and how it is killed. */
+import { chmodSync } from 'node:fs';
 import { join } from 'node:path';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { execDetached } from '../kit/exec-detached';
 import { FILES } from './arguments';
 import { exitOf, exitRecord } from './exit-report';
+import { confinementArguments, type GuestUsers } from './guest-users';
 
 export type Launch = {
   readonly spec: VmSpec;
@@ -28,9 +30,13 @@ export type Helper = {
   readonly cwd: string;
   readonly logPath: string;
   readonly mayKill?: boolean;
+  /** The program switches to an unprivileged user itself, and writes no files after that. */
+  readonly changesUser?: boolean;
 };
 
 export type Launcher = {
+  /** Null if VMs and the switch must run as the daemon's user. */
+  readonly users: GuestUsers | null;
   /** Resolves to its pid; 0 when it has ended already. It is the agent's user, without privileges, and writes in `cwd` alone. */
   readonly helper: (helper: Helper) => Promise<number>;
   /** Resolves to its pid; 0 when it has ended already. */
@@ -39,16 +45,24 @@ export type Launcher = {
   readonly kill: (run: { readonly name: string; readonly pid: number }) => Promise<void>;
 };
 
-/** As a process in a session of its own: where no service manager ends all that the agent has started. */
-export const detachedLauncher = (searchPath: string): Launcher => ({
+/**
+ * As a process in a session of its own: where no service manager ends all that the agent has started.
+ *
+ * @param users - Requires a daemon that can change users (`canChangeUser`).
+ */
+export const detachedLauncher = (searchPath: string, users: GuestUsers | null = null, qemuVersion = ''): Launcher => ({
+  users,
   helper: ({ file, args, cwd, logPath }) => execDetached(file, args, { cwd, env: { PATH: searchPath }, logFile: logPath }),
-  launch: ({ name, dir, command: [file = '', ...args] }) =>
-    execDetached(file, [...args, '-sandbox', 'on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny'], {
+  launch: ({ spec, name, dir, command: [file = '', ...args] }) => {
+    // The VM's user must reach the sockets in its working directory. The parent directory keeps all other users out.
+    if (users !== null) chmodSync(dir, 0o711);
+    return execDetached(file, [...args, ...confinementArguments(users?.ofVm(spec.id) ?? null, qemuVersion)], {
       cwd: dir,
       env: { PATH: searchPath },
       logFile: join(dir, FILES.log),
       exitLine: (status, signal) => exitRecord(name, exitOf(status, signal)),
-    }),
+    });
+  },
   kill: async ({ pid }) => {
     try {
       process.kill(pid, 'SIGKILL');

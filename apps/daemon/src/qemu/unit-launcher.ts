@@ -4,13 +4,15 @@
  */
 import { randomBytes } from 'node:crypto';
 import { chmodSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
+import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '../kit/abort';
 import { readFileIfExists } from '../kit/atomic-file';
 import { exec } from '../kit/exec';
 import { FILES } from './arguments';
 import { exitRecord, SYSTEMD_EXIT } from './exit-report';
+import { canChangeUser, confinementArguments, type GuestUsers, readGuestUsers } from './guest-users';
 import { detachedLauncher, type Helper, type Launch, type Launcher } from './launcher';
 
 /** A unit waits for the agent's own to have started. */
@@ -18,46 +20,55 @@ const START_MS = 120_000;
 const REQUEST_MS = 25_000;
 /** What a guest has when its host shuts down. */
 const GUEST_SECONDS = 120;
-/** From here on systemd and the distributions give out no users. */
-const FIRST_UID = 0x7000_0000;
-const NOBODY = 65_534;
+/** What QEMU may use in addition to the guest's memory. A limit that is too low would kill a healthy VM. */
+const QEMU_OVERHEAD = { bytes: 2 ** 30, memoryShare: 0.25, cpus: 1, tasks: 1_024 };
 
 const SANDBOX = [
   ...['NoNewPrivileges', 'LockPersonality', 'RestrictNamespaces', 'RestrictRealtime', 'RestrictSUIDSGID'].map((name) => `${name}=yes`),
   ...['Clock', 'ControlGroups', 'Hostname', 'KernelLogs', 'KernelModules', 'KernelTunables'].map((name) => `Protect${name}=yes`),
   ...['ProtectSystem=strict', 'ProtectHome=read-only', 'DevicePolicy=closed', 'SystemCallArchitectures=native', 'LimitNOFILE=65536'],
+  'PrivateIPC=yes',
+];
+
+const NO_NETWORK = ['PrivateNetwork=yes', 'RestrictAddressFamilies=AF_UNIX'];
+
+/** These paths are hidden even from a unit's processes that still run as root. File modes protect them from other users. */
+const secretPathsOf = (agentDir: string): string[] => [
+  ...['ca', 'pki', 'etcd', 'admin.sock'].map((name) => join(dirname(agentDir), name)),
+  join(agentDir, 'node.json'),
+  ...['/etc/quorate', '/run/quorate', '/run/systemd/private', '/run/dbus'],
 ];
 
 /** Needs no agent: that may be dead, or of another version. It never resumes a guest: one that stands still may run elsewhere by now. */
 const STOP_SCRIPT = `[ -n "$MAINPID" ] || exit 0
 : > ${FILES.hostStops}
+# The unit's /proc hides other users' processes, and this shell may not signal QEMU. Only the error tells whether QEMU exists.
+is_running() { ! LC_ALL=C kill -0 "$MAINPID" 2>&1 | grep -q 'No such process'; }
 exec 3<> host.in
 echo '{"execute":"qmp_capabilities"} {"execute":"set-action","arguments":{"shutdown":"poweroff"}} {"execute":"query-status"}' >&3
 grep -m 1 '"running":' host.out | grep -q '"running": true' || exit 0
-while [ -e "/proc/$MAINPID" ]; do
+while is_running; do
   echo '{"execute":"system_powerdown"}' >&3
-  for _ in 1 2 3 4 5 6 7 8 9 10; do [ -e "/proc/$MAINPID" ] && sleep 0.2; done
+  for _ in 1 2 3 4 5 6 7 8 9 10; do is_running && sleep 0.2; done
 done
 exit 0
 `;
 
 /** Units where this process is one of Quorate's own, run by the system; else detached processes. `version`: of QEMU. */
-export const chooseLauncher = async ({
-  searchPath,
-  version,
-  signal,
-}: Pick<Host, 'searchPath' | 'signal'> & { readonly version: string | null }): Promise<Launcher> => {
+export const chooseLauncher = async (host: Omit<Host, 'unit' | 'users'>): Promise<Launcher> => {
   const unit = /\/system\.slice\/(quorate[\w-]*\.service)$/m.exec((await readFileIfExists('/proc/self/cgroup')) ?? '')?.[1];
-  if (unit === undefined || process.getuid?.() !== 0) return detachedLauncher(searchPath);
-  const hasAllUsers = /^\s*0\s+0\s+4294967295$/m.test((await readFileIfExists('/proc/self/uid_map')) ?? '');
-  return unitLauncher({ searchPath, version: version ?? '', unit, hasAllUsers, signal });
+  const users = await readGuestUsers();
+  if (unit !== undefined && process.getuid?.() === 0) return unitLauncher({ ...host, unit, users });
+  return detachedLauncher(host.searchPath, (await canChangeUser()) ? users : null, host.version);
 };
 
 type Host = {
   readonly searchPath: string;
   readonly version: string;
   readonly unit: string;
-  readonly hasAllUsers: boolean;
+  readonly users: GuestUsers | null;
+  /** The agent's directory, which is in the data directory. */
+  readonly agentDir: string;
   /** Aborts when the agent stops. */
   readonly signal: AbortSignal;
 };
@@ -66,12 +77,13 @@ type Unit = { readonly name: string; readonly dir: string; readonly log: string;
 const writable = (paths: readonly string[]): string[] => paths.map((path) => `ReadWritePaths=${JSON.stringify(`-${path}`)}`);
 
 /** Starts and removes transient units. */
-const createUnits = ({ searchPath, signal: agentSignal }: Host) => {
+const createUnits = ({ searchPath, agentDir, signal: agentSignal }: Host) => {
   const env = { PATH: searchPath };
   /** For requests that systemd answers at once. They are not aborted, because they also clean up after an abort. */
   const request = (file: string, args: readonly string[]) => exec(file, args, { timeoutMs: REQUEST_MS, env });
   const argumentsOf = ({ name, dir, log, properties, command }: Unit): string[] => {
-    const all = [...SANDBOX, ...writable([dir]), `WorkingDirectory=${dir}`, `StandardOutput=append:${log}`, 'Type=exec', ...properties];
+    const hidden = secretPathsOf(agentDir).map((path) => `InaccessiblePaths=${JSON.stringify(`-${path}`)}`);
+    const all = [...SANDBOX, ...hidden, ...writable([dir]), `WorkingDirectory=${dir}`, `StandardOutput=append:${log}`, 'Type=exec', ...properties];
     // systemd would put variables in.
     const words = command.map((word) => word.replaceAll('$', '$$$$'));
     return ['--quiet', '--collect', `--unit=${name}`, ...all.map((one) => `--property=${one}`), '--', ...words];
@@ -103,6 +115,7 @@ const createUnits = ({ searchPath, signal: agentSignal }: Host) => {
 export const unitLauncher = (host: Host): Launcher => {
   const units = createUnits(host);
   return {
+    users: host.users,
     helper: async (helper) => {
       const unit = helperUnitOf(helper, host);
       try {
@@ -130,25 +143,40 @@ export const unitLauncher = (host: Host): Launcher => {
   };
 };
 
-const helperUnitOf = ({ name, file, args, cwd, logPath, mayKill = false }: Helper, host: Host): Unit => ({
+const helperUnitOf = ({ name, file, args, cwd, logPath, mayKill = false, changesUser = false }: Helper, host: Host): Unit => ({
   name: `quorate-helper-${name}-${randomBytes(3).toString('hex')}`,
   dir: cwd,
   log: logPath,
   command: [file, ...args],
-  // So it is stopped after the agent, which is after the machines.
   properties: [
     `Description=Quorate: ${name}`,
+    // So it is stopped after the agent, which is after the machines.
     `Before=${host.unit}`,
-    `CapabilityBoundingSet=${mayKill ? 'CAP_KILL' : ''}`,
+    `CapabilityBoundingSet=${[...(mayKill ? ['CAP_KILL'] : []), ...(changesUser ? ['CAP_SETUID', 'CAP_SETGID'] : [])].join(' ')}`,
+    ...NO_NETWORK,
+    ...['SystemCallFilter=@system-service', 'SystemCallErrorNumber=EPERM', 'MemoryMax=1G', 'TasksMax=64'],
+    // A guard must see the process that it watches.
+    ...(mayKill ? [] : ['ProtectProc=invisible']),
     'UMask=0077',
     'OOMScoreAdjust=-500',
   ],
 });
 
-const unitOf = ({ spec, name, dir, command, disks, others }: Launch, { version, unit, hasAllUsers }: Host): Unit => {
-  const uid = hasAllUsers ? FIRST_UID + Number.parseInt(spec.id.slice(0, 6), 16) : NOBODY;
-  const [major = 0, minor = 0] = version.split('.').map(Number);
-  const user = major * 100 + minor >= 901 ? ['-run-with', `user=${uid}:${uid}`] : ['-runas', `${uid}:${uid}`];
+/** Only a VM in a NAT network opens IP sockets. A VM on a bridge needs the host's network namespace to open its tap. */
+const networkAccessOf = ({ nics }: VmSpec): readonly string[] => {
+  if (nics.length === 0) return NO_NETWORK;
+  return [nics.some(({ network }) => network.bridge === null) ? 'RestrictAddressFamilies=AF_UNIX AF_INET' : 'RestrictAddressFamilies=AF_UNIX'];
+};
+
+const limitsOf = ({ cpus, memoryBytes }: VmSpec): string[] => [
+  `MemoryMax=${Math.ceil(memoryBytes * (1 + QEMU_OVERHEAD.memoryShare)) + QEMU_OVERHEAD.bytes}`,
+  `CPUQuota=${(cpus + QEMU_OVERHEAD.cpus) * 100}%`,
+  `TasksMax=${cpus + QEMU_OVERHEAD.tasks}`,
+  // No absolute I/O limit suits every disk. Equal weights divide a busy disk evenly between the VMs.
+  'IOWeight=100',
+];
+
+const unitOf = ({ spec, name, dir, command, disks, others }: Launch, { version, unit, users }: Host): Unit => {
   const ordered = others.filter(({ startOrder }) => startOrder !== spec.startOrder);
   return {
     name,
@@ -156,9 +184,7 @@ const unitOf = ({ spec, name, dir, command, disks, others }: Launch, { version, 
     log: join(dir, FILES.log),
     command: [
       ...command,
-      ...user,
-      '-sandbox',
-      'on,obsolete=deny,spawn=deny,resourcecontrol=deny',
+      ...confinementArguments(users?.ofVm(spec.id) ?? null, version),
       '-chardev',
       'pipe,id=host,path=host',
       '-mon',
@@ -168,6 +194,9 @@ const unitOf = ({ spec, name, dir, command, disks, others }: Launch, { version, 
       ...[`Description=Quorate machine ${spec.name}`, 'Slice=machine.slice', ...writable(disks), 'DeviceAllow=/dev/kvm rw', 'DeviceAllow=/dev/net/tun rw'],
       // The last is for forwards of low ports. All go with the change of user.
       'CapabilityBoundingSet=CAP_SETUID CAP_SETGID CAP_NET_BIND_SERVICE',
+      ...networkAccessOf(spec),
+      ...limitsOf(spec),
+      'ProtectProc=invisible',
       // The agent has to reach sockets that the other user makes; nobody else gets into the directory.
       'UMask=0000',
       ...['ExecStartPre=/usr/bin/mkfifo -m 0600 host.in host.out', 'ExecStop=/bin/sh host-stops.sh', `TimeoutStopSec=${GUEST_SECONDS}`],

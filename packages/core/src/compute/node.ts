@@ -13,6 +13,8 @@ export const NodeFactsSchema = z.object({
   accel: z.enum(['kvm', 'tcg']).nullable(),
   qemuVersion: Word.nullable(),
   quorateVersion: Word,
+  /** VMs run as the daemon's user, and `node.allow_shared_user` is not set. Nodes older than 0.4.0 do not report this. */
+  hasUnexpectedSharedUser: z.boolean().optional(),
 });
 export type NodeFacts = z.infer<typeof NodeFactsSchema>;
 

@@ -197,6 +197,10 @@ export const ConfigSchema = z.strictObject({
         .regex(/^(\d{1,5}(-\d{1,5})?(,\d{1,5}(-\d{1,5})?)*)?$/, 'is ports and ranges of them, as 80,443,20000-29999')
         .default('1024-2378,2381-8079,8081-8442,8444-65535')
         .describe("The ports of this host that operators may forward to machines. Leave out those of its own services; the default leaves out Quorate's."),
+      allow_shared_user: z
+        .boolean()
+        .default(false)
+        .describe("Accept that VMs run as the daemon's user on a host where the daemon is not root. This turns off the health check NODE_SHARED_USER."),
       heartbeat: duration('5s')
         .refine((ms) => ms >= 2_000 && ms <= 60_000, 'is between 2s and 1m')
         .describe('How often nodes give a sign of life; one that misses two is not ready. The same on all replicas.'),

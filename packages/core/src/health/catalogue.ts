@@ -59,6 +59,7 @@ export type ConditionFacts = AddressFacts &
     TLS_FILES_BROKEN: { readonly name: string; readonly reason: string };
     CA_KEY_MISSING: { readonly name: string };
     NODE_NOT_READY: { readonly name: string; readonly since: string };
+    NODE_SHARED_USER: { readonly name: string };
     FILES_LACKING: { readonly name: string; readonly files: readonly { readonly file: string; readonly why: string }[] };
     CLUSTER_KEY_MISSING: { readonly name: string };
     /** `stoppedWhy`: nobody restarts until a person lets it go on; null: it goes on by itself. */
@@ -210,6 +211,14 @@ const aboutMembers = {
     why: 'Nobody knows what its machines do, and none of them can be changed. Those with ha start elsewhere.',
     evidence: `no heartbeat since ${since}`,
     remedy: `See that the host runs and reaches port 8443 of the replicas. Off on purpose: "quorate node drain ${name}"; gone for good: "quorate node remove ${name}".`,
+    subject: name,
+  }),
+  NODE_SHARED_USER: ({ name }) => ({
+    severity: 'warning',
+    title: `VMs on the node ${name} run as the daemon's user.`,
+    why: "A guest that exploits a flaw in QEMU or in the network switch could read the daemon's keys and use its admin socket.",
+    evidence: 'the daemon is not root, or is not allowed to start processes as another user',
+    remedy: 'Run the daemon as root, as the packages do, and restart the VMs. If you trust all guests, set "node.allow_shared_user: true" on that host.',
     subject: name,
   }),
   FILES_LACKING: ({ name, files }) => ({

@@ -30,6 +30,7 @@ export const conditionDocuments = {
   CA_DATES: 'tasks/replace-keys#the-ca',
   CERTIFICATE_EXPIRING: 'tasks/certificates',
   TLS_FILES_BROKEN: 'tasks/certificates#a-certificate-of-your-own-for-the-public-listener',
+  NODE_SHARED_USER: 'tasks/machines#process-isolation',
   NODE_NOT_READY: 'tasks/hosts#when-something-goes-wrong',
   FILES_LACKING: 'tasks/files#when-something-goes-wrong',
   CA_KEY_MISSING: 'tasks/certificates',

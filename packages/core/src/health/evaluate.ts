@@ -77,6 +77,8 @@ export type HealthView = {
   readonly rejoins: readonly (Omit<ConditionFacts['REJOIN_WAITING'], 'agoMs'> & { readonly askedAtMs: number })[];
   readonly failingChannels: readonly ConditionFacts['ALERTS_FAILING'][];
   /** Stored files that this replica cannot get. */
+  /** Names of the nodes whose VMs unexpectedly run as the daemon's user. */
+  readonly sharedUserNodes?: readonly string[];
   readonly silentNodes?: readonly ConditionFacts['NODE_NOT_READY'][];
   readonly lackingFiles?: ConditionFacts['FILES_LACKING']['files'];
   readonly boundWork: readonly ConditionFacts['WORK_FOR_NOBODY'][];
@@ -315,6 +317,7 @@ const evaluateSelf = (view: HealthView): Condition[] => {
   if (view.tlsFilesProblem !== null) found.push(buildCondition('TLS_FILES_BROKEN', { name, reason: view.tlsFilesProblem }));
   if (view.permissionProblems?.length) found.push(buildCondition('FILE_PERMISSIONS_UNSAFE', { name, problems: view.permissionProblems }));
   for (const node of view.silentNodes ?? []) found.push(buildCondition('NODE_NOT_READY', node));
+  for (const node of view.sharedUserNodes ?? []) found.push(buildCondition('NODE_SHARED_USER', { name: node }));
   if (view.lackingFiles?.length) found.push(buildCondition('FILES_LACKING', { name, files: view.lackingFiles }));
   if (self?.role === 'voter' && !view.hasCaKey) found.push(buildCondition('CA_KEY_MISSING', { name }));
   if (self?.role === 'voter' && !view.hasClusterKey) found.push(buildCondition('CLUSTER_KEY_MISSING', { name }));

@@ -60,6 +60,7 @@ export const exampleFacts: { readonly [Code in ConditionCode]: ConditionFacts[Co
   CERTIFICATE_EXPIRING: { name: 'quorate-1', file: 'f', leftMs: 1, notAfter: 't', isRenewed: true },
   TLS_FILES_BROKEN: { name: 'quorate-1', reason: 'r' },
   CA_ROTATION_RUNNING: { phase: 'issue', now: null, isHeld: false, sinceMs: 1 },
+  NODE_SHARED_USER: { name: 'host-4' },
   NODE_NOT_READY: { name: 'host-4', since: '2026-06-06T03:15:00.000Z' },
   FILES_LACKING: { name: 'quorate-1', files: [{ file: 'debian.iso', why: 'w' }] },
   CA_KEY_MISSING: { name: 'quorate-1' },

@@ -71,7 +71,7 @@ export const requireFreePort = async ({ protocol, hostPort }: Forward, { forward
 };
 
 /** `dir`: that of networks. */
-export const createSwitchKeeper = ({ clock, logger, dir }: Pick<AgentHere, 'clock' | 'logger' | 'dir'>, launcher: Pick<Launcher, 'helper'>) => {
+export const createSwitchKeeper = ({ clock, logger, dir }: Pick<AgentHere, 'clock' | 'logger' | 'dir'>, launcher: Pick<Launcher, 'helper' | 'users'>) => {
   const inTurn = createOneAtATime();
   const [programFile, logFile] = [join(dir, SWITCH_FILES.program), join(dir, SWITCH_FILES.log)];
   let isOurs = false;
@@ -106,7 +106,8 @@ export const createSwitchKeeper = ({ clock, logger, dir }: Pick<AgentHere, 'cloc
     const running = await say('look');
     if (running !== null) return running;
     await Promise.all([writeFile(programFile, program), rm(join(dir, SWITCH_FILES.socket), { force: true }), rm(logFile, { force: true })]);
-    await launcher.helper({ name: 'quorate-switch', file: process.execPath, args: ['--max-semi-space-size=2', programFile], cwd: dir, logPath: logFile });
+    const args = ['--max-semi-space-size=2', programFile, ...(launcher.users === null ? [] : [String(launcher.users.ofSwitch)])];
+    await launcher.helper({ name: 'quorate-switch', file: process.execPath, args, cwd: dir, logPath: logFile, changesUser: true });
     for (const untilMs = clock.monotonic() + START_MS; clock.monotonic() < untilMs; await clock.sleep(20, signal)) {
       const said = await say('look');
       if (said === null) continue;

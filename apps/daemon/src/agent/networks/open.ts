@@ -4,8 +4,8 @@
  * Owns: the switch of the nat networks, the taps on bridges, and a file for each machine that says which it has. Never: carries a frame itself, so that no
  * guest notices the agent's death.
  */
-import { renameSync, writeFileSync } from 'node:fs';
-import { mkdir, readdir, rm } from 'node:fs/promises';
+import { existsSync, rmSync } from 'node:fs';
+import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { inNaturalOrder } from '@quorate/core/cluster/natural-order';
 import { networkCalls } from '@quorate/core/compute/network-calls';
@@ -19,21 +19,26 @@ import type { Launcher } from '../../qemu/launcher';
 import type { AgentHere } from '../here';
 import { createSwitchKeeper, type Forwarding, planNat, requireFreePort } from './nat';
 import { SWITCH_FILES } from './switch';
+import { linkSockets, prepareSwitchDir, writeForSwitch } from './switch-dir';
 import { createTaps } from './taps';
 
 type NetworksHere = Pick<AgentHere, 'clock' | 'closer' | 'dir' | 'handle' | 'logger' | 'searchPath' | 'signal'>;
 type Others = {
   readonly qemuVersion?: string | undefined;
   readonly forwarding: Forwarding;
-  readonly launcher: Pick<Launcher, 'helper'>;
+  readonly launcher: Pick<Launcher, 'helper' | 'users'>;
 };
 
-const CardsSchema = z.object({ plugs: z.array(z.unknown()), taps: z.array(z.object({ name: z.string(), bridge: z.string() })) });
+const PlugSchema = z.looseObject({ vm: z.string(), sockets: z.object({ guest: z.string(), translator: z.string() }) });
+const CardsSchema = z.object({ plugs: z.array(PlugSchema), taps: z.array(z.object({ name: z.string(), bridge: z.string() })) });
 type Cards = z.infer<typeof CardsSchema>;
 type Counters = { readonly receivedBytes: number; readonly sentBytes: number };
 
 /** All machines are sampled at about the same time: one look serves them. */
 const COUNTED_MS = 1_000;
+
+/** How often the agent checks whether a starting QEMU has created its sockets. */
+const SOCKET_POLL_MS = 25;
 
 /** The first whose cards listen on a socket. */
 const NAT_QEMU = '7.2.0';
@@ -48,6 +53,7 @@ const requireNat = ({ nics }: VmSpec, qemuVersion = NAT_QEMU): void => {
 export const openNetworks = async (here: NetworksHere, { qemuVersion, forwarding, launcher }: Others) => {
   const { clock, logger, signal } = here;
   const dir = join(here.dir, 'networks');
+  prepareSwitchDir(dir);
   const [cards, keeper, taps] = [await openCards(join(dir, SWITCH_FILES.cards)), createSwitchKeeper({ clock, logger, dir }, launcher), createTaps(here)];
   const inTurn = createOneAtATime();
   const sweep = () => inTurn(() => taps.reconcile(cards.taps(), signal), signal);
@@ -56,8 +62,20 @@ export const openNetworks = async (here: NetworksHere, { qemuVersion, forwarding
     return null;
   };
 
+  const plugIn = async () => {
+    linkSockets(dir, cards.plugs());
+    return keeper.look(signal);
+  };
+  /** Stops waiting when the VM's cards are released or replaced. */
+  const plugInWhenListening = async (id: string, own: Cards): Promise<void> => {
+    await keeper.look(signal);
+    const isListening = () => own.plugs.every(({ sockets }) => Object.values(sockets).every((socket) => existsSync(socket)));
+    while (cards.of(id) === own && !isListening()) await clock.sleep(SOCKET_POLL_MS, signal);
+    if (cards.of(id) === own) await plugIn();
+  };
+
   /** Also what brings back a switch that was killed, and a tap that lost its bridge. */
-  const tend = () => Promise.all([cards.hasPlugs() ? keeper.look(signal).catch(warn) : null, cards.taps().length > 0 ? sweep().catch(warn) : null]);
+  const tend = () => Promise.all([cards.hasPlugs() ? plugIn().catch(warn) : null, cards.taps().length > 0 ? sweep().catch(warn) : null]);
   let counted = { atMs: clock.monotonic(), all: tend() };
 
   here.handle(networkCalls.bridges, async (_, run) => ({ bridges: await taps.bridges(run.signal) }));
@@ -72,7 +90,9 @@ export const openNetworks = async (here: NetworksHere, { qemuVersion, forwarding
     cards.forget(id);
     if (had?.taps.length) await sweep().catch(warn);
     await cards.remove(id);
-    if (had?.plugs.length) await keeper.tell(signal).catch(warn);
+    if (!had?.plugs.length) return;
+    linkSockets(dir, cards.plugs());
+    await keeper.tell(signal).catch(warn);
   };
 
   return {
@@ -88,6 +108,8 @@ export const openNetworks = async (here: NetworksHere, { qemuVersion, forwarding
         return { args: ['-netdev', `tap,id=net${index},ifname=${name},script=no,downscript=no`], device, tap: { name, bridge }, plug: null };
       });
       const own = { plugs: planned.flatMap(({ plug }) => plug ?? []), taps: planned.flatMap(({ tap }) => tap ?? []) };
+      // A QEMU that was killed leaves its sockets behind.
+      for (const socket of own.plugs.flatMap(({ sockets }) => Object.values(sockets))) rmSync(socket, { force: true });
       if (planned.length > 0) cards.put(spec.id, own);
       try {
         if (own.taps.length > 0) await inTurn(() => taps.make(own.taps, until), until);
@@ -96,7 +118,7 @@ export const openNetworks = async (here: NetworksHere, { qemuVersion, forwarding
         throw error;
       }
       // Not waited for: a guest takes longer to its first frame, and says it again.
-      if (own.plugs.length > 0) setImmediate(() => void keeper.look(signal).catch(warn));
+      if (own.plugs.length > 0) setImmediate(() => void plugInWhenListening(spec.id, own).catch(warn));
       return { args: planned.flatMap(({ args, device }) => [...args, ...device]) };
     },
     release,
@@ -114,7 +136,6 @@ export const openNetworks = async (here: NetworksHere, { qemuVersion, forwarding
 
 /** The cards of the machines that have a process. Not synced: after a loss of power there is neither a process nor a tap. */
 const openCards = async (dir: string) => {
-  await mkdir(dir, { recursive: true, mode: 0o700 });
   const fileOf = (id: string) => join(dir, `${id}.json`);
   const known = new Map<string, Cards>();
   const read = async (id: string): Promise<void> => {
@@ -125,10 +146,10 @@ const openCards = async (dir: string) => {
   return {
     of: (id: string) => known.get(id),
     hasPlugs: () => [...known.values()].some(({ plugs }) => plugs.length > 0),
+    plugs: () => [...known.values()].flatMap(({ plugs }) => plugs),
     taps: () => [...known.values()].flatMap(({ taps }) => taps),
     put: (id: string, cards: Cards): void => {
-      writeFileSync(`${fileOf(id)}.new`, JSON.stringify(cards));
-      renameSync(`${fileOf(id)}.new`, fileOf(id));
+      writeForSwitch(fileOf(id), JSON.stringify(cards));
       known.set(id, cards);
     },
     forget: (id: string) => known.delete(id),

@@ -1,13 +1,17 @@
 /**
  * The switch of a node's nat networks, in a process of its own. Each QEMU listens on two sockets for a card: one leads to the guest, one to that QEMU's own
  * address translator, and nothing joins them but this. It keeps nothing that matters: killed and begun again, it costs the guests a few frames.
+ *
+ * The switch parses what guests send, so it changes to an unprivileged user before it reads a frame. That user cannot resolve
+ * absolute paths into the data directory. The switch therefore uses only paths relative to its working directory.
  */
-import { closeSync, constants, openSync, readdirSync, readFileSync } from 'node:fs';
+import { closeSync, constants, existsSync, openSync, readdirSync, readFileSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
+import { basename } from 'node:path';
 import { askingPortOf, type Card, wayOf } from './frames';
 
 /** In the directory of networks, which is the switch's working directory. */
-export const SWITCH_FILES = { cards: 'cards', socket: 'switch.sock', program: 'switch.mjs', log: 'switch.log' } as const;
+export const SWITCH_FILES = { cards: 'cards', ports: 'ports', socket: 'switch.sock', program: 'switch.mjs', log: 'switch.log' } as const;
 
 /** What the agent leaves in `cards`, a list for each machine. `sockets`: absolute paths. */
 export type Plug = Pick<Card, 'address' | 'base' | 'top' | 'gateway' | 'dns'> & {
@@ -16,6 +20,9 @@ export type Plug = Pick<Card, 'address' | 'base' | 'top' | 'gateway' | 'dns'> & 
   readonly mac: string;
   readonly sockets: { readonly guest: string; readonly translator: string };
 };
+
+/** The hard link, relative to the switch's directory, through which the switch reaches one of a plug's sockets. */
+export const linkOf = ({ vm }: Pick<Plug, 'vm'>, socket: string): string => `${SWITCH_FILES.ports}/${vm}-${basename(socket)}`;
 
 /** What is waiting for a guest that is paused, or slow; more is dropped, as a cable would. */
 const MOST_WAITING_BYTES = 2 ** 20;
@@ -101,7 +108,7 @@ const startPort = (plug: Plug, on: { readonly toNeighbours: (framed: Buffer) => 
   const deliver = (framed: Buffer): void => {
     if (guest.send(framed)) counted.receivedBytes += framed.length - 4;
   };
-  const guest = startCable(plug.sockets.guest, {
+  const guest = startCable(linkOf(plug, plug.sockets.guest), {
     lost: on.lost,
     frame: (framed) => {
       counted.sentBytes += framed.length - 4;
@@ -110,7 +117,7 @@ const startPort = (plug: Plug, on: { readonly toNeighbours: (framed: Buffer) => 
       if (way === 'neighbours') on.toNeighbours(framed);
     },
   });
-  const translator = startCable(plug.sockets.translator, {
+  const translator = startCable(linkOf(plug, plug.sockets.translator), {
     lost: () => undefined,
     frame: (framed) => {
       const port = askingPortOf(framed.subarray(4), card);
@@ -137,14 +144,15 @@ const readPlugs = (): Map<string, Plug> | null => {
   };
   try {
     const names = readdirSync(SWITCH_FILES.cards).filter((name) => name.endsWith('.json'));
-    return new Map(names.flatMap(plugsIn).map((plug) => [JSON.stringify(plug), plug]));
+    const isLinked = (plug: Plug) => Object.values(plug.sockets).every((socket) => existsSync(linkOf(plug, socket)));
+    return new Map(names.flatMap(plugsIn).filter(isLinked).map((plug) => [JSON.stringify(plug), plug]));
   } catch {
     return null;
   }
 };
 
-/** Whoever sends "look" to its socket has it read the cards again, and is told its pid and their counters; "end" ends it. */
-export const runSwitch = (exit: () => void): void => {
+/** Whoever sends "look" to its socket has it read the cards again, and is told its pid and their counters; "end" ends it. `uid` null keeps the current user. */
+export const runSwitch = (uid: number | null, exit: () => void): void => {
   const ports = new Map<string, ReturnType<typeof startPort>>();
   const look = (): void => {
     const plugs = readPlugs();
@@ -159,7 +167,6 @@ export const runSwitch = (exit: () => void): void => {
       if (plug !== from && plug.network === from.network && (isForAll || mac.compare(framed, 4, 10) === 0)) deliver(framed);
   };
   const idle = setTimeout(() => ([...ports.values()].some(({ isUp }) => isUp()) ? idle.refresh() : exit()), IDLE_MS);
-  look();
   createServer((socket) => {
     socket.on('error', () => undefined);
     socket.once('data', (wish) => {
@@ -168,4 +175,13 @@ export const runSwitch = (exit: () => void): void => {
       socket.end(JSON.stringify({ pid: process.pid, ports: [...ports.values()].map(({ plug, counted }) => ({ vm: plug.vm, ...counted })) }));
     });
   }).listen(SWITCH_FILES.socket);
+  if (uid !== null) becomeUser(uid);
+  look();
+};
+
+/** Throws if the change fails, so that the switch never goes on as root. */
+const becomeUser = (uid: number): void => {
+  process.setgroups?.([]);
+  process.setgid?.(uid);
+  process.setuid?.(uid);
 };

@@ -69,6 +69,7 @@ export const drawCluster = (facts: ClusterFacts): ClusterStatus => {
       boundWork: facts.boundWork,
       failingChannels: facts.failingChannels,
       lackingFiles: facts.lackingFiles,
+      sharedUserNodes: facts.sharedUserNodes,
       silentNodes: facts.silentNodes,
       virtualProblem: facts.virtual?.problem ?? null,
       recovered: facts.recovered,

@@ -59,6 +59,7 @@ export type ClusterFacts = {
   readonly boundWork: HealthView['boundWork'];
   readonly failingChannels: HealthView['failingChannels'];
   readonly lackingFiles?: HealthView['lackingFiles'];
+  readonly sharedUserNodes?: HealthView['sharedUserNodes'];
   readonly silentNodes?: HealthView['silentNodes'];
   /** Null: this replica is configured with no address of the cluster. */
   readonly virtual: (NonNullable<ClusterStatus['virtual']> & { readonly problem: string | null }) | null;

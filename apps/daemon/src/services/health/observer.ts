@@ -53,6 +53,7 @@ export type ObserverDeps = {
     | 'boundWork'
     | 'failingChannels'
     | 'lackingFiles'
+    | 'sharedUserNodes'
     | 'silentNodes'
     | 'virtual'
     | 'recovered'

@@ -10,6 +10,7 @@ import { commit } from '../../store/txn';
 import { type Caller, serialOfKey } from './admission';
 
 export type PresenceHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'events' | 'logger' | 'observer' | 'signal' | 'untilServing'> & {
+  readonly setSharedUserNodes: (names: readonly string[]) => void;
   readonly setSilentNodes: (silent: HealthView['silentNodes']) => void;
 };
 
@@ -48,6 +49,7 @@ export const openPresence = (here: PresenceHere, { store, onChange }: { readonly
       known = now;
       const silent = [...now.records.values()].filter(({ value }) => !value.isAlive && !value.isDrained);
       here.setSilentNodes(silent.map(({ value }) => ({ name: value.name, since: new Date(value.sinceMs).toISOString() })));
+      here.setSharedUserNodes([...now.records.values()].filter(({ value }) => value.facts.hasUnexpectedSharedUser).map(({ value }) => value.name));
       marking.wake();
       onChange();
     }

@@ -1,0 +1,53 @@
+/**
+ * Prepares the switch's directory for the switch's unprivileged user. The parent directory has mode 0700, so no other
+ * process of that user can enter it.
+ *
+ * The switch gets hard links to the network sockets of each VM. It cannot enter a VM's own directory, which also holds the
+ * VM's monitor and console sockets.
+ */
+import { chmodSync, linkSync, lstatSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { linkOf, type Plug, SWITCH_FILES } from './switch';
+
+type Linkable = Pick<Plug, 'vm' | 'sockets'>;
+
+/** Creates the directories and sets their modes, also those that version 0.3.2 created. */
+export const prepareSwitchDir = (dir: string): void => {
+  const cards = join(dir, SWITCH_FILES.cards);
+  for (const path of [dir, cards, join(dir, SWITCH_FILES.ports)]) {
+    mkdirSync(path, { recursive: true });
+    chmodSync(path, 0o755);
+  }
+  for (const name of readdirSync(cards)) chmodSync(join(cards, name), 0o644);
+};
+
+/** Atomically replaces a file that the switch reads. The file is not flushed to disk. */
+export const writeForSwitch = (path: string, text: string): void => {
+  writeFileSync(`${path}.new`, text);
+  chmodSync(`${path}.new`, 0o644);
+  renameSync(`${path}.new`, path);
+};
+
+/**
+ * Links the sockets of these plugs into the switch's directory, and removes all other links.
+ * A socket that QEMU has not created yet is skipped.
+ */
+export const linkSockets = (dir: string, plugs: readonly Linkable[]): void => {
+  const wanted = plugs.flatMap((plug) => Object.values(plug.sockets).map((socket) => ({ socket, link: join(dir, linkOf(plug, socket)) })));
+  const links = new Set(wanted.map(({ link }) => link));
+  const ports = join(dir, SWITCH_FILES.ports);
+  for (const name of readdirSync(ports)) if (!links.has(join(ports, name))) rmSync(join(ports, name));
+  for (const { socket, link } of wanted) linkSocket(socket, link);
+};
+
+const linkSocket = (socket: string, link: string): void => {
+  const source = lstatSync(socket, { throwIfNoEntry: false });
+  if (source?.isSocket() !== true) return;
+  if (lstatSync(link, { throwIfNoEntry: false })?.ino === source.ino) return;
+  const draft = `${link}.new`;
+  linkSync(socket, draft);
+  // chmod follows symbolic links, and QEMU could have replaced its socket with one since the check above.
+  if (!lstatSync(draft).isSocket()) return;
+  chmodSync(draft, 0o666);
+  renameSync(draft, link);
+};
