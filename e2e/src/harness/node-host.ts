@@ -67,7 +67,19 @@ export const createNodeHosts = () => {
     dirs.push(dir);
     const run = (...args: readonly string[]): Child =>
       group.start({
-        command: [...enter, process.execPath, executable('quorated'), 'agent', '--set', `data_dir=${dir}`, '--set', 'node.accel=tcg', '--set', 'node.allow_shared_user=true', ...args],
+        command: [
+          ...enter,
+          process.execPath,
+          executable('quorated'),
+          'agent',
+          '--set',
+          `data_dir=${dir}`,
+          '--set',
+          'node.accel=tcg',
+          '--set',
+          'node.allow_shared_user=true',
+          ...args,
+        ],
         env: childEnv(),
         logFile: `${dir}.log`,
         deathSignal: 'SIGKILL',

@@ -2,12 +2,13 @@
 import { mkdir } from 'node:fs/promises';
 import { availableParallelism, freemem, totalmem } from 'node:os';
 import { join } from 'node:path';
-import type { NodeFacts } from '@quorate/core/compute/node';
+import { MAX_NODE_ADDRESSES, type NodeFacts } from '@quorate/core/compute/node';
 import { nodeAsks, nodeCalls } from '@quorate/core/compute/node-wire';
 import type { Config } from '@quorate/core/config/schema';
 import { toAppError } from '@quorate/core/errors/app-error';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { freeBytes } from '../host/disk';
+import { localIpv4Networks } from '../host/local-addresses';
 import { acquireLock } from '../kit/file-lock';
 import { runLoop } from '../kit/loop';
 import type { AgentStatus } from './agent-status';
@@ -53,8 +54,9 @@ export const startAgent = async (given: Given, { config, membership, onHeartbeat
   const facts = { ...hostFacts(), ...(await openParts({ ...given, handle, serve, ask }, config)) };
   let everyMs = config.heartbeat;
   const beat = async (at: AbortSignal): Promise<void> => {
+    const addresses = (await localIpv4Networks()).slice(0, MAX_NODE_ADDRESSES);
     try {
-      ({ everyMs } = await ask(nodeAsks.heartbeat, { facts }, at));
+      ({ everyMs } = await ask(nodeAsks.heartbeat, { facts: { ...facts, addresses } }, at));
     } catch (error) {
       await onHeartbeat?.({ qemuVersion: facts.qemuVersion, heartbeatError: toAppError(error).message });
       throw error;

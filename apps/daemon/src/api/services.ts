@@ -74,7 +74,7 @@ export type ApiServices = AccessPorts & {
     readonly follow: (lastEventId: string | null, signal: AbortSignal) => AsyncIterable<{ readonly id: string; readonly message: EventsMessage }>;
   };
   readonly files: Files;
-  readonly networks: Pick<NetworksRoom, 'create' | 'get' | 'list' | 'remove'>;
+  readonly networks: Pick<NetworksRoom, 'create' | 'get' | 'list' | 'remove' | 'setRules'>;
   readonly images: PoolsRoom['images'];
   readonly pools: PoolsRoom['pools'];
   readonly vmBackups: VmBackupsRoom['forPeople'];

@@ -37,7 +37,11 @@ export const openComputeRooms = (context: ReplicaContext, { files, policy, ...be
     },
   });
   const storage = openPoolsRoom(context, { links: nodes.links, nodes: nodes.all, files, queue });
-  const networks = openNetworksRoom(context, { links: nodes.links });
+  const networks = openNetworksRoom(context, {
+    links: nodes.links,
+    nodes: async (signal) => nodes.last() ?? nodes.all(signal),
+    objectStore: (signal) => context.backupPolicy.known(signal).then(() => context.backupPolicy.now().s3),
+  });
   const backups = openVmBackupsRoom(context, { links: nodes.links, nodes: nodes.all, pools: storage, policy, queue });
   const machines = openVmsRoom(context, {
     links: nodes.links,

@@ -35,6 +35,22 @@ describe('networks', () => {
     expect(await list()).toHaveLength(1);
   });
 
+  it('have rules that are validated, audited and deleted with the network', async () => {
+    const setRules = (name: string, rules: object) => replica.call('mutation', 'networks.setRules', { name, allow: [], deny: [], ...rules });
+    const rules = { allow: ['api', '192.0.2.5:8000-8099'], deny: ['192.0.2.0/24'] };
+    await Promise.all([create({ name: 'ci' }), create({ name: 'lan', type: 'bridge', bridge: 'br0' })]);
+    expect(await setRules('ci', rules)).toMatchObject({ rules });
+    for (const bad of ['api', 'example.com', '192.0.2.5/24', '192.0.2.0/33', '192.0.2.5:0', '192.0.2.5:9-8', '192.0.2.5:65536', '192.0.02.5', '::1'])
+      await expect(setRules('ci', { deny: [bad] })).rejects.toThrow('a destination is');
+    await expect(setRules('lan', rules)).rejects.toThrow('does not filter traffic on a bridge');
+    await expect(setRules('missing', rules)).rejects.toThrow('there is no network');
+    expect((await list()).map((network) => network.rules.deny)).toEqual([[], rules.deny, []]);
+    expect(JSON.stringify(await replica.call('query', 'audit.list', {}))).toContain('192.0.2.5:8000-8099');
+    await Promise.all(['ci', 'lan'].map(remove));
+    expect(await create({ name: 'ci' })).toMatchObject({ rules: { allow: [], deny: [] } });
+    await remove('ci');
+  });
+
   it('show who is on them, and stay as long as anybody is', async () => {
     await create({ name: 'office', type: 'bridge', bridge: 'br0' });
     const network = { name: 'office', type: 'bridge', bridge: 'br0', cidr: null, gateway: null };

@@ -16,7 +16,14 @@ const arrange = () => {
   writeFileSync(join(dir, 'systemd-run'), `#!/bin/sh\necho "systemd-run $1" >> ${log}\n[ "$1" = --no-block ] || exec sleep 600\n`, { mode: 0o755 });
   const agent = new AbortController();
   const start = new AbortController();
-  const launcher = unitLauncher({ searchPath: `${dir}:/usr/bin:/bin`, version: '7.2.0', unit: 'quorated.service', users: null, agentDir: dir, signal: agent.signal });
+  const launcher = unitLauncher({
+    searchPath: `${dir}:/usr/bin:/bin`,
+    version: '7.2.0',
+    unit: 'quorated.service',
+    users: null,
+    agentDir: dir,
+    signal: agent.signal,
+  });
   const hardware = { cpus: 1, memoryBytes: 2 ** 24, disks: [], iso: null, seed: null, nics: [] };
   const spec: VmSpec = { id: randomUUID(), name: 'web', ...hardware, ha: false, startOrder: 1, snapshots: [], createdAt: '', createdBy: '' };
   return {

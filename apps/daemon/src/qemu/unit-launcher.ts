@@ -182,14 +182,7 @@ const unitOf = ({ spec, name, dir, command, disks, others }: Launch, { version, 
     name,
     dir,
     log: join(dir, FILES.log),
-    command: [
-      ...command,
-      ...confinementArguments(users?.ofVm(spec.id) ?? null, version),
-      '-chardev',
-      'pipe,id=host,path=host',
-      '-mon',
-      'host,mode=control',
-    ],
+    command: [...command, ...confinementArguments(users?.ofVm(spec.id) ?? null, version), '-chardev', 'pipe,id=host,path=host', '-mon', 'host,mode=control'],
     properties: [
       ...[`Description=Quorate machine ${spec.name}`, 'Slice=machine.slice', ...writable(disks), 'DeviceAllow=/dev/kvm rw', 'DeviceAllow=/dev/net/tun rw'],
       // The last is for forwards of low ports. All go with the change of user.

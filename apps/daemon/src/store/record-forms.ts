@@ -27,6 +27,7 @@ import { checkPage } from './jobs-pages';
 import { claimCodec, decodeJob, decodeOver, endsCodec, openCodec, queueCodec, workerCodec } from './jobs-records';
 import { JoinTokenRowSchema } from './join-tokens-store';
 import { kvCodec } from './kv-store';
+import { networkRulesCodec } from './network-rules-store';
 import { networkCodec } from './networks-store';
 import { nodeCodec } from './nodes-store';
 import { imageCodec, poolCodec } from './pools-store';
@@ -77,6 +78,7 @@ const FORMS: Readonly<Record<ReadableKind, Form> & Partial<Record<StoredKind, Fo
   events: formOf(EventSchema),
   audit: formOf(AuditEntrySchema),
   'compute/networks': networkCodec.decode,
+  'compute/network-rules': networkRulesCodec.decode,
   'compute/pools': poolCodec.decode,
   'compute/vm-backups': vmBackupCodec.decode,
   'compute/images': imageCodec.decode,

@@ -90,6 +90,7 @@ export const eventLooks: Readonly<Record<EventType, EventLook>> = {
   'vm.backup-failed': { icon: FileX, before: 'A backup of the machine', after: 'failed' },
   'vm.backup-deleted': { icon: Archive, before: 'A backup of the machine', after: 'was deleted' },
   'network.created': { icon: Sparkles, before: 'The network', after: 'was created' },
+  'network.rules-changed': { icon: Sparkles, before: 'The rules of the network', after: 'were changed' },
   'network.deleted': { icon: Ban, before: 'The network', after: 'was deleted' },
   'image.added': { icon: Archive, before: 'The image', after: 'was added' },
   'image.refused': { icon: FileX, before: 'The image', after: 'was refused' },

@@ -1,5 +1,6 @@
 /** Networks of machines as the API, the command line and the page see them. */
 import { z } from 'zod';
+import { NetworkRulesSchema, NO_RULES } from '../compute/network-rules';
 import { ComputeNameSchema, ForwardSchema } from '../compute/vm';
 
 const TypeSchema = z.enum(['nat', 'bridge']);
@@ -16,6 +17,8 @@ export const NetworkSchema = z.object({
   dns: z.array(z.string()),
   /** What is given to machines; null: all of the block. */
   range: RangeSchema.nullable(),
+  /** In addition to the protected endpoints, which are blocked by default. Always empty for a bridge network. */
+  rules: NetworkRulesSchema.default(NO_RULES),
   /** It is always there, and cannot be deleted. */
   isBuiltIn: z.boolean(),
   /** Of a bridge: the nodes that answered, and whether they have it. Null: nat, which every node has. */
@@ -32,6 +35,9 @@ export const ListNetworksOutputSchema = z.object({ networks: z.array(NetworkSche
 export type ListNetworksOutput = z.infer<typeof ListNetworksOutputSchema>;
 
 export const NamedNetworkSchema = z.object({ name: ComputeNameSchema });
+
+export const SetNetworkRulesInputSchema = NamedNetworkSchema.extend(NetworkRulesSchema.shape);
+export type SetNetworkRulesInput = z.output<typeof SetNetworkRulesInputSchema>;
 
 export const CreateNetworkInputSchema = NamedNetworkSchema.extend({
   type: TypeSchema.default('nat').describe('nat: its machines go out through their node. bridge: they are on a bridge that the hosts have.'),

@@ -103,6 +103,7 @@ const KINDS = {
 
   'compute/vms': { refusal: 'says what lies on a node now: a machine that is there gets its record again by itself' },
   'compute/networks': { refusal: 'its addresses may have been given to another since: "quorate network create" makes it again' },
+  'compute/network-rules': { refusal: 'may name addresses that other hosts use now: set the rules again with "quorate network set-rules"' },
   'compute/pools': { refusal: 'was proven by a trial on its nodes: create it again, and its volumes are there' },
   'compute/vm-backups': { refusal: 'says what lies in a pool or a bucket now: "quorate vm backup scan" finds it', secrets: ['disks'] },
   'compute/scans': { is: 'own' },

@@ -1,6 +1,7 @@
 /** What is asked of a node about its networks, and about what a guest is told of itself at its first start. */
 import { z } from 'zod';
 import { nodeCall } from './link';
+import { ProtectionSchema, RuleSetSchema } from './network-rules';
 import { ComputeNameSchema, VmNicSchema, VmSpecSchema, VolumeSchema } from './vm';
 
 /** The virtual size of a seed volume: a 1.44 MB floppy disk. */
@@ -28,7 +29,13 @@ export const seedCalls = {
   update: nodeCall('seed.update', SeedVmSchema, z.object({})),
 };
 
+/** `members`: the names of all replicas. The node forgets the reports of former members. */
+const FilterUpdateSchema = z.object({ replica: z.string(), members: z.array(z.string()), protection: ProtectionSchema, rules: RuleSetSchema });
+export type FilterUpdate = z.infer<typeof FilterUpdateSchema>;
+
 export const networkCalls = {
+  /** Each replica sends this when a link starts and after every change. Resolves when the node enforces the update. */
+  filter: nodeCall('network.filter', FilterUpdateSchema, z.object({})),
   /** Those that its host has now. */
   bridges: nodeCall('network.bridges', z.object({}), z.object({ bridges: z.array(z.string()) })),
 };

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 
 const Word = z.string().max(64);
+export const MAX_NODE_ADDRESSES = 256;
 
 /** What changes only when the host does. `qemuVersion` and `accel` null: it has no QEMU. */
 export const NodeFactsSchema = z.object({
@@ -13,6 +14,8 @@ export const NodeFactsSchema = z.object({
   accel: z.enum(['kvm', 'tcg']).nullable(),
   qemuVersion: Word.nullable(),
   quorateVersion: Word,
+  /** The host's IPv4 addresses, each with a prefix length. Nodes older than 0.4.0 do not report them. */
+  addresses: z.array(Word).max(MAX_NODE_ADDRESSES).optional(),
   /** VMs run as the daemon's user, and `node.allow_shared_user` is not set. Nodes older than 0.4.0 do not report this. */
   hasUnexpectedSharedUser: z.boolean().optional(),
 });

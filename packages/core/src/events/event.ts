@@ -43,6 +43,7 @@ export const EVENT_TYPES = [
   'cluster-key.rotated',
   'network.created',
   'network.deleted',
+  'network.rules-changed',
   'vm.created',
   'vm.started',
   'vm.stopped',

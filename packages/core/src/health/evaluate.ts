@@ -295,6 +295,11 @@ const evaluateCaDates = ({ ca, nowMs }: HealthView): Condition[] => {
   return [buildCondition('CA_DATES', { untilValidMs, leftMs, notBefore, notAfter })];
 };
 
+const evaluateNodes = ({ silentNodes = [], sharedUserNodes = [] }: HealthView): Condition[] => [
+  ...silentNodes.map((node) => buildCondition('NODE_NOT_READY', node)),
+  ...sharedUserNodes.map((name) => buildCondition('NODE_SHARED_USER', { name })),
+];
+
 const evaluateSelf = (view: HealthView): Condition[] => {
   const self = view.members.find(({ isSelf }) => isSelf);
   const name = self ? labelOf(self) : 'this replica';
@@ -316,8 +321,7 @@ const evaluateSelf = (view: HealthView): Condition[] => {
   }
   if (view.tlsFilesProblem !== null) found.push(buildCondition('TLS_FILES_BROKEN', { name, reason: view.tlsFilesProblem }));
   if (view.permissionProblems?.length) found.push(buildCondition('FILE_PERMISSIONS_UNSAFE', { name, problems: view.permissionProblems }));
-  for (const node of view.silentNodes ?? []) found.push(buildCondition('NODE_NOT_READY', node));
-  for (const node of view.sharedUserNodes ?? []) found.push(buildCondition('NODE_SHARED_USER', { name: node }));
+  found.push(...evaluateNodes(view));
   if (view.lackingFiles?.length) found.push(buildCondition('FILES_LACKING', { name, files: view.lackingFiles }));
   if (self?.role === 'voter' && !view.hasCaKey) found.push(buildCondition('CA_KEY_MISSING', { name }));
   if (self?.role === 'voter' && !view.hasClusterKey) found.push(buildCondition('CLUSTER_KEY_MISSING', { name }));

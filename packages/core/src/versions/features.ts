@@ -38,6 +38,8 @@ export const features = {
   'joins-in-company': '0.3.1',
   /** VM backups include the cloud-init seed: an older replica would restore the seed as a second disk. */
   'seed-in-vm-backups': '0.4.0',
+  /** Allow and deny rules of networks: an older replica would not send them to nodes, and would keep them when it deletes a network. */
+  'network-rules': '0.4.0',
 } as const satisfies Record<string, string>;
 export type Feature = keyof typeof features;
 

@@ -1,4 +1,5 @@
 import { blockOf, numberOf } from '@quorate/core/compute/network';
+import { compileFilter, type NetworkRules } from '@quorate/core/compute/network-rules';
 import { describe, expect, it } from 'vitest';
 import { askingPortOf, type Card, wayOf } from './frames';
 
@@ -11,6 +12,7 @@ const card: Card = {
   gateway: numberOf(GATEWAY),
   dns: numberOf(DNS),
   wasAskedFrom: (port) => port === 40_000,
+  filter: { blocked: [], rules: [] },
 };
 const [SYN, ACK] = [2, 16];
 
@@ -82,6 +84,63 @@ describe('a frame of a guest', () => {
     for (const whole of [ip('192.0.2.7', { words: 15 }), arp('10.92.0.3', GATEWAY)])
       for (let length = 0; length < whole.length; length += 1) expect(wayOf(whole.subarray(0, length), card)).toBe('nowhere');
   });
+});
+
+describe('the filter', () => {
+  const [UDP, ICMP] = [17, 1];
+  const endpoints = [
+    { service: 'cluster', hosts: ['192.0.2.10', '198.51.100.0/28'], ports: [2_380, 8_080] },
+    { service: 'api', hosts: ['192.0.2.10'], ports: [8_080] },
+    { service: 'object-store', hosts: ['192.0.2.20'], ports: [9_000] },
+  ];
+  const passes = (frame: Buffer, { allow = [], deny = [] }: Partial<NetworkRules> = {}): boolean => {
+    const { blocked, networks } = compileFilter(endpoints, [{ network: 'default', allow, deny }]);
+    return wayOf(frame, { ...card, filter: { blocked, rules: networks[0]?.rules ?? [] } }) === 'out';
+  };
+  const etcd = ip('192.0.2.10', { port: 2_380 });
+  const api = ip('192.0.2.10', { port: 8_080 });
+  const objectStore = ip('192.0.2.20', { port: 9_000 });
+
+  it.each([
+    ['TCP', {}],
+    ['UDP', { protocol: UDP }],
+    ['an established connection', { flags: ACK }],
+    ['a first fragment', { fragment: 0x2000 }],
+    ['a packet with IP options', { words: 9 }],
+  ])('blocks a protected port for %s', (_, how) => {
+    for (const address of ['192.0.2.10', '198.51.100.15']) expect(passes(ip(address, { ...how, port: 2_380 }))).toBe(false);
+    expect(passes(ip('192.0.2.10', { ...how, port: 443 }))).toBe(true);
+    expect(passes(ip('192.0.2.11', { ...how, port: 2_380 }))).toBe(true);
+  });
+
+  it('drops a first fragment that is too short to hold the whole TCP header', () => {
+    const frame = ip('192.0.2.11', { fragment: 0x2000 });
+    frame.writeUInt16BE(28, 16);
+    expect(passes(frame)).toBe(false);
+  });
+
+  it.each<[Partial<NetworkRules>, boolean[]]>([
+    [{ allow: ['api'] }, [false, true, false]],
+    [{ allow: ['object-store'], deny: ['0.0.0.0/0'] }, [false, false, true]],
+    [{ allow: ['192.0.2.0/24:2000-2999'] }, [true, false, false]],
+    [{ allow: ['0.0.0.0/0', '192.0.2.10'] }, [false, false, false]],
+    [{ allow: ['api'], deny: ['192.0.2.10:8080'] }, [false, false, false]],
+  ])('opens only the protected ports that %j names', (rules, expected) => {
+    expect([etcd, api, objectStore].map((frame) => passes(frame, rules))).toEqual(expected);
+  });
+
+  it('lets the most specific rule decide', () => {
+    const rules = { allow: ['203.0.113.0/24'], deny: ['0.0.0.0/0', '203.0.113.7', '203.0.113.0/24:22'] };
+    const frames = [ip('203.0.113.8'), ip('203.0.113.7'), ip('203.0.113.8', { port: 22 }), ip('192.0.2.99'), ip('192.0.2.99', { protocol: ICMP })];
+    expect(frames.map((frame) => passes(frame, rules))).toEqual([true, false, false, false, false]);
+  });
+
+  it('lets a guest use DNS and answer forwarded connections when everything is denied', () => {
+    for (const frame of [ip(DNS, { protocol: UDP, port: 53 }), ip('192.0.2.99', { flags: SYN | ACK })])
+      expect(passes(frame, { deny: ['0.0.0.0/0'] })).toBe(true);
+  });
+
+  it('lets nothing out while it cannot be read', () => expect(wayOf(ip('192.0.2.99'), { ...card, filter: null })).toBe('nowhere'));
 });
 
 it('only a datagram from the gateway opens its port for answers', () => {

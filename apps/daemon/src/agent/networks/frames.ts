@@ -1,4 +1,5 @@
 /** What becomes of an Ethernet frame that a guest in a nat network sends. Decided on its bytes alone, and denied unless a rule here lets it pass. */
+import type { AddressRange, FilterRule, GuestFilter } from '@quorate/core/compute/network-rules';
 import { CLOUD_METADATA_ADDRESSES } from '../../kit/cloud-metadata';
 
 /** A network card, with addresses as numbers. */
@@ -12,7 +13,11 @@ export type Card = {
   readonly dns: number;
   /** Whether a forward has lately brought it a datagram from this UDP port of the node's loopback. */
   readonly wasAskedFrom: (port: number) => boolean;
+  /** The filter of its network. Null if the switch cannot read the filter: no destination outside the node is allowed then. */
+  filter: NetworkFilter | null;
 };
+
+export type NetworkFilter = Pick<GuestFilter, 'blocked'> & { readonly rules: readonly FilterRule[] };
 
 /** `out`: to the machine's own translator. `neighbours`: to machines of its network on this node. */
 type Way = 'out' | 'neighbours' | 'nowhere';
@@ -78,12 +83,27 @@ const packetOf = (frame: Buffer): Packet | null => {
 };
 
 /** QEMU's translator takes its own addresses for the host's loopback, and dials whatever else it is given, 127.0.0.1 and 0.0.0.0 too. */
-const mayLeave = ({ to, protocol, toPort, isAnswer }: Packet, card: Card): boolean => {
+const mayLeave = (packet: Packet, card: Card): boolean => {
+  const { to, protocol, toPort, isAnswer } = packet;
   if (to === card.dns) return toPort === DNS;
   // What a forward brings from the node's loopback seems to come from the gateway: it is answered, but nothing is begun.
   if (to === card.gateway)
     return protocol === ICMP || isAnswer || (protocol === UDP && (toPort === null || toPort === DHCP_SERVER || card.wasAskedFrom(toPort)));
   const first = to >>> 24;
   const isOfCloud = to >>> 16 === LINK_LOCAL || METADATA.includes(to);
-  return first !== 0 && first !== 127 && first < 224 && !isOfCloud && (to < card.base || to > card.top);
+  return first !== 0 && first !== 127 && first < 224 && !isOfCloud && (to < card.base || to > card.top) && passesFilter(packet, card.filter);
+};
+
+const passesFilter = ({ to, protocol, toPort, isAnswer }: Packet, filter: NetworkFilter | null): boolean => {
+  if (filter === null) return false;
+  // A later fragment has no ports. It cannot overwrite those of the first fragment, and is never delivered without that one.
+  if (toPort === null && (protocol === TCP || protocol === UDP)) return true;
+  const port = toPort ?? 0;
+  const hasAddress = ({ first, last }: AddressRange): boolean => first <= to && to <= last;
+  const matches = (rule: FilterRule): boolean => hasAddress(rule) && rule.firstPort <= port && port <= rule.lastPort;
+  const isProtected = filter.blocked.some(({ ports, ranges }) => ports.includes(port) && ranges.some(hasAddress));
+  // Allowing a whole subnet must not open the management ports in it by accident.
+  if (isProtected && !filter.rules.some((rule) => rule.isAllowed && rule.firstPort > 0 && matches(rule))) return false;
+  // A segment that cannot open a connection passes a deny rule, so that a guest can answer clients of its forwarded ports.
+  return (isAnswer && !isProtected) || (filter.rules.find(matches)?.isAllowed ?? true);
 };

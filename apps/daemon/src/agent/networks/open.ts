@@ -17,6 +17,7 @@ import { readFileIfExists } from '../../kit/atomic-file';
 import { createOneAtATime } from '../../kit/one-at-a-time';
 import type { Launcher } from '../../qemu/launcher';
 import type { AgentHere } from '../here';
+import { openFilter } from './filter';
 import { createSwitchKeeper, type Forwarding, planNat, requireFreePort } from './nat';
 import { SWITCH_FILES } from './switch';
 import { linkSockets, prepareSwitchDir, writeForSwitch } from './switch-dir';
@@ -55,6 +56,7 @@ export const openNetworks = async (here: NetworksHere, { qemuVersion, forwarding
   const dir = join(here.dir, 'networks');
   prepareSwitchDir(dir);
   const [cards, keeper, taps] = [await openCards(join(dir, SWITCH_FILES.cards)), createSwitchKeeper({ clock, logger, dir }, launcher), createTaps(here)];
+  const filter = await openFilter(here, dir);
   const inTurn = createOneAtATime();
   const sweep = () => inTurn(() => taps.reconcile(cards.taps(), signal), signal);
   const warn = (err: unknown): null => {
@@ -63,7 +65,9 @@ export const openNetworks = async (here: NetworksHere, { qemuVersion, forwarding
   };
 
   const plugIn = async () => {
-    linkSockets(dir, cards.plugs());
+    // A full disk must not keep the switch from starting for the VMs that are already linked.
+    await filter.refresh(signal).catch(warn);
+    await (async () => linkSockets(dir, cards.plugs()))().catch(warn);
     return keeper.look(signal);
   };
   /** Stops waiting when the VM's cards are released or replaced. */
@@ -79,6 +83,11 @@ export const openNetworks = async (here: NetworksHere, { qemuVersion, forwarding
   let counted = { atMs: clock.monotonic(), all: tend() };
 
   here.handle(networkCalls.bridges, async (_, run) => ({ bridges: await taps.bridges(run.signal) }));
+  here.handle(networkCalls.filter, async (update, run) => {
+    await filter.update(update, run.signal);
+    if (cards.hasPlugs()) await keeper.tell(run.signal);
+    return {};
+  });
   here.closer.push('switch without machines', async () => {
     if (!cards.hasPlugs()) await keeper.end(withTimeout(undefined, 2_000));
   });

@@ -8,10 +8,11 @@
 import { closeSync, constants, existsSync, openSync, readdirSync, readFileSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
 import { basename } from 'node:path';
+import type { GuestFilter } from '@quorate/core/compute/network-rules';
 import { askingPortOf, type Card, wayOf } from './frames';
 
 /** In the directory of networks, which is the switch's working directory. */
-export const SWITCH_FILES = { cards: 'cards', ports: 'ports', socket: 'switch.sock', program: 'switch.mjs', log: 'switch.log' } as const;
+export const SWITCH_FILES = { cards: 'cards', ports: 'ports', filter: 'filter.json', socket: 'switch.sock', program: 'switch.mjs', log: 'switch.log' } as const;
 
 /** What the agent leaves in `cards`, a list for each machine. `sockets`: absolute paths. */
 export type Plug = Pick<Card, 'address' | 'base' | 'top' | 'gateway' | 'dns'> & {
@@ -103,7 +104,7 @@ const startCable = (path: string, on: { readonly frame: (framed: Buffer) => void
 const startPort = (plug: Plug, on: { readonly toNeighbours: (framed: Buffer) => void; readonly lost: () => void }) => {
   const askedAt = new Map<number, number>();
   const wasAskedFrom = (port: number) => performance.now() - (askedAt.get(port) ?? Number.NEGATIVE_INFINITY) < ASKED_MS;
-  const card: Card = { ...plug, mac: Buffer.from(plug.mac.replaceAll(':', ''), 'hex'), wasAskedFrom };
+  const card: Card = { ...plug, mac: Buffer.from(plug.mac.replaceAll(':', ''), 'hex'), wasAskedFrom, filter: null };
   const counted = { receivedBytes: 0, sentBytes: 0 };
   const deliver = (framed: Buffer): void => {
     if (guest.send(framed)) counted.receivedBytes += framed.length - 4;
@@ -129,7 +130,7 @@ const startPort = (plug: Plug, on: { readonly toNeighbours: (framed: Buffer) => 
     guest.end();
     translator.end();
   };
-  return { plug, mac: card.mac, counted, deliver, isUp: guest.isUp, end };
+  return { plug, card, mac: card.mac, counted, deliver, isUp: guest.isUp, end };
 };
 
 /** By the text of each, so that one that changed is another. Null: the directory is gone, and with it whoever needed a switch. */
@@ -145,13 +146,28 @@ const readPlugs = (): Map<string, Plug> | null => {
   try {
     const names = readdirSync(SWITCH_FILES.cards).filter((name) => name.endsWith('.json'));
     const isLinked = (plug: Plug) => Object.values(plug.sockets).every((socket) => existsSync(linkOf(plug, socket)));
-    return new Map(names.flatMap(plugsIn).filter(isLinked).map((plug) => [JSON.stringify(plug), plug]));
+    return new Map(
+      names
+        .flatMap(plugsIn)
+        .filter(isLinked)
+        .map((plug) => [JSON.stringify(plug), plug]),
+    );
   } catch {
     return null;
   }
 };
 
-/** Whoever sends "look" to its socket has it read the cards again, and is told its pid and their counters; "end" ends it. `uid` null keeps the current user. */
+/** Null if the file is missing or damaged. */
+const readFilter = (): GuestFilter | null => {
+  try {
+    const filter: GuestFilter = JSON.parse(readFileSync(SWITCH_FILES.filter, 'utf8'));
+    return Array.isArray(filter.blocked) && Array.isArray(filter.networks) ? filter : null;
+  } catch {
+    return null;
+  }
+};
+
+/** Whoever sends "look" to its socket has it read the cards and the filter again, and is told its pid and their counters; "end" ends it. `uid` null keeps the current user. */
 export const runSwitch = (uid: number | null, exit: () => void): void => {
   const ports = new Map<string, ReturnType<typeof startPort>>();
   const look = (): void => {
@@ -159,6 +175,9 @@ export const runSwitch = (uid: number | null, exit: () => void): void => {
     if (plugs === null) exit();
     for (const [key, port] of ports) if (!plugs?.has(key) && ports.delete(key)) port.end();
     for (const [key, plug] of plugs ?? []) if (!ports.has(key)) ports.set(key, startPort(plug, { lost: look, toNeighbours: (framed) => spread(plug, framed) }));
+    const filter = readFilter();
+    for (const { card, plug } of ports.values())
+      card.filter = filter && { blocked: filter.blocked, rules: filter.networks.find(({ network }) => network === plug.network)?.rules ?? [] };
     idle.refresh();
   };
   const spread = (from: Plug, framed: Buffer): void => {

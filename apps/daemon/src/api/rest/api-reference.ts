@@ -175,6 +175,7 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'pools.edit': '{"nodes":["n1","n2"]}',
   'images.add': '{"name":"debian-13","file":"debian-13.qcow2"}',
   'files.upload': `{"sizeBytes":4711,"sha256":"${HEX_ID.repeat(4)}"}`,
+  'networks.setRules': '{"allow":["api"],"deny":["192.168.0.0/16"]}',
   'networks.create': '{"name":"office","type":"bridge","bridge":"br0"}',
   'browse.reveal': '{"path":"schedules/nightly"}',
   'recordRestore.plan': '{"prefix":"schedules/"}',

@@ -1,5 +1,6 @@
 import type { Network } from '@quorate/core/api/networks';
 import { DEFAULT_NETWORK, type NetworkPlan, natAddressesOf } from '@quorate/core/compute/network';
+import { NO_RULES } from '@quorate/core/compute/network-rules';
 import { AppError } from '@quorate/core/errors/app-error';
 import { planNetwork } from '../../services/networks/plan-network';
 import type { ApiServices } from '../services';
@@ -9,6 +10,7 @@ const shown = (plan: NetworkPlan, machines: Network['machines'] = []): Network =
   dns: plan.type === 'nat' ? [natAddressesOf(plan.cidr ?? '').dns] : (plan.dns ?? []),
   nodes: plan.bridge === null ? null : [0, 1, 2].map((at) => ({ node: `quorate-${at}`, hasBridge: at < 2 })),
   machines,
+  rules: NO_RULES,
   ...(plan === DEFAULT_NETWORK
     ? { isBuiltIn: true, createdAt: null, createdBy: null }
     : { isBuiltIn: false, createdAt: new Date().toISOString(), createdBy: 'ada' }),
@@ -33,6 +35,10 @@ export const fakeNetworks = (hasPast = false): ApiServices['networks'] => {
       if (networks.has(input.name)) throw new AppError('IN_USE', { message: `there is a network ${input.name} already` });
       networks.set(input.name, shown(planNetwork(input, [...networks.values()])));
       return get(input.name);
+    },
+    setRules: async ({ name, ...rules }) => {
+      networks.set(name, { ...(await get(name)), rules });
+      return get(name);
     },
     remove: async ({ name }) => {
       const { machines } = await get(name);

@@ -1,4 +1,4 @@
-import { CreateNetworkInputSchema, ListNetworksOutputSchema, NamedNetworkSchema, NetworkSchema } from '@quorate/core/api/networks';
+import { CreateNetworkInputSchema, ListNetworksOutputSchema, NamedNetworkSchema, NetworkSchema, SetNetworkRulesInputSchema } from '@quorate/core/api/networks';
 import { t } from './init';
 import { adminProcedure, changeOf, viewerProcedure } from './procedures';
 
@@ -22,6 +22,12 @@ export const networksRouter = t.router({
     .input(CreateNetworkInputSchema.strict())
     .output(NetworkSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.networks.create(input, changeOf(ctx, signal))),
+
+  setRules: adminProcedure
+    .meta({ rest: { ...one, method: 'PUT', path: '/v1/networks/{name}/rules', summary: 'Replace the allow and deny rules of a NAT network' } })
+    .input(SetNetworkRulesInputSchema.strict())
+    .output(NetworkSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.networks.setRules(input, changeOf(ctx, signal))),
 
   delete: adminProcedure
     .meta({ rest: { ...one, method: 'DELETE', summary: 'Delete a network that no machine is on' } })

@@ -4,47 +4,43 @@
  * Owns: which networks there are, and the MAC, address and forwards of each card. Never: touches a network of a host; that is its agent's.
  */
 import { randomBytes } from 'node:crypto';
-import type { CreateNetworkInput, ListNetworksOutput, Network } from '@quorate/core/api/networks';
+import type { CreateNetworkInput, ListNetworksOutput, Network, SetNetworkRulesInput } from '@quorate/core/api/networks';
 import type { CloudInit, NicWish } from '@quorate/core/api/vms';
 import { clashOfForwards, DEFAULT_NETWORK, type NetworkPlan, natAddressesOf, planNics } from '@quorate/core/compute/network';
 import { networkCalls, type SeedUser } from '@quorate/core/compute/network-calls';
+import { type NetworkRules, NO_RULES } from '@quorate/core/compute/network-rules';
+import type { NodeInfo } from '@quorate/core/compute/node';
 import type { VmNic } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
-import { requireFeature } from '@quorate/core/versions/features';
+import { requireFeature, without } from '@quorate/core/versions/features';
 import type { Op } from '../../etcd/api';
-import type { Here, NodeLinks } from '../../here';
+import type { Here } from '../../here';
 import { withTimeout } from '../../kit/abort';
+import { createNetworkRulesStore } from '../../store/network-rules-store';
 import { createNetworksStore, type NetworkRow } from '../../store/networks-store';
 import { type AuditedChange, commit } from '../../store/txn';
 import { createVmsStore, type VmRow, type VmsLook } from '../../store/vms-store';
+import { type FilterSources, type FilterUpdatesHere, startFilterUpdates } from './filter-updates';
 import { planNetwork } from './plan-network';
 
 const MOST_NETWORKS = 200;
 const ASK_MS = 1_000;
 
-type NetworksHere = Pick<Here, 'clock' | 'etcd' | 'events' | 'observer'>;
+type NetworksHere = FilterUpdatesHere & Pick<Here, 'etcd' | 'events'>;
 type Placed = { readonly node: string; readonly others: readonly VmRow[] };
 
-export const openNetworksRoom = ({ clock, etcd, events, observer }: NetworksHere, { links }: { readonly links: Pick<NodeLinks, 'call' | 'linked'> }) => {
+export const openNetworksRoom = (here: NetworksHere, sources: FilterSources) => {
+  const { clock, etcd, events, observer } = here;
+  const { bridgesOf, hear } = createBridgeQueries(sources);
+  const rulesStore = createNetworkRulesStore(etcd);
+  const updateFilters = startFilterUpdates(here, { ...sources, store: rulesStore });
   const [store, vms] = [createNetworksStore(etcd), createVmsStore(etcd)];
   const write = async ({ turn }: VmsLook, ops: readonly Op[], signal: AbortSignal) =>
     (await commit({ etcd }, { compares: turn.compares, then: [...turn.then, ...ops] }, { signal })).ok;
 
-  /** Null: it does not answer. */
-  const bridgesOf = (node: string, signal: AbortSignal): Promise<readonly string[] | null> =>
-    links.call({ node, call: networkCalls.bridges }, {}, { signal: withTimeout(signal, ASK_MS) }).then(
-      ({ bridges }) => bridges,
-      () => null,
-    );
-
-  const hear = (networks: readonly NetworkPlan[], signal: AbortSignal) => {
-    const asked = networks.some(({ type }) => type === 'bridge') ? [...links.linked()].sort() : [];
-    return Promise.all(asked.map(async (node) => ({ node, bridges: await bridgesOf(node, signal) })));
-  };
-
   const show = async (networks: readonly (NetworkPlan | NetworkRow)[], signal: AbortSignal): Promise<Network[]> => {
-    const [look, heard] = await Promise.all([vms.look(signal), hear(networks, signal)]);
-    return networks.map((network) => shown(network, { look, heard }));
+    const [look, heard, { byNetwork }] = await Promise.all([vms.look(signal), hear(networks, signal), rulesStore.all({ signal })]);
+    return networks.map((network) => shown(network, { look, heard, rules: byNetwork.get(network.name) ?? NO_RULES }));
   };
 
   return {
@@ -70,6 +66,21 @@ export const openNetworksRoom = ({ clock, etcd, events, observer }: NetworksHere
         if (await write(look, [store.put(row), told], signal)) return (await show([row], signal))[0] as Network;
       }
     },
+    /** Replaces the rules of a NAT network. Throws NOT_FOUND, INVALID_INPUT for a bridge network, and CONFLICT during an upgrade. */
+    setRules: async ({ name, ...rules }: SetNetworkRulesInput, { actor, audit, signal }: AuditedChange): Promise<Network> => {
+      audit.change({ target: name });
+      requireFeature('network-rules', observer.feed.get().members);
+      requireFilteringNodes(await sources.nodes(signal));
+      for (;;) {
+        const look = await vms.look(signal);
+        const network = requireNat(named(name, (await store.all(signal)).rows));
+        audit.change({ before: (await rulesStore.all({ signal })).byNetwork.get(name) ?? NO_RULES, after: rules });
+        const told = await events.toPut({ type: 'network.rules-changed', subject: name, detail: `by ${actor.name}` }, signal);
+        if (!(await write(look, [rulesStore.put(name, rules), told], signal))) continue;
+        updateFilters();
+        return (await show([network], signal))[0] as Network;
+      }
+    },
     /** Throws NOT_FOUND, IN_USE, INVALID_INPUT. */
     remove: async ({ name }: { readonly name: string }, { actor, audit, once, signal }: AuditedChange) => {
       audit.change({ target: name });
@@ -81,7 +92,7 @@ export const openNetworksRoom = ({ clock, etcd, events, observer }: NetworksHere
         const users = [...new Set(machinesOn(name, look).map((machine) => machine.name)), ...look.unreadable.map((machine) => `perhaps ${machine}`)];
         if (users.length > 0) throw new AppError('IN_USE', { message: `${name} has machines on it: ${users.slice(0, 10).join(', ')}`, data: { name } });
         const told = await events.toPut({ type: 'network.deleted', subject: name, detail: `by ${actor.name}` }, signal);
-        if (await write(look, [store.remove(name), told], signal)) return { name };
+        if (await write(look, [store.remove(name), rulesStore.remove(name), told], signal)) return { name };
       }
     },
 
@@ -122,6 +133,38 @@ export const openNetworksRoom = ({ clock, etcd, events, observer }: NetworksHere
 };
 export type NetworksRoom = ReturnType<typeof openNetworksRoom>;
 
+const createBridgeQueries = ({ links }: Pick<FilterSources, 'links'>) => {
+  /** Null: it does not answer. */
+  const bridgesOf = (node: string, signal: AbortSignal): Promise<readonly string[] | null> =>
+    links.call({ node, call: networkCalls.bridges }, {}, { signal: withTimeout(signal, ASK_MS) }).then(
+      ({ bridges }) => bridges,
+      () => null,
+    );
+
+  const hear = (networks: readonly NetworkPlan[], signal: AbortSignal) => {
+    const asked = networks.some(({ type }) => type === 'bridge') ? [...links.linked()].sort() : [];
+    return Promise.all(asked.map(async (node) => ({ node, bridges: await bridgesOf(node, signal) })));
+  };
+
+  return { bridgesOf, hear };
+};
+
+const requireNat = (network: NetworkPlan): NetworkPlan => {
+  if (network.type === 'nat') return network;
+  throw new AppError('INVALID_INPUT', {
+    message: `${network.name} is a bridge network, and Quorate does not filter traffic on a bridge`,
+    hint: 'Use the firewall of the hosts or of the physical network.',
+  });
+};
+
+/** An older node would silently ignore the rules. */
+const requireFilteringNodes = (nodes: readonly NodeInfo[]): void => {
+  const alive = nodes.filter(({ isAlive }) => isAlive).map(({ name, quorateVersion }) => ({ name, version: quorateVersion }));
+  const old = without('network-rules', alive).map(({ name, version }) => `${name} runs ${version}`);
+  if (old.length > 0)
+    throw new AppError('CONFLICT', { message: `these nodes cannot enforce network rules: ${old.join(', ')}`, hint: 'Upgrade Quorate on them first.' });
+};
+
 /** SHA-512 crypt, which every Linux knows. */
 const hashOf = async (password: string): Promise<string> => {
   // The library gets these lengths wrong (findings/unixcrypt-64-bytes.sh): nobody could sign in.
@@ -156,13 +199,18 @@ const machinesOn = (name: string, { vms }: VmsLook): Network['machines'] =>
     spec.nics.filter(({ network }) => network.name === name).map(({ mac, address, forwards }) => ({ name: spec.name, node, mac, address, forwards })),
   );
 
-type Seen = { readonly look: VmsLook; readonly heard: readonly { readonly node: string; readonly bridges: readonly string[] | null }[] };
+type Seen = {
+  readonly rules: NetworkRules;
+  readonly look: VmsLook;
+  readonly heard: readonly { readonly node: string; readonly bridges: readonly string[] | null }[];
+};
 
-const shown = (network: NetworkPlan | NetworkRow, { look, heard }: Seen): Network => {
+const shown = (network: NetworkPlan | NetworkRow, { look, heard, rules }: Seen): Network => {
   const { type, bridge, cidr, dns = [] } = network;
   return {
     ...planOf(network),
     dns: type === 'nat' && cidr !== null ? [natAddressesOf(cidr).dns] : dns,
+    rules,
     isBuiltIn: !('id' in network),
     nodes: bridge === null ? null : heard.flatMap(({ node, bridges }) => (bridges === null ? [] : [{ node, hasBridge: bridges.includes(bridge) }])),
     machines: machinesOn(network.name, look),

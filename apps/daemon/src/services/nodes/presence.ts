@@ -1,4 +1,5 @@
 /** Whether nodes are alive: each heartbeat renews a lease, and whichever replica first sees one gone, or come, writes that down with its event. */
+import { isDeepStrictEqual } from 'node:util';
 import type { NodeFacts } from '@quorate/core/compute/node';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { HealthView } from '@quorate/core/health/evaluate';
@@ -84,4 +85,5 @@ export const openPresence = (here: PresenceHere, { store, onChange }: { readonly
   return { heartbeat, known: (): KnownNodes | null => known };
 };
 
-const isSame = (recorded: NodeFacts, told: NodeFacts): boolean => Object.entries(told).every(([key, value]) => recorded[key as keyof NodeFacts] === value);
+const isSame = (recorded: NodeFacts, told: NodeFacts): boolean =>
+  Object.entries(told).every(([key, value]) => isDeepStrictEqual(recorded[key as keyof NodeFacts], value));

@@ -1,7 +1,7 @@
 'use client';
 
 import type { Network } from '@quorate/core/api/networks';
-import { Network as NetworkIcon, Plus, Trash2 } from 'lucide-react';
+import { Network as NetworkIcon, Plus, Shield, Trash2 } from 'lucide-react';
 import { useState } from 'react';
 import { FormDialog, formatForward, Heads, MachineLink, NameField, RowButton } from '../../components/compute-parts';
 import { ConfirmDialog } from '../../components/confirm-dialog';
@@ -17,6 +17,7 @@ import { Panel } from '../../ui/panel';
 import { SelectField } from '../../ui/select-field';
 import { Skeleton } from '../../ui/skeleton';
 import { Cell, RowHead, Table } from '../../ui/table';
+import { TextArea } from '../../ui/text-area';
 import { TextField } from '../../ui/text-field';
 
 const TYPES = [
@@ -61,18 +62,25 @@ const NetworkPanel = ({ network, refusal, onDelete }: { readonly network: Networ
     gateway && `gateway ${gateway}`,
     range && `gives ${range.first} to ${range.last}`,
   ];
+  const [isEditingRules, setEditingRules] = useState(false);
   const obstacle = network.isBuiltIn ? 'It is built in.' : machines.length > 0 ? 'Machines are on it.' : null;
   return (
     <Panel
       title={name}
       note={facts.filter(Boolean).join(', ')}
-      actions={<RowButton verb="Delete…" name={name} refusal={refusal ?? obstacle} isDanger onClick={onDelete} />}
+      actions={
+        <>
+          {type === 'nat' && <RowButton verb="Edit rules…" name={name} refusal={refusal} onClick={() => setEditingRules(true)} />}
+          <RowButton verb="Delete…" name={name} refusal={refusal ?? obstacle} isDanger onClick={onDelete} />
+        </>
+      }
       flush
     >
       <div className={`flex flex-col gap-3 px-4 py-3 ${machines.length > 0 ? 'border-b border-line' : ''}`}>
         <p className="text-soft">
           {MEANINGS[type]} {machines.length === 0 && 'No machine is on it.'}
         </p>
+        <p className="text-soft">{describeRules(network)}</p>
         {lacking.length > 0 && <Notice tone="warning" title={`There is no bridge ${bridge} on ${formatList(lacking)}: its machines cannot run there.`} />}
       </div>
       {machines.length > 0 && (
@@ -92,7 +100,42 @@ const NetworkPanel = ({ network, refusal, onDelete }: { readonly network: Networ
           ))}
         </Table>
       )}
+      {isEditingRules && <RulesDialog network={network} onClose={() => setEditingRules(false)} />}
     </Panel>
+  );
+};
+
+const describeRules = ({ type, rules: { allow, deny } }: Network): string => {
+  if (type === 'bridge') return 'Traffic on a bridge is not filtered: guests can reach the management ports.';
+  return [
+    'Management ports and the object store are blocked unless a rule allows them.',
+    ...(allow.length > 0 ? [`Allowed: ${allow.join(', ')}.`] : []),
+    ...(deny.length > 0 ? [`Denied: ${deny.join(', ')}.`] : []),
+  ].join(' ');
+};
+
+const destinationsIn = (text: string): string[] => text.split(/[\s,]+/).filter(Boolean);
+
+const RulesDialog = ({ network: { name, rules }, onClose }: { readonly network: Network; readonly onClose: () => void }) => {
+  const api = useApi();
+  const [allow, setAllow] = useState(rules.allow.join('\n'));
+  const [deny, setDeny] = useState(rules.deny.join('\n'));
+  const save = useComputeChange({ run: (edited: Network['rules'], once) => api.networks.setRules.mutate({ name, ...edited }, once), onSuccess: onClose });
+  return (
+    <FormDialog
+      title={`Rules of ${name}`}
+      description="Enter one destination per line, such as 10.0.0.5, 10.0.0.0/24:443 or 10.0.0.5:8000-8099. The most specific rule decides."
+      verb="Save rules"
+      icon={Shield}
+      rule="admin"
+      change={save}
+      what="The rules were not saved"
+      onSubmit={() => save.mutate({ allow: destinationsIn(allow), deny: destinationsIn(deny) })}
+      onClose={onClose}
+    >
+      <TextArea label="Allow" hint='Enter "api" for the Quorate API, or "object-store" for the backup object store.' value={allow} onValue={setAllow} />
+      <TextArea label="Deny" hint="Enter 0.0.0.0/0 to deny everything that is not allowed above." value={deny} onValue={setDeny} />
+    </FormDialog>
   );
 };
 

@@ -1,4 +1,12 @@
-import { CreateNetworkInputSchema, ListNetworksOutputSchema, NamedNetworkSchema, type Network, NetworkSchema } from '@quorate/core/api/networks';
+import {
+  CreateNetworkInputSchema,
+  ListNetworksOutputSchema,
+  NamedNetworkSchema,
+  type Network,
+  NetworkSchema,
+  SetNetworkRulesInputSchema,
+} from '@quorate/core/api/networks';
+import { AppError } from '@quorate/core/errors/app-error';
 import type { Session } from '../session';
 import { type Column, table } from '../view/table';
 import { type AddCommand, checkInput, confirm, noun, show, verb } from './command';
@@ -23,6 +31,12 @@ const CARD_COLUMNS: readonly Column<Network['machines'][number]>[] = [
   { title: 'FORWARDS', cell: ({ forwards }) => forwards.map(({ hostPort, guestPort, protocol }) => `${hostPort}:${guestPort}/${protocol}`).join(' ') },
 ];
 
+const rulesView = ({ type, rules }: Network): string => {
+  if (type === 'bridge') return 'Traffic on a bridge is not filtered: guests can reach the management ports.\n';
+  const lists = Object.entries(rules).flatMap(([list, destinations]) => (destinations.length === 0 ? [] : [`${list}: ${destinations.join(', ')}\n`]));
+  return `Management ports and the object store are blocked unless a rule allows them.\n${lists.join('')}`;
+};
+
 const networkView = (network: Network, { terminal }: Session): string => {
   const { name, cidr, range, gateway, dns, machines } = network;
   const facts = [
@@ -34,7 +48,7 @@ const networkView = (network: Network, { terminal }: Session): string => {
   ];
   const missing = lacking(network).length > 0 ? `there is no bridge ${network.bridge} on ${lacking(network).join(', ')}\n` : '';
   const who = machines.length === 0 ? 'no machine is on it\n' : table(CARD_COLUMNS, machines, terminal);
-  return `${name}: ${facts.filter(Boolean).join(', ')}\n${missing}${who}`;
+  return `${name}: ${facts.filter(Boolean).join(', ')}\n${rulesView(network)}${missing}${who}`;
 };
 
 const listCommand: AddCommand = (run) =>
@@ -80,6 +94,30 @@ const createCommand: AddCommand = (run) =>
       }),
     );
 
+type RulesOptions = { readonly allow?: string[]; readonly deny?: string[]; readonly clear?: boolean };
+
+const addDestinations = (text: string, earlier: readonly string[] = []): string[] => [...earlier, ...text.split(',').map((one) => one.trim())];
+
+const setRulesCommand: AddCommand = (run) =>
+  verb('set-rules', 'Replace all allow and deny rules of a NAT network. The new rules also apply to running VMs.', [
+    'quorate network set-rules default --allow api',
+    'quorate network set-rules backstage --deny 192.168.0.0/16 --allow 192.168.7.5:5432',
+    'quorate network set-rules default --clear',
+  ])
+    .argument(...NAME)
+    .option('--allow <destination>', '"api", "object-store" or ADDRESS[/PREFIX][:PORT[-PORT]]; may be repeated', addDestinations)
+    .option('--deny <destination>', 'ADDRESS[/PREFIX][:PORT[-PORT]]; may be repeated', addDestinations)
+    .option('--clear', 'remove all rules; management ports and the object store stay blocked')
+    .action(
+      run(async (session, { allow = [], deny = [], clear = false }: RulesOptions, [name = '']) => {
+        const hasRules = allow.length + deny.length > 0;
+        if (clear === hasRules) throw new AppError('INVALID_INPUT', { message: 'network set-rules needs either rules (--allow, --deny) or --clear' });
+        const input = checkInput(SetNetworkRulesInputSchema, { name, allow, deny }, 'network set-rules');
+        const network = await (await session.connect()).ask(NetworkSchema, (api, at) => api.networks.setRules.mutate(input, at));
+        show(session, network, () => networkView(network, session));
+      }),
+    );
+
 const deleteCommand: AddCommand = (run) =>
   verb('delete', 'Delete a network that no machine is on. A bridge stays on its hosts.', ['quorate network delete backstage --yes'])
     .argument(...NAME)
@@ -94,4 +132,4 @@ const deleteCommand: AddCommand = (run) =>
     );
 
 /** `quorate network …`. */
-export const networkCommand = noun('network', 'Networks of virtual machines.', [listCommand, showCommand, createCommand, deleteCommand]);
+export const networkCommand = noun('network', 'Networks of virtual machines.', [listCommand, showCommand, createCommand, setRulesCommand, deleteCommand]);

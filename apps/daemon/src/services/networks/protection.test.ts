@@ -1,0 +1,27 @@
+import { ConfigSchema } from '@quorate/core/config/schema';
+import { expect, it } from 'vitest';
+import { planProtection } from './protection';
+
+it('protects the management ports on all hosts, the advertised URLs and the object store', () => {
+  const { endpoints } = planProtection({
+    config: ConfigSchema.parse({ listeners: { public: { address: '[::]:9080' } }, virtual: { address: '192.0.2.100,2001:db8::1', interface: 'eth0' } }),
+    selfName: 'a',
+    members: [
+      { name: 'a', peerUrls: ['https://192.0.2.1:2390'], replicaUrl: 'https://192.0.2.1:8443', publicUrl: 'https://quorate.test/path' },
+      { name: '', peerUrls: ['https://joining.test:2380', 'https://[2001:db8::2]:2380'], replicaUrl: null, publicUrl: null },
+    ],
+    ownAddresses: ['172.17.0.1/32'],
+    nodeAddresses: ['192.0.2.50/32'],
+    objectStore: { endpoint: 'http://s3.test', bucket: 'acme', path_style: false },
+  });
+  const listed = (...services: string[]) =>
+    endpoints
+      .filter(({ service }) => services.includes(service))
+      .flatMap(({ hosts, ports }) => hosts.flatMap((host) => ports.map((port) => `${host}:${port}`)));
+
+  const hosts = ['172.17.0.1/32', '192.0.2.100', '192.0.2.50/32', '192.0.2.1', 'joining.test'];
+  const management = hosts.flatMap((host) => [9_080, 8_443, 2_379, 2_390].map((port) => `${host}:${port}`));
+  expect(new Set(listed('cluster'))).toEqual(new Set([...management, 'joining.test:2380']));
+  expect(listed('api')).toEqual(['172.17.0.1/32:9080', '192.0.2.100:9080', 'quorate.test:443']);
+  expect(listed('object-store')).toEqual(['s3.test:80', 'acme.s3.test:80']);
+});

@@ -1,0 +1,96 @@
+/** Which destinations the guests of a NAT network may reach: the cluster's protected endpoints and an administrator's rules. */
+import { z } from 'zod';
+import { addressOf, blockOf } from './network';
+
+/** Names that an allow list may use for endpoints whose addresses follow the cluster. */
+const NAMED_SERVICES: readonly string[] = ['api', 'object-store'];
+const MAX_RULES = 64;
+const ALL_PORTS = { firstPort: 0, lastPort: 65_535 };
+const DESTINATION = /^([\d.]+)(?:\/(\d{1,2}))?(?::(\d{1,5})(?:-(\d{1,5}))?)?$/;
+const FORM = 'a destination is an IPv4 address or a network address with its prefix, optionally with ports: 10.0.0.5, 10.0.0.0/24:443 or 10.0.0.5:8000-8099';
+
+/** IPv4 addresses as numbers. Both ends are included. */
+export type AddressRange = { readonly first: number; readonly last: number };
+/** `firstPort` is 0 if the destination names no port. It then also matches protocols without ports, such as ICMP. */
+type Destination = AddressRange & { readonly firstPort: number; readonly lastPort: number };
+export type FilterRule = Destination & { readonly isAllowed: boolean };
+
+/** What the switch of a node enforces. The rules of a network are sorted so that the first match decides. */
+export type GuestFilter = {
+  readonly blocked: readonly { readonly ports: readonly number[]; readonly ranges: readonly AddressRange[] }[];
+  readonly networks: readonly { readonly network: string; readonly rules: readonly FilterRule[] }[];
+};
+
+/** Parses `ADDRESS[/PREFIX][:PORT[-PORT]]`. Returns null for any other text, and for an address with host bits set. */
+export const parseDestination = (text: string): Destination | null => {
+  const [, address = '', prefix = '32', firstPort, lastPort = firstPort] = DESTINATION.exec(text) ?? [];
+  if (!z.ipv4().safeParse(address).success || Number(prefix) > 32) return null;
+  const { base, top } = blockOf(`${address}/${prefix}`);
+  if (addressOf(base) !== address) return null;
+  if (firstPort === undefined) return { first: base, last: top, ...ALL_PORTS };
+  const ports = { firstPort: Number(firstPort), lastPort: Number(lastPort) };
+  return ports.firstPort >= 1 && ports.firstPort <= ports.lastPort && ports.lastPort <= ALL_PORTS.lastPort ? { first: base, last: top, ...ports } : null;
+};
+
+const isDestination = (text: string): boolean => parseDestination(text) !== null;
+
+export const NetworkRulesSchema = z.object({
+  allow: z
+    .array(z.string().refine((text) => NAMED_SERVICES.includes(text) || isDestination(text), `${FORM}; or "api" or "object-store"`))
+    .max(MAX_RULES)
+    .describe('Destinations that guests may reach: "api", "object-store" or ADDRESS[/PREFIX][:PORT[-PORT]]. A protected port opens only if a rule names it.'),
+  deny: z
+    .array(z.string().refine(isDestination, FORM))
+    .max(MAX_RULES)
+    .describe('Destinations that guests may not reach: ADDRESS[/PREFIX][:PORT[-PORT]]. The most specific rule of both lists decides.'),
+});
+export type NetworkRules = z.infer<typeof NetworkRulesSchema>;
+export const NO_RULES: NetworkRules = { allow: [], deny: [] };
+
+/** Every port on every host. A host is an IPv4 address, an IPv4 network or a DNS name. */
+const EndpointsSchema = z.object({ service: z.string(), hosts: z.array(z.string()), ports: z.array(z.number().int()) });
+export type Endpoints = z.infer<typeof EndpointsSchema>;
+
+/** What one replica wants protected. Replicas can differ in addresses, ports and object store, so a node combines their reports. */
+export const ProtectionSchema = z.object({
+  /** The ports that the replica listens on. A node also blocks them on its own addresses. */
+  ports: z.array(z.number().int()),
+  endpoints: z.array(EndpointsSchema),
+});
+export type Protection = z.infer<typeof ProtectionSchema>;
+
+/** The rules of all networks, as one replica read them. `revision` is etcd's, in decimal. */
+export const RuleSetSchema = z.object({
+  clusterId: z.string(),
+  generation: z.number().int(),
+  revision: z.string().regex(/^\d+$/),
+  networks: z.array(NetworkRulesSchema.extend({ network: z.string() })),
+});
+export type RuleSet = z.infer<typeof RuleSetSchema>;
+
+/**
+ * Builds the filter for a node's switch.
+ *
+ * @param endpoints - DNS names must already be resolved; they are skipped here.
+ */
+export const compileFilter = (endpoints: readonly Endpoints[], networks: RuleSet['networks']): GuestFilter => {
+  const blocked = endpoints.map(({ service, hosts, ports }) => {
+    const ranges = [...new Set(hosts)].flatMap((host) => parseDestination(host) ?? []).map(({ first, last }) => ({ first, last }));
+    return { service, ports, ranges };
+  });
+  const destinationsOf = (text: string): Destination[] => {
+    const destination = parseDestination(text);
+    if (destination !== null) return [destination];
+    const named = blocked.filter(({ service }) => service === text);
+    return named.flatMap(({ ports, ranges }) => ranges.flatMap((range) => ports.map((port) => ({ ...range, firstPort: port, lastPort: port }))));
+  };
+  const rulesOf = (texts: readonly string[], isAllowed: boolean) => texts.flatMap(destinationsOf).map((destination) => ({ ...destination, isAllowed }));
+  return {
+    blocked,
+    networks: networks.map(({ network, allow, deny }) => ({ network, rules: [...rulesOf(deny, false), ...rulesOf(allow, true)].sort(bySpecificity) })),
+  };
+};
+
+/** Fewer addresses first, then fewer ports. The sort is stable, so a deny rule stays before an equal allow rule. */
+const bySpecificity = (one: Destination, other: Destination): number =>
+  one.last - one.first - (other.last - other.first) || one.lastPort - one.firstPort - (other.lastPort - other.firstPort);
