@@ -24,8 +24,10 @@ export const nodeProcessesBelow = (root: string): readonly NodeProcess[] => {
       const dir = /^\d+$/.test(pid) ? readlinkSync(`/proc/${pid}/cwd`) : '';
       if (!dir.startsWith(below) || !/\/node\/(machines|networks|claims|proofs)\b/.test(dir)) return [];
       const program = readlinkSync(`/proc/${pid}/exe`);
-      const isMachine = path.basename(program).startsWith('qemu-system');
-      return isMachine || program === process.execPath ? [{ pid: Number(pid), dir, isMachine }] : [];
+      const isQemu = path.basename(program).startsWith('qemu-system');
+      // A VM's backup server is a QEMU without a guest.
+      const isMachine = isQemu && path.basename(dir) !== 'backup';
+      return isQemu || program === process.execPath ? [{ pid: Number(pid), dir, isMachine }] : [];
     } catch {
       // It has ended, or is another user's.
       return [];

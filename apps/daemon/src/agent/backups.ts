@@ -23,11 +23,11 @@ import type { Pools } from './pools/open';
 import { flawOfStandalone } from './pools/streams';
 
 type Needs = { readonly qemu: Qemu | null; readonly launcher: Launcher; readonly pools: Pools; readonly machines: Machines };
-type Deps = Needs & { readonly searchPath: string; readonly proofs: string };
+type Deps = Needs & { readonly proofs: string };
 type Proving = z.output<typeof backupCalls.prove.input>;
 
-export const openBackups = async (here: Pick<AgentHere, 'dir' | 'handle' | 'searchPath' | 'signal'>, needs: Needs): Promise<void> => {
-  const deps: Deps = { ...needs, searchPath: here.searchPath, proofs: join(here.dir, 'proofs') };
+export const openBackups = async (here: Pick<AgentHere, 'dir' | 'handle' | 'signal'>, needs: Needs): Promise<void> => {
+  const deps: Deps = { ...needs, proofs: join(here.dir, 'proofs') };
   // Of an agent that died in the middle of one.
   for (const id of await readdir(deps.proofs).catch(() => [])) {
     const found = await findQemu(join(deps.proofs, id));
@@ -35,7 +35,7 @@ export const openBackups = async (here: Pick<AgentHere, 'dir' | 'handle' | 'sear
     await rm(join(deps.proofs, id), { recursive: true, force: true });
   }
   for (const { id } of needs.machines.specs())
-    needs.machines.use({ id, fence: null }, here.signal, async ({ qmp, ...held }) => qmp && endLeftOver({ qmp, ...held })).catch(() => undefined);
+    needs.machines.use({ id, fence: null }, here.signal, (held) => endLeftOver({ ...held, launcher: needs.launcher })).catch(() => undefined);
   here.handle(backupCalls.take, ({ id, volumes }, { signal, progress }) =>
     needs.machines.use({ id, fence: null }, signal, (machine, mine) => take(deps, { machine, volumes }, { signal: mine, progress })),
   );
@@ -55,8 +55,12 @@ const roomFor = async ({ driverOf }: Pools, { volume, sizeBytes }: VmDisk): Prom
   return Math.min(sizeBytes, (own?.sizeBytes ?? 0) + (base?.sizeBytes ?? 0));
 };
 
-const take = async ({ pools, searchPath }: Deps, { machine, volumes }: { readonly machine: HeldMachine; readonly volumes: readonly Volume[] }, run: Run) => {
-  const { spec, qmp, diskNodes, dir } = machine;
+const take = async (
+  { pools, qemu, launcher }: Deps,
+  { machine, volumes }: { readonly machine: HeldMachine; readonly volumes: readonly Volume[] },
+  run: Run,
+) => {
+  const { spec, qmp, runName } = machine;
   const { signal } = run;
   if (volumes.length !== spec.disks.length) throw new AppError('CONFLICT', { message: `the disks of ${spec.name} were changed meanwhile` });
   const onPercent = (percent: number) => run.progress({ percent, words: `copying the disks of ${spec.name}` });
@@ -68,7 +72,9 @@ const take = async ({ pools, searchPath }: Deps, { machine, volumes }: { readonl
       if (sizes !== null) await writeEmptyDisk({ ...to, sizeBytes: sizes[index] ?? 0, base: null });
       else await pools.tool.convert({ from: { path: pools.pathOf(volume), format: volume.format }, to, base: null }, { signal, onPercent });
     }
-    if (qmp !== null) await copyLive({ qmp, dir, diskNodes, targets, searchPath }, { signal, onPercent });
+    if (qmp === null || runName === null) return;
+    if (qemu === null) throw new AppError('QEMU_MISSING', { message: 'this node has no QEMU' });
+    await copyLive({ ...machine, qmp, runName, launcher, targets, program: qemu.system }, { signal, onPercent });
   };
   /** One within the other: none gets its name before all are whole. */
   const makeAll = async (paths: readonly string[]): Promise<void> => {

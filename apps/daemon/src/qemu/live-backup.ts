@@ -1,46 +1,40 @@
 /**
  * Copies the disks of a machine that runs, all as they are at one instant: QEMU saves each block before the guest overwrites it. That QEMU may be a user who can
- * open no further file, so each copy is served to it by a `qemu-nbd`, through a socket in its own directory.
+ * open no further file, so it sends each copy to a backup server (`backup-server.ts`).
  */
-import { chmod, rm } from 'node:fs/promises';
-import { join } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
-import { exec } from '../kit/exec';
+import { BACKUP_SOCKET, type BackupSource, removeBackupServer, startBackupServer } from './backup-server';
 import { finishJob } from './disks';
+import { findQemu } from './process';
 import type { Qmp } from './qmp';
 
-/** `targets`: empty qcow2 files of the sizes of the disks, one for each of `diskNodes`. */
-type Wish = {
+/** `targets`: empty qcow2 files of the sizes of the disks, one for each of `diskNodes`. See `startBackupServer` for the rest. */
+type Wish = BackupSource & {
   readonly qmp: Qmp;
-  readonly dir: string;
   readonly diskNodes: readonly string[];
   readonly targets: readonly string[];
-  readonly searchPath: string;
+  readonly program: string;
+  readonly runName: string;
 };
 type Run = { readonly signal: AbortSignal; readonly onPercent: (percent: number) => void };
 
 const JobsSchema = z.array(z.object({ id: z.string(), status: z.string(), 'current-progress': z.number(), 'total-progress': z.number() }));
 const StatusSchema = z.object({ status: z.string() });
-const WEEK_MS = 7 * 24 * 3_600_000;
-const CONNECT = { tries: 500, apartMs: 20 };
 
-/** Of its job, its node and its socket. */
+/** Of its job, its node and its NBD export. */
 const nameOf = (index: number): string => `backup${index}`;
 
 /** Throws POOL_FULL and QEMU_FAILED; the guest goes on in either case. */
-export const copyLive = async ({ qmp, dir, diskNodes, targets, searchPath }: Wish, { signal, onPercent }: Run): Promise<void> => {
+export const copyLive = async (wish: Wish, { signal, onPercent }: Run): Promise<void> => {
+  const { qmp, diskNodes, targets, program, runName } = wish;
   const names = diskNodes.map((_, index) => nameOf(index));
-  await endLeftOver({ qmp, dir, diskNodes });
-  // Not with the signal: a copy that vanishes under its job would fail the guest's writes.
-  const over = new AbortController();
-  const servers: Promise<string | null>[] = [];
+  await endLeftOver(wish);
+  let server: Awaited<ReturnType<typeof startBackupServer>> | undefined;
   try {
-    for (const [index, target] of targets.entries()) {
-      servers.push(serve({ dir, searchPath, target, name: nameOf(index) }, over.signal));
-      await connect({ qmp, dir, name: nameOf(index), ended: Promise.race(servers) }, signal);
-    }
+    server = await startBackupServer(wish, { program, runName, files: targets.map((path, index) => ({ name: nameOf(index), path })) }, signal);
+    for (const name of names)
+      await qmp.run('blockdev-add', { driver: 'nbd', 'node-name': name, export: name, discard: 'unmap', server: { type: 'unix', path: BACKUP_SOCKET } });
     const actions = diskNodes.map((device, index) => ({
       type: 'blockdev-backup',
       data: { 'job-id': nameOf(index), device, target: nameOf(index), sync: 'full', 'auto-dismiss': false },
@@ -48,51 +42,21 @@ export const copyLive = async ({ qmp, dir, diskNodes, targets, searchPath }: Wis
     await qmp.run('transaction', { actions, properties: { 'completion-mode': 'grouped' } }, { timeoutMs: null });
     await qmp.until(() => isConcluded(qmp, { names, onPercent }), { signal, everyMs: 1_000 });
     // A job that has failed ends like any other.
-    const why = (await endJobs(qmp, names)) ?? (await Promise.all(servers)).find((one) => one !== null);
-    if (why !== undefined) throw new AppError(/No space left|quota/i.test(why) ? 'POOL_FULL' : 'QEMU_FAILED', { message: `the copy of a disk failed: ${why}` });
+    const why = await endJobs(qmp, names);
+    if (why !== null) throw new AppError(/No space left|quota/i.test(why) ? 'POOL_FULL' : 'QEMU_FAILED', { message: `the copy of a disk failed: ${why}` });
+    await server.finish();
   } finally {
-    await endJobs(qmp, names).catch(() => undefined);
-    over.abort();
-    await Promise.all(servers);
-    for (const name of names) await rm(join(dir, `${name}.sock`), { force: true });
+    server?.detach();
+    // A stopping agent has lost the monitor. The server then stays, because the guest's writes would fail without it.
+    await endLeftOver(wish).catch(async () => (await findQemu(wish.dir)) === null && removeBackupServer(wish));
   }
 };
 
-/** Ends what an agent that died has left in this QEMU, and lets a guest go on that was held for it. */
-export const endLeftOver = async ({ qmp, dir, diskNodes }: Pick<Wish, 'dir' | 'diskNodes' | 'qmp'>): Promise<void> => {
+/** Ends the VM's backup jobs and its backup server, and resumes a guest that a failed job has paused. `qmp` is null for a stopped VM. */
+export const endLeftOver = async ({ qmp, diskNodes, ...source }: BackupSource & Pick<Wish, 'diskNodes'> & { readonly qmp: Qmp | null }): Promise<void> => {
   const names = diskNodes.map((_, index) => nameOf(index));
-  await endJobs(qmp, names);
-  for (const name of names) await rm(join(dir, `${name}.sock`), { force: true });
-};
-
-type Serving = Pick<Wish, 'dir' | 'searchPath'> & { readonly target: string; readonly name: string };
-
-/** Ends when its one client leaves. Resolves to why it failed; null: all is in the file. */
-const serve = ({ dir, searchPath, target, name }: Serving, signal: AbortSignal): Promise<string | null> => {
-  // It wants a full path, and that of a socket must be short.
-  const args = ['-f', 'qcow2', '--discard=unmap', '--detect-zeroes=unmap', `--socket=/proc/self/cwd/${name}.sock`, target];
-  return exec('qemu-nbd', args, { cwd: dir, env: { PATH: searchPath }, timeoutMs: WEEK_MS, signal }).then(
-    ({ code, stderr }) => (code === 0 ? null : stderr.trim() || 'qemu-nbd was ended'),
-    (error: Error) => error.message,
-  );
-};
-
-type Connecting = Pick<Wish, 'dir' | 'qmp'> & { readonly name: string; readonly ended: Promise<string | null> };
-
-const connect = async ({ qmp, dir, name, ended }: Connecting, signal: AbortSignal): Promise<void> => {
-  const add = async (): Promise<unknown> => {
-    await chmod(join(dir, `${name}.sock`), 0o666);
-    await qmp.run('blockdev-add', { driver: 'nbd', 'node-name': name, discard: 'unmap', server: { type: 'unix', path: `${name}.sock` } });
-    return null;
-  };
-  for (let tries = 1; ; tries += 1) {
-    const why = await Promise.race([ended, delay(CONNECT.apartMs)]);
-    signal.throwIfAborted();
-    if (why !== undefined) throw new AppError('QEMU_FAILED', { message: `a copy cannot be served: ${why}` });
-    const cause = await add().catch((error: unknown) => error);
-    if (cause === null) return;
-    if (tries === CONNECT.tries || !/ENOENT|refused$/.test(String(cause))) throw cause;
-  }
+  if (qmp !== null) await endJobs(qmp, names);
+  await removeBackupServer(source);
 };
 
 const isConcluded = async (qmp: Qmp, { names, onPercent }: Pick<Run, 'onPercent'> & { readonly names: readonly string[] }): Promise<true | null> => {

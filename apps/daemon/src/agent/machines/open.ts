@@ -19,7 +19,13 @@ import { createTable, type Fenced, type MaybeFenced, type Table } from './table'
 type Here = Pick<AgentHere, 'dir' | 'logger' | 'clock' | 'signal' | 'closer' | 'handle' | 'serve' | 'ask'>;
 
 /** A machine while nothing else changes it. `qmp` null: it has no process. QEMU runs in `dir`, and may be another user who can open nothing else. */
-export type HeldMachine = { readonly spec: VmSpec; readonly qmp: Qmp | null; readonly diskNodes: readonly string[]; readonly dir: string };
+export type HeldMachine = {
+  readonly spec: VmSpec;
+  readonly runName: string | null;
+  readonly qmp: Qmp | null;
+  readonly diskNodes: readonly string[];
+  readonly dir: string;
+};
 
 export type Machines = {
   /** Runs `work` in the turn of a machine; a stop by force aborts its signal. Throws NOT_FOUND, CLAIM_LOST. */
@@ -58,7 +64,7 @@ export const openMachines = async (here: Here, needs: MachineNeeds): Promise<Mac
   return {
     use: (which, outer, work) =>
       table.change(which, outer, ({ record: { spec }, live, dir }, mine) =>
-        work({ spec, qmp: live?.qmp ?? null, diskNodes: spec.disks.map((_, index) => diskNode(index)), dir }, mine),
+        work({ spec, runName: live?.run.name ?? null, qmp: live?.qmp ?? null, diskNodes: spec.disks.map((_, index) => diskNode(index)), dir }, mine),
       ),
     specs: () => table.kept().map(({ record }) => record.spec),
   };

@@ -1,0 +1,109 @@
+/**
+ * The process that receives a running VM's backup and writes it to the target files.
+ *
+ * The VM's QEMU can open no further files, so it sends the copy over NBD. The server is a second QEMU without a guest. Unlike
+ * `qemu-nbd`, it can open the files first and then change to the VM's user. It also outlives the agent, so the guest's writes
+ * do not fail when the agent dies during a backup.
+ */
+import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { chmod, mkdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { VmSpec } from '@quorate/core/compute/vm';
+import { AppError } from '@quorate/core/errors/app-error';
+import { FILES } from './arguments';
+import { diskFailure } from './disks';
+import type { Launcher } from './launcher';
+import { connectMonitor, findQemu, isGoneWithin, lastWords, launchQemu } from './process';
+
+const SERVER_DIR = 'backup';
+/** The server creates its socket after it has changed its user, so anybody may write to this directory. */
+const SOCKET_DIR = 'export';
+const SOCKET = `${SOCKET_DIR}/nbd.sock`;
+const EXIT_MS = 30_000;
+
+/** Relative to the VM's directory. */
+export const BACKUP_SOCKET = `${SERVER_DIR}/${SOCKET}`;
+
+/** `dir` is the VM's directory. */
+export type BackupSource = { readonly launcher: Launcher; readonly spec: VmSpec; readonly dir: string };
+type Exports = {
+  /** The path of `qemu-system-x86_64`. */
+  readonly program: string;
+  /** The name of the VM's unit, which must stop before the server when the host shuts down. */
+  readonly runName: string;
+  /** Empty qcow2 files, each with the name of its NBD export. */
+  readonly files: readonly { readonly name: string; readonly path: string }[];
+};
+
+const unitPrefixOf = ({ id }: VmSpec): string => `quorate-helper-backup-${id}`;
+
+/**
+ * Starts the server. The caller must call `removeBackupServer` afterwards, also if this fails.
+ *
+ * @returns `finish` makes the server close its files, and throws POOL_FULL or QEMU_FAILED if they may be incomplete.
+ * `detach` closes the connection to the server's monitor.
+ * @throws AppError QEMU_FAILED or NODE_UNFIT.
+ */
+export const startBackupServer = async ({ launcher, spec, dir: vmDir }: BackupSource, { program, runName, files }: Exports, signal: AbortSignal) => {
+  const dir = join(vmDir, SERVER_DIR);
+  await mkdir(join(dir, SOCKET_DIR), { recursive: true });
+  await chmod(join(dir, SOCKET_DIR), 0o777);
+  const blockdevs = files.flatMap(({ name, path }) => {
+    const file = { driver: 'file', filename: path };
+    return ['-blockdev', JSON.stringify({ 'node-name': name, driver: 'qcow2', file, discard: 'unmap', 'detect-zeroes': 'unmap' })];
+  });
+  const process = await launchQemu(launcher, {
+    spec: { ...spec, name: `${spec.name} (backup)`, cpus: 1, memoryBytes: 0, nics: [] },
+    name: `${unitPrefixOf(spec)}-${randomBytes(3).toString('hex')}`,
+    dir,
+    command: [
+      program,
+      '-machine',
+      'none',
+      '-S',
+      '-nodefaults',
+      '-no-user-config',
+      '-display',
+      'none',
+      '-qmp',
+      `unix:${FILES.monitor},server=on,wait=off`,
+      ...blockdevs,
+    ],
+    disks: files.map(({ path }) => path),
+    others: [{ name: runName, startOrder: spec.startOrder + 1 }],
+    signal,
+  });
+  const failure = async () => diskFailure(`the backup server of ${spec.name} failed: ${(await lastWords(dir)) ?? 'its process has exited'}`);
+  const qmp = process && (await connectMonitor(dir, process, signal));
+  if (process === null || qmp === null) throw await failure();
+  try {
+    await qmp.run('nbd-server-start', { addr: { type: 'unix', data: { path: SOCKET } } }, { signal, timeoutMs: null });
+    for (const { name } of files) await qmp.run('block-export-add', { type: 'nbd', id: name, 'node-name': name, writable: true }, { signal });
+  } catch (error) {
+    qmp.close();
+    throw signal.aborted || (await lastWords(dir)) === null ? error : await failure();
+  }
+  return {
+    detach: qmp.close,
+    finish: async (): Promise<void> => {
+      // The VM has flushed its copies. An answer proves that the server was still running then.
+      if ((await qmp.run('query-status', {}, { signal, timeoutMs: null }).catch(() => null)) === null) throw await failure();
+      await qmp.run('quit').catch(() => undefined);
+      if (!(await isGoneWithin(process, EXIT_MS))) throw new AppError('TIMEOUT', { message: `the backup server of ${spec.name} did not exit` });
+      if (/Failed to flush/.test((await lastWords(dir)) ?? '')) throw await failure();
+    },
+  };
+};
+
+/** Kills the VM's backup server if one is running, also one that an earlier agent started, and deletes its directory. */
+export const removeBackupServer = async ({ launcher, spec, dir: vmDir }: BackupSource): Promise<void> => {
+  const dir = join(vmDir, SERVER_DIR);
+  if (!existsSync(dir)) return;
+  const process = await findQemu(dir);
+  if (process !== null) {
+    await launcher.kill({ name: `${unitPrefixOf(spec)}-*`, pid: process.pid });
+    await isGoneWithin(process, EXIT_MS);
+  }
+  await rm(dir, { recursive: true, force: true });
+};
