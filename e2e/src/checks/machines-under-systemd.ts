@@ -68,6 +68,7 @@ export const playMachines = async ([replica, agent]: readonly [SystemdHost, Syst
     must(/Uid: [1-9].*CapEff: 0+ Seccomp: 2 .*quorate-vm-app-/.test(seen), `QEMU runs as ${seen}`);
     return seen;
   });
+  await checkIsolation(replica, step);
   await step('the daemon is restarted, killed, and installed anew', async () => {
     const before = await pids();
     for (const command of ['systemctl restart quorated', 'systemctl kill --signal KILL quorated', `${INSTALL} && systemctl restart quorated`]) {
@@ -107,8 +108,55 @@ export const playMachines = async ([replica, agent]: readonly [SystemdHost, Syst
     await booted(4);
     return `shut down: ${order}; all run again`;
   });
-  await step('removed', async () => {
+  await checkStopDuringStart(replica, step);
+  await step('removed, while a highly available VM is running', async () => {
+    await replica.must('mkdir /srv/shared');
+    await quorate(`pool create shared --path /srv/shared --shared --node ${OWN_NODE}`);
+    await quorate(`vm create critical --image tiny --memory 16M --node ${OWN_NODE} --pool shared --ha`);
     for (const host of [agent, replica]) await host.must("dpkg --purge quorate quorate-runtime && ! pgrep -a 'qemu-system|^node$'", WAIT);
+    await expectCleanStop(replica, 'quorate*');
     return 'no process is left';
   });
+};
+
+const checkIsolation = (host: SystemdHost, step: Step): Promise<void> =>
+  step('the switch and QEMU cannot read keys or use the admin socket', async () => {
+    const secrets = ['/var/lib/quorate/ca/cluster-ca.key', '/etc/quorate/quorate.yaml', '/run/quorate/admin.sock', '/run/systemd/private'];
+    const uids: string[] = [];
+    for (const unit of ['quorate-helper-quorate-switch-*', 'quorate-vm-app-*']) {
+      const pid = (await host.must(`systemctl show --value --property MainPID '${unit}'`)).trim();
+      const uid = (await host.must(`ps -o euid= -p ${pid}`)).trim();
+      must(uid !== '0', `${unit} runs as root`);
+      uids.push(uid);
+      const asProcess = `nsenter --target ${pid} --mount setpriv --reuid ${uid} --regid ${uid} --clear-groups`;
+      await host.must(`${asProcess} test -r /etc/passwd`);
+      for (const path of secrets) await host.must(`test -e ${path} && ! ${asProcess} test -r ${path} -o -w ${path}`);
+      must(!(await host.must(`systemctl show --property MemoryMax,TasksMax '${unit}'`)).includes('infinity'), `${unit} has no limits`);
+    }
+    return `users ${uids.join(' and ')}`;
+  });
+
+/** A blocking unit keeps the start of every VM waiting inside systemd, as the daemon's own stop does. */
+const checkStopDuringStart = (host: SystemdHost, step: Step): Promise<void> =>
+  step('the daemon is stopped while a VM is starting', async () => {
+    await host.must('quorate vm stop web --force', WAIT);
+    await host.write('/run/systemd/system/quorate-vm-.service.d/wait.conf', '[Unit]\nAfter=blocker.service\n');
+    await host.must('systemctl daemon-reload && systemd-run --no-block --unit blocker --property Type=oneshot sleep infinity');
+    await host.must('systemd-run --collect --unit starter quorate vm start web');
+    await waitFor(async () => (await host.must('systemctl list-jobs')).includes('quorate-vm-web-'), { ...WAIT, everyMs: 500, what: 'the start to be queued' });
+    await host.must('systemctl stop quorated', WAIT);
+    await expectCleanStop(host, 'quorate-vm-web-*');
+    await host.must('rm -r /run/systemd/system/quorate-vm-.service.d && systemctl daemon-reload && systemctl kill blocker && systemctl start quorated', WAIT);
+    await waitFor(async () => (await host.run('quorate vm list')).stdout.match(/ running/g)?.length === NAMES.length, {
+      ...WAIT,
+      everyMs: 1_000,
+      what: 'the start to be retried',
+    });
+    return 'the start was aborted, and retried after the restart';
+  });
+
+const expectCleanStop = async (host: SystemdHost, unitPattern: string): Promise<void> => {
+  const left = (await host.must(`systemctl list-units --no-legend '${unitPattern}'; systemctl list-jobs --no-legend '${unitPattern}'`)).trim();
+  must(left === '', `units are left: ${left}`);
+  must(!(await host.must('journalctl --unit quorated --output cat')).includes("result 'timeout'"), 'systemd had to kill the daemon');
 };

@@ -31,6 +31,7 @@ const ROWS: readonly Row[] = [
   { name: 'alert-channel', path: '/alerts', button: 'Edit pager…', shows: 'Quiet times' },
   { name: 'key', path: '/keys', button: 'Open app/settings…', shows: 'No secrets' },
   { name: 'file-upload', path: '/files', button: 'Upload a file', shows: 'No secrets' },
+  { name: 'network-rules', path: '/hosts?tab=networks', button: /^Edit rules/, shows: 'The most specific rule decides.' },
   { name: 'machine-edit', path: '/machines?name=db1&tab=snapshots', button: 'Edit…', shows: 'Forwarded ports' },
   { name: 'machine-figures', path: '/machines?name=db1&tab=figures', shows: 'All of its cards together.' },
   { name: 'image-add', path: '/machines?tab=images&new=1', shows: 'A cloud image' },

@@ -1,6 +1,6 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { backupCalls } from '@quorate/core/compute/backup-calls';
@@ -9,24 +9,23 @@ import type { Volume } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { FILES } from '../qemu/arguments';
-import { detachedLauncher } from '../qemu/launcher';
+import { BACKUP_SOCKET } from '../qemu/backup-server';
 import { openQmp } from '../qemu/qmp';
 import { connectSocket } from '../qemu/sockets';
-import { qemuHere } from '../qemu/testing/installed';
+import { launcherHere, qemuHere } from '../qemu/testing/installed';
 import { TINY_GREETING } from '../qemu/tiny-guest';
 import { openBackups } from './backups';
 import { openPools } from './pools/open';
-import { openTestNode, qemusBelow } from './testing/machines';
+import { consoleOn, openTestNode, qemusBelow } from './testing/machines';
 
 const MIB = 2 ** 20;
+const launcher = await launcherHere();
 
 /** A machine that runs, with a second disk of which `filled` is written, and a pool for its copies. */
 const arrange = async (filled: string) => {
   const path = mkdtempSync(join(tmpdir(), 'quorate-copies-'));
   onTestFinished(() => rmSync(path, { recursive: true, force: true }));
-  const node = await openTestNode({}, (here, machines) =>
-    openBackups(here, { qemu: qemuHere, launcher: detachedLauncher(here.searchPath), pools: openPools(here), machines }),
-  );
+  const node = await openTestNode({ launcher }, (here, machines) => openBackups(here, { qemu: qemuHere, launcher, pools: openPools(here), machines }));
   const made = node.make();
   const second = made.spec.disks.map((disk) => ({ ...disk, volume: { ...disk.volume, name: 'second.qcow2' } }));
   execFileSync('qemu-img', ['create', '-q', '-f', 'qcow2', join(node.dir, 'local', 'second.qcow2'), '64G']);
@@ -77,6 +76,21 @@ describe.skipIf(qemuHere === null)('a backup of a machine that runs', () => {
     await expect.poll(async () => JSON.stringify(await qmp.run('query-named-block-nodes'))).not.toContain('backup1');
   });
 
+  it('lets the guest keep writing when the agent stops, and the next agent removes the backup server', async () => {
+    const { node, vm, take } = await arrange('1M');
+    const qmp = openQmp(await connectSocket(join(vm.dir, FILES.spareMonitor)));
+    onTestFinished(qmp.close);
+    void take().catch(() => undefined);
+    await expect.poll(() => qmp.run('query-jobs'), { interval: 2 }).toHaveLength(2);
+    await node.restart(async () => {
+      const serial = await connectSocket(join(vm.dir, FILES.serial));
+      await consoleOn(serial).type('W', 'disk 1');
+      serial.destroy();
+    });
+    await expect.poll(() => [qemusBelow(node.dir).length, existsSync(join(vm.dir, 'backup'))]).toEqual([1, false]);
+    expect((await node.status(vm))?.state).toBe('running');
+  });
+
   it('fails when its pool fills or it is cancelled, leaves nothing, and the guest goes on', async ({ skip }) => {
     const { inPool, node, path, take, terminal, vm } = await arrange('40M');
     if (spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=20m', 'tmpfs', path]).status !== 0) skip('no tmpfs may be mounted');
@@ -87,7 +101,7 @@ describe.skipIf(qemuHere === null)('a backup of a machine that runs', () => {
     execFileSync('mount', ['-o', 'remount,size=100m', path]);
     const cancel = new AbortController();
     const cancelled = take(cancel.signal).catch(() => 'cancelled');
-    await expect.poll(() => readdirSync(vm.dir), { interval: 2 }).toContain('backup1.sock');
+    await expect.poll(() => existsSync(join(vm.dir, BACKUP_SOCKET)), { interval: 2 }).toBe(true);
     cancel.abort();
     expect(await cancelled).toBe('cancelled');
     await expect.poll(inPool).toEqual([]);

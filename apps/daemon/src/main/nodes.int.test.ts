@@ -20,6 +20,7 @@ import { type Joined, joinAsNode, ownMembership, readJoined } from '../agent/own
 import { hostFacts, startAgent } from '../agent/run-agent';
 import { replicaRows } from '../api/access-matrix';
 import { idleReplicaServer } from '../api/testing/idle-replica-server';
+import { testPath } from '../etcd/testing/etcd-binary';
 import { createReplicaClient, upgradeAt } from '../host/replica-client';
 import { systemClock } from '../kit/clock';
 import { createCloser } from '../kit/closer';
@@ -31,12 +32,13 @@ import { publicKeyOf } from '../pki/keys';
 import { createLeaf, issueLeaf } from '../pki/leaf';
 import { peerCommonName } from '../pki/names';
 import { pinnedTlsOptions } from '../pki/pinned-tls';
+import { qemuHere } from '../qemu/testing/installed';
 import { keys, keysIn } from '../store/keys';
 import { createLocalReplica, etcdctlAt, type LocalReplica } from './testing/local-replica';
 
 const ADDRESS = '127.0.91.1';
 const REPLICA_URL = `https://${ADDRESS}:8443`;
-const NODE = { enabled: true, accel: 'tcg', heartbeat: '2s' };
+const NODE = { enabled: true, accel: 'tcg', heartbeat: '2s', allow_shared_user: true };
 const PATIENT = { timeout: 30_000, interval: 100 };
 const never = new AbortController().signal;
 let replica: LocalReplica;
@@ -76,16 +78,16 @@ const newDir = async (): Promise<string> => {
 };
 
 /** Resolves to what stops it. */
-const run = async (dir: string, joined: Joined): Promise<() => Promise<void>> => {
+const run = async (dir: string, joined: Joined, { node = NODE, searchPath = '' } = {}): Promise<() => Promise<void>> => {
   const [ending, closer] = [new AbortController(), createCloser()];
   setMaxListeners(0, ending.signal);
-  const here = { dir, searchPath: '', logger: silentLogger, clock: systemClock, closer, signal: ending.signal };
+  const here = { dir, searchPath, logger: silentLogger, clock: systemClock, closer, signal: ending.signal };
   const stop = async (): Promise<void> => {
     ending.abort();
     await closer.close();
   };
   onTestFinished(stop);
-  (await startAgent(here, { config: ConfigSchema.parse({ node: NODE }).node, membership: ownMembership(here, joined) }))(joined.replicaUrls);
+  (await startAgent(here, { config: ConfigSchema.parse({ node }).node, membership: ownMembership(here, joined) }))(joined.replicaUrls);
   return stop;
 };
 
@@ -119,6 +121,20 @@ describe('nodes of a real replica', { timeout: 60_000 }, () => {
     await replica.call('mutation', 'nodes.drain', { name: 'h1' });
     expect(await replica.call('mutation', 'nodes.undrain', { name: 'h1' })).toMatchObject({ state: 'ready' });
     expect(await eventsOf('h1')).toEqual(['node.joined', 'node.ready', 'node.not-ready', 'node.ready', 'node.drained', 'node.undrained']);
+  });
+
+  it.skipIf(qemuHere === null)("warns of a node whose VMs must run as the daemon's user, until that is accepted", async () => {
+    const dir = await newDir();
+    const joined = await joinAsNode({ dir, name: 'unprivileged', invitation: await invite() }, never);
+    const getuid = vi.spyOn(process, 'getuid').mockReturnValue(1_000);
+    onTestFinished(() => getuid.mockRestore());
+    const stop = await run(dir, joined, { node: { ...NODE, allow_shared_user: false }, searchPath: testPath() });
+    await vi.waitFor(async () => expect(await findings()).toContain('NODE_SHARED_USER'), PATIENT);
+    await stop();
+    const stopAgain = await run(dir, joined, { searchPath: testPath() });
+    await vi.waitFor(async () => expect(await findings()).not.toContain('NODE_SHARED_USER'), PATIENT);
+    await stopAgain();
+    await replica.call('mutation', 'nodes.remove', { name: 'unprivileged', force: true, confirm: 'unprivileged' });
   });
 
   it("takes no replica's token, no name that is taken, and no token twice but from the same host", async () => {

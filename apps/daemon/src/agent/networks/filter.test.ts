@@ -39,30 +39,30 @@ describe("a node's filter", () => {
     const { open, blocks } = arrange();
     const filter = await open();
     expect([2_379, 2_380, 8_080, 8_443, 443].map((port) => blocks('203.0.113.9', port))).toEqual([true, true, true, true, false]);
-    await filter.update(report('a', { host: '192.0.2.1' }), signal);
-    expect([blocks('203.0.113.9'), blocks('192.0.2.1')]).toEqual([false, true]);
+    await filter.update(report('a', { host: '198.51.100.201' }), signal);
+    expect([blocks('203.0.113.9'), blocks('198.51.100.201')]).toEqual([false, true]);
   });
 
   it('follows replicas that join, change their address and leave, across a restart', async () => {
     const { open, blocks } = arrange();
-    const blocked = () => ['192.0.2.1', '192.0.2.2', '192.0.2.3'].filter((address) => blocks(address));
-    await (await open()).update(report('a', { host: '192.0.2.1' }), signal);
+    const blocked = () => ['198.51.100.201', '198.51.100.202', '198.51.100.203'].filter((address) => blocks(address));
+    await (await open()).update(report('a', { host: '198.51.100.201' }), signal);
     const filter = await open();
-    await filter.update(report('b', { host: '192.0.2.2' }), signal);
-    expect(blocked()).toEqual(['192.0.2.1', '192.0.2.2']);
-    await filter.update(report('b', { host: '192.0.2.3' }), signal);
-    expect(blocked()).toEqual(['192.0.2.1', '192.0.2.3']);
-    await filter.update(report('a', { host: '192.0.2.1', members: ['a'] }), signal);
-    expect(blocked()).toEqual(['192.0.2.1']);
+    await filter.update(report('b', { host: '198.51.100.202' }), signal);
+    expect(blocked()).toEqual(['198.51.100.201', '198.51.100.202']);
+    await filter.update(report('b', { host: '198.51.100.203' }), signal);
+    expect(blocked()).toEqual(['198.51.100.201', '198.51.100.203']);
+    await filter.update(report('a', { host: '198.51.100.201', members: ['a'] }), signal);
+    expect(blocked()).toEqual(['198.51.100.201']);
   });
 
   it('ignores the rules and the member list of a replica that lags behind, but accepts those of a restore', async () => {
     const { open, blocks, networksWithRules } = arrange();
     const filter = await open();
-    await filter.update(report('a', { host: '192.0.2.1', network: 'new' }), signal);
-    await filter.update(report('b', { host: '192.0.2.2', network: 'old', members: ['b'], revision: 9 }), signal);
-    expect([networksWithRules(), blocks('192.0.2.1'), blocks('192.0.2.2')]).toEqual([['new'], true, true]);
-    await filter.update(report('b', { host: '192.0.2.2', network: 'restored', generation: 2, revision: 3 }), signal);
+    await filter.update(report('a', { host: '198.51.100.201', network: 'new' }), signal);
+    await filter.update(report('b', { host: '198.51.100.202', network: 'old', members: ['b'], revision: 9 }), signal);
+    expect([networksWithRules(), blocks('198.51.100.201'), blocks('198.51.100.202')]).toEqual([['new'], true, true]);
+    await filter.update(report('b', { host: '198.51.100.202', network: 'restored', generation: 2, revision: 3 }), signal);
     expect(networksWithRules()).toEqual(['restored']);
   });
 
@@ -74,7 +74,7 @@ describe("a node's filter", () => {
 
   it('is not replaced by a weaker one when the stored reports are damaged', async () => {
     const { dir, open, networksWithRules } = arrange();
-    await (await open()).update(report('a', { host: '192.0.2.1' }), signal);
+    await (await open()).update(report('a', { host: '198.51.100.201' }), signal);
     writeFileSync(join(dir, 'reports.json'), '{');
     await (await open()).refresh(signal);
     expect(networksWithRules()).toEqual(['default']);

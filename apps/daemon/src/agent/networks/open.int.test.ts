@@ -3,24 +3,27 @@ import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { copyFileSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, copyFileSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { networkInterfaces, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
 import { networkCalls, seedCalls } from '@quorate/core/compute/network-calls';
+import type { NetworkRules } from '@quorate/core/compute/network-rules';
 import type { Forward, VmNic, VmSpec, Volume } from '@quorate/core/compute/vm';
 import { vmCalls, vmStreams } from '@quorate/core/compute/vm-calls';
 import { encrypt } from 'unixcrypt';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { testPath } from '../../etcd/testing/etcd-binary';
-import { detachedLauncher, type Launcher } from '../../qemu/launcher';
-import { qemuHere } from '../../qemu/testing/installed';
+import { FILES } from '../../qemu/arguments';
+import type { Launcher } from '../../qemu/launcher';
+import { connectSocket } from '../../qemu/sockets';
+import { launcherHere, qemuHere } from '../../qemu/testing/installed';
 import { openMachines } from '../machines/open';
 import { openSeeds } from '../seeds';
 import { linkInMemory } from '../testing/link-in-memory';
-import { consoleOn, killQemusBelow, signal } from '../testing/machines';
+import { consoleOn, killQemusBelow, qemusBelow, signal } from '../testing/machines';
 import { openNetworks } from './open';
 
 const IMAGE = join(import.meta.dirname, '../../../../../.quorate/tools/tiny-linux.qcow2');
@@ -29,6 +32,16 @@ const UNSHARE = process.getuid?.() === 0 ? ['--net'] : ['--net', '--map-root-use
 /** A network namespace stands for a host that has a bridge. */
 const hasNamespaces = spawnSync('unshare', [...UNSHARE, 'ip', 'tuntap', 'add', 'dev', 'trial', 'mode', 'tap'], { env: { PATH } }).status === 0;
 const FORWARDED_AT = '127.0.172.1';
+/** Addresses in the network namespace. */
+const REPLICA = '192.0.2.10';
+const OTHER_HOST = '192.0.2.11';
+/** Runs in the network namespace. It answers HTTP requests and prints the port of each datagram. */
+const LISTENER = `for (const port of [8080, 8443, 9000, 9001]) {
+  require('http').createServer((_, response) => response.end()).listen(port);
+  require('dgram').createSocket('udp4').on('message', () => console.log('datagram', port)).bind(port);
+}
+process.stdin.resume().on('end', process.exit);
+setImmediate(() => console.log('listening'));`;
 const PASSWORD = 'pässword';
 
 const { range: _, ...NAT } = DEFAULT_NETWORK;
@@ -61,7 +74,7 @@ describe.skipIf(qemuHere === null || !existsSync(IMAGE))('guests in networks', {
   const ip = (line: string) => execFileSync(join(dir, 'ip'), line.split(' '), { encoding: 'utf8' });
   const openAgent = async () => {
     const link = linkInMemory({ dir, searchPath: `${dir}:${PATH}` });
-    const detached = detachedLauncher(PATH);
+    const detached = await launcherHere(PATH);
     const launcher: Launcher = {
       ...detached,
       launch: (launch) => detached.launch(launch.spec.id === DB.id ? { ...launch, command: [...enter, ...launch.command] } : launch),
@@ -166,6 +179,66 @@ describe.skipIf(qemuHere === null || !existsSync(IMAGE))('guests in networks', {
     process.kill(switches[0] ?? Number.NaN, 'SIGKILL');
     await expect.poll(() => agent.networks.counters(WEB).then(() => switches.length)).toBe(2);
     expect(await page()).toBe('served-by-web\n');
+  });
+
+  it.skipIf(process.getuid?.() !== 0)("are served by a switch and by QEMUs that do not run as the daemon's user", () => {
+    const uidOf = (pid: number) => /^Uid:\s+(\d+)\s+\1\s+\1\s+\1$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1];
+    const uids = [...switches.slice(-1), ...qemusBelow(dir)].map(uidOf);
+    expect(uids).toEqual(Array(3).fill(expect.stringMatching(/^[1-9]/)));
+  });
+
+  it.skipIf(!hasNamespaces)('reach a protected port only when a rule allows it, also after an upgrade and without an agent', async () => {
+    for (const line of ['link set lo up', `address add ${REPLICA} dev lo`, `address add ${OTHER_HOST} dev lo`]) ip(line);
+    const listener = spawn(enter[0] ?? '', [...enter.slice(1), process.execPath, '-e', LISTENER]);
+    onTestFinished(() => void listener.kill());
+    let printed = '';
+    listener.stdout.on('data', (chunk) => (printed += chunk));
+    await expect.poll(() => printed).toContain('listening');
+    const targets = [`${REPLICA}:8080`, `${REPLICA}:8443`, `${REPLICA}:9000`, `${OTHER_HOST}:8080`];
+    /** The guest tries all targets. `allowed` ones get much more time, so that a slow host is not mistaken for the filter. */
+    const expectReachable = async (allowed: readonly string[]) => {
+      const serial = await connectSocket(join(dir, 'machines', DB.id, FILES.serial));
+      const terminal = consoleOn(serial);
+      for (const target of targets) {
+        const isAllowed = allowed.includes(target);
+        await terminal.type(`timeout ${isAllowed ? 40 : 2} wget -qO- ${target} && echo $?-open || echo 0-$((1))-closed\n`, isAllowed ? '0-open' : '0-1-closed');
+      }
+      serial.destroy();
+    };
+    const send = async (rules: NetworkRules) => {
+      const endpoints = [
+        { service: 'cluster', hosts: [REPLICA], ports: [8_080, 8_443] },
+        { service: 'api', hosts: [REPLICA], ports: [8_080] },
+        { service: 'object-store', hosts: [REPLICA], ports: [9_000] },
+      ];
+      const ruleSet = { clusterId: 'c1', generation: 1, revision: '1', networks: [{ network: NAT.name, ...rules }] };
+      const update = { replica: 'a', members: ['a'], protection: { ports: [8_080, 8_443], endpoints }, rules: ruleSet };
+      await agent.links.call(agent.to(networkCalls.filter), update, { signal });
+    };
+
+    // Version 0.3.2 leaves another switch program, private files, no links and no filter.
+    await agent.close();
+    const networks = join(dir, 'networks');
+    for (const name of ['ports', 'filter.json']) rmSync(join(networks, name), { recursive: true });
+    writeFileSync(join(networks, 'switch.mjs'), 'an older program');
+    for (const path of ['', 'cards', `cards/${DB.id}.json`]) chmodSync(join(networks, path), 0o700);
+    agent = await openAgent();
+    await agent.networks.counters(DB);
+    await expectReachable([`${REPLICA}:9000`]);
+
+    await send({ allow: [], deny: [] });
+    await agent.close();
+    await expectReachable([`${OTHER_HOST}:8080`]);
+    agent = await openAgent();
+    await send({ allow: ['api', 'object-store'], deny: [OTHER_HOST] });
+    await expectReachable([`${REPLICA}:8080`, `${REPLICA}:9000`]);
+
+    await (await agent.consoleOf(DB)).type(
+      `for port in 8443 9001; do timeout 2 tftp -g -r x -l /dev/null ${REPLICA} $port; done; echo sent-$((1))\n`,
+      'sent-1',
+    );
+    await expect.poll(() => printed).toContain('datagram 9001');
+    expect(printed).not.toContain('datagram 8443');
   });
 
   it('are told which port cannot be forwarded', async () => {

@@ -1,8 +1,10 @@
 /** Machines from the command line down to QEMU, on one real replica that is a node. */
-import { appendFile, mkdir, readdir, rm, writeFile } from 'node:fs/promises';
+import { appendFile, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
 import type { Vm, VmTask } from '@quorate/core/api/vms';
+import { numberOf } from '@quorate/core/compute/network';
+import type { AddressRange, GuestFilter } from '@quorate/core/compute/network-rules';
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { killQemusBelow, qemusBelow } from '../../agent/testing/machines';
@@ -188,7 +190,20 @@ describe.skipIf(qemuHere === null)('quorate vm', () => {
       await statusOf('POST', '/v1/vms/web/stop', { as: viewer, body: {} }),
       await statusOf('POST', '/v1/storage-pools', { body: { name: 'mine', path: '/srv/mine', nodes: ['n1'] } }),
       await statusOf('POST', '/v1/networks', { body: { name: 'mine' } }),
-    ]).toEqual([200, 403, 403, 403, 403]);
+      await statusOf('PUT', '/v1/networks/default/rules', { body: { allow: ['api'], deny: [] } }),
+    ]).toEqual([200, 403, 403, 403, 403, 403]);
+  });
+
+  it("sends the replica's ports and the rules of a network to the node", async () => {
+    const filter = async (): Promise<GuestFilter> => JSON.parse(await readFile(join(host.dataDir, 'node/networks/filter.json'), 'utf8'));
+    const isReplica = ({ first, last }: AddressRange) => first === numberOf('127.0.52.10') && last === first;
+    const blockedPorts = async () => new Set((await filter()).blocked.filter(({ ranges }) => ranges.some(isReplica)).flatMap(({ ports }) => ports));
+    await expect.poll(async () => (await blockedPorts()).size).toBe(4);
+    expect(await refused('network set-rules default')).toContain('--clear');
+    expect(await said('network set-rules default --allow api --deny 192.0.2.0/24')).toContain('allow: api\ndeny: 192.0.2.0/24');
+    await expect.poll(async () => (await filter()).networks[0]?.rules.at(-1)).toMatchObject({ first: numberOf('192.0.2.0'), isAllowed: false });
+    await said('network set-rules default --clear');
+    await expect.poll(async () => (await filter()).networks[0]?.rules).toEqual([]);
   });
 
   it('takes out again a machine whose disk is refused, or whose making was cancelled', async () => {
