@@ -84,7 +84,7 @@ describe.skipIf(qemuHere === null)('a backup of a machine that runs', () => {
     await expect.poll(() => qmp.run('query-jobs'), { interval: 2 }).toHaveLength(2);
     await node.restart(async () => {
       const serial = await connectSocket(join(vm.dir, FILES.serial));
-      await consoleOn(serial).type('W', 'disk 1');
+      await consoleOn(serial).type('CW', 'disk 1');
       serial.destroy();
     });
     await expect.poll(() => [qemusBelow(node.dir).length, existsSync(join(vm.dir, 'backup'))]).toEqual([1, false]);
