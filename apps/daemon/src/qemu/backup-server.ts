@@ -13,8 +13,9 @@ import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { FILES } from './arguments';
 import { diskFailure } from './disks';
+import { lastOutput } from './exit-report';
 import type { Launcher } from './launcher';
-import { connectMonitor, findQemu, isGoneWithin, lastWords, launchQemu } from './process';
+import { connectMonitor, findQemu, isGoneWithin, launchQemu } from './process';
 
 const SERVER_DIR = 'backup';
 /** The server creates its socket after it has changed its user, so anybody may write to this directory. */
@@ -74,7 +75,7 @@ export const startBackupServer = async ({ launcher, spec, dir: vmDir }: BackupSo
     others: [{ name: runName, startOrder: spec.startOrder + 1 }],
     signal,
   });
-  const failure = async () => diskFailure(`the backup server of ${spec.name} failed: ${(await lastWords(dir)) ?? 'its process has exited'}`);
+  const failure = async () => diskFailure(`the backup server of ${spec.name} failed: ${(await lastOutput(dir)) ?? 'its process has exited'}`);
   const qmp = process && (await connectMonitor(dir, process, signal));
   if (process === null || qmp === null) throw await failure();
   try {
@@ -82,7 +83,7 @@ export const startBackupServer = async ({ launcher, spec, dir: vmDir }: BackupSo
     for (const { name } of files) await qmp.run('block-export-add', { type: 'nbd', id: name, 'node-name': name, writable: true }, { signal });
   } catch (error) {
     qmp.close();
-    throw signal.aborted || (await lastWords(dir)) === null ? error : await failure();
+    throw signal.aborted || (await lastOutput(dir)) === null ? error : await failure();
   }
   return {
     detach: qmp.close,
@@ -91,7 +92,7 @@ export const startBackupServer = async ({ launcher, spec, dir: vmDir }: BackupSo
       if ((await qmp.run('query-status', {}, { signal, timeoutMs: null }).catch(() => null)) === null) throw await failure();
       await qmp.run('quit').catch(() => undefined);
       if (!(await isGoneWithin(process, EXIT_MS))) throw new AppError('TIMEOUT', { message: `the backup server of ${spec.name} did not exit` });
-      if (/Failed to flush/.test((await lastWords(dir)) ?? '')) throw await failure();
+      if (/Failed to flush/.test((await lastOutput(dir)) ?? '')) throw await failure();
     },
   };
 };
