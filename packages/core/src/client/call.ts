@@ -95,6 +95,7 @@ const tryOnce = async ({ ports, serving, watchdog }: CallDeps, question: Questio
   const watch = watchdog.watch(url);
   try {
     const answer = await ask(ports, question, { url, token, signal: AbortSignal.any([signal, left, late]) });
+    watch.heard();
     serving.heard(url);
     const known = readReplicas(answer);
     if (known !== null) serving.learn(url, known);

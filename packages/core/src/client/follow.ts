@@ -8,6 +8,7 @@ import { openStream, unreachable } from './exchange';
 import { readReplicas } from './read-answer';
 import { blamesEndpoint, decideRetry } from './retry';
 import type { ServerEvent } from './server-events';
+import { SILENT } from './serving';
 
 /** The daemon sends a ping every 10 s; a proxy that keeps a dead stream open is found out by this. */
 const SILENCE_MS = 25_000;
@@ -99,7 +100,7 @@ async function* followOne({ ports, serving, watchdog }: CallDeps, stream: Stream
   } catch (error) {
     if (stream.signal.aborted) throw error;
     if (left.aborted) throw unreachable(from.url, 'left', error);
-    if (quiet.signal.aborted) throw unreachable(from.url, 'silent', error);
+    if (quiet.signal.aborted) throw unreachable(from.url, SILENT, error);
     throw error;
   } finally {
     clearTimeout(timer);

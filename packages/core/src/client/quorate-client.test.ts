@@ -1,5 +1,5 @@
 import type { AnyRouter } from '@trpc/server';
-import { describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { Credentials } from './call';
 import { toClientError } from './client-error';
 import { createQuorateClient } from './quorate-client';
@@ -128,6 +128,61 @@ describe('a call', () => {
     cluster.replica(r1).answer = () => new Response('bad gateway', { status: 502 });
     cluster.replica(r1).isReady = false;
     expect(await api.read.query()).toBe(r2);
+  });
+});
+
+describe('slow replicas', () => {
+  beforeEach(() => void vi.useFakeTimers());
+  afterEach(() => void vi.useRealTimers());
+
+  /** A client that waits for a call to replicas that answer probes after 2 s, and the call after 20 s. */
+  const openSlow = (urls: string[]) => {
+    const opened = open(urls);
+    for (const url of urls) {
+      opened.cluster.replica(url).probeDelayMs = 2_000;
+      opened.cluster.replica(url).answer = () => new Promise((resolve) => setTimeout(() => resolve(okBody(url)), 20_000));
+    }
+    const phases = new Set<string>();
+    opened.serving.subscribe(() => phases.add(opened.serving.state().phase));
+    return { ...opened, phases, answer: opened.api.read.query() };
+  };
+
+  it.each([[[r1]], [[r1, r2, r3]]])('are neither left nor called unreachable, and their probes are not cancelled: %j', async (urls) => {
+    const { answer, cluster, phases, serving } = openSlow(urls);
+    await vi.advanceTimersByTimeAsync(19_000);
+    expect(urls.map((url) => cluster.replica(url).cancelledProbes)).toEqual(urls.map(() => 0));
+    await vi.advanceTimersByTimeAsync(1_000);
+    expect(await answer).toBe(r1);
+    expect(phases).not.toContain('unreachable');
+    expect(serving.state().left).toBeNull();
+    expect(cluster.asked).toHaveLength(1);
+  });
+
+  it('are left when they freeze', async () => {
+    const { answer, cluster } = openSlow([r1, r2]);
+    await vi.advanceTimersByTimeAsync(4_000);
+    cluster.replica(r1).set('silent');
+    await vi.advanceTimersByTimeAsync(40_000);
+    expect(await answer).toBe(r2);
+  });
+
+  it('are unreachable when the only one freezes, and serve again when it answers', async () => {
+    const { answer, cluster, serving } = openSlow([r1]);
+    cluster.replica(r1).set('silent');
+    await vi.advanceTimersByTimeAsync(10_000);
+    expect(serving.state().phase).toBe('unreachable');
+    await vi.advanceTimersByTimeAsync(10_000);
+    expect(await answer).toBe(r1);
+    expect(serving.state().phase).toBe('serving');
+  });
+
+  it('get another try after a timeout when there is no other replica', async () => {
+    const { api, cluster } = open([r1]);
+    cluster.replica(r1).probeDelayMs = 2_000;
+    cluster.replica(r1).answer = () => (cluster.asked.length === 1 ? refusalBody('TIMEOUT', 504) : okBody('done'));
+    const outcome = codeOf(api.change.mutate({}));
+    await vi.advanceTimersByTimeAsync(5_000);
+    expect(await outcome).toBe('answered');
   });
 });
 

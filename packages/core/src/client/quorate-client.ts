@@ -8,6 +8,7 @@ import { createApiProxy } from './api-proxy';
 import type { CallDeps, Credentials } from './call';
 import { createEndpointList } from './endpoints';
 import { type ClientPorts, platformPorts } from './ports';
+import { createProber } from './prober';
 import { createServing, type ServingState } from './serving';
 import { createWatchdog } from './watchdog';
 
@@ -48,11 +49,12 @@ export const createQuorateClient = <Router extends AnyRouter>({
   learns = true,
 }: QuorateClientOptions): QuorateClient<Router> => {
   const ports = { ...platformPorts, ...own };
-  const serving = createServing(ports, createEndpointList(endpoints, known));
+  const prober = createProber(ports);
+  const serving = createServing(ports, createEndpointList(endpoints, known), prober);
   const deps: CallDeps = {
     ports,
     serving: learns ? serving : { ...serving, learn: () => undefined },
-    watchdog: createWatchdog(ports, serving),
+    watchdog: createWatchdog(ports, serving, prober),
     credentials: typeof credentials === 'string' ? { get: () => credentials } : credentials,
   };
   return {

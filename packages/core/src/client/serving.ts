@@ -4,11 +4,15 @@
  */
 import { type EndpointList, type KnownReplica, learnReplicas, noteAnswer, noteFailure, otherEndpoints, servingEndpoint } from './endpoints';
 import type { ClientPorts } from './ports';
+import type { Prober } from './prober';
 
-/** How long all are given to say whether they live and are ready. A live one needs a few milliseconds, a ready one one commit. */
+/** How long an endpoint is given to say that it is ready, unless it has been slow recently. */
 const SEARCH_MS = 1_000;
 /** How long a ready one is waited for once a live one is known: with the leader dead nobody is ready for about a second, and reads need not wait for that. */
 const READY_GRACE_MS = 300;
+
+/** Why a replica is suspected that has neither answered nor refused. Any answer from it clears that suspicion. */
+export const SILENT = 'silent';
 
 /** Why a replica was left that did nothing wrong: a person asked for another. */
 export const ASKED_FOR = 'asked for';
@@ -49,12 +53,13 @@ export type Serving = {
 };
 
 /** Begins with whoever serves in the list. */
-export const createServing = (ports: ClientPorts, first: EndpointList): Serving => {
+export const createServing = (ports: ClientPorts, first: EndpointList, prober: Prober): Serving => {
   let list = first;
   let phase: ServingState['phase'] = 'serving';
   let left: ServingState['left'] = null;
   let leaving = new AbortController();
   let search: Promise<boolean> | null = null;
+  let onHeard: (() => void) | null = null;
   let state = describe(list, phase, left);
   const listeners = new Set<() => void>();
 
@@ -75,14 +80,19 @@ export const createServing = (ports: ClientPorts, first: EndpointList): Serving 
   };
 
   const once = (find: () => Promise<boolean>): Promise<boolean> => {
-    search ??= find().finally(() => {
+    search ??= prober.during(find).finally(() => {
       search = null;
     });
     return search;
   };
 
   const find = async (url: string, reason: string): Promise<boolean> => {
-    const found = await findServing(ports, list);
+    const cleared = new Promise<string>((resolve) => {
+      onHeard = () => resolve(url);
+      void prober.ask(url, '/healthz').then((isAlive) => isAlive && resolve(url));
+    });
+    const searching = findServing({ ports, prober }, list);
+    const found = await (reason === SILENT ? Promise.race([cleared, searching]) : searching);
     if (list.servingUrl !== url) return true;
     if (found === null) change({ phase: 'unreachable' });
     else if (found === url) change({ list: noteAnswer(list, url), phase: 'serving' });
@@ -90,7 +100,7 @@ export const createServing = (ports: ClientPorts, first: EndpointList): Serving 
     return found !== null;
   };
 
-  const isReady = async (url: string): Promise<boolean> => (await findReady(ports, [url])) !== null;
+  const isReady = async (url: string): Promise<boolean> => (await prober.during(() => findReady(prober, [url]))) !== null;
 
   return Object.freeze({
     state: () => state,
@@ -100,6 +110,7 @@ export const createServing = (ports: ClientPorts, first: EndpointList): Serving 
     },
     current: () => ({ url: list.servingUrl, left: leaving.signal }),
     heard: (url: string) => {
+      if (url === list.servingUrl) onHeard?.();
       if (url !== list.servingUrl || (phase === 'serving' && servingEndpoint(list).failure === null)) return;
       change({ list: noteAnswer(list, url), phase: 'serving' });
     },
@@ -111,7 +122,7 @@ export const createServing = (ports: ClientPorts, first: EndpointList): Serving 
     seekReady: (reason: string) =>
       once(async () => {
         const found = await findReady(
-          ports,
+          prober,
           otherEndpoints(list).map((endpoint) => endpoint.url),
         );
         if (found !== null) moveTo(found, reason);
@@ -135,54 +146,28 @@ const describe = (list: EndpointList, phase: ServingState['phase'], left: Servin
   return { url, name, phase, left, endpoints: list.endpoints.map(({ url, name, failure }) => ({ url, name, failure })) };
 };
 
-/** The first that is ready; else, a moment after the first sign of life, whoever gave it; null when nobody does in time. */
-const findServing = async (ports: ClientPorts, list: EndpointList): Promise<string | null> => {
+/**
+ * The first that is ready; else, a moment after the first sign of life, whoever gave it. Null when every endpoint has refused the
+ * connection or has been silent for the whole time that a probe may take: a slow replica is better than none.
+ */
+const findServing = async ({ ports, prober }: { readonly ports: ClientPorts; readonly prober: Prober }, list: EndpointList): Promise<string | null> => {
   const urls = [...otherEndpoints(list).map((endpoint) => endpoint.url), list.servingUrl];
+  const alive = firstWhere(urls, (url) => prober.ask(url, '/healthz'));
+  if (urls.length === 1) return alive;
   const stop = new AbortController();
-  const lives = urls.map(async (url) => {
-    if (await isAlive(ports, url, { timeoutMs: SEARCH_MS, signal: stop.signal })) return url;
-    throw new Error('not alive');
-  });
-  const alive = Promise.any(lives).catch(() => null);
-  const ready = findReady(ports, urls, stop.signal);
+  const ready = firstWhere(urls, (url) => prober.ask(url, '/readyz'));
   const isSoonReady = Promise.race([ready, alive.then((found) => ports.sleep(found === null ? 0 : READY_GRACE_MS, stop.signal)).then(() => null)]);
   const found = (await isSoonReady) ?? (await alive);
   stop.abort();
   return found;
 };
 
-const findReady = async (ports: ClientPorts, urls: readonly string[], signal?: AbortSignal): Promise<string | null> => {
-  const own = new AbortController();
-  const stop = signal === undefined ? own.signal : AbortSignal.any([signal, own.signal]);
-  const answers = urls.map(async (url) => {
-    if (await probe(ports, `${url}/readyz`, { timeoutMs: SEARCH_MS, signal: stop })) return url;
-    throw new Error('not ready');
-  });
-  const found = await Promise.any(answers).catch(() => null);
-  own.abort();
+const findReady = async (prober: Prober, urls: readonly string[]): Promise<string | null> => {
+  const stop = new AbortController();
+  const found = await firstWhere(urls, (url) => prober.askBriefly(url, '/readyz', { leastMs: SEARCH_MS, signal: stop.signal }));
+  stop.abort();
   return found;
 };
 
-/** True when the process at this origin answers in time. */
-export const isAlive = (ports: ClientPorts, url: string, options: { readonly timeoutMs: number; readonly signal: AbortSignal }): Promise<boolean> =>
-  probe(ports, `${url}/healthz`, options);
-
-const probe = async (
-  ports: ClientPorts,
-  address: string,
-  { timeoutMs, signal }: { readonly timeoutMs: number; readonly signal: AbortSignal },
-): Promise<boolean> => {
-  const over = new AbortController();
-  const end = (): void => over.abort();
-  signal.addEventListener('abort', end, { once: true });
-  const answer = ports.fetch(address, { cache: 'no-store', credentials: 'omit', redirect: 'error', signal: over.signal }).then(
-    (response) => response.ok,
-    () => false,
-  );
-  try {
-    return await Promise.race([answer, ports.sleep(timeoutMs, over.signal).then(() => false)]);
-  } finally {
-    signal.removeEventListener('abort', end);
-    end();
-  }
-};
+const firstWhere = (urls: readonly string[], holds: (url: string) => Promise<boolean>): Promise<string | null> =>
+  Promise.any(urls.map(async (url) => ((await holds(url)) ? url : Promise.reject(new Error(`${url} failed its probe`))))).catch(() => null);

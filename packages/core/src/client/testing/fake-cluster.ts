@@ -10,6 +10,10 @@ export type FakeReplica = {
   /** What it answers to calls; health routes answer by themselves. */
   answer: (asked: Asked) => Response | Promise<Response>;
   isReady: boolean;
+  /** Milliseconds that its health routes take. */
+  probeDelayMs: number;
+  /** Health probes that it has received and that the client cancelled before the answer. */
+  cancelledProbes: number;
 };
 export type FakeCluster = {
   readonly fetch: typeof platformPorts.fetch;
@@ -48,6 +52,8 @@ export const createFakeCluster = (urls: readonly string[]): FakeCluster => {
       const state = { behaviour: 'up' as Behaviour, dying: new AbortController() };
       const replica: FakeReplica = {
         isReady: true,
+        probeDelayMs: 0,
+        cancelledProbes: 0,
         answer: () => okBody(url),
         set: (behaviour) => {
           state.behaviour = behaviour;
@@ -73,6 +79,7 @@ export const createFakeCluster = (urls: readonly string[]): FakeCluster => {
       if (state.behaviour === 'dead') throw new TypeError('connection refused');
       if (pathname === '/healthz' || pathname === '/readyz') {
         if (state.behaviour === 'silent') return failed;
+        if (replica.probeDelayMs > 0) await delayProbe(replica, failed);
         return Response.json({}, { status: pathname === '/healthz' || replica.isReady ? 200 : 503 });
       }
       const call: Asked = { url: origin, path: pathname + search, headers: new Headers(init.headers), body: typeof init.body === 'string' ? init.body : null };
@@ -82,6 +89,12 @@ export const createFakeCluster = (urls: readonly string[]): FakeCluster => {
     },
   };
 };
+
+const delayProbe = (replica: FakeReplica, failed: Promise<never>): Promise<unknown> =>
+  Promise.race([new Promise((resolve) => setTimeout(resolve, replica.probeDelayMs)), failed]).catch((error: unknown) => {
+    replica.cancelledProbes += 1;
+    throw error;
+  });
 
 /** Rejects as soon as one of the signals aborts. */
 const broken = (signals: readonly (AbortSignal | null)[]): Promise<never> => {
