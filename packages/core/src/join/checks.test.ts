@@ -5,6 +5,7 @@ import { failCheck, passCheck, warnCheck } from './check-result';
 import {
   type Dial,
   evaluateClock,
+  evaluateClockOfRequest,
   evaluateClusterToken,
   evaluateDial,
   evaluateFreeSpace,
@@ -35,6 +36,9 @@ const ok = { kind: 'ok', rttMs: 0.42 } as const;
 const cases: readonly [title: string, check: JoinCheck, verdict: JoinCheck['verdict'], detail: RegExp, code?: string][] = [
   ['the same cluster token', evaluateClusterToken({ joiner: 'a', cluster: 'a' }), 'pass', /both sides use "a"/],
   ['another cluster token', evaluateClusterToken({ joiner: 'a', cluster: 'b' }), 'fail', /this host has "a", the cluster "b"/, 'JOIN_CLUSTER_TOKEN_MISMATCH'],
+  ['a request that was slow to reach the cluster', evaluateClockOfRequest({ sentMs: 0, nowMs: 1_300 }), 'pass', /clocks agree within 1300 ms/],
+  ['a request from the future', evaluateClockOfRequest({ sentMs: 1_300, nowMs: 0 }), 'warn', /1.3 s ahead/],
+  ['a request that is older than any call can take', evaluateClockOfRequest({ sentMs: 0, nowMs: 60_000 }), 'warn', /60 s behind/],
   ['a free name', evaluateName({ name: 'n1', members }), 'pass', /no member is called n1/],
   [
     'a name that differs from a taken one in capitals alone',

@@ -119,6 +119,16 @@ export const evaluateClock = (facts: {
   return sureMs > CLOCK_FAIL_MS ? failCheck({ ...common, detail, fix, code: 'JOIN_CLOCK_OFF' }) : warnCheck({ ...common, detail, fix });
 };
 
+/** How long a joiner waits for the response to its `prepare` request. */
+export const PREPARE_TIMEOUT_MS = 15_000;
+
+/**
+ * The cluster's clock check. The cluster knows only when the request was sent, not how long it took, so a slow request looks like
+ * a clock that is behind. It therefore allows for the longest possible request. The joiner's own check measures the round trip.
+ */
+export const evaluateClockOfRequest = ({ sentMs, nowMs }: { readonly sentMs: number; readonly nowMs: number }): JoinCheck =>
+  evaluateClock({ side: 'cluster', joinerMs: sentMs, clusterMs: nowMs, roundTripMs: sentMs < nowMs ? 2 * PREPARE_TIMEOUT_MS : 0 });
+
 export const evaluateRoundTrip = ({ rttMs, timers }: { readonly rttMs: number; readonly timers: Timers }): JoinCheck => {
   const common = { id: 'round-trip', side: 'joiner' } as const;
   const limitMs = timers.electionMs / ELECTION_PER_ROUND_TRIP;

@@ -3,7 +3,7 @@
 import { passCheck } from '@quorate/core/join/check-result';
 import {
   type Dial,
-  evaluateClock,
+  evaluateClockOfRequest,
   evaluateClusterToken,
   evaluateDial,
   evaluateName,
@@ -57,7 +57,7 @@ export const createClusterChecks =
       evaluateVoters({ voters: voters.length, down: voters.filter((voter) => !deps.isInContact(voter.id.toString(16))).map((voter) => voter.name) }),
       evaluateVersions({ joiner: joiner.versions, cluster: deps.versions() }),
       evaluateTimers({ joiner: joiner.timers, cluster: deps.timers }),
-      evaluateClock({ side: 'cluster', joinerMs: Date.parse(request.sentAt), clusterMs: deps.clock.now(), roundTripMs: 0 }),
+      evaluateClockOfRequest({ sentMs: Date.parse(request.sentAt), nowMs: deps.clock.now() }),
       evaluateDial({ id: 'dial-back-peer', side: 'cluster', dials: [peer] }),
       evaluateDial({ id: 'dial-back-replica', side: 'cluster', dials: [replica] }),
       evaluateQueue({ position: facts.queuePosition > 1 ? facts.queuePosition - 1 : null, joining: joins[0]?.joiner.name ?? null }),

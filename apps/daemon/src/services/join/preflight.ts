@@ -6,7 +6,16 @@
 import { mkdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { failCheck, passCheck } from '@quorate/core/join/check-result';
-import { type Dial, type DiskSpace, evaluateClock, evaluateDial, evaluateFreeSpace, evaluateFsync, evaluateRoundTrip } from '@quorate/core/join/checks';
+import {
+  type Dial,
+  type DiskSpace,
+  evaluateClock,
+  evaluateDial,
+  evaluateFreeSpace,
+  evaluateFsync,
+  evaluateRoundTrip,
+  PREPARE_TIMEOUT_MS,
+} from '@quorate/core/join/checks';
 import type { JoinCheck } from '@quorate/core/join/saga';
 import { type Joiner, type PrepareResponse, PrepareResponseSchema } from '@quorate/core/join/wire';
 import { parseEndpointUrl, parsePeerUrl } from '../../host/addresses';
@@ -30,7 +39,6 @@ export type PreflightInput = {
 
 export type Preflight = { readonly checks: readonly JoinCheck[]; readonly response: PrepareResponse };
 
-const PREPARE_TIMEOUT_MS = 15_000;
 const DIAL_TIMEOUT_MS = 2_000;
 
 /** All checks of both sides. Throws what the cluster refuses outright with (wrong token, …). */
