@@ -1,8 +1,13 @@
+import { isAppError } from '@quorate/core/errors/app-error';
 import type { Clock } from './clock';
 import type { Logger } from './logger';
 
 /** A repeating failure is logged at once, then at most this often. */
 const REPEAT_LOG_MS = 60_000;
+
+/** Whether the error, or its cause, is only etcd refusing a request because this replica is still a learner. That is expected during a join. */
+export const isLearnerRefusal = (error: unknown): boolean =>
+  isAppError(error, 'LEARNER_READ_ONLY') || (error instanceof Error && isLearnerRefusal(error.cause));
 
 export type FailureLog = {
   /** `consecutive` counts this failure. */
@@ -12,17 +17,19 @@ export type FailureLog = {
   readonly wakeFailed: (error: unknown) => void;
 };
 
-/** What a loop says about its failures: the first, then one a minute, then its recovery. */
+/** What a loop says about its failures: the first, then one a minute, then its recovery. A learner's refusals are not logged. */
 export const createFailureLog = (logger: Pick<Logger, 'warn' | 'info'>, loop: string, clock: Clock): FailureLog => {
-  let loggedAt = 0;
+  /** Null while none of the current failures has been logged. */
+  let loggedAt: number | null = null;
   return Object.freeze({
     failed: (error: unknown, consecutive: number) => {
-      if (consecutive > 1 && clock.monotonic() - loggedAt < REPEAT_LOG_MS) return;
+      if (isLearnerRefusal(error) || (loggedAt !== null && clock.monotonic() - loggedAt < REPEAT_LOG_MS)) return;
       loggedAt = clock.monotonic();
       logger.warn({ loop, consecutive, err: error }, 'loop failed');
     },
     succeeded: (consecutive: number) => {
-      if (consecutive > 0) logger.info({ loop, consecutive }, 'loop recovered');
+      if (loggedAt !== null) logger.info({ loop, consecutive }, 'loop recovered');
+      loggedAt = null;
     },
     wakeFailed: (error: unknown) => logger.warn({ loop, err: error }, 'loop lost its wake source'),
   });

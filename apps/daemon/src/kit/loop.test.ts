@@ -1,3 +1,4 @@
+import { AppError } from '@quorate/core/errors/app-error';
 import { describe, expect, it } from 'vitest';
 import { createFeed } from './feed';
 import { type LoopOptions, runLoop } from './loop';
@@ -110,6 +111,19 @@ describe('runLoop', () => {
     for (let i = 0; i < 5; i += 1) loop.wake();
     await clock.advance(5_000);
     expect({ turns, most }).toEqual({ turns: 2, most: 1 });
+    stop.abort();
+    await loop.done;
+  });
+
+  it('logs nothing while it fails only because this replica is a learner, and logs the first other failure at once', async () => {
+    let error: Error = new Error('wrapped', { cause: new AppError('LEARNER_READ_ONLY', { message: 'this member is a learner' }) });
+    const { clock, loop, lines, stop } = start({ run: () => Promise.reject(error) });
+    await clock.settle();
+    await clock.advance(1_000);
+    expect(lines).toEqual([]);
+    error = new Error('disk is gone');
+    await clock.advance(2_000);
+    expect(lines).toMatchObject([{ message: 'loop failed' }]);
     stop.abort();
     await loop.done;
   });

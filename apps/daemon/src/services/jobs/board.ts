@@ -1,5 +1,7 @@
 /** What a replica follows of the queue, once for all who claim there: who works, what people said of queues and jobs, and what may be claimed. */
+
 import type { Clock } from '../../kit/clock';
+import { isLearnerRefusal } from '../../kit/failure-log';
 import type { Logger } from '../../kit/logger';
 import { followCancels } from '../../store/jobs-changes-store';
 import { followFreed } from '../../store/jobs-limits-store';
@@ -27,7 +29,7 @@ export const createBoard = ({ etcd, clock, logger, signal }: BoardDeps, self: ()
     for (const listener of listeners) listener();
   };
   const failed = (error: unknown): void => {
-    if (!signal.aborted) logger.warn({ err: error }, 'a watch of the job queue begins anew');
+    if (!signal.aborted && !isLearnerRefusal(error)) logger.warn({ err: error }, 'a watch of the job queue begins anew');
   };
   /** A watch that ends begins again with everything there is. */
   const follow = <T>(source: () => AsyncIterable<T>, take: (item: T) => void): void =>

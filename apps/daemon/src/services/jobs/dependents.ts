@@ -5,7 +5,9 @@
  * To know which ends matter, every replica follows who waits for whom, by count. What falls between (a process that dies after an end and before it
  * tells, a watch that begins anew) is found by the sweep.
  */
+
 import type { Clock } from '../../kit/clock';
+import { isLearnerRefusal } from '../../kit/failure-log';
 import type { Logger } from '../../kit/logger';
 import type { Buckets } from '../../store/jobs-buckets';
 import {
@@ -163,7 +165,7 @@ const createRecent = () => {
 const again = async (follow: () => Promise<void>, { clock, logger }: DependentsDeps, signal: AbortSignal): Promise<void> => {
   while (!signal.aborted) {
     await follow().catch((error: unknown) => {
-      if (!signal.aborted) logger.warn({ err: error }, 'a watch of the job queue begins anew');
+      if (!signal.aborted && !isLearnerRefusal(error)) logger.warn({ err: error }, 'a watch of the job queue begins anew');
     });
     await clock.sleep(AGAIN_AFTER_MS, signal).catch(() => undefined);
   }
