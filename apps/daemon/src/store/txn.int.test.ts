@@ -202,6 +202,12 @@ describe('a transaction that nobody answers', () => {
     expect(lossy.calls()).toBeGreaterThan(2);
   });
 
+  it('is a timeout, not a lost quorum, when etcd keeps its leader but is too slow to confirm a read', async () => {
+    const late = new AppError('TIMEOUT', { message: 'late' });
+    const slow = { ...createLossyEtcd(server.client, always(late)).etcd, get: () => Promise.reject(late) };
+    await expect(create(slow, 'n/slow', '1', { totalMs: 300 })).rejects.toMatchObject({ code: 'TIMEOUT' });
+  });
+
   it('says that nothing was written when every copy was refused', async () => {
     const refused = new AppError('NO_LEADER', { message: 'none', data: { outcome: 'not-applied' } });
     const lossy = createLossyEtcd(server.client, always(refused));

@@ -44,6 +44,8 @@ const OTHER_COPIES_MS = 150;
 const TOTAL_MS = 3_500;
 /** A leader with a majority confirms a read within a few heartbeats (100 ms each by default); nobody waits longer to be told why. */
 const CONFIRM_MS = 1_000;
+/** With the default timers, a leader without a majority has stepped down after this many unconfirmed reads. */
+const CONFIRM_TRIES = 4;
 
 /**
  * Commits `then` when all compares hold. `{ ok: false }`: a comparison does not hold, nothing was written: read again and decide anew.
@@ -210,20 +212,23 @@ type Silence = { readonly cause: AppError | null; readonly mayBeApplied: boolean
 
 /**
  * Why nothing came back. The local member answers without quorum too; but a leader that lost the others calls itself leader, and its followers
- * call it so, until an election time-out has passed. So its word counts only when the cluster confirms a read.
+ * call it so, until an election time-out has passed. So its word counts only when the cluster confirms a read, or when it still has a
+ * leader some seconds later: then the cluster is slow. NO_QUORUM is reported only when etcd has no leader.
  */
 const explainSilence = async (deps: { readonly etcd: Pick<EtcdClient, 'status' | 'get'> }, silence: Silence): Promise<AppError> => {
   const { cause, mayBeApplied } = silence;
   const data = { outcome: mayBeApplied ? 'unknown' : 'not-applied' };
-  const status = await deps.etcd.status({ timeoutMs: 500 }).catch(() => null);
-  if (status === null) return new AppError('ETCD_UNAVAILABLE', { message: "this replica's etcd does not answer", cause, data });
-  const isConfirmed = status.leaderId !== 0n && (await confirmsReads(deps, silence.signal));
-  if (isConfirmed) {
-    const message = `the cluster has a leader but did not confirm the write in time; it ${mayBeApplied ? 'may have been' : 'was not'} written`;
-    return new AppError('TIMEOUT', { message, cause, data });
+  for (let tries = 0; tries < CONFIRM_TRIES && !silence.signal?.aborted; tries += 1) {
+    const status = await deps.etcd.status({ timeoutMs: 500 }).catch(() => null);
+    if (status === null) return new AppError('ETCD_UNAVAILABLE', { message: "this replica's etcd does not answer in time", cause, data });
+    if (status.leaderId === 0n) {
+      const message = 'nothing can be written: too few voters are reachable';
+      return new AppError('NO_QUORUM', { message, hint: mayBeApplied ? HINT_UNKNOWN : HINT_NOT_APPLIED, cause, data });
+    }
+    if (await confirmsReads(deps, silence.signal)) break;
   }
-  const message = 'nothing can be written: too few voters are reachable';
-  return new AppError('NO_QUORUM', { message, hint: mayBeApplied ? HINT_UNKNOWN : HINT_NOT_APPLIED, cause, data });
+  const message = `the cluster has a leader but did not confirm the write in time; it ${mayBeApplied ? 'may have been' : 'was not'} written`;
+  return new AppError('TIMEOUT', { message, cause, data });
 };
 
 const HINT_UNKNOWN =
