@@ -70,7 +70,9 @@ export type Here = {
     readonly members: () => readonly KnownMember[];
     readonly duties: () => Duties;
     readonly heard: (memberId: string) => { readonly status: ReplicaStatus; readonly isFresh: boolean } | null;
-    /** Null while the etcd of this replica does not answer. */
+    /** Whether another replica answered the last poll or is only slow. */
+    readonly isResponding: (memberId: string) => boolean;
+    /** Some seconds old while the etcd of this replica is slow, and null while it is down. */
     readonly etcdStatus: () => EtcdStatus | null;
     readonly redraw: () => void;
     /** For the option of a loop: the same while nothing is written and every replica answers. */
@@ -133,6 +135,8 @@ export type NodeLinks = {
   ) => void;
   /** Nodes whose agent is linked with this replica now. */
   readonly linked: () => readonly string[];
+  /** Milliseconds to wait for a node's status: long enough for a slow host while its heartbeats arrive, and short once they do not. */
+  readonly statusTimeoutMs: (node: string) => number;
   /** Told each time that an agent has dialled this replica. */
   readonly onLinked: (listener: (node: string) => void) => void;
 };

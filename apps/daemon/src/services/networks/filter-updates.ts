@@ -13,7 +13,7 @@ import { type ObjectStoreAddress, planProtection } from './protection';
 
 export type FilterUpdatesHere = Pick<Here, 'clock' | 'clusterId' | 'config' | 'generation' | 'logger' | 'observer' | 'self' | 'signal' | 'untilServing'>;
 export type FilterSources = {
-  readonly links: Pick<NodeLinks, 'call' | 'linked' | 'onLinked'>;
+  readonly links: Pick<NodeLinks, 'call' | 'linked' | 'statusTimeoutMs' | 'onLinked'>;
   readonly nodes: (signal: AbortSignal) => Promise<readonly NodeInfo[]>;
   /** Resolves once the cluster's backup policy is known. */
   readonly objectStore: (signal: AbortSignal) => Promise<ObjectStoreAddress | undefined>;

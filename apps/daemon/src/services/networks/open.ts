@@ -24,7 +24,6 @@ import { type FilterSources, type FilterUpdatesHere, startFilterUpdates } from '
 import { planNetwork } from './plan-network';
 
 const MOST_NETWORKS = 200;
-const ASK_MS = 1_000;
 
 type NetworksHere = FilterUpdatesHere & Pick<Here, 'etcd' | 'events'>;
 type Placed = { readonly node: string; readonly others: readonly VmRow[] };
@@ -136,7 +135,7 @@ export type NetworksRoom = ReturnType<typeof openNetworksRoom>;
 const createBridgeQueries = ({ links }: Pick<FilterSources, 'links'>) => {
   /** Null: it does not answer. */
   const bridgesOf = (node: string, signal: AbortSignal): Promise<readonly string[] | null> =>
-    links.call({ node, call: networkCalls.bridges }, {}, { signal: withTimeout(signal, ASK_MS) }).then(
+    links.call({ node, call: networkCalls.bridges }, {}, { signal: withTimeout(signal, links.statusTimeoutMs(node)) }).then(
       ({ bridges }) => bridges,
       () => null,
     );

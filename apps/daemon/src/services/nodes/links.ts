@@ -7,6 +7,8 @@ import { openWire, parseMessage, type Wire } from '../../kit/wire';
 /** It may know this replica by several addresses, and dial again before the link of before is known to be dead. */
 const LINKS_PER_NODE = 4;
 
+const STATUS_TIMEOUT_MS = { alive: 5_000, silent: 1_000 };
+
 /** Asks of one node that are worked on at once, whether or not it still waits for them. */
 const ASKS_AT_ONCE = 256;
 /** Of each kind of ask: most may write to etcd. Claims are renewed often, which writes nothing. */
@@ -16,7 +18,7 @@ const PACES: Readonly<Record<string, typeof PACE>> = { 'claim.hold': { burst: 1_
 type Answer = (input: unknown, by: { readonly node: string; readonly signal: AbortSignal }) => Promise<unknown>;
 
 /** `links` is for other rooms. `attach` takes a connection whose other end has proven to be that node; `refusal` is asked before each of its asks. */
-export const createLinks = (here: Pick<Here, 'signal'>) => {
+export const createLinks = (here: Pick<Here, 'signal'>, isAlive: (node: string) => boolean = () => true) => {
   const wires = new Map<string, readonly Wire[]>();
   const answers = new Map<string, Answer>();
   const limited = createLimits();
@@ -42,6 +44,7 @@ export const createLinks = (here: Pick<Here, 'signal'>) => {
     answer: ({ name, input, output }, answer) =>
       void answers.set(name, async (given, by) => output.parse(await answer(parseMessage(input, given, `the input of ${name}`), by))),
     linked: () => [...wires.keys()],
+    statusTimeoutMs: (node) => (isAlive(node) ? STATUS_TIMEOUT_MS.alive : STATUS_TIMEOUT_MS.silent),
     onLinked: (listener) => void listeners.push(listener),
   };
 

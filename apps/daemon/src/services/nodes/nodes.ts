@@ -24,7 +24,6 @@ export type Neighbours = {
 };
 type Deps = Pick<Here, 'clock' | 'etcd' | 'events'> & Neighbours & { readonly store: NodesStore; readonly links: NodeLinks };
 
-const ASK_MS = 1_000;
 /** One transaction holds no more than 128 writes. */
 const FORGET_AT_ONCE = 100;
 
@@ -81,7 +80,9 @@ const describer = async ({ etcd, links, networksOf, poolsOf }: Deps, signal: Abo
   const [{ vms }, pools, networks] = await Promise.all([createVmsStore(etcd).look(signal), poolsOf(signal), networksOf(signal)]);
   return async (row) => {
     const { name } = row;
-    const free = row.isAlive ? await links.call({ node: name, call: nodeCalls.free }, {}, { signal: withTimeout(signal, ASK_MS) }).catch(() => null) : null;
+    const free = row.isAlive
+      ? await links.call({ node: name, call: nodeCalls.free }, {}, { signal: withTimeout(signal, links.statusTimeoutMs(name)) }).catch(() => null)
+      : null;
     const specs = vms.filter(({ value }) => value.node === name).map(({ value }) => value.spec);
     const sum = (key: 'cpus' | 'memoryBytes'): number => specs.reduce((total, spec) => total + spec[key], 0);
     return {

@@ -9,6 +9,7 @@ import { lazy } from '../../kit/lazy';
 import type { Wire } from '../../kit/wire';
 import { createNodesStore } from '../../store/nodes-store';
 import { type AdmissionHere, type Caller, callerOf, createAdmission, type ProveToken, refusalOf, type Shown } from './admission';
+import { followDepartures } from './departed-replicas';
 import { createLinks } from './links';
 import { createNodes, infoOf, type Neighbours } from './nodes';
 import { openPresence, type PresenceHere } from './presence';
@@ -27,13 +28,14 @@ const BRIEF_MS = 10_000;
 export const openNodesRoom = (here: NodesHere, given: Given) => {
   const { signal } = here;
   const store = createNodesStore(here.etcd);
-  const { links, attach } = createLinks(here);
+  const { links, attach } = createLinks(here, (node): boolean => presence.known()?.leases.has(node) ?? false);
   const linked = new Map<Wire, Caller>();
   const refusal = (caller: Caller): AppError | null => refusalOf(here, presence.known(), caller);
   const cutRefused = (): void => {
     for (const [wire, caller] of linked) if (refusal(caller) !== null) wire.close();
   };
   const presence = openPresence(here, { store, onChange: cutRefused });
+  followDepartures(here, { store, backupsOn: given.backupsOn });
   const { certify, join } = createAdmission(here, { store, proveToken: given.proveToken });
 
   const brief = async (node: string, wire: Wire): Promise<void> => {

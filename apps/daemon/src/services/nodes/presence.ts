@@ -66,10 +66,15 @@ export const openPresence = (here: PresenceHere, { store, onChange }: { readonly
     return false;
   };
 
+  const isFullMember = async (name: string, at: AbortSignal): Promise<boolean> =>
+    (await etcd.memberList({ signal: at })).some((member) => member.name === name && (!member.isLearner || member.isStandby));
+
   /** Makes the record, too: of a replica that has become a node, and of a node that restored data do not know. */
   const heartbeat = async ({ name, publicKeyPem }: Caller, facts: NodeFacts, at: AbortSignal): Promise<{ everyMs: number }> => {
     if (await renews(name, facts, at)) return { everyMs };
     const found = await store.get(name, at);
+    // The node of a joining replica is created once the join can no longer be undone.
+    if (found === null && publicKeyPem === null && !(await isFullMember(name, at))) return { everyMs: FOLLOW_AGAIN_MS };
     if (found === null) requireFeature('machines', here.observer.feed.get().members);
     const before: NodeRow = found?.value ?? { v: 1, name, publicKeyPem, facts, isAlive: false, sinceMs: 0, isDrained: false, joinedAtMs: clock.now() };
     if (before.publicKeyPem !== publicKeyPem) throw new AppError('CONFLICT', { message: `another host is the node ${name}` });

@@ -25,7 +25,6 @@ import { provePool, unmark } from './trial';
 type OnNode = Pool['nodes'][number];
 
 const POOLS_MAX = 64;
-const ASK_MS = 1_000;
 const LIST_MS = 5_000;
 /** What was heard is asked anew after this, beside the answer. */
 const HEARD_MS = 10_000;
@@ -36,7 +35,7 @@ export const createPools = (deps: PoolsDeps) => {
   const { clock, links, store } = deps;
   const heard = new Map<string, { readonly freeBytes: number | null; readonly atMs: number }>();
   const askSpace = async (pool: PoolPlace, node: string, signal: AbortSignal): Promise<OnNode> => {
-    const now = await links.call({ node, call: poolCalls.space }, { pool }, { signal: withTimeout(signal, ASK_MS) }).then(
+    const now = await links.call({ node, call: poolCalls.space }, { pool }, { signal: withTimeout(signal, links.statusTimeoutMs(node)) }).then(
       (space): OnNode => ({ node, state: 'ready', problem: null, ...space }),
       (thrown: unknown): OnNode => {
         const { code, message } = toAppError(thrown);

@@ -3,7 +3,10 @@ import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { Counter, Gauge, Registry } from 'prom-client';
 import { withTimeout } from '../../kit/abort';
 import type { VmsDeps } from './deps';
-import { ASK_MS, askNodes } from './view';
+import { askNodesPatiently } from './view';
+
+/** Half of the default scrape timeout of Prometheus. */
+const READ_MS = 5_000;
 
 const COUNTERS = [
   ['cpuSeconds', 'quorate_vm_cpu_seconds_total', 'Processor time of its process.'],
@@ -17,11 +20,12 @@ const COUNTERS = [
 export const vmMetricsText = async (deps: VmsDeps): Promise<string> => {
   const { links } = deps;
   const nodes = links.linked();
-  const signal = withTimeout(deps.signal, ASK_MS);
+  const countersOf = (node: string) =>
+    links.call({ node, call: vmCalls.counters }, {}, { signal: withTimeout(deps.signal, links.statusTimeoutMs(node)) }).catch(() => ({ vms: [] }));
   const [look, heard, answers] = await Promise.all([
-    deps.store.look(signal).catch(() => null),
-    askNodes(deps, nodes, deps.signal),
-    Promise.all(nodes.map(async (node) => ({ node, ...(await links.call({ node, call: vmCalls.counters }, {}, { signal }).catch(() => ({ vms: [] }))) }))),
+    deps.store.look(withTimeout(deps.signal, READ_MS)).catch(() => null),
+    askNodesPatiently(deps, nodes, deps.signal),
+    Promise.all(nodes.map(async (node) => ({ node, ...(await countersOf(node)) }))),
   ]);
   if (look === null) return '';
   const registry = new Registry();

@@ -10,16 +10,25 @@ import type { VmsDeps } from './deps';
 import { quotaOf, usedAmounts } from './quota';
 import { findVm, isAlive, openJobOf } from './tasks';
 
-/** A node answers from memory. */
-export const ASK_MS = 1_500;
+/** For decisions that wait and ask again when a node is silent. A node answers from memory. */
+const ASK_MS = 1_500;
 const LOG_BYTES = 64 * 1024;
 
 /** By node, and there by id; a node that does not answer is left out. */
 export type Heard = ReadonlyMap<string, ReadonlyMap<string, VmStatus>>;
 
-export const askNodes = async ({ links }: Pick<VmsDeps, 'links'>, nodes: Iterable<string>, signal: AbortSignal): Promise<Heard> => {
+export const askNodes = ({ links }: Pick<VmsDeps, 'links'>, nodes: Iterable<string>, signal: AbortSignal): Promise<Heard> =>
+  listVms({ links, timeoutMs: () => ASK_MS }, nodes, signal);
+
+/** Like `askNodes`, for states that are shown to people. It waits longer, so that the VMs of a slow node are not shown as unknown. */
+export const askNodesPatiently = ({ links }: Pick<VmsDeps, 'links'>, nodes: Iterable<string>, signal: AbortSignal): Promise<Heard> =>
+  listVms({ links, timeoutMs: links.statusTimeoutMs }, nodes, signal);
+
+type Listing = Pick<VmsDeps, 'links'> & { readonly timeoutMs: (node: string) => number };
+
+const listVms = async ({ links, timeoutMs }: Listing, nodes: Iterable<string>, signal: AbortSignal): Promise<Heard> => {
   const ask = async (node: string) => {
-    const answer = await links.call({ node, call: vmCalls.list }, {}, { signal: withTimeout(signal, ASK_MS) }).catch(() => null);
+    const answer = await links.call({ node, call: vmCalls.list }, {}, { signal: withTimeout(signal, timeoutMs(node)) }).catch(() => null);
     return answer === null ? [] : [[node, new Map(answer.vms.map((status) => [status.id, status]))] as const];
   };
   const heard = new Map((await Promise.all([...new Set(nodes)].map(ask))).flat());
@@ -72,7 +81,7 @@ export const createView = (deps: VmsDeps) => {
       const fitting = searched(all, search, wordsOf).filter((row) => node === undefined || row.node === node);
       const rest = fitting.filter(({ spec }) => spec.name > cursor);
       const rows = rest.slice(0, limit);
-      const heard = await askNodes(
+      const heard = await askNodesPatiently(
         deps,
         rows.map((row) => row.node),
         signal,
@@ -88,7 +97,7 @@ export const createView = (deps: VmsDeps) => {
     /** Throws NOT_FOUND. */
     get: async (name: string, signal: AbortSignal): Promise<Vm> => {
       const { value: row } = await findVm(deps, name, signal);
-      return toVm(deps, { row, heard: await askNodes(deps, [row.node], signal) }, signal);
+      return toVm(deps, { row, heard: await askNodesPatiently(deps, [row.node], signal) }, signal);
     },
     /** Throws NOT_FOUND, NODE_UNREACHABLE. */
     figures: async (name: string, signal: AbortSignal) => {
