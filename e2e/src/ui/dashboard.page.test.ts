@@ -53,6 +53,17 @@ describe.runIf(hasBrowser)('the dashboard of three replicas', () => {
     dashboard = createDashboardPage(page);
   });
 
+  it('says that replicas are slow, and keeps its actions enabled', async () => {
+    played.replica().setSlow('quorate-1', 'quorate-2');
+    await expectPage(page.getByRole('status').filter({ hasText: 'Replicas respond slowly: quorate-1, quorate-2' })).toBeVisible();
+    await expectPage(dashboard.member('quorate-2')).toContainText('Slow');
+    await expectPage(dashboard.tolerance).toContainText('Survives 1 more failure');
+    await expectPage(page.getByRole('button', { name: 'Add a replica' }).first()).toBeEnabled();
+    await takePicture(page, 'slow-light');
+    await expectAccessible(page);
+    played.replica().setSlow();
+  });
+
   it('shows a replica that does not answer, and no quorum without another', async () => {
     played.replica().setAway('quorate-2');
     await expectPage(dashboard.member('quorate-2')).toContainText('Unreachable');

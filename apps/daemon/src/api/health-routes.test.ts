@@ -101,11 +101,11 @@ describe('health routes', () => {
     }
   });
 
-  it('give up on a check that hangs', async () => {
+  it('give up on a check that hangs', { timeout: 20_000 }, async () => {
     const other = await servePublic({ fake: fakeServices({ health: { check: () => new Promise(() => undefined) } }) });
     try {
       const response = await fetch(`${other.url}/readyz`);
-      expect([response.status, await response.json()]).toEqual([503, { status: 'fail', reason: 'not done within 2000 ms' }]);
+      expect([response.status, await response.json()]).toEqual([503, { status: 'fail', reason: 'not done within 6000 ms' }]);
     } finally {
       await other.close();
     }

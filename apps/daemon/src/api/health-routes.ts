@@ -14,7 +14,7 @@ import type { ApiServices } from './services';
 export const HEALTH_BODY = z.object({ status: z.enum(['ok', 'fail']), reason: z.string().nullable() });
 
 /** Longest wait for the check behind one answer. */
-export const HEALTH_TIMEOUT_MS = 2_000;
+export const HEALTH_TIMEOUT_MS = 6_000;
 const DEFAULT_NOT_LEADER = 404;
 /** Some balancers with some backends each never wait for one another; a flood costs etcd no more than this. */
 export const CHECKS_AT_ONCE = 8;
@@ -30,8 +30,10 @@ type HealthRoute = {
   readonly judge: (health: Health) => Verdict;
 };
 
-const judgeReady = (health: Health): Verdict => ({ ok: health.ready, reason: health.ready ? null : (health.reason ?? 'not ready') });
-const judgeQuorum = (health: Health): Verdict => ({ ok: health.hasQuorum, reason: health.hasQuorum ? null : (health.reason ?? 'no quorum') });
+/** The reason of a replica that is ready can only be that it is slow. */
+const slownessOf = (health: Health): string | null => (health.ready ? health.reason : null);
+const judgeReady = (health: Health): Verdict => ({ ok: health.ready, reason: health.ready ? health.reason : (health.reason ?? 'not ready') });
+const judgeQuorum = (health: Health): Verdict => ({ ok: health.hasQuorum, reason: health.hasQuorum ? slownessOf(health) : (health.reason ?? 'no quorum') });
 /** A leader that cannot serve gets no traffic either. */
 const judgeLeader = (health: Health): Verdict => {
   if (!health.isLeader) return { ok: false, reason: health.ready ? 'another replica leads' : (health.reason ?? 'this replica does not lead') };
@@ -78,7 +80,8 @@ const CHECKED_ROUTES: readonly HealthRoute[] = [
     path: '/v1/health/active',
     summary: 'Is this replica the active one, which the address of the cluster leads to',
     badStatus: 503,
-    judge: (health) => (health.isActive === true ? judgeReady(health) : { ok: false, reason: health.reason ?? 'this replica is not the active one' }),
+    judge: (health) =>
+      health.isActive === true ? judgeReady(health) : { ok: false, reason: (health.ready ? null : health.reason) ?? 'this replica is not the active one' },
     responses: { 200: 'It is: at most one replica says so.', 503: 'It is not, or `virtual` is not configured.' },
   },
   {

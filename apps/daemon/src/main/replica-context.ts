@@ -91,6 +91,7 @@ export const createReplicaContext = (options: RunOptions, given: Given) => {
         ...noted.told(),
         links: recorder.links(),
         lastEventId: newestEvent.id(),
+        latestEventAtMs: newestEvent.latestAtMs(),
         backups: backupsNow.health(),
         outward: { waiting: waits.all(), ...outward.told() },
         restore: restoreUnderWay(given.journal.current()),

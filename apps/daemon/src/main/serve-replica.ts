@@ -170,11 +170,14 @@ const beginServing = async (serving: Serving, { active, alerts, certs, corruptio
 
 /** The new leader itself tells that it leads: every change is told once, by somebody who knows. Ends with the context. */
 const reportLeadership = async (context: ReplicaContext): Promise<void> => {
-  let before = context.observer.feed.get().leaderId;
+  const atStart = context.observer.feed.get();
+  // Raft elects at most one leader per term, so the term identifies the election.
+  let reportedTerm = atStart.leaderId === null ? 0n : BigInt(atStart.raftTerm);
   for await (const { leaderId, raftTerm } of context.observer.feed.watch(context.signal)) {
     const { memberId, name } = context.self();
-    if (leaderId === memberId && before !== memberId) context.events.record({ type: 'leader.changed', subject: name, detail: `term ${raftTerm}` });
-    before = leaderId;
+    if (leaderId !== memberId || BigInt(raftTerm) <= reportedTerm) continue;
+    reportedTerm = BigInt(raftTerm);
+    context.events.record({ type: 'leader.changed', subject: name, detail: `term ${raftTerm}` });
   }
 };
 

@@ -14,7 +14,7 @@ import { useReader } from '../lib/session/session-context';
 import { useDocumentTitle } from '../lib/use-document-title';
 import { ClusterFailure } from './shell/cluster-failure';
 import { PageSkeleton } from './shell/page-skeleton';
-import { QuorumBanner, RestoreBanner, StaleBanner } from './shell/status-banner';
+import { QuorumBanner, RestoreBanner, SlowBanner, StaleBanner } from './shell/status-banner';
 import { useFault } from './shell/use-fault';
 
 type AppFrameProps = {
@@ -55,6 +55,7 @@ export const AppFrame = ({ title, description, actions, ownHeading = false, chil
       {fault === 'restore' && <RestoreBanner />}
       {fault === 'stale' && <StaleBanner status={status} failure={failure} />}
       {fault === 'quorum' && <QuorumBanner status={status} />}
+      {fault === null && <SlowBanner status={status} />}
       {fault === null && <HeldBanner conditions={status.conditions} />}
       <UnconfirmedChangesBanner />
       {!ownHeading && (

@@ -1,6 +1,7 @@
 import { addressOf } from '@quorate/core/client/endpoints';
 import { ASKED_FOR } from '@quorate/core/client/serving';
 import type { Member } from '@quorate/core/cluster/member';
+import { isUp } from '@quorate/core/cluster/member';
 
 /** Why a replica was left, in words: "stopped answering". The reasons are those of core's client. */
 export const describeFailure = (reason: string): string => {
@@ -36,5 +37,5 @@ export const fateOf = (
   const member = members.find((one) => one.id === id);
   if (member === undefined) return { kind: 'removed' };
   const { phase, publicUrl } = member;
-  return phase === 'ready' && publicUrl !== null && addressOf(publicUrl) !== home ? { kind: 'elsewhere', publicUrl } : null;
+  return isUp({ phase }) && publicUrl !== null && addressOf(publicUrl) !== home ? { kind: 'elsewhere', publicUrl } : null;
 };

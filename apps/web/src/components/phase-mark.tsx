@@ -1,5 +1,5 @@
 import type { Member, MemberPhase } from '@quorate/core/cluster/member';
-import { CircleDashed, CirclePause, CircleX, type LucideIcon, RefreshCw } from 'lucide-react';
+import { CircleDashed, CirclePause, CircleX, Hourglass, type LucideIcon, RefreshCw } from 'lucide-react';
 import type { Tone } from '../ui/tone';
 import { ToneMark } from '../ui/tone-mark';
 
@@ -8,6 +8,7 @@ type PhaseLook = { readonly tone: Tone; readonly words: string; readonly icon?: 
 /** How each phase of a member is told. */
 export const phaseLooks = {
   ready: { tone: 'ok', words: 'Ready' },
+  slow: { tone: 'warning', words: 'Slow', icon: Hourglass },
   'catching-up': { tone: 'info', words: 'Catching up', icon: RefreshCw },
   stalled: { tone: 'warning', words: 'Stalled', icon: CirclePause },
   unstarted: { tone: 'neutral', words: 'Not started', icon: CircleDashed },

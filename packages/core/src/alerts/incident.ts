@@ -6,7 +6,7 @@
  */
 import { z } from 'zod';
 import type { ClusterStatus } from '../api/cluster';
-import type { Member } from '../cluster/member';
+import { isUp, type Member } from '../cluster/member';
 import { restartingNow } from '../cluster/safety';
 import type { EventType } from '../events/event';
 import { type Condition, ConditionSchema, type Severity } from '../health/condition';
@@ -79,6 +79,8 @@ const ELECTION_MS = 5_000;
 export const SETTLE_MS = 15_000;
 /** A replica that an upgrade, a CA rotation or a restore restarts is back by then. */
 export const PLANNED_MS = 60_000;
+/** A short load peak does not raise an alert. */
+const SLOW_MS = PLANNED_MS;
 /** By then each replica has asked the others anew, also after their connections broke. */
 const LOOKED_AGAIN_MS = 5_000;
 /** The own etcd is missed at once, where others are given three seconds. */
@@ -93,11 +95,11 @@ export const findingsOf = ({ status, hasLeader }: Pick<IncidentView, 'hasLeader'
 
 /** Who speaks for all that can reach each other: the first voter in contact, whether or not there is a leader. */
 const speakerOf = ({ members, servedBy }: IncidentView['status'], except: string | null = null): string =>
-  members.find(({ name, role, phase }) => role === 'voter' && phase === 'ready' && name !== except)?.name ?? servedBy.name;
+  members.find((member) => member.role === 'voter' && isUp(member) && member.name !== except)?.name ?? servedBy.name;
 
 /** Whether it is for this replica to tell of it and to resolve it. Nobody takes over what is said about itself: it may be the one that cannot see it. */
 export const isOwn = (incident: Incident, status: IncidentView['status']): boolean => {
-  const isThere = incident.by === status.servedBy.name || status.members.some(({ name, phase }) => name === incident.by && phase === 'ready');
+  const isThere = incident.by === status.servedBy.name || status.members.some((member) => member.name === incident.by && isUp(member));
   return (isThere ? incident.by : speakerOf(status, incident.subject)) === status.servedBy.name;
 };
 
@@ -128,6 +130,7 @@ const planRaise = (view: IncidentView, key: string, condition: Condition): Step[
 };
 
 const graceOf = ({ code, subject }: Condition, { conditions, members }: IncidentView['status']): number => {
+  if (code === 'REPLICAS_SLOW') return SLOW_MS;
   if (!isOutage(code)) return code === 'NO_LEADER' ? ELECTION_MS : 0;
   if (restartingNow(conditions).length > 0) return PLANNED_MS;
   const missing = members.filter(({ name, phase }) => phase === 'unreachable' && (subject === null || name === subject));
@@ -146,7 +149,7 @@ const planResolve = (view: IncidentView, key: string, incident: Incident): Step[
   const { status, hasLeader } = view;
   const member = status.members.find(({ name }) => name === incident.subject);
   // Of one that is away, or under maintenance, nothing is known to have passed.
-  if (!isOwn(incident, status) || (member !== undefined && member.role !== 'learner' && member.phase !== 'ready')) return [];
+  if (!isOwn(incident, status) || (member !== undefined && member.role !== 'learner' && !isUp(member))) return [];
   if (incident.code !== 'MEMBER_UNREACHABLE' && (!hasLeader || member?.maintenance)) return [];
   if (!isOutage(incident.code) && view.unchangedMs(key) < SETTLE_MS) return [];
   const untilMs = Math.round(view.nowMs - (isOutage(incident.code) ? 0 : view.unchangedMs(key)));

@@ -119,3 +119,25 @@ describe('a preview of a hand-over', () => {
     expect(() => previewLeadership(healthy, 'ff')).toThrow(expect.objectContaining({ code: 'MEMBER_NOT_FOUND' }));
   });
 });
+
+describe('while voters are slow', () => {
+  const slow = (id: string, part: Partial<Member> = {}) => shown(id, { phase: 'slow', ...part });
+
+  it('allows what does not endanger the quorum', () => {
+    const learner = shown('d', { role: 'learner', phase: 'stalled' });
+    const members = [leader, slow('b'), slow('c'), learner];
+    expect(memberActions(members, slow('b'))).toMatchObject({ set: { allowed: true }, drain: { allowed: true } });
+    expect(memberActions(members, learner).evict).toMatchObject({ allowed: true, needsForce: false });
+  });
+
+  it('is as careful with removals and restarts as if they were down, without calling them down', () => {
+    const reason = expect.stringContaining('respond slowly');
+    expect(memberActions([leader, slow('b'), slow('c')], leader).remove).toMatchObject({ allowed: false, reason });
+    expect(memberActions([leader, follower, slow('c')], follower).restart).toMatchObject({ needsForce: true, reason });
+    expect(memberActions([leader, follower, shown('c'), shown('d'), slow('e')], follower).remove).toMatchObject({ needsForce: true, reason });
+  });
+
+  it('does not take a slow voter for one that is lost anyway', () => {
+    expect(memberActions([leader, follower, slow('c')], slow('c')).remove).toMatchObject({ needsForce: true });
+  });
+});

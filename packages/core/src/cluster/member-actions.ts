@@ -4,10 +4,10 @@
  * Pure. "Allowed" means that the picture of the cluster speaks for it; the replica that carries it out looks again (etcd's own checks and the
  * lag gate of a promotion included). What can never be done is in the table as well, with what to do instead.
  */
-import type { Member } from './member';
+import { isUp, type Member } from './member';
 import { inNaturalOrder } from './natural-order';
 import { previewRemoval } from './preview-change';
-import { reportQuorum, toQuorumMember } from './quorum';
+import { reportDependableQuorum, reportQuorum, toQuorumMember } from './quorum';
 import { whyNoStandby } from './standby';
 
 export const MEMBER_ACTIONS = ['transfer', 'set', 'drain', 'restart', 'promote', 'evict', 'remove', 'demote'] as const;
@@ -60,6 +60,7 @@ export const whyNotLead = (member: Member): string | null => {
   if (member.role !== 'voter') return `It is a ${member.role}: only a voter can lead.`;
   if (member.leadership === 'never') return 'It is a witness: it votes, and does not lead.';
   if (member.maintenance !== null) return 'It is under maintenance.';
+  if (member.phase === 'slow') return 'It responds slowly, and every write would wait for it.';
   return member.phase === 'ready' ? null : 'It is not in contact, and would leave the cluster without a leader until an election.';
 };
 
@@ -80,17 +81,20 @@ const judgeDuty = (members: readonly Member[], member: Member): Permission => {
 
 const judgeRestart = (members: readonly Member[], member: Member): Permission => {
   if (member.role === 'learner') return no('It is a learner: its join is under way.');
-  if (member.phase !== 'ready') return no('It is not in contact, and would not hear of it.', 'On its host: "systemctl restart quorated".');
+  if (!isUp(member)) return no('It is not in contact, and would not hear of it.', 'On its host: "systemctl restart quorated".');
   const why = whyNoChange(members);
   if (why !== null) return no(why);
-  const isNeeded = member.role === 'voter' && reportQuorum(members.map(toQuorumMember)).toleranceNow === 0;
-  return isNeeded ? { allowed: true, needsForce: true, reason: 'Nothing can be written until it is back.' } : yes;
+  if (member.role !== 'voter' || reportDependableQuorum(members).toleranceNow > 0) return yes;
+  const isNeeded = reportQuorum(members.map(toQuorumMember)).toleranceNow === 0;
+  const reason = isNeeded ? 'Nothing can be written until it is back.' : 'Voters respond slowly, so writes may stop until it is back.';
+  return { allowed: true, needsForce: true, reason };
 };
 
 const judgePromote = (members: readonly Member[], member: Member): Permission => {
   if (member.role === 'voter') return no('It has a vote already.');
   const why = whyNoChange(members);
   if (why !== null) return no(why);
+  if (member.phase === 'slow') return no('It responds slowly, and as a voter it would be needed for quorum.', 'Promote it when it is ready.');
   if (member.phase === 'catching-up' || member.phase === 'ready') return yes;
   return no(
     'It is not in contact: as a voter it would be needed for quorum and could not answer.',

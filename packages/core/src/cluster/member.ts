@@ -20,11 +20,15 @@ export type MemberRole = z.infer<typeof MemberRoleSchema>;
  * - `catching-up`: a learner that copies the log
  * - `stalled`: a learner without progress (it is evicted when that lasts)
  * - `ready`: a voter or a standby in contact
- * - `unreachable`: one of those that nobody has heard of for a while
+ * - `slow`: a voter or a standby that is up, but responds slowly. It counts toward quorum; safety checks do not rely on it
+ * - `unreachable`: a voter or a standby that nobody has heard of for a while
  */
-export const MEMBER_PHASES = ['unstarted', 'catching-up', 'stalled', 'ready', 'unreachable'] as const;
+export const MEMBER_PHASES = ['unstarted', 'catching-up', 'stalled', 'ready', 'slow', 'unreachable'] as const;
 export const MemberPhaseSchema = z.enum(MEMBER_PHASES);
 export type MemberPhase = z.infer<typeof MemberPhaseSchema>;
+
+/** Whether a voter or a standby is up, however slowly it responds. Safety checks require the phase `ready` instead. */
+export const isUp = ({ phase }: { readonly phase: MemberPhase }): boolean => phase === 'ready' || phase === 'slow';
 
 /**
  * Whether a voter is to lead.

@@ -1,7 +1,7 @@
 /** What a cluster would survive after a member is removed or promoted, and whether it may be. Pure. */
 import type { QuorumReport, RemovalPreview } from '../api/cluster';
 import { AppError } from '../errors/app-error';
-import { type QuorumMember, reportQuorum } from './quorum';
+import { type QuorumMember, reportQuorum, withSlowAsDown } from './quorum';
 
 export type RemovalVerdict = Pick<RemovalPreview, 'before' | 'after' | 'verdict' | 'consequences'> & {
   /** For the verdict: the first of the consequences. */
@@ -14,6 +14,8 @@ export type RemovalVerdict = Pick<RemovalPreview, 'before' | 'after' | 'verdict'
  * - `unsafe`: quorum would be gone, tolerance would drop to none, or one voter alone would hold the data
  * - `safe`: everything else; a learner has no vote, so it is safe whenever the change can be committed at all
  *
+ * While voters are slow, the stricter of two verdicts applies: the one with them up, and the one with them down.
+ *
  * @throws AppError MEMBER_NOT_FOUND when no member has this id.
  */
 export const previewRemoval = (members: readonly QuorumMember[], id: string): RemovalVerdict => {
@@ -21,7 +23,7 @@ export const previewRemoval = (members: readonly QuorumMember[], id: string): Re
   if (!member) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the id ${id}`, data: { id } });
   const before = reportQuorum(members);
   const after = reportQuorum(members.filter((candidate) => candidate.id !== id));
-  const { verdict, why } = judgeRemoval(member, before, after);
+  const { verdict, why } = allowForSlowVoters(judgeRemoval(member, before, after), members, member);
   return { before, after, verdict, reasons: [...why], consequences: [...why, ...describeAftermath(member, { before, after, verdict })] };
 };
 
@@ -37,6 +39,18 @@ export const previewPromotion = (members: readonly QuorumMember[], id: string): 
 };
 
 type Judgement = { readonly verdict: RemovalPreview['verdict']; readonly why: readonly string[] };
+
+const STRICTNESS = { safe: 0, unsafe: 1, refused: 2 } as const;
+
+const allowForSlowVoters = (judgement: Judgement, members: readonly QuorumMember[], member: QuorumMember): Judgement => {
+  const slow = members.filter(({ role, isSlow }) => role === 'voter' && isSlow).map(labelOf);
+  if (slow.length === 0 || member.role !== 'voter') return judgement;
+  const dependable = withSlowAsDown(members);
+  const { verdict } = judgeRemoval(member, reportQuorum(dependable), reportQuorum(dependable.filter(({ id }) => id !== member.id)));
+  if (STRICTNESS[verdict] <= STRICTNESS[judgement.verdict]) return judgement;
+  const why = `Quorate cannot verify that enough working voters would remain while these voters respond slowly: ${slow.join(', ')}. Try again when they are ready.`;
+  return { verdict, why: [why, ...judgement.why] };
+};
 
 const judgeRemoval = (member: QuorumMember, before: QuorumReport, after: QuorumReport): Judgement => {
   if (member.role === 'voter' && before.voters === 1) return { verdict: 'refused', why: ['It is the last voter: without it there is no cluster.'] };

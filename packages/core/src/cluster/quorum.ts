@@ -4,7 +4,7 @@
  * Pure: it sees members as (role, up, leader) and nothing else. It never decides on its own to change anything; `membership-plan.ts` does that.
  */
 import type { QuorumReport } from '../api/cluster';
-import type { Member, MemberRole } from './member';
+import { isUp, type Member, type MemberRole } from './member';
 
 /** A member as quorum arithmetic sees it. */
 export type QuorumMember = {
@@ -13,6 +13,8 @@ export type QuorumMember = {
   readonly role: MemberRole;
   /** True while it is in contact with the observer. */
   readonly up: boolean;
+  /** It is up, but responds too slowly for a safety check to rely on it. */
+  readonly isSlow?: boolean;
   readonly isLeader: boolean;
 };
 
@@ -21,9 +23,17 @@ export const toQuorumMember = (member: Member): QuorumMember => ({
   id: member.id,
   name: member.name,
   role: member.role,
-  up: member.phase === 'ready' || member.phase === 'catching-up',
+  up: isUp(member) || member.phase === 'catching-up',
+  ...(member.phase === 'slow' ? { isSlow: true } : {}),
   isLeader: member.isLeader,
 });
+
+/** The same members with the slow ones counted as down, because a member that looks slow may have just failed. */
+export const withSlowAsDown = (members: readonly QuorumMember[]): QuorumMember[] =>
+  members.map((member) => (member.isSlow ? { ...member, up: false } : member));
+
+/** The quorum that a safety check may rely on: only voters that respond in time are counted. */
+export const reportDependableQuorum = (members: readonly Member[]): QuorumReport => reportQuorum(withSlowAsDown(members.map(toQuorumMember)));
 
 /** Votes needed to commit with so many voters: floor(voters / 2) + 1. */
 export const votesNeeded = (voters: number): number => Math.floor(voters / 2) + 1;
@@ -43,6 +53,29 @@ export const reportQuorum = (members: readonly QuorumMember[]): QuorumReport => 
     toleranceNow: Math.max(0, reachable - needed),
   };
   return { ...figures, words: describeQuorum(figures) };
+};
+
+/**
+ * The quorum that a replica reports in its status. etcd decides whether there is one; the status polls only supply the count.
+ *
+ * A leader steps down when it has not heard from a majority for an election timeout (Raft's CheckQuorum: Ongaro, "Consensus:
+ * Bridging Theory and Practice", 6.2). So an etcd member that has a leader is part of a quorum, whatever the polls say.
+ *
+ * @param etcd - Of the local member. `isLeaderOverdue`: it has been without a leader for longer than an election takes.
+ */
+export const reportLiveQuorum = (members: readonly Member[], etcd: { readonly hasLeader: boolean; readonly isLeaderOverdue: boolean }): QuorumReport => {
+  const counted = reportQuorum(members.map(toQuorumMember));
+  const { voters, needed, reachable } = counted;
+  if (voters === 0) return counted;
+  if (etcd.hasLeader && !counted.hasQuorum) {
+    const words = `etcd has quorum, but ${voters - reachable} of ${voters} voters do not answer status requests`;
+    return { ...counted, reachable: needed, hasQuorum: true, words };
+  }
+  if (!etcd.hasLeader && etcd.isLeaderOverdue && counted.hasQuorum)
+    return { ...counted, hasQuorum: false, toleranceNow: 0, words: 'cannot write: etcd has no leader' };
+  if (voters === 1 && !counted.hasQuorum && members.some(({ isSelf, role }) => isSelf && role === 'voter'))
+    return { ...counted, words: 'cannot write: the etcd process of this replica does not respond' };
+  return counted;
 };
 
 /** What a cluster with these figures survives, in words. */

@@ -6,7 +6,7 @@
 import { formatDuration } from '../config/duration';
 import { features, without } from '../versions/features';
 import type { Duties, Standby } from './duties';
-import type { Member } from './member';
+import { isUp, type Member } from './member';
 import { inNaturalOrder } from './natural-order';
 import { previewRemoval, type RemovalVerdict } from './preview-change';
 import { toQuorumMember } from './quorum';
@@ -43,7 +43,7 @@ export const previewDemotion = (members: readonly Member[], member: Member): Rem
   const { before, after, verdict, reasons } = previewRemoval(members.map(toQuorumMember), member.id);
   const what = [
     ...(member.isLeader ? ['It hands leadership over first.'] : []),
-    `Its member is removed, and it joins again by itself as a standby${member.phase === 'ready' ? ', within a minute' : ', when it is back within a day'}: it copies all data anew.`,
+    `Its member is removed, and it joins again by itself as a standby${isUp(member) ? ', within a minute' : ', when it is back within a day'}: it copies all data anew.`,
     ...(after.voters % 2 === 0 ? [`${after.voters} voters survive no more failures than ${after.voters - 1}.`] : []),
   ];
   return { before, after, verdict, reasons, consequences: verdict === 'refused' ? reasons : [...reasons, ...what] };
@@ -113,6 +113,7 @@ export const planStandbys = (view: StandbyView): StandbyStep | null => {
 
 /** Why this standby cannot have a vote now; null: it can. */
 export const whyNoVote = ({ phase, lagEntries }: Member, maxLagEntries: number): string | null => {
+  if (phase === 'slow') return 'it responds slowly, and as a voter it would be needed for quorum';
   if (phase !== 'ready' || lagEntries === null) return 'it is not in contact: as a voter it would be needed for quorum and could not answer';
   return lagEntries > maxLagEntries ? `it is ${lagEntries} entries behind; at most ${maxLagEntries} are allowed` : null;
 };

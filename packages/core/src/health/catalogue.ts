@@ -12,6 +12,7 @@ import type { Condition, ConditionCode } from './condition';
 import { aboutDisks, type DiskFacts } from './disk-words';
 import { list } from './list';
 import { aboutOutward, type OutwardFacts } from './outward-words';
+import { describeNoQuorum, describeOwnEtcdDown, describeSlowReplicas, type NoQuorumFacts } from './quorum-conditions';
 import { ago, duration } from './spans';
 import { aboutTime, type TimeFacts } from './time-words';
 import { aboutVersions, type VersionFacts } from './version-words';
@@ -25,7 +26,7 @@ export type ConditionFacts = AddressFacts &
   BackupFacts &
   OutwardFacts &
   DiskFacts & {
-    NO_QUORUM: { readonly voters: number; readonly needed: number; readonly reachable: number; readonly down: readonly string[] };
+    NO_QUORUM: NoQuorumFacts;
     NO_LEADER: { readonly reachable: number; readonly voters: number };
     TOLERANCE_ZERO: { readonly voters: number; readonly reachable: number; readonly down: readonly string[] };
     EVEN_VOTERS: { readonly voters: number; readonly toleranceNominal: number };
@@ -35,10 +36,12 @@ export type ConditionFacts = AddressFacts &
     /** `told`: its quorated answers, and says why its etcd does not serve; null: it does not answer. */
     MEMBER_UNREACHABLE: {
       readonly isStandby?: boolean;
+      readonly isSelf?: boolean;
       readonly name: string;
       readonly lastContactAt: string | null;
       readonly told: { readonly reason: string; readonly remedy: string } | null;
     };
+    REPLICAS_SLOW: { readonly names: readonly string[] };
     MEMBER_IN_MAINTENANCE: Maintenance & { readonly name: string; readonly isUp: boolean };
     LEARNER_STALLED: { readonly name: string; readonly reason: string };
     LEARNER_DANGLING: { readonly id: string; readonly name: string; readonly peerUrl: string };
@@ -81,14 +84,7 @@ const ROTATION_SLOW_MS = 10 * 60_000;
 export const DATABASE_CRITICAL_PART = 0.95;
 
 const aboutQuorum = {
-  NO_QUORUM: ({ voters, needed, reachable, down }) => ({
-    severity: 'critical',
-    title: 'Nothing can be written: a majority of voters is down.',
-    why: 'Every write needs the consent of a majority, so that no replica can go its own way.',
-    evidence: `${reachable} of ${voters} voters are up, ${needed} are needed; down: ${list(down)}`,
-    remedy: `Start ${needed - reachable} of the replicas that are down. They rejoin by themselves with the data they have. Do not remove members and do not delete data directories.`,
-    subject: null,
-  }),
+  NO_QUORUM: describeNoQuorum,
   NO_LEADER: ({ reachable, voters }) => ({
     severity: 'critical',
     title: 'There is no leader: writes wait.',
@@ -147,16 +143,20 @@ const aboutQuorum = {
 } satisfies Partial<{ [Code in ConditionCode]: Entry<Code> }>;
 
 const aboutMembers = {
-  MEMBER_UNREACHABLE: ({ name, lastContactAt, told, isStandby }) => ({
-    severity: 'warning',
-    title: told === null ? `${name} does not answer.` : `etcd on ${name} does not serve.`,
-    why: `${told === null ? 'It may be down, or the network in between' : 'Its quorated runs, and says why'}. ${isStandby ? 'It is a standby: the quorum does not need it' : 'Until it is back the cluster survives one failure less'}.`,
-    evidence: told?.reason ?? (lastContactAt === null ? 'never heard of since this replica started' : `last heard of at ${lastContactAt}`),
-    remedy:
-      told?.remedy ??
-      `Look at the host of ${name}: is quorated running, is its replica port open? With its data whole it goes on by itself, after any absence; where they are damaged it asks to be let in again, and that is told here.`,
-    subject: name,
-  }),
+  MEMBER_UNREACHABLE: ({ name, lastContactAt, told, isStandby, isSelf }) =>
+    isSelf
+      ? describeOwnEtcdDown(name)
+      : {
+          severity: 'warning',
+          title: told === null ? `${name} does not answer.` : `etcd on ${name} does not serve.`,
+          why: `${told === null ? 'It may be down, or the network in between' : 'Its quorated runs, and says why'}. ${isStandby ? 'It is a standby: the quorum does not need it' : 'Until it is back the cluster survives one failure less'}.`,
+          evidence: told?.reason ?? (lastContactAt === null ? 'never heard of since this replica started' : `last heard of at ${lastContactAt}`),
+          remedy:
+            told?.remedy ??
+            `Look at the host of ${name}: is quorated running, is its replica port open? With its data whole it goes on by itself, after any absence; where they are damaged it asks to be let in again, and that is told here.`,
+          subject: name,
+        },
+  REPLICAS_SLOW: describeSlowReplicas,
   MEMBER_IN_MAINTENANCE: ({ name, until, reason, by, isUp }) => ({
     severity: 'info',
     title: `${name} is under maintenance${isUp ? '' : ', and down'}.`,

@@ -2,7 +2,7 @@
 import type { QuorumReport } from '../api/cluster';
 import type { ClockOffset } from '../cluster/clocks';
 import { blocksUpgrade, type EtcdData, isSoundEtcd } from '../cluster/etcd-change';
-import type { Member } from '../cluster/member';
+import { isUp, type Member } from '../cluster/member';
 import { inNaturalOrder } from '../cluster/natural-order';
 import { CLOCK_WARN_MS } from '../join/checks';
 import { type BackupHealth, loneBackups, staleBackups } from './backup-health';
@@ -16,8 +16,12 @@ export type HealthView = {
   readonly quorum: QuorumReport;
   readonly hasLeader: boolean;
   readonly members: readonly Member[];
+  /** Ids of the members that are up and responded slowly within the last seconds. */
+  readonly recentlySlow?: readonly string[];
   /** The clocks that were read, against the time of the cluster. */
   readonly clocks: readonly ClockOffset[];
+  /** The latest time that a stored event names. */
+  readonly latestEventAtMs?: number | null | undefined;
   /** `errors` of this member's etcd status: alarms, and texts such as "etcdserver: no leader". */
   readonly etcdErrors: readonly string[];
   /** etcd.quota_backend_bytes */
@@ -103,6 +107,8 @@ export const DATABASE_WARN_PART = 0.8;
 export const DATABASE_WARN_FULL_MS = 3 * 86_400_000;
 /** Below this part a fast growth is the beginning of something, and its line points anywhere. */
 const DATABASE_FORECAST_PART = 0.3;
+/** Less than this is an ordinary correction of the clock. */
+const BEHIND_DATA_MS = 3_600_000;
 /** An undone join is news for an hour. */
 export const UNDONE_NEWS_MS = 3_600_000;
 
@@ -111,6 +117,7 @@ export const evaluateConditions = (view: HealthView): Condition[] =>
   underMaintenance(view, [
     ...evaluateQuorum(view),
     ...evaluateMembers(view),
+    ...evaluateSlowness(view),
     ...view.rejoins.map(({ name, reason, askedAtMs }) => buildCondition('REJOIN_WAITING', { name, reason, agoMs: Math.max(0, view.nowMs - askedAtMs) })),
     ...view.boundWork.flatMap((work) =>
       work.kind === undefined && view.members.some(({ name }) => name === work.replica) ? [] : [buildCondition('WORK_FOR_NOBODY', work)],
@@ -118,6 +125,7 @@ export const evaluateConditions = (view: HealthView): Condition[] =>
     ...view.failingChannels.map((failing) => buildCondition('ALERTS_FAILING', failing)),
     ...evaluateUpgrade(view),
     ...evaluateClocks(view),
+    ...evaluateLoneClock(view),
     ...evaluateStorage(view),
     ...evaluateDisks(view),
     ...view.corrupt.map(({ name, revision, hash, majorityHash, majority }) =>
@@ -140,8 +148,8 @@ export const evaluateConditions = (view: HealthView): Condition[] =>
 
 /** Whoever repairs a replica knows what is wrong with it, and that the cluster does without it meanwhile. What is critical is told all the same. */
 const underMaintenance = ({ members }: HealthView, conditions: Condition[]): Condition[] => {
-  const marks = members.flatMap(({ name, phase, maintenance }) => (maintenance === null ? [] : [{ ...maintenance, name, isUp: phase === 'ready' }]));
-  const down = members.filter(({ role, phase }) => role === 'voter' && phase !== 'ready');
+  const marks = members.flatMap(({ name, phase, maintenance }) => (maintenance === null ? [] : [{ ...maintenance, name, isUp: isUp({ phase }) }]));
+  const down = members.filter(({ role, phase }) => role === 'voter' && !isUp({ phase }));
   const isForeseen = down.length > 0 && down.every(({ maintenance }) => maintenance !== null);
   return [
     ...conditions
@@ -161,9 +169,10 @@ const evaluateQuorum = (view: HealthView): Condition[] => {
   const { quorum, hasLeader, members } = view;
   const { voters, needed, reachable } = quorum;
   if (voters === 0) return [];
-  const down = members.filter(({ role, phase }) => role === 'voter' && phase !== 'ready').map(labelOf);
+  const down = members.filter(({ role, phase }) => role === 'voter' && !isUp({ phase })).map(labelOf);
   // Without quorum there is no leader and no tolerance either: one finding says it all.
-  if (!quorum.hasQuorum) return isChangingOver(view) ? [] : [buildCondition('NO_QUORUM', { voters, needed, reachable, down })];
+  const isOwnEtcd = voters === 1 && members.some(({ isSelf, role, phase }) => isSelf && role === 'voter' && !isUp({ phase }));
+  if (!quorum.hasQuorum) return isChangingOver(view) ? [] : [buildCondition('NO_QUORUM', { voters, needed, reachable, down, isOwnEtcd })];
   const found: Condition[] = [];
   if (!hasLeader) found.push(buildCondition('NO_LEADER', { reachable, voters }));
   if (quorum.toleranceNow === 0) found.push(buildCondition('TOLERANCE_ZERO', { voters, reachable, down }));
@@ -181,11 +190,16 @@ const evaluateMembers = ({ members, troubles, rejoins }: HealthView): Condition[
   members.flatMap((member) => {
     const name = labelOf(member);
     const away = { name, lastContactAt: member.lastContactAt, told: troubles.get(member.id) ?? asksBack(rejoins, name), isStandby: member.role === 'standby' };
-    if (member.role !== 'learner') return member.phase === 'unreachable' ? [buildCondition('MEMBER_UNREACHABLE', away)] : [];
+    if (member.role !== 'learner') return member.phase === 'unreachable' ? [buildCondition('MEMBER_UNREACHABLE', { ...away, isSelf: member.isSelf })] : [];
     if (member.join === null) return [buildCondition('LEARNER_DANGLING', { id: member.id, name: member.name, peerUrl: member.peerUrls.join(', ') })];
     if (member.phase !== 'stalled') return [];
     return [buildCondition('LEARNER_STALLED', { name, reason: member.join.stallReason ?? 'no progress' })];
   });
+
+const evaluateSlowness = ({ members, recentlySlow = [], quorum }: HealthView): Condition[] => {
+  const names = members.filter(({ id, role, maintenance }) => recentlySlow.includes(id) && role !== 'learner' && maintenance === null).map(labelOf);
+  return names.length > 0 && quorum.hasQuorum ? [buildCondition('REPLICAS_SLOW', { names })] : [];
+};
 
 /** While one is under way, two versions are its work. */
 const evaluateUpgrade = (view: HealthView): Condition[] => {
@@ -218,6 +232,13 @@ const evaluateClocks = ({ members, clocks }: HealthView): Condition[] => {
     const others = members.filter((other) => other !== member && clocks.some((clock) => clock.memberId === other.id)).map(labelOf);
     return [buildCondition('CLOCK_SKEW', { name: labelOf(member), offsetMs, others, isOutvoted: voters > 2 || member.role !== 'voter' })];
   });
+};
+
+/** A single replica has no other clock to compare with, but its own data show what time it has been already. */
+const evaluateLoneClock = ({ members, latestEventAtMs, nowMs }: HealthView): Condition[] => {
+  const [only, ...others] = members;
+  if (only === undefined || others.length > 0 || !latestEventAtMs || latestEventAtMs - nowMs < BEHIND_DATA_MS) return [];
+  return [buildCondition('CLOCK_BEHIND_DATA', { name: labelOf(only), behindMs: latestEventAtMs - nowMs, latestAt: new Date(latestEventAtMs).toISOString() })];
 };
 
 const evaluateStorage = ({ members, etcdErrors, quotaBytes, fullInMs, unreadableKeys }: HealthView): Condition[] => {

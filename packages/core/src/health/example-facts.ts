@@ -21,6 +21,7 @@ export const exampleFacts: { readonly [Code in ConditionCode]: ConditionFacts[Co
   EVEN_VOTERS: { voters: 4, toleranceNominal: 1 },
   GENERATIONS_DIVERGED: { generation: 1, other: 'quorate-4', otherGeneration: 3 },
   RECOVERED_ALONE: { name: 'quorate-1', at: '2026-03-01T11:00:00.000Z', fromGeneration: 1 },
+  REPLICAS_SLOW: { names: ['quorate-1', 'quorate-2'] },
   MEMBER_UNREACHABLE: { name: 'quorate-1', lastContactAt: null, told: null },
   MEMBER_IN_MAINTENANCE: { name: 'quorate-1', until: '2026-03-01T11:00:00.000Z', reason: 'new disk', by: 'ada', isUp: true },
   ADDRESS_MOVED: { name: 'quorate-0', from: 'https://10.0.0.1:2380', to: 'https://10.0.1.1:2380', others: ['quorate-1', 'quorate-2'] },
@@ -66,6 +67,7 @@ export const exampleFacts: { readonly [Code in ConditionCode]: ConditionFacts[Co
   CA_KEY_MISSING: { name: 'quorate-1' },
   CLUSTER_KEY_MISSING: { name: 'quorate-1' },
   UPGRADE_RUNNING: { to: 'etcd 3.6.17', now: 'n1 restarts', stoppedWhy: null, sinceMs: 1_000 },
+  CLOCK_BEHIND_DATA: { name: 'quorate-0', behindMs: 40 * 86_400_000, latestAt: '2026-02-11T03:04:05.000Z' },
   CLOCK_SKEW: { name: 'quorate-1', offsetMs: -5_000, others: ['quorate-0'], isOutvoted: false },
   VERSION_SKEW: { what: 'etcd', versions: ['3.5.1', '3.6.0'], downgradeTo: null, defects: ['3.5.1'] },
   FILE_PERMISSIONS_UNSAFE: {

@@ -5,6 +5,8 @@ import { list } from './list';
 export type TimeFacts = {
   /** `offsetMs`: ahead of the time of the cluster. `others`: whose clocks it was compared with. `isOutvoted`: they are the majority. */
   CLOCK_SKEW: { readonly name: string; readonly offsetMs: number; readonly others: readonly string[]; readonly isOutvoted: boolean };
+  /** `latestAt`: the time of the newest event, ISO 8601. */
+  CLOCK_BEHIND_DATA: { readonly name: string; readonly behindMs: number; readonly latestAt: string };
   /** Milliseconds until it holds (above 0: it does not yet), and until it ends. */
   CA_DATES: { readonly untilValidMs: number; readonly leftMs: number; readonly notBefore: string; readonly notAfter: string };
   CERTIFICATE_EXPIRING: {
@@ -30,6 +32,14 @@ export const aboutTime = {
       : 'Two clocks cannot outvote each other: schedules, sessions and tokens go by the other one, which may be the wrong one.',
     evidence: `compared with ${others.length === 1 ? 'the clock' : 'the clocks'} of ${list(others)}`,
     remedy: `${isOutvoted ? '' : `See which is right: "date" on ${name} and on ${list(others)}. `}Set the clock ${isOutvoted ? `of ${name}` : 'that is wrong'} and keep it set: "timedatectl set-ntp true" on that host, or "chronyc makestep" where chrony runs. Nothing needs a restart.`,
+    subject: name,
+  }),
+  CLOCK_BEHIND_DATA: ({ name, behindMs, latestAt }) => ({
+    severity: 'warning',
+    title: `The clock of ${name} is ${roughTime(behindMs)} behind its own data.`,
+    why: 'Either the clock is behind now, or it was ahead when the data were written. Schedules, expiry and backup retention depend on this clock.',
+    evidence: `the newest event is dated ${latestAt}`,
+    remedy: `Run "date -u" on ${name}. If the clock is wrong, run "timedatectl set-ntp true". If it is right, no action is needed.`,
     subject: name,
   }),
   CA_DATES: ({ untilValidMs, leftMs, notBefore, notAfter }) => {

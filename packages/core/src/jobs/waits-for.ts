@@ -1,6 +1,6 @@
 /** What a job waits for that may run now, and what only one replica may do. Pure. */
 import type { Job } from '../api/jobs';
-import type { Member } from '../cluster/member';
+import { isUp, type Member } from '../cluster/member';
 import { isBuiltInKind } from './job-class';
 
 /** Whom a job waits for that is ready to run; null: nobody in particular. */
@@ -14,7 +14,7 @@ export const waitsFor = (
   if (replica === null) return null;
   const member = members.find(({ name }) => name === replica);
   if (member === undefined) return `${replica}, which is no member of this cluster`;
-  return member.phase === 'ready' ? null : `${replica}, which does not answer`;
+  return isUp(member) ? null : `${replica}, which does not answer`;
 };
 
 /** Work that only the replica of this name may do; with a kind, that only workers from outside may do who take that, and none does. */

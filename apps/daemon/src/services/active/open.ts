@@ -3,7 +3,9 @@
  *
  * Owns: the key that says who that is, and the address on this host. Never: holds it without the lease, or lets the lease go before the address.
  */
+
 import type { Socket } from 'node:net';
+import { isUp } from '@quorate/core/cluster/member';
 import { virtualAddresses } from '@quorate/core/config/virtual';
 import type { Here } from '../../here';
 import { withTimeout } from '../../kit/abort';
@@ -27,7 +29,7 @@ type ActiveHere = Pick<
 const TURN_MS = { holding: 400, free: 500, waiting: 2_000, retry: 150 };
 /** Longer than another one needs to take it. */
 const OTHERS_FIRST_MS = 100;
-const CONFIRM_MS = 2_000;
+const CONFIRM_MS = 5_000;
 /** For answers that are under way: once the address has gone, their callers would wait for them in vain. */
 const LAST_ANSWERS_MS = { step: 10, most: 80 };
 
@@ -125,7 +127,7 @@ export type ActiveRoom = ReturnType<typeof openActiveRoom>;
 const isWilling = ({ gate, observer }: ActiveHere): boolean => {
   const able = observer.feed
     .get()
-    .members.filter(({ role, phase, leadership, isSelf }) => role === 'voter' && (isSelf || phase === 'ready') && leadership !== 'never');
+    .members.filter(({ role, phase, leadership, isSelf }) => role === 'voter' && (isSelf || isUp({ phase })) && leadership !== 'never');
   const rested = able.filter(({ maintenance }) => maintenance === null);
   return gate.isOpen() && (rested.length > 0 ? rested : able).some(({ isSelf }) => isSelf);
 };

@@ -1,6 +1,8 @@
 /** What the parts of this room share: what they know of the replica, words for the cluster around it, and what opens snapshots on this host. */
+
 import { join } from 'node:path';
 import type { EnqueueJob } from '@quorate/core/api/jobs';
+import { isUp } from '@quorate/core/cluster/member';
 import type { OutwardRow } from '@quorate/core/outward/lineage';
 import { without } from '@quorate/core/versions/features';
 import type { ReplicaPaths } from '../../config/paths';
@@ -60,7 +62,7 @@ export type BackupHere = Pick<
 export const replicasNow = ({ observer }: Pick<Here, 'observer'>): readonly ReplicaNow[] =>
   observer.feed
     .get()
-    .members.map(({ name, phase, role, isSelf, isLeader }) => ({ name, isReachable: isSelf || phase === 'ready', isLeader, isStandby: role === 'standby' }));
+    .members.map(({ name, phase, role, isSelf, isLeader }) => ({ name, isReachable: isSelf || isUp({ phase }), isLeader, isStandby: role === 'standby' }));
 
 /** Whether a replica is there that knows only the short names of snapshots; one whose version is not known is none. */
 export const hasOldReaders = ({ observer }: Pick<Here, 'observer'>): boolean => {

@@ -28,6 +28,13 @@ describe('whether this replica leads', () => {
     expect(await check([leading, { leaderId: 2n, raftTerm: 5n }], async () => 5n)).toMatchObject({ ready: true, isLeader: false });
   });
 
+  it('is not so as soon as etcd loses its leader while the read is outstanding', async () => {
+    expect(await check([leading, { leaderId: 0n, raftTerm: 4n }], () => new Promise(() => undefined))).toMatchObject({
+      hasQuorum: false,
+      reason: 'there is no leader',
+    });
+  });
+
   it('is said at once without a leader, and the read is given up', async () => {
     const asked: AbortSignal[] = [];
     const health = await check([{ leaderId: 0n, raftTerm: 4n }], (signal) => new Promise(() => asked.push(signal)));

@@ -1,7 +1,9 @@
 import type { Member } from '@quorate/core/cluster/member';
-import { AppError } from '@quorate/core/errors/app-error';
+import { isAppError } from '@quorate/core/errors/app-error';
+import type { EtcdStatus } from '../../etcd/api';
 import type { Here } from '../../here';
 import { withTimeout } from '../../kit/abort';
+import { systemClock } from '../../kit/clock';
 
 /** Whether this replica serves: what the unauthenticated health routes answer from. */
 export type Health = {
@@ -9,7 +11,7 @@ export type Health = {
   readonly live: true;
   /** Serves reads and writes: etcd ready, quorum, voter, not stopping. */
   readonly ready: boolean;
-  /** Why not; null when ready. */
+  /** Why not. When ready: that etcd responded slowly, or null. */
   readonly reason: string | null;
   readonly isLeader: boolean;
   readonly hasQuorum: boolean;
@@ -17,8 +19,14 @@ export type Health = {
   readonly isActive?: boolean;
 };
 
-/** A linearizable read that takes longer than this means that this replica does not serve. */
-const READY_CHECK_MS = 1_000;
+/** A check that takes longer than this is reported as slow. */
+const SLOW_MS = 1_000;
+/** A linearizable read that takes longer than this means that this replica does not serve: a write would time out as well. */
+const READY_CHECK_MS = 5_000;
+/** While a read is outstanding, etcd is asked this often whether it still has a leader. */
+const LEADER_CHECK_MS = 250;
+const TOO_SLOW = `this replica's etcd responds too slowly: it confirmed no read within ${READY_CHECK_MS / 1_000} s`;
+const NO_LEADER = 'there is no leader';
 
 type HealthHere = Pick<Here, 'isServing'> & {
   readonly etcd: Pick<Here['etcd'], 'status'>;
@@ -38,26 +46,43 @@ export const checkHealth = async (here: HealthHere, given: Given, signal: AbortS
 };
 
 const ask = async ({ etcd, isServing, observer, stores }: HealthHere, { isStopping, isActive }: Given, signal: AbortSignal): Promise<Health> => {
-  const askStatus = () => etcd.status({ signal, timeoutMs: READY_CHECK_MS }).catch(() => null);
-  const reading = stores.ca
-    .confirm(withTimeout(signal, READY_CHECK_MS))
-    .catch((error: unknown) => (error instanceof AppError ? error.message : 'the cluster does not confirm reads'));
+  const startedAtMs = systemClock.monotonic();
+  const askStatus = () =>
+    etcd
+      .status({ signal, timeoutMs: READY_CHECK_MS })
+      .catch((error: unknown) => (isAppError(error, 'TIMEOUT') ? TOO_SLOW : "this replica's etcd does not answer"));
+  const reading = stores.ca.confirm(withTimeout(signal, READY_CHECK_MS)).catch(explainFailedRead);
   const active = isActive(signal).catch(() => false);
   const status = await askStatus();
   const no = (reason: string, part: Partial<Health> = {}): Health => ({ live: true, ready: false, reason, isLeader: false, hasQuorum: false, ...part });
-  if (status === null) return no("this replica's etcd does not answer");
+  if (typeof status === 'string') return no(status);
   const isStandby = observer.feed.get().members.some(({ isSelf, role }) => isSelf && role === 'standby');
   if (status.isLearner && !isStandby) return no('this replica is a learner: it still catches up', { hasQuorum: status.leaderId !== 0n });
-  if (status.leaderId === 0n) return no('there is no leader');
-  const term = await reading;
+  if (status.leaderId === 0n) return no(NO_LEADER);
+  const term = await Promise.race([reading, untilLeaderless(askStatus, signal)]);
   if (typeof term === 'string') return no(term);
   // One that was deposed unawares gets its read confirmed too, by its successor: who leads is believed only of the term of that read.
   const now = term === status.raftTerm ? status : await askStatus();
-  const isLeader = now?.leaderId === status.memberId && !isHandingOn(observer.feed.get().members);
+  const isLeader = typeof now !== 'string' && now.leaderId === status.memberId && !isHandingOn(observer.feed.get().members);
   if (!isServing()) return no('this replica is still starting', { hasQuorum: true });
-  return isStopping()
-    ? no('this replica is stopping', { hasQuorum: true })
-    : { live: true, ready: true, reason: null, isLeader, hasQuorum: true, isActive: await active };
+  if (isStopping()) return no('this replica is stopping', { hasQuorum: true });
+  const tookMs = systemClock.monotonic() - startedAtMs;
+  const reason = tookMs > SLOW_MS ? `slow: etcd confirmed a read after ${(tookMs / 1_000).toFixed(1)} s` : null;
+  return { live: true, ready: true, reason, isLeader, hasQuorum: true, isActive: await active };
+};
+
+const explainFailedRead = (error: unknown): string => {
+  if (isAppError(error, 'TIMEOUT')) return TOO_SLOW;
+  return isAppError(error) ? error.message : 'the cluster does not confirm reads';
+};
+
+/** etcd does not fail an outstanding read when it loses its leader, so a lost quorum would otherwise look like a slow read. */
+const untilLeaderless = async (askStatus: () => Promise<EtcdStatus | string>, signal: AbortSignal): Promise<string> => {
+  for (;;) {
+    await systemClock.sleep(LEADER_CHECK_MS, signal);
+    const status = await askStatus();
+    if (typeof status !== 'string' && status.leaderId === 0n) return NO_LEADER;
+  }
 };
 
 /** A witness that was elected leads for a moment, and no balancer is to learn of it. */

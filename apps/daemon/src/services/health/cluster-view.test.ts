@@ -83,6 +83,51 @@ describe('a voter that falls silent', () => {
   });
 });
 
+describe('the quorum', () => {
+  const noLeader = makeEtcdStatus({ leaderId: 0n });
+  const bothSilent = new Map([silent('b', 9_000), silent('c', 9_000)]);
+
+  it('counts slow voters, and reports them as slow', () => {
+    const status = draw({ heard: bothSilent, slow: new Set(['b', 'c']), recentlySlow: new Set(['b', 'c']) });
+    expect(status.quorum).toMatchObject({ hasQuorum: true, reachable: 3, words: 'survives 1 more failure' });
+    expect(status.members.map(({ phase }) => phase)).toEqual(['ready', 'slow', 'slow']);
+    expect(status.conditions).toMatchObject([{ code: 'REPLICAS_SLOW', title: 'Replicas respond slowly: n-b, n-c.' }]);
+  });
+
+  it('exists while the local etcd has a leader, even if no other replica answers polls', () => {
+    const status = draw({ heard: bothSilent });
+    expect(status.quorum).toMatchObject({ hasQuorum: true, toleranceNow: 0, words: 'etcd has quorum, but 2 of 3 voters do not answer status requests' });
+    expect(codes(status)).not.toContain('NO_QUORUM');
+  });
+
+  it('survives an election, and is lost when etcd stays without a leader although all replicas answer polls', () => {
+    expect(draw({ etcd: noLeader }).quorum.hasQuorum).toBe(true);
+    const status = draw({ etcd: noLeader, isLeaderOverdue: true });
+    expect(status.quorum).toMatchObject({ hasQuorum: false, words: 'cannot write: etcd has no leader' });
+    expect(status.conditions).toMatchObject([{ code: 'NO_QUORUM', remedy: expect.stringContaining('peer port') }]);
+  });
+
+  it('is not made up of voters that have never responded', () => {
+    expect(draw({ etcd: noLeader, heard: new Map(), slow: new Set(['b', 'c']) }).quorum.hasQuorum).toBe(false);
+  });
+
+  it('of a single replica depends on its etcd, and the replica never calls itself unreachable', () => {
+    const alone = { members: [makeMember('a')], heard: new Map() };
+    expect(draw({ ...alone, slow: new Set(['a']) }).quorum.hasQuorum).toBe(true);
+    const status = draw({ ...alone, etcd: null });
+    expect(status.quorum.words).toBe('cannot write: the etcd process of this replica does not respond');
+    expect(status.conditions.map(({ title }) => title)).toEqual(['Nothing can be written: etcd does not respond.', 'etcd on n-a does not respond.']);
+  });
+});
+
+describe('the clock of a single replica', () => {
+  it('is reported when it is far behind the newest event', () => {
+    const at = (latestEventAtMs: number) => draw({ members: [makeMember('a')], heard: new Map(), latestEventAtMs }).conditions.map(({ title }) => title);
+    expect(at(NOON_MS + 40 * 86_400_000)).toContain('The clock of n-a is 40 days behind its own data.');
+    expect(at(NOON_MS + 60_000)).toEqual(at(NOON_MS));
+  });
+});
+
 describe('the leader', () => {
   it('is nobody while the own etcd says so, whatever others said before', () => {
     const status = draw({ etcd: makeEtcdStatus({ leaderId: 0n }) });
@@ -93,7 +138,7 @@ describe('the leader', () => {
   it('is the one that a fresh voter names while the own etcd does not answer', () => {
     const heard = new Map([makeHeard('b', { isFresh: false }, { leaderId: 'a' }), makeHeard('c', {}, { leaderId: 'c' })]);
     const status = draw({ etcd: null, heard });
-    expect(status).toMatchObject({ leaderId: 'c', raftTerm: '0' });
+    expect(status).toMatchObject({ leaderId: 'c', raftTerm: '7' });
     expect(memberOf(status, 'a')).toMatchObject({ phase: 'unreachable', isLeader: false, etcdVersion: null, dbSizeBytes: null });
     expect(memberOf(status, 'c').isLeader).toBe(true);
   });

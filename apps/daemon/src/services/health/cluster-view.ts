@@ -4,34 +4,26 @@ import { drawLinks } from '@quorate/core/cluster/links';
 import type { Member, MemberPhase } from '@quorate/core/cluster/member';
 import { inNaturalOrder } from '@quorate/core/cluster/natural-order';
 import { describeStall, estimateEtaSeconds, percentOf } from '@quorate/core/cluster/progress';
-import { reportQuorum } from '@quorate/core/cluster/quorum';
+import { reportLiveQuorum } from '@quorate/core/cluster/quorum';
 import { evaluateConditions, type HealthView } from '@quorate/core/health/evaluate';
 import type { JoinRecord } from '@quorate/core/join/join-record';
 import { isJoinLive, type JoinProgress } from '@quorate/core/join/saga';
 import type { ClusterFacts, Heard } from './facts';
 import type { CachedMember } from './member-cache';
 
-/** A voter nobody has heard of for this long is shown as unreachable: three looks without an answer, and pages tell of it within five seconds on a busy host. */
+/** A member stays `ready` for this long after its last timely response. Then it is `slow` or `unreachable`; see `probe.ts`. */
 export const UNREACHABLE_MS = 3_000;
 
 /** Draws the picture of the cluster from the facts of one look. Pure. */
 export const drawCluster = (facts: ClusterFacts): ClusterStatus => {
-  const leaderId = leaderOf(facts);
+  const { leaderId, raftTerm } = leadershipOf(facts);
   const leaderIndex = indexOf(facts, leaderId);
   const live = facts.joins.filter((join, _, all) => isJoinLive(join.phase) && !isRepeated(join, all));
   const joins = live.map((join) => describeJoin(facts, join, { leaderIndex, queuePosition: queuePosition(live, join) }));
   const members = [...facts.members]
     .sort((a, b) => inNaturalOrder(a.name, b.name))
     .map((member) => describeMember(facts, member, { leaderId, leaderIndex, join: joins.find((join) => join.memberId === member.id) ?? null }));
-  const quorum = reportQuorum(
-    members.map((member) => ({
-      id: member.id,
-      name: member.name,
-      role: member.role,
-      up: member.phase === 'ready' || member.phase === 'catching-up',
-      isLeader: member.isLeader,
-    })),
-  );
+  const quorum = reportLiveQuorum(members, { hasLeader: facts.etcd !== null && leaderId !== null, isLeaderOverdue: facts.isLeaderOverdue });
   const self = members.find((member) => member.isSelf);
   return {
     clusterId: facts.clusterId,
@@ -39,7 +31,7 @@ export const drawCluster = (facts: ClusterFacts): ClusterStatus => {
     generation: facts.generation,
     servedBy: { memberId: facts.self.memberId, name: facts.self.name, role: self?.role ?? 'voter' },
     leaderId,
-    raftTerm: facts.etcd?.raftTerm.toString() ?? '0',
+    raftTerm,
     quorum,
     members,
     lastEventId: facts.lastEventId,
@@ -52,8 +44,10 @@ export const drawCluster = (facts: ClusterFacts): ClusterStatus => {
       quorum,
       hasLeader: leaderId !== null,
       members,
+      recentlySlow: [...facts.recentlySlow],
       nowMs: facts.nowMs,
       clocks: facts.clocks,
+      latestEventAtMs: facts.latestEventAtMs,
       etcdErrors: facts.etcd?.errors ?? [],
       quotaBytes: facts.quotaBytes,
       fullInMs: facts.fullInMs,
@@ -115,7 +109,7 @@ const isRepeated = (join: JoinRecord, all: readonly JoinRecord[]): boolean =>
 
 /** Of this member and of all that were heard lately. */
 const describeLinks = (facts: ClusterFacts, members: readonly Member[]): ClusterStatus['links'] => {
-  const reports = new Map([...facts.heard].flatMap(([id, heard]) => (heard.isFresh ? [[id, heard.status.links] as const] : [])));
+  const reports = new Map([...facts.heard].flatMap(([id, heard]) => (isResponding(facts, id) ? [[id, heard.status.links] as const] : [])));
   if (facts.etcd) reports.set(facts.self.memberId, [...facts.links]);
   return drawLinks(
     members.map((member) => member.id),
@@ -123,16 +117,20 @@ const describeLinks = (facts: ClusterFacts, members: readonly Member[]): Cluster
   );
 };
 
-const disksOf = ({ self, disks, heard }: ClusterFacts): HealthView['disks'] => [
-  ...disks.map((disk) => ({ name: self.name, disk })),
-  ...[...heard.values()].flatMap(({ isFresh, status }) => (isFresh ? status.disks.map((disk) => ({ name: status.name, disk })) : [])),
+/** Whether the last report of another replica still describes it. */
+const isResponding = ({ heard, slow }: ClusterFacts, memberId: string): boolean => heard.get(memberId)?.isFresh === true || slow.has(memberId);
+
+const disksOf = (facts: ClusterFacts): HealthView['disks'] => [
+  ...facts.disks.map((disk) => ({ name: facts.self.name, disk })),
+  ...[...facts.heard].flatMap(([id, { status }]) => (isResponding(facts, id) ? status.disks.map((disk) => ({ name: status.name, disk })) : [])),
 ];
 
-/** As this member's etcd says; while it does not answer, as the voter heard last says. */
-const leaderOf = (facts: ClusterFacts): string | null => {
-  if (facts.etcd) return facts.etcd.leaderId === 0n ? null : facts.etcd.leaderId.toString(16);
-  const fresh = [...facts.heard.values()].filter((heard) => heard.isFresh && !heard.status.isLearner);
-  return fresh.find((heard) => heard.status.leaderId !== null)?.status.leaderId ?? null;
+/** The leader and its term according to the local etcd. Another voter's report is used while the local etcd is down, or slow and behind. */
+const leadershipOf = ({ etcd, heard, self, slow }: ClusterFacts): Pick<ClusterStatus, 'leaderId' | 'raftTerm'> => {
+  const reported = [...heard.values()].find(({ isFresh, status }) => isFresh && !status.isLearner && status.leaderId !== null)?.status;
+  if (reported && (etcd === null || (slow.has(self.memberId) && BigInt(reported.raftTerm) > etcd.raftTerm)))
+    return { leaderId: reported.leaderId, raftTerm: reported.raftTerm };
+  return { leaderId: etcd === null || etcd.leaderId === 0n ? null : etcd.leaderId.toString(16), raftTerm: etcd?.raftTerm.toString() ?? '0' };
 };
 
 const indexOf = (facts: ClusterFacts, memberId: string | null): bigint | null => {
@@ -156,7 +154,7 @@ const describeMember = (facts: ClusterFacts, member: CachedMember, context: Memb
     peerUrls: [...member.peerUrls],
     ...dutiesOf(facts.duties, member.name, facts.nowMs),
     isSelf,
-    phase: phaseOf(facts, member, { heard, isSelf, join: context.join }),
+    phase: phaseOf(facts, member, { heard, isSelf, join: context.join, hasLeader: context.leaderId !== null }),
     etcdVersion: isSelf ? (facts.etcd?.version ?? null) : (heard?.status.versions.etcd ?? null),
     quorateVersion: isSelf ? facts.self.quorateVersion : (heard?.status.versions.quorate ?? null),
     raftAppliedIndex: applied?.toString() ?? null,
@@ -168,12 +166,18 @@ const describeMember = (facts: ClusterFacts, member: CachedMember, context: Memb
   };
 };
 
-const phaseOf = (facts: ClusterFacts, member: CachedMember, context: { heard: Heard | null; isSelf: boolean; join: JoinProgress | null }): MemberPhase => {
-  const { heard, isSelf, join } = context;
+type PhaseContext = { readonly heard: Heard | null; readonly isSelf: boolean; readonly join: JoinProgress | null; readonly hasLeader: boolean };
+
+const phaseOf = (facts: ClusterFacts, member: CachedMember, context: PhaseContext): MemberPhase => {
+  const { heard, isSelf, join, hasLeader } = context;
   const inContact = isSelf ? facts.etcd !== null : heard !== null && (heard.isFresh || facts.nowMs - heard.atMs < UNREACHABLE_MS);
+  const hasResponded = isSelf || heard !== null;
+  const isSlow = facts.slow.has(member.id);
+  // A voter whose first response is outstanding must not make up a quorum that etcd does not have.
+  if (member.role !== 'learner' && isSlow && (hasResponded || hasLeader)) return 'slow';
   if (member.role !== 'learner') return inContact ? 'ready' : 'unreachable';
   if (join?.stallReason) return 'stalled';
-  if (inContact) return 'catching-up';
+  if (inContact || (isSlow && hasResponded)) return 'catching-up';
   return heard === null ? 'unstarted' : 'stalled';
 };
 
@@ -196,7 +200,7 @@ const describeJoin = (facts: ClusterFacts, join: JoinRecord, context: { leaderIn
       phase: join.phase,
       queuePosition,
       idleMs: Math.max(0, facts.nowMs - Math.max(join.progressedAtMs, points.length > 1 ? lastGrowth : 0)),
-      isUp: join.memberId !== null && (facts.heard.get(join.memberId)?.isFresh ?? false),
+      isUp: join.memberId !== null && facts.heard.has(join.memberId) && isResponding(facts, join.memberId),
       lagEntries,
       maxLagEntries: facts.maxLagEntries,
       evictAfterMs: facts.evictAfterMs,

@@ -16,7 +16,7 @@ export type Heard = {
   /** Wall-clock milliseconds of the last answer. */
   readonly atMs: number;
   readonly rttMs: number;
-  /** True while the last call succeeded. */
+  /** True while the replica answered the last poll. A slow replica often has not. */
   readonly isFresh: boolean;
 };
 
@@ -41,6 +41,12 @@ export type ClusterFacts = {
   readonly duties: Duties;
   /** By hex member id. */
   readonly heard: ReadonlyMap<string, Heard>;
+  /** Ids of the members, this one included, that are up but have not responded in time for three seconds. */
+  readonly slow: ReadonlySet<string>;
+  /** Ids of the members that are up and were slow within the last seconds. */
+  readonly recentlySlow: ReadonlySet<string>;
+  /** The local etcd has been without a leader for longer than an election takes. */
+  readonly isLeaderOverdue: boolean;
   /** Live joins in the order in which they are admitted, and those undone within the last hour. */
   readonly joins: readonly JoinRecord[];
   /** Applied indexes over time, by join id, for percent and ETA. */
@@ -83,6 +89,7 @@ export type ClusterFacts = {
   readonly hasClusterKey: boolean;
   /** Newest event this replica has heard of. */
   readonly lastEventId: string | null;
+  readonly latestEventAtMs?: HealthView['latestEventAtMs'];
   /** Raft connections of this member. */
   readonly links: readonly PeerLink[];
   readonly backups: HealthView['backups'];

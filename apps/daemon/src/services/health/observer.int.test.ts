@@ -171,8 +171,10 @@ describe('other replicas', () => {
     neighbour.script((_asked, count) => (count === 1 ? told() : 'cut'));
     const observer = observe();
     await observer.look(NEVER);
-    await clock.advance(10_000);
-    await observer.look(NEVER);
+    for (let looks = 0; looks < 5; looks += 1) {
+      await clock.advance(2_000);
+      await observer.look(NEVER);
+    }
     expect(observer.heard(learnerId)).toMatchObject({ isFresh: false, atMs: NOON_MS });
     expect(learnerIn(observer.feed.get())?.phase).toBe('stalled');
   });

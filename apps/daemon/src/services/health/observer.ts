@@ -8,10 +8,8 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { type Duties, NO_DUTIES } from '@quorate/core/cluster/duties';
 import { addSample, type ProgressSample } from '@quorate/core/cluster/progress';
-import { isAppError } from '@quorate/core/errors/app-error';
 import { type JoinRecord, type PeerView, PeerViewSchema } from '@quorate/core/join/join-record';
 import { isJoinLive } from '@quorate/core/join/saga';
-import { type ReplicaStatus, ReplicaStatusSchema } from '@quorate/core/join/wire';
 import type { EtcdClient, EtcdMember, EtcdStatus } from '../../etcd/api';
 import type { ReplicaClient } from '../../host/replica-client';
 import type { ClusterClock } from '../../kit/cluster-clock';
@@ -20,6 +18,7 @@ import type { DutiesStore } from '../../store/duties-store';
 import type { JoinsStore } from '../../store/joins-store';
 import { formerSites, type ReplicaRow, type ReplicasStore } from '../../store/replicas-store';
 import { drawCluster, UNREACHABLE_MS } from './cluster-view';
+import { createContacts } from './contacts';
 import type { ClusterFacts, Heard } from './facts';
 import { type CachedMember, createMemberSaver } from './member-cache';
 
@@ -71,6 +70,7 @@ export type ObserverDeps = {
     | 'hasClusterKey'
     | 'links'
     | 'lastEventId'
+    | 'latestEventAtMs'
     | 'backups'
     | 'outward'
     | 'caRotation'
@@ -95,6 +95,9 @@ export type Observer = {
   /** Draws the picture anew from what is known, without asking anybody: something of `surroundings` has changed. */
   readonly redraw: () => void;
   readonly heard: (memberId: string) => Heard | null;
+  /** Whether another replica answered the last poll or is only slow. */
+  readonly isResponding: (memberId: string) => boolean;
+  /** The newest status of the local etcd, which is some seconds old while etcd is slow. Null while etcd is down. */
   readonly etcdStatus: () => EtcdStatus | null;
   readonly members: () => readonly CachedMember[];
   readonly duties: () => Duties;
@@ -107,15 +110,14 @@ export type Observer = {
 const LOOK_MS = { closely: 1_000, quiet: 2_000 };
 /** Who was shown the picture looks on for so long. */
 const SHOWN_MS = 10_000;
-const OWN_STATUS_MS = 800;
-const PEER_STATUS_MS = 900;
+const PEER_VIEW_MS = 900;
 /** Undone joins stay in the picture as a finding for an hour. */
 const UNDONE_SHOWN_MS = 3_600_000;
 
 export const createObserver = (deps: ObserverDeps, remembered: readonly CachedMember[]): Observer => {
-  const heard = new Map<string, Heard>();
+  const contacts = createContacts(deps);
+  const { heard, troubles } = contacts;
   const history = new Map<string, ProgressSample[]>();
-  const troubles = new Map<string, { reason: string; remedy: string }>();
   /** As etcd has them; `members` are where they say that they are now. */
   let listed = remembered;
   let members = remembered;
@@ -123,6 +125,7 @@ export const createObserver = (deps: ObserverDeps, remembered: readonly CachedMe
   let duties = NO_DUTIES;
   let unreadableKeys: readonly string[] = [];
   let formerUrls: readonly string[] = [];
+  /** The status of the local etcd as the previous look used it. */
   let etcd: EtcdStatus | null = null;
   let isQuiet = false;
   let shownAtMs = Number.NEGATIVE_INFINITY;
@@ -131,15 +134,16 @@ export const createObserver = (deps: ObserverDeps, remembered: readonly CachedMe
   const isShown = (): boolean => deps.clock.monotonic() - shownAtMs <= SHOWN_MS;
 
   const draw = (): ClusterStatus => {
-    const known = { etcd, members, heard, troubles, joins, duties, history, unreadableKeys, nowMs: deps.clock.now() };
-    return drawCluster({ clocks: deps.clock.offsets(), ...deps.surroundings(), ...known });
+    const surroundings = deps.surroundings();
+    const known = { members, joins, duties, history, unreadableKeys, nowMs: deps.clock.now() };
+    return drawCluster({ clocks: deps.clock.offsets(), ...surroundings, ...contacts.facts(surroundings.self.memberId), ...known });
   };
   const feed = createFeed(draw());
 
-  const asking = { ...deps, heard, troubles };
   const stored = createStored(deps);
-  const readLists = async (signal: AbortSignal): Promise<void> => {
-    if (etcd === null) return setMembers(listed);
+  const readLists = async (before: EtcdStatus | null, signal: AbortSignal): Promise<void> => {
+    // An etcd that has not answered since the previous look would only hold this one up.
+    if (etcd === null || etcd === before) return setMembers(listed);
     if (etcd.isLearner && !deps.isStandby?.()) return readListsFromPeer(signal);
     const [list, rows, records, given] = await stored(etcd, signal);
     duties = given.duties;
@@ -153,25 +157,17 @@ export const createObserver = (deps: ObserverDeps, remembered: readonly CachedMe
     await setMembers(list.map((member) => describeMember(member, known)));
   };
 
-  /** A learner's etcd answers neither member lists nor linearizable reads: it borrows the lists of the first voter that answers. */
   const readListsFromPeer = async (signal: AbortSignal): Promise<void> => {
-    const selfId = deps.surroundings().self.memberId;
-    for (const peer of members.filter((member) => member.id !== selfId && member.replicaUrl !== null)) {
-      const view = await deps
-        .client()
-        .call({ url: peer.replicaUrl ?? '', method: 'GET', path: '/v1/replica/view', schema: PeerViewSchema, signal, timeoutMs: PEER_STATUS_MS })
-        .catch(() => null);
-      if (!view) continue;
-      joins = view.joins;
-      return setMembers(view.members);
-    }
+    const view = await fetchPeerView(deps, members, signal);
+    if (view === null) return;
+    joins = view.joins;
+    await setMembers(view.members);
   };
 
   const saveMembers = createMemberSaver(deps.dataDir, remembered);
   const setMembers = async (known: readonly CachedMember[]): Promise<void> => {
     listed = known;
     members = known.map((member) => ({ ...member, ...listenersOf(deps, member) }));
-    for (const id of heard.keys()) if (!members.some((member) => member.id === id)) heard.delete(id);
     await saveMembers(members);
   };
 
@@ -181,7 +177,8 @@ export const createObserver = (deps: ObserverDeps, remembered: readonly CachedMe
     unwatched: () => (isShown() ? null : calm()),
     redraw: () => feed.set(draw()),
     heard: (memberId) => heard.get(memberId) ?? null,
-    etcdStatus: () => etcd,
+    isResponding: contacts.isResponding,
+    etcdStatus: contacts.etcdStatus,
     members: () => members,
     duties: () => duties,
     formerUrls: () => formerUrls,
@@ -197,19 +194,33 @@ export const createObserver = (deps: ObserverDeps, remembered: readonly CachedMe
     },
     look: async (signal) => {
       const before = etcd;
-      etcd = await deps.etcd.status({ signal, timeoutMs: OWN_STATUS_MS }).catch(() => null);
-      await readLists(signal).catch(() => undefined);
+      await contacts.pollEtcd(signal);
+      etcd = contacts.etcdStatus();
+      await readLists(before, signal).catch(() => undefined);
       const selfId = deps.surroundings().self.memberId;
-      await Promise.all(members.filter(({ id, replicaUrl }) => id !== selfId && replicaUrl !== null).map((member) => askMember(asking, member, signal)));
+      await Promise.all(members.filter(({ id, replicaUrl }) => id !== selfId && replicaUrl !== null).map((member) => contacts.pollPeer(member, signal)));
       signal.throwIfAborted();
+      contacts.judge(members);
       deps.clock.judge(selfId, members);
       remember(history, { joins, heard, nowMs: deps.clock.now() });
       const next = draw();
-      isQuiet =
-        etcd !== null && etcd.leaderId !== 0n && isSameLog(etcd, before) && next.joins.length === 0 && next.members.every(({ phase }) => phase === 'ready');
+      isQuiet = etcd !== null && etcd !== before && isSameLog(etcd, before) && isSettled(next);
       if (isWorthShowing(feed.get(), next)) feed.set(next);
     },
   };
+};
+
+/** A learner's etcd answers neither member lists nor linearizable reads: it borrows the lists of the first voter that answers. */
+const fetchPeerView = async (deps: ObserverDeps, members: readonly CachedMember[], signal: AbortSignal): Promise<PeerView | null> => {
+  const selfId = deps.surroundings().self.memberId;
+  for (const peer of members.filter((member) => member.id !== selfId && member.replicaUrl !== null)) {
+    const view = await deps
+      .client()
+      .call({ url: peer.replicaUrl ?? '', method: 'GET', path: '/v1/replica/view', schema: PeerViewSchema, signal, timeoutMs: PEER_VIEW_MS })
+      .catch(() => null);
+    if (view) return view;
+  }
+  return null;
 };
 
 /**
@@ -231,51 +242,11 @@ const createStored = ({ duties, etcd, joins, replicas }: Pick<ObserverDeps, 'dut
   };
 };
 
+const isSettled = ({ leaderId, joins, members }: ClusterStatus): boolean =>
+  leaderId !== null && joins.length === 0 && members.every(({ phase }) => phase === 'ready');
+
 const isSameLog = (one: EtcdStatus, other: EtcdStatus | null): boolean =>
   one.raftAppliedIndex === other?.raftAppliedIndex && one.raftTerm === other.raftTerm && one.leaderId === other.leaderId;
-
-type Asking = Pick<ObserverDeps, 'client' | 'clock'> & {
-  readonly heard: Map<string, Heard>;
-  readonly troubles: Map<string, { reason: string; remedy: string }>;
-};
-
-/** Notes what the replica of a member says of itself, or why it does not. */
-const askMember = async ({ client, clock, heard, troubles }: Asking, member: CachedMember, signal: AbortSignal): Promise<void> => {
-  const startedAt = clock.monotonic();
-  try {
-    const status: ReplicaStatus = await client().call({
-      url: member.replicaUrl ?? '',
-      method: 'GET',
-      path: '/v1/replica/status',
-      schema: ReplicaStatusSchema,
-      signal,
-      timeoutMs: PEER_STATUS_MS,
-    });
-    if (status.memberId !== member.id) throw new Error('another replica answers at this address');
-    const rttMs = clock.monotonic() - startedAt;
-    clock.hear(member.id, { time: status.time, clusterTime: status.clusterTime, askedAtMs: startedAt, rttMs });
-    heard.set(member.id, { status, atMs: clock.now(), rttMs: round(rttMs), isFresh: true });
-    troubles.delete(member.id);
-  } catch (error) {
-    troubles.delete(member.id);
-    // It answers, and says why its etcd does not serve.
-    if (isAppError(error) && error.data.refusedBy !== undefined) troubles.set(member.id, { reason: error.message, remedy: error.hint });
-    const before = heard.get(member.id);
-    if (before) heard.set(member.id, { ...before, isFresh: false });
-    if (!isDown(error)) await hearClock({ client, clock }, member, signal);
-  }
-};
-
-/** Nobody is there; else somebody is, and may refuse us, or be refused by us, because one of our clocks is far off. */
-const isDown = (error: unknown): boolean => isAppError(error, 'DAEMON_UNREACHABLE') && error.data.reason !== 'tls';
-
-const hearClock = async ({ client, clock }: Pick<ObserverDeps, 'client' | 'clock'>, { id, replicaUrl }: CachedMember, signal: AbortSignal): Promise<void> => {
-  const askedAtMs = clock.monotonic();
-  const saidMs = await client().clockOf(replicaUrl ?? '', signal);
-  // It says whole seconds, rounded down.
-  const rttMs = clock.monotonic() - askedAtMs + 1_000;
-  if (saidMs !== null) clock.hear(id, { askedAtMs, rttMs, time: new Date(saidMs + 1_000).toISOString(), clusterTime: null });
-};
 
 type KnownRows = { readonly self: ClusterFacts['self']; readonly rows: readonly ReplicaRow[]; readonly joins: readonly JoinRecord[] };
 
@@ -331,4 +302,3 @@ const strip = (status: ClusterStatus): string =>
     members: status.members.map((member) => ({ ...member, lastContactAt: null, rttMs: null })),
     links: status.links.map((link) => ({ ...link, rttMs: null })),
   });
-const round = (ms: number): number => Math.round(ms * 10) / 10;

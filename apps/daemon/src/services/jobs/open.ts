@@ -1,6 +1,6 @@
 /** Opens the job queue: its engine works while this replica serves, and hands back what it has before etcd stops. */
 import type { EnqueueJob } from '@quorate/core/api/jobs';
-import { reportQuorum, toQuorumMember } from '@quorate/core/cluster/quorum';
+import { reportDependableQuorum } from '@quorate/core/cluster/quorum';
 import { itemsIn } from '@quorate/core/config/address';
 import { AppError } from '@quorate/core/errors/app-error';
 import { hasRoomForJobs } from '@quorate/core/health/database-room';
@@ -152,7 +152,7 @@ const enqueueOneIn =
 const kindsOf = (here: JobsHere, backups: Backups): readonly DeclaredJobKind[] => {
   const { clock, etcd, gate } = here;
   const { workers } = here.config;
-  const votes = () => reportQuorum(here.observer.feed.get().members.map(toQuorumMember));
+  const votes = () => reportDependableQuorum(here.observer.feed.get().members);
   return [
     httpRequestKind({ allowLocal: workers.http_allow_local, secret: workers.http_secret ?? null, nowMs: clock.now, pass: gate.pass }),
     commandRunKind({ allowed: itemsIn(workers.commands) }),

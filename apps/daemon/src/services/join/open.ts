@@ -67,7 +67,7 @@ export const openJoinRoom = (here: JoinHere, given: Given) => {
   };
   const joins = async (signal: AbortSignal) => (await stores.joins.list({ signal })).records.map(({ value }) => value);
   const versions = () => ({ quorate: QUORATE_VERSION, etcd: observer.etcdStatus()?.version ?? given.etcdVersion });
-  const isInContact = (memberId: string) => memberId === self().memberId || (observer.heard(memberId)?.isFresh ?? false);
+  const isInContact = (memberId: string) => memberId === self().memberId || observer.isResponding(memberId);
   const undo = (join: { readonly joinId: string; readonly reason: string }, signal: AbortSignal): Promise<JoinPhase> => undoJoin(side, join, signal);
   const tokens = createJoinTokens({
     store: stores.tokens,

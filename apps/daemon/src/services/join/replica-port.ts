@@ -147,7 +147,8 @@ export const createReplicaPort = (deps: ReplicaPortDeps, checks: ClusterChecksDe
 
 /** What it tells the others each second. */
 const describeReplica = async (deps: ReplicaPortDeps): Promise<ReplicaStatus> => {
-  const asked = deps.etcd.status({ timeoutMs: 700 }).catch((error: unknown) => {
+  // A slow etcd gets the default timeout. A known problem is reported within the time that the caller waits for a response.
+  const asked = deps.etcd.status(deps.etcdTrouble() === null ? {} : { timeoutMs: 700 }).catch((error: unknown) => {
     throw deps.etcdTrouble() ?? error;
   });
   const [status, etcdData] = await Promise.all([asked, deps.etcdData().catch(() => null)]);

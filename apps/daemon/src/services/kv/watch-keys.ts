@@ -66,9 +66,16 @@ export const createWatchKeys = ({ store, generation, hasQuorum, maxAgeMs, clock 
     }
   }
 
+  /** On a slow host the periodic read may be late, so a watch asks etcd itself before it reports a lost quorum. */
+  const confirmsRead = (signal: AbortSignal): Promise<boolean> =>
+    store.revision(signal).then(
+      () => true,
+      () => false,
+    );
+
   const untilCutOff = async (signal: AbortSignal): Promise<void> => {
     do await clock.sleep(LOOK_MS, signal);
-    while (hasQuorum() && (maxAgeMs() ?? 0) <= UNCONFIRMED_MS);
+    while (hasQuorum() && ((maxAgeMs() ?? 0) <= UNCONFIRMED_MS || (await confirmsRead(signal))));
   };
 
   return async function* (input: WatchKvInput, signal: AbortSignal): AsyncGenerator<Update> {

@@ -5,7 +5,7 @@
 import type { EnqueueJob } from '@quorate/core/api/jobs';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import type { Member } from '@quorate/core/cluster/member';
-import { reportQuorum, toQuorumMember } from '@quorate/core/cluster/quorum';
+import { reportDependableQuorum } from '@quorate/core/cluster/quorum';
 import { DATABASE_WARN_PART } from '@quorate/core/health/evaluate';
 import type { Clock } from '../../kit/clock';
 import type { Logger } from '../../kit/logger';
@@ -29,7 +29,7 @@ export const decideAutoReclaim = (members: readonly Member[], quotaBytes: number
   const leads = members.some(({ isSelf, isLeader }) => isSelf && isLeader);
   const isNearlyFull = members.some(({ dbSizeBytes }) => dbSizeBytes !== null && dbSizeBytes >= DATABASE_WARN_PART * quotaBytes);
   if (!leads || !isNearlyFull) return null;
-  const { voters, toleranceNow } = reportQuorum(members.map(toQuorumMember));
+  const { voters, toleranceNow } = reportDependableQuorum(members);
   if (voters > 1 && toleranceNow < 1) return null;
   return members.filter(({ role, phase, name }) => role !== 'learner' && phase === 'ready' && name !== '').map(({ name }) => name);
 };

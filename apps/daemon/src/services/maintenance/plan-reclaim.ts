@@ -10,6 +10,7 @@ export type ReclaimPlan = {
 
 export const planReclaim = (members: readonly Member[]): ReclaimPlan => {
   const whyNot = (member: Member): string | null => {
+    if (member.phase === 'slow') return `${labelOf(member)} responds slowly, and defragmenting would block it further`;
     if (!isUp(member)) return `${labelOf(member)} does not answer: it defragments nothing while it is down, and catches up when it is back`;
     return member.isSelf || member.replicaUrl !== null ? null : `nobody knows where ${labelOf(member)} listens`;
   };

@@ -6,7 +6,7 @@
  */
 import type { Defragmented, ReclaimState, ReclaimStep } from '@quorate/core/api/database';
 import type { Member } from '@quorate/core/cluster/member';
-import { reportQuorum, toQuorumMember } from '@quorate/core/cluster/quorum';
+import { reportDependableQuorum } from '@quorate/core/cluster/quorum';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { DATABASE_WARN_PART } from '@quorate/core/health/evaluate';
 import type { EtcdClient } from '../../etcd/api';
@@ -112,7 +112,7 @@ const compact = async ({ etcd, signal }: ReclaimDeps, isFull: boolean): Promise<
 
 /** Nothing can be written anyway while it is full: then a moment without quorum costs less than going on like that. */
 const requireSpare = (members: readonly Member[], isFull: boolean): void => {
-  const { voters, toleranceNow } = reportQuorum(members.map(toQuorumMember));
+  const { voters, toleranceNow } = reportDependableQuorum(members);
   if (isFull || voters <= 1 || toleranceNow >= 1) return;
   throw new AppError('CLUSTER_UNSETTLED', {
     message: 'the cluster could not do without a member while it is defragmented',

@@ -166,7 +166,7 @@ const openRejoins = (here: MembershipHere, { createToken, removeMember }: Rejoin
     logger: here.logger.child({ room: 'membership' }),
     policy: here.config.membership.rejoin,
     events: async (subject, signal) => (await here.events.list({ limit: EVENTS, ...(subject === null ? {} : { subject }) }, signal)).events,
-    isInContact: (memberId) => here.observer.heard(memberId)?.isFresh ?? false,
+    isInContact: (memberId) => here.observer.isResponding(memberId),
     removeMember: async (id, signal) => void (await removeMember(id, signal)),
     standbyOf: async (name, signal) => (await here.stores.duties.known(signal)).duties.standbys?.find((one) => one.name === name) ?? null,
     makeTicket: async ({ name, standby }, signal): Promise<RejoinTicket> => {

@@ -41,10 +41,11 @@ export const createExposition = (status: () => ClusterStatus, ports: ExpositionP
     registers: [registry],
   });
   const figures: readonly [name: string, help: string, read: (status: ClusterStatus) => number | null][] = [
-    ['quorate_has_quorum', '1 while a majority of voters is reachable, as this replica sees it.', ({ quorum }) => Number(quorum.hasQuorum)],
+    ['quorate_has_quorum', '1 while the cluster has quorum, according to the etcd member of this replica.', ({ quorum }) => Number(quorum.hasQuorum)],
     ['quorate_is_leader', '1 on the replica whose member leads.', ({ leaderId, servedBy }) => Number(leaderId === servedBy.memberId)],
     ['quorate_voters', 'Voters of the cluster.', ({ quorum }) => quorum.voters],
     ['quorate_voters_reachable', 'Voters in contact.', ({ quorum }) => quorum.reachable],
+    ['quorate_members_slow', 'Voters and standbys that are up but respond slowly.', ({ members }) => members.filter(({ phase }) => phase === 'slow').length],
     ['quorate_tolerance', 'Further failures that the cluster survives.', ({ quorum }) => quorum.toleranceNow],
     ['quorate_joins', 'Joins that are under way.', ({ joins }) => joins.length],
     [

@@ -6,7 +6,7 @@ export type QueueFigures = readonly { readonly queue: string; readonly counts: R
 
 /** However often monitoring asks, the counts are read so seldom; and no answer waits longer for them than this. */
 const READ_EVERY_MS = 5_000;
-const READ_MS = 2_000;
+const READ_MS = 5_000;
 
 /** `quorate_jobs`: what lies in the cluster, the same on every replica. Absent while it cannot be read. */
 export const registerQueueGauges = (

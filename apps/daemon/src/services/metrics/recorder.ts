@@ -13,8 +13,8 @@ import type { Clock } from '../../kit/clock';
 import type { JobsPart } from './job-figures';
 import { createSeries, MAX_WRITES } from './series';
 
-/** A confirmed read that takes longer than this has failed: the page says that the cluster does not answer long before. */
-const READ_MS = 2_000;
+/** A confirmed read that takes longer than this has failed, as any other etcd call would have. */
+const READ_MS = 5_000;
 /** That page costs etcd more than a second of being idle, and says little new while nothing is written: then one turn of so many reads it. */
 const CALM_TURNS = 6;
 
@@ -81,7 +81,8 @@ export const createRecorder = (deps: RecorderDeps): Recorder => {
       const metrics = await readMetrics(signal);
       signal.throwIfAborted();
       const fsyncMs = metrics && before ? meanFsyncMs(metrics, before) : null;
-      links = metrics ? linksOf(metrics, before, links) : links.map((link) => ({ ...link, isUp: false }));
+      // Without metrics the state of the links is unknown. It does not mean that they are cut.
+      links = metrics ? linksOf(metrics, before, links) : [];
       before = metrics;
       const confirmedReadMs = await timeRead(deps, signal);
       signal.throwIfAborted();

@@ -1,6 +1,7 @@
 'use client';
 
 import type { ClusterStatus } from '@quorate/core/api/cluster';
+import { isUp } from '@quorate/core/cluster/member';
 import { FailureFacts } from '../../components/failure-notice';
 import { memberLabel } from '../../components/member-label';
 import { PageLink } from '../../components/page-link';
@@ -26,7 +27,17 @@ export const RestoreBanner = () => (
 export const QuorumBanner = ({ status }: { readonly status: ClusterStatus }) => {
   if (status.quorum.hasQuorum) return null;
   const { voters, needed, reachable } = status.quorum;
-  const down = status.members.filter((member) => member.role === 'voter' && member.phase !== 'ready').map(memberLabel);
+  const down = status.members.filter((member) => member.role === 'voter' && !isUp(member)).map(memberLabel);
+  const condition = status.conditions.find(({ code }) => code === 'NO_QUORUM');
+  // Neither starting a replica nor disaster recovery helps when all the replicas that are needed are running.
+  if (condition && (reachable >= needed || (voters === 1 && status.servedBy.role === 'voter')))
+    return (
+      <Notice tone="critical" role="alert" title={condition.title}>
+        <p>
+          {condition.why} {condition.remedy}
+        </p>
+      </Notice>
+    );
   return (
     <Notice tone="critical" role="alert" title="No quorum: every write is refused">
       <p>
@@ -38,6 +49,17 @@ export const QuorumBanner = ({ status }: { readonly status: ClusterStatus }) => 
           They are gone for good
         </PageLink>
       </p>
+    </Notice>
+  );
+};
+
+/** Says that replicas respond slowly. It disables nothing, because the cluster still accepts writes. */
+export const SlowBanner = ({ status }: { readonly status: ClusterStatus }) => {
+  const condition = status.conditions.find(({ code }) => code === 'REPLICAS_SLOW');
+  if (condition === undefined) return null;
+  return (
+    <Notice tone="warning" role="status" title={condition.title}>
+      <p>{condition.why}</p>
     </Notice>
   );
 };

@@ -69,6 +69,7 @@ const captionOf = (member: Member): string => {
   if (member.phase === 'unstarted') return 'Not started';
   const role = member.isLeader ? 'Leader' : capitalise(member.role);
   if (member.phase === 'stalled') return 'Stalled';
+  if (member.phase === 'slow') return `${role}, slow`;
   if (member.join?.percent != null) return `${role}, ${Math.floor(member.join.percent)} %`;
   return member.isSelf ? `${role}, this page` : role;
 };

@@ -63,6 +63,8 @@ const useLasting = (words: string | null): string | null => {
 
 const explainTolerance = (quorum: QuorumReport): string => {
   const { voters, needed, reachable, toleranceNow, toleranceNominal } = quorum;
+  if (!quorum.hasQuorum && (reachable >= needed || voters === 1))
+    return 'Writes need a running etcd with a leader. Reads may be old; nothing is lost while the disks are safe.';
   if (!quorum.hasQuorum)
     return `A write needs ${formatPlural(needed, 'vote')} of ${voters}, and only ${reachable} can be had. Reads may be old; nothing is lost while the disks are safe.`;
   if (voters === 1) return 'There is one copy of the data. With three replicas the cluster survives the loss of any one of them.';

@@ -27,6 +27,8 @@ export type PlayedCluster = {
   >;
   /** From now on these replicas do not answer, and all others do. */
   readonly setAway: (...names: readonly string[]) => void;
+  /** From now on these replicas, and no others, respond slowly. */
+  readonly setSlow: (...names: readonly string[]) => void;
   /** Changes what the picture is drawn from, beside the members. */
   readonly tell: (part: Partial<ClusterFacts>) => void;
   /** Throws NO_QUORUM while there is none, as every write does. */
@@ -98,6 +100,11 @@ export const playCluster = ({ voters, hasDiedJoin, publicUrlOf }: ClusterWishes)
     },
     setAway: (...names) => {
       away = names;
+      feed.set(draw());
+    },
+    setSlow: (...names) => {
+      const slow = new Set(members.filter(({ name }) => names.includes(name)).map(({ id }) => id));
+      told = { ...told, slow, recentlySlow: slow };
       feed.set(draw());
     },
     tell: (part) => {

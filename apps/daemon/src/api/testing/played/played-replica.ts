@@ -39,6 +39,7 @@ export type PlayedReplica = {
   readonly snapshot: string;
   /** Away: they do not answer any more. None: all are back. */
   readonly setAway: PlayedCluster['setAway'];
+  readonly setSlow: PlayedCluster['setSlow'];
   readonly tell: PlayedCluster['tell'];
   readonly recordEvent: RecordEvent;
   /** What a real replica would never have answered, and other defects, since the start. */
@@ -114,6 +115,7 @@ export const startPlayedReplica = async (wishes: PlayedWishes): Promise<PlayedRe
     setupSecret: people.setupSecret,
     snapshot: (await played.backups.list({ limit: 100 }, AbortSignal.timeout(1_000))).snapshots.find(({ copies }) => copies.some(isBroken))?.name ?? '',
     setAway: cluster.setAway,
+    setSlow: cluster.setSlow,
     tell: cluster.tell,
     recordEvent: records.recordEvent,
     faults: () => faults,

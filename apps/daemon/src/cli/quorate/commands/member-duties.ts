@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { BeginMaintenanceInputSchema, DemotedSchema, MemberOutputSchema, type Safety, SafetySchema, SetMemberInputSchema } from '@quorate/core/api/duties';
 import { ListEventsOutputSchema } from '@quorate/core/api/events';
 import { describeMaintenance } from '@quorate/core/cluster/duties';
-import { LEADERSHIPS, type Leadership, type Member } from '@quorate/core/cluster/member';
+import { isUp, LEADERSHIPS, type Leadership, type Member } from '@quorate/core/cluster/member';
 import { memberActions } from '@quorate/core/cluster/member-actions';
 import { describeReplacing, previewDemotion } from '@quorate/core/cluster/standby';
 import { parseDurationMs } from '@quorate/core/config/duration';
@@ -76,7 +76,7 @@ export const memberDemoteCommand: AddCommand = (run) =>
           throw new AppError(permission.allowed ? 'MEMBER_REMOVE_UNSAFE' : 'CONFLICT', { message: `${name} is not demoted: ${permission.reason}` });
         const demoted = await client.ask(DemotedSchema, (api, at) => api.cluster.demoteMember.mutate({ id, force }, at));
         const isBack = async () => (await client.members()).members.some((one) => one.name === name && one.role === 'standby' && one.phase === 'ready');
-        const waits = wait && member.phase === 'ready';
+        const waits = wait && isUp(member);
         if (waits && !(await keepAsking(session, { ask: isBack, isGood: Boolean, forMs: BACK_WITHIN_MS })))
           throw new AppError('TIMEOUT', { message: `${name} has no vote, and is no standby yet`, hint: 'It may still become one: "quorate cluster status".' });
         show(session, demoted, () => `${name} ${waits ? 'is a standby' : 'has no vote, and comes back as a standby'}: ${demoted.after.words}\n`);

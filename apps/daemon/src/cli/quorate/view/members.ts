@@ -11,7 +11,7 @@ export const membersView = (list: MemberList, nowMs: number, reader?: Reader): s
 /** One line per member. The leader is marked by a word, not by a colour. */
 export const membersTable = (members: readonly Member[], nowMs: number, reader?: Reader): string => table(columns(nowMs), members, reader);
 
-const PHASE_STYLES = { unreachable: 'red', stalled: 'red', unstarted: 'yellow' } as const;
+const PHASE_STYLES = { unreachable: 'red', stalled: 'red', unstarted: 'yellow', slow: 'yellow' } as const;
 
 /** "quorum: 3 of 3 voters reachable, 2 needed; survives 1 more failure". */
 export const quorumLine = (quorum: QuorumReport): string =>
