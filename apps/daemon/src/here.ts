@@ -135,7 +135,7 @@ export type NodeLinks = {
   ) => void;
   /** Nodes whose agent is linked with this replica now. */
   readonly linked: () => readonly string[];
-  /** Milliseconds to wait for a node's status: long enough for a slow host while its heartbeats arrive, and short once they do not. */
+  /** Milliseconds to wait for a node's status: long enough for a slow host while the node is alive, and short otherwise. */
   readonly statusTimeoutMs: (node: string) => number;
   /** Told each time that an agent has dialled this replica. */
   readonly onLinked: (listener: (node: string) => void) => void;

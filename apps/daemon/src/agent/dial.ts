@@ -103,8 +103,8 @@ export const createDialler = (here: Pick<AgentHere, 'clock' | 'logger' | 'signal
         if (clock.monotonic() - beganMs > AGAIN.maxMs) backoff.reset();
       } catch (error) {
         inVain += 1;
-        // The first ones are those of any start.
-        if (inVain > 10 && !signal.aborted) failures.failed(error, inVain - 10);
+        // The first ones are those of any start. A replica that is starting or joining reports that itself.
+        if (inVain > 10 && !signal.aborted && toAppError(error).code !== 'STARTING') failures.failed(error, inVain - 10);
       }
       await clock.sleep(inVain < EAGER_ATTEMPTS ? backoff.next() : PATIENT_MS, signal).catch(() => undefined);
     }

@@ -16,8 +16,10 @@ import { UNREACHABLE_MS } from './cluster-view';
 export const TIMELY_MS = 900;
 /** Bounds of the silence after which a member is down. */
 const SILENCE_LIMIT_MS = { min: 5_000, max: 30_000 };
-/** Between those bounds, the limit is this multiple of the slowest recent response. */
-const SILENCE_PER_RESPONSE = 4;
+/** Between those bounds, the limit is this multiple of the slowest recent response. Response times under load vary widely. */
+const SILENCE_PER_RESPONSE = 10;
+/** The first response after an outage counts as this slow at most, so that a second outage is still noticed soon. */
+const AFTER_OUTAGE_MS = 1_500;
 const SLOWEST_KEPT_MS = 60_000;
 const MIN_REQUEST_TIMEOUT_MS = 10_000;
 /** A member is reported as recently slow for this long, so that the health check does not flap. */
@@ -61,7 +63,7 @@ export const createProbe = (clock: Pick<Clock, 'monotonic'>, { startsDown }: { r
       // The first response after an outage includes the rest of that outage, so it does not make the member slow.
       isTimely = tookMs <= TIMELY_MS || isDown;
       if (isTimely) timelyAtMs = respondedAtMs;
-      responseTimes.add(tookMs);
+      responseTimes.add(isDown ? Math.min(tookMs, AFTER_OUTAGE_MS) : tookMs);
       isDown = false;
       silentMs = null;
       request.onResponse(response, { startedAtMs, tookMs });

@@ -28,13 +28,13 @@ const BRIEF_MS = 10_000;
 export const openNodesRoom = (here: NodesHere, given: Given) => {
   const { signal } = here;
   const store = createNodesStore(here.etcd);
-  const { links, attach } = createLinks(here, (node): boolean => presence.known()?.leases.has(node) ?? false);
+  const { links, attach } = createLinks(here, (node): boolean => presence.known()?.records.get(node)?.value.isAlive ?? false);
   const linked = new Map<Wire, Caller>();
   const refusal = (caller: Caller): AppError | null => refusalOf(here, presence.known(), caller);
   const cutRefused = (): void => {
     for (const [wire, caller] of linked) if (refusal(caller) !== null) wire.close();
   };
-  const presence = openPresence(here, { store, onChange: cutRefused });
+  const presence = openPresence(here, { store, links, onChange: cutRefused });
   followDepartures(here, { store, backupsOn: given.backupsOn });
   const { certify, join } = createAdmission(here, { store, proveToken: given.proveToken });
 

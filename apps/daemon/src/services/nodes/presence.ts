@@ -1,10 +1,12 @@
 /** Whether nodes are alive: each heartbeat renews a lease, and whichever replica first sees one gone, or come, writes that down with its event. */
 import { isDeepStrictEqual } from 'node:util';
 import type { NodeFacts } from '@quorate/core/compute/node';
+import { nodeCalls } from '@quorate/core/compute/node-wire';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { HealthView } from '@quorate/core/health/evaluate';
 import { requireFeature } from '@quorate/core/versions/features';
-import type { Here } from '../../here';
+import type { Here, NodeLinks } from '../../here';
+import { withTimeout } from '../../kit/abort';
 import { runLoop } from '../../kit/loop';
 import type { KnownNodes, NodeRow, NodesStore } from '../../store/nodes-store';
 import { commit } from '../../store/txn';
@@ -15,6 +17,8 @@ export type PresenceHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'events' | '
   readonly setSilentNodes: (silent: HealthView['silentNodes']) => void;
 };
 
+type Given = { readonly store: NodesStore; readonly links: Pick<NodeLinks, 'call'>; readonly onChange: () => void };
+
 const FOLLOW_AGAIN_MS = 1_000;
 /** What a host says of itself is written no more often. */
 const FACTS_EVERY_MS = 60_000;
@@ -22,27 +26,44 @@ const FACTS_EVERY_MS = 60_000;
 const NEVER_MS = 3_600_000;
 
 /** Follows the records from the moment that this replica serves; `onChange` hears of each change. */
-export const openPresence = (here: PresenceHere, { store, onChange }: { readonly store: NodesStore; readonly onChange: () => void }) => {
+export const openPresence = (here: PresenceHere, { store, links, onChange }: Given) => {
   const { clock, etcd, events, logger, signal } = here;
   const { heartbeat: everyMs } = here.config.node;
   // etcd looks twice a second for leases that are over.
   const ttlSeconds = Math.floor((2 * everyMs) / 1_000) - 1;
   let known: KnownNodes | null = null;
   let listensSinceMs = 0;
+  let hasSuspects = false;
   const changedAtMs = new Map<string, number>();
+
+  /** A lease also expires when etcd is too slow to renew it, so the node itself is asked before it is reported as not ready. */
+  const answers = (node: string, at: AbortSignal): Promise<boolean> =>
+    links.call({ node, call: nodeCalls.free }, {}, { signal: withTimeout(at, everyMs) }).then(
+      () => true,
+      () => false,
+    );
 
   const markSilent = async (at: AbortSignal): Promise<void> => {
     const silent = () => [...(known?.records.values() ?? [])].filter(({ value }) => value.isAlive && !known?.leases.has(value.name));
     // After a restore none has a lease: they get their time to dial.
     const waitMs = listensSinceMs + ttlSeconds * 1_000 - clock.monotonic();
     if (silent().length > 0 && waitMs > 0) await clock.sleep(waitMs, at);
-    for (const { value, modRevision } of silent()) {
+    const suspects = await Promise.all(silent().map(async (record) => ({ ...record, isAnswering: await answers(record.value.name, at) })));
+    hasSuspects = suspects.some(({ isAnswering }) => isAnswering);
+    for (const { value, modRevision } of suspects.filter(({ isAnswering }) => !isAnswering)) {
       const told = await events.toPut({ type: 'node.not-ready', subject: value.name, detail: 'two heartbeats are missing' }, at);
       const compares = [store.unchanged(value.name, modRevision), store.silent(value.name)];
       await commit({ etcd }, { compares, then: [told, store.put({ ...value, isAlive: false, sinceMs: clock.now() })] }, { signal: at });
     }
   };
-  const marking = runLoop({ name: 'silent-nodes', everyMs: NEVER_MS, signal, logger, run: markSilent });
+  const marking = runLoop({
+    name: 'silent-nodes',
+    everyMs: () => (hasSuspects ? everyMs : NEVER_MS),
+    backoff: { baseMs: 1_000, maxMs: 30_000 },
+    signal,
+    logger,
+    run: markSilent,
+  });
   const follow = async (at: AbortSignal): Promise<void> => {
     await here.untilServing(at);
     for await (const now of store.follow(at)) {
