@@ -28,6 +28,7 @@ import type { OutwardGate } from './kit/outward-gate';
 import type { ClusterCa } from './pki/api';
 import type { ClusterKey } from './pki/seal';
 import type { SnapshotKeys } from './pki/snapshot-keys';
+import type { FenceOffset } from './store/fence-offset-store';
 import type { Stores } from './store/stores';
 
 export type Here = {
@@ -91,6 +92,16 @@ export type Here = {
   readonly untilServing: (signal: AbortSignal) => Promise<void>;
   /** Ends this run, for a reason that is on the list, and begins another (`renewed`: as a new process); after `afterMs`, so that an answer can leave before. */
   readonly restart: (why: RunEnding | 'renewed', afterMs?: number) => void;
+};
+
+/** The offset that keeps fencing tokens rising across restores and recoveries. */
+export type Fencing = {
+  /** Resolves once this replica may issue tokens. Throws the signal's reason. */
+  readonly ready: (signal: AbortSignal) => Promise<void>;
+  /** The offset as last read, or null before `ready` resolves. */
+  readonly current: () => FenceOffset | null;
+  /** Makes all later tokens higher than `fence`, which a node holds. Resolves to the offset. Throws as an etcd write does. */
+  readonly raiseAbove: (fence: bigint) => Promise<bigint>;
 };
 
 /** Has one job done. `identity`: whose idempotency keys it shares. */

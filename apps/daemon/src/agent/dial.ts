@@ -1,9 +1,9 @@
 /** Keeps a link with every replica that the agent knows of, and asks over them. A replica of an older generation than one that it has obeyed gets none. */
 import type { PeerCertificate } from 'node:tls';
-import { type Briefing, NODE_LINK_PATH, NODE_LINK_PROTOCOL, nodeCalls } from '@quorate/core/compute/node-wire';
-import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { type Briefing, NODE_GENERATION_PATH, NODE_LINK_PATH, NODE_LINK_PROTOCOL, NodeGenerationSchema, nodeCalls } from '@quorate/core/compute/node-wire';
+import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
-import { upgradeAt } from '../host/replica-client';
+import { createReplicaClient, upgradeAt } from '../host/replica-client';
 import { raceAbort } from '../kit/abort';
 import { createAlarm } from '../kit/alarm';
 import { createBackoff } from '../kit/backoff';
@@ -12,14 +12,26 @@ import { createFeed } from '../kit/feed';
 import { openWire, parseMessage, type Serving, type Wire, type WireRequest } from '../kit/wire';
 import { unitIn } from '../pki/names';
 import { pinnedTlsOptions } from '../pki/pinned-tls';
+import { serialOf } from '../pki/revocation-list';
 import type { AgentHere } from './here';
+
+type Credentials = {
+  readonly certPem: string;
+  readonly keyPem: string;
+  readonly trustPem: string;
+  readonly generation: number;
+  /** Serial numbers of the certificates of removed members. */
+  readonly endedSerials?: readonly string[];
+};
 
 /** Whom the agent dials, as whom, and what it keeps of what it hears. */
 export type Membership = {
   /** Asked anew for each attempt. `generation`: the newest that it has obeyed. */
-  readonly credentials: () => Promise<{ readonly certPem: string; readonly keyPem: string; readonly trustPem: string; readonly generation: number }>;
+  readonly credentials: () => Promise<Credentials>;
   /** Before anything is done for a replica of this generation. */
   readonly obey: (generation: number) => Promise<void>;
+  /** Follows this older generation again, because the recovery that began the newer one was undone. */
+  readonly returnTo: (generation: number) => Promise<void>;
   /** `replicaUrls`: all that it dials now. */
   readonly hear: (briefing: Briefing, ask: AgentHere['ask']) => Promise<void>;
 };
@@ -29,7 +41,7 @@ type Dialling = {
   readonly answer: (request: WireRequest, serving: Serving) => Promise<unknown>;
 };
 /** `told`: the replicas that this one knows. */
-type Link = { readonly url: string; readonly wire: Wire; readonly generation: number; told: readonly string[] | null };
+type Link = { readonly url: string; readonly wire: Wire; readonly generation: number; readonly serial: string; told: readonly string[] | null };
 
 const AGAIN = { baseMs: 100, maxMs: 1_000 };
 /** After so many attempts in vain it is no restart that it waits for. */
@@ -60,15 +72,32 @@ export const createDialler = (here: Pick<AgentHere, 'clock' | 'logger' | 'signal
   const links = createFeed<readonly Link[]>([]);
   const dialled = new Set<string>();
   const ask = createAsk(here, links);
+  const ended = new Set<string>();
   let newest = 0;
   const isWanted = (url: string): boolean => {
     const briefed = links.get().filter(({ told }) => told !== null);
     return briefed.length === 0 || briefed.some((link) => link.url === url || link.told?.includes(url));
   };
 
+  /** A newer generation that still answers is not left, whatever a replica of an older one says. */
+  const returnIfUndone = async (url: string, credentials: Credentials): Promise<void> => {
+    const { generation, undoneGeneration } = await askGeneration(url, credentials, signal);
+    if (undoneGeneration === null || undoneGeneration < Math.max(newest, credentials.generation) || links.get().length > 0) return;
+    logger.warn({ url, generation, undoneGeneration }, 'a recovery was undone, so this node follows the earlier generation again');
+    newest = generation;
+    await membership.returnTo(generation);
+  };
+
   const hold = async (url: string): Promise<void> => {
-    const { socket, generation } = await connect(url, await membership.credentials());
+    const own = await membership.credentials();
+    const credentials = { ...own, endedSerials: [...ended, ...(own.endedSerials ?? [])] };
+    const { socket, generation, serial } = await connect(url, credentials).catch(async (error: unknown) => {
+      // Replicas before 0.4.0 do not answer this question.
+      if (isAppError(toAppError(error).cause, 'GENERATION_FENCED')) await returnIfUndone(url, credentials).catch(() => undefined);
+      throw error;
+    });
     try {
+      if (ended.has(serial)) throw removed(url);
       await membership.obey(generation);
       if (generation < newest) throw outdated(url, generation, newest);
       newest = generation;
@@ -76,13 +105,15 @@ export const createDialler = (here: Pick<AgentHere, 'clock' | 'logger' | 'signal
       const serve: Dialling['answer'] = async (request, serving) => {
         if (request.name !== nodeCalls.brief.name) return answer(request, serving);
         const briefing = parseMessage(nodeCalls.brief.input, request.input, request.name);
+        for (const one of briefing.endedSerials) ended.add(one);
+        for (const other of links.get()) if (ended.has(other.serial)) other.wire.close();
         link.told = briefing.replicaUrls;
         dial(link.told);
         await membership.hear({ ...briefing, replicaUrls: [...dialled].filter(isWanted) }, ask);
         return {};
       };
       const broken = (cause: unknown) => new AppError('DAEMON_UNREACHABLE', { message: `the link with ${url} has ended`, cause });
-      const link: Link = { url, generation, told: null, wire: openWire(socket, { hasDialled: true, serve, broken }) };
+      const link: Link = { url, generation, serial, told: null, wire: openWire(socket, { hasDialled: true, serve, broken }) };
       links.set([...links.get(), link]);
       logger.info({ url }, 'linked with a replica');
       logger.info({ url, err: (await raceAbort(link.wire.closed, signal)).cause }, 'the link with a replica has ended');
@@ -120,24 +151,49 @@ export const createDialler = (here: Pick<AgentHere, 'clock' | 'logger' | 'signal
   return { ask, dial, changes: (): AsyncIterable<unknown> => links.watch(signal) };
 };
 
-const connect = async (url: string, { certPem, keyPem, trustPem, generation: obeyed }: Awaited<ReturnType<Membership['credentials']>>) => {
+/** TLS options that accept the replicas of this cluster, but no removed member. */
+const tlsFor = (url: string, { certPem, keyPem, trustPem, endedSerials = [] }: Credentials) => {
   const pinned = pinnedTlsOptions(trustPem);
+  const checkServerIdentity = (host: string, certificate: PeerCertificate): Error | undefined =>
+    pinned.checkServerIdentity(host, certificate) ?? (endedSerials.includes(serialOf(certificate)) ? removed(url) : undefined);
+  return { ...pinned, checkServerIdentity, cert: certPem, key: keyPem };
+};
+
+const askGeneration = async (url: string, credentials: Credentials, signal: AbortSignal) => {
+  const client = createReplicaClient(tlsFor(url, credentials));
+  try {
+    return await client.call({ url, method: 'GET', path: NODE_GENERATION_PATH, schema: NodeGenerationSchema, signal });
+  } finally {
+    client.close();
+  }
+};
+
+const connect = async (url: string, credentials: Credentials) => {
+  const obeyed = credentials.generation;
+  const tls = tlsFor(url, credentials);
   let generation = 0;
+  let serial = '';
   const checkServerIdentity = (host: string, certificate: PeerCertificate): Error | undefined => {
     generation = unitIn(String(certificate.subject.OU))?.generation ?? 0;
-    return pinned.checkServerIdentity(host, certificate) ?? (generation < obeyed ? outdated(url, generation, obeyed) : undefined);
+    serial = serialOf(certificate);
+    return tls.checkServerIdentity(host, certificate) ?? (generation < obeyed ? outdated(url, generation, obeyed) : undefined);
   };
   const socket = await upgradeAt(url, {
     path: NODE_LINK_PATH,
     protocol: NODE_LINK_PROTOCOL,
-    tls: { ...pinned, checkServerIdentity, cert: certPem, key: keyPem },
+    tls: { ...tls, checkServerIdentity },
   });
   socket.on('error', () => undefined);
-  return { socket, generation };
+  return { socket, generation, serial };
 };
 
+const removed = (url: string): AppError => new AppError('CERTIFICATE_ENDED', { message: `the replica at ${url} was removed from the cluster` });
+
 const outdated = (url: string, its: number, obeyed: number): AppError =>
-  new AppError('GENERATION_FENCED', { message: `${url} is of generation ${its}, and this node has been with generation ${obeyed}` });
+  new AppError('GENERATION_FENCED', {
+    message: `${url} is of generation ${its}, and this node has been with generation ${obeyed}`,
+    hint: 'If that generation is gone for good, join this node again: "quorate node token create" prints the command.',
+  });
 
 /** Asks the replica that answered last; the next one when that fails, and beside it when it is slow. */
 const createAsk = ({ clock, signal: life }: Pick<AgentHere, 'clock' | 'signal'>, links: { readonly get: () => readonly Link[] }): AgentHere['ask'] => {

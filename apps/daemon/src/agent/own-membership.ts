@@ -1,7 +1,7 @@
 /** What makes a host without etcd a node of one cluster: its key, its certificate, whom it trusts and dials. One file beside the key, replaced as a whole. */
 import { join } from 'node:path';
 import { renewsAtMs } from '@quorate/core/cluster/certificate-life';
-import { NODE_JOIN_PATH, NodeCertificateSchema, nodeAsks } from '@quorate/core/compute/node-wire';
+import { ENDED_SERIALS_MAX, NODE_JOIN_PATH, NodeCertificateSchema, nodeAsks } from '@quorate/core/compute/node-wire';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { errorRow } from '@quorate/core/errors/codes';
 import type { Invitation } from '@quorate/core/join/invitation';
@@ -30,6 +30,8 @@ const JoinedSchema = z.object({
   certPem: z.string(),
   trustPem: z.string(),
   replicaUrls: z.array(z.string()),
+  /** Serial numbers of the certificates of removed members. */
+  endedSerials: z.array(z.string()).optional(),
 });
 export type Joined = z.infer<typeof JoinedSchema>;
 
@@ -131,8 +133,10 @@ export const ownMembership = (here: Pick<AgentHere, 'clock' | 'dir' | 'logger' |
   return {
     credentials: async () => joined,
     obey: (generation) => change(() => ({ generation: Math.max(generation, joined.generation) })),
+    returnTo: (generation) => change(() => ({ generation })),
     hear: async (briefing, ask) => {
-      await change(() => ({ trustPem: briefing.trustPem, replicaUrls: briefing.replicaUrls.toSorted() }));
+      const endedSerials = () => [...new Set([...(joined.endedSerials ?? []), ...briefing.endedSerials])].slice(-ENDED_SERIALS_MAX);
+      await change(() => ({ trustPem: briefing.trustPem, replicaUrls: briefing.replicaUrls.toSorted(), endedSerials: endedSerials() }));
       ({ caPem } = briefing);
       renewing?.wake();
       renewing ??= runLoop({ ...here, name: 'certificate', everyMs: LOOK_EVERY_MS, run: (signal) => renew(ask, signal) });

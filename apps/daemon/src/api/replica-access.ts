@@ -92,6 +92,32 @@ export const checkReplicas = (fastify: FastifyInstance, check: Checking): void =
   });
 };
 
+/**
+ * Closes the connection of every request that is still under way when its certificate ends: downloads, standby tunnels
+ * and node links. Requests that a removed member may make are left alone. Call before adding any route.
+ */
+export const closeWhenRevoked = (fastify: FastifyInstance, check: Checking & { readonly revocations?: AsyncIterable<unknown> }): void => {
+  const underWay = new Set<{ readonly socket: TLSSocket; readonly certificate: X509Certificate }>();
+  fastify.addHook('preParsing', async (request, reply) => {
+    const { asks } = request.routeOptions.config;
+    if (asks === undefined || REPLICA_RULES[asks]?.evenEnded !== false) return;
+    const socket = request.raw.socket as TLSSocket;
+    const { certificate } = check.shown(socket);
+    if (certificate === null || socket.destroyed) return;
+    const entry = { socket, certificate };
+    underWay.add(entry);
+    // The response of an upgraded connection closes with its socket.
+    reply.raw.once('close', () => underWay.delete(entry));
+  });
+
+  const follow = async (): Promise<void> => {
+    for await (const _ of check.revocations ?? []) {
+      for (const { socket, certificate } of underWay) if (check.endedAt(certificate) !== null) socket.destroy();
+    }
+  };
+  void follow();
+};
+
 const claimsNode = ({ certificate }: ReturnType<Shown>): boolean => certificate !== null && unitIn(subjectOf(certificate).OU)?.kind === 'node';
 
 /**

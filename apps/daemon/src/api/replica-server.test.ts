@@ -1,12 +1,16 @@
 import { X509Certificate } from 'node:crypto';
+import { once } from 'node:events';
 import https from 'node:https';
 import net from 'node:net';
-import { Readable } from 'node:stream';
+import { PassThrough, Readable } from 'node:stream';
 import tls from 'node:tls';
+import { snapshotNameAt } from '@quorate/core/backup/snapshot-name';
 import { AppError } from '@quorate/core/errors/app-error';
 import { ProblemSchema } from '@quorate/core/errors/problem';
 import type { CommitRequest, PrepareRequest } from '@quorate/core/join/wire';
-import { afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { createReplicaClient } from '../host/replica-client';
+import { createFeed } from '../kit/feed';
 import { silentLogger } from '../kit/logger';
 import type { KeyAndCert } from '../pki/api';
 import { identifyPeer } from '../pki/chain';
@@ -123,6 +127,7 @@ const port = (part: Partial<ReplicaPort> = {}): ReplicaPort => ({
   view: () => ({ members: [], joins: [] }),
   whereabouts: async (told) => ({ self: { ...told, id: '1a', name: 'n1' }, replicaUrls: [], isListed: true }),
   caKey: async () => ({ keyPem: 'PRIVATE', clusterKey: 'SECRET' }),
+  peerConnections: async () => ({ sourcePorts: [] }),
   rotationKey: async () => ({ key: 'PRIVATE' }),
   caSuccessor: async (fingerprint) => (fingerprint === FORMER ? pki.ca.fingerprint : null),
   handOver: async ({ to }) => ({ leaderId: to ?? '1b', name: 'n2' }),
@@ -197,6 +202,7 @@ const PEER_ROUTES = [
   ['POST', `/v1/cluster/join/${JOIN_ID}/progress`, { phase: 'started', appliedIndex: null, dbSizeBytes: null }],
   ['GET', '/v1/replica/status', undefined],
   ['GET', '/v1/replica/view', undefined],
+  ['GET', '/v1/replica/peer-connections', undefined],
   ['GET', '/v1/replica/certificates', undefined],
   ['POST', '/v1/replica/whereabouts', { id: '1b', name: 'n2', peerUrl: null, replicaUrl: 'https://127.0.23.2:8443', publicUrl: null }],
   ['GET', '/v1/replica/restore', undefined],
@@ -270,6 +276,41 @@ describe('the replica listener', () => {
     expect((await ask('GET', '/v1/replica/generation')).json).toMatchObject({ hasLeft: true });
     expect((await ask('POST', '/v1/replica/rejoin', { reason: 'removed' })).status).toBe(200);
     expect((await call({ port: at.port, method: 'GET', path: '/v1/replica/generation', as: replica })).json).toMatchObject({ hasLeft: false });
+  });
+
+  it('closes the download and the tunnel of a member when it is removed, and leaves those of other members open', async () => {
+    const removed = await pki.leaf({ memberName: 'n9' });
+    const revoked = createFeed<string | null>(null);
+    const stopping = new AbortController();
+    onTestFinished(() => stopping.abort());
+    const endless = () => new PassThrough().on('error', () => undefined);
+    const snapshot = async () => {
+      const stream = endless();
+      stream.write('first bytes');
+      return { stream, sizeBytes: 1_000_000 };
+    };
+    const at = await serve({
+      replica: () => port({ snapshot, tunnel: async () => endless() }),
+      endedAt: ({ serialNumber }) => (serialNumber === revoked.get() ? 1 : null),
+      revocations: revoked.watch(stopping.signal),
+    });
+    const openAs = async ({ certPem: cert, keyPem: key }: KeyAndCert) => {
+      const url = `https://${HOST}:${at.port}`;
+      const client = createReplicaClient({ ...pinnedTlsOptions(pki.ca.certPem), cert, key });
+      const download = client.stream({ url, path: `/v1/replica/snapshots/${snapshotNameAt(0)}`, signal: stopping.signal })[Symbol.asyncIterator]();
+      await download.next();
+      const tunnel = (await client.tunnel(url)).on('error', () => undefined);
+      onTestFinished(() => void tunnel.destroy());
+      return { download, tunnel };
+    };
+    const [former, member] = [await openAs(removed), await openAs(replica)];
+
+    const closed = new Promise((resolve) => former.tunnel.resume().once('close', resolve));
+    revoked.set(new X509Certificate(removed.certPem).serialNumber);
+    await expect(former.download.next()).rejects.toMatchObject({ code: 'DAEMON_UNREACHABLE', data: { reason: expect.not.stringMatching('timeout') } });
+    await closed;
+    member.tunnel.write('echo');
+    expect(String((await once(member.tunnel, 'data'))[0])).toBe('echo');
   });
 
   it('tells its generation to replicas of every generation, before it serves, and to nobody else', async () => {

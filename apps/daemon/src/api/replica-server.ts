@@ -15,7 +15,7 @@ import { RestartRequestSchema, SafetySchema } from '@quorate/core/api/duties';
 import { HoldingsSchema, Sha256Schema } from '@quorate/core/api/files';
 import { FitnessSchema } from '@quorate/core/cluster/safety';
 import { WhereaboutsAnswerSchema, WhereaboutsSchema } from '@quorate/core/cluster/whereabouts';
-import { NODE_JOIN_PATH, NodeCertificateSchema, NodeJoinRequestSchema } from '@quorate/core/compute/node-wire';
+import { NODE_GENERATION_PATH, NODE_JOIN_PATH, NodeCertificateSchema, NodeGenerationSchema, NodeJoinRequestSchema } from '@quorate/core/compute/node-wire';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { PeerViewSchema } from '@quorate/core/join/join-record';
 import { JoinIdSchema } from '@quorate/core/join/saga';
@@ -29,6 +29,8 @@ import {
   HandOverResponseSchema,
   HashRequestSchema,
   HashResponseSchema,
+  PEER_CONNECTIONS_PATH,
+  PeerConnectionsSchema,
   PrepareRequestSchema,
   PrepareResponseSchema,
   ProgressRequestSchema,
@@ -49,7 +51,7 @@ import { type FailureCount, type RateLimits, registerRateLimits } from './http/r
 import { requestSignal } from './http/request-signal';
 import { collectRoutes, type TcpServer, tcpServer } from './http/tcp-server';
 import { addInstallRoutes, type InstallDeps } from './install-routes';
-import { checkReplicas, createShown, type PeerCheck, peerOf, type Shown } from './replica-access';
+import { checkReplicas, closeWhenRevoked, createShown, type PeerCheck, peerOf, type Shown } from './replica-access';
 import { addCareRoutes, type CarePorts } from './replica-care-routes';
 import { addUpgradeRoutes } from './replica-tunnel';
 import type { NodesPort, ReplicaPort } from './services';
@@ -69,6 +71,8 @@ export type ReplicaServerDeps = CarePorts &
     readonly caCertPem: () => string;
     readonly install: InstallDeps;
     readonly logger: Logger;
+    /** Yields whenever more certificates have ended. */
+    readonly revocations?: AsyncIterable<unknown>;
     /** Aborts when the replica begins to stop. */
     readonly stopping?: AbortSignal;
     readonly limits?: Partial<RateLimits>;
@@ -86,6 +90,7 @@ export const createReplicaServer = async (given: ReplicaServerDeps): Promise<Tcp
   const app = createApp({ logger: deps.logger, tls: tlsOf(deps), maxConnections: MAX_CONNECTIONS, stopping: deps.stopping });
   const routes = collectRoutes(app.fastify);
   checkReplicas(app.fastify, deps);
+  closeWhenRevoked(app.fastify, deps);
   const failures = await registerRateLimits(app.fastify, { ...DEFAULT_LIMITS, ...deps.limits }, () => false);
   app.fastify.setNotFoundHandler({ preHandler: app.fastify.rateLimit() }, async () => {
     throw new AppError('NOT_FOUND', {
@@ -105,6 +110,9 @@ export const createReplicaServer = async (given: ReplicaServerDeps): Promise<Tcp
     peerOf: (request) => peerOf(request, deps),
   });
   addUndoRoute(app.fastify, deps, failures);
+  app.fastify.get(NODE_GENERATION_PATH, { config: { asks: 'anyone' } }, async (_request, reply) => {
+    return reply.send(answerOf(NodeGenerationSchema, await nodesOf(deps).generation()));
+  });
   addUpgradeRoutes(app.fastify, {
     tunnel: (request, signal) => portOf(deps).tunnel(peerOf(request, deps), signal),
     link: (request) => {
@@ -166,6 +174,9 @@ const addPeerRoutes = (fastify: FastifyInstance, deps: Serving): void => {
     const peer = peerOf(request, deps);
     const answer = await portOf(deps).whereabouts(WhereaboutsSchema.parse(request.body), peer, requestSignal(reply));
     return reply.send(answerOf(WhereaboutsAnswerSchema, answer));
+  });
+  fastify.get(PEER_CONNECTIONS_PATH, FOR_MEMBERS, async (request, reply) => {
+    return reply.send(answerOf(PeerConnectionsSchema, await portOf(deps).peerConnections(peerOf(request, deps))));
   });
   fastify.get('/v1/replica/view', FOR_MEMBERS, async (_request, reply) => {
     return reply.send(answerOf(PeerViewSchema, portOf(deps).view()));

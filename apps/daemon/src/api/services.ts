@@ -2,11 +2,13 @@
  * What the edges (tRPC, REST, replica listener, admin socket) are given: the names of what the rooms of `services` offer, put together in `main/rooms.ts`.
  * Every method throws AppError only.
  */
+
 import type { ClusterStatus, MemberList, SimulateInput, SimulateOutput } from '@quorate/core/api/cluster';
 import type { EventsMessage } from '@quorate/core/api/events';
 import type { MetricsOutput } from '@quorate/core/api/metrics';
 import type { SettingsOutput } from '@quorate/core/api/settings';
 import type { AppError } from '@quorate/core/errors/app-error';
+import type { PeerConnections } from '@quorate/core/join/wire';
 import type { AccessRoom } from '../services/access/access';
 import type { ActiveRoom } from '../services/active/open';
 import type { AddressesRoom } from '../services/addresses/open';
@@ -144,6 +146,7 @@ export type ReplicaPort = JoinRoom['peers'] & {
   readonly handOver: MembershipRoom['handOver'];
   readonly hash: CorruptionRoom['peers']['hash'];
   readonly log: DiagnosticsRoom['ownLog'];
+  readonly peerConnections: (asker: { readonly memberName: string }) => Promise<PeerConnections>;
   readonly programs: Upgrades['programs'];
   readonly rebuild: CorruptionRoom['peers']['rebuild'];
   readonly rejoin: Rejoins['ask'];

@@ -1,6 +1,6 @@
 import { createConnection, createServer } from 'node:net';
 import { describe, expect, it } from 'vitest';
-import { connectionsTo, parseConnections } from './open-connections';
+import { connectionsOf, connectionsTo, parseConnections } from './open-connections';
 
 const TCP = `  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
    0: 0B00007F:094C 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 1 1
@@ -12,8 +12,9 @@ const TCP6 = `   0: 00000000000000000000000001000000:094C 0000000000000000FFFF00
 
 describe('connections to a port', () => {
   it('are the established ones, whatever the family, with the address of the other end', () => {
-    expect(parseConnections(TCP, 2380)).toEqual([{ address: '127.0.0.1', port: 50_000 }]);
-    expect(parseConnections(TCP6, 2380)).toEqual([
+    expect(parseConnections(TCP, { host: '0.0.0.0', port: 2380 })).toEqual([{ address: '127.0.0.1', port: 50_000 }]);
+    expect(parseConnections(TCP, { host: '127.0.0.12', port: 2380 })).toEqual([]);
+    expect(parseConnections(TCP6, { host: '::1', port: 2380 })).toEqual([
       { address: '10.0.0.10', port: 50_000 },
       { address: '2001:db8::1', port: 50_001 },
     ]);
@@ -26,7 +27,10 @@ describe('connections to a port', () => {
     const port = typeof bound === 'object' && bound !== null ? bound.port : 0;
     const socket = createConnection({ host: '127.0.23.9', port, localAddress: '127.0.23.10' });
     await new Promise((resolve) => socket.once('connect', resolve));
-    expect(await connectionsTo(port)).toEqual([{ address: '127.0.23.10', port: socket.localPort }]);
+    expect(await connectionsTo({ host: '127.0.23.9', port })).toEqual([{ address: '127.0.23.10', port: socket.localPort }]);
+    expect(await connectionsOf(process.pid)).toContainEqual(
+      expect.objectContaining({ local: { address: '127.0.23.10', port: socket.localPort }, remote: { address: '127.0.23.9', port } }),
+    );
     socket.destroy();
     server.close();
   });

@@ -2,6 +2,7 @@
 import { backupsOnlyOn, type VmBackup } from '@quorate/core/api/vm-backups';
 import type { VmTask } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { Fencing } from '../here';
 import type { DeclaredJobKind } from '../kit/job-kind';
 import { openConsolesRoom } from '../services/consoles/open';
 import type { FilesRoom } from '../services/files/open';
@@ -9,6 +10,7 @@ import type { openJobsRoom } from '../services/jobs/open';
 import { openNetworksRoom } from '../services/networks/open';
 import { openNodesRoom } from '../services/nodes/open';
 import { openPoolsRoom } from '../services/pools/open';
+import { undoneGeneration } from '../services/recovery/undone';
 import { openVmBackupsRoom } from '../services/vm-backups/open';
 import { openVmsRoom } from '../services/vms/open';
 import type { ReplicaContext } from './replica-context';
@@ -16,11 +18,12 @@ import type { ReplicaContext } from './replica-context';
 type Queue = ReturnType<typeof openJobsRoom>;
 
 type Before = Pick<Parameters<typeof openNodesRoom>[1], 'proveToken' | 'trusted'> & {
+  readonly fencing: Fencing;
   readonly files: FilesRoom['forRooms'];
   readonly policy: Parameters<typeof openVmBackupsRoom>[1]['policy'];
 };
 
-export const openComputeRooms = (context: ReplicaContext, { files, policy, ...before }: Before) => {
+export const openComputeRooms = (context: ReplicaContext, { fencing, files, policy, ...before }: Before) => {
   let started: Queue | null = null;
   const queue = (): Queue => {
     if (started === null) throw new AppError('STARTING', { message: 'the queue of jobs is not open yet' });
@@ -28,6 +31,7 @@ export const openComputeRooms = (context: ReplicaContext, { files, policy, ...be
   };
   const nodes = openNodesRoom(context, {
     ...before,
+    undoneGeneration: () => undoneGeneration(context),
     drain: (node, change): Promise<VmTask[]> => machines.drain(node, change),
     poolsOf: (signal): Promise<(node: string) => string[]> => storage.poolsOf(signal),
     networksOf: (signal): Promise<(node: string) => readonly string[]> => networks.networksOf(signal),
@@ -46,6 +50,7 @@ export const openComputeRooms = (context: ReplicaContext, { files, policy, ...be
   const machines = openVmsRoom(context, {
     links: nodes.links,
     nodes: nodes.all,
+    fencing,
     lastNodes: nodes.last,
     pools: storage,
     networks,

@@ -60,6 +60,7 @@ export const openListeners = async (door: Door, { publicTls, prepared, context, 
     trustPem: prepared.trust.pem,
     generation: prepared.identity.generation,
     endedAt: context.ended.endedAt,
+    revocations: context.ended.revocations,
   });
   return [publicServer, replicaServer];
 };
@@ -103,6 +104,7 @@ const openReplicaListener = async (
     trustPem: string;
     generation: number;
     endedAt: PeerCheck['endedAt'];
+    revocations: (signal: AbortSignal) => AsyncIterable<unknown>;
   },
 ): Promise<TcpServer> => {
   const server = await createReplicaServer({
@@ -115,6 +117,7 @@ const openReplicaListener = async (
     certificate: () => readServerCertificate(identity.pkiDir),
     identify: (chain) => identifyByAny(chain, identity.trustPem),
     endedAt: identity.endedAt,
+    revocations: identity.revocations(signal),
     caCertPem: () => identity.trustPem,
     install: { programDir: options.programDir, caPem: () => identity.ca().certPem },
     clusterId: identity.ca().clusterId,

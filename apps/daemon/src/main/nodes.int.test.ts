@@ -1,3 +1,4 @@
+import { X509Certificate } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -32,6 +33,7 @@ import { publicKeyOf } from '../pki/keys';
 import { createLeaf, issueLeaf } from '../pki/leaf';
 import { peerCommonName } from '../pki/names';
 import { pinnedTlsOptions } from '../pki/pinned-tls';
+import { serialOf } from '../pki/revocation-list';
 import { qemuHere } from '../qemu/testing/installed';
 import { keys, keysIn } from '../store/keys';
 import { createLocalReplica, etcdctlAt, type LocalReplica } from './testing/local-replica';
@@ -202,7 +204,7 @@ describe('nodes of a real replica', { timeout: 60_000 }, () => {
     const joined = await joinAsNode({ dir: await newDir(), name: 'h8', invitation: await invite() }, never);
     const ending = new AbortController();
     onTestFinished(() => ending.abort());
-    const membership = { credentials: async () => joined, obey: async () => undefined, hear: async () => undefined };
+    const membership = { credentials: async () => joined, obey: async () => undefined, returnTo: async () => undefined, hear: async () => undefined };
     const { ask, dial } = createDialler({ clock: systemClock, logger: silentLogger, signal: ending.signal }, { membership, answer: async () => ({}) });
     dial([REPLICA_URL]);
     for (let cpus = 1; cpus <= 30; cpus += 1) await ask(nodeAsks.heartbeat, { facts: { ...hostFacts(), cpus } }, ending.signal);
@@ -223,12 +225,27 @@ describe('nodes of a real replica', { timeout: 60_000 }, () => {
     const ending = new AbortController();
     onTestFinished(() => ending.abort());
     const [credentials, obey] = [vi.fn(async () => ({ ...joined, generation: 2 })), vi.fn(async () => undefined)];
-    const membership = { credentials, obey, hear: async () => undefined };
+    const membership = { credentials, obey, returnTo: async () => undefined, hear: async () => undefined };
     createDialler({ clock: systemClock, logger: silentLogger, signal: ending.signal }, { membership, answer: async () => ({}) }).dial([REPLICA_URL]);
     await vi.waitFor(() => expect(credentials.mock.calls.length).toBeGreaterThan(2), PATIENT);
     expect(obey).not.toHaveBeenCalled();
     credentials.mockResolvedValue(joined);
     await vi.waitFor(() => expect(obey).toHaveBeenCalledWith(1), PATIENT);
+  });
+
+  it('is not obeyed by a node that knows that its certificate was revoked', async () => {
+    const joined = await joinAsNode({ dir: await newDir(), name: 'h9', invitation: await invite() }, never);
+    const ending = new AbortController();
+    onTestFinished(() => ending.abort());
+    const serial = serialOf(new X509Certificate(readFileSync(join(replica.dataDir, 'pki', 'server.crt'))));
+    const credentials = vi.fn(async () => ({ ...joined, endedSerials: [serial] }));
+    const obey = vi.fn(async () => undefined);
+    const membership = { credentials, obey, returnTo: async () => undefined, hear: async () => undefined };
+    createDialler({ clock: systemClock, logger: silentLogger, signal: ending.signal }, { membership, answer: async () => ({}) }).dial([REPLICA_URL]);
+    await vi.waitFor(() => expect(credentials.mock.calls.length).toBeGreaterThan(2), PATIENT);
+    expect(obey).not.toHaveBeenCalled();
+    credentials.mockResolvedValue({ ...joined, endedSerials: [] });
+    await vi.waitFor(() => expect(obey).toHaveBeenCalled(), PATIENT);
   });
 
   it('drops all links while it is held as a copy', async () => {

@@ -37,6 +37,7 @@ export const openOwnNode = (options: RunOptions, run: { readonly closer: Closer;
     },
     // The replica keeps all that, and its certificate opens no other generation.
     obey: async () => undefined,
+    returnTo: async () => undefined,
     hear: async () => undefined,
   };
   const live = async (outer: AbortSignal): Promise<void> => {

@@ -129,6 +129,12 @@ export const reachedHere = async (dataDir: string): Promise<bigint> => {
   return highest([beginningOf(journal?.current()?.operation), BigInt(recovery?.firstRevision ?? 0)]);
 };
 
+/** The generation and the first revision of the newest recovery of this host that produced data, even if it was undone. */
+export const recoveredHere = async (dataDir: string): Promise<{ generation: number; firstRevision: string } | undefined> => {
+  const state = await readRecoveryState(dataDir).catch(() => null);
+  return state?.firstRevision === undefined ? undefined : { generation: state.toGeneration, firstRevision: state.firstRevision };
+};
+
 export type Hands = { readonly failpoint: Failpoint; readonly report: (line: string) => void; readonly signal: AbortSignal };
 
 /** Throws ETCD_NOT_FOUND when etcd or etcdutl is missing. */

@@ -34,7 +34,8 @@ import { openCertsRoom } from '../services/certs/open';
 import { openCorruptionRoom } from '../services/corruption/open';
 import { openDiagnosticsRoom } from '../services/diagnostics/open';
 import { openDutiesRoom } from '../services/duties/open';
-import { followEvents } from '../services/events/follow-events';
+import { resumeEvents } from '../services/events/follow-events';
+import { openFencing } from '../services/fencing/open';
 import { openFilesRoom } from '../services/files/open';
 import { checkHealth } from '../services/health/check-health';
 import { followWaits } from '../services/health/waits';
@@ -43,6 +44,7 @@ import { payloadContext } from '../services/jobs/payload-vault';
 import { openJoinRoom } from '../services/join/open';
 import { openKvRoom } from '../services/kv/open';
 import { openMaintenanceRoom } from '../services/maintenance/open';
+import { reportPeerConnections } from '../services/membership/former-members';
 import { openMembershipRoom } from '../services/membership/open';
 import { openOnceRoom } from '../services/once/open';
 import { openRecordRestoreRoom } from '../services/record-restore/open';
@@ -53,12 +55,13 @@ import { SCHEDULES_MAX } from '../services/schedules/schedules';
 import type { EtcdKeeper, KeeperState } from '../services/supervisor/etcd-keeper';
 import type { RunLog } from '../services/supervisor/run-log';
 import { openUpgrades } from '../services/upgrade/open';
+import { createHistoryId } from '../store/history-id';
 import { openComputeRooms } from './compute-rooms';
 import type { Edges } from './edges';
 import { type Host, toJoinHost } from './host';
 import { refuseLocalData } from './local-data';
 import { requireComeback } from './may-restart';
-import { lookAt, recoverDeps, reportHost } from './recover-host';
+import { lookAt, recoverDeps, recoveredHere, reportHost } from './recover-host';
 import type { ReplicaContext } from './replica-context';
 
 type Given = {
@@ -82,6 +85,7 @@ export const openRooms = (context: ReplicaContext, { host, isStopping, keeper, r
     binary,
     etcdVersion,
     snapshotDir: () => context.backupPolicy.now().dir,
+    recovered: () => recoveredHere(paths.dataDir),
     takeSafety: (at) => takeBeforeRestore(context, at),
     etcdTrouble: () => whyNotServing(keeperState()),
     isUpgrading: upgrades.isMoving,
@@ -184,6 +188,7 @@ export const answerReplicas = (context: ReplicaContext, rooms: Rooms, { hear }: 
     givenProgram: upgrades.givenProgram,
     handOver: membership.handOver,
     log: rooms.diagnostics.ownLog,
+    peerConnections: (asker) => reportPeerConnections({ observer: context.observer, etcdPid: pidOf(context.keeperState()) }, asker),
     programs: upgrades.programs,
     rejoin: membership.rejoins.ask,
     restart: duties.restartFor,
@@ -204,14 +209,16 @@ export const startRooms = (context: ReplicaContext, rooms: Rooms, { host, isStop
   const { accessRoom, exposition, observer, recorder } = context;
   const { certs, corruption, join, maintenance, membership, recovery, restore, upgrades } = rooms;
   const backup = openBackupRoom({ ...context, isRestoring: restore.isUnderWay });
+  const fencing = openFencing(context);
   const compute = openComputeRooms(context, {
+    fencing,
     files: rooms.files.forRooms,
     policy: backup.forMachines,
     proveToken: join.proveNodeToken,
     trusted: certs.ca.trusted,
   });
   edges.nodes = compute.nodes.door;
-  const queue = openJobsRoom(context, backup.work, compute.kinds);
+  const queue = openJobsRoom({ ...context, fencing }, backup.work, compute.kinds);
   const schedules = openSchedulesRoom(context, queue);
   followWaits(context);
   backup.start(queue.enqueueOwn);
@@ -226,6 +233,7 @@ export const startRooms = (context: ReplicaContext, rooms: Rooms, { host, isStop
   const audit = openAuditRoom(context, { log: context.auditLog, mayWrite, secrets: secretFieldsByProcedure() });
   const once = openOnceRoom(context, audit);
   audit.keep(once.sweep);
+  const historyId = createHistoryId(context);
   const refusal = () => (restore.isSettling() ? new AppError('STARTING', { message: 'the restored data are being put in order' }) : null);
   return {
     ...accessRoom,
@@ -243,12 +251,12 @@ export const startRooms = (context: ReplicaContext, rooms: Rooms, { host, isStop
     database: maintenance,
     diagnostics: rooms.diagnostics,
     duties: rooms.duties,
-    events: { list: context.events.list, follow: (lastEventId, signal) => followEvents(context.sharedEvents, lastEventId, signal) },
+    events: { list: context.events.list, follow: (lastEventId, signal) => resumeEvents({ store: context.sharedEvents, historyId }, lastEventId, signal) },
     files: rooms.files.files,
     health: { check: (signal) => checkHealth(context, { isStopping, isActive: rooms.active.isActive }, signal) },
     host: join.host,
     jobs: queue.jobs,
-    kv: openKvRoom(context),
+    kv: openKvRoom({ ...context, historyId }),
     maxAgeMs: context.maxAgeMs,
     metrics: {
       exposition: async () => ({ contentType: exposition.contentType, text: (await Promise.all([exposition.text(), compute.metricsText()])).join('') }),

@@ -4,6 +4,7 @@ import { reluctanceOf } from '@quorate/core/cluster/member-actions';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import type { TcpServer } from '../api/http/tcp-server';
+import { parsePeerUrl } from '../host/addresses';
 import { rememberVolume } from '../host/data-volume';
 import { removeFile } from '../kit/atomic-file';
 import { systemClock } from '../kit/clock';
@@ -24,6 +25,7 @@ import { watchDepartures } from '../services/membership/open';
 import { tellCertificates, writeOwnRow } from '../services/membership/own-row';
 import { settleOutward } from '../services/outward/open';
 import { recoveredSince, tellOfRecovery } from '../services/recovery/open';
+import { settleUndoneRecovery } from '../services/recovery/undone';
 import { endRestore, isRestoredInPlace, leavePresentData, settleRestoredData } from '../services/restore/open';
 import type { EtcdKeeper } from '../services/supervisor/etcd-keeper';
 import { handOverLeadership } from '../services/supervisor/hand-over';
@@ -34,6 +36,7 @@ import { watchEndedCertificates } from '../store/ended-certificates-store';
 import type { Edges } from './edges';
 import type { Host } from './host';
 import { watchEtcdVersions } from './installed-etcd';
+import { requireComeback } from './may-restart';
 import { createPatience } from './patience';
 import { pushJoined } from './pushed-run';
 import type { ReplicaContext } from './replica-context';
@@ -222,7 +225,10 @@ const bringUp = async (serving: Serving): Promise<void> => {
   await untilOrLater('the row of this replica', () => writeOwnRow(context, status.version, signal));
   await context.observer.look(signal);
   await untilOrLater('the end of a restore', () => endRestore(context));
-  await tellOfRecovery(context, (entry) => context.auditLog.append(entry, undefined, { signal: context.signal }));
+  await untilOrLater('the end of a recovery', async () => {
+    await settleUndoneRecovery(context, signal);
+    await tellOfRecovery(context, (entry) => context.auditLog.append(entry, undefined, { signal: context.signal }));
+  });
 };
 
 /** A learner that has no join to follow is a standby: from now on it goes through the leader. Throws PARTIAL_JOIN for any other. */
@@ -324,10 +330,15 @@ const followEnded = ({ context, keeper, prepared, renewEtcd }: Serving): void =>
   runLoop({ name: 'file of ended certificates', everyMs: LOOK_AT_ENDED_MS, signal, logger, run: context.ended.mend });
   void cutFormerMembers({
     ...context,
-    peerPort: Number(new URL(prepared.flags.listenPeerUrl).port),
-    handOver: () => handOverLeadership({ etcd, logger }, successors(context)),
-    renewEtcd,
-    ready: keeper.ready,
+    peerListener: parsePeerUrl(prepared.flags.listenPeerUrl),
+    revocations: context.ended.revocations(signal),
+    restartEtcd: async (why) => {
+      await requireComeback(context.paths, systemClock.now());
+      await handOverLeadership({ etcd, logger }, successors(context));
+      const before = keeper.process()?.pid;
+      renewEtcd(why);
+      for await (const state of keeper.state.watch(signal)) if (state.phase === 'running' && state.pid !== before) return;
+    },
   });
 };
 

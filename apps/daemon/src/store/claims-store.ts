@@ -10,6 +10,7 @@ import { vmCodec } from './vms-store';
 
 const CLAIMS = keysIn('compute/claims');
 const OPEN = keysIn('compute/claims-open');
+const CLOSED = keysIn('compute/claims-closed').keyOf('all');
 const VMS = keysIn('compute/vms');
 const COMPUTE = VMS.prefix.replace(/vms\/$/, '');
 
@@ -47,6 +48,14 @@ export const createClaimsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
       const key = OPEN.keyOf(String(generation));
       await commit({ etcd }, { compares: [absent(key)], then: [{ kind: 'put', key, value: Buffer.from('{"v":1}') }] }, { signal });
     },
+
+    /** Keeps new processes from getting a claim for this many seconds. */
+    close: async (seconds: number, signal: AbortSignal): Promise<void> => {
+      const lease = await grantLease({ etcd }, seconds, { signal });
+      const value = Buffer.from(JSON.stringify({ v: 1, by: randomUUID() }));
+      await commit({ etcd }, { compares: [absent(CLOSED)], then: [{ kind: 'put', key: CLOSED, value, lease }] }, { signal });
+    },
+    isClosed: async (signal: AbortSignal): Promise<boolean> => (await confirmedRead(etcd, () => etcd.get(CLOSED, { signal }))) !== null,
 
     /** An item at once, and whenever a claim goes or the record of a machine with `ha` changes. */
     changes: async function* (signal: AbortSignal): AsyncGenerator<void> {

@@ -7,7 +7,7 @@ import type { Buckets } from './jobs-buckets';
 import { LANE_BYTES_MAX, type LaneWrite } from './jobs-lane';
 import { homeKeyOf, type Loaded } from './jobs-pages';
 import { drop, encodeJson, joinWrites, putAside, putOver, putReady, putWaiting, unchanged } from './jobs-records';
-import { type FoundClaim, type Held, putClaim } from './jobs-worker-store';
+import { type FoundClaim, fenceOf, type Held, putClaim } from './jobs-worker-store';
 import { keys } from './keys';
 
 /** Whatever `end` says, a job that cannot be read is set aside. */
@@ -86,7 +86,7 @@ export const endJobs = async (deps: EndDeps, claim: FoundClaim, endings: readonl
   }
   for (const [page, jobs] of together) {
     const bucket = await deps.buckets('succeeded', startedAtMs + (jobs.at(-1)?.[1] ?? 0), deps.signal);
-    const value = encodeJson({ v: 1, replica, worker, fence: String(claim.createRevision), startedAtMs, jobs } satisfies EndsRecord);
+    const value = encodeJson({ v: 1, replica, worker, fence: fenceOf(claim), startedAtMs, jobs } satisfies EndsRecord);
     const [queueId, by] = [queueIdIn(page), jobs.length];
     steps.push({
       ops: [{ kind: 'put', key: `${keys.jobs.ends(page)}${jobs[0]?.[0]}`, value, lease: bucket.lease }],
@@ -122,7 +122,7 @@ const leave = async (
   { job, record, end, endedAtMs }: Ending & { record: JobRecord },
 ): Promise<Left> => {
   const { replica, worker, claimedAtMs: startedAtMs } = claim;
-  const [{ id }, fence, left] = [job, String(claim.createRevision), leaveHome(job)];
+  const [{ id }, fence, left] = [job, fenceOf(claim), leaveHome(job)];
   const ended = endAttempt(record, { attempt: { number: job.attempt, replica, worker, startedAtMs, fence }, end, nowMs: endedAtMs }, random());
   if ('result' in ended) {
     const { phase, result } = ended;

@@ -44,7 +44,7 @@ const seeOne = async (home: OwnHome) => {
   return async (id: string) => {
     const worker = await registerWorker(server.client, { id, ttlSeconds: 60, record: { v: 2, replica: 'n1', startedAtMs: 0 } }, NEVER);
     const key = keys.jobs.claim(id, 1, home === 'live');
-    const claim = { compares: [registered(worker)], ops: [putClaim({ key, replica: 'n1', claimedAtMs: 5 }, heldOf(entry, [0]))] };
+    const claim = { compares: [registered(worker)], ops: [putClaim({ key, replica: 'n1', claimedAtMs: 5, fenceOffset: 0n }, heldOf(entry, [0]))] };
     return { worker, isClaimed: await write(claim, takeFrom([{ entry, rest: [] }])) };
   };
 };

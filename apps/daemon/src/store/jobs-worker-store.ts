@@ -103,13 +103,21 @@ export type FoundClaim = {
   readonly modRevision: bigint;
   readonly replica: string;
   readonly claimedAtMs: number;
-  /** Of the claim transaction: the fence of its jobs. */
+  /** Of the claim transaction. */
   readonly createRevision: bigint;
+  /** The fencing offset that was in force at that revision. */
+  readonly fenceOffset: bigint;
   readonly jobs: readonly Held[];
 };
 
+/** The fencing token of the jobs in a claim, as a decimal number. */
+export const fenceOf = ({ createRevision, fenceOffset }: Pick<FoundClaim, 'createRevision' | 'fenceOffset'>): string => String(createRevision + fenceOffset);
+
 /** Makes the claim name exactly these. */
-export const putClaim = ({ key, replica, claimedAtMs }: Pick<FoundClaim, 'key' | 'replica' | 'claimedAtMs'>, held: readonly Held[]): Op => {
+export const putClaim = (
+  { key, replica, claimedAtMs, fenceOffset }: Pick<FoundClaim, 'key' | 'replica' | 'claimedAtMs' | 'fenceOffset'>,
+  held: readonly Held[],
+): Op => {
   if (held.length === 0) return drop(key);
   const jobs = held.filter(({ home }) => home !== 'page').map(({ id, attempt, timeoutMs }) => ({ id, attempt, timeoutMs }));
   const parts: { page: string; slots: number[]; timeoutMs: number | undefined }[] = [];
@@ -120,7 +128,11 @@ export const putClaim = ({ key, replica, claimedAtMs }: Pick<FoundClaim, 'key' |
     else parts.push({ page: pageOf(id), slots: [slotOf(id)], timeoutMs });
   }
   const pages = parts.length === 0 ? undefined : parts.map((part) => ({ ...part, slots: runsOf(part.slots) }));
-  return { kind: 'put', key, value: encodeJson({ v: 1, replica, claimedAtMs, jobs, pages }) };
+  return {
+    kind: 'put',
+    key,
+    value: encodeJson({ v: 1, replica, claimedAtMs, fenceOffset: fenceOffset === 0n ? undefined : String(fenceOffset), jobs, pages }),
+  };
 };
 
 const claimIn = (kv: KeyValue): FoundClaim | null => {
@@ -133,7 +145,7 @@ const claimIn = (kv: KeyValue): FoundClaim | null => {
     ...record.jobs.map(({ id, attempt, timeoutMs }): Held => ({ id, home, attempt, timeoutMs })),
     ...pages.flatMap(({ page, slots, timeoutMs }) => listSlots(slots).map((slot): Held => ({ id: idInPage(page, slot), home: 'page', attempt: 1, timeoutMs }))),
   ];
-  return { key, worker: key.split('/').at(-2) ?? '', modRevision, createRevision, replica, claimedAtMs, jobs };
+  return { key, worker: key.split('/').at(-2) ?? '', modRevision, createRevision, fenceOffset: BigInt(record.fenceOffset ?? 0), replica, claimedAtMs, jobs };
 };
 
 /** All claims as of one revision, or those of one worker; `isWhole` false: there are others, that cannot be read. */

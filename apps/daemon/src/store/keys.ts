@@ -134,6 +134,7 @@ export const keys = {
   /** The job queue; what each key means is told in services/jobs/DESIGN.md. */
   jobs: {
     root: `${JOBS}/`,
+    fenceOffset: `${JOBS}/fence-offset`,
     pages: `${JOBS}/pages/`,
     /** Oldest first. */
     page: (page: string) => `${JOBS}/pages/${page.slice(10)}/${queueIdIn(page)}/${page}`,

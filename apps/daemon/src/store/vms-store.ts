@@ -25,6 +25,11 @@ const RowSchema = z.object({
   generation: z.number().int().optional(),
   /** The VM's size was reported by its node, not requested by a user. It does not count toward the quota until a user starts or changes the VM. */
   isAdopted: z.boolean().optional(),
+  /** Set when a recovery is undone: nodes that hold a higher fencing token have changed the VM since this record was true. */
+  trueUpToFence: z
+    .string()
+    .regex(/^\d{1,20}$/)
+    .optional(),
   /** Of the last state that its node has told unasked: so it is told once. */
   heardSince: z.string().optional(),
   /** Where a task is moving it: it takes its memory there, too. `attempt`: the only one that may decide that. */

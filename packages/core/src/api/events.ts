@@ -37,7 +37,7 @@ export const WatchEventsInputSchema = z.object({
     .nullish(),
 });
 /**
- * One message of the stream; its id is the revision of the store that it brings the reader to. `reset`: the newest events, newest first; comes
+ * One message of the stream; its id is an opaque position to resume from. `reset`: the newest events, newest first; comes
  * first, and whenever what was missed can no longer be told one by one: it replaces what the reader had. `news`: what happened next, oldest first.
  */
 export const EventsMessageSchema = z.object({ kind: z.enum(['reset', 'news']), events: z.array(EventSchema) });

@@ -55,7 +55,7 @@ export const ClaimJobsInputSchema = z.object({
     .max(1_000)
     .optional()
     .describe(
-      'Jobs that the worker has and did not end yet. What it was given besides these, in an answer that was lost, is answered again, with the same fence.',
+      'Jobs that the worker has and did not end yet. What it was given besides these, in an answer that was lost, is answered again, with the same fence. If a replica has started since, the job is claimed again with a higher fence.',
     ),
 });
 export type ClaimJobsInput = z.output<typeof ClaimJobsInputSchema>;

@@ -113,6 +113,7 @@ const KINDS = {
   'compute/nodes': { refusal: 'says which key is let in: a node that runs gets its record again by itself', is: 'news' },
   'compute/claims': { is: 'own', restored: 'goes' },
   'compute/claims-open': { is: 'own', restored: 'goes' },
+  'compute/claims-closed': { is: 'own', restored: 'goes' },
   'compute/nodes-alive': { is: 'own', restored: 'goes' },
 
   schedules: { refusal: null },
@@ -131,6 +132,7 @@ const KINDS = {
   'jobs/counts': { is: 'own' },
   'jobs/dependents': { is: 'own' },
   'jobs/due': { is: 'own' },
+  'jobs/fence-offset': { is: 'own' },
   'jobs/freed': { is: 'own' },
   'jobs/lanes': { is: 'own' },
   'jobs/leases': { is: 'own' },

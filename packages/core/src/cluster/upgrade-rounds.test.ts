@@ -68,3 +68,14 @@ describe('the round of Quorate', () => {
     expect(missing(offers)).toContain('Put 0.2.0 on each');
   });
 });
+
+describe('a downgrade to a release without the fencing offset', () => {
+  const backTo032 = (...running: string[]) =>
+    running.map((version, at) => offer(`n${at}`, '3.6.17', ['3.6.17'], { running: version, onDisk: '0.3.2', isNew: version !== '0.3.2' }));
+
+  it('is possible until the last replica is upgraded, and refused afterwards', () => {
+    expect(way(backTo032('0.4.0', '0.3.2'), true)).toEqual(['quorate 0.3.2']);
+    expect(way(backTo032('0.4.0', '0.4.0'), true)).toEqual([]);
+    expect(missing(backTo032('0.4.0', '0.4.0'), true)).toContain('lower fencing tokens');
+  });
+});

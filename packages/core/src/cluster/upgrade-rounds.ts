@@ -4,6 +4,7 @@
  * etcd goes one minor version at a time, and leaves 3.5 only from a release that writes its members down as 3.6 reads them.
  */
 import soundEtcd from '../health/sound-etcd.json';
+import { features, without } from '../versions/features';
 import { isSoundEtcd, minorOf } from './etcd-change';
 import { inNaturalOrder } from './natural-order';
 import type { UpgradeRound } from './upgrade';
@@ -42,6 +43,15 @@ const quorateRound = (offers: readonly Offer[], isDowngrade: boolean): Rounds =>
   const isLower = changed.some(({ quorate }) => inNaturalOrder(version, quorate.running) < 0);
   if (isLower !== isDowngrade && isLower)
     return { rounds: [], missing: [`Quorate ${version} on the hosts is older than the one that runs. Going down has to be asked for (--downgrade).`] };
+  const hasFenceOffset =
+    without(
+      'fence-offset',
+      offers.map(({ quorate }) => ({ version: quorate.running })),
+    ).length === 0;
+  if (hasFenceOffset && without('fence-offset', [{ version }]).length > 0) {
+    const reason = `Quorate ${version} would issue lower fencing tokens than nodes and workers have seen, so VMs could not be controlled.`;
+    return { rounds: [], missing: [`${reason} Install ${features['fence-offset']} or newer on each host.`] };
+  }
   return { rounds: [{ program: 'quorate', version, isDowngrade: isLower }], missing: [] };
 };
 

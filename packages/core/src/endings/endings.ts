@@ -219,9 +219,10 @@ export const endings = {
   },
   'former-member-connected': {
     ends: 'etcd',
-    when: 'the host of a removed member still holds connections to it ten seconds later: certificates are looked at when a connection begins',
-    decidedBy: 'this replica, one at a time in the cluster; the leader hands over first',
-    lasts: 'less than a second',
+    when: 'a connection to its peer port that belongs to no member is still open some seconds after a removal; etcd checks certificates only when a connection begins',
+    decidedBy:
+      'this replica, one at a time in the cluster, and not while another voter is down and the quorum depends on this one; the leader hands over first',
+    lasts: 'a second or two',
     backBy: 'the supervisor, at once',
   },
   'run-over': {

@@ -122,11 +122,16 @@ export const overRecordOf = (job: JobRecord, end: Pick<OverRecord, 'phase' | 'st
     fence: end.fence,
   });
 
-/** One transaction of a worker took these jobs; its revision is their fence. */
+/** One transaction of a worker took these jobs; its revision plus `fenceOffset` is their fence. */
 export const ClaimRecordSchema = z.object({
   v: z.literal(1),
   replica: z.string(),
   claimedAtMs: z.number(),
+  /** Absent means 0. */
+  fenceOffset: z
+    .string()
+    .regex(/^\d{1,19}$/)
+    .optional(),
   /** Those with a record of their own. */
   jobs: z.array(
     z.object({

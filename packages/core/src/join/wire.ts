@@ -214,3 +214,8 @@ export type CaKeyResponse = z.infer<typeof CaKeyResponseSchema>;
 /** Where a standby asks for a connection to the leader's etcd, and what it is upgraded to (RFC 9110, 7.8). */
 export const TUNNEL_PATH = '/v1/replica/etcd';
 export const TUNNEL_PROTOCOL = 'quorate-etcd';
+
+/** One replica asks another which connections to the asker's etcd peer port come from the other's etcd. */
+export const PEER_CONNECTIONS_PATH = '/v1/replica/peer-connections';
+export const PeerConnectionsSchema = z.object({ sourcePorts: z.array(z.number().int().min(0).max(65_535)).max(10_000) });
+export type PeerConnections = z.infer<typeof PeerConnectionsSchema>;

@@ -2,7 +2,7 @@
 export const REVISIONS_SKIPPED = 1_000_000_000n;
 
 /**
- * By how much the revision of a snapshot is raised, so that none is given out twice: fences of jobs, and whoever resumes a stream, rest on that. `reached`: the
+ * By how much the revision of a snapshot is raised, so that none is given out twice. `reached`: the
  * highest that the cluster is known to have had, in any generation. `snapshot`: its revision, or one below. Null: not known. Pure.
  */
 export const revisionBump = ({ reached, snapshot }: { readonly reached: bigint | string | null; readonly snapshot: bigint | string | null }): bigint => {

@@ -19,6 +19,8 @@ export const RestoreReadinessSchema = z.object({
   versions: z.object({ quorate: z.string(), etcd: z.string() }),
   /** Why it could not restore: no etcdutl, … Null: it can. */
   problem: z.string().nullable(),
+  /** The newest recovery of its host, even if that was undone. Absent if there was none, and before 0.4.0. */
+  recovered: z.object({ generation: z.number().int().positive(), firstRevision: z.string().regex(/^\d{1,19}$/) }).optional(),
   /** The operation that it has not finished. */
   underWay: OperationIdSchema.nullable(),
   /** The operation that it could take back. */

@@ -40,6 +40,8 @@ export const features = {
   'seed-in-vm-backups': '0.4.0',
   /** Allow and deny rules of networks: an older replica would not send them to nodes, and would keep them when it deletes a network. */
   'network-rules': '0.4.0',
+  /** Fencing tokens include an offset: an older replica would issue tokens without it, and nodes would refuse them. */
+  'fence-offset': '0.4.0',
 } as const satisfies Record<string, string>;
 export type Feature = keyof typeof features;
 

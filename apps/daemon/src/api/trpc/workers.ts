@@ -29,9 +29,15 @@ const claimJobs = operatorProcedure
   })
   .input(ClaimJobsInputSchema.strict())
   .output(ClaimJobsOutputSchema)
-  .mutation(async ({ ctx, input, signal }) => ({
-    jobs: [...(await ctx.services.workers.claim(input, { signal: signal ?? ctx.closing, closing: ctx.closing }))],
-  }));
+  .mutation(async ({ ctx, input, signal }) => {
+    const { workers } = ctx.services;
+    const jobs = await workers.claim(input, { signal: signal ?? ctx.closing, closing: ctx.closing });
+    // The caller's token may have been revoked while the call waited, and jobs can hold secrets.
+    const refusal = ctx.recheck();
+    if (refusal === null) return { jobs: [...jobs] };
+    await Promise.allSettled(jobs.map(({ job, fence }) => workers.end({ id: input.id, jobId: job.id, fence, end: { kind: 'handed-back' } }, ctx.closing)));
+    throw refusal;
+  });
 
 /** Renews the lease. */
 const heartbeat = operatorProcedure

@@ -6,6 +6,7 @@
  * a file that is gone or damaged is written anew.
  */
 import type { Clock } from '../../kit/clock';
+import { createFeed } from '../../kit/feed';
 import type { Logger } from '../../kit/logger';
 import type { ClusterCa } from '../../pki/api';
 import { type EndedCertificate, readRevocationList, restoreRevocationFile, type SavedList, saveRevocationList, serialOf } from '../../pki/revocation-list';
@@ -32,6 +33,7 @@ export const createEndedCertificates = (deps: EndedCertificatesDeps) => {
   const known = new Map(saved.ended.map(({ serial, atMs }) => [serial, atMs]));
   /** Lists of others that hold nothing new; each signs its own. */
   const heard = new Set<string>();
+  const revoked = createFeed(0);
   if (found.isLost) logger.warn({ pkiDir }, 'the list of ended certificates could not be read; it is made anew from what others know');
 
   const isOver = ({ atMs }: EndedCertificate): boolean => clock.now() - atMs > ENDED_FOR_MS;
@@ -41,7 +43,9 @@ export const createEndedCertificates = (deps: EndedCertificatesDeps) => {
     const [ended, signer] = [present(), ca()];
     const isSigned = ended.length === 0 || saved.signedBy === (signer.keyPem === null ? null : signer.fingerprint);
     if (ended.length === saved.ended.length && isSigned) return restoreRevocationFile(pkiDir, saved);
+    const before = new Set(saved.ended.map(({ serial }) => serial));
     saved = await saveRevocationList(signer, pkiDir, { ended, nowMs: clock.now() });
+    revoked.set(revoked.get() + ended.filter(({ serial }) => !before.has(serial)).length);
   };
   // One after the other: of two files the one that is written last has to know all.
   let last = Promise.resolve();
@@ -60,6 +64,13 @@ export const createEndedCertificates = (deps: EndedCertificatesDeps) => {
   return {
     /** When this certificate ended, milliseconds since the epoch; null: it holds. */
     endedAt: (certificate: { readonly serialNumber: string }): number | null => known.get(serialOf(certificate)) ?? null,
+    /** Yields how many certificates have ended since this replica started: at once, and whenever etcd refuses more of them. */
+    revocations: revoked.watch,
+    /** The serial numbers of all ended certificates, oldest first. */
+    serials: (): readonly string[] =>
+      present()
+        .sort((one, other) => one.atMs - other.atMs)
+        .map(({ serial }) => serial),
     /** For other replicas, base64; null: nothing has ended, or this one cannot sign it. */
     list: (): string | null => (saved.signedBy === null || saved.ended.length === 0 ? null : saved.crl),
     /** What another replica knows. A list that the CA did not sign is nobody's. Never throws: what could not be written is, by the next turn. */

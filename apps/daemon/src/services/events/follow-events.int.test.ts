@@ -6,7 +6,7 @@ import { createEventId } from '../../kit/ids';
 import { createEventsStore, type EventsStore } from '../../store/events-store';
 import { createKvStore } from '../../store/kv-store';
 import { MAX_RESUME_REVISIONS } from '../../store/recent-watch';
-import { type EventsUpdate, followEvents } from './follow-events';
+import { type EventsUpdate, followEvents, resumeEvents } from './follow-events';
 import { shareEvents } from './share-events';
 
 let server: TestEtcd;
@@ -60,6 +60,20 @@ describe('the log of events, followed', () => {
     await expect.poll(() => follower.seen.length).toBe(2);
     expect(follower.seen[1]?.message).toMatchObject({ kind: 'news', events: [{ subject: 'three' }] });
     await follower.stop();
+  });
+
+  it('begins with a reset for a reader from another history, even if this history has reached the same revision', async () => {
+    const firstMessage = async (history: number, lastEventId: string | null): Promise<EventsUpdate | undefined> => {
+      const stop = new AbortController();
+      const { value } = await resumeEvents({ store, historyId: async () => history }, lastEventId, stop.signal).next();
+      stop.abort();
+      return value;
+    };
+    const position = (await firstMessage(999_999, null))?.id ?? '';
+    await write('after the position');
+    expect(position).toMatch(/^\d{19}$/);
+    expect((await firstMessage(999_999, position))?.message).toMatchObject({ kind: 'news', events: [{ subject: 'after the position' }] });
+    for (const other of [1, 999_998]) expect((await firstMessage(other, position))?.message.kind).toBe('reset');
   });
 
   it('goes on where a reader left, without a gap and without a repeat', async () => {

@@ -3,9 +3,13 @@ import type { EventsMessage } from '@quorate/core/api/events';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { lazyFor } from '../../kit/lazy';
 import type { EventNews, EventsStore } from '../../store/events-store';
+import type { HistoryId } from '../../store/history-id';
 
 /** Events in the first message. */
 const PAGE = 50;
+
+/** A message ID is the revision plus a multiple of this number, which names the history. The ID has at most 19 digits. */
+const REVISIONS_PER_HISTORY = 10n ** 13n;
 
 export type EventsUpdate = { readonly id: string; readonly message: EventsMessage };
 
@@ -37,6 +41,21 @@ export async function* followEvents(
       seen = null;
     }
   }
+}
+
+/**
+ * `followEvents` for API clients, which keep a message ID across restores. An ID from another history starts the stream
+ * with a `reset`, even if this history has reached the same revision.
+ */
+export async function* resumeEvents(
+  { store, historyId }: { readonly store: Pick<EventsStore, 'page' | 'follow'>; readonly historyId: HistoryId },
+  lastEventId: string | null,
+  signal: AbortSignal,
+): AsyncGenerator<EventsUpdate> {
+  const base = BigInt((await historyId(signal)) - 1) * REVISIONS_PER_HISTORY;
+  const revision = lastEventId === null ? -1n : BigInt(lastEventId) - base;
+  const isSameHistory = revision >= 0n && revision < REVISIONS_PER_HISTORY;
+  for await (const { id, message } of followEvents(store, isSameHistory ? String(revision) : null, signal)) yield { id: String(base + BigInt(id)), message };
 }
 
 const updateOf = lazyFor(({ events, revision }: EventNews): EventsUpdate => ({ id: String(revision), message: { kind: 'news', events: [...events] } }));

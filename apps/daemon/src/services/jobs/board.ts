@@ -3,6 +3,7 @@
 import type { Clock } from '../../kit/clock';
 import { isLearnerRefusal } from '../../kit/failure-log';
 import type { Logger } from '../../kit/logger';
+import type { FenceOffset } from '../../store/fence-offset-store';
 import { followCancels } from '../../store/jobs-changes-store';
 import { followFreed } from '../../store/jobs-limits-store';
 import { followReady } from '../../store/jobs-open-store';
@@ -14,11 +15,17 @@ import { createLiveOffers, createOpenOffers } from './offers';
 const AGAIN_AFTER_MS = 200;
 const NOBODY: Crew = { workers: [], older: [], external: new Map(), kinds: new Set(), revision: 0n };
 
-type BoardDeps = { readonly etcd: JobsEtcd; readonly clock: Clock; readonly logger: Pick<Logger, 'warn'>; readonly signal: AbortSignal };
+type BoardDeps = {
+  readonly etcd: JobsEtcd;
+  readonly clock: Clock;
+  readonly logger: Pick<Logger, 'warn'>;
+  readonly signal: AbortSignal;
+  readonly fenceOffset: () => FenceOffset;
+};
 export type Board = ReturnType<typeof createBoard>;
 
 /** Follows nothing before it is asked to, and then until the signal aborts. `self`: the worker of this replica. */
-export const createBoard = ({ etcd, clock, logger, signal }: BoardDeps, self: () => string) => {
+export const createBoard = ({ etcd, clock, logger, signal, fenceOffset }: BoardDeps, self: () => string) => {
   const listeners = new Set<() => void>();
   let crew = NOBODY;
   let classes: ReadonlyMap<string, KnownQueue> = new Map();
@@ -68,6 +75,8 @@ export const createBoard = ({ etcd, clock, logger, signal }: BoardDeps, self: ()
     limits,
     open,
     live,
+    /** The fencing offset for the next claim. */
+    fenceOffset,
     crew: () => crew,
     /** By id. */
     classes: () => classes,

@@ -25,11 +25,16 @@ export type Claimed = { readonly claim: FoundClaim; readonly jobs: readonly (Hel
 type ClaimDeps = { readonly etcd: JobsEtcd; readonly board: Board; readonly clock: Clock; readonly random: () => number; readonly signal: AbortSignal };
 
 /** A claim as it will be written. Its number is drawn, because any replica may claim for a worker from outside. */
-export const newClaim = ({ clock, random }: Pick<ClaimDeps, 'clock' | 'random'>, { worker, replica, compares }: Claimant, jobs: readonly Held[]) => {
+export const newClaim = (
+  { board, clock, random }: Pick<ClaimDeps, 'board' | 'clock' | 'random'>,
+  { worker, replica, compares }: Claimant,
+  jobs: readonly Held[],
+) => {
   const key = keys.jobs.claim(worker, Math.floor(random() * 36 ** 9), jobs[0]?.home === 'live');
-  const named = { key, worker, replica, claimedAtMs: clock.now(), jobs };
+  const { offset, unchanged } = board.fenceOffset();
+  const named = { key, worker, replica, claimedAtMs: clock.now(), fenceOffset: offset, jobs };
   return {
-    write: { compares: [...compares, absent(key)], ops: [putClaim(named, jobs)] },
+    write: { compares: [...compares, absent(key), unchanged], ops: [putClaim(named, jobs)] },
     /** It was written at this revision. `values`: what holds its jobs, by key. */
     stands: (revision: bigint, values: ReadonlyMap<string, Uint8Array>): Claimed =>
       claimedOf({ ...named, modRevision: revision, createRevision: revision }, values),

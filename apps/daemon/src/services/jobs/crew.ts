@@ -1,7 +1,9 @@
 /** Puts one worker together, and runs what it has claimed: from the claim to the handler, and from its end to the settler. */
+
 import { pageOf } from '@quorate/core/jobs/job-id';
 import type { Ending } from '../../store/jobs-end-store';
 import { createLane, type Lane } from '../../store/jobs-lane';
+import { fenceOf } from '../../store/jobs-worker-store';
 import type { Claimed } from './claim';
 import type { Hand } from './enqueue';
 import { startExternalTending } from './external-tend';
@@ -79,7 +81,7 @@ export const assembleCrew = (deps: WorkerDeps, life: Life) => {
     if (claimed !== null && !signal.aborted) {
       const [holding, at] = [
         { claim: claimed.claim, endings: [], isBusy: false },
-        { fence: String(claimed.claim.createRevision), nowMs: clock.now() },
+        { fence: fenceOf(claimed.claim), nowMs: clock.now() },
       ];
       const damaged = claimed.jobs.filter(({ record }) => record === null).map(({ id }) => id);
       if (damaged.length > 0) logger.warn({ pages: [...new Set(damaged.map(pageOf))], jobs: damaged }, 'jobs that cannot be read are set aside');

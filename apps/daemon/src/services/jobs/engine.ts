@@ -5,6 +5,7 @@ import type { Clock } from '../../kit/clock';
 import { randomHex } from '../../kit/ids';
 import type { AnyJobKind } from '../../kit/job-kind';
 import type { Logger } from '../../kit/logger';
+import { type FenceOffset, NO_FENCE_OFFSET } from '../../store/fence-offset-store';
 import { createBuckets } from '../../store/jobs-buckets';
 import { createLane } from '../../store/jobs-lane';
 import { ensureQueue } from '../../store/jobs-queues-store';
@@ -39,6 +40,8 @@ export type EngineDeps = {
   readonly vault?: PayloadVault;
   /** False while a replica is in the cluster that cannot read pages; absent: its worker alone tells of one. */
   readonly arePagesUnderstood?: () => boolean;
+  /** The fencing offset as last read. Null or absent means that none is stored. */
+  readonly fenceOffset?: () => FenceOffset | null;
   readonly calm?: WorkerDeps['calm'];
   /** Ends everything at once. */
   readonly signal: AbortSignal;
@@ -73,7 +76,8 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
   // More transactions that callers share would only make each smaller.
   const lanes = { shared: [0, 1].map(lane), guarded: [2, 3, 4, 5].map(lane) };
   let id = '';
-  const board = createBoard({ etcd, clock, logger, signal }, () => id);
+  const fenceOffset = () => deps.fenceOffset?.() ?? NO_FENCE_OFFSET;
+  const board = createBoard({ etcd, clock, logger, signal, fenceOffset }, () => id);
   const home = (): OwnHome => (board.crew().revision > 0n && board.crew().older.length === 0 && arePagesUnderstood() ? 'own' : 'live');
   const dependents = createDependents({ etcd, buckets, clock, logger, home, withLane: createTurns(createLane(etcd, `${replica}-d0`)) }, signal);
   const queueIds = new Map<string, Promise<string>>();

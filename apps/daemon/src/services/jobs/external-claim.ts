@@ -10,7 +10,7 @@ import { createAlarm } from '../../kit/alarm';
 import type { Clock } from '../../kit/clock';
 import type { Lane } from '../../store/jobs-lane';
 import { unchanged } from '../../store/jobs-records';
-import { type JobsEtcd, readClaims, readHomes } from '../../store/jobs-worker-store';
+import { type FoundClaim, fenceOf, type JobsEtcd, readClaims, readHomes } from '../../store/jobs-worker-store';
 import { keys } from '../../store/keys';
 import { type Claimed, claimedOf, createClaim } from './claim';
 import type { JobsEngine } from './engine';
@@ -38,7 +38,7 @@ type ExternalClaimDeps = {
   readonly registry: Pick<ExternalRegistry, 'find' | 'renew' | 'call'>;
   /** One for all calls here: so they do not meet each other, however many race for few pages. */
   readonly lane: Lane;
-  /** False while this cluster is held as a copy. */
+  /** False while this cluster is held as a copy, and until the fencing offset is known. */
   readonly mayGoOut: () => boolean;
   /** Ends an attempt that its worker is not told of. Never fails: what cannot be written now is met again. */
   readonly end: (worker: ExternalWorker, job: { readonly id: string; readonly fence: string }, end: AttemptEnd) => void;
@@ -82,7 +82,8 @@ export const createExternalClaim = (deps: ExternalClaimDeps) => {
       return claimed === null ? [] : handOut(deps, worker, claimed);
     } catch (error) {
       const handBack = (late: Claimed | null): void => {
-        for (const { id } of late?.jobs ?? []) deps.end(worker, { id, fence: String(late?.claim.createRevision) }, { kind: 'handed-back' });
+        if (late === null) return;
+        for (const { id } of late.jobs) deps.end(worker, { id, fence: fenceOf(late.claim) }, { kind: 'handed-back' });
       };
       void claiming.then(handBack, () => undefined);
       throw error;
@@ -118,7 +119,7 @@ export const createExternalClaim = (deps: ExternalClaimDeps) => {
     await registry.renew(worker, signal);
     // From here on no earlier call claims anything: what those have brought is found below.
     const calledAt = await registry.call(worker, input.kinds, signal);
-    const again = input.holding === undefined ? [] : await unheard(deps, { worker, holding: new Set(input.holding) }, signal);
+    const again = input.holding === undefined || !deps.mayGoOut() ? [] : await unheard(deps, { worker, holding: new Set(input.holding) }, signal);
     return again.length > 0 ? again : waitAndClaim({ ...asked, worker, calledAt });
   };
 };
@@ -127,13 +128,18 @@ export const createExternalClaim = (deps: ExternalClaimDeps) => {
 const unheard = async (deps: ExternalClaimDeps, { worker, holding }: { worker: ExternalWorker; holding: ReadonlySet<string> }, signal: AbortSignal) => {
   const { claims } = await readClaims(deps.etcd, { worker: worker.registration.id }, signal);
   const unknown = claims.map((claim) => ({ ...claim, jobs: claim.jobs.filter(({ id }) => !holding.has(id)) }));
-  const values = await readHomes(deps.etcd, { jobs: unknown.flatMap(({ jobs }) => jobs) }, signal);
-  return unknown.flatMap((claim) => handOut(deps, worker, claimedOf(claim, values)));
+  // A restore or an undo can bring back a claim whose jobs were run under a higher token since. Those are claimed again.
+  const { floor } = deps.engine.board.fenceOffset();
+  const isOutdated = (claim: FoundClaim): boolean => BigInt(fenceOf(claim)) < floor;
+  for (const claim of unknown.filter(isOutdated)) for (const { id } of claim.jobs) deps.end(worker, { id, fence: fenceOf(claim) }, { kind: 'handed-back' });
+  const current = unknown.filter((claim) => !isOutdated(claim));
+  const values = await readHomes(deps.etcd, { jobs: current.flatMap(({ jobs }) => jobs) }, signal);
+  return current.flatMap((claim) => handOut(deps, worker, claimedOf(claim, values)));
 };
 
 /** With their secrets, for this worker alone. The attempt of a job ends that cannot be read or opened, or that somebody wishes to cancel. */
 const handOut = ({ engine, end }: ExternalClaimDeps, worker: ExternalWorker, { claim, jobs }: Claimed): readonly ClaimedJob[] => {
-  const fence = String(claim.createRevision);
+  const fence = fenceOf(claim);
   return jobs.flatMap(({ id, attempt, record }) => {
     try {
       if (record !== null && !engine.board.wishes().has(id)) {

@@ -7,7 +7,7 @@ import type { Lane } from '../../store/jobs-lane';
 import { EMPTY_LOG, planAppend } from '../../store/jobs-log-plan';
 import { readLogTail } from '../../store/jobs-log-store';
 import { putProgress, readProgress } from '../../store/jobs-progress-store';
-import { type FoundClaim, type JobsEtcd, readClaims, registered } from '../../store/jobs-worker-store';
+import { type FoundClaim, fenceOf, type JobsEtcd, readClaims, registered } from '../../store/jobs-worker-store';
 import type { ExternalWorker } from './external-registry';
 import { createPendingLines, PENDING_MAX_BYTES } from './report-pending';
 
@@ -53,7 +53,7 @@ export const createExternalReport = ({ etcd, clock, buckets, withLane }: Externa
 };
 
 const claimOf = (claims: readonly FoundClaim[], { id, jobId, fence }: ReportProgressInput): FoundClaim => {
-  const claim = claims.find(({ createRevision, jobs }) => String(createRevision) === fence && jobs.some((job) => job.id === jobId));
+  const claim = claims.find((one) => fenceOf(one) === fence && one.jobs.some((job) => job.id === jobId));
   if (claim !== undefined) return claim;
   throw new AppError('CLAIM_LOST', { message: `the worker ${id} does not hold the job ${jobId} under the fence ${fence}`, data: { jobId, fence } });
 };

@@ -12,7 +12,7 @@ import { readFreedStep } from '../../store/jobs-limits-store';
 import { dropProgress } from '../../store/jobs-progress-store';
 import { findJob } from '../../store/jobs-read-store';
 import { joinWrites } from '../../store/jobs-records';
-import { type FoundClaim, type JobsEtcd, readClaims, readHomes, registered } from '../../store/jobs-worker-store';
+import { type FoundClaim, fenceOf, type JobsEtcd, readClaims, readHomes, registered } from '../../store/jobs-worker-store';
 import { claimedOf } from './claim';
 import type { ExternalWorker } from './external-registry';
 import type { JobNotes } from './job-notes';
@@ -122,7 +122,7 @@ const match = (claims: readonly FoundClaim[], batch: readonly Waiting[]): { foun
   const twice: Waiting[] = [];
   const seen = new Set<string>();
   for (const item of batch) {
-    const claim = claims.find(({ createRevision, jobs }) => String(createRevision) === item.fence && jobs.some(({ id }) => id === item.jobId));
+    const claim = claims.find((one) => fenceOf(one) === item.fence && one.jobs.some(({ id }) => id === item.jobId));
     if (seen.has(item.jobId)) twice.push(item);
     else if (claim === undefined) missing.push(item);
     else found.push({ item, claim });

@@ -9,7 +9,7 @@ import type { Clock } from '../../kit/clock';
 import type { Logger } from '../../kit/logger';
 import { type Loop, runLoop } from '../../kit/loop';
 import { createLane } from '../../store/jobs-lane';
-import { type FoundClaim, type JobsEtcd, readClaims } from '../../store/jobs-worker-store';
+import { type FoundClaim, fenceOf, type JobsEtcd, readClaims } from '../../store/jobs-worker-store';
 import { keys } from '../../store/keys';
 import { createExternalRegistry, type ExternalRegistry, type ExternalWorker, isExternalId } from './external-registry';
 import { createExternalSettler, type ExternalSettler } from './external-settle';
@@ -69,7 +69,7 @@ export const createExternalTending = (deps: ExternalTendDeps): ((signal: AbortSi
       for (const { id, timeoutMs } of claim.jobs) {
         const end = reasonOf({ claim, id, timeoutMs: timeoutMs ?? null }, worker, seen);
         if (end === null) continue;
-        await deps.settler.end({ worker, jobId: id, fence: String(claim.createRevision), end }).catch(noneWhenUnknown);
+        await deps.settler.end({ worker, jobId: id, fence: fenceOf(claim), end }).catch(noneWhenUnknown);
         deps.ended(id);
         deps.logger.info({ worker: claim.worker, job: id, end: end.kind }, 'an attempt was taken from a worker from outside');
       }

@@ -9,7 +9,7 @@ import type { Clock } from '../../kit/clock';
 import { createBuckets } from '../../store/jobs-buckets';
 import { readWishedCancels } from '../../store/jobs-changes-store';
 import { createLane, type Lane } from '../../store/jobs-lane';
-import { type JobsEtcd, readClaims, unregisterWorker } from '../../store/jobs-worker-store';
+import { fenceOf, type JobsEtcd, readClaims, unregisterWorker } from '../../store/jobs-worker-store';
 import type { JobsEngine } from './engine';
 import { createExternalClaim } from './external-claim';
 import { refuseBuiltIn, refuseLarge } from './external-input';
@@ -96,8 +96,8 @@ export const createExternalWorkers = (deps: ExternalWorkersDeps): ExternalWorker
       const worker = await registry.find(id, signal);
       // No call that waits claims anything more.
       await registry.call(worker, [], signal);
-      for (const { jobs, createRevision } of (await readClaims(etcd, { worker: id }, signal)).claims)
-        await Promise.all(jobs.map((job) => settler.end({ worker, jobId: job.id, fence: String(createRevision), end: { kind: 'handed-back' } })));
+      for (const claim of (await readClaims(etcd, { worker: id }, signal)).claims)
+        await Promise.all(claim.jobs.map((job) => settler.end({ worker, jobId: job.id, fence: fenceOf(claim), end: { kind: 'handed-back' } })));
       await unregisterWorker(etcd, worker.registration, signal);
     },
   };

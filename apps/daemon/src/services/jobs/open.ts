@@ -6,7 +6,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { hasRoomForJobs } from '@quorate/core/health/database-room';
 import { type Feature, without } from '@quorate/core/versions/features';
 import type { EtcdStatus } from '../../etcd/api';
-import type { EnqueueOne, Here } from '../../here';
+import type { EnqueueOne, Fencing, Here } from '../../here';
 import type { DeclaredJobKind } from '../../kit/job-kind';
 import { readStoredVersions } from '../../store/jobs-worker-store';
 import { createJobsIndex } from '../../store/log-indexes';
@@ -39,6 +39,7 @@ type JobsHere = Pick<
   Waiting & {
     /** Hears what happens to jobs here. */
     readonly jobNotes: JobNotes;
+    readonly fencing: Pick<Fencing, 'current' | 'ready'>;
     /** `lineage`: resolves when it is known whether this cluster acts outwards. */
     readonly outward: { readonly lineage: (signal: AbortSignal) => Promise<unknown> };
   };
@@ -67,6 +68,7 @@ export const openJobsRoom = (here: JobsHere, backups: Backups, others: readonly 
       notes: here.jobNotes,
       vault,
       arePagesUnderstood,
+      fenceOffset: here.fencing.current,
       calm: observer.calm,
     },
     {
@@ -86,6 +88,7 @@ export const openJobsRoom = (here: JobsHere, backups: Backups, others: readonly 
       await here.outward.lineage(over);
       // By then it knows whether it is under maintenance.
       await here.untilServing(over);
+      await here.fencing.ready(over);
       // Without a worker nobody claims, for workers from outside neither.
       const workUntil = (drained: AbortSignal) => {
         const until = (other: AbortSignal) => AbortSignal.any([other, drained]);
@@ -105,7 +108,10 @@ export const openJobsRoom = (here: JobsHere, backups: Backups, others: readonly 
   }
   const requireRoom = createRoomForJobs(observer.etcdStatus, config.etcd.quota_backend_bytes);
   const jobs = createJobsService({ etcd, clock, engine, replica, index: createJobsIndex({ etcd, logger: here.logger, signal }), requireRoom });
-  const external = createExternalWorkers({ etcd, clock, random: Math.random, engine, replica, signal, mayGoOut: here.gate.isOpen });
+  const mayGoOut = () => here.gate.isOpen() && here.fencing.current() !== null;
+  const external = createExternalWorkers({ etcd, clock, random: Math.random, engine, replica, signal, mayGoOut });
+  // Wake the external workers that called before the fencing offset was known.
+  here.fencing.ready(signal).then(engine.board.changed, () => undefined);
   const requireReplica = createRequireReplica(here);
   const forPeople = jobsForPeople(jobs, here, { requireReplica, requireCommand: createRequireCommand(external, here) });
   return {

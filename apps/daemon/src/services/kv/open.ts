@@ -10,14 +10,15 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { requireFeature } from '@quorate/core/versions/features';
 import type { Here } from '../../here';
 import { createOneAtATime } from '../../kit/one-at-a-time';
+import type { HistoryId } from '../../store/history-id';
 import { createKvStore, type KvLook, type KvRow, type KvStore } from '../../store/kv-store';
 import { readingAs } from '../../store/local-reads';
 import type { AuditedChange } from '../../store/txn';
 import { createWatchKeys } from './watch-keys';
 
-type KvHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'generation' | 'observer'> & { readonly maxAgeMs: () => number | null };
+type KvHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'observer'> & { readonly historyId: HistoryId; readonly maxAgeMs: () => number | null };
 
-export const openKvRoom = ({ clock, config, etcd, generation, maxAgeMs, observer }: KvHere) => {
+export const openKvRoom = ({ clock, config, etcd, historyId, maxAgeMs, observer }: KvHere) => {
   const { quota_bytes: quotaBytes } = config.kv;
   const storeFor = (consistency: Consistency) => createKvStore(readingAs(etcd, consistency));
   const store = storeFor('confirmed');
@@ -73,7 +74,7 @@ export const openKvRoom = ({ clock, config, etcd, generation, maxAgeMs, observer
       await change(key, decide, asked);
       return { key };
     },
-    watch: createWatchKeys({ store, generation, hasQuorum: () => observer.feed.get().quorum.hasQuorum, maxAgeMs, clock }),
+    watch: createWatchKeys({ store, historyId, hasQuorum: () => observer.feed.get().quorum.hasQuorum, maxAgeMs, clock }),
   };
 };
 export type KvRoom = ReturnType<typeof openKvRoom>;

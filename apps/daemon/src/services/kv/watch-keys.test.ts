@@ -13,7 +13,7 @@ const watchOf = (value: string, maxAgeMs: () => number) =>
         yield* [];
       },
     },
-    generation: 2,
+    historyId: async () => 2,
     hasQuorum: () => true,
     maxAgeMs,
     clock: { sleep: (_ms, signal) => systemClock.sleep(1, signal) },

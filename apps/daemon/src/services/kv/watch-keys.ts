@@ -4,12 +4,13 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { isEtcdFailure } from '../../etcd/errors';
 import type { Clock } from '../../kit/clock';
 import { createOneAtATime } from '../../kit/one-at-a-time';
+import type { HistoryId } from '../../store/history-id';
 import type { KvStore } from '../../store/kv-store';
 
 type WatchDeps = {
   readonly store: Pick<KvStore, 'all' | 'changes' | 'revision'>;
   /** Revisions of one say nothing of another: a restore may bring the same again. */
-  readonly generation: number;
+  readonly historyId: HistoryId;
   readonly hasQuorum: () => boolean;
   /** Since the newest read that the cluster confirmed here. */
   readonly maxAgeMs: () => number | null;
@@ -24,10 +25,9 @@ const UNCONFIRMED_MS = 8_000;
 const FIRST_MESSAGES = { small: 16 * 1024, together: 64 * 1024 * 1024 };
 
 /** What there is, or what followed `lastEventId`, then each change, until the signal aborts. Throws NO_QUORUM, also later; RATE_LIMITED, INVALID_INPUT. */
-export const createWatchKeys = ({ store, generation, hasQuorum, maxAgeMs, clock }: WatchDeps) => {
+export const createWatchKeys = ({ store, historyId, hasQuorum, maxAgeMs, clock }: WatchDeps) => {
   const inTurn = createOneAtATime();
   const held = new Map<AbortSignal, number>();
-  const idOf = (revision: bigint): string => `${generation}-${revision}`;
 
   const readAll = (wanted: Pick<WatchKvInput, 'key' | 'prefix'>, signal: AbortSignal) =>
     inTurn(async () => {
@@ -44,10 +44,12 @@ export const createWatchKeys = ({ store, generation, hasQuorum, maxAgeMs, clock 
   /** Null: it is of another history. */
   const revisionIn = async (id: string | null | undefined, signal: AbortSignal): Promise<bigint | null> => {
     const [of, revision] = id?.split('-') ?? [];
-    return of === String(generation) && revision !== undefined && BigInt(revision) <= (await store.revision(signal)) ? BigInt(revision) : null;
+    return of === String(await historyId(signal)) && revision !== undefined && BigInt(revision) <= (await store.revision(signal)) ? BigInt(revision) : null;
   };
 
   async function* follow({ key, prefix, lastEventId }: WatchKvInput, signal: AbortSignal): AsyncGenerator<Update> {
+    const history = await historyId(signal);
+    const idOf = (revision: bigint): string => `${history}-${revision}`;
     for (let seen = await revisionIn(lastEventId, signal); !signal.aborted; ) {
       if (seen === null) {
         const { entries, revision } = await readAll({ key, prefix }, signal);

@@ -1,7 +1,7 @@
 /** Nodes: who may link with this replica, their records, and whether they are alive. It knows nothing of what other rooms say over the links. */
 import type { Duplex } from 'node:stream';
 import type { NodeInfo } from '@quorate/core/compute/node';
-import { nodeAsks, nodeCalls } from '@quorate/core/compute/node-wire';
+import { ENDED_SERIALS_MAX, type NodeGeneration, nodeAsks, nodeCalls } from '@quorate/core/compute/node-wire';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Here } from '../../here';
 import { raceAbort, withTimeout } from '../../kit/abort';
@@ -14,10 +14,17 @@ import { createLinks } from './links';
 import { createNodes, infoOf, type Neighbours } from './nodes';
 import { openPresence, type PresenceHere } from './presence';
 
-type NodesHere = AdmissionHere & PresenceHere & Pick<Here, 'replicaUrls'> & { readonly isReplacingCa: () => boolean };
+type NodesHere = AdmissionHere &
+  PresenceHere &
+  Pick<Here, 'replicaUrls'> & {
+    readonly isReplacingCa: () => boolean;
+    readonly ended: { readonly serials: () => readonly string[]; readonly revocations: (signal: AbortSignal) => AsyncIterable<unknown> };
+  };
 
 type Given = Neighbours & {
   readonly proveToken: ProveToken;
+  /** The generation whose recovery was undone on this replica, or null. */
+  readonly undoneGeneration: () => Promise<number | null>;
   /** The CAs that have to be trusted now. */
   readonly trusted: (signal: AbortSignal) => Promise<{ readonly certificates: readonly { readonly certPem: string }[] }>;
 };
@@ -41,7 +48,7 @@ export const openNodesRoom = (here: NodesHere, given: Given) => {
   const brief = async (node: string, wire: Wire): Promise<void> => {
     try {
       const trustPem = (await given.trusted(signal)).certificates.map(({ certPem }) => certPem).join('');
-      const input = { replicaUrls: here.replicaUrls(), trustPem, caPem: here.ca().certPem };
+      const input = { replicaUrls: here.replicaUrls(), trustPem, caPem: here.ca().certPem, endedSerials: here.ended.serials().slice(-ENDED_SERIALS_MAX) };
       await wire.request({ name: nodeCalls.brief.name, input }, { signal: withTimeout(signal, BRIEF_MS) });
     } catch (error) {
       // It dials again, and hears it then.
@@ -50,14 +57,17 @@ export const openNodesRoom = (here: NodesHere, given: Given) => {
     }
   };
   const followCluster = lazy(async (): Promise<void> => {
-    const news = () => JSON.stringify([here.replicaUrls(), here.isReplacingCa(), here.ca().fingerprint]);
+    const news = () => JSON.stringify([here.replicaUrls(), here.isReplacingCa(), here.ca().fingerprint, here.ended.serials().length]);
     let told = news();
-    for await (const _ of here.observer.feed.watch(signal)) {
-      cutRefused();
-      if (told === news()) continue;
-      told = news();
-      for (const [wire, { name }] of linked) void brief(name, wire);
-    }
+    const follow = async (changes: AsyncIterable<unknown>): Promise<void> => {
+      for await (const _ of changes) {
+        cutRefused();
+        if (told === news()) continue;
+        told = news();
+        for (const [wire, { name }] of linked) void brief(name, wire);
+      }
+    };
+    await Promise.all([follow(here.observer.feed.watch(signal)), follow(here.ended.revocations(signal))]);
   });
 
   const callerNamed = (node: string): Caller => {
@@ -93,6 +103,12 @@ export const openNodesRoom = (here: NodesHere, given: Given) => {
     };
   };
 
+  /** Only a replica that has a quorum and may command nodes calls a node back from a later generation. */
+  const generation = async (): Promise<NodeGeneration> => {
+    const isInCharge = here.gate.isOpen() && here.observer.feed.get().quorum.hasQuorum;
+    return { generation: here.generation, undoneGeneration: isInCharge ? await given.undoneGeneration() : null };
+  };
+
   return {
     links,
     /** By name, as recorded now. */
@@ -103,7 +119,7 @@ export const openNodesRoom = (here: NodesHere, given: Given) => {
       const all = records && [...records].sort(([one], [other]) => (one < other ? -1 : 1));
       return all?.map(([name, { value, modRevision }]) => ({ ...infoOf(value), unchanged: store.unchanged(name, modRevision) })) ?? null;
     },
-    door: { join, link },
+    door: { generation, join, link },
     forPeople: createNodes({ ...here, ...given, store, links }),
   };
 };

@@ -3,7 +3,7 @@ import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RestorePlanSchema, RestoreStartedOutputSchema } from '@quorate/core/api/restore';
 import { errorChain } from '@quorate/core/errors/app-error';
-import { RestoreProgressSchema, RestoreReadinessSchema } from '@quorate/core/restore/wire';
+import { RestoreProgressSchema, type RestoreReadiness, RestoreReadinessSchema } from '@quorate/core/restore/wire';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { createFooterSum } from '../../etcd/footer-sum';
 import { tryData } from '../../etcd/private-etcd';
@@ -74,6 +74,7 @@ type Given = Pick<RoomDeps, 'etcdTrouble' | 'takeSafety'> & {
   /** The etcd that this host starts. */
   readonly binary: string;
   readonly etcdVersion: string;
+  readonly recovered: () => Promise<RestoreReadiness['recovered']>;
   /** Where the snapshots of this replica lie now. */
   readonly snapshotDir: () => string;
 };
@@ -161,6 +162,7 @@ const describeHost = async (here: RestoreHere, given: Given) => ({
   clusterKeyId: here.clusterKey()?.keyId ?? null,
   freeBytes: await freeBytes(here.paths.etcdDataDir),
   versions: { quorate: QUORATE_VERSION, etcd: given.etcdVersion },
+  recovered: await given.recovered(),
   problem: await obstacleHere(here, given),
 });
 

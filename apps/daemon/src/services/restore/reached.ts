@@ -10,6 +10,7 @@ type Knowing = {
   readonly selfName: string;
   readonly journal: Journal;
   readonly store: Pick<RestoreStore, 'revision'>;
+  readonly host: () => Promise<Pick<RestoreReadiness, 'recovered'>>;
   readonly readinessOf: (replicaUrl: string, signal: AbortSignal) => Promise<RestoreReadiness>;
 };
 
@@ -24,5 +25,15 @@ export const reachedNow = async (own: Knowing, voters: readonly RestoreVoter[], 
     ).length > 0
   )
     return {};
-  return { reachedRevision: String(highest([await own.store.revision(signal), beginningOf(own.journal.current()?.operation)])) };
+  const recovered = [await own.host(), ...others].map((one) => BigInt(one.recovered?.firstRevision ?? 0));
+  return { reachedRevision: String(highest([await own.store.revision(signal), beginningOf(own.journal.current()?.operation), ...recovered])) };
+};
+
+/** The generation that a restore or an undo begins. The number of a recovery that was undone on any voter is not used again. */
+export const nextGeneration = async (own: Knowing & { readonly generation: number }, voters: readonly RestoreVoter[], signal: AbortSignal): Promise<number> => {
+  // A voter that does not answer makes the operation fail when it is prepared.
+  const answers = await Promise.all(
+    voters.map(({ name, replicaUrl }) => (name === own.selfName ? own.host() : own.readinessOf(replicaUrl, signal).catch(() => null))),
+  );
+  return Math.max(own.generation, ...answers.map((one) => one?.recovered?.generation ?? 0)) + 1;
 };

@@ -13,7 +13,7 @@ import { createFollower, type FollowMoreDeps, giveUp, hearOthers } from './follo
 import { endOf, recordOf } from './news';
 import { createParticipant, type Participant, type ParticipantDeps } from './participant';
 import { type PlanDeps, planRestore, votersOf } from './plan';
-import { reachedNow } from './reached';
+import { nextGeneration, reachedNow } from './reached';
 import { hasAside } from './swap';
 import { isChangingPlaces } from './under-way';
 
@@ -211,9 +211,10 @@ const begin = async (own: Own, { id, by }: Click, { snapshot, plan }: Wish): Pro
   own.failpoint('restore:asked');
   try {
     const planned = await plan().catch((error: unknown) => refuse(own, row, error));
+    const toGeneration = await nextGeneration(own, planned.voters, signal);
     // This replica may have stood still meanwhile, and the others have gone on without it.
     if ((await own.register.outcomeOf(id, signal)) !== null) throw new AppError('RESTORE_REFUSED', { message: 'it was given up while it was planned' });
-    const about = { id, coordinator: selfName, by: name, asker: by, beganAtMs, fromGeneration: generation, toGeneration: generation + 1 };
+    const about = { id, coordinator: selfName, by: name, asker: by, beganAtMs, fromGeneration: generation, toGeneration };
     const operation = { ...planned, ...about };
     await own.participant.prepare(operation).catch((error: unknown) => refuse(own, row, error));
     void coordinate(own, operation, signal)

@@ -22,6 +22,8 @@ export const createClaims = ({ clock, config, etcd, gate, generation, signal: li
 
   /** Restored and recovered data do not know who has claims, nor even all nodes. So a whole lease is waited for, once in a generation. */
   const haveFormerRunOut = async (signal: AbortSignal): Promise<boolean> => {
+    // An undone recovery returns to a generation that has already waited.
+    if (await claims.isClosed(signal)) return false;
     isOpen ||= await claims.isOpen(generation, signal);
     if (isOpen || clock.monotonic() - commandsSinceMs < config.node.lease) return isOpen;
     await claims.open(generation, signal);

@@ -7,6 +7,7 @@ import { hasProcess, type VmStatus } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '../../kit/abort';
+import { createFenceOffsetStore } from '../../store/fence-offset-store';
 import { commit } from '../../store/txn';
 import type { VmRecord, VmRow } from '../../store/vms-store';
 import type { VmsDeps } from './deps';
@@ -18,12 +19,19 @@ export const wantedBy = ({ state }: VmStatus): VmRow['wanted'] => (hasProcess(st
 
 export const isConfirmed = ({ generation }: Pick<VmsDeps, 'generation'>, row: VmRow): boolean => row.generation === generation;
 
-/** What another node keeps from before the record was written is left over. */
-export const mayKnowBetter = ({ value, modRevision }: VmRecord, { node, status, fence }: { node: string; status: VmStatus; fence: string }): boolean =>
-  node === value.node || hasProcess(status.state) || BigInt(fence) > modRevision;
+/** The highest fencing token that the cluster can have issued before an unconfirmed record was written. */
+export const lastFenceBefore = async ({ etcd }: Pick<VmsDeps, 'etcd'>, { value, modRevision }: VmRecord, signal: AbortSignal): Promise<bigint> => {
+  if (value.trueUpToFence !== undefined) return BigInt(value.trueUpToFence);
+  const { byGeneration } = await createFenceOffsetStore(etcd).read(signal);
+  return modRevision + (byGeneration.get(value.generation ?? 1) ?? 0n);
+};
+
+/** What another node keeps from before the record was written is left over. `lastFence` comes from `lastFenceBefore`. */
+export const mayKnowBetter = (row: VmRow, { node, status, fence }: { node: string; status: VmStatus; fence: string }, lastFence: bigint): boolean =>
+  node === row.node || hasProcess(status.state) || BigInt(fence) > lastFence;
 
 /**
- * Gives the record the node and the spec of whoever worked on the machine last: fences are revisions, and rise over restores. Read it again afterwards;
+ * Gives the record the node and the spec of whoever worked on the machine last: fences rise over restores. Read it again afterwards;
  * somebody else may have been faster.
  *
  * @throws AppError NODE_UNREACHABLE when no node has it and one does not answer; VM_BUSY while it is between two nodes.
@@ -37,9 +45,8 @@ export const confirm = async (deps: VmsDeps, { value: row, modRevision }: VmReco
   };
   const answers = await Promise.all([...new Set([row.node, ...links.linked(), ...(await deps.nodes(signal)).map((node) => node.name)])].map(ask));
   signal.throwIfAborted();
-  const holders = answers.flatMap(({ node, kept }) =>
-    kept !== undefined && mayKnowBetter({ value: row, modRevision }, { node, ...kept }) ? [{ node, ...kept }] : [],
-  );
+  const lastFence = await lastFenceBefore(deps, { value: row, modRevision }, signal);
+  const holders = answers.flatMap(({ node, kept }) => (kept !== undefined && mayKnowBetter(row, { node, ...kept }, lastFence) ? [{ node, ...kept }] : []));
   if (holders.some(({ status }) => status.state === 'migrating'))
     throw new AppError('VM_BUSY', { message: `${name} is between two nodes`, hint: 'Repeat in a moment.' });
   const [last] = holders.sort((one, other) => Number(BigInt(other.fence) - BigInt(one.fence)));
@@ -58,7 +65,11 @@ export const confirm = async (deps: VmsDeps, { value: row, modRevision }: VmReco
     ? [await events.toPut({ type: 'vm.adopted', subject: name, detail: `${name} is on ${told.node}, not on ${row.node} as its record said` }, signal)]
     : [];
   const compares = [store.unchanged(name, modRevision), ...(isMoved ? [claims.unclaimed(id)] : [])];
-  const { ok } = await commit(deps, { compares, then: [store.put({ ...row, ...told, ...adopted, generation }), ...event] }, { signal });
+  const { ok } = await commit(
+    deps,
+    { compares, then: [store.put({ ...row, ...told, ...adopted, generation, trueUpToFence: undefined }), ...event] },
+    { signal },
+  );
   if (!ok && (await store.get(name, signal))?.modRevision === modRevision)
     throw new AppError('VM_BUSY', { message: `${name} still runs under a claim of ${row.node}` });
 };

@@ -5,7 +5,7 @@ import type { SeedUser } from '@quorate/core/compute/network-calls';
 import type { PlacedNode } from '@quorate/core/compute/placement';
 import type { NetworkPlace, PoolPlace, VmNic, Volume } from '@quorate/core/compute/vm';
 import type { Compare, Op } from '../../etcd/api';
-import type { Here, NodeLinks } from '../../here';
+import type { Fencing, Here, NodeLinks } from '../../here';
 import type { JobRun } from '../../kit/job-kind';
 import type { VmRow, VmsLook, VmsStore } from '../../store/vms-store';
 import type { Claims } from './claims';
@@ -56,6 +56,7 @@ type BackupShape = {
 /** What other rooms do for this one. */
 export type Neighbours = {
   readonly links: NodeLinks;
+  readonly fencing: Pick<Fencing, 'raiseAbove'>;
   readonly nodes: (signal: AbortSignal) => Promise<readonly (PlacedNode & { readonly isAlive: boolean })[]>;
   /** As they were a moment ago, each with what holds while it is so; null: not known. */
   readonly lastNodes: () => readonly (PlacedNode & { readonly isAlive: boolean; readonly unchanged: Compare })[] | null;
@@ -115,6 +116,6 @@ export type VmsDeps = VmsHere &
     readonly claims: Claims;
     /** As it was a moment ago; null: not known. */
     readonly lastLook: () => VmsLook | null;
-    /** The record that the last task to begin here was written with. */
-    readonly begun: { last: { readonly row: VmRow; readonly revision: bigint } | null };
+    /** The job of the last task that began on this replica. */
+    readonly begun: { jobId: string | null };
   };

@@ -183,7 +183,7 @@ export const makingKinds = (deps: VmsDeps, watch: (task: VmTask) => void): reado
     work: async ({ iso, user }, at) => {
       const { row, run, call } = at;
       // Whoever wrote it may have died at that, and the repeat of its request is only given the answer.
-      if (deps.begun.last?.row !== row) watch({ name: row.spec.name, node: row.node, jobId: run.id });
+      if (deps.begun.jobId !== run.id) watch({ name: row.spec.name, node: row.node, jobId: run.id });
       const wishFor = (image: string, { pool }: Volume) => ({ image, node: row.node, pool });
       let { spec } = row;
       for (const { volume, sizeBytes, image } of spec.disks) {

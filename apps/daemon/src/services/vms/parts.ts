@@ -28,7 +28,7 @@ export const createParts = (here: VmsHere, neighbours: Neighbours) => {
     store,
     claims,
     lastLook: followLook(here.etcd, here.signal),
-    begun: { last: null },
+    begun: { jobId: null },
   };
   superviseClaims(deps);
   const { soon, watch } = createReconciling(deps);

@@ -7,6 +7,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Op } from '../../etcd/api';
 import { startTestEtcd, type TestEtcd } from '../../etcd/testing/start-test-etcd';
 import { createClaimsStore } from '../../store/claims-store';
+import { createFenceOffsetStore } from '../../store/fence-offset-store';
+import { unconfirmVmRecords } from '../../store/undone-recovery';
 import { createVmsStore, type VmRecord, type VmRow } from '../../store/vms-store';
 import type { VmsDeps } from './deps';
 import { requireQuota, usedAmounts } from './quota';
@@ -46,6 +48,7 @@ const compare = async (node: string, has: Readonly<Record<string, readonly VmSpe
     generation: GENERATION,
     signal,
     events,
+    fencing: { raiseAbove: async () => 0n },
     claims: createClaimsStore(server.client),
     nodes: async () => [],
     links: { call, linked: () => Object.keys(has) },
@@ -112,7 +115,7 @@ describe('the machines that a node tells of', () => {
     await record(specOf('hidden'), 'n1', GENERATION - 1);
     const links = { linked: () => ['n1'], call: async ({ node }: { node: string }) => (node === 'n1' ? { vms: [] } : Promise.reject(new Error('silent'))) };
     const observer = { feed: { get: () => ({ members: [] }) } };
-    const deps = { store: createVmsStore(server.client), generation: GENERATION, links, observer, nodes: async () => [{ name: 'n2' }] };
+    const deps = { etcd: server.client, store: createVmsStore(server.client), generation: GENERATION, links, observer, nodes: async () => [{ name: 'n2' }] };
     const wish = { name: 'hidden', kind: 'vm.delete', plan: () => Promise.reject(new Error('it was planned')) } as const;
     await expect(beginTask(deps as unknown as VmsDeps, wish, { actor: { name: 'ada' }, signal })).rejects.toThrow(
       'n2 has not said since whether it has hidden',
@@ -123,5 +126,24 @@ describe('the machines that a node tells of', () => {
     const spec = specOf('left');
     await record(spec, 'n1', GENERATION);
     expect(await compare('n2', { n1: [spec], n2: [spec] }, 'stopped')).toEqual([`n2 ${spec.id}`]);
+  });
+
+  it('do not take a restored record with a token from before the record was written', async () => {
+    const offsets = createFenceOffsetStore(server.client);
+    await offsets.replace(await offsets.read(signal), { generation: GENERATION - 1, offset: 2_000_000_000n, floor: 2_000_000_000n }, signal);
+    await offsets.replace(await offsets.read(signal), { generation: GENERATION, offset: 1n, floor: 3_000_000_000n }, signal);
+    const spec = { ...specOf('left-before'), ha: true };
+    await record(spec, 'n1', GENERATION - 1);
+    await compare('n2', { n2: [spec] }, 'stopped');
+    expect(await nodeOf('left-before')).toBe('n1');
+  });
+
+  it('take their record back after an undone recovery, during which they were moved', async () => {
+    const spec = specOf('moved-meanwhile');
+    await record(spec, 'n1', GENERATION);
+    await unconfirmVmRecords(server.client, { generation: GENERATION, recoveredAtMs: 1_000, claimSeconds: 60 }, signal);
+    await compare('n2', { n1: [], n2: [spec] }, 'stopped');
+    expect(await nodeOf('moved-meanwhile')).toBe('n2');
+    expect(await createClaimsStore(server.client).isClosed(signal)).toBe(true);
   });
 });

@@ -6,10 +6,11 @@ import type { VmTask } from '@quorate/core/api/vms';
 import { hasProcess, type VmSpec, type VmStatus } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
+import { highest } from '@quorate/core/restore/revision-bump';
 import { withTimeout } from '../../kit/abort';
 import { commit } from '../../store/txn';
 import type { VmRecord, VmRow, VmsLook } from '../../store/vms-store';
-import { confirm, isConfirmed, mayKnowBetter, wantedBy } from './confirm';
+import { confirm, isConfirmed, lastFenceBefore, mayKnowBetter, wantedBy } from './confirm';
 import type { VmsDeps } from './deps';
 import { beginTask, isAlive, openJobOf } from './tasks';
 import { askNodes } from './view';
@@ -69,14 +70,18 @@ export const createReconciling = (deps: VmsDeps) => {
 export const reconcile = async (deps: VmsDeps, node: string): Promise<void> => {
   const { links, signal, store } = deps;
   const calling = () => ({ signal: withTimeout(signal, CALL_MS) });
+  // Read before the records, so that the token below is lower than that of any job that is claimed later.
+  const offset = await deps.fencing.raiseAbove(0n);
   // Records first: a machine that is made or deleted meanwhile changes the turn.
   let look = await store.look(signal);
   const { vms } = await links.call({ node, call: vmCalls.specs }, {}, calling());
+  // A node keeps its tokens when the cluster is restored from data that never knew them.
+  await deps.fencing.raiseAbove(highest(vms.map(({ fence }) => BigInt(fence))));
   let isAnyConfirmed = false;
   for (const kept of vms.slice(0, NODE_VMS_MAX)) {
     const step = await decide(deps, look, { ...kept, node });
     if (step === 'confirmed') isAnyConfirmed = true;
-    else if (step === 'forget') await links.call({ node, call: vmCalls.undefine }, { id: kept.spec.id, fence: String(look.revision) }, calling());
+    else if (step === 'forget') await links.call({ node, call: vmCalls.undefine }, { id: kept.spec.id, fence: String(look.revision + offset) }, calling());
     else if (step !== null) look = await write(deps, look, step);
   }
   // Those are compared as they are now.
@@ -97,7 +102,8 @@ const decide = async (deps: VmsDeps, look: VmsLook, kept: Kept): Promise<Step> =
     return !isRunning && (await store.wasDeleted(spec.id, signal)) ? 'forget' : adoption(look, kept, generation);
   }
   const { value: row, modRevision } = found;
-  if (!isConfirmed(deps, row)) return mayKnowBetter(found, kept) ? confirm(deps, found, signal).then(() => 'confirmed') : null;
+  if (!isConfirmed(deps, row))
+    return mayKnowBetter(row, kept, await lastFenceBefore(deps, found, signal)) ? confirm(deps, found, signal).then(() => 'confirmed') : null;
   if (isRunning || isAlive(await openJobOf(deps, row, signal))) return null;
   // One that could not be started takes no memory.
   if (row.node === node)

@@ -98,8 +98,8 @@ export const beginTask = async (deps: VmsDeps, { name, kind, plan }: TaskWish, {
         rows = records.map(({ value }) => ({ ...value, ...accepted, generation, task: { jobId: id, kind, isDone: false, asked, generation } }));
         return [...rows.map(store.put), ...(turn?.then ?? []), ...(along?.opsFor(taskOf(id)) ?? [])];
       },
-      written: (revision) => {
-        deps.begun.last = rows[0] === undefined ? null : { row: rows[0], revision };
+      written: () => {
+        deps.begun.jobId = rows[0]?.task?.jobId ?? null;
         along?.written();
       },
     });
@@ -150,10 +150,7 @@ const OPEN_NO_DISK: readonly TaskKindName[] = ['vm.stop', 'vm.reset', 'vm.pause'
 export const taskKind = <Shape extends z.ZodRawShape>(deps: VmsDeps, { kind, shape, work }: TaskWork<Shape>): TaskKind => ({
   kind,
   run: async ({ name, ...payload }, run) => {
-    const { last } = deps.begun;
-    // Claimed by the transaction that wrote it: whoever takes over comes later, as after a read.
-    const isAsWritten = last?.row.task?.jobId === run.id && String(last.revision) === run.fence;
-    const row = isAsWritten ? last.row : (await deps.store.get(name, run.signal))?.value;
+    const row = (await deps.store.get(name, run.signal))?.value;
     if (kind === 'vm.delete' && row?.task?.jobId !== run.id) return;
     if (row?.task?.jobId !== run.id) throw overtaken(name);
     if (row.task.isDone) return;
