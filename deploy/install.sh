@@ -32,7 +32,7 @@ fetch_runtime() {
   echo 'fetching Node.js and etcd from the replica'
   rm -rf "$runtime.new"
   mkdir -p "$runtime.new"
-  if ! curl -fsS --retry 5 --cacert "$here/../ca.pem" "$from/install/runtime.tar" | tar -x -C "$runtime.new"; then
+  if ! curl -fsS --retry 5 --cacert "$here/../ca.pem" --noproxy '*' "$from/install/runtime.tar" | tar -x -C "$runtime.new"; then
     problem="they could not be downloaded from $from"
   elif ! (PATH=$runtime.new/bin:$PATH && has_runtime 3.5.26); then
     problem="those of $from do not run on this host"

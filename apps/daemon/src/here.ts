@@ -2,6 +2,7 @@
  * What a room of `services` may know of the replica that it runs in. Each room picks what it needs (`Pick<Here, 'etcd' | 'clock'>`), so that its first lines
  * say what it leans on; `main` makes the whole, once for each run. Types only.
  */
+
 import type { Duplex } from 'node:stream';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { ListEventsOutput } from '@quorate/core/api/events';
@@ -25,6 +26,7 @@ import type { Failpoint } from './kit/failpoint';
 import type { Feed } from './kit/feed';
 import type { Logger } from './kit/logger';
 import type { OutwardGate } from './kit/outward-gate';
+import type { ProxySettings } from './kit/proxy-settings';
 import type { ClusterCa } from './pki/api';
 import type { ClusterKey } from './pki/seal';
 import type { SnapshotKeys } from './pki/snapshot-keys';
@@ -63,6 +65,8 @@ export type Here = {
   readonly replicaUrls: () => readonly string[];
   /** Those of the others, and `extra`. */
   readonly otherReplicaUrls: (extra: readonly string[]) => readonly string[];
+  /** Chooses the proxy for requests that leave the cluster. Requests to replicas, nodes and etcd never use it. */
+  readonly proxySettings: ProxySettings;
   /** What is done outwards passes it. */
   readonly gate: OutwardGate;
   /** The cluster as this replica sees it, from memory. */

@@ -73,5 +73,6 @@ it('the line for a new host fetches nothing but the CA before it has compared th
   const compared = steps.indexOf('echo "ab12  ca.pem" | sha256sum -c --quiet');
   const unchecked = steps.flatMap((step, at) => (/curl -\w*k/.test(step) ? [at] : []));
   expect(unchecked).toEqual([compared - 1]);
+  expect(steps.filter((step) => step.includes('curl') && !step.includes('--noproxy "*"'))).toEqual([]);
   expect(steps.slice(compared + 1).filter((step) => step.includes('curl'))).toEqual([expect.stringContaining('--cacert ca.pem')]);
 });

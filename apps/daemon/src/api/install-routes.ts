@@ -9,8 +9,8 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { INSTALL_PATHS } from '@quorate/core/join/invitation';
 import type { FastifyInstance, FastifyReply } from 'fastify';
 import { UPGRADES_DIR } from '../host/own-program';
+import { clientNetworkOf } from '../kit/client-network';
 import { execStream } from '../kit/exec-stream';
-import { sourceOf } from './http/connections';
 
 /** At once: each reads up to 170 MB, as fast as this process can send. */
 const DOWNLOADS_MAX = 8;
@@ -60,7 +60,7 @@ export const addInstallRoutes = (fastify: FastifyInstance, { caPem, programDir }
     oldest.stream.destroy();
   };
   const tar = (reply: FastifyReply, args: readonly string[]): FastifyReply => {
-    const source = sourceOf(reply.request.ip);
+    const source = clientNetworkOf(reply.request.ip);
     requirePlace(source);
     const stream = execStream('tar', ['--owner=0', '--group=0', '-c', ...args]);
     const { socket } = reply.request;

@@ -141,9 +141,10 @@ describe('the bundle of the daemon', () => {
       const program = join(bundled.directory, 'object-store.mjs');
       const at = { endpoint: store.endpoint, bucket: 'packed', region: 'r', accessKeyId: store.accessKeyId, secretAccessKey: store.secretAccessKey };
       const contents = `
+        import { DIRECT } from '../kit/proxy-settings';
         import { openObjectStore } from './object-store';
         const { signal } = new AbortController();
-        const objects = await openObjectStore(${JSON.stringify({ ...at, pathStyle: true, caPem: null })});
+        const objects = await openObjectStore({ ...${JSON.stringify(at)}, pathStyle: true, caPem: null, proxySettings: DIRECT });
         await objects.putText('a/b', 'as it was', signal);
         console.log(await objects.getText('a/b', signal), (await objects.list('a/', signal)).length, await objects.getText('a/c', signal));
         objects.close();`;

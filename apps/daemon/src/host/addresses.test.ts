@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import { formatAddress } from '@quorate/core/config/address';
 import { describe, expect, it } from 'vitest';
-import { fleetingIn, type HostAddress, isLoopbackHost, parsePeerUrl, pickAddress, reachableOf, seeAddresses } from './addresses';
+import { fleetingIn, type HostAddress, parsePeerUrl, pickAddress, reachableOf, seeAddresses } from './addresses';
 
 const at = (address: string, interfaceName = 'eth0', prefix = address.includes(':') ? 64 : 24): HostAddress => ({
   address,
@@ -70,14 +70,5 @@ describe('formatAddress', () => {
   it('puts IPv6 in brackets', () => {
     expect(formatAddress({ host: '::1', port: 1 })).toBe('[::1]:1');
     expect(formatAddress({ host: 'n1', port: 2380 })).toBe('n1:2380');
-  });
-});
-
-describe('isLoopbackHost', () => {
-  it.each(['127.0.0.1', '127.0.22.1', '::1', 'localhost', 'LocalHost'])('takes %s for loopback', (host) => {
-    expect(isLoopbackHost(host)).toBe(true);
-  });
-  it.each(['10.0.0.1', '128.0.0.1', '::2', 'n1.localhost.example', '127.0.0.1.example.org'])('does not take %s for loopback', (host) => {
-    expect(isLoopbackHost(host)).toBe(false);
   });
 });

@@ -116,13 +116,3 @@ export const parseEndpointUrl = (text: string, defaultPort = 443): Endpoint => {
 
 /** A member's peer URL: 2380 is the port when none is written. Throws INVALID_INPUT. */
 export const parsePeerUrl = (text: string): Endpoint => parseEndpointUrl(text, 2380);
-
-/** True for 127.0.0.0/8, ::1 and "localhost". */
-export const isLoopbackHost = (host: string): boolean => {
-  const family = isIP(host);
-  if (family === 0) return host.toLowerCase() === 'localhost';
-  const loopback = new BlockList();
-  loopback.addSubnet('127.0.0.0', 8, 'ipv4');
-  loopback.addAddress('::1', 'ipv6');
-  return loopback.check(host, family === 4 ? 'ipv4' : 'ipv6');
-};

@@ -2,7 +2,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { describe, expect, it } from 'vitest';
 import { isMissing, isNotOffered, toStoreFailure } from './object-store-failure';
 
-const at = { host: 's3.example.com', bucket: 'backups' };
+const at = { host: 's3.example.com', bucket: 'backups', region: 'us-east-1', hasCaFile: false, proxy: null };
 const answer = (name: string, httpStatusCode: number, message = 'as the store says'): Error =>
   Object.assign(new Error(message), { name, $metadata: { httpStatusCode } });
 
@@ -11,7 +11,12 @@ describe('what an object store refuses', () => {
     ['InvalidAccessKeyId', 403, 'OBJECT_STORE_DENIED', 's3.example.com does not let this key do that in bucket backups: InvalidAccessKeyId'],
     ['SomethingOfItsOwn', 401, 'OBJECT_STORE_DENIED', 's3.example.com does not let this key do that in bucket backups: SomethingOfItsOwn'],
     ['RequestTimeTooSkewed', 403, 'OBJECT_STORE_DENIED', expect.stringContaining('the clock of this host and that of the store differ')],
-    ['AuthorizationHeaderMalformed', 400, 'OBJECT_STORE_DENIED', expect.stringContaining('another region than workers.backup.s3.region says')],
+    [
+      'AuthorizationHeaderMalformed',
+      400,
+      'OBJECT_STORE_DENIED',
+      expect.stringContaining('workers.backup.s3.region is us-east-1, which the store does not accept'),
+    ],
     ['NoSuchBucket', 404, 'BUCKET_MISSING', 's3.example.com has no bucket backups for us: NoSuchBucket'],
     ['QuotaExceeded', 403, 'OBJECT_STORE_FULL', 'bucket backups of s3.example.com is full: QuotaExceeded'],
     ['XMinioStorageFull', 507, 'OBJECT_STORE_FULL', 'bucket backups of s3.example.com is full: XMinioStorageFull'],

@@ -2,13 +2,20 @@
  * One bucket of an object store that speaks the S3 protocol. The package behind it is read when it is first used: it is large, and most replicas have no
  * bucket. Everything throws codes of ours (`object-store-failure.ts`), and the reason of the signal when that has aborted.
  */
+
 import { createHash } from 'node:crypto';
 import http from 'node:http';
 import https from 'node:https';
 import { Readable } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { S3Client } from '@aws-sdk/client-s3';
+import { canonicalAddress, isLoopbackHost } from '@quorate/core/config/address';
 import { AppError } from '@quorate/core/errors/app-error';
+import { systemClock } from '../kit/clock';
 import type { OutwardPass } from '../kit/outward-gate';
+import { TunnelAgent } from '../kit/proxy-request';
+import type { ForwardProxy, ProxySettings } from '../kit/proxy-settings';
+import { parseRetryAfter } from '../kit/retry-after';
 import { isMissing, toStoreFailure } from './object-store-failure';
 import { type At, type FileToSend, type Sdk, type SendOptions, type StreamToSend, sendFile } from './send-file';
 
@@ -22,6 +29,7 @@ export type ObjectStoreOptions = {
   readonly pathStyle: boolean;
   /** Authorities that its certificate may come from; null: those of the system. */
   readonly caPem: string | null;
+  readonly proxySettings: ProxySettings;
 };
 
 export type StoredObject = { readonly key: string; readonly sizeBytes: number; readonly modifiedAtMs: number };
@@ -52,20 +60,25 @@ export type ObjectStore = {
 const SILENCE_MS = 30_000;
 const CONNECT_MS = 10_000;
 const ATTEMPTS = 3;
+/** The longest wait for Retry-After within one operation. Waiting keeps the parts that an upload has already sent. */
+const MAX_WAIT_MS = 60_000;
 /** Manifests and verifications: a few KB. */
 const TEXT_MAX_BYTES = 1_048_576;
 
 export const openObjectStore = async (options: ObjectStoreOptions): Promise<ObjectStore> => {
   const { bucket: Bucket } = options;
   const sdk = await import('@aws-sdk/client-s3');
-  const client = createClient(sdk, options);
+  const closed = new AbortController();
+  const proxy = options.proxySettings.proxyFor(requestUrlOf(options));
+  const client = createClient(sdk, options, { proxy, closed: closed.signal });
   const host = new URL(options.endpoint).host;
+  const store = { host, bucket: Bucket, region: options.region, hasCaFile: options.caPem !== null, proxy };
   const guarded = async <T>(signal: AbortSignal, run: () => Promise<T>): Promise<T> => {
     try {
       return await run();
     } catch (error) {
       signal.throwIfAborted();
-      throw toStoreFailure(error, { host, bucket: Bucket });
+      throw toStoreFailure(error, store);
     }
   };
   const bodyOf = async (Key: string, signal: AbortSignal): Promise<Readable | null> => {
@@ -108,7 +121,7 @@ export const openObjectStore = async (options: ObjectStoreOptions): Promise<Obje
         yield* piecesOf(body, signal);
       } catch (error) {
         signal.throwIfAborted();
-        throw toStoreFailure(error, { host, bucket: Bucket });
+        throw toStoreFailure(error, store);
       }
     },
     list: (prefix, signal) => guarded(signal, () => listAll({ sdk, client }, { Bucket, Prefix: prefix }, signal)),
@@ -119,12 +132,26 @@ export const openObjectStore = async (options: ObjectStoreOptions): Promise<Obje
         });
       }),
     abandon: (prefix, { beforeMs, signal }) => guarded(signal, () => sender.abandon(prefix, { beforeMs, signal })),
-    close: () => client.destroy(),
+    close: () => {
+      client.destroy();
+      closed.abort();
+    },
   };
 };
 
-const createClient = (sdk: Sdk, { endpoint, region, accessKeyId, secretAccessKey, pathStyle, caPem }: ObjectStoreOptions): S3Client =>
-  new sdk.S3Client({
+/** NO_PROXY is compared with the host that requests go to, which includes the bucket unless path style is used. */
+const requestUrlOf = ({ endpoint, bucket, pathStyle }: ObjectStoreOptions): URL => {
+  const url = new URL(endpoint);
+  if (!pathStyle && canonicalAddress(url.hostname) === null && !isLoopbackHost(url.hostname)) url.hostname = `${bucket}.${url.hostname}`;
+  return url;
+};
+
+type Connection = { readonly proxy: ForwardProxy | null; readonly closed: AbortSignal };
+
+const createClient = (sdk: Sdk, options: ObjectStoreOptions, { proxy, closed }: Connection): S3Client => {
+  const { endpoint, region, accessKeyId, secretAccessKey, pathStyle, caPem } = options;
+  const agentOptions = { keepAlive: true, ...(caPem === null ? {} : { ca: caPem }) };
+  const client = new sdk.S3Client({
     endpoint,
     region,
     forcePathStyle: pathStyle,
@@ -136,10 +163,41 @@ const createClient = (sdk: Sdk, { endpoint, region, accessKeyId, secretAccessKey
     requestHandler: {
       connectionTimeout: CONNECT_MS,
       socketTimeout: SILENCE_MS,
+      // The configuration allows http only for loopback addresses, which never use a proxy.
       httpAgent: new http.Agent({ keepAlive: true }),
-      httpsAgent: new https.Agent({ keepAlive: true, ...(caPem === null ? {} : { ca: caPem }) }),
+      httpsAgent: proxy === null ? new https.Agent(agentOptions) : new TunnelAgent(proxy, { ...agentOptions, signal: closed }),
     },
   });
+  client.config.requestHandler = withRetryAfter(client.config.requestHandler, new URL(endpoint).host);
+  return client;
+};
+
+type RequestHandler = S3Client['config']['requestHandler'];
+
+/**
+ * Delays every request until the time that the store's last Retry-After header asked for. The SDK alone waits about five
+ * seconds at most. A longer delay than `MAX_WAIT_MS` fails the operation, and the caller's retry waits for the rest.
+ */
+const withRetryAfter = (handler: RequestHandler, host: string): RequestHandler => {
+  let notBeforeMs = 0;
+  return {
+    destroy: () => handler.destroy?.(),
+    handle: async (request, options?: object) => {
+      const retryAfterMs = Math.ceil(notBeforeMs - systemClock.monotonic());
+      if (retryAfterMs > MAX_WAIT_MS) {
+        const message = `${host} is busy and asks to wait ${Math.ceil(retryAfterMs / 1_000)} s (Retry-After)`;
+        throw new AppError('OBJECT_STORE_UNREACHABLE', { message, data: { retryAfterMs } });
+      }
+      const signal = options && 'abortSignal' in options && options.abortSignal instanceof AbortSignal ? options.abortSignal : undefined;
+      if (retryAfterMs > 0) await sleep(retryAfterMs, undefined, { signal });
+      const result = await handler.handle(request, options);
+      const { statusCode, headers } = result.response;
+      const requestedMs = statusCode >= 400 ? parseRetryAfter(headers).retryAfterMs : undefined;
+      if (requestedMs !== undefined) notBeforeMs = systemClock.monotonic() + requestedMs;
+      return result;
+    },
+  };
+};
 
 const missing = (key: string, { host, bucket }: { readonly host: string; readonly bucket: string }): AppError =>
   new AppError('NOT_FOUND', { message: `there is no ${key} in bucket ${bucket} of ${host}`, data: { isFinal: true } });

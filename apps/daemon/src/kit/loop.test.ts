@@ -25,6 +25,19 @@ const start = (options: Partial<LoopOptions> & Pick<LoopOptions, 'run'>) => {
 };
 
 describe('runLoop', () => {
+  it('waits as long as Retry-After asks, even if it is woken', async () => {
+    const run = () => Promise.reject(new AppError('HOST_REFUSED', { message: 'busy', data: { retryAfterMs: 90_000 } }));
+    const { clock, loop, stop } = start({ run });
+    await clock.settle();
+    loop.wake();
+    await clock.advance(89_999);
+    expect(loop.status().iteration).toBe(1);
+    await clock.advance(1);
+    expect(loop.status().iteration).toBe(2);
+    stop.abort();
+    await loop.done;
+  });
+
   it('runs at once and then on each tick', async () => {
     let turns = 0;
     const { clock, loop, stop } = start({ run: () => (turns += 1) });

@@ -5,6 +5,7 @@ import { untilBeat } from './beat';
 import { type Clock, systemClock } from './clock';
 import { createFailureLog } from './failure-log';
 import type { Logger } from './logger';
+import { retryAfterMsOf } from './retry-after';
 
 export type LoopStatus = {
   readonly name: string;
@@ -86,6 +87,7 @@ export const runLoop = (options: LoopOptions): Loop => {
     status = { ...status, ...part };
   };
 
+  let retryAfterMs = 0;
   let [mark, startedAt]: [bigint | null, number] = [null, 0];
   const isCalm = (): boolean => mark !== null && mark === calm?.() && clock.monotonic() - startedAt < CALM_MS;
 
@@ -104,6 +106,7 @@ export const runLoop = (options: LoopOptions): Loop => {
       if (signal.aborted) return;
       patch({ lastResult: 'failed', lastError: errorChain(error).join(': '), consecutive: status.consecutive + 1 });
       failures.failed(error, status.consecutive);
+      retryAfterMs = retryAfterMsOf(error);
     } finally {
       patch({ durationMs: clock.monotonic() - startedAt, finishedAtMs: clock.now() });
     }
@@ -117,7 +120,7 @@ export const runLoop = (options: LoopOptions): Loop => {
       return 'tick';
     }
     patch({ state: 'backing-off' });
-    await backOff({ alarm, backoff, baseMs: retry.baseMs, clock, signal });
+    await backOff({ alarm, backoff, baseMs: retry.baseMs, retryAfterMs, clock, signal });
     return 'retry';
   };
 
@@ -143,9 +146,10 @@ const untilTick = (everyMs: number, nowMs: number, { jitter, random = Math.rando
   return untilBeat(everyMs, beatMs, nowMs);
 };
 
-const backOff = async (deps: { alarm: Alarm; backoff: Backoff; baseMs: number; clock: Clock; signal: AbortSignal }): Promise<void> => {
+const backOff = async (deps: { alarm: Alarm; backoff: Backoff; baseMs: number; retryAfterMs: number; clock: Clock; signal: AbortSignal }): Promise<void> => {
   const delayMs = deps.backoff.next();
-  const firstMs = Math.min(delayMs, deps.baseMs);
+  // A wake-up never shortens the delay that a remote server asked for.
+  const firstMs = Math.max(Math.min(delayMs, deps.baseMs), deps.retryAfterMs);
   await deps.clock.sleep(firstMs, deps.signal).catch(() => undefined);
   if (delayMs > firstMs) await deps.alarm.sleep(delayMs - firstMs);
 };

@@ -1,22 +1,123 @@
-import { describe, expect, it } from 'vitest';
-import { isLocalAddress, sendOutgoing } from './outgoing-request';
+import dns from 'node:dns/promises';
+import { once, setMaxListeners } from 'node:events';
+import { createServer, type IncomingMessage } from 'node:http';
+import { syncBuiltinESMExports } from 'node:module';
+import type { AddressInfo } from 'node:net';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { openDownload, sendOutgoing } from './outgoing-request';
+import { DIRECT, parseProxySettings } from './proxy-settings';
 import { openPass } from './testing/open-pass';
+import { startTestProxy, type TestProxy } from './testing/test-proxy';
 
-const request = { method: 'POST', headers: {}, body: null, allowLocal: false, maxBytes: 100, signal: openPass(new AbortController().signal) };
+/** No test sends a DNS query: these are the only names that resolve. */
+const NAMES: Readonly<Record<string, readonly string[]>> = {
+  localhost: ['127.0.0.1'],
+  'public.test': ['192.0.2.1'],
+  'mixed.test': ['192.0.2.1', '::ffff:7f00:1'],
+  'two.test': ['127.0.0.2', '127.0.0.1'],
+};
+const lookup = async (name: string) => {
+  const addresses = NAMES[name];
+  if (addresses === undefined) throw Object.assign(new Error(`getaddrinfo ENOTFOUND ${name}`), { code: 'ENOTFOUND' });
+  return addresses.map((address) => ({ address, family: address.includes(':') ? 6 : 4 }));
+};
 
-describe('an outgoing request', () => {
-  it.each(['127.0.0.1', '127.9.9.9', '0.0.0.0', '169.254.169.254', '::1', '::', 'fe80::1', '::ffff:127.0.0.1', '::ffff:169.254.169.254'])(
-    'takes %s for local',
-    (address) => {
-      expect(isLocalAddress(address)).toBe(true);
+const signal = openPass(new AbortController().signal);
+setMaxListeners(100, signal);
+const direct = { method: 'POST', headers: {}, body: null, allowLocal: false, proxySettings: DIRECT, maxBytes: 100, signal };
+const LOCAL_URLS = ['http://127.0.0.1:1/', 'http://localhost:1/', 'http://[::1]:1/', 'http://2130706433/', 'http://[::ffff:7f00:1]/', 'https://mixed.test/'];
+const FORBIDDEN = { code: 'FORBIDDEN', data: { isFinal: true } };
+
+let received: IncomingMessage[];
+let port: number;
+let proxy: TestProxy;
+/** The query chooses the status and the headers of the response. */
+const server = createServer((request, response) => {
+  received.push(request);
+  const { status = '200', ...headers } = Object.fromEntries(new URLSearchParams(request.url?.split('?')[1]));
+  response.writeHead(Number(status), { ...headers, 'content-length': 2 }).end('ok');
+});
+beforeEach(async () => {
+  vi.spyOn(dns, 'lookup').mockImplementation(lookup as unknown as typeof dns.lookup);
+  syncBuiltinESMExports();
+  received = [];
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  port = (server.address() as AddressInfo).port;
+  proxy = await startTestProxy();
+});
+afterEach(async () => {
+  vi.restoreAllMocks();
+  syncBuiltinESMExports();
+  await proxy.stop();
+  server.closeAllConnections();
+  await new Promise((resolve) => server.close(resolve));
+});
+
+const proxied = (variables: Record<string, string> = {}) => ({
+  ...direct,
+  proxySettings: parseProxySettings({ HTTP_PROXY: proxy.origin, HTTPS_PROXY: proxy.origin, ...variables }),
+});
+const redirectTo = (location: string): string => `http://public.test:${port}/?${new URLSearchParams({ status: '302', location })}`;
+
+describe('a direct request', () => {
+  it.each(LOCAL_URLS)('to %s is rejected permanently', async (url) => {
+    await expect(sendOutgoing({ ...direct, url })).rejects.toMatchObject(FORBIDDEN);
+  });
+
+  it('tries the next address of a name if the first one refuses the connection', async () => {
+    expect(await sendOutgoing({ ...direct, allowLocal: true, url: `http://two.test:${port}/` })).toEqual({ status: 200, body: 'ok' });
+  });
+
+  it('reports Retry-After, and a download is retried after status 429', async () => {
+    const request = { ...direct, allowLocal: true, url: `http://127.0.0.1:${port}/?status=429&retry-after=90` };
+    expect(await sendOutgoing(request)).toMatchObject({ status: 429, retryAfterMs: 90_000 });
+    await expect(openDownload(request)).rejects.toMatchObject({ code: 'HOST_REFUSED', data: { isFinal: false, retryAfterMs: 90_000 } });
+  });
+});
+
+describe('a request through a proxy', () => {
+  it.each([...LOCAL_URLS, 'http://169.254.169.254/', 'http://app.localhost/', 'http://metadata.google.internal./'])(
+    'to %s never reaches the proxy, also as the target of a redirect',
+    async (url) => {
+      await expect(sendOutgoing({ ...proxied(), url })).rejects.toMatchObject(FORBIDDEN);
+      await expect(openDownload({ ...proxied(), url: redirectTo(url) })).rejects.toMatchObject(FORBIDDEN);
+      expect(proxy.requests).toEqual([`GET ${redirectTo(url)}`]);
     },
   );
 
-  it.each(['10.0.0.1', '192.0.2.1', '2001:db8::1'])('takes %s for an address of somebody else', (address) => {
-    expect(isLocalAddress(address)).toBe(false);
+  it('leaves a name that this host cannot resolve to the proxy', async () => {
+    expect(await sendOutgoing({ ...proxied(), url: `http://external.test:${port}/a?b=c#d`, body: 'x' })).toEqual({ status: 200, body: 'ok' });
+    expect(proxy.requests).toEqual([`POST http://external.test:${port}/a?b=c`]);
   });
 
-  it.each(['http://127.0.0.1:1/', 'http://localhost:1/', 'http://[::1]:1/', 'http://2130706433/'])('to %s is refused for good', async (url) => {
-    await expect(sendOutgoing({ ...request, url })).rejects.toMatchObject({ code: 'FORBIDDEN', data: { isFinal: true } });
+  it('cannot change its destination with the Host header or the path, and keeps the credentials of its URL', async () => {
+    await sendOutgoing({ ...proxied(), url: `http://ada:pw@public.test:${port}//other.test/a`, headers: { Host: 'other.test' } });
+    expect(proxy.requests).toEqual([`POST http://public.test:${port}//other.test/a`]);
+    expect(received[0]?.headers).toMatchObject({ host: `public.test:${port}`, authorization: `Basic ${btoa('ada:pw')}` });
+  });
+
+  it('applies NO_PROXY to each redirect', async () => {
+    const download = await openDownload({ ...proxied({ NO_PROXY: 'two.test' }), allowLocal: true, url: redirectTo(`http://two.test:${port}/`) });
+    download.close();
+    expect([proxy.requests.length, received.length]).toEqual([1, 2]);
+  });
+
+  it('names the proxy and its variable if the proxy rejects the tunnel or is down', async () => {
+    proxy.rejectWith = 403;
+    const send = () => sendOutgoing({ ...proxied(), url: 'https://public.test/' });
+    const name = `the proxy ${proxy.origin} (HTTPS_PROXY)`;
+    await expect(send()).rejects.toMatchObject({ code: 'HOST_UNREACHABLE', message: `${name} did not open a connection to public.test:443 (status 403)` });
+    await proxy.stop();
+    await expect(send()).rejects.toThrow(`the connection to ${name} failed: ECONNREFUSED`);
+  });
+
+  it('closes its connection to a silent proxy when it is cancelled', async () => {
+    proxy.rejectWith = 'silence';
+    const stop = new AbortController();
+    const sent = sendOutgoing({ ...proxied(), url: 'https://public.test/', signal: openPass(stop.signal) });
+    await expect.poll(() => proxy.requests).toHaveLength(1);
+    stop.abort(new Error('cancelled'));
+    await expect(sent).rejects.toThrow('cancelled');
+    await expect.poll(proxy.connections).toBe(0);
   });
 });

@@ -1,16 +1,21 @@
 /**
- * Requests to addresses that somebody else named. What is resolved is what is connected to, so that a name cannot mean one address when it is
- * looked at and another one when it is used; only a download follows redirects.
+ * Requests to URLs that users supply: webhooks, alerts, backup pings and image downloads.
+ *
+ * A direct request connects only to the addresses that the address guard checked, so a second DNS response cannot change
+ * the destination. Only downloads follow redirects, and each redirect is checked and routed like a new request.
  */
-
 import { createHmac } from 'node:crypto';
+import type { LookupAddress } from 'node:dns';
 import { lookup } from 'node:dns/promises';
-import { BlockList, isIP, type LookupFunction } from 'node:net';
-import { networkInterfaces } from 'node:os';
+import { isIP, type LookupFunction } from 'node:net';
 import { AppError } from '@quorate/core/errors/app-error';
-import { CLOUD_METADATA_ADDRESSES } from './cloud-metadata';
-import { sendHttp } from './http-send';
+import { raceAbort, withTimeout } from './abort';
+import { isLocalAddress } from './address-guard';
+import { describeCertificateFailure } from './certificate-failure';
 import type { OutwardPass } from './outward-gate';
+import { isProxyFailure, sendThroughProxy } from './proxy-request';
+import { describeProxy, type ForwardProxy, type ProxySettings } from './proxy-settings';
+import { parseRetryAfter } from './retry-after';
 
 export type OutgoingRequest = {
   readonly url: string;
@@ -19,63 +24,77 @@ export type OutgoingRequest = {
   readonly body: string | null;
   /** Loopback and link-local addresses too. */
   readonly allowLocal: boolean;
+  readonly proxySettings: ProxySettings;
   /** Kept of the answer; the rest is read and dropped. */
   readonly maxBytes: number;
   readonly signal: OutwardPass;
 };
-export type OutgoingAnswer = { readonly status: number; readonly body: string };
-
-const local = new BlockList();
-local.addSubnet('127.0.0.0', 8, 'ipv4');
-local.addSubnet('169.254.0.0', 16, 'ipv4');
-local.addSubnet('0.0.0.0', 8, 'ipv4');
-local.addAddress('::1', 'ipv6');
-local.addAddress('::', 'ipv6');
-local.addSubnet('fe80::', 10, 'ipv6');
-local.addSubnet('::ffff:127.0.0.0', 104, 'ipv6');
-local.addSubnet('::ffff:169.254.0.0', 112, 'ipv6');
-local.addSubnet('::ffff:0.0.0.0', 104, 'ipv6');
-
-/** Metadata services of clouds that are not on the link: AWS and Google over IPv6, Alibaba, Azure, Oracle. */
-for (const [address, family] of [
-  ['fd00:ec2::254', 'ipv6'],
-  ['fd20:ce::254', 'ipv6'],
-  ...CLOUD_METADATA_ADDRESSES.map((address) => [address, 'ipv4'] as const),
-] as const) {
-  local.addAddress(address, family);
-  if (family === 'ipv4') local.addAddress(`::ffff:${address}`, 'ipv6');
-}
-
-/** True for addresses of this host alone, of its link, and of metadata services, whatever address the host has for others. */
-export const isLocalAddress = (address: string): boolean =>
-  local.check(address, isIP(address) === 6 ? 'ipv6' : 'ipv4') ||
-  Object.values(networkInterfaces()).some((all) => all?.some((own) => own.address === address.replace(/^::ffff:/i, '')) === true);
-
-/** One exchange; any status is an answer. Throws FORBIDDEN (isFinal) for a local address, HOST_UNREACHABLE when no answer comes. */
-export const sendOutgoing = async (request: OutgoingRequest): Promise<OutgoingAnswer> => {
-  const url = new URL(request.url);
-  return exchange(request, url, await allowedLookup(url, request.allowLocal));
+export type OutgoingAnswer = {
+  readonly status: number;
+  readonly body: string;
+  /** The delay that the Retry-After header asks for, bounded by `parseRetryAfter`. */
+  readonly retryAfterMs?: number;
 };
 
-type Download = Pick<OutgoingRequest, 'allowLocal' | 'signal' | 'url'>;
+type Destination = Pick<OutgoingRequest, 'allowLocal' | 'proxySettings' | 'signal'>;
+type Route = { readonly proxy: ForwardProxy | null; readonly options: { readonly lookup?: LookupFunction } };
+
 const REDIRECTS_MAX = 5;
 const SILENCE_MS = 60_000;
+/** Behind a proxy, DNS queries for external names are often dropped. The request then continues without a response. */
+const PROXIED_LOOKUP_MS = 5_000;
+/** The time to wait for one address of a host before trying the next. Node's default of 250 ms fails on slow links. */
+const NEXT_ADDRESS_MS = 2_500;
+/** These names mean "this host" or "the metadata service" to a proxy, even if this host cannot resolve them. */
+const LOCAL_NAME = /(^|\.)localhost\.?$|^(metadata|metadata\.google\.internal|instance-data)\.?$/;
 
 /**
- * A file from somebody else. Redirects are followed, each under the same rules. Throws as `sendOutgoing` does, and HOST_REFUSED for any answer but the whole
- * with its length; `content` throws HOST_UNREACHABLE.
+ * Sends one request and reads the response, whatever its status.
+ *
+ * @throws AppError `FORBIDDEN` (final) for a local address, `HOST_UNREACHABLE` if no response arrives, or the reason of
+ *   the signal.
  */
-export const openDownload = async ({ url: first, allowLocal, signal }: Download) => {
+export const sendOutgoing = async (request: OutgoingRequest): Promise<OutgoingAnswer> => {
+  const { method, headers, body, signal, maxBytes } = request;
+  const url = new URL(request.url);
+  const { proxy, options } = await chooseRoute(url, request);
+  try {
+    const answer = await sendThroughProxy(proxy, { url, headers, body: body ?? undefined, options: { ...options, method, signal } });
+    const chunks: Buffer[] = [];
+    let size = 0;
+    for await (const chunk of answer as AsyncIterable<Buffer>) {
+      if (size < maxBytes) chunks.push(chunk.subarray(0, maxBytes - size));
+      size += chunk.length;
+    }
+    return { status: answer.statusCode ?? 0, body: Buffer.concat(chunks).toString('utf8'), ...parseRetryAfter(answer.headers) };
+  } catch (cause) {
+    signal.throwIfAborted();
+    throw toUnreachable(cause, { url, proxy });
+  }
+};
+
+/** Names the destination in a message, with its proxy if it has one. Path and query are left out: they can be secret. */
+export const describeDestination = (url: URL, proxySettings: ProxySettings): string => describeRoute(url, proxySettings.proxyFor(url));
+
+/**
+ * Starts a download and follows up to five redirects.
+ *
+ * @throws The errors of `sendOutgoing`, and AppError `HOST_REFUSED` unless the response has status 200 and a length.
+ *   `content` throws `HOST_UNREACHABLE`.
+ */
+export const openDownload = async ({ url: first, ...destination }: Destination & { readonly url: string }) => {
+  const { signal } = destination;
   for (let url = new URL(first), redirects = 0; ; redirects += 1) {
-    const { host } = url;
-    const silent = (cause: unknown): never => {
+    const { proxy, options: routeOptions } = await chooseRoute(url, destination);
+    const hop = { url, proxy };
+    const fail = (cause: unknown): never => {
       signal.throwIfAborted();
-      throw new AppError('HOST_UNREACHABLE', { message: `${host} did not answer, or broke off`, hint: 'Check that the address is right and serves.', cause });
+      throw toUnreachable(cause, hop);
     };
     const quiet = new AbortController();
     const timer = setTimeout(() => quiet.abort(), SILENCE_MS).unref();
-    const options = { signal: AbortSignal.any([signal, quiet.signal]), lookup: await allowedLookup(url, allowLocal) };
-    const answer = await sendHttp({ url, headers: { 'user-agent': 'quorate' }, options }).catch(silent);
+    const options = { ...routeOptions, signal: AbortSignal.any([signal, quiet.signal]) };
+    const answer = await sendThroughProxy(proxy, { url, headers: { 'user-agent': 'quorate' }, options }).catch(fail);
     const { statusCode: status = 0, headers } = answer.once('close', () => clearTimeout(timer));
     const content = async function* (): AsyncGenerator<Buffer> {
       try {
@@ -84,59 +103,89 @@ export const openDownload = async ({ url: first, allowLocal, signal }: Download)
           yield piece;
         }
       } catch (cause) {
-        silent(cause);
+        fail(cause);
       }
     };
     const sizeBytes = Number(headers['content-length']);
     if (status === 200 && Number.isSafeInteger(sizeBytes)) return { sizeBytes, content: content(), close: (): void => void answer.destroy() };
     answer.destroy();
     const next = status >= 300 && status < 400 && headers.location !== undefined && URL.canParse(headers.location, url.href) && new URL(headers.location, url);
+    const source = describeRoute(url, proxy);
+    const { retryAfterMs } = parseRetryAfter(headers);
+    const delay = retryAfterMs === undefined ? '' : ` and asks to wait ${Math.ceil(retryAfterMs / 1_000)} s`;
     if (!next || !/^https?:$/.test(next.protocol) || redirects === REDIRECTS_MAX)
       throw new AppError('HOST_REFUSED', {
-        message: status === 200 ? `${host} does not say how long the file is` : `${host} answered with status ${status}`,
+        message: status === 200 ? `${source} does not say how long the file is` : `${source} answered with status ${status}${delay}`,
         hint: 'Check the address, or fetch the file yourself and upload it.',
-        data: { isFinal: status < 500, status },
+        data: { isFinal: !isTemporaryStatus(status), status, retryAfterMs },
       });
     url = next;
   }
 };
 
-/** Leads to the very address that was checked; asked for one or for all. */
-const allowedLookup = async (url: URL, allowLocal: boolean): Promise<LookupFunction> => {
+/** True for the statuses after which a request is retried: 408, 425, 429 and all server errors. */
+export const isTemporaryStatus = (status: number): boolean => status >= 500 || [408, 425, 429].includes(status);
+
+/**
+ * Chooses between proxy and direct connection, and applies the address guard.
+ *
+ * A proxy receives the host name and not the checked address, because proxies filter by name. A name that this host
+ * cannot resolve is passed to the proxy unchecked: many company networks resolve external names only on the proxy.
+ */
+const chooseRoute = async (url: URL, { allowLocal, proxySettings, signal }: Destination): Promise<Route> => {
   const host = url.hostname.replace(/^\[(.*)\]$/, '$1');
-  const found = isIP(host) === 0 ? await resolve(host) : [{ address: host, family: isIP(host) }];
-  const forbidden = found.find(({ address }) => isLocalAddress(address));
-  if (forbidden !== undefined && !allowLocal)
-    throw new AppError('FORBIDDEN', {
-      message: `${host} is ${forbidden.address}: jobs may not speak to addresses of this host or its link`,
-      hint: 'Allow it with workers.http_allow_local in the configuration of the replicas.',
-      data: { isFinal: true },
-    });
-  const [chosen] = found;
-  if (chosen === undefined) throw new AppError('HOST_UNREACHABLE', { message: `${host} has no address` });
-  return (_name, asked, tell) => (asked.all === true ? tell(null, [chosen]) : tell(null, chosen.address, chosen.family));
+  const proxy = proxySettings.proxyFor(url);
+  if (proxy !== null) {
+    if (allowLocal) return { proxy, options: {} };
+    if (LOCAL_NAME.test(host)) throw forbidden(`${host} is a local name`);
+    await rejectLocal(host, await raceAbort(resolve(host), withTimeout(signal, PROXIED_LOOKUP_MS)).catch(() => []));
+    signal.throwIfAborted();
+    return { proxy, options: {} };
+  }
+  const addresses = await resolve(host);
+  if (!allowLocal) await rejectLocal(host, addresses);
+  const [first] = addresses;
+  if (first === undefined) throw new AppError('HOST_UNREACHABLE', { message: `${host} has no address` });
+  const pinned: LookupFunction = (_name, { all }, done) =>
+    process.nextTick(() => (all === true ? done(null, addresses) : done(null, first.address, first.family)));
+  const options = { lookup: pinned, autoSelectFamilyAttemptTimeout: NEXT_ADDRESS_MS };
+  return { proxy, options };
 };
 
-const resolve = (host: string) =>
-  lookup(host, { all: true }).catch((error: unknown) => {
-    throw new AppError('HOST_UNREACHABLE', { message: `the name ${host} is not known`, hint: 'Check the URL of the job.', cause: error });
+const resolve = async (host: string): Promise<LookupAddress[]> => {
+  if (isIP(host) !== 0) return [{ address: host, family: isIP(host) }];
+  return lookup(host, { all: true }).catch((cause: unknown) => {
+    throw new AppError('HOST_UNREACHABLE', { message: `the name ${host} is not known`, hint: UNREACHABLE_HINT, cause });
+  });
+};
+
+const rejectLocal = async (host: string, addresses: readonly LookupAddress[]): Promise<void> => {
+  for (const { address } of addresses) if (await isLocalAddress(address)) throw forbidden(`${host} is ${address}`);
+};
+
+const forbidden = (reason: string): AppError =>
+  new AppError('FORBIDDEN', {
+    message: `${reason}: jobs may not speak to addresses of this host or its link`,
+    hint: 'Allow it with workers.http_allow_local in the configuration of the replicas.',
+    data: { isFinal: true },
   });
 
-const exchange = async (request: OutgoingRequest, url: URL, lookup: LookupFunction): Promise<OutgoingAnswer> => {
-  const { method, headers, body, signal, maxBytes } = request;
-  try {
-    const answer = await sendHttp({ url, headers, body: body ?? undefined, options: { method, signal, lookup } });
-    const chunks: Buffer[] = [];
-    let size = 0;
-    for await (const chunk of answer as AsyncIterable<Buffer>) {
-      if (size < maxBytes) chunks.push(chunk.subarray(0, maxBytes - size));
-      size += chunk.length;
-    }
-    return { status: answer.statusCode ?? 0, body: Buffer.concat(chunks).toString('utf8') };
-  } catch (cause) {
-    signal.throwIfAborted();
-    throw new AppError('HOST_UNREACHABLE', { message: `${url.host} did not answer`, hint: 'Check that the address of the job is right and serves.', cause });
-  }
+const UNREACHABLE_HINT = 'Check the URL. If this network requires a proxy, set HTTPS_PROXY and HTTP_PROXY in the environment of quorated.';
+
+const describeRoute = (url: URL, proxy: ForwardProxy | null): string => (proxy === null ? url.host : `${url.host} through ${describeProxy(proxy)}`);
+
+const toUnreachable = (cause: unknown, { url, proxy }: { readonly url: URL; readonly proxy: ForwardProxy | null }): AppError => {
+  if (isProxyFailure(cause)) return cause;
+  const destination = describeRoute(url, proxy);
+  const certificate = describeCertificateFailure(cause);
+  if (certificate !== null)
+    return new AppError('HOST_UNREACHABLE', {
+      message: `cannot verify ${destination}: ${certificate}`,
+      hint: 'Correct the certificate or the trusted CAs. A replica reads NODE_EXTRA_CA_CERTS only when its process starts.',
+      cause,
+    });
+  const hint = proxy === null ? UNREACHABLE_HINT : 'Check the URL and the log of the proxy.';
+  return new AppError('HOST_UNREACHABLE', { message: `${destination} did not answer, or closed the connection`, hint, cause });
 };
 
 /** HMAC-SHA-256 of time and body: the receiver computes it anew, and refuses what is old. */

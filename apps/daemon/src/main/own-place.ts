@@ -1,9 +1,11 @@
 /** Where this replica is: the URLs of its configuration, with "auto" as the address that this host has now. */
+
 import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
+import { canonicalAddress, isLoopbackHost } from '@quorate/core/config/address';
 import { parseInitialCluster } from '@quorate/core/config/initial-cluster';
 import type { Config } from '@quorate/core/config/schema';
-import { type HostAddress, isLoopbackHost, pickAddress, type SeenAddresses, seeAddresses } from '../host/addresses';
+import { type HostAddress, pickAddress, type SeenAddresses, seeAddresses } from '../host/addresses';
 import { bindableHost, isOwnAddress } from '../host/bindable';
 import { systemClock } from '../kit/clock';
 import { decideAddress, describeAddress, type OwnAddress } from '../services/addresses/own-address';
@@ -30,7 +32,7 @@ export const openOwnPlace = async (config: Config, formerUrl: string | null): Pr
   const everyAddress = await bindableHost('::');
   const see = async (before: readonly HostAddress[] = []): Promise<SeenAddresses> => {
     const now = await seeAddresses();
-    const absent = before.filter(({ address }) => !now.addresses.some((one) => one.address === address));
+    const absent = before.filter(({ address }) => !now.addresses.some((one) => one.address === canonicalAddress(address)));
     const unplugged = (await Promise.all(absent.map(async (one) => ((await isOwnAddress(one.address)) ? [one] : [])))).flat();
     const addresses = [...now.addresses, ...unplugged];
     return { ...now, addresses: listensOnIpv6(config) ? addresses : addresses.filter(({ family }) => family === 4) };

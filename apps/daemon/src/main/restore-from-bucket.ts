@@ -1,4 +1,5 @@
 /** Makes this host a cluster of one out of a recovery kit and an object store: the newest snapshot there that is good, and the continuous copy behind it. */
+
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { changesFolderOf, parseSegmentName } from '@quorate/core/backup/continuous';
@@ -13,8 +14,10 @@ import { openStore } from '../services/backup/follow-ups';
 import { listLyingSnapshots, type Replayed, replaySegments } from '../services/backup/segments';
 import { type FreshRestore, type Restored, requireRoom } from '../services/supervisor/fresh-restore';
 import { type RestoreOptions, restoreHere, restorePlaces } from './restore-fresh';
+import type { RunOptions } from './run-options';
 
-type Options = Omit<RestoreOptions, 'file' | 'later'> & { /** Of a snapshot there; null: the newest. */ readonly name: string | null };
+type Options = Omit<RestoreOptions, 'file' | 'later'> &
+  Pick<RunOptions, 'proxySettings'> & { /** Of a snapshot there; null: the newest. */ readonly name: string | null };
 export type RestoredFromBucket = Restored & { readonly snapshot: string; readonly changes: Replayed };
 type Candidate = { readonly folder: string; readonly name: string; readonly manifest: Manifest; readonly generation: number };
 
@@ -31,7 +34,7 @@ export const restoreFromBucket = async (options: Options, signal: AbortSignal): 
   const { key } = parseClusterKey(kit.clusterKey, 'the recovery kit');
   const root = folderIn(s3, { clusterId: kit.clusterId, lineage: '' });
   const scratch = join(paths.dataDir, 'from-bucket');
-  const objects = await openStore({ clusterKey: () => key }, s3);
+  const objects = await openStore({ clusterKey: () => key, proxySettings: options.proxySettings }, s3);
   try {
     const { candidates, ...known } = await lookInto(objects, root, signal);
     let failure: unknown = new AppError('NOT_FOUND', {

@@ -6,6 +6,7 @@ import type { OwnProgram } from '../host/own-program';
 import type { Failpoint } from '../kit/failpoint';
 import type { LogTail } from '../kit/log-tail';
 import type { Logger } from '../kit/logger';
+import type { ProxySettings } from '../kit/proxy-settings';
 import type { PasswordHasher } from '../services/access/password-hash';
 import type { Stage } from '../services/supervisor/run-log';
 
@@ -25,6 +26,8 @@ export type RunOptions = {
   readonly configSources?: Readonly<Record<string, ConfigOrigin>>;
   /** PATH, for etcd and setpriv. */
   readonly searchPath: string;
+  /** From HTTP_PROXY, HTTPS_PROXY and NO_PROXY. */
+  readonly proxySettings: ProxySettings;
   /** Exported dashboard; null when there is none. */
   readonly dashboardDir: string | null;
   /** Where the program of this process lies: what other hosts are given to install. */

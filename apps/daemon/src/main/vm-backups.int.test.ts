@@ -12,6 +12,7 @@ import { z } from 'zod';
 import { consoleOn, killQemusBelow, signal } from '../agent/testing/machines';
 import { type ObjectStore, openObjectStore } from '../host/object-store';
 import { startTestStore, type TestStore } from '../host/testing/test-store';
+import { DIRECT } from '../kit/proxy-settings';
 import { readSeed } from '../qemu/seed';
 import { qemuHere } from '../qemu/testing/installed';
 import { TINY_GREETING } from '../qemu/tiny-guest';
@@ -44,7 +45,16 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
   beforeAll(async () => {
     store = await startTestStore({ address: ADDRESS, bucket: BUCKET });
     const { endpoint, accessKeyId, secretAccessKey } = store;
-    objects = await openObjectStore({ endpoint, bucket: BUCKET, region: 'us-east-1', accessKeyId, secretAccessKey, pathStyle: true, caPem: null });
+    objects = await openObjectStore({
+      endpoint,
+      bucket: BUCKET,
+      region: 'us-east-1',
+      accessKeyId,
+      secretAccessKey,
+      pathStyle: true,
+      caPem: null,
+      proxySettings: DIRECT,
+    });
     replica = await createLocalReplica(ADDRESS, 'n1');
     const s3 = { endpoint, bucket: BUCKET, access_key_id: accessKeyId, secret_access_key: secretAccessKey, path_style: true };
     await replica.serve({ node: { enabled: true, accel: 'tcg' }, workers: { backup: { s3, retention: 1, encryption: 'cluster-key' } } });

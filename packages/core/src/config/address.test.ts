@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { isLoopbackHost, isWildcardHost, normalizeUrl, parseAddress, parsePlainUrl } from './address';
+import { canonicalAddress, isLoopbackHost, isWildcardHost, normalizeUrl, parseAddress, parsePlainUrl } from './address';
 import { parseInitialCluster } from './initial-cluster';
 
 describe('parseAddress', () => {
@@ -55,5 +55,27 @@ describe('parseInitialCluster', () => {
 
   it.each(['', 'n0', 'n0=', '=https://a:1', 'n0=https://a:1,'])('refuses %j', (text) => {
     expect(parseInitialCluster(text)).toBeNull();
+  });
+});
+
+describe('notations of an IP address', () => {
+  it.each([
+    ['192.0.2.7', '192.0.2.7'],
+    ['[::FFFF:c000:207]', '192.0.2.7'],
+    ['2001:0DB8:0:0:0:0:0:1', '2001:db8::1'],
+    ['fe80::1%eth0', 'fe80::1'],
+    ['127.0.0.999', null],
+    ['127.08.0.1', null],
+    ['example.org', null],
+  ])('%s is converted to %s', (text, expected) => {
+    expect(canonicalAddress(text)).toBe(expected);
+  });
+
+  it.each(['127.0.22.1', '[::1]', '0:0:0:0:0:0:0:1', '::ffff:7f00:1', 'LocalHost'])('%s is loopback', (host) => {
+    expect(isLoopbackHost(host)).toBe(true);
+  });
+
+  it.each(['128.0.0.1', '::2', 'n1.localhost.example', '127.0.0.1.example.org', '127.0.0.999'])('%s is not loopback', (host) => {
+    expect(isLoopbackHost(host)).toBe(false);
   });
 });

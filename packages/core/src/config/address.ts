@@ -37,15 +37,37 @@ export const normalizeUrl = (text: string): string => {
   return url ? `${url.scheme}://${formatAddress(url)}${url.rest === '/' ? '' : url.rest}` : text;
 };
 
-/** True for 127.0.0.0/8, ::1 and localhost: nobody outside this host reaches it. */
-export const isLoopbackHost = (host: string): boolean => host === 'localhost' || host === '::1' || (isIpv4(host) && host.startsWith('127.'));
+/**
+ * Converts an IP address to one notation, so that equal addresses are equal as text.
+ *
+ * @param text - An IPv4 address in dotted decimal, or an IPv6 address in any notation, with or without brackets and zone.
+ * @returns Dotted decimal for IPv4 and IPv4-mapped addresses, the short form of RFC 5952 for other IPv6 addresses, and
+ *   null if the text is not an IP address.
+ */
+export const canonicalAddress = (text: string): string | null => {
+  if (isIpv4(text)) return text;
+  const bare = text.replace(/^\[(.*)\]$/, '$1').replace(/%.*$/, '');
+  if (!/^[0-9a-f:.]+$/i.test(bare) || !URL.canParse(`http://[${bare}]`)) return null;
+  const short = new URL(`http://[${bare}]`).hostname.slice(1, -1);
+  const mapped = /^::ffff:([0-9a-f]+):([0-9a-f]+)$/.exec(short);
+  if (mapped === null) return short;
+  const groups = mapped.slice(1).map((group) => Number.parseInt(group, 16));
+  return groups.flatMap((group) => [group >> 8, group & 255]).join('.');
+};
+
+/** True for localhost, and for 127.0.0.0/8 and ::1 in any notation. No other host can reach these addresses. */
+export const isLoopbackHost = (host: string): boolean => {
+  const address = canonicalAddress(host);
+  return address === null ? host.toLowerCase() === 'localhost' : address === '::1' || address.startsWith('127.');
+};
 
 /** True for 0.0.0.0 and ::, which mean "every address of this host" and are no address to reach it under. */
-export const isWildcardHost = (host: string): boolean => host === '0.0.0.0' || host === '::';
+export const isWildcardHost = (host: string): boolean => ['0.0.0.0', '::'].includes(canonicalAddress(host) ?? '');
 
 const isIpv4 = (host: string): boolean => {
   const parts = IPV4.exec(host)?.slice(1);
-  return parts?.every((part) => Number(part) <= 255) ?? false;
+  // Resolvers read a part with a leading zero as octal, or treat the whole text as a name.
+  return parts?.every((part) => Number(part) <= 255 && String(Number(part)) === part) ?? false;
 };
 
 const toAddress = (host: string, port: string): Address | null => {

@@ -1,6 +1,6 @@
 /** The part `virtual` of the configuration: one address for the whole cluster. */
 import { z } from 'zod';
-import { isLoopbackHost, isWildcardHost, itemsIn, parseAddress } from './address';
+import { canonicalAddress, isLoopbackHost, isWildcardHost, itemsIn, parseAddress, parsePlainUrl } from './address';
 import type { RuleProblem } from './rule-problem';
 
 export const VirtualSchema = z.strictObject({
@@ -29,8 +29,7 @@ export const virtualAddresses = (virtual: Virtual | undefined): readonly string[
 
 const addressIn = (item: string): string | null => {
   const bare = item.replace(/\/\d{1,3}$/, '');
-  if (z.ipv4().safeParse(bare).success) return bare;
-  return z.ipv6().safeParse(bare).success ? new URL(`http://[${bare}]`).hostname.slice(1, -1) : null;
+  return z.union([z.ipv4(), z.ipv6()]).safeParse(bare).success ? canonicalAddress(bare) : null;
 };
 
 type Around = {
@@ -48,7 +47,7 @@ export const checkVirtual = ({ virtual, etcd, listeners }: Around): RuleProblem[
   const families = new Set(addresses.map((address) => address.includes(':')));
   if (addresses.length === 0 || families.size !== itemsIn(virtual.address).length || addresses.some((one) => isLoopbackHost(one) || isWildcardHost(one)))
     return problem('address', 'must be an IP address that other hosts can reach, or one of IPv4 and one of IPv6 with a comma between them');
-  if (addresses.some((one) => etcd.peer_url.includes(one.includes(':') ? `[${one}]` : `//${one}:`)))
+  if (addresses.includes(canonicalAddress(parsePlainUrl(etcd.peer_url)?.host ?? '') ?? ''))
     return problem('address', 'must not be the address of etcd.peer_url: it moves from host to host', ['etcd.peer_url']);
   if (virtual.load_balanced)
     return virtual.interface === undefined && virtual.script === undefined

@@ -22,6 +22,12 @@ describe('the end of an attempt', () => {
     expect(ended(job, failed)).toMatchObject({ phase: 'retrying', dueAtMs: 3_000, record: { attempts: 2, runAtMs: 3_000, error: { code: 'X' } } });
   });
 
+  it('waits at least as long as Retry-After asks, without adding attempts', () => {
+    expect(ended(job, { ...failed, retryAfterMs: 600_000 })).toMatchObject({ phase: 'retrying', dueAtMs: 601_000 });
+    expect(ended(job, { ...failed, retryAfterMs: 500 })).toMatchObject({ phase: 'retrying', dueAtMs: 3_000 });
+    expect(ended(job, { ...failed, retryAfterMs: 500 }, 3).phase).toBe('failed');
+  });
+
   it('that was the last, or cannot be bettered, ends the job', () => {
     expect(ended(job, failed, 3).phase).toBe('failed');
     expect(ended(job, { ...failed, isFinal: true }).phase).toBe('failed');

@@ -15,8 +15,8 @@ type Failure = { readonly code: string; readonly message: string; readonly hint?
 
 export type AttemptEnd =
   | { readonly kind: 'succeeded'; readonly result: Json }
-  /** `isFinal`: another attempt cannot do better. */
-  | { readonly kind: 'failed'; readonly error: Failure; readonly isFinal: boolean }
+  /** `isFinal`: another attempt cannot do better. `retryAfterMs`: the minimum delay that a remote server asked for. */
+  | { readonly kind: 'failed'; readonly error: Failure; readonly isFinal: boolean; readonly retryAfterMs?: number }
   | { readonly kind: 'cancelled'; readonly error: Failure }
   | { readonly kind: 'handed-back' }
   /** `wasClusterAway`: nobody could be reached, which is not the fault of the job. */
@@ -42,7 +42,8 @@ export type Ending = { readonly attempt: Attempt; readonly end: AttemptEnd; read
 /** `random` in [0, 1) spreads the pause before the next attempt. */
 export const endAttempt = (job: JobRecord, ending: Ending, random: number): EndedJob => {
   const { attempt, end, nowMs } = ending;
-  const delayMs = end.kind === 'failed' && !end.isFinal ? retryDelayMs(job.retry, attempt.number, random) : null;
+  const backoffMs = end.kind === 'failed' && !end.isFinal ? retryDelayMs(job.retry, attempt.number, random) : null;
+  const delayMs = end.kind === 'failed' && backoffMs !== null ? Math.max(backoffMs, end.retryAfterMs ?? 0) : null;
   const lost = end.kind === 'worker-lost' ? (job.lost ?? 0) + (end.wasClusterAway ? 0 : 1) : 0;
   const phase = nextJobPhase('running', eventOf(end, { delayMs, lost }));
   const tried = withAttempt(job, ending);

@@ -113,8 +113,8 @@ type Installing = { readonly from: string; readonly caSha256: string; readonly i
 export const installCommand = ({ from, caSha256, invitation, isNode = false }: Installing): string =>
   [
     `sudo sh -c 'set -e; cd "$(mktemp -d)"`,
-    `curl -fsSko ca.pem ${from}${INSTALL_PATHS.ca}`,
+    `curl -fsSko ca.pem --noproxy "*" ${from}${INSTALL_PATHS.ca}`,
     `echo "${caSha256}  ca.pem" | sha256sum -c --quiet`,
-    `curl -fsS --retry 5 --cacert ca.pem ${from}${INSTALL_PATHS.program} | tar -x`,
+    `curl -fsS --retry 5 --cacert ca.pem --noproxy "*" ${from}${INSTALL_PATHS.program} | tar -x`,
     `QUORATE_FROM=${from} sh quorate/install.sh ${isNode ? '--node ' : ''}--invite ${invitation}'`,
   ].join('; ');

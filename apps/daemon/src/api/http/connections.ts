@@ -1,6 +1,7 @@
 import type http from 'node:http';
 import https from 'node:https';
 import { BlockList, isIPv6, type Socket } from 'node:net';
+import { clientNetworkOf } from '../../kit/client-network';
 
 /** The open connections of a server: shared out fairly, and closed without cutting an answer or waiting for browsers that opened one in advance. */
 export type Connections = {
@@ -52,7 +53,7 @@ export const trackConnections = (server: http.Server, { max, share, isProxy = ()
   const most = (): ReadonlySet<string> => [...bySource.values()].reduce((one, other) => (other.size > one.size ? other : one), new Set<string>());
   const strangers = (own: ReadonlySet<string>): number => (own.size <= share ? own.size : [...own].filter((one) => !known.has(one)).length);
   server.on('connection', (socket: Socket) => {
-    const [name, source] = [nameOf(socket), sourceOf(socket.remoteAddress ?? '')];
+    const [name, source] = [nameOf(socket), clientNetworkOf(socket.remoteAddress ?? '')];
     const own = bySource.get(source) ?? new Set();
     accepted.set(name, socket);
     bySource.set(source, own.add(name));
@@ -108,12 +109,3 @@ export const amongProxies = (named: readonly string[]): ((address: string) => bo
 };
 
 const familyOf = (address: string): 'ipv4' | 'ipv6' => (isIPv6(address) ? 'ipv6' : 'ipv4');
-
-/** An address; of IPv6 its network, of which one host has all addresses. */
-export const sourceOf = (address: string): string => {
-  if (!isIPv6(address) || address.startsWith('::ffff:')) return address;
-  const [head = '', tail] = address.split('::');
-  const groups = head.split(':');
-  const zeros = tail === undefined ? 0 : 8 - groups.length - tail.split(':').length;
-  return [...groups, ...Array<string>(Math.max(0, zeros)).fill('0'), ...(tail ?? '').split(':')].slice(0, 4).join(':');
-};

@@ -1,6 +1,7 @@
 import rateLimit from '@fastify/rate-limit';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { FastifyInstance, FastifyRequest, onRequestHookHandler } from 'fastify';
+import { clientNetworkOf } from '../../kit/client-network';
 import type { CountFailure } from './authenticate';
 
 const WINDOW_MS = 60_000;
@@ -27,6 +28,7 @@ export const registerRateLimits = async (
 ): Promise<FailureCount> => {
   await fastify.register(rateLimit, {
     global: false,
+    keyGenerator: (request) => clientNetworkOf(request.ip),
     max: limits.requestsPerMinute,
     timeWindow: WINDOW_MS,
     allowList: (request) => isExempt(request),

@@ -11,6 +11,7 @@ import { openDataDir } from '../../kit/data-dir';
 import { createFailpoint } from '../../kit/failpoint';
 import { acquireLock } from '../../kit/file-lock';
 import { silentLogger } from '../../kit/logger';
+import { parseProxySettings } from '../../kit/proxy-settings';
 import { resolveHost } from '../../main/host';
 import { refuseBesideLiving } from '../../main/refuse-beside-living';
 import { type RestoreOptions as Restoring, restoreHere } from '../../main/restore-fresh';
@@ -108,7 +109,9 @@ const restore = async (options: RestoreOptions): Promise<void> => {
         report: say,
         onCheck: ({ check, outcome, detail }) => say(`  ${check.padEnd(10)} ${outcome.padEnd(8)} ${detail}`),
       };
-      return options.fromBucket ? restoreFromBucket({ ...wish, name: from ?? null }, signal) : restoreHere({ ...wish, file: resolve(from ?? '') }, signal);
+      return options.fromBucket
+        ? restoreFromBucket({ ...wish, proxySettings: parseProxySettings(env), name: from ?? null }, signal)
+        : restoreHere({ ...wish, file: resolve(from ?? '') }, signal);
     });
     if ('changes' in restored) say(replayWords(restored));
     if (options.json) process.stdout.write(`${JSON.stringify(restored)}\n`);

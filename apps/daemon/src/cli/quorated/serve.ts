@@ -12,6 +12,7 @@ import { createFailpoint } from '../../kit/failpoint';
 import { toFileDenied } from '../../kit/file-denied';
 import { createLogTail } from '../../kit/log-tail';
 import { createLogger } from '../../kit/logger';
+import { type ProxySettings, parseProxySettings } from '../../kit/proxy-settings';
 import { createComeback } from '../../main/comeback';
 import type { RunOptions, SetupNotice } from '../../main/run-options';
 import { runReplica } from '../../main/run-replica';
@@ -37,6 +38,7 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
     const paths = resolvePaths(config);
     const logger = createLogger({ level: config.log.level, forJournal, tail: logTail });
     logger.info({ file, config: redactConfig(config) }, 'starting');
+    logProxySettings(logger, around.proxySettings);
     const onJoinFailed = async (error: AppError): Promise<void> => {
       logger.error({ code: error.code, chain: errorChain(error), hint: error.hint }, 'the join failed; this host goes on with the data it had');
       await writeLastError(paths.dataDir, error);
@@ -71,6 +73,11 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
       return loaded;
     });
   }
+};
+
+const logProxySettings = (logger: ReturnType<typeof createLogger>, { summary, problems }: ProxySettings): void => {
+  if (Object.keys(summary).length > 0) logger.info({ variables: summary }, 'requests that leave the cluster use a proxy');
+  for (const problem of problems) logger.error({ problem }, 'requests that need this proxy will fail');
 };
 
 /** The one place that logs why a run ended; the terminal gets the same in words. */
@@ -142,11 +149,12 @@ const createUnitTeller = (notifySocket: string | undefined, stop: AbortSignal): 
 };
 
 /** What a run of the replica is given from the process around it, and how that process becomes another program. */
-type Around = Required<Pick<RunOptions, 'searchPath' | 'dashboardDir' | 'programDir' | 'failpoint' | 'program' | 'onSetupSecret'>>;
+type Around = Required<Pick<RunOptions, 'searchPath' | 'proxySettings' | 'dashboardDir' | 'programDir' | 'failpoint' | 'program' | 'onSetupSecret'>>;
 
 /** To be called when the process starts: what lies on the disk then is what runs. */
 const describeProcess = async (env: Environment): Promise<Around> => ({
   searchPath: env.PATH ?? '',
+  proxySettings: parseProxySettings(env),
   dashboardDir: findDashboard(),
   programDir: fileURLToPath(new URL('.', import.meta.url)),
   failpoint: createFailpoint(env.QUORATE_FAILPOINT ?? null),

@@ -7,6 +7,7 @@ declare module 's3rver' {
       readonly silent: boolean;
       readonly directory: string;
       readonly resetOnClose: boolean;
+      readonly vhostBuckets: boolean;
       readonly configureBuckets: readonly { readonly name: string }[];
     });
     configureBuckets(): Promise<unknown>;

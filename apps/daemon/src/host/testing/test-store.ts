@@ -33,7 +33,7 @@ type Options = {
 
 export const startTestStore = async ({ address, bucket, tls }: Options): Promise<TestStore> => {
   const directory = await mkdtemp(join(tmpdir(), 'quorate-s3-'));
-  const store = new S3rver({ silent: true, directory, resetOnClose: false, configureBuckets: [{ name: bucket }] });
+  const store = new S3rver({ silent: true, directory, resetOnClose: false, vhostBuckets: false, configureBuckets: [{ name: bucket }] });
   await store.configureBuckets();
   const serve = store.callback();
   const requests: string[] = [];

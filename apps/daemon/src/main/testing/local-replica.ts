@@ -11,6 +11,7 @@ import { findEtcdTool, testPath } from '../../etcd/testing/etcd-binary';
 import { unchangedProgram } from '../../host/testing/unchanged-program';
 import { requestJson } from '../../kit/http-json';
 import { silentLogger } from '../../kit/logger';
+import { DIRECT } from '../../kit/proxy-settings';
 import { createPasswordHasher } from '../../services/access/password-hash';
 import type { RunOptions } from '../run-options';
 import { type RunEnd, runReplica } from '../run-replica';
@@ -43,7 +44,7 @@ export type Run = {
   readonly joinFailures: readonly AppError[];
 };
 
-type StartOptions = Partial<Pick<RunOptions, 'failpoint' | 'accessTokenMs' | 'quorumLostMs'>>;
+type StartOptions = Partial<Pick<RunOptions, 'failpoint' | 'accessTokenMs' | 'proxySettings' | 'quorumLostMs'>>;
 
 export type LocalReplica = {
   readonly address: string;
@@ -90,6 +91,7 @@ export const createLocalReplica = async (address: string, name: string): Promise
       logger: silentLogger,
       configFile: null,
       searchPath: testPath(),
+      proxySettings: DIRECT,
       dashboardDir: null,
       programDir: '/nowhere',
       failpoint: () => undefined,

@@ -14,6 +14,7 @@ import { TOKEN_SECRET_BYTES } from '@quorate/core/join/token';
 import { readFileIfExists, removeFile, writeFileAtomic } from '../../kit/atomic-file';
 import type { Clock } from '../../kit/clock';
 import type { Logger } from '../../kit/logger';
+import type { ProxySettings } from '../../kit/proxy-settings';
 import type { AccessStores } from '../../store/access-stores';
 import type { SetupStore } from '../../store/setup-store';
 import type { UsersStore } from '../../store/users-store';
@@ -39,6 +40,8 @@ export type AccessDeps = {
   readonly replicas: () => SessionAnswer['replicas'];
   /** The identity provider; undefined: passwords alone. */
   readonly oidc?: OidcConfig | undefined;
+  /** For requests to the identity provider. */
+  readonly proxySettings: ProxySettings;
   /** Below it a passkey works at every name; undefined: only at the one where it was made. */
   readonly passkeyDomain?: string | undefined;
   readonly recordEvent?: RecordEvent;
@@ -88,11 +91,11 @@ export const createAccessRoom = (deps: AccessDeps) => {
   };
 };
 
-const signInDeps = ({ hasher, accessTokenMs, oidc, passkeyDomain, replicas, recordEvent = () => undefined }: AccessDeps) => ({
+const signInDeps = ({ hasher, accessTokenMs, oidc, passkeyDomain, proxySettings, replicas, recordEvent = () => undefined }: AccessDeps) => ({
   passkeyDomain,
   hasher,
   accessTokenMs,
-  oidc: { config: oidc, recordEvent, publicUrls: () => replicas().flatMap(({ publicUrl }) => (publicUrl === null ? [] : [publicUrl])) },
+  oidc: { config: oidc, proxySettings, recordEvent, publicUrls: () => replicas().flatMap(({ publicUrl }) => (publicUrl === null ? [] : [publicUrl])) },
 });
 
 export type AccessRoom = ReturnType<typeof createAccessRoom>;

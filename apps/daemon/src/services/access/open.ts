@@ -4,7 +4,7 @@ import { type AccessDeps, type AccessRoom, createAccessRoom } from './access';
 
 /** Opens the room. Nothing in it needs etcd to answer yet; it follows the records from `start` on. */
 export const openAccessRoom = (
-  here: Pick<Here, 'clock' | 'clusterKey' | 'config' | 'etcd' | 'events' | 'logger' | 'observer' | 'paths' | 'self'>,
+  here: Pick<Here, 'clock' | 'clusterKey' | 'config' | 'etcd' | 'events' | 'logger' | 'observer' | 'paths' | 'proxySettings' | 'self'>,
   given: Pick<AccessDeps, 'accessTokenMs' | 'announceSetup' | 'dataSinceMs' | 'hasher'>,
 ): AccessRoom =>
   createAccessRoom({
@@ -14,6 +14,7 @@ export const openAccessRoom = (
     memberName: here.self().name,
     recordEvent: here.events.record,
     oidc: here.config.access.oidc,
+    proxySettings: here.proxySettings,
     passkeyDomain: here.config.access.passkey_domain,
     clusterId: here.observer.feed.get().clusterId,
     clock: here.clock,

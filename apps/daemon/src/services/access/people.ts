@@ -50,7 +50,7 @@ export const createPeople = (deps: PeopleDeps) => {
   const setup = createSetup({ ...common, setup: stores.setup, maker });
   const { end, list, revoke } = createSessions({ view, store: stores.sessions, users, lastUsed, clock });
   const own = { ...common, store: stores.sessions, isAtHome: (userName: string, from: string) => isAtHome({ view, clock, lastUsed }, userName, from) };
-  const identities = createIdentities({ ...own, ...deps.oidc, maker, logger, end });
+  const identities = createIdentities({ ...own, ...deps.oidc, maker, logger: logger.child({ issuer: deps.oidc.config?.issuer }), end });
   const withPasskeys = { ...own, domain: deps.passkeyDomain, publicUrls: deps.oidc.publicUrls };
   return {
     session: {

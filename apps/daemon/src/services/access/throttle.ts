@@ -6,8 +6,10 @@
  * close an account for good: pauses end, and whoever tries from an address where the user has a live session is counted apart from the rest
  * of the world, so that strangers' guesses do not keep an administrator out who is signed in somewhere at home.
  */
+
 import { createHash } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
+import { clientNetworkOf } from '../../kit/client-network';
 import type { Clock } from '../../kit/clock';
 import { randomHex } from '../../kit/ids';
 import type { Logger } from '../../kit/logger';
@@ -95,7 +97,7 @@ export type Throttle = ReturnType<typeof createThrottle>;
 type Outcome = { readonly account: AccountPauseRow | null; readonly address: AddressCountRow | null };
 
 const keysOf = ({ account, from, isTrusted }: Attempt): ThrottleKeys => {
-  const address = hash(networkOf(from));
+  const address = hash(clientNetworkOf(from));
   return { addressId: address, accountId: account === null ? null : isTrusted ? `${hash(account)}.${address}` : hash(account) };
 };
 
@@ -127,19 +129,5 @@ const countAddress = (row: AddressCountRow | null, nowMs: number, attempt: strin
   row === null || nowMs - row.sinceMs >= ADDRESS_WINDOW_MS ? { v: 1, count: 1, sinceMs: nowMs, attempt } : { ...row, count: row.count + 1, attempt };
 
 const uncount = (row: AddressCountRow | null): AddressCountRow | null => (row === null || row.count <= 1 ? null : { ...row, count: row.count - 1 });
-
-/** An IPv4 address, or the /64 of an IPv6 one: whoever has one of those addresses has them all. */
-const networkOf = (from: string): string => {
-  const address = from.replace(/^::ffff:(?=\d+\.)/i, '').replace(/%.*$/, '');
-  if (!address.includes(':')) return address;
-  const [head = '', tail] = address.toLowerCase().split('::');
-  const left = head === '' ? [] : head.split(':');
-  const right = tail === undefined || tail === '' ? [] : tail.split(':');
-  const groups = tail === undefined ? left : [...left, ...Array.from({ length: Math.max(0, 8 - left.length - right.length) }, () => '0'), ...right];
-  return groups
-    .slice(0, 4)
-    .map((group) => Number.parseInt(group, 16).toString(16))
-    .join(':');
-};
 
 const hash = (text: string): string => createHash('sha256').update(text).digest('hex').slice(0, 32);

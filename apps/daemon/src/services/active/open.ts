@@ -6,6 +6,7 @@
 
 import type { Socket } from 'node:net';
 import { isUp } from '@quorate/core/cluster/member';
+import { canonicalAddress } from '@quorate/core/config/address';
 import { virtualAddresses } from '@quorate/core/config/virtual';
 import type { Here } from '../../here';
 import { withTimeout } from '../../kit/abort';
@@ -64,7 +65,7 @@ export const openActiveRoom = (here: ActiveHere) => {
     isActive,
     /** Hears of the connection of each request. True: it leads to the address of the cluster. */
     notice: (socket: Socket): boolean => {
-      if (!addresses.includes(socket.localAddress?.replace(/^::ffff:/, '') ?? '')) return false;
+      if (!addresses.includes(canonicalAddress(socket.localAddress ?? '') ?? '')) return false;
       if (!connections.has(socket) && !socket.destroyed) connections.add(socket.once('close', () => connections.delete(socket)));
       return true;
     },

@@ -28,7 +28,7 @@ import { makeChannel, targetOf } from './channels';
 import { sendAlert } from './send';
 import { type WatchHere, watchFindings } from './watch';
 
-type AlertsHere = WatchHere & Pick<Here, 'clusterId' | 'clusterKey' | 'etcd' | 'generation'>;
+type AlertsHere = WatchHere & Pick<Here, 'clusterId' | 'clusterKey' | 'etcd' | 'generation' | 'proxySettings'>;
 type Named = { readonly name: string };
 
 /** Of those that have passed. */
@@ -134,7 +134,7 @@ const createTell =
         .catch(() => undefined);
     };
     try {
-      await sendAlert({ channel, target: targetOf(channel, sealerOf(here)), message, nowMs: here.clock.now() }, pass);
+      await sendAlert({ channel, target: targetOf(channel, sealerOf(here)), message, nowMs: here.clock.now(), proxySettings: here.proxySettings }, pass);
     } catch (error) {
       await note(`from ${sentBy}: ${toAppError(error).message}`);
       throw error;

@@ -1,28 +1,58 @@
 /** One message to one channel, in the form of its kind. Never: tries again, follows a redirect, lets a URL or a secret into an error. */
+
 import type { Channel, Target } from '@quorate/core/alerts/channel';
 import type { AlertMessage } from '@quorate/core/api/alerts';
+import { isLoopbackHost } from '@quorate/core/config/address';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { raceAbort } from '../../kit/abort';
-import { sendOutgoing, signatureHeader } from '../../kit/outgoing-request';
+import { describeCertificateFailure } from '../../kit/certificate-failure';
+import { describeDestination, sendOutgoing, signatureHeader } from '../../kit/outgoing-request';
 import { bounded, type OutwardPass } from '../../kit/outward-gate';
+import { isProxyFailure } from '../../kit/proxy-request';
+import type { ProxySettings } from '../../kit/proxy-settings';
 
 const SEND_MS = 10_000;
 
-export type Sending = { readonly channel: Channel; readonly target: Target; readonly message: AlertMessage; readonly nowMs: number };
+export type Sending = {
+  readonly channel: Channel;
+  readonly target: Target;
+  readonly message: AlertMessage;
+  readonly nowMs: number;
+  readonly proxySettings: ProxySettings;
+};
 
 /** Throws HOST_UNREACHABLE, HOST_REFUSED, and the reason of the pass. */
 export const sendAlert = async (sending: Sending, pass: OutwardPass): Promise<void> => {
-  const { host } = new URL(sending.target.url);
+  const url = new URL(sending.target.url);
+  const isMail = sending.channel.kind === 'mail';
+  const destination = isMail ? url.host : describeDestination(url, sending.proxySettings);
   try {
-    await (sending.channel.kind === 'mail' ? sendMail : post)(sending, bounded(pass, SEND_MS));
+    await (isMail ? sendMail : post)(sending, bounded(pass, SEND_MS));
   } catch (error) {
     pass.throwIfAborted();
-    if (isAppError(error, 'HOST_REFUSED')) throw error;
-    throw new AppError('HOST_UNREACHABLE', { message: `${host} was not reached: ${reasonOf(error)}`, hint: HINT, cause: error });
+    if (isAppError(error, 'HOST_REFUSED') || isProxyFailure(error)) throw error;
+    const reason = describeCertificateFailure(error) ?? reasonOf(error);
+    const hint = (isMail ? mailHintOf(error, sending) : null) ?? HINT;
+    throw new AppError('HOST_UNREACHABLE', { message: `${destination} was not reached: ${reason}`, hint, cause: error });
   }
 };
 
 const HINT = 'Look at the address of the channel, and whether every replica may reach it.';
+
+/** Says which setting of a mail channel to check, by the error code of nodemailer. The message has the server's response. */
+const mailHintOf = (error: unknown, { channel, target }: Sending): string | null => {
+  if (!(error instanceof Error && 'code' in error)) return null;
+  const { username, protocol } = new URL(target.url);
+  if (error.code === 'EAUTH')
+    return `The mail server rejected the user "${decodeURIComponent(username)}". Check the user in the URL and the secret of the channel.`;
+  if (error.code === 'EENVELOPE')
+    return `The mail server rejected the sender ${channel.from} or the recipients ${channel.to.join(', ')}. If the server requires a login, use smtp://USER@HOST:587.`;
+  const mode =
+    protocol === 'smtps:'
+      ? 'smtps:// starts with TLS (usually port 465); for STARTTLS use smtp://'
+      : 'smtp:// uses STARTTLS (usually port 587); for port 465 use smtps://';
+  return `Check the host and port of the channel. ${mode}. Mail never uses a proxy.`;
+};
 
 /** The words of the innermost cause: those of the socket, of TLS, of the mail server. */
 const reasonOf = (error: unknown): string => {
@@ -70,8 +100,20 @@ const requestOf = ({ channel: { kind }, target: { url: address, secret }, messag
 const post = async (sending: Sending, signal: OutwardPass): Promise<void> => {
   const { url, headers, body } = requestOf(sending);
   const own = { ...headers, 'user-agent': 'quorate', 'quorate-alert': sending.message.id };
-  const { status } = await sendOutgoing({ url: url.href, method: 'POST', headers: own, body, allowLocal: true, maxBytes: 0, signal });
-  if (status >= 300) throw new AppError('HOST_REFUSED', { message: `${url.host} answered with status ${status}`, hint: HINT });
+  const { proxySettings } = sending;
+  const { status, retryAfterMs } = await sendOutgoing({
+    url: url.href,
+    method: 'POST',
+    headers: own,
+    body,
+    allowLocal: true,
+    proxySettings,
+    maxBytes: 0,
+    signal,
+  });
+  if (status < 300) return;
+  const message = `${describeDestination(url, proxySettings)} answered with status ${status}`;
+  throw new AppError('HOST_REFUSED', { message, hint: HINT, data: { retryAfterMs } });
 };
 
 /** Of the URL only host, port and user count: the library would take any option of its own from a query. */
@@ -80,7 +122,7 @@ const sendMail = async ({ channel, target, message }: Sending, signal: OutwardPa
   const url = new URL(target.url);
   const host = url.hostname.replace(/^\[|\]$/g, '');
   const secure = url.protocol === 'smtps:';
-  const isHere = /^(localhost|127(\.\d+){3}|::1)$/.test(host);
+  const isHere = isLoopbackHost(host);
   const user = decodeURIComponent(url.username);
   const transport = createTransport({
     host,

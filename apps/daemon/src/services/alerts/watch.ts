@@ -1,4 +1,5 @@
 /** Follows the findings of this replica, notes what becomes of them, and tells the channels. */
+
 import { type ChannelRow, owedTo } from '@quorate/core/alerts/channel';
 import { type AlertState, findingKey, findingsOf, type Incident, isAtLeast, isOwn, PLANNED_MS, planSteps, SETTLE_MS } from '@quorate/core/alerts/incident';
 import { toAppError } from '@quorate/core/errors/app-error';
@@ -6,6 +7,7 @@ import type { Severity } from '@quorate/core/health/condition';
 import type { HealthView } from '@quorate/core/health/evaluate';
 import type { Here } from '../../here';
 import { runLoop } from '../../kit/loop';
+import { retryAfterMsOf } from '../../kit/retry-after';
 import type { AlertsStore, StoredAlerts } from '../../store/alerts-store';
 import { createJournal, type Journal, type JournalHere } from './journal';
 
@@ -21,6 +23,8 @@ type Given = {
 /** A change of the picture or of what is stored wakes it. Only time does: the end of a grace, of a mute, of quiet times. */
 const TURN_MS = { unsettled: 500, otherwise: 10_000 };
 const RETRY_MS = { first: 1_000, longest: 60_000 };
+/** Alerts are urgent, so a receiver's Retry-After header delays them by ten minutes at most. */
+const MAX_RETRY_AFTER_MS = 600_000;
 
 export const watchFindings = (here: WatchHere, { store, tell }: Given): void => {
   const { clock, observer, signal } = here;
@@ -108,8 +112,9 @@ const createPost = ({ clock, gate, logger, observer, signal }: WatchHere, { jour
       if (signal.aborted) return;
       const before = retries.get(channel.sealed);
       const afterMs = Math.min(RETRY_MS.longest, before === undefined ? RETRY_MS.first : 2 * before.afterMs);
-      retries.set(channel.sealed, { atMs: clock.monotonic() + afterMs, afterMs });
-      if (before === undefined) logger.warn({ channel: channel.name, why: toAppError(error).message }, 'alert could not be sent');
+      const requestedMs = Math.min(retryAfterMsOf(error), MAX_RETRY_AFTER_MS);
+      retries.set(channel.sealed, { atMs: clock.monotonic() + Math.max(afterMs, requestedMs), afterMs });
+      if (before === undefined) logger.warn({ channel: channel.name, why: toAppError(error).message, hint: toAppError(error).hint }, 'alert could not be sent');
     } finally {
       busy.delete(channel.name);
       wake();

@@ -10,6 +10,7 @@ import { type ObjectStore, openObjectStore } from '../../host/object-store';
 import { startTestStore, type TestStore } from '../../host/testing/test-store';
 import { systemClock } from '../../kit/clock';
 import { silentLogger } from '../../kit/logger';
+import { DIRECT } from '../../kit/proxy-settings';
 import { openPass } from '../../kit/testing/open-pass';
 import { openClusterKey } from '../../pki/seal';
 import { createContinuousStore } from '../../store/continuous-store';
@@ -30,7 +31,7 @@ let s3: TestStore;
 let objects: ObjectStore;
 let snapshots: Snapshot[];
 const stops: (() => Promise<unknown>)[] = [];
-const open = () => openObjectStore({ ...s3, bucket: 'backups', region: 'us-east-1', pathStyle: true, caPem: null });
+const open = () => openObjectStore({ ...s3, bucket: 'backups', region: 'us-east-1', pathStyle: true, caPem: null, proxySettings: DIRECT });
 beforeAll(async () => {
   [source, target] = await Promise.all([startTestEtcd({ address: '127.0.142.1' }), startTestEtcd({ address: '127.0.142.2' })]);
 });

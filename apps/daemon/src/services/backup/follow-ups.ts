@@ -61,7 +61,7 @@ export const startFollowUps = (here: BackupHere, { state, place, ...given }: Fol
   if (pingUrl !== undefined) {
     const onFailed = () => here.backupsNow.stuck('ping');
     const url = () => openSecret(clusterKey, pingUrl, 'ping');
-    follow('backup sign of life', createSuccessTeller({ store, state, clock, send: sendOutgoing, url, onFailed }));
+    follow('backup sign of life', createSuccessTeller({ store, state, clock, send: sendOutgoing, proxySettings: here.proxySettings, url, onFailed }));
   }
   const { s3 } = backup;
   if (s3 === undefined) return;
@@ -195,7 +195,7 @@ const placesOf = async ({ ca, outward }: BackupHere, s3: S3Config, signal: Abort
 };
 
 /** Keys are read anew each time: they may have been changed. */
-export const openStore = async ({ clusterKey }: Pick<BackupHere, 'clusterKey'>, s3: S3Config): Promise<ObjectStore> => {
+export const openStore = async ({ clusterKey, proxySettings }: Pick<BackupHere, 'clusterKey' | 'proxySettings'>, s3: S3Config): Promise<ObjectStore> => {
   const { secret_access_key: given, secret_access_key_path: path = '' } = s3;
   const secret = given === undefined ? (await readKey('secret_access_key_path', path)).trim() : openSecret(clusterKey, given, 's3');
   return openObjectStore({
@@ -205,6 +205,7 @@ export const openStore = async ({ clusterKey }: Pick<BackupHere, 'clusterKey'>, 
     accessKeyId: s3.access_key_id,
     secretAccessKey: secret,
     pathStyle: s3.path_style,
+    proxySettings,
     caPem: s3.ca_file === undefined ? null : await readKey('ca_file', s3.ca_file),
   });
 };

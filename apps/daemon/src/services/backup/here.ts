@@ -38,6 +38,7 @@ export type BackupHere = Pick<
   | 'logger'
   | 'observer'
   | 'paths'
+  | 'proxySettings'
   | 'self'
   | 'signal'
   | 'snapshots'

@@ -12,6 +12,7 @@ import { type ObjectStore, openObjectStore } from '../../host/object-store';
 import { startTestStore, type TestStore } from '../../host/testing/test-store';
 import { systemClock } from '../../kit/clock';
 import { silentLogger } from '../../kit/logger';
+import { DIRECT } from '../../kit/proxy-settings';
 import { openPass } from '../../kit/testing/open-pass';
 import { type BackupsStore, createBackupsStore } from '../../store/backups-store';
 import { createOutwardStore } from '../../store/outward-store';
@@ -73,6 +74,7 @@ const open = (part: Partial<Parameters<typeof openObjectStore>[0]> = {}): Promis
     secretAccessKey: s3.secretAccessKey,
     pathStyle: true,
     caPem: null,
+    proxySettings: DIRECT,
     ...part,
   });
 /** Keys in the bucket, as the store itself lists them; without what tells whose it is. */

@@ -4,6 +4,7 @@ import type { BackupState, CatalogueRecord } from '@quorate/core/backup/catalogu
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { silentLogger } from '../../kit/logger';
 import { sendOutgoing } from '../../kit/outgoing-request';
+import { DIRECT } from '../../kit/proxy-settings';
 import { openPass } from '../../kit/testing/open-pass';
 import { makeCatalogueRecord } from '../../store/testing/backup-fixtures';
 import { createOwnState } from './own-state';
@@ -56,7 +57,7 @@ const replica = (url: string, stored: BackupState | null = null) => {
   const policy = { enabled: true, intervalMs: 1, dir: '', retention, each: false, copies: true, targetAgeMs: 1 };
   const ping = { lastSuccessAtMs: null, lastFailure: null, failuresInRow: 0, toldAtMs: null };
   const state = createOwnState({ store, clock, logger: silentLogger, onTold: () => undefined }, { replica: 'n1', policy, ping });
-  const turn = createSuccessTeller({ store, state, clock, send: sendOutgoing, url: () => url, onFailed: () => (failures += 1) });
+  const turn = createSuccessTeller({ store, state, clock, send: sendOutgoing, proxySettings: DIRECT, url: () => url, onFailed: () => (failures += 1) });
   return {
     turn: () => turn(signal),
     kept: () => kept,

@@ -2,15 +2,20 @@
  * Signs of life: a URL is asked whenever a backup of this replica is proven, so that somebody outside notices when that stops. It follows the backup and
  * never fails it; what does not get through is tried again, and is told as a condition.
  */
+
 import type { PingState } from '@quorate/core/backup/follow-up';
 import { wentWell, wentWrong } from '@quorate/core/backup/follow-up';
 import { newestSuccessMs } from '@quorate/core/backup/newest-success';
 import { isFromFuture } from '@quorate/core/backup/snapshot-name';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { createBackoff } from '../../kit/backoff';
+import { describeCertificateFailure } from '../../kit/certificate-failure';
 import type { Clock } from '../../kit/clock';
-import type { OutgoingAnswer, OutgoingRequest } from '../../kit/outgoing-request';
+import { describeDestination, type OutgoingAnswer, type OutgoingRequest } from '../../kit/outgoing-request';
 import { bounded, type OutwardPass } from '../../kit/outward-gate';
+import { isProxyFailure } from '../../kit/proxy-request';
+import type { ProxySettings } from '../../kit/proxy-settings';
+import { retryAfterMsOf } from '../../kit/retry-after';
 import type { BackupsStore } from '../../store/backups-store';
 import type { OwnState } from './own-state';
 
@@ -19,6 +24,7 @@ type TellDeps = {
   readonly state: OwnState;
   readonly clock: Pick<Clock, 'now' | 'sleep'>;
   readonly send: (request: OutgoingRequest) => Promise<OutgoingAnswer>;
+  readonly proxySettings: ProxySettings;
   /** Asked each time. */
   readonly url: () => string;
   /** One more that did not get through. */
@@ -67,31 +73,38 @@ const attempts = async (deps: TellDeps, signal: OutwardPass): Promise<void> => {
       return await ask(deps, signal);
     } catch (error) {
       signal.throwIfAborted();
-      if (attempt >= ATTEMPTS) throw error;
+      // The loop that calls this function waits for as long as Retry-After asks.
+      if (attempt >= ATTEMPTS || retryAfterMsOf(error) > 0) throw error;
       await deps.clock.sleep(pause.next(), signal);
     }
   }
 };
 
 /** Any status of 200 to 299 will do. The URL may hold a secret anywhere: only its host is ever told. */
-const ask = async ({ send, url }: TellDeps, signal: OutwardPass): Promise<void> => {
+const ask = async ({ send, proxySettings, url }: TellDeps, signal: OutwardPass): Promise<void> => {
   const at = new URL(url());
   const credentials: Record<string, string> = at.username === '' && at.password === '' ? {} : { authorization: basic(at) };
   at.username = '';
   at.password = '';
   const headers = { 'user-agent': 'quorate', ...credentials };
+  const destination = describeDestination(at, proxySettings);
   const soon = bounded(signal, ATTEMPT_MS);
-  const answer = await send({ url: at.href, method: 'GET', headers, body: null, allowLocal: true, maxBytes: 0, signal: soon }).catch((cause: unknown) => {
-    throw new AppError('HOST_UNREACHABLE', {
-      message: `${at.host} did not answer${soon.aborted ? ` within ${ATTEMPT_MS / 1_000} s` : ''} when it was told of a backup`,
-      hint: 'Check the URL (ping_url), and that this host may reach it.',
-      cause,
-    });
-  });
+  const answer = await send({ url: at.href, method: 'GET', headers, body: null, allowLocal: true, proxySettings, maxBytes: 0, signal: soon }).catch(
+    (cause: unknown) => {
+      // Only the message and the hint are stored, so an error that already names the proxy or the CA setting is kept.
+      if (isProxyFailure(cause) || describeCertificateFailure(cause) !== null) throw cause;
+      throw new AppError('HOST_UNREACHABLE', {
+        message: `${destination} did not answer${soon.aborted ? ` within ${ATTEMPT_MS / 1_000} s` : ''} when it was told of a backup`,
+        hint: 'Check the URL (ping_url), and that this host may reach it.',
+        cause,
+      });
+    },
+  );
   if (answer.status < 200 || answer.status > 299)
     throw new AppError('HOST_REFUSED', {
-      message: `${at.host} answered with status ${answer.status} when it was told of a backup`,
+      message: `${destination} answered with status ${answer.status} when it was told of a backup`,
       hint: 'Check the URL (ping_url): copy it again from the service that listens. Redirects are not followed.',
+      data: { retryAfterMs: answer.retryAfterMs },
     });
 };
 

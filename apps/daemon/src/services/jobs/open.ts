@@ -34,7 +34,20 @@ const HAND_BACK_MS = 9_000;
 
 type JobsHere = Pick<
   Here,
-  'clock' | 'closer' | 'clusterKey' | 'config' | 'etcd' | 'gate' | 'logger' | 'observer' | 'paths' | 'self' | 'signal' | 'stores' | 'untilServing'
+  | 'clock'
+  | 'closer'
+  | 'clusterKey'
+  | 'config'
+  | 'etcd'
+  | 'gate'
+  | 'logger'
+  | 'observer'
+  | 'paths'
+  | 'proxySettings'
+  | 'self'
+  | 'signal'
+  | 'stores'
+  | 'untilServing'
 > &
   Waiting & {
     /** Hears what happens to jobs here. */
@@ -160,7 +173,13 @@ const kindsOf = (here: JobsHere, backups: Backups): readonly DeclaredJobKind[] =
   const { workers } = here.config;
   const votes = () => reportDependableQuorum(here.observer.feed.get().members);
   return [
-    httpRequestKind({ allowLocal: workers.http_allow_local, secret: workers.http_secret ?? null, nowMs: clock.now, pass: gate.pass }),
+    httpRequestKind({
+      allowLocal: workers.http_allow_local,
+      proxySettings: here.proxySettings,
+      secret: workers.http_secret ?? null,
+      nowMs: clock.now,
+      pass: gate.pass,
+    }),
     commandRunKind({ allowed: itemsIn(workers.commands) }),
     compactKind({ etcd }),
     defragmentKind({ etcd, store: here.stores.maintenance, clock, votes }),

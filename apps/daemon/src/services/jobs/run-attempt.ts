@@ -1,9 +1,11 @@
 /** One attempt of one job: runs the handler and says how it ended. Writes nothing. */
+
 import { JOB_RESULT_MAX_BYTES } from '@quorate/core/api/jobs';
 import { AppError, errorChain, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
 import type { JobRecord } from '@quorate/core/jobs/job-record';
 import type { AnyJobKind, JobResult, JobRun } from '../../kit/job-kind';
+import { retryAfterMsOf } from '../../kit/retry-after';
 import { openVault, type PayloadVault } from './payload-vault';
 import type { AttemptReport, OpenReport, Reporter } from './report';
 import type { Stopper } from './stopper';
@@ -145,4 +147,5 @@ const failed = (error: AppError, isFinal: boolean): AttemptEnd => ({
   kind: 'failed',
   error: { code: error.code, message: errorChain(error).join(': '), hint: error.hint },
   isFinal,
+  retryAfterMs: retryAfterMsOf(error),
 });

@@ -3,8 +3,9 @@
  * the host's own CA before a byte is sent, no redirect is followed, answers are bounded, and nothing of them is passed on but what a
  * schema names.
  */
-import { isIP } from 'node:net';
+
 import { type HostJoinInput, type HostJoinOutput, HostJoinOutputSchema, type HostJoinState, HostJoinStateSchema } from '@quorate/core/api/push-join';
+import { isLoopbackHost } from '@quorate/core/config/address';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { ProblemSchema } from '@quorate/core/errors/problem';
 import { JoinCheckSchema } from '@quorate/core/join/saga';
@@ -87,15 +88,13 @@ const pin = async (url: URL, fingerprint: string | undefined, signal: AbortSigna
 
 /** Without TLS a credential may go no further than this machine. */
 const plain = (url: URL, fingerprint: string | undefined): TlsOptions => {
-  if (!isLoopback(bareHost(url)))
+  if (!isLoopbackHost(bareHost(url)))
     throw new AppError('INVALID_INPUT', { message: 'plain http is accepted for loopback addresses only', hint: 'Name the https URL of the host, and its CA.' });
   if (fingerprint === undefined) return {};
   throw new AppError('INVALID_INPUT', { message: 'a CA fingerprint cannot be compared over plain http', hint: 'Leave it away, or name the https URL.' });
 };
 
 const bareHost = (url: URL): string => url.hostname.replace(/^\[|\]$/g, '');
-
-const isLoopback = (host: string): boolean => host === 'localhost' || host === '::1' || (isIP(host) === 4 && host.startsWith('127.'));
 
 type Line = { readonly url: URL; readonly tls: TlsOptions; readonly credential: string };
 

@@ -1,9 +1,10 @@
 /** Opens the room, and what a start does before this cluster may act outside of itself. */
+
 import { networkInterfaces } from 'node:os';
+import { canonicalAddress, isLoopbackHost } from '@quorate/core/config/address';
 import type { KnownMember } from '@quorate/core/join/known-member';
 import { ReplicaStatusSchema } from '@quorate/core/join/wire';
 import type { Here } from '../../here';
-import { isLoopbackHost } from '../../host/addresses';
 import { readMachine } from '../../host/machine';
 import { systemClock } from '../../kit/clock';
 import { runLoop } from '../../kit/loop';
@@ -63,7 +64,7 @@ export const heedTwin = async ({ client, self, outward, remembered, report }: Lo
 
 /** An address that this host has: then it would ask itself. */
 const isHere = (hostname: string): boolean => {
-  const host = hostname.replace(/^\[(.*)\]$/, '$1');
+  const host = canonicalAddress(hostname) ?? hostname;
   return isLoopbackHost(host) || Object.values(networkInterfaces()).some((entries) => entries?.some(({ address }) => address === host));
 };
 

@@ -71,8 +71,8 @@ export const importImage = async (deps: PoolsDeps, { name, url, format }: Import
 };
 
 const download = async (deps: PoolsDeps, { row, url }: { readonly row: ImageRow; readonly url: string }, run: JobRun): Promise<FileContent> => {
-  const { files } = deps;
-  const from = await openDownload({ url, allowLocal: deps.config.workers.http_allow_local, signal: deps.gate.pass(run.signal) });
+  const { files, proxySettings } = deps;
+  const from = await openDownload({ url, allowLocal: deps.config.workers.http_allow_local, proxySettings, signal: deps.gate.pass(run.signal) });
   const file = { name: row.file, sha256: row.sha256, sizeBytes: from.sizeBytes };
   const content = async function* (): AsyncGenerator<Uint8Array> {
     let bytes = 0;

@@ -1,4 +1,5 @@
 /** Who may sign in at the played replica: the room `access` itself, over stores in memory. */
+
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,6 +7,7 @@ import type { SessionAnswer } from '@quorate/core/api/session';
 import type { RecordEvent } from '@quorate/core/events/event';
 import { systemClock } from '../../../kit/clock';
 import { silentLogger } from '../../../kit/logger';
+import { DIRECT } from '../../../kit/proxy-settings';
 import { openClusterKey } from '../../../pki/seal';
 import { createAccessRoom } from '../../../services/access/access';
 import { createPasswordHasher } from '../../../services/access/password-hash';
@@ -40,6 +42,7 @@ export const playPeople = async ({ isSetUp, crowd, ...given }: Given): Promise<P
   const stopped = new AbortController();
   const stores = createMemoryAccessStores();
   const room = createAccessRoom({
+    proxySettings: DIRECT,
     ...given,
     stores,
     clock: systemClock,

@@ -2,13 +2,15 @@
  * The shared client's way out of this process: HTTP and TLS by Node itself, because `fetch` can neither be told whom to trust nor reach an admin
  * socket. It sends nothing before the other end has proven who it is, and nothing unencrypted beyond this host.
  */
+
 import type http from 'node:http';
 import type https from 'node:https';
 import type { FetchInit } from '@quorate/core/client/ports';
+import { isLoopbackHost } from '@quorate/core/config/address';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { type StreamedBody, sendHttp } from '../../../kit/http-send';
 import { socketFailure } from '../../../kit/socket-failure';
-import { isLoopback, SOCKET_SCHEME } from './target';
+import { SOCKET_SCHEME } from './target';
 import type { Trust } from './trust';
 
 /** Health routes are those of the public listener; a socket that answers anything at all is alive. */
@@ -60,7 +62,7 @@ const routeToUrl = async (trust: Trust, address: string, signal: AbortSignal): P
   const url = new URL(address);
   if (url.protocol === 'https:') return { url: address, origin: url.origin, options: await trust(url, signal), isHealth: false };
   // Endpoints that were named have been checked; this holds for those that the cluster told.
-  if (url.protocol === 'http:' && isLoopback(url.hostname)) return { url: address, origin: url.origin, options: {}, isHealth: false };
+  if (url.protocol === 'http:' && isLoopbackHost(url.hostname)) return { url: address, origin: url.origin, options: {}, isHealth: false };
   throw new AppError('INVALID_INPUT', { message: `${url.origin} would carry secrets unencrypted over the network` });
 };
 

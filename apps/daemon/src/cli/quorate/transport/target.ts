@@ -1,8 +1,8 @@
 import { constants } from 'node:fs';
 import { access } from 'node:fs/promises';
-import { isIP } from 'node:net';
 import path from 'node:path';
 import { addressOf } from '@quorate/core/client/endpoints';
+import { isLoopbackHost } from '@quorate/core/config/address';
 import { AppError } from '@quorate/core/errors/app-error';
 
 /** Where a replica can be asked. */
@@ -64,19 +64,13 @@ const parseEndpoint = (text: string): URL => {
       hint: 'An endpoint is the public listener of a replica, https://HOST:8080, or what a proxy makes of it, https://HOST/quorate.',
     });
   }
-  if (url.protocol === 'http:' && !isLoopback(url.hostname)) {
+  if (url.protocol === 'http:' && !isLoopbackHost(url.hostname)) {
     throw new AppError('INVALID_INPUT', {
       message: `${url.origin} would carry the API token unencrypted over the network`,
       hint: 'Use https:// (with --ca-fingerprint or --ca-file if the certificate is one of the cluster).',
     });
   }
   return url;
-};
-
-/** True when nothing that is sent there leaves this host. */
-export const isLoopback = (hostname: string): boolean => {
-  const host = hostname.replace(/^\[|\]$/g, '');
-  return host === 'localhost' || host === '::1' || (isIP(host) === 4 && host.startsWith('127.'));
 };
 
 const firstAccessible = async (paths: readonly string[]): Promise<string | null> => {

@@ -2,6 +2,7 @@
  * The user behind a person of the identity provider: found by subject alone, made at the first sign-in, with the role that the claims give.
  * A user with a password is never taken over, whatever name or address the provider tells: only that user can make the link (`link-identity.ts`).
  */
+
 import { createHash, randomBytes } from 'node:crypto';
 import type { Role } from '@quorate/core/access/role';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
@@ -13,6 +14,7 @@ import type { AccessView } from '../access-view';
 import { admitAdmin } from '../edit-users';
 import { newCredentials, newUserId } from '../new-user';
 import { displayNameOf, userNameOf } from './claims';
+import { logRejection } from './diagnosis';
 import type { Person } from './provider';
 
 export type AdmitDeps = {
@@ -38,7 +40,15 @@ export const admitPerson = async (deps: AdmitDeps, admission: Admission, signal:
   const names = namesFor(admission.person);
   for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts += 1) {
     const stored = await deps.users.byOidcSubject(subject, signal);
-    if (stored?.user.value.isDisabled) throw new AppError('OIDC_REFUSED', { message: 'this account is disabled here' });
+    if (stored?.user.value.isDisabled) {
+      const user = stored.user.value.userName;
+      logRejection(deps.logger, {
+        reason: 'the user is disabled',
+        received: { subject, user },
+        hint: `Enable the user with "quorate user update ${user} --enable".`,
+      });
+      throw new AppError('OIDC_REFUSED', { message: 'this account is disabled here' });
+    }
     const admitted =
       stored === null ? await makeUser(deps, { admission, userName: names[0] ?? '' }, signal) : await follow(deps, { admission, stored }, signal);
     if (admitted !== null) return admitted;
@@ -56,7 +66,14 @@ const makeUser = async (
   signal: AbortSignal,
 ): Promise<Admitted | null> => {
   const { person, role } = admission;
-  if ((await deps.users.admins(signal)) === null) throw new AppError('SETUP_NEEDED', { message: 'the first administrator is made by set-up' });
+  if ((await deps.users.admins(signal)) === null) {
+    logRejection(deps.logger, {
+      reason: 'the cluster has no administrator yet',
+      received: { subject: person.subject },
+      hint: 'Run "quorated init" on a replica first.',
+    });
+    throw new AppError('SETUP_NEEDED', { message: 'the first administrator is made by set-up' });
+  }
   const user: UserRow = {
     v: 1,
     // By chance, not by subject: whoever comes back after being removed is somebody new.

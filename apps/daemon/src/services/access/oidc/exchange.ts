@@ -2,6 +2,7 @@
  * The way to the identity provider and back: begun at one replica with a ticket, ended at any, once. Who came back is told; what follows from it is for
  * the sign-in and the link to say. See DESIGN.md for the order of the steps.
  */
+
 import type { Role } from '@quorate/core/access/role';
 import { addressOf } from '@quorate/core/client/endpoints';
 import type { OidcConfig } from '@quorate/core/config/oidc-schema';
@@ -9,9 +10,11 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '../../../kit/clock';
 import { randomHex } from '../../../kit/ids';
 import type { Logger } from '../../../kit/logger';
+import type { ProxySettings } from '../../../kit/proxy-settings';
 import type { SessionsStore } from '../../../store/sessions-store';
 import type { AccessKeyPort } from '../signed-secrets';
 import { roleOf } from './claims';
+import { diagnoseMissingRole, logRejection } from './diagnosis';
 import { createProvider, type Person } from './provider';
 import { openTicket, sealTicket, TICKET_MS, type Ticket } from './ticket';
 
@@ -20,6 +23,7 @@ type ExchangeDeps = {
   readonly config: OidcConfig | undefined;
   /** Public addresses of all replicas: the only ones that the provider may send a browser back to. */
   readonly publicUrls: () => readonly string[];
+  readonly proxySettings: ProxySettings;
   readonly sessions: Pick<SessionsStore, 'spend'>;
   readonly key: AccessKeyPort;
   readonly clock: Clock;
@@ -34,11 +38,14 @@ export type Known = { readonly person: Person; readonly role: Role };
 
 /** A ticket is remembered as used for longer than it is good, clocks that differ included. */
 const SPENT_SECONDS = (2 * TICKET_MS) / 1_000;
+/** Anyone can start a sign-in without being throttled, so rejected starts are logged at this interval at most. */
+const START_LOG_INTERVAL_MS = 5_000;
 const PATH = '/sign-in';
 
 export const createExchange = (deps: ExchangeDeps) => {
   const { config } = deps;
-  const provider = config === undefined ? null : createProvider({ config, clock: deps.clock, logger: deps.logger });
+  const provider = config === undefined ? null : createProvider({ config, clock: deps.clock, logger: deps.logger, proxySettings: deps.proxySettings });
+  const requireOwnAddress = createAddressCheck(deps);
   const name = `${config?.issuer} ${config?.client_id}`;
   return {
     /** What people call the provider; null: there is none. */
@@ -51,7 +58,7 @@ export const createExchange = (deps: ExchangeDeps) => {
         state: randomHex(16),
         nonce: randomHex(16),
         verifier: randomHex(32),
-        redirectUri: requireOwnAddress(input.callbackUrl, deps.publicUrls()),
+        redirectUri: requireOwnAddress(input.callbackUrl),
         returnTo: requireOwnPath(input.returnTo),
         linksFor: input.linksFor,
         expiresAtMs: deps.clock.now() + TICKET_MS,
@@ -63,8 +70,8 @@ export const createExchange = (deps: ExchangeDeps) => {
     /** Throws OIDC_REFUSED, OIDC_UNAVAILABLE, LEARNER_READ_ONLY. */
     open: (input: Finish): Answer => {
       if (provider === null) throw noProvider();
-      const ticket = openTicket(deps.key, { provider: name, ticket: input.ticket, nowMs: deps.clock.now() });
-      return { ticket, search: answerIn(input.callbackUrl, ticket) };
+      const ticket = openTicket(deps, { provider: name, ticket: input.ticket, nowMs: deps.clock.now() });
+      return { ticket, search: answerIn(deps, input.callbackUrl, ticket) };
     },
 
     /** Uses the answer up. Throws OIDC_REFUSED, also for somebody whom no group lets in, OIDC_UNAVAILABLE, NO_QUORUM. */
@@ -73,8 +80,12 @@ export const createExchange = (deps: ExchangeDeps) => {
       await spend(deps, ticket, signal);
       const person = await provider.redeem(ticket, search, signal);
       const role = roleOf(person.claims, config);
-      if (role === null) throw new AppError('OIDC_REFUSED', { message: 'the identity provider knows you, and none of its groups may come in here' });
-      return { person, role };
+      if (role !== null) return { person, role };
+      logRejection(deps.logger, diagnoseMissingRole(person.claims, config));
+      throw new AppError('OIDC_REFUSED', {
+        message: 'you signed in at the identity provider, but none of your groups has a role in this cluster',
+        hint: 'Ask an administrator. The log of this replica lists the received and the expected groups.',
+      });
     },
 
     /** Where a browser ends its session at the provider; null where the provider has no such address, or does not tell in time. */
@@ -84,24 +95,45 @@ export const createExchange = (deps: ExchangeDeps) => {
 export type Exchange = ReturnType<typeof createExchange>;
 
 /** Before anything is asked of the provider: a second use, wherever and whenever, finds it used. */
-const spend = async ({ sessions }: ExchangeDeps, { state }: Ticket, signal: AbortSignal): Promise<void> => {
+const spend = async ({ sessions, logger }: ExchangeDeps, { state }: Ticket, signal: AbortSignal): Promise<void> => {
   if (await sessions.spend({ id: `oidc-${state}`, by: randomHex(16), ttlSeconds: SPENT_SECONDS }, { signal })) return;
+  logRejection(logger, { reason: 'the response of the provider was already used', hint: 'The page was reloaded or the response was replayed. Sign in again.' });
   throw new AppError('OIDC_REFUSED', { message: 'this answer of the identity provider was used before' });
 };
 
 /** The query that the provider sent along. Throws OIDC_REFUSED for an answer to another sign-in, or at another address. */
-const answerIn = (callbackUrl: string, { redirectUri, state }: Ticket): string => {
+const answerIn = ({ logger }: ExchangeDeps, callbackUrl: string, { redirectUri, state }: Ticket): string => {
   const url = URL.canParse(callbackUrl) ? new URL(callbackUrl) : null;
-  if (url === null || url.origin !== new URL(redirectUri).origin || url.searchParams.getAll('state').join(' ') !== state)
-    throw new AppError('OIDC_REFUSED', { message: 'this is not the answer to the sign-in that this browser began' });
-  return url.search;
+  const origin = new URL(redirectUri).origin;
+  const stateMatches = url?.searchParams.getAll('state').join(' ') === state;
+  if (url?.origin === origin && stateMatches) return url.search;
+  logRejection(logger, {
+    reason: 'the response of the provider does not belong to the sign-in that this browser started',
+    received: { origin: url?.origin ?? null, stateMatches, error: url?.searchParams.get('error') ?? undefined },
+    expected: { origin, stateMatches: true },
+    hint: 'Sign in again in a single tab. If the origins differ, check the redirect URIs of the client at the provider.',
+  });
+  throw new AppError('OIDC_REFUSED', { message: 'this is not the answer to the sign-in that this browser began' });
 };
 
-/** The address to come back to, when it is one of ours. Throws INVALID_INPUT. */
-const requireOwnAddress = (callbackUrl: string, publicUrls: readonly string[]): string => {
-  const url = URL.canParse(callbackUrl) ? new URL(callbackUrl) : null;
-  if (url !== null && publicUrls.some((known) => `${addressOf(known)}${PATH}` === url.href)) return url.href;
-  throw new AppError('INVALID_INPUT', { message: 'sign in at the public address of a replica: the identity provider sends browsers to no other one' });
+/** The check returns the redirect URI if it belongs to a replica, and throws INVALID_INPUT otherwise. */
+const createAddressCheck = ({ publicUrls, clock, logger }: ExchangeDeps) => {
+  let nextLogAtMs = Number.NEGATIVE_INFINITY;
+  return (callbackUrl: string): string => {
+    const url = URL.canParse(callbackUrl) ? new URL(callbackUrl) : null;
+    const allowed = publicUrls().map((known) => `${addressOf(known)}${PATH}`);
+    if (url !== null && allowed.includes(url.href)) return url.href;
+    if (clock.monotonic() >= nextLogAtMs) {
+      nextLogAtMs = clock.monotonic() + START_LOG_INTERVAL_MS;
+      logRejection(logger, {
+        reason: 'the dashboard was opened at an address that no replica advertises',
+        received: { redirectUri: url && url.origin + url.pathname },
+        expected: { anyOf: allowed },
+        hint: 'Open the dashboard at an expected address, or set listeners.public.advertise_url to the address that users open.',
+      });
+    }
+    throw new AppError('INVALID_INPUT', { message: 'sign in at the public address of a replica: the identity provider sends browsers to no other one' });
+  };
 };
 
 /** A path of our page, and nothing that a browser reads as another host. Throws INVALID_INPUT. */

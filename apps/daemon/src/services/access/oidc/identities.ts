@@ -11,7 +11,7 @@ import { createOidcSignIn } from './oidc-sign-in';
 
 type ExchangeDeps = Parameters<typeof createExchange>[0];
 /** What a replica tells about the provider and itself. */
-export type OidcGiven = Pick<ExchangeDeps, 'config' | 'publicUrls'> & { readonly recordEvent: RecordEvent };
+export type OidcGiven = Pick<ExchangeDeps, 'config' | 'proxySettings' | 'publicUrls'> & { readonly recordEvent: RecordEvent };
 type IdentitiesDeps = OidcGiven &
   Omit<ExchangeDeps, 'sessions'> &
   Omit<Parameters<typeof createIdentityLink>[0], 'exchange'> &

@@ -2,14 +2,17 @@
  * A user with a password gets a second way in: whoever the identity provider vouches for. Begun with the password, ended in the same session by the
  * browser tab that holds the ticket, and undone with the password again. Each ends all other sessions of the user, as a new password does.
  */
+
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '../../../kit/clock';
+import type { Logger } from '../../../kit/logger';
 import type { SessionsStore } from '../../../store/sessions-store';
 import type { StoredUser, UserRow, UsersStore } from '../../../store/users-store';
 import type { AccessView } from '../access-view';
 import { ownOf, type ProofDeps, proveIdentity } from '../account';
 import type { ActorChange } from '../actor';
 import { saveWithNewEpoch } from '../end-sessions';
+import { logRejection } from './diagnosis';
 import type { Exchange, Finish } from './exchange';
 
 type LinkDeps = ProofDeps & {
@@ -17,6 +20,7 @@ type LinkDeps = ProofDeps & {
   readonly users: UsersStore;
   readonly store: SessionsStore;
   readonly clock: Pick<Clock, 'now'>;
+  readonly logger: Pick<Logger, 'warn'>;
   readonly exchange: Pick<Exchange, 'start' | 'open' | 'redeem'>;
 };
 /** `change`: for the audit log; null when nothing had to be done. */
@@ -41,8 +45,14 @@ export const createIdentityLink = (deps: LinkDeps) => ({
     const { actor, once, signal } = change;
     const present = await ownOf(deps, change);
     const answer = deps.exchange.open(input);
-    if (answer.ticket.linksFor === null || answer.ticket.linksFor !== actor.sessionId)
+    if (answer.ticket.linksFor === null || answer.ticket.linksFor !== actor.sessionId) {
+      logRejection(deps.logger, {
+        reason: 'another session started this link',
+        received: { user: actor.name },
+        hint: 'Link the account again in a single tab.',
+      });
       throw new AppError('OIDC_REFUSED', { message: 'this session did not begin the link', hint: 'Begin it again on the page “Sign-in security”.' });
+    }
     // An earlier try of the same request did it: the ticket was given to a user without a link.
     if (once.isRepeat && present.user.value.oidcSubject !== null) return { revoked: 0, change: null };
     const { person } = await deps.exchange.redeem(answer, signal);
@@ -50,7 +60,12 @@ export const createIdentityLink = (deps: LinkDeps) => ({
       const stored = await ownOf(deps, change);
       requireUnlinked(stored);
       const owner = await deps.users.byOidcSubject(person.subject, signal);
-      if (owner !== null) throw identityTaken(owner.user.value.userName);
+      if (owner !== null) {
+        const linkedTo = owner.user.value.userName;
+        const received = { subject: person.subject, user: actor.name, linkedTo };
+        logRejection(deps.logger, { reason: 'the identity belongs to another user', received, hint: `Remove the user ${linkedTo}, or sign in as that user.` });
+        throw identityTaken(linkedTo);
+      }
       const done = await save(deps, { stored, row: { ...stored.user.value, oidcSubject: person.subject, linkedAtMs: deps.clock.now() } }, change);
       if (done !== null) return done;
     }

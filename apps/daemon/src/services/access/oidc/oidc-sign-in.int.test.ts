@@ -132,7 +132,7 @@ describe('a sign-in at the identity provider', () => {
   });
 
   it('refuses people whom no group lets in, unless there is a role for everybody', async () => {
-    expect(await refusalOf(signIn('eve'))).toMatch(/^OIDC_REFUSED: .* none of its groups may come in/);
+    expect(await refusalOf(signIn('eve'))).toMatch(/^OIDC_REFUSED: .* none of your groups has a role/);
     expect(await userNamed('eve')).toBeUndefined();
     const open = await start('n3', { default_role: 'viewer' });
     expect((await signIn('eve', open)).answer.user).toMatchObject({ userName: 'eve', role: 'viewer' });
@@ -320,6 +320,89 @@ describe('a provider that is not as it should be', () => {
 });
 
 describe('the log', () => {
+  const lastRejection = (): unknown => lines.map((line) => JSON.parse(line)).findLast(({ msg }) => msg === 'sign-in at the identity provider failed');
+  const changeClaims = (changes: object): void => {
+    provider.tamper = ({ id_token: token }) => {
+      const [head, body = '', signature] = token.split('.');
+      const claims = { ...JSON.parse(Buffer.from(body, 'base64url').toString('utf8')), ...changes };
+      return { id_token: [head, Buffer.from(JSON.stringify(claims)).toString('base64url'), signature].join('.') };
+    };
+  };
+
+  it('lists the received and the expected groups', async () => {
+    await refusalOf(signIn('eve'));
+    expect(lastRejection()).toMatchObject({
+      issuer: provider.issuer,
+      received: { user: 'eve', values: ['visitors'] },
+      expected: { claim: 'groups', anyOf: ['staff', 'admins'] },
+    });
+  });
+
+  it('lists the names of the received claims if the role claim is missing', async () => {
+    await refusalOf(signIn('bob', await start('n3', { role_claim: 'roles' })));
+    expect(lastRejection()).toMatchObject({
+      reason: expect.stringContaining('"roles" is missing'),
+      received: { claimNames: expect.arrayContaining(['groups']) },
+    });
+  });
+
+  it.each([
+    ['ahead of', -7_200],
+    ['behind', 7_200],
+  ])('says how far the clock of this host is %s the clock of the provider', async (direction, offsetSeconds) => {
+    const iat = Math.floor(Date.now() / 1_000) + offsetSeconds;
+    changeClaims({ iat, nbf: iat, exp: iat + 300 });
+    await refusalOf(signIn('bob'));
+    expect(lastRejection()).toMatchObject({
+      received: { issuedAt: new Date(iat * 1_000).toISOString(), clockDifferenceSeconds: expect.closeTo(-offsetSeconds, -3) },
+      expected: { toleranceSeconds: 30 },
+      hint: expect.stringContaining(`s ${direction} the clock of the provider`),
+    });
+  });
+
+  it('shows the received and the expected issuer and audience', async () => {
+    changeClaims({ iss: 'https://other.example' });
+    await refusalOf(signIn('bob'));
+    expect(lastRejection()).toMatchObject({ received: { iss: 'https://other.example' }, expected: { iss: provider.issuer } });
+    changeClaims({ aud: ['account'] });
+    await refusalOf(signIn('bob'));
+    expect(lastRejection()).toMatchObject({ received: { aud: ['account'] }, expected: { aud: CLIENT.client_id } });
+  });
+
+  it('shows what discovery returned for a wrong issuer', async () => {
+    await refusalOf(begin(await start('n3', { issuer: `${provider.issuer}/realm` })));
+    expect(lastRejection()).toMatchObject({ received: { status: 404, url: `${provider.issuer}/realm/.well-known/openid-configuration` } });
+    await refusalOf(begin(await start('n4', { issuer: `${provider.issuer}//` })));
+    expect(lastRejection()).toMatchObject({ hint: expect.stringContaining('access.oidc.issuer') });
+  });
+
+  it('shows the error of the provider, without a code that its description repeats', async () => {
+    const { url, ticket } = await begin(one);
+    const state = new URL(url).searchParams.get('state') ?? '';
+    const query = new URLSearchParams({ error: 'invalid_scope', error_description: 'no scope for hunter2', code: 'hunter2', state, iss: provider.issuer });
+    await refusalOf(finish(one, { callbackUrl: `${CALLBACK}?${query}`, ticket }));
+    expect(lastRejection()).toMatchObject({
+      received: { error: 'invalid_scope', description: 'no scope for [redacted]' },
+      expected: { scopes: 'openid profile email' },
+    });
+    await refusalOf(signIn('bob', await start('n3', { client_secret: 'not the secret' })));
+    expect(lastRejection()).toMatchObject({ received: { error: 'invalid_client', status: 401 }, expected: { clientId: CLIENT.client_id } });
+  });
+
+  it('explains a wrong address, a missing ticket and an expired sign-in', async () => {
+    await refusalOf(one.room.session.oidcStart({ returnTo: '/', callbackUrl: 'https://balancer.example/sign-in' }, NEVER));
+    expect(lastRejection()).toMatchObject({
+      received: { redirectUri: 'https://balancer.example/sign-in' },
+      expected: { anyOf: expect.arrayContaining([CALLBACK]) },
+    });
+    await refusalOf(finish(one, { callbackUrl: CALLBACK, ticket: 'none' }));
+    expect(lastRejection()).toMatchObject({ received: { hasTicket: false } });
+    const { ticket } = await begin(one);
+    replicas.clock.move(3_600_000);
+    await refusalOf(finish(one, { callbackUrl: CALLBACK, ticket }));
+    expect(lastRejection()).toMatchObject({ received: { ageSeconds: expect.closeTo(3_600, -3) }, expected: { maxAgeSeconds: 600 } });
+  });
+
   it('holds no secret of a sign-in, good or bad', async () => {
     const good = await begin(one);
     const callbackUrl = await provider.visit(good.url, 'bob');

@@ -1,4 +1,5 @@
 /** Signing in at the identity provider: what becomes of whoever came back from there. */
+
 import type { OidcConfig } from '@quorate/core/config/oidc-schema';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { Logger } from '../../../kit/logger';
@@ -7,6 +8,7 @@ import type { SessionMaker, SignedIn } from '../session-maker';
 import { type AccessKeyPort, requireKey } from '../signed-secrets';
 import type { Throttle } from '../throttle';
 import { type AdmitDeps, type Admitted, admitPerson } from './admit-person';
+import { logRejection } from './diagnosis';
 import type { Exchange, Finish, Known } from './exchange';
 
 type OidcSignInDeps = Omit<AdmitDeps, 'label'> & {
@@ -37,11 +39,16 @@ export const createOidcSignIn = (deps: OidcSignInDeps) => ({
     const charge = await deps.throttle.charge({ account: null, from: origin.from, isTrusted: false }, signal);
     try {
       const answer = deps.exchange.open(input);
-      if (answer.ticket.linksFor !== null)
+      if (answer.ticket.linksFor !== null) {
+        logRejection(deps.logger, {
+          reason: 'the session that started to link an account has ended',
+          hint: 'Sign in with the password and link the account again.',
+        });
         throw new AppError('OIDC_REFUSED', {
           message: 'this was begun to link an account, by somebody who is signed in no longer',
           hint: 'Sign in, and begin the link again on the page “Sign-in security”.',
         });
+      }
       const signedIn = await begin(deps, { known: await deps.exchange.redeem(answer, signal), origin }, signal);
       await charge.clear(signal).catch((error: unknown) => deps.logger.warn({ err: error }, 'an attempt before a good sign-in stays counted'));
       return { ...signedIn, returnTo: answer.ticket.returnTo };

@@ -1,4 +1,4 @@
-/** What went wrong at the provider, in our words. Errors of the library hold tokens and claims: none of them is kept, logged or passed on. */
+/** What went wrong at the provider, in our words. Errors of the library hold tokens and claims: none of them is kept or passed on. `provider-diagnosis.ts` selects what is logged. */
 import { AppError } from '@quorate/core/errors/app-error';
 
 export type ProviderFailure = {

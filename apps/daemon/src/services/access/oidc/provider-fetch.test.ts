@@ -2,6 +2,7 @@ import { createServer, type RequestListener } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
+import { DIRECT } from '../../../kit/proxy-settings';
 import { createClusterCa } from '../../../pki/ca';
 import { createLeaf } from '../../../pki/leaf';
 import { createProviderFetch } from './provider-fetch';
@@ -22,14 +23,22 @@ const listen = async (handler: RequestListener, tls?: { cert: string; key: strin
   return `${tls ? 'https' : 'http'}://${HOST}:${(server.address() as AddressInfo).port}`;
 };
 const get = (url: string, part: { ca?: string; signal?: AbortSignal } = {}) =>
-  createProviderFetch({ ca: part.ca ?? null })(url, { method: 'GET', headers: {}, body: undefined, redirect: 'manual', signal: part.signal });
+  createProviderFetch({ ca: part.ca ?? null, proxySettings: DIRECT })(url, {
+    method: 'GET',
+    headers: {},
+    body: undefined,
+    redirect: 'manual',
+    signal: part.signal,
+  });
 
 it('trusts the authorities that were given, and no other ones', async () => {
   const ca = await createClusterCa({ now: Date.now });
   const { certPem, keyPem } = await createLeaf(ca, { kind: 'server', clusterId: ca.clusterId, generation: 1, memberName: 'id', hosts: [HOST] });
   const url = await listen((_request, response) => response.end('{}'), { cert: certPem, key: keyPem });
   expect(await (await get(url, { ca: ca.certPem })).text()).toBe('{}');
-  await expect(get(`${url}/path?secret=x`)).rejects.toThrow(`${url}/path: tls`);
+  await expect(get(`${url}/path?secret=x`)).rejects.toThrow(
+    `${url}/path: its TLS certificate is not signed by a trusted CA; set access.oidc.ca_file or NODE_EXTRA_CA_CERTS`,
+  );
 });
 
 it('sends a form as it is, and gives status and headers back', async () => {
@@ -41,7 +50,7 @@ it('sends a form as it is, and gives status and headers back', async () => {
     request.on('end', () => response.writeHead(302, { location: '/elsewhere', 'content-type': 'text/plain' }).end(`${request.method} ${body}`));
   });
   const form = new URLSearchParams({ grant_type: 'authorization_code', code: 'a b' });
-  const answer = await createProviderFetch({ ca: null })(url, { method: 'POST', headers: {}, body: form, redirect: 'manual' });
+  const answer = await createProviderFetch({ ca: null, proxySettings: DIRECT })(url, { method: 'POST', headers: {}, body: form, redirect: 'manual' });
   expect(answer.status).toBe(302);
   expect(answer.headers.get('location')).toBe('/elsewhere');
   expect(await answer.text()).toBe('POST grant_type=authorization_code&code=a+b');

@@ -5,7 +5,9 @@
 import { isLoopbackHost } from '@quorate/core/config/address';
 import type { CustomFetchOptions } from 'openid-client';
 import { withTimeout } from '../../../kit/abort';
-import { sendHttp } from '../../../kit/http-send';
+import { describeCertificateFailure } from '../../../kit/certificate-failure';
+import { isProxyFailure, sendThroughProxy } from '../../../kit/proxy-request';
+import { describeProxy, type ForwardProxy, type ProxySettings } from '../../../kit/proxy-settings';
 import { socketFailure } from '../../../kit/socket-failure';
 
 /** Of one request. A sign-in makes three or four. */
@@ -15,24 +17,35 @@ const MAX_BYTES = 1024 * 1024;
 
 /** Throws TypeError, as fetch does, when there is no readable answer; its message names the address without its query. */
 export const createProviderFetch =
-  ({ ca }: { readonly ca: string | null }) =>
+  ({ ca, proxySettings }: { readonly ca: string | null; readonly proxySettings: ProxySettings }) =>
   async (address: string, options: CustomFetchOptions): Promise<Response> => {
     const url = new URL(address);
     const place = `${url.origin}${url.pathname}`;
-    if (url.protocol !== 'https:' && !isLoopbackHost(url.hostname.replace(/^\[(.*)\]$/, '$1'))) throw new TypeError(`${place} is not https`);
+    if (url.protocol !== 'https:' && !isLoopbackHost(url.hostname)) throw new TypeError(`${place} is not https`);
     const limit = withTimeout(options.signal, PROVIDER_TIMEOUT_MS);
+    let proxy: ForwardProxy | null = null;
     try {
-      return await exchange(url, { options, ca, limit });
+      proxy = proxySettings.proxyFor(url);
+      // The errors of the library include the response, and the log needs to say which endpoint sent it.
+      return Object.defineProperty(await exchange(url, { options, ca, limit, proxy }), 'url', { value: place });
     } catch (cause) {
-      throw new TypeError(`${place}: ${limit.aborted ? 'timeout' : socketFailure(cause)}`, { cause });
+      if (isProxyFailure(cause) && !limit.aborted) throw new TypeError(`${place}: ${cause.message}`, { cause });
+      const certificate = describeCertificateFailure(cause, { key: 'access.oidc.ca_file', isSet: ca !== null });
+      const route = proxy === null ? place : `${place} through ${describeProxy(proxy)}`;
+      throw new TypeError(`${route}: ${limit.aborted ? 'timeout' : (certificate ?? socketFailure(cause))}`, { cause });
     }
   };
 
-type Exchange = { readonly options: CustomFetchOptions; readonly ca: string | null; readonly limit: AbortSignal };
+type Exchange = { readonly options: CustomFetchOptions; readonly ca: string | null; readonly limit: AbortSignal; readonly proxy: ForwardProxy | null };
 
-const exchange = async (url: URL, { options, ca, limit }: Exchange): Promise<Response> => {
+const exchange = async (url: URL, { options, ca, limit, proxy }: Exchange): Promise<Response> => {
   const body = options.body === undefined || options.body === null ? undefined : String(options.body);
-  const incoming = await sendHttp({ url, headers: options.headers, body, options: { method: options.method, signal: limit, ...(ca === null ? {} : { ca }) } });
+  const incoming = await sendThroughProxy(proxy, {
+    url,
+    headers: options.headers,
+    body,
+    options: { method: options.method, signal: limit, ...(ca === null ? {} : { ca }) },
+  });
   const chunks: Buffer[] = [];
   let length = 0;
   for await (const chunk of incoming as AsyncIterable<Buffer>) {

@@ -2,6 +2,7 @@
  * The identity provider as this replica knows it: its discovery document, kept and read anew from time to time; the address to send a browser
  * to; the exchange of what the browser brings back for claims that are proven. Every check of the protocol is the library's.
  */
+
 import { readFile } from 'node:fs/promises';
 import type { OidcConfig } from '@quorate/core/config/oidc-schema';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -9,7 +10,10 @@ import type { Configuration } from 'openid-client';
 import { raceAbort } from '../../../kit/abort';
 import type { Clock } from '../../../kit/clock';
 import type { Logger } from '../../../kit/logger';
+import type { ProxySettings } from '../../../kit/proxy-settings';
 import { type Claims, claimAt } from './claims';
+import { logRejection } from './diagnosis';
+import { diagnoseProviderError } from './provider-diagnosis';
 import { providerFailure, toOidcError } from './provider-failure';
 import { createProviderFetch, PROVIDER_TIMEOUT_MS } from './provider-fetch';
 import type { Ticket } from './ticket';
@@ -21,7 +25,12 @@ const STALE_MS = 24 * 3_600_000;
 /** Between attempts to refresh what is known. */
 const RETRY_MS = 30_000;
 
-type ProviderDeps = { readonly config: OidcConfig; readonly clock: Pick<Clock, 'monotonic'>; readonly logger: Pick<Logger, 'info' | 'warn'> };
+type ProviderDeps = {
+  readonly config: OidcConfig;
+  readonly proxySettings: ProxySettings;
+  readonly clock: Pick<Clock, 'monotonic'>;
+  readonly logger: Pick<Logger, 'info' | 'warn'>;
+};
 /** Somebody the provider vouches for. `subject`: issuer and subject, in one text. */
 export type Person = {
   readonly subject: string;
@@ -33,11 +42,11 @@ export type Person = {
 export const createProvider = (deps: ProviderDeps) => {
   const { config } = deps;
   const known = createKnown(deps);
-  const fail = (error: unknown): AppError => {
+  const fail = (error: unknown, context: { readonly redirectUri: string; readonly secrets: readonly string[] }): AppError => {
     const failure = providerFailure(error);
     // Perhaps its secret, its keys or its addresses are others now: asked for again next time.
     if (failure.code === 'OIDC_UNAVAILABLE') known.forget();
-    deps.logger.warn({ issuer: config.issuer, reason: failure.reason }, 'sign-in at the identity provider failed');
+    logRejection(deps.logger, diagnoseProviderError(error, { config, ...context }));
     return toOidcError(failure);
   };
   return {
@@ -59,10 +68,12 @@ export const createProvider = (deps: ProviderDeps) => {
     },
     /** Who came back with this answer. Throws OIDC_REFUSED, OIDC_UNAVAILABLE. */
     redeem: async (ticket: Ticket, search: string, signal: AbortSignal): Promise<Person> => {
-      const { client, configuration } = await known.get(signal);
+      const { client, configuration, secret } = await known.get(signal);
+      const secrets = [secret ?? '', ticket.verifier, ...new URLSearchParams(search).getAll('code')];
       try {
         const checks = { pkceCodeVerifier: ticket.verifier, expectedState: ticket.state, expectedNonce: ticket.nonce, idTokenExpected: true };
         const tokens = await raceAbort(client.authorizationCodeGrant(configuration, new URL(search, ticket.redirectUri), checks), signal);
+        secrets.push(tokens.access_token);
         const idToken = tokens.claims();
         if (idToken === undefined) throw new AppError('OIDC_REFUSED', { message: 'the identity provider answered without an ID token' });
         const { iss, sub } = idToken;
@@ -73,7 +84,7 @@ export const createProvider = (deps: ProviderDeps) => {
         return { subject: `${iss} ${sub}`, claims: { ...more, ...idToken }, idToken: tokens.id_token ?? null };
       } catch (error) {
         signal.throwIfAborted();
-        throw error instanceof AppError ? error : fail(error);
+        throw error instanceof AppError ? error : fail(error, { redirectUri: ticket.redirectUri, secrets: secrets.filter((value) => value !== '') });
       }
     },
     /** Null where the provider advertises no such address, or cannot be asked. The way back is left out: each provider would have to allow it first. */
@@ -90,15 +101,15 @@ export const createProvider = (deps: ProviderDeps) => {
 };
 
 type Library = typeof import('openid-client');
-type Known = { readonly client: Library; readonly configuration: Configuration; readonly atMs: number };
+type Known = { readonly client: Library; readonly configuration: Configuration; readonly secret: string | null; readonly atMs: number };
 
 /** What discovery told last; one discovery at a time, whoever asks. */
-const createKnown = ({ config, clock, logger }: ProviderDeps) => {
+const createKnown = ({ config, clock, logger, proxySettings }: ProviderDeps) => {
   let held: Known | null = null;
   let retryAtMs = 0;
   let running: Promise<Known> | null = null;
   const refresh = (): Promise<Known> => {
-    running ??= discover(config, clock.monotonic())
+    running ??= discover({ config, proxySettings }, clock.monotonic())
       .then((found) => {
         held = found;
         return found;
@@ -121,8 +132,12 @@ const createKnown = ({ config, clock, logger }: ProviderDeps) => {
       } catch (error) {
         signal.throwIfAborted();
         const { reason } = providerFailure(error);
-        logger.warn({ issuer: config.issuer, reason, isKnown: held !== null }, 'the identity provider cannot be discovered');
-        if (held === null || ageMs >= STALE_MS) throw toOidcError({ code: 'OIDC_UNAVAILABLE', reason });
+        const diagnosis = diagnoseProviderError(error, { config, redirectUri: null, secrets: [] });
+        if (held === null || ageMs >= STALE_MS) {
+          logRejection(logger, diagnosis);
+          throw toOidcError({ code: 'OIDC_UNAVAILABLE', reason });
+        }
+        logger.warn({ reason: diagnosis.reason }, 'the identity provider cannot be discovered; its previous discovery document stays in use');
         retryAtMs = nowMs + RETRY_MS;
         return held;
       }
@@ -130,11 +145,11 @@ const createKnown = ({ config, clock, logger }: ProviderDeps) => {
   };
 };
 
-const discover = async (config: OidcConfig, nowMs: number): Promise<Known> => {
+const discover = async ({ config, proxySettings }: Pick<ProviderDeps, 'config' | 'proxySettings'>, nowMs: number): Promise<Known> => {
   // 50 ms and some megabytes: only where a provider is configured, and only once it is used.
   const [client, ca, secret] = await Promise.all([import('openid-client'), readGiven(config.ca_file, 'ca_file'), readSecret(config)]);
   const configuration = await client.discovery(new URL(config.issuer), config.client_id, undefined, client.None(), {
-    [client.customFetch]: createProviderFetch({ ca }),
+    [client.customFetch]: createProviderFetch({ ca, proxySettings }),
     timeout: PROVIDER_TIMEOUT_MS / 1_000,
     execute: config.allow_insecure_issuer ? [client.allowInsecureRequests] : [],
   });
@@ -143,12 +158,12 @@ const discover = async (config: OidcConfig, nowMs: number): Promise<Known> => {
   const methods = metadata.token_endpoint_auth_methods_supported ?? ['client_secret_basic'];
   const authenticate = methods.includes('client_secret_basic') ? client.ClientSecretBasic : client.ClientSecretPost;
   const complete = new client.Configuration(metadata, config.client_id, undefined, secret === null ? client.None() : authenticate(secret));
-  complete[client.customFetch] = createProviderFetch({ ca });
+  complete[client.customFetch] = createProviderFetch({ ca, proxySettings });
   complete.timeout = PROVIDER_TIMEOUT_MS / 1_000;
   if (config.allow_insecure_issuer) client.allowInsecureRequests(complete);
   // Signatures are verified also where TLS vouches for the token already.
   client.enableNonRepudiationChecks(complete);
-  return { client, configuration: complete, atMs: nowMs };
+  return { client, configuration: complete, secret, atMs: nowMs };
 };
 
 const readSecret = async (config: OidcConfig): Promise<string | null> =>

@@ -2,9 +2,12 @@
  * What a sign-in at the identity provider, or a link to it, needs to be finished, on whichever replica: sealed with the cluster key and kept by the browser
  * that began it. No replica remembers anything until the ticket is used.
  */
+
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
+import type { Logger } from '../../../kit/logger';
 import { type AccessKeyPort, requireKey } from '../signed-secrets';
+import { logRejection } from './diagnosis';
 
 /** People type a password and look for a telephone. */
 export const TICKET_MS = 10 * 60_000;
@@ -30,14 +33,30 @@ export const sealTicket = (key: AccessKeyPort, provider: string, ticket: Ticket)
   requireKey(key).sealer.seal(JSON.stringify(ticket), contextOf(provider));
 
 /** The content of a ticket that this cluster gave out and that is still good. Throws OIDC_REFUSED, LEARNER_READ_ONLY. */
-export const openTicket = (key: AccessKeyPort, given: { provider: string; ticket: string; nowMs: number }): Ticket => {
+export const openTicket = (
+  { key, logger }: { readonly key: AccessKeyPort; readonly logger: Pick<Logger, 'warn'> },
+  given: { provider: string; ticket: string; nowMs: number },
+): Ticket => {
   const { sealer } = requireKey(key);
   try {
     const ticket = TicketSchema.parse(JSON.parse(sealer.open(given.ticket, contextOf(given.provider)).toString('utf8')));
     if (ticket.expiresAtMs > given.nowMs) return ticket;
+    logRejection(logger, {
+      reason: 'the sign-in expired',
+      received: { ageSeconds: Math.round((given.nowMs - ticket.expiresAtMs + TICKET_MS) / 1_000) },
+      expected: { maxAgeSeconds: TICKET_MS / 1_000 },
+      hint: 'Sign in again.',
+    });
   } catch (cause) {
-    if (isAppError(cause, 'SEAL_BROKEN')) throw new AppError('OIDC_REFUSED', { message: 'this sign-in was not begun here', cause });
-    throw cause;
+    if (!isAppError(cause, 'SEAL_BROKEN')) throw cause;
+    logRejection(logger, {
+      reason: 'the browser sent no valid ticket for this provider and client',
+      // The dashboard sends "none" when its session storage has no ticket.
+      received: { hasTicket: given.ticket !== 'none' },
+      expected: { issuerAndClientId: given.provider },
+      hint: 'A sign-in must start and finish in the same browser tab, and access.oidc must be the same on all replicas.',
+    });
+    throw new AppError('OIDC_REFUSED', { message: 'this sign-in was not begun here', cause });
   }
   throw new AppError('OIDC_REFUSED', { message: 'the sign-in took longer than 10 minutes' });
 };

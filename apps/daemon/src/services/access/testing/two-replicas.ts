@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import type { EtcdClient } from '../../../etcd/api';
 import { type Clock, systemClock } from '../../../kit/clock';
 import { type Logger, silentLogger } from '../../../kit/logger';
+import { DIRECT } from '../../../kit/proxy-settings';
 import { openClusterKey } from '../../../pki/seal';
 import { createAccessStores } from '../../../store/access-stores';
 import { keys } from '../../../store/keys';
@@ -66,6 +67,7 @@ export const createTestReplicas = (etcd: EtcdClient) => {
     const announced: string[] = [];
     const stopped = new AbortController();
     const room = createAccessRoom({
+      proxySettings: DIRECT,
       stores: createAccessStores(part.etcd ?? etcd),
       clock,
       logger: silentLogger,

@@ -4,8 +4,16 @@ import { JsonSchema } from '@quorate/core/api/json';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import { anyKind, type DeclaredJobKind } from '../../../kit/job-kind';
-import { type OutgoingAnswer, type OutgoingRequest, sendOutgoing, signatureHeader } from '../../../kit/outgoing-request';
+import {
+  describeDestination,
+  isTemporaryStatus,
+  type OutgoingAnswer,
+  type OutgoingRequest,
+  sendOutgoing,
+  signatureHeader,
+} from '../../../kit/outgoing-request';
 import type { OutwardGate } from '../../../kit/outward-gate';
+import type { ProxySettings } from '../../../kit/proxy-settings';
 
 const KEPT_BYTES = 8 * 1024;
 const TIMEOUT_MS = 30_000;
@@ -20,6 +28,7 @@ const HttpRequestSchema = z.strictObject({
 
 type HttpDeps = {
   readonly allowLocal: boolean;
+  readonly proxySettings: ProxySettings;
   /** Null: requests are not signed. */
   readonly secret: string | null;
   readonly nowMs: () => number;
@@ -27,8 +36,8 @@ type HttpDeps = {
   readonly send?: (request: OutgoingRequest) => Promise<OutgoingAnswer>;
 };
 
-/** A status from 500 on, 408, 425 and 429 are tried again; other refusals are final. */
-export const httpRequestKind = ({ allowLocal, secret, nowMs, pass, send = sendOutgoing }: HttpDeps): DeclaredJobKind =>
+/** A status from 500 on, 408, 425 and 429 are tried again, no sooner than Retry-After asks; other refusals are final. */
+export const httpRequestKind = ({ allowLocal, proxySettings, secret, nowMs, pass, send = sendOutgoing }: HttpDeps): DeclaredJobKind =>
   anyKind({
     kind: 'http.request',
     schema: HttpRequestSchema,
@@ -44,17 +53,16 @@ export const httpRequestKind = ({ allowLocal, secret, nowMs, pass, send = sendOu
         'quorate-attempt': String(attempt),
         ...signatureHeader(secret, nowMs(), text ?? ''),
       };
+      const destination = describeDestination(new URL(url), proxySettings);
       const startedAt = performance.now();
-      const answer = await send({ url, method, headers: own, body: text, allowLocal, maxBytes: KEPT_BYTES, signal: pass(signal) });
-      log(`${method} ${hostOf(url)} answered with status ${answer.status} after ${Math.round(performance.now() - startedAt)} ms`, 'note');
+      const answer = await send({ url, method, headers: own, body: text, allowLocal, proxySettings, maxBytes: KEPT_BYTES, signal: pass(signal) });
+      log(`${method} ${destination} answered with status ${answer.status} after ${Math.round(performance.now() - startedAt)} ms`, 'note');
       if (answer.status < 400) return { status: answer.status, body: answer.body };
-      const isFinal = answer.status < 500 && ![408, 425, 429].includes(answer.status);
+      const { status, retryAfterMs } = answer;
       throw new AppError('HOST_REFUSED', {
-        message: `answered with status ${answer.status}: ${answer.body.slice(0, 500)}`,
-        data: { isFinal, status: answer.status },
+        message: `${destination} answered with status ${status}: ${answer.body.slice(0, 500)}`,
+        hint: 'Check the URL, headers and body of the job, and the log of the receiver.',
+        data: { isFinal: !isTemporaryStatus(status), status, retryAfterMs },
       });
     },
   });
-
-/** Path and query may hold secrets: the log does not. */
-const hostOf = (url: string): string => new URL(url).host;

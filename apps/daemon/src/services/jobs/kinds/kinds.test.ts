@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { OutgoingRequest } from '../../../kit/outgoing-request';
 import { signatureOf } from '../../../kit/outgoing-request';
+import { DIRECT } from '../../../kit/proxy-settings';
 import { openPass } from '../../../kit/testing/open-pass';
 import { commandRunKind } from './command-run';
 import { httpRequestKind } from './http-request';
@@ -9,6 +10,7 @@ const at = { id: 'job1', fence: '41', attempt: 2, signal: new AbortController().
 const http = (status: number, sent: OutgoingRequest[] = []) =>
   httpRequestKind({
     allowLocal: false,
+    proxySettings: DIRECT,
     secret: 's3cret',
     nowMs: () => 5_000,
     pass: openPass,
