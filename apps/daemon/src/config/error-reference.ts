@@ -26,6 +26,7 @@ const MORE: readonly { readonly task: string; readonly codes: readonly ErrorCode
   { task: 'failed-join.md#what-lies-on-the-disk', codes: ['PARTIAL_JOIN', 'DATA_DIR_DAMAGED', 'DATA_DIR_LOCKED', 'IDENTITY_MISMATCH', 'CA_DIVERGED'] },
   { task: 'failed-join.md#a-join-that-was-taken-back', codes: ['JOIN_UNDONE', 'JOIN_GONE'] },
   { task: 'grow.md#pull-a-fresh-host-in', codes: ['HOST_UNREACHABLE', 'HOST_FINGERPRINT_MISMATCH', 'HOST_CREDENTIAL_REFUSED', 'HOST_REFUSED'] },
+  { task: 'sign-in.md#secrets-that-are-shown-once', codes: ['SECRET_NOT_DELIVERED'] },
   { task: 'configure.md#if-it-is-refused', codes: ['CONFIG_INVALID', 'FILE_DENIED'] },
   { task: 'plan.md#timers', codes: ['TIMER_PROFILE_UNSAFE'] },
   {

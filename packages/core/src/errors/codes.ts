@@ -67,7 +67,8 @@ export const errorTable = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 65,
-    remedy: 'Sign in, or ask an administrator for an account. If nobody can sign in: "quorated user reset-password" as root on a replica.',
+    remedy:
+      'Sign in, or ask an administrator for an account. To replace a lost first password, run "quorated user reset-password NAME" as root on a replica. To replace a lost API token, run "quorate token create NAME --role ROLE --to FILE" there.',
   },
   SETUP_SECRET_INVALID: {
     http: 401,
@@ -137,6 +138,12 @@ export const errorTable = {
 
   // --- configuration and the host
   CONFIG_INVALID: { http: 500, trpc: 'INTERNAL_SERVER_ERROR', exit: 78, remedy: 'Correct the named key; check with "quorated config check".' },
+  SECRET_NOT_DELIVERED: {
+    http: 500,
+    trpc: 'INTERNAL_SERVER_ERROR',
+    exit: 73,
+    remedy: 'A command created a secret that is shown only once, but could not write it. Fix the output file or pipe, then create a new secret.',
+  },
   FILE_DENIED: {
     http: 500,
     trpc: 'INTERNAL_SERVER_ERROR',

@@ -40,6 +40,7 @@ const remedies: Readonly<Record<ErrorCode, string>> = {
   IDEMPOTENCY_MISMATCH: '',
   AUDIT_BROKEN: '',
   CONFIG_INVALID: '',
+  SECRET_NOT_DELIVERED: '',
   FILE_DENIED: '',
   DATA_DIR_LOCKED: '',
   DATA_DIR_DAMAGED: '',

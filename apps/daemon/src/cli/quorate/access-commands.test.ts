@@ -1,4 +1,4 @@
-import { mkdtemp, readFile, rm, stat } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, readFile, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -93,6 +93,44 @@ describe('pages', () => {
     fake = { ...fake, users: { ...fake.users, list } };
     const { status, out } = await quorate(['user', 'list', '--watch', '--json'], { signal: stop.signal });
     expect([status, out.trim().split('\n')]).toEqual([130, [expect.stringContaining('"etag":"1"'), expect.stringContaining('"etag":"2"')]]);
+  });
+});
+
+describe('a secret that is shown once', () => {
+  const CREATE_TOKEN = ['token', 'create', 'CI', '--role', 'viewer'];
+  const COMMANDS = [
+    { args: CREATE_TOKEN, advice: 'was revoked' },
+    { args: ['cluster', 'join-token', 'create'], advice: 'was revoked' },
+    { args: ['node', 'token', 'create'], advice: 'was revoked' },
+    { args: ['user', 'create', 'grace', '--role', 'viewer'], advice: 'quorate user reset-password grace' },
+    { args: ['user', 'reset-password', 'ada', '--yes'], advice: 'quorate user reset-password ada' },
+    { args: ['alert', 'channel', 'set', 'pager', '--kind', 'webhook', '--url', 'https://hooks.example.net'], advice: 'The channel was saved' },
+  ];
+  const fail = () => Promise.reject(new Error('write EPIPE'));
+
+  it.each(COMMANDS)('is not created by $args if standard output is unusable', async ({ args }) => {
+    expect(await quorate(args, { secretOut: { prepare: fail } })).toMatchObject({ status: 64, err: expect.stringContaining('nothing was created') });
+    expect(fake.calls.filter(({ name }) => /create|reset|put/i.test(name))).toEqual([]);
+  });
+
+  it.each(COMMANDS)('makes $args fail with advice if the write fails', async ({ args, advice }) => {
+    expect(await quorate(args, { secretOut: { write: fail } })).toMatchObject({ status: 73, err: expect.stringContaining(advice) });
+    expect(fake.calls.some(({ name }) => /revoke/i.test(name))).toBe(advice === 'was revoked');
+  });
+
+  it('is not created if its file cannot be written', async () => {
+    for (const to of [path.join(directory, 'missing', 'token'), directory, path.join(directory, 'new/'), path.join(directory, 's'), '/proc/token', ''])
+      expect((await quorate([...CREATE_TOKEN, '--to', to])).status, to).toBe(64);
+    expect(inputOf('createApiToken')).toBeUndefined();
+    expect(await readdir(directory)).toEqual(['s']);
+  });
+
+  it('is revoked if its file becomes unwritable during the request', async () => {
+    const to = path.join(directory, 'token');
+    const { create } = fake.apiTokens;
+    fake = { ...fake, apiTokens: { ...fake.apiTokens, create: (...given) => mkdir(to).then(() => create(...given)) } };
+    expect(await quorate([...CREATE_TOKEN, '--to', to])).toMatchObject({ status: 73, err: expect.stringContaining('was revoked') });
+    expect((await readdir(directory)).sort()).toEqual(['s', 'token']);
   });
 });
 

@@ -58,6 +58,7 @@ describe('quorate recovery-kit create', () => {
     expect(await readFile(file, 'utf8')).toBe('an older kit');
     expect(await quorate(['create', '--out', `${file}2`])).toMatchObject({ status: 64, err: expect.stringContaining('--passphrase-file') });
     expect((await quorate(['create', '--out', `${file}2`, '--passphrase-file', '/nowhere'])).err).toContain('cannot read the passphrase');
+    expect((await quorate(['create', '--out', `${file}.d/kit`], { answer: PASSPHRASE })).err).toContain('there is no directory');
     expect((await quorate(['create', '--out', `${file}2`], { answer: 'short' })).status).toBe(64);
     expect([asked(), await filesHere()]).toEqual([[], ['kit.json']]);
   });

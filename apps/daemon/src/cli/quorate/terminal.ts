@@ -1,11 +1,14 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Environment } from '../../config/environment';
+import { SECRET_STDOUT, type SecretOutput } from '../secret-output';
 import { askPerson } from './ask-person';
 
 /** What a command may do with the outside: write, ask, and know whether a person reads it. */
 export type Terminal = {
   /** Standard output: the answer, and nothing but the answer. */
   readonly out: (text: string) => void;
+  /** Standard output for a secret that is shown only once. */
+  readonly secretOut: SecretOutput;
   /** Standard error: questions, notices, errors. */
   readonly err: (text: string) => void;
   /** True when standard output is read by a person. */
@@ -38,6 +41,7 @@ const PROCESS = {
 /** The terminal of this process. Colours only for people, and not when NO_COLOR is set (no-color.org). */
 export const processTerminal = (env: Environment): Terminal => ({
   out: (text) => void process.stdout.write(text),
+  secretOut: SECRET_STDOUT,
   err: (text) => void process.stderr.write(text),
   isOutTty: process.stdout.isTTY === true,
   canAsk: process.stdin.isTTY === true && process.stderr.isTTY === true,

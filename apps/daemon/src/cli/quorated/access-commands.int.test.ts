@@ -45,6 +45,7 @@ describe('a new cluster', () => {
   it('is not set up by a command that cannot finish: nothing is made', async () => {
     const nowhere = await init('--api-token', join(quorated.directory, 'missing', 'token'));
     expect(nowhere).toMatchObject({ code: errorRow('INVALID_INPUT').exit, stderr: expect.stringContaining('there is no directory') });
+    expect((await init('--api-token', '/proc/token')).stderr).toContain('nothing was created');
     expect(await init('--api-token', host.configFile)).toMatchObject({
       code: errorRow('INVALID_INPUT').exit,
       stderr: expect.stringContaining('exists already'),
@@ -73,6 +74,7 @@ describe('a new cluster', () => {
   it('is set up once', async () => {
     const again = await quorated.feed(`${PASSWORD}\n`, 'init', '--user', 'bob', '--password-stdin', '--config', host.configFile);
     expect(again).toMatchObject({ code: errorRow('SETUP_DONE').exit, stderr: expect.stringContaining('SETUP_DONE') });
+    expect(again.stderr).toMatch(/quorated user reset-password.*quorate token create/s);
   });
 });
 

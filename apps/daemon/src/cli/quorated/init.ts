@@ -1,10 +1,10 @@
-import { stat } from 'node:fs/promises';
-import { dirname, resolve } from 'node:path';
-import { RoleSchema } from '@quorate/core/access/role';
+import { resolve } from 'node:path';
+import { type Role, RoleSchema } from '@quorate/core/access/role';
 import { InitOutputSchema } from '@quorate/core/api/access';
 import { AppError } from '@quorate/core/errors/app-error';
 import { Command } from 'commander';
-import { writeFileAtomic } from '../../kit/atomic-file';
+import type { z } from 'zod';
+import { deliverSecret, SECRET_STDOUT, secretFile } from '../secret-output';
 import { openLocalApi } from './local-api';
 import { type ConfigOptions, withConfigOptions } from './options';
 import { runCommand } from './print-error';
@@ -39,42 +39,52 @@ Examples:
     )
     .action((options: InitOptions) => runCommand(() => init(options)));
 
+type Initialized = z.output<typeof InitOutputSchema>;
+type TokenFile = { readonly file: string; readonly role: Role };
+
 const init = async (options: InitOptions): Promise<void> => {
   const ask = await openLocalApi(options);
-  const apiToken = await planApiToken(options);
+  const apiToken = planApiToken(options);
+  // The prompt comes first, because Ctrl-C at the prompt would leave the reserved token file behind.
   const password = await readPassword(options);
-  const made = await ask({
-    kind: 'mutation',
-    procedure: 'access.init',
-    input: {
-      userName: options.user,
-      ...(options.displayName === undefined ? {} : { displayName: options.displayName }),
-      ...(password === null ? {} : { password }),
-      ...(apiToken === null ? {} : { apiToken: { name: `${options.user} (quorated init)`.slice(0, 80), role: apiToken.role } }),
-    },
-    answer: InitOutputSchema,
+  const input = {
+    userName: options.user,
+    ...(options.displayName === undefined ? {} : { displayName: options.displayName }),
+    ...(password === null ? {} : { password }),
+    ...(apiToken === null ? {} : { apiToken: { name: `${options.user} (quorated init)`.slice(0, 80), role: apiToken.role } }),
+  };
+  const create = () => ask({ kind: 'mutation', procedure: 'access.init', input, answer: InitOutputSchema });
+  const passwordAdvice = password === null ? ` To get a new password, run "quorated user reset-password ${options.user}".` : '';
+  const advice = `The administrator was created.${passwordAdvice}`;
+  const createWithToken = ({ file, role }: TokenFile) =>
+    deliverSecret(secretFile(file, 'reject'), {
+      create,
+      format: (created) => `${created.apiToken?.plaintext}\n`,
+      recover: (created) =>
+        `${advice} Revoke the lost API token with "quorate token revoke ${created.apiToken?.token.id}", and create a new one with "quorate token create NAME --role ${role} --no-expiry --to FILE".`,
+    });
+  await deliverSecret(SECRET_STDOUT, {
+    create: () => (apiToken === null ? create() : createWithToken(apiToken)),
+    format: (created) => formatResult(created, { apiTokenFile: apiToken?.file ?? null, isJson: options.json === true }),
+    recover: () => (apiToken === null ? advice : `${advice} The API token is in ${apiToken.file}.`),
   });
-  if (apiToken !== null && made.apiToken !== null) await writeFileAtomic(apiToken.file, `${made.apiToken.plaintext}\n`, { mode: 0o600 });
-  if (options.json) {
-    process.stdout.write(`${JSON.stringify({ user: made.user, password: made.password, apiTokenFile: apiToken?.file ?? null })}\n`);
-    return;
-  }
-  process.stdout.write(`administrator  ${made.user.userName}\n`);
-  if (made.password !== null) process.stdout.write(`password       ${made.password}\n               shown only here; to be changed at the first sign-in\n`);
-  if (apiToken !== null) process.stdout.write(`API token      ${apiToken.file}\n`);
 };
 
-/** Before anything is made: what would be lost because it cannot be written. Throws INVALID_INPUT. */
-const planApiToken = async ({ apiToken, apiTokenRole }: InitOptions) => {
+const formatResult = (
+  { user, password }: Initialized,
+  { apiTokenFile, isJson }: { readonly apiTokenFile: string | null; readonly isJson: boolean },
+): string => {
+  if (isJson) return `${JSON.stringify({ user, password, apiTokenFile })}\n`;
+  const passwordLines = password === null ? '' : `password       ${password}\n               shown only here; to be changed at the first sign-in\n`;
+  return `administrator  ${user.userName}\n${passwordLines}${apiTokenFile === null ? '' : `API token      ${apiTokenFile}\n`}`;
+};
+
+/** Throws INVALID_INPUT for an unknown role. */
+const planApiToken = ({ apiToken, apiTokenRole }: InitOptions): TokenFile | null => {
   if (apiToken === undefined) return null;
   const role = RoleSchema.safeParse(apiTokenRole);
   if (!role.success) throw new AppError('INVALID_INPUT', { message: `--api-token-role ${apiTokenRole} is not viewer, operator or admin` });
-  const file = resolve(apiToken);
-  const kind = await stat(dirname(file)).catch(() => null);
-  if (!kind?.isDirectory()) throw new AppError('INVALID_INPUT', { message: `--api-token: there is no directory ${dirname(file)}` });
-  if ((await stat(file).catch(() => null)) !== null)
-    throw new AppError('INVALID_INPUT', { message: `--api-token: ${file} exists already`, hint: 'Name a new file; an old token is not overwritten.' });
-  return { file, role: role.data };
+  return { file: resolve(apiToken), role: role.data };
 };
 
 /** Null: one is made. */

@@ -1,6 +1,7 @@
 import { CreateUserOutputSchema, ListUsersOutputSchema, type User, UserOutputSchema } from '@quorate/core/api/access';
 import { AppError } from '@quorate/core/errors/app-error';
 import { Command } from 'commander';
+import { deliverSecret, SECRET_STDOUT } from '../secret-output';
 import { type AskLocal, openLocalApi } from './local-api';
 import { type ConfigOptions, withConfigOptions } from './options';
 import { runCommand } from './print-error';
@@ -39,10 +40,14 @@ const resetPassword = async (name: string, options: UserOptions): Promise<void> 
   const ask = await openLocalApi(options);
   const { id } = await findUser(ask, name);
   const input = { id, removeSecondFactor: options.removeSecondFactor === true };
-  const reset = await ask({ kind: 'mutation', procedure: 'access.users.resetPassword', input, answer: CreateUserOutputSchema });
-  if (options.json) process.stdout.write(`${JSON.stringify(reset)}\n`);
-  else
-    process.stdout.write(`user      ${reset.user.userName}\npassword  ${reset.password ?? ''}\n          shown only here; to be changed at the next sign-in\n`);
+  await deliverSecret(SECRET_STDOUT, {
+    create: () => ask({ kind: 'mutation', procedure: 'access.users.resetPassword', input, answer: CreateUserOutputSchema }),
+    format: (reset) =>
+      options.json
+        ? `${JSON.stringify(reset)}\n`
+        : `user      ${reset.user.userName}\npassword  ${reset.password ?? ''}\n          shown only here; to be changed at the next sign-in\n`,
+    recover: () => `The old password no longer works. To get a new password, run "quorated user reset-password ${name}" again.`,
+  });
 };
 
 const unlock = async (name: string, options: UserOptions): Promise<void> => {

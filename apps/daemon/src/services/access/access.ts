@@ -133,7 +133,12 @@ const createSetupSecret = (deps: SetupSecretDeps) => {
         row = (await store.create(made, { signal })) ? made : ((await store.get({ signal }))?.value ?? null);
       }
       // Another replica was faster, or set-up was done in this very moment.
-      if (row === null || !isDigestOf(row.sha256, secret)) return removeFile(file);
+      if (row === null) return removeFile(file);
+      if (!isDigestOf(row.sha256, secret)) {
+        const hint = 'Use the file setup-secret of that replica. If the file is lost, run "quorated init --user NAME" on any replica.';
+        logger.info({ createdBy: row.createdBy, hint }, 'set-up is still to be done, and the set-up secret is not on this host');
+        return removeFile(file);
+      }
       logger.info({ file }, 'set-up is still to be done; the set-up secret lies in this file');
       deps.announce({ secret, file });
     },

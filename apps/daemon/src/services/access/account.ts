@@ -75,7 +75,11 @@ export const createAccount = (deps: AccountDeps) => ({
     await proveIdentity(deps, { stored, password: input.password }, change);
     const { id, userName } = stored.user.value;
     await changeOwn(deps, change, (credentials) => {
-      if (credentials.secondFactor !== null) throw new AppError('CONFLICT', { message: 'there is a second factor already; remove it first' });
+      if (credentials.secondFactor !== null)
+        throw new AppError('CONFLICT', {
+          message: 'there is a second factor already; remove it first',
+          hint: 'To get new recovery codes, run "quorate account second-factor recovery-codes". To use another app, run "quorate account second-factor disable" first.',
+        });
       return { ...credentials, pending: { sealed: requireKey(deps.key).sealer.seal(base32, sealContext(id)), atMs: deps.clock.now() } };
     });
     const uri = new TOTP({ issuer: 'Quorate', label: userName, secret: Secret.fromBase32(base32) }).toString();
@@ -90,6 +94,11 @@ export const createAccount = (deps: AccountDeps) => ({
       if (isTheSame(credentials, recovery)) return null;
       const { pending, id } = credentials;
       const nowMs = deps.clock.now();
+      if (pending === null && credentials.secondFactor !== null)
+        throw new AppError('CONFLICT', {
+          message: 'two-factor authentication is already enabled, and its recovery codes cannot be shown again',
+          hint: 'Get new recovery codes on the page "Sign-in security", or with "quorate account second-factor recovery-codes".',
+        });
       if (pending === null || nowMs - pending.atMs > CONFIRM_WITHIN_MS) throw new AppError('CONFLICT', { message: 'no second factor was begun; begin again' });
       const base32 = requireKey(deps.key).sealer.open(pending.sealed, sealContext(id)).toString('utf8');
       const step = checkTotp(base32, input.code, { nowMs, lastStep: 0 });

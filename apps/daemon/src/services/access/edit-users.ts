@@ -71,7 +71,11 @@ export const createUser = async (deps: EditDeps, input: CreateUserInput, change:
     }
     const found = await deps.users.byName(input.userName, signal);
     if (found?.user.value.id === id) return { user: showUser(deps, id, found.user), password: made };
-    if (found) throw new AppError('USER_NAME_TAKEN', { message: `there is a user ${input.userName} already` });
+    if (found)
+      throw new AppError('USER_NAME_TAKEN', {
+        message: `there is a user ${input.userName} already`,
+        hint: `Choose another name. If the password of ${input.userName} was lost, get a new one with "quorate user reset-password ${input.userName}".`,
+      });
   }
 };
 

@@ -7,6 +7,7 @@ import { signInTo } from '../context/sign-in';
 import { recoveryCodesView } from '../view/access';
 import { table } from '../view/table';
 import { type AddCommand, askNewPassword, confirm, noun, show, verb } from './command';
+import { showSecret } from './show-secret';
 
 const accountPasswordCommand: AddCommand = (run) =>
   withPerson(verb('password', 'Change your password, also one that was reset. Ends all your other sessions, and removes your passkeys.'))
@@ -30,6 +31,17 @@ Examples:
       }),
     );
 
+type SignInArguments = Parameters<typeof signInTo<z.output<typeof RecoveryCodesOutputSchema>>>;
+
+/** Signs in, lets `create` generate recovery codes, and prints them. */
+const showRecoveryCodes = (...[session, person, create]: SignInArguments): Promise<void> =>
+  showSecret(session, {
+    create: () => signInTo(session, person, create),
+    view: ({ recoveryCodes }) => recoveryCodesView(recoveryCodes),
+    recover: () =>
+      `Your authenticator app works, but you have no usable recovery codes. Run "quorate account second-factor recovery-codes --user ${person.userName}".`,
+  });
+
 const accountSecondFactorCodesCommand: AddCommand = (run) =>
   withPerson(verb('recovery-codes', 'Replace all your recovery codes; the former ones are no good any more. Shown only this once.'))
     .addHelpText(
@@ -41,10 +53,9 @@ Examples:
     .action(
       run(async (session, options: PersonOptions) => {
         const { person } = await readPerson(session, options);
-        const codes = await signInTo(session, person, ({ client }) =>
+        await showRecoveryCodes(session, person, ({ client }) =>
           client.ask(RecoveryCodesOutputSchema, (api, at) => api.account.newRecoveryCodes.mutate({ password: person.password }, at)),
         );
-        show(session, codes, () => recoveryCodesView(codes.recoveryCodes));
       }),
     );
 
@@ -83,13 +94,12 @@ Examples:
         const { terminal, signal } = session;
         if (!terminal.canAsk) throw new AppError('INVALID_INPUT', { message: 'there is nobody at the terminal', hint: 'Do it at a terminal, or on the page.' });
         const { person } = await readPerson(session, options);
-        const codes = await signInTo(session, person, async ({ client }) => {
+        await showRecoveryCodes(session, person, async ({ client }) => {
           const begun = await client.ask(BeginSecondFactorOutputSchema, (api, at) => api.account.beginSecondFactor.mutate({ password: person.password }, at));
           terminal.err(`Put this secret into the authenticator app:\n\n  ${begun.secret}\n  ${begun.uri}\n\n`);
           const code = (await terminal.ask('Code that it shows: ', signal)).trim();
           return client.ask(RecoveryCodesOutputSchema, (api, at) => api.account.confirmSecondFactor.mutate({ code }, at));
         });
-        show(session, codes, () => recoveryCodesView(codes.recoveryCodes));
       }),
     );
 

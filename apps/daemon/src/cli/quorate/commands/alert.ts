@@ -17,6 +17,7 @@ import type { Session } from '../session';
 import { oneLine, table } from '../view/table';
 import { type AddCommand, checkInput, confirm, noun, readSecretLines, show, verb } from './command';
 import { foundView, withSearchAlone } from './paging';
+import { showSecret } from './show-secret';
 
 const read = async (session: Session, search?: string): Promise<AlertsOutput> =>
   (await session.connect()).ask(AlertsOutputSchema, (api, at) => api.alerts.list.query(search ? { search } : undefined, at));
@@ -163,9 +164,18 @@ const channelSetCommand: AddCommand = (run) =>
         const [url, secret] = options.urlStdin ? lines : [options.url, ...lines];
         const { kind, from, to, severity } = options;
         const input = checkInput(PutChannelInputSchema, { name, kind, url, secret, from, to, severity, quiet: quietOf(options) });
-        const put = await (await session.connect()).ask(PutChannelOutputSchema, (api, at) => api.alerts.putChannel.mutate(input, at));
-        const made = put.secret === null ? '' : `\nIts messages are signed with this secret, which is not shown again:\n  ${put.secret}\n`;
-        show(session, put, () => `${channelsView([put.channel], session)}${made}\nTry it: quorate alert channel test ${name}\n`);
+        const client = await session.connect();
+        const newSecret = 'To set a new signing secret, run this command again with --secret-stdin.';
+        const noteOn = (generated: string | null): string => {
+          if (generated !== null) return `\nIts messages are signed with this secret, which is not shown again:\n  ${generated}\n`;
+          return kind === 'webhook' && secret === undefined ? `\nThe channel keeps its signing secret, which cannot be shown again. ${newSecret}\n` : '';
+        };
+        await showSecret(session, {
+          create: () => client.ask(PutChannelOutputSchema, (api, at) => api.alerts.putChannel.mutate(input, at)),
+          view: (put) => `${channelsView([put.channel], session)}${noteOn(put.secret)}\nTry it: quorate alert channel test ${name}\n`,
+          recover: (put) =>
+            put.secret === null ? 'The channel was saved.' : `The channel was saved, but its signing secret cannot be shown again. ${newSecret}`,
+        });
       }),
     );
 

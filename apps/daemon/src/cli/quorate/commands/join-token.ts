@@ -1,9 +1,11 @@
 import { CreateJoinTokenOutputSchema, ListJoinTokensOutputSchema, RevokeJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { Session } from '../session';
 import { olderLine } from '../view/table';
 import { createdTokenView, tokensView } from '../view/tokens';
 import { type AddCommand, noun, show, verb } from './command';
 import { type ListOptions, showPages, withSearch } from './paging';
+import { revokeUndelivered, showSecret } from './show-secret';
 
 type CreateOptions = { readonly ttl?: string; readonly maxUses?: string; readonly name?: string; readonly standby?: boolean };
 
@@ -21,12 +23,22 @@ const joinTokenCreateCommand: AddCommand = (run) =>
       run(async (session, options: CreateOptions) => {
         const { ttl, name, standby } = options;
         const maxUses = options.maxUses === undefined ? undefined : parseCount(options.maxUses);
-        const created = await (await session.connect()).ask(CreateJoinTokenOutputSchema, (api, at) =>
-          api.joinTokens.create.mutate({ kind: 'cluster', ttl, maxUses, name, standby }, at),
-        );
-        show(session, created, () => createdTokenView(created, session.terminal.now()));
+        await createJoinToken(session, { kind: 'cluster', ttl, maxUses, name, standby });
       }),
     );
+
+type TokenRequest = Omit<CreateOptions, 'maxUses'> & { readonly kind: 'cluster' | 'node'; readonly maxUses: number | undefined };
+
+/** Creates a join token and prints it. A token that cannot be printed is revoked. */
+export const createJoinToken = async (session: Session, request: TokenRequest): Promise<void> => {
+  const client = await session.connect();
+  const revoke = (id: string) => client.ask(RevokeJoinTokenOutputSchema, (api, at) => api.joinTokens.revoke.mutate({ id }, at));
+  await showSecret(session, {
+    create: () => client.ask(CreateJoinTokenOutputSchema, (api, at) => api.joinTokens.create.mutate(request, at)),
+    view: (created) => createdTokenView(created, session.terminal.now()),
+    recover: ({ token: { id } }) => revokeUndelivered(id, () => revoke(id), 'quorate cluster join-token revoke'),
+  });
+};
 
 const parseCount = (text: string): number => {
   if (/^[1-9]\d{0,5}$/.test(text)) return Number(text);

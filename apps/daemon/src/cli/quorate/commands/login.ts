@@ -12,6 +12,7 @@ import type { Session } from '../session';
 import { endpointOf, splitEndpoints } from '../transport/target';
 import { until } from '../view/words';
 import { type AddCommand, show, verb } from './command';
+import { revokeApiToken } from './token';
 
 type LoginOptions = PersonOptions & { readonly ttl: string };
 type Login = { readonly credential: Credential; readonly client: QuorateClient };
@@ -46,22 +47,29 @@ const login = async (session: Session, options: LoginOptions): Promise<void> => 
   );
   const endpoints = where.targets.flatMap((target) => (target.kind === 'endpoint' ? [endpointOf(target)] : []));
   const token = await givenToken(session.options);
-  const { credential, client } = await (token === undefined ? loginWithPassword(session, where, options) : loginWithToken(session, where, token));
-  const context: Context = {
-    endpoints,
-    known: client.knownUrls().filter((url) => !endpoints.includes(url)),
-    caFingerprint: where.trust.caFingerprint ?? null,
-    caFile: where.trust.caFile === undefined ? null : path.resolve(where.trust.caFile),
-    credential,
+  const save = async ({ credential, client }: Login): Promise<Credential> => {
+    const context: Context = {
+      endpoints,
+      known: client.knownUrls().filter((url) => !endpoints.includes(url)),
+      caFingerprint: where.trust.caFingerprint ?? null,
+      caFile: where.trust.caFile === undefined ? null : path.resolve(where.trust.caFile),
+      credential,
+    };
+    const now = await session.contexts.read();
+    await session.contexts.write({ ...withContext(now, name, context), current: name });
+    return credential;
   };
-  const now = await session.contexts.read();
-  await session.contexts.write({ ...withContext(now, name, context), current: name });
+  await session.contexts.checkWritable();
+  const credential = token === undefined ? await loginWithPassword(session, { where, save }, options) : await save(await loginWithToken(session, where, token));
   const answer = { context: name, endpoints, name: credential.name, role: credential.role, expiresAt: credential.expiresAt };
   const expiry = credential.expiresAt === null ? '' : `; the sign-in ends ${until(credential.expiresAt, session.terminal.now())}`;
   show(session, answer, () => `signed in as ${credential.name} (${credential.role}), context ${name}${expiry}\n`);
 };
 
-const loginWithPassword = async (session: Session, where: Where, options: LoginOptions): Promise<Login> => {
+type Destination = { readonly where: Where; readonly save: (login: Login) => Promise<Credential> };
+
+/** The previous token of the context is revoked only after the new token is saved. */
+const loginWithPassword = async (session: Session, { where, save }: Destination, options: LoginOptions): Promise<Credential> => {
   const { person } = await readPerson(session, options);
   return withSignIn(session, { where, person }, async ({ client, answer: { user } }) => {
     if (user.mustChangePassword) {
@@ -72,10 +80,14 @@ const loginWithPassword = async (session: Session, where: Where, options: LoginO
     }
     const input = { name: `quorate login on ${hostname()}`.slice(0, 80), role: user.role, ttl: options.ttl };
     const { token, plaintext } = await client.ask(CreateApiTokenOutputSchema, (api, at) => api.access.tokens.create.mutate(input, at));
+    const credential = { token: plaintext, tokenId: token.id, name: user.userName, role: token.role, expiresAt: token.expiresAt };
+    await save({ client, credential }).catch(async (cause: unknown) => {
+      throw new AppError('SECRET_NOT_DELIVERED', { message: 'cannot save the new token', hint: await revokeApiToken(client, token.id), cause });
+    });
     const former = where.context?.credential?.tokenId ?? null;
     // What it replaces would expire by itself.
     if (former !== null) await client.ask(RevokeApiTokenOutputSchema, (api, at) => api.access.tokens.revoke.mutate({ id: former }, at)).catch(() => undefined);
-    return { client, credential: { token: plaintext, tokenId: token.id, name: user.userName, role: token.role, expiresAt: token.expiresAt } };
+    return credential;
   });
 };
 

@@ -1,10 +1,9 @@
-import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
 import { DrainNodeOutputSchema, ListNodesOutputSchema, NamedNodeSchema, type Node, NodeSchema, RemoveNodeOutputSchema } from '@quorate/core/api/nodes';
 import type { Session } from '../session';
 import { pairs, table } from '../view/table';
-import { createdTokenView } from '../view/tokens';
 import { bytes, count, moment } from '../view/words';
 import { type AddCommand, checkInput, confirm, noun, show, verb, wholeNumber } from './command';
+import { createJoinToken } from './join-token';
 
 const NAME = ['<name>', 'as "quorate node list" shows it'] as const;
 
@@ -125,9 +124,7 @@ const tokenCreateCommand: AddCommand = (run) =>
     .action(
       run(async (session, { ttl, name, ...options }: TokenOptions) => {
         const maxUses = options.maxUses === undefined ? undefined : wholeNumber('--max-uses', options.maxUses);
-        const client = await session.connect();
-        const created = await client.ask(CreateJoinTokenOutputSchema, (api, at) => api.joinTokens.create.mutate({ kind: 'node', ttl, maxUses, name }, at));
-        show(session, created, () => createdTokenView(created, session.terminal.now()));
+        await createJoinToken(session, { kind: 'node', ttl, maxUses, name });
       }),
     );
 

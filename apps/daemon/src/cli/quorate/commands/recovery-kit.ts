@@ -1,8 +1,9 @@
-import { readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { type CreateRecoveryKitOutput, CreateRecoveryKitOutputSchema, type RecoveryKitState, RecoveryKitStateSchema } from '@quorate/core/api/recovery-kit';
 import { AppError } from '@quorate/core/errors/app-error';
 import { assertNever } from '@quorate/core/errors/assert-never';
 import type { KitProblem } from '@quorate/core/recovery/kit';
+import { deliverSecret, secretFile } from '../../secret-output';
 import type { QuorateClient } from '../client';
 import { chooseWhere } from '../context/connection';
 import { type PersonOptions, readPerson, withPerson } from '../context/person';
@@ -33,10 +34,11 @@ Examples:
     .action(
       run(async (session, options: CreateOptions) => {
         const { out } = options;
-        await requireNew(out);
-        const made = await create(session, options);
-        await save(out, made);
-        const { fileName: _name, kit } = made;
+        const { kit } = await deliverSecret(secretFile(out, 'reject'), {
+          create: () => create(session, options),
+          format: (created) => `${JSON.stringify(created.kit, null, 2)}\n`,
+          recover: () => 'The cluster recorded a recovery kit that you do not have. Run the command again with another --out file.',
+        });
         const facts = { file: out, clusterId: kit.clusterId, caFingerprint: kit.caFingerprint, createdAt: kit.createdAt };
         show(session, facts, () => `Written to ${out}.\nTry it where quorated is installed: quorated recovery-kit open ${out}\n`);
       }),
@@ -68,24 +70,6 @@ const passphraseOf = async (session: Session, { passphraseFile }: CreateOptions,
   const first = await askSecret(session, 'Passphrase of the new kit: ', instead);
   if ((await askSecret(session, 'Again: ', instead)) === first) return first;
   throw new AppError('INVALID_INPUT', { message: 'the two passphrases differ; nothing was done' });
-};
-
-/** Before anything is made. Throws INVALID_INPUT. */
-const requireNew = async (file: string): Promise<void> => {
-  if ((await stat(file).catch(() => null)) === null) return;
-  throw new AppError('INVALID_INPUT', { message: `--out: ${file} exists already`, hint: 'Name a new file; an older kit is not overwritten.' });
-};
-
-/** Has its name only when it is whole. */
-const save = async (file: string, { kit }: CreateRecoveryKitOutput): Promise<void> => {
-  const part = `${file}.part`;
-  try {
-    await writeFile(part, `${JSON.stringify(kit, null, 2)}\n`, { mode: 0o600, flush: true });
-    await rename(part, file);
-  } catch (cause) {
-    await rm(part, { force: true });
-    throw new AppError('INVALID_INPUT', { message: `cannot write ${file}`, cause });
-  }
 };
 
 const recoveryKitShowCommand: AddCommand = (run) =>

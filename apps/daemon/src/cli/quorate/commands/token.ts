@@ -3,12 +3,14 @@ import { CreateApiTokenOutputSchema, ListApiTokensOutputSchema, RevokeApiTokenOu
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { Command, Option } from 'commander';
 import type { z } from 'zod';
-import { writeFileAtomic } from '../../../kit/atomic-file';
+import { deliverSecret, secretFile } from '../../secret-output';
+import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { apiTokensView, createdApiTokenView } from '../view/access';
 import { olderLine } from '../view/table';
 import { type AddCommand, askSecret, confirm, noun, show, verb } from './command';
 import { type ListOptions, showPages, withSearch } from './paging';
+import { revokeUndelivered, showSecret } from './show-secret';
 
 type CreateOptions = {
   readonly name?: string;
@@ -28,7 +30,7 @@ const tokenCreateCommand: AddCommand = (run) =>
     .option('--scope <nouns>', `only these nouns, separated by commas: ${SCOPES.join(', ')}`)
     .option('--ttl <duration>', 'how long it is good for, 5m to 366d (default 90d)')
     .option('--no-expiry', 'good until it is revoked; whoever is signed in is asked for the password')
-    .option('--to <file>', 'write it to this file, mode 0600, instead of showing it')
+    .option('--to <file>', 'write it to this file, mode 0600, instead of showing it; an existing file is replaced')
     .addHelpText(
       'after',
       `
@@ -48,20 +50,25 @@ Examples:
         if (name === undefined)
           throw new AppError('INVALID_INPUT', { message: 'what the token is for is missing', hint: 'Name it: quorate token create "CI" …' });
         const input = { name, role, scopes: parseScopes(options.scope), ttl: options.expiry ? ttl : null };
-        const created = await create(session, input);
-        if (to === undefined) return show(session, created, () => createdApiTokenView(created.token, created.plaintext, session.terminal.now()));
-        await writeFileAtomic(to, `${created.plaintext}\n`).catch((cause: unknown) => {
-          throw new AppError('INVALID_INPUT', { message: `cannot write ${to}; the token ${created.token.id} was made: revoke it`, cause });
-        });
+        const client = await session.connect();
+        const delivery = { create: () => create(session, client, input), recover: ({ token }: Created) => revokeApiToken(client, token.id) };
+        if (to === undefined)
+          return showSecret(session, { ...delivery, view: ({ token, plaintext }) => createdApiTokenView(token, plaintext, session.terminal.now()) });
+        const created = await deliverSecret(secretFile(to, 'replace'), { ...delivery, format: ({ plaintext }) => `${plaintext}\n` });
         return show(session, { token: created.token, file: to }, () => createdApiTokenView(created.token, `in ${to}`, session.terminal.now()));
       }),
     );
 
+type Created = z.output<typeof CreateApiTokenOutputSchema>;
+
+/** Revokes an API token that could not be delivered, and returns the advice for the user. */
+export const revokeApiToken = (client: QuorateClient, id: string): Promise<string> =>
+  revokeUndelivered(id, () => client.ask(RevokeApiTokenOutputSchema, (api, at) => api.access.tokens.revoke.mutate({ id }, at)), 'quorate token revoke');
+
 type Input = { readonly name: string; readonly role: Role; readonly scopes?: Scope[] | undefined; readonly ttl?: string | null | undefined };
 
 /** Who is signed in proves that it is the very person, where the token outlives the session. */
-const create = async (session: Session, input: Input): Promise<z.output<typeof CreateApiTokenOutputSchema>> => {
-  const client = await session.connect();
+const create = async (session: Session, client: QuorateClient, input: Input): Promise<Created> => {
   const ask = (given: Input & { readonly password?: string }) =>
     client.ask(CreateApiTokenOutputSchema, (api, at) => api.access.tokens.create.mutate(given, at));
   try {

@@ -8,6 +8,7 @@ import { givenPasswordView, usersView, userView } from '../view/access';
 import { olderLine } from '../view/table';
 import { type AddCommand, confirm, noun, readSecretLines, show, verb } from './command';
 import { type ListOptions, showPages, withSearch } from './paging';
+import { showSecret } from './show-secret';
 
 const PAGE = 200;
 
@@ -40,8 +41,12 @@ const userCreateCommand: AddCommand = (run) =>
       run(async (session, { role, displayName, passwordStdin }: CreateOptions, [userName = '']) => {
         const [password] = passwordStdin === true ? await readSecretLines(session, ['password']) : [];
         const input = { userName, role, displayName, password };
-        const created = await (await session.connect()).ask(CreateUserOutputSchema, (api, at) => api.access.users.create.mutate(input, at));
-        show(session, created, () => givenPasswordView(`created ${created.user.userName} (${created.user.role})`, created.password));
+        const client = await session.connect();
+        await showSecret(session, {
+          create: () => client.ask(CreateUserOutputSchema, (api, at) => api.access.users.create.mutate(input, at)),
+          view: (created) => givenPasswordView(`created ${created.user.userName} (${created.user.role})`, created.password),
+          recover: () => `The user was created. To get a new password, run "quorate user reset-password ${userName}".`,
+        });
       }),
     );
 
@@ -101,8 +106,11 @@ const userResetPasswordCommand: AddCommand = (run) =>
         const act = 'replace the password; its sessions end';
         if (!options.yes) await confirm(session, { word: userName, doing: `resetting the password of ${userName}`, act, done: 'reset' });
         const input = { id, removeSecondFactor: options.removeSecondFactor === true };
-        const reset = await client.ask(CreateUserOutputSchema, (api, at) => api.access.users.resetPassword.mutate(input, at));
-        show(session, reset, () => givenPasswordView(`reset the password of ${reset.user.userName}`, reset.password));
+        await showSecret(session, {
+          create: () => client.ask(CreateUserOutputSchema, (api, at) => api.access.users.resetPassword.mutate(input, at)),
+          view: (reset) => givenPasswordView(`reset the password of ${reset.user.userName}`, reset.password),
+          recover: () => `The old password no longer works. To get a new password, run "quorate user reset-password ${userName}" again.`,
+        });
       }),
     );
 

@@ -9,6 +9,7 @@ import { type AdminSocket, createAdminSocket } from '../../../api/admin-socket';
 import { fakeJobs } from '../../../api/testing/fake-jobs';
 import { fakeServices } from '../../../api/testing/fake-services';
 import { silentLogger } from '../../../kit/logger';
+import { SECRET_STDOUT } from '../../secret-output';
 import { createProgram } from '../program';
 import { runQuorate } from '../run';
 import { runCommand } from '../testing/run-command';
@@ -186,7 +187,7 @@ describe('the hidden list of names', () => {
     const print = (text: string) => {
       out += text;
     };
-    const terminal = { out: print, err: () => undefined, isOutTty: false, canAsk: false, hasColor: false, columns: null };
+    const terminal = { out: print, err: () => undefined, secretOut: SECRET_STDOUT, isOutTty: false, canAsk: false, hasColor: false, columns: null };
     const asking = { ask: async () => '', askSecret: async () => '', readInput: async () => '', now: () => 0 };
     const status = await runQuorate(['__complete', kind], {
       terminal: { ...terminal, ...asking },

@@ -2,12 +2,14 @@
  * The contexts of a user: which clusters there are, whom to trust there and as whom to come. Kept in one file that only its owner may read, because
  * it holds tokens. Reads and writes that file and nothing else.
  */
+
 import { chmod, mkdir, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import type { Environment } from '../../../config/environment';
 import { readFileIfExists, writeFileAtomic } from '../../../kit/atomic-file';
+import { secretFile } from '../../secret-output';
 
 const CredentialSchema = z.object({
   /** The plaintext of an API token. */
@@ -48,12 +50,25 @@ export type ContextsFile = {
   readonly read: () => Promise<Contexts>;
   /** Replaces the file as a whole; mode 0600, its directory 0700. */
   readonly write: (contexts: Contexts) => Promise<void>;
+  /** Throws INVALID_INPUT if `write` would fail now. The file is not changed. */
+  readonly checkWritable: () => Promise<void>;
 };
 
 /** $XDG_CONFIG_HOME/quorate/config.json, else ~/.config/quorate/config.json. */
 export const createContextsFile = (env: Environment): ContextsFile => {
   const base = absolute(env.XDG_CONFIG_HOME) ?? (absolute(env.HOME) === null ? null : path.join(env.HOME ?? '', '.config'));
   const file = base === null ? null : path.join(base, 'quorate', 'config.json');
+  const inDirectory = async (write: (target: string) => Promise<void>): Promise<void> => {
+    if (file === null) throw new AppError('INVALID_INPUT', { message: 'there is no place for contexts', hint: 'Set HOME or XDG_CONFIG_HOME.' });
+    const directory = path.dirname(file);
+    try {
+      await mkdir(directory, { recursive: true, mode: 0o700 });
+      await chmod(directory, 0o700);
+      await write(file);
+    } catch (cause) {
+      throw new AppError('INVALID_INPUT', { message: `cannot write ${file}`, cause, hint: 'Correct the rights of the directory, or set XDG_CONFIG_HOME.' });
+    }
+  };
   return Object.freeze({
     path: file,
     read: async () => {
@@ -68,17 +83,12 @@ export const createContextsFile = (env: Environment): ContextsFile => {
         hint: 'Set it aside and sign in again: "quorate login".',
       });
     },
-    write: async (contexts) => {
-      if (file === null) throw new AppError('INVALID_INPUT', { message: 'there is no place for contexts', hint: 'Set HOME or XDG_CONFIG_HOME.' });
-      const directory = path.dirname(file);
-      try {
-        await mkdir(directory, { recursive: true, mode: 0o700 });
-        await chmod(directory, 0o700);
-        await writeFileAtomic(file, `${JSON.stringify(contexts, null, 2)}\n`);
-      } catch (cause) {
-        throw new AppError('INVALID_INPUT', { message: `cannot write ${file}`, cause, hint: 'Correct the rights of the directory, or set XDG_CONFIG_HOME.' });
-      }
-    },
+    write: (contexts) => inDirectory((target) => writeFileAtomic(target, `${JSON.stringify(contexts, null, 2)}\n`)),
+    checkWritable: () =>
+      inDirectory(async (target) => {
+        const probe = secretFile(`${target}.probe`, 'replace');
+        await probe.prepare().finally(probe.release);
+      }),
   });
 };
 

@@ -58,6 +58,13 @@ const called = (name: string) => fake.calls.filter((one) => one.name === name);
 const codeOf = ({ err }: { err: string }) => (JSON.parse(err) as { code: string }).code;
 
 describe('quorate login', () => {
+  it('creates no token if the configuration file cannot be written', async () => {
+    const args = ['login', ...pin(), '--user', 'ada', '--password-stdin'];
+    const { status, err } = await quorate(args, { input: `${PASSWORD}\n`, env: { XDG_CONFIG_HOME: undefined } });
+    expect([status, called('mint')]).toEqual([64, []]);
+    expect(err).toContain('no place for contexts');
+  });
+
   it('makes a token of limited life, keeps it where only its owner reads, and ends the session', async () => {
     const { status, out, err } = await login();
     expect([status, err]).toEqual([0, '']);

@@ -10,6 +10,7 @@ export type CommandOptions = {
   /** What standard input holds. */
   readonly input?: string;
   readonly raw?: Terminal['raw'];
+  readonly secretOut?: Partial<Terminal['secretOut']>;
   readonly isOutTty?: boolean;
   readonly hasColor?: boolean;
   readonly columns?: number;
@@ -34,6 +35,13 @@ export const runCommand = async (args: readonly string[], options: CommandOption
     out: (text) => {
       out += text;
       options.onOut?.(out);
+    },
+    secretOut: {
+      name: 'standard output',
+      prepare: async () => undefined,
+      write: async (text) => terminal.out(text),
+      release: async () => undefined,
+      ...options.secretOut,
     },
     err: (text) => {
       err += text;

@@ -10,8 +10,9 @@ import type { CommandResult } from './quorated';
 export const runInside = async (...args: readonly string[]): Promise<CommandResult> => {
   const texts = { stdout: '', stderr: '' };
   const spies = (['stdout', 'stderr'] as const).map((name) =>
-    vi.spyOn(process[name], 'write').mockImplementation((text) => {
+    vi.spyOn(process[name], 'write').mockImplementation((text, done: unknown) => {
       texts[name] += String(text);
+      if (typeof done === 'function') done();
       return true;
     }),
   );
