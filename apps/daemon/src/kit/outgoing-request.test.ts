@@ -2,7 +2,7 @@ import dns from 'node:dns/promises';
 import { once, setMaxListeners } from 'node:events';
 import { createServer, type IncomingMessage } from 'node:http';
 import { syncBuiltinESMExports } from 'node:module';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, createServer as createTcpServer } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { openDownload, sendOutgoing } from './outgoing-request';
 import { DIRECT, parseProxySettings } from './proxy-settings';
@@ -109,6 +109,15 @@ describe('a request through a proxy', () => {
     await expect(send()).rejects.toMatchObject({ code: 'HOST_UNREACHABLE', message: `${name} did not open a connection to public.test:443 (status 403)` });
     await proxy.stop();
     await expect(send()).rejects.toThrow(`the connection to ${name} failed: ECONNREFUSED`);
+  });
+
+  it('closes its tunnel if it is cancelled during the TLS handshake', async () => {
+    const silent = createTcpServer((socket) => socket.once('data', () => stop.abort(new Error('cancelled'))).on('error', () => undefined));
+    const stop = new AbortController();
+    await once(silent.listen(0, '127.0.0.1'), 'listening');
+    const url = `https://public.test:${(silent.address() as AddressInfo).port}/`;
+    await expect(sendOutgoing({ ...proxied(), url, signal: openPass(stop.signal) }).finally(() => silent.close())).rejects.toThrow('cancelled');
+    await expect.poll(proxy.connections).toBe(0);
   });
 
   it('closes its connection to a silent proxy when it is cancelled', async () => {

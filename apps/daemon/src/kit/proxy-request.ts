@@ -1,5 +1,6 @@
 /** Sends HTTP requests through a forward proxy: https in a CONNECT tunnel, and http in absolute form (RFC 9112, 3.2.2). */
 
+import { once } from 'node:events';
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { checkServerIdentity, type PeerCertificate } from 'node:tls';
@@ -60,12 +61,14 @@ export const isProxyFailure = (error: unknown): error is AppError => isAppError(
 export class TunnelAgent extends HttpsProxyAgent<string> {
   readonly #proxy: ForwardProxy;
   readonly #ca: string | undefined;
+  readonly #signal: AbortSignal | undefined;
 
   constructor(proxy: ForwardProxy, { ca, keepAlive = false, signal }: TunnelOptions) {
     // The credentials go into a header, because the library prints its proxy URL when DEBUG is set.
     super(proxy.origin, { headers: { ...proxy.authorization }, keepAlive, signal });
     this.#proxy = proxy;
     this.#ca = ca;
+    this.#signal = signal;
   }
 
   override async connect(request: ClientRequest, options: Parameters<HttpsProxyAgent<string>['connect']>[1]): Promise<Socket> {
@@ -80,10 +83,19 @@ export class TunnelAgent extends HttpsProxyAgent<string> {
       checkServerIdentity: (_name: string, certificate: PeerCertificate) => checkServerIdentity(host, certificate),
     };
     const socket = await super.connect(request, { ...options, ...tlsOptions }).catch((cause: unknown) => Promise.reject(proxyUnreachable(this.#proxy, cause)));
-    if (status === 200) return socket;
-    // The library would present the proxy's rejection as a response from the destination.
-    socket.destroy();
-    throw proxyRejected(this.#proxy, { target: `${host}:${options.port}`, status });
+    // The signal can fail the socket when no request listens to it any more. That must not be an uncaught error.
+    socket.on('error', () => undefined);
+    try {
+      // The library would present the proxy's rejection as a response from the destination.
+      if (status !== 200) throw proxyRejected(this.#proxy, { target: `${host}:${options.port}`, status });
+      // Node.js 24 discards a socket that has unread data, such as a fast server's handshake reply. The library returns
+      // the socket during the handshake (findings/https-proxy-agent-node-24.sh).
+      await once(socket, 'secureConnect', { signal: this.#signal });
+      return socket;
+    } catch (error) {
+      socket.destroy();
+      throw error;
+    }
   }
 }
 
