@@ -1,10 +1,12 @@
 import dns from 'node:dns/promises';
-import { once, setMaxListeners } from 'node:events';
+import { getEventListeners, once, setMaxListeners } from 'node:events';
 import { createServer, type IncomingMessage } from 'node:http';
 import { syncBuiltinESMExports } from 'node:module';
 import { type AddressInfo, createServer as createTcpServer } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { sendHttp } from './http-send';
 import { openDownload, sendOutgoing } from './outgoing-request';
+import { TunnelAgent } from './proxy-request';
 import { DIRECT, parseProxySettings } from './proxy-settings';
 import { openPass } from './testing/open-pass';
 import { startTestProxy, type TestProxy } from './testing/test-proxy';
@@ -109,6 +111,14 @@ describe('a request through a proxy', () => {
     await expect(send()).rejects.toMatchObject({ code: 'HOST_UNREACHABLE', message: `${name} did not open a connection to public.test:443 (status 403)` });
     await proxy.stop();
     await expect(send()).rejects.toThrow(`the connection to ${name} failed: ECONNREFUSED`);
+  });
+
+  it('leaves no listener on a long-lived signal of the agent', async () => {
+    proxy.rejectWith = 403;
+    const { signal: closed } = new AbortController();
+    const agent = new TunnelAgent({ origin: proxy.origin, variable: 'HTTPS_PROXY', authorization: {} }, { signal: closed });
+    await expect(sendHttp({ url: 'https://public.test/', options: { agent } })).rejects.toThrow('status 403');
+    expect(getEventListeners(closed, 'abort')).toEqual([]);
   });
 
   it('closes its tunnel if it is cancelled during the TLS handshake', async () => {

@@ -13,11 +13,12 @@ import { sendHttp } from './http-send';
 import { describeProxy, type ForwardProxy } from './proxy-settings';
 
 type HttpRequest = Omit<Parameters<typeof sendHttp>[0], 'url'> & { readonly url: URL };
+type ConnectOptions = Parameters<HttpsProxyAgent<string>['connect']>[1];
 type TunnelOptions = {
   /** PEM certificates that replace the default CAs for the destination. They do not apply to an https proxy. */
   readonly ca?: string;
   readonly keepAlive?: boolean;
-  /** Closes the connections to the proxy, including one whose CONNECT request has no response yet. */
+  /** Closes tunnels that are still being opened. An open tunnel belongs to its request, or to the agent's pool. */
   readonly signal?: AbortSignal | undefined;
 };
 
@@ -65,13 +66,28 @@ export class TunnelAgent extends HttpsProxyAgent<string> {
 
   constructor(proxy: ForwardProxy, { ca, keepAlive = false, signal }: TunnelOptions) {
     // The credentials go into a header, because the library prints its proxy URL when DEBUG is set.
-    super(proxy.origin, { headers: { ...proxy.authorization }, keepAlive, signal });
+    super(proxy.origin, { headers: { ...proxy.authorization }, keepAlive });
     this.#proxy = proxy;
     this.#ca = ca;
     this.#signal = signal;
   }
 
-  override async connect(request: ClientRequest, options: Parameters<HttpsProxyAgent<string>['connect']>[1]): Promise<Socket> {
+  override async connect(request: ClientRequest, options: ConnectOptions): Promise<Socket> {
+    this.#signal?.throwIfAborted();
+    // Each tunnel gets its own signal, because a socket never removes its listener from a long-lived one.
+    const opening = new AbortController();
+    const cancel = (): void => opening.abort();
+    this.#signal?.addEventListener('abort', cancel);
+    try {
+      return await this.#openTunnel(request, options, opening.signal);
+    } finally {
+      this.#signal?.removeEventListener('abort', cancel);
+    }
+  }
+
+  async #openTunnel(request: ClientRequest, options: ConnectOptions, signal: AbortSignal): Promise<Socket> {
+    // The library passes these options to the socket for the proxy as soon as `connect` is called.
+    this.connectOpts = Object.assign({}, this.connectOpts, { signal });
     const host = options.host ?? '';
     let status = 0;
     request.once('proxyConnect', (response: { statusCode: number }) => {
@@ -90,7 +106,7 @@ export class TunnelAgent extends HttpsProxyAgent<string> {
       if (status !== 200) throw proxyRejected(this.#proxy, { target: `${host}:${options.port}`, status });
       // Node.js 24 discards a socket that has unread data, such as a fast server's handshake reply. The library returns
       // the socket during the handshake (findings/https-proxy-agent-node-24.sh).
-      await once(socket, 'secureConnect', { signal: this.#signal });
+      await once(socket, 'secureConnect', { signal });
       return socket;
     } catch (error) {
       socket.destroy();
