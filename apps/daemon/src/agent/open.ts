@@ -28,6 +28,7 @@ export const openParts = async (here: AgentHere, config: Config['node']): Promis
     launcher,
     claims,
     pathOf: pools.pathOf,
+    makeVolume: pools.make,
     removeVolume: ({ pool, name }) => pools.driverOf(pool).remove(name),
     updateSeed: seeds.update,
     networks,

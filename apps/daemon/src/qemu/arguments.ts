@@ -2,6 +2,7 @@
  * The command line of a machine. QEMU reads a comma as the start of another option, so paths go in as JSON only; what takes no JSON gets the constant name of a
  * file in the directory that QEMU runs in.
  */
+import { withoutPadding } from '@quorate/core/compute/guest-memory';
 import type { VmSpec, Volume } from '@quorate/core/compute/vm';
 import type { Qemu } from './probe';
 
@@ -79,5 +80,8 @@ export const hardwareOf = ({ cpus, memoryBytes, disks, nics, iso }: VmSpec): str
   `processors: ${cpus}, memory: ${memoryBytes / 2 ** 20} MiB, disks: ${disks.length}, network cards: ${nics.length}, ISO: ${iso?.image ?? 'none'}`;
 
 /** Whether a process that began with one spec is what the other describes. */
-export const isSameMachine = (one: VmSpec, other: VmSpec): boolean =>
-  hardwareOf(one) === hardwareOf(other) && JSON.stringify(one.nics) === JSON.stringify(other.nics);
+export const isSameMachine = (one: VmSpec, other: VmSpec): boolean => {
+  // A VM that was migrated to this node while the node ran 0.3.2 has the padding in the spec of its process.
+  const configuredHardware = (spec: VmSpec): string => hardwareOf({ ...spec, memoryBytes: withoutPadding(spec.memoryBytes) });
+  return configuredHardware(one) === configuredHardware(other) && JSON.stringify(one.nics) === JSON.stringify(other.nics);
+};

@@ -32,7 +32,7 @@ export const writeEmptyDisk = async ({ path, format, sizeBytes, base }: Wish): P
   }
 };
 
-/** All of the file that is not zero. */
+/** The parts of the file that are written. The rest is zero. */
 const qcow2Of = (size: number, base: Wish['base']) => {
   const entries = Math.ceil(size / BYTES_PER_L1_ENTRY);
   const length = L1_TABLE + 8 * entries;
@@ -57,7 +57,8 @@ const qcow2Of = (size: number, base: Wish['base']) => {
   }
   const table = Buffer.alloc(8);
   table.writeBigUInt64BE(BigInt(COUNTS));
-  const usedOnce = Buffer.alloc(2 * Math.ceil(length / CLUSTER), Buffer.of(0, 1));
+  // QEMU rewrites this cluster as a whole. If part of it were a hole, QEMU could not flush the disk in a full pool.
+  const usedOnce = Buffer.alloc(CLUSTER).fill(Buffer.of(0, 1), 0, 2 * Math.ceil(length / CLUSTER));
   const pieces = [
     { at: 0, bytes: Buffer.concat([header, extensions, name]) },
     { at: COUNTS_TABLE, bytes: table },

@@ -1,4 +1,5 @@
 /** What two QEMUs are told so that a guest goes from one to the other. Each speaks through sockets in its own directory, and knows nothing of a network. */
+import { mustPauseToMigrate } from '@quorate/core/compute/guest-memory';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import { diskNode } from './arguments';
@@ -20,6 +21,10 @@ const MigrationSchema = z.object({
   ram: z.object({ remaining: z.number(), total: z.number() }).optional(),
 });
 const NodesSchema = z.array(z.object({ 'node-name': z.string() }));
+const VersionSchema = z.object({ qemu: z.object({ major: z.number(), minor: z.number(), micro: z.number() }) });
+const KvmSchema = z.object({ enabled: z.boolean() });
+/** Five announcements within about a second. These are the defaults of QEMU's migration parameters `announce-*`. */
+const ANNOUNCEMENTS = { rounds: 5, initial: 50, step: 100, max: 550 };
 const OVER = ['none', 'completed', 'failed', 'cancelled'];
 
 type How = { readonly disks: readonly number[]; readonly signal: AbortSignal; readonly onPercent: (percent: number) => void };
@@ -28,6 +33,25 @@ const enable = (qmp: Qmp, ...names: string[]) =>
   qmp.run('migrate-set-capabilities', { capabilities: names.map((capability) => ({ capability, state: true })) });
 const migrationOf = async (qmp: Qmp, signal: AbortSignal) => MigrationSchema.parse(await qmp.run('query-migrate', {}, { signal, timeoutMs: null }));
 const mirrorsOf = async (qmp: Qmp) => MirrorsSchema.parse(await qmp.run('query-block-jobs')).filter(({ device }) => device.startsWith(MIRROR));
+
+/** Whether the guest must be paused before its memory is sent. Asks the process, because the installed QEMU can be newer. */
+export const mustPauseGuest = async (qmp: Qmp, memoryBytes: number): Promise<boolean> => {
+  const { major, minor, micro } = VersionSchema.parse(await qmp.run('query-version')).qemu;
+  const { enabled } = KvmSchema.parse(await qmp.run('query-kvm'));
+  return mustPauseToMigrate({ accel: enabled ? 'kvm' : 'tcg', version: `${major}.${minor}.${micro}` }, memoryBytes);
+};
+
+/**
+ * Announces the guest's MAC addresses, so that switches learn where the VM is. Call this after `cont`: QEMU queues the
+ * frames of a paused guest and sends them all at once, so that one moment of packet loss drops all of them.
+ */
+export const announceGuest = async (qmp: Qmp): Promise<void> => void (await qmp.run('announce-self', ANNOUNCEMENTS));
+
+/** Resumes the guest and announces it, because this can be the first time that the guest runs on this node. */
+export const resumeGuest = async (qmp: Qmp, signal?: AbortSignal): Promise<void> => {
+  await qmp.run('cont', {}, { signal });
+  await announceGuest(qmp);
+};
 
 /** Of the target, before anything comes. */
 export const expectGuest = async (qmp: Qmp, disks: readonly number[]): Promise<void> => {

@@ -42,6 +42,12 @@ export const findQemu = async (dir: string): Promise<QemuProcess | null> => {
   return pid === undefined ? null : identify(Number(pid));
 };
 
+/** The guest memory size in bytes that the process was started with, read from its command line. Undefined if the process has exited. */
+export const memoryBytesOf = ({ pid }: QemuProcess): number | undefined => {
+  const bytes = /\0-m\0(\d+)B\0/.exec(read(`/proc/${pid}/cmdline`))?.[1];
+  return bytes === undefined ? undefined : Number(bytes);
+};
+
 export const isAlive = ({ pid, startTime }: QemuProcess): Promise<boolean> => isProcessAlive(pid, startTime);
 
 /** Steps of a wait for what usually takes some milliseconds: a sixteenth of the time so far. */

@@ -16,6 +16,8 @@ export const MoveMarkSchema = z.object({
   peer: z.string().max(64),
   generation: z.number().int(),
   volumes: z.array(VolumeSchema).max(256),
+  /** The temporary volume, one of `volumes`, that receives the memory of a VM that a failed disk write has paused. */
+  savedMemory: VolumeSchema.optional(),
 });
 export type MoveMark = z.infer<typeof MoveMarkSchema>;
 
@@ -27,8 +29,14 @@ const LuggageSchema = z.object({
   consoleLog: z.base64().max(65_536),
 });
 
-const HostSchema = z.object({ accel: z.enum(['kvm', 'tcg']), version: z.string(), processor: z.string() });
+/** Version 2 (Quorate 0.4.0) added `memoryBytes` and `savedMemory`, and a source that pauses the guest when necessary. */
+export const MIGRATION_PROTOCOL = 2;
+
+const HostSchema = z.object({ accel: z.enum(['kvm', 'tcg']), version: z.string(), processor: z.string(), protocol: z.number().int().default(1) });
 export type MoveHost = z.infer<typeof HostSchema>;
+
+/** The actual memory size of the source's process, which the target's process must match. Absent: the size in the spec. */
+const MemoryBytesSchema = z.number().int().positive().optional();
 
 const Nothing = z.object({});
 const OfMove = FencedSchema.extend({ attempt: AttemptSchema });
@@ -41,9 +49,16 @@ export const moveCalls = {
   /** Target: keeps the spec, marked. */
   expect: nodeCall('move.expect', FencedSchema.extend({ spec: VmSpecSchema, mark: MoveMarkSchema }), Nothing),
   /** Source: marks it; a guest that is not moved live is shut down, and has `waitMs` for that. */
-  leave: nodeCall('move.leave', FencedSchema.extend({ mark: MoveMarkSchema, isLive: z.boolean(), waitMs: z.number().int().positive() }), LuggageSchema),
+  leave: nodeCall(
+    'move.leave',
+    FencedSchema.extend({ mark: MoveMarkSchema, isLive: z.boolean(), waitMs: z.number().int().positive(), memoryBytes: MemoryBytesSchema }),
+    LuggageSchema.extend({
+      /** The source will pause the guest while it sends the memory (see guest-memory.ts). */
+      pausesGuest: z.boolean().default(false),
+    }),
+  ),
   /** Target: begins the process that takes the memory, if there is any to take. */
-  prepare: nodeCall('move.prepare', WithDisks.extend({ luggage: LuggageSchema }), Nothing),
+  prepare: nodeCall('move.prepare', WithDisks.extend({ luggage: LuggageSchema, memoryBytes: MemoryBytesSchema }), Nothing),
   /** Source: answers when the copies have caught up. They are kept so. */
   mirror: nodeCall('move.mirror', WithDisks, Nothing),
   /** Source: answers when the guest stands still, and all of it is sent. */
@@ -56,7 +71,7 @@ export const moveCalls = {
 
 /** `disk` null: the memory. */
 const ChannelSchema = z.object({ id: VmIdSchema, attempt: AttemptSchema, disk: z.number().int().min(0).nullable() });
-/** A replica joins the two: QEMU's migration stream, or NBD. */
+/** A replica joins the two: QEMU's migration stream, or NBD. If the mark names `savedMemory`, `in` writes to that volume. */
 export const moveStreams = { out: nodeStream('move.out', ChannelSchema), in: nodeStream('move.in', ChannelSchema) };
 
 const VerdictSchema = z.discriminatedUnion('is', [

@@ -30,13 +30,19 @@ export const planMove = (spec: VmSpec, { attempt, isSameNode, pool, isShared }: 
   return { spec: { ...spec, disks, seed: spec.seed && moved(spec.seed, null) }, copies };
 };
 
-type Circumstances = MovePlan & { readonly hosts: readonly [MoveHost, MoveHost]; readonly isSameNode: boolean; readonly isRestartNeeded: boolean };
+type Host = Omit<MoveHost, 'protocol'>;
+type Circumstances = MovePlan & { readonly hosts: readonly [Host, Host]; readonly isSameNode: boolean; readonly isRestartNeeded: boolean };
 
 /** In words; null: it can be moved while it runs. */
-export const whyNotLive = ({ spec, copies, hosts: [from, to], isSameNode, isRestartNeeded }: Circumstances): string | null => {
+export const whyNotLive = ({ spec, copies, hosts, isSameNode, isRestartNeeded }: Circumstances): string | null => {
   if (isSameNode) return 'it stays on its node';
-  if (isRestartNeeded) return 'it was edited since it started';
   if (spec.snapshots.length > 0 && copies.length > 0) return 'a copy of disks that are in use would lack their snapshots';
+  return whyMemoryCannotMigrate({ hosts, isRestartNeeded });
+};
+
+/** Why a new process on the target cannot load the memory of the source's process, or null if it can. */
+export const whyMemoryCannotMigrate = ({ hosts: [from, to], isRestartNeeded }: Pick<Circumstances, 'hosts' | 'isRestartNeeded'>): string | null => {
+  if (isRestartNeeded) return 'it was edited since it started';
   if (from.accel !== to.accel) return 'only one of the two nodes has KVM';
   if (from.accel === 'kvm' && from.processor !== to.processor) return 'the two nodes have different processors';
   // What an emulated processor can do changes with the version.

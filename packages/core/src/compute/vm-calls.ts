@@ -15,7 +15,17 @@ export const vmCalls = {
   specs: nodeCall(
     'vm.specs',
     One.partial(),
-    z.object({ vms: z.array(z.object({ spec: VmSpecSchema, status: VmStatusSchema, fence: FencedSchema.shape.fence })) }),
+    z.object({
+      vms: z.array(
+        z.object({
+          spec: VmSpecSchema,
+          status: VmStatusSchema,
+          fence: FencedSchema.shape.fence,
+          /** The actual memory size of the VM's process (see guest-memory.ts). Absent without a process, and on 0.3.2 nodes. */
+          processMemoryBytes: z.number().int().positive().optional(),
+        }),
+      ),
+    }),
   ),
   /** Keeps the spec, on disk; a process that runs stays as it is. */
   define: nodeCall('vm.define', FencedSchema.extend({ spec: VmSpecSchema }), VmStatusSchema),

@@ -126,6 +126,9 @@ export type VmState = z.infer<typeof VmStateSchema>;
 /** Whether a process holds its disks. */
 export const hasProcess = (state: ProcessState): boolean => state !== 'stopped' && state !== 'powered-off' && state !== 'crashed';
 
+/** Whether QEMU has paused the guest because a disk write failed. QEMU retries the write when the guest resumes. */
+export const isPausedByDisk = (state: ProcessState): boolean => state === 'out-of-space' || state === 'io-error';
+
 export const VmStatusSchema = z.object({
   id: VmIdSchema,
   state: z.enum(PROCESS_STATES),

@@ -10,9 +10,10 @@ import { createOneAtATime } from '../../kit/one-at-a-time';
 import { FILES, isSameMachine } from '../../qemu/arguments';
 import { diskCounters, failedDisk } from '../../qemu/disks';
 import { describeExit, logSize } from '../../qemu/exit-report';
-import { connectMonitor, isAlive, isGoneWithin, type QemuProcess, usageOf } from '../../qemu/process';
+import { connectMonitor, isAlive, isGoneWithin, memoryBytesOf, type QemuProcess, usageOf } from '../../qemu/process';
 import type { Qmp } from '../../qemu/qmp';
 import { createSerial, type Serial } from '../../qemu/serial';
+import { reserveSpace, usingReservedSpace } from './full-pool';
 import type { Surroundings } from './needs';
 import type { MachineRecord } from './record';
 import { createSamples, SAMPLE_EVERY_MS, type Samples } from './samples';
@@ -155,7 +156,7 @@ export class Machine {
       const { record } = this;
       const how = this.written === null ? first : 'write';
       if (record === this.written || how === null) return;
-      await this.around.records[how](record);
+      await usingReservedSpace(this.dir, async () => this.around.records[how](record));
       this.written = record;
     }, NEVER);
   }
@@ -207,6 +208,11 @@ export class Machine {
   /** The monitor of its process. Throws VM_STATE where there is none. */
   monitor(wish: string): Qmp {
     return this.live?.qmp ?? this.refuse(wish);
+  }
+
+  /** The actual memory size of the VM's process in bytes. Throws VM_STATE if the VM has no process. */
+  processMemoryBytes(): number {
+    return (this.live && memoryBytesOf(this.live.process)) ?? this.refuse('its process has exited');
   }
 
   /** Follows a process until it is gone. Resolves once its monitor is connected, which proves nothing yet; to null when it ended first. */
@@ -284,6 +290,7 @@ export class Machine {
     const { clock, networks } = this.around;
     if (live.qmp === null) return;
     void this.markAlive();
+    if (this.record.state === 'running' && this.record.move === null) reserveSpace(this.dir);
     const silent = setTimeout(() => {
       // Saving its memory keeps QEMU from answering, too.
       if (this.live === live && this.isIdle) this.passing ??= 'unresponsive';

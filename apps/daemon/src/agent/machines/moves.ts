@@ -3,20 +3,34 @@ import { chmodSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { cpus } from 'node:os';
 import { join } from 'node:path';
 import { Duplex, PassThrough } from 'node:stream';
-import { type MoveMark, type MoveVerdict, moveAsks, moveCalls, moveStreams } from '@quorate/core/compute/move-calls';
-import { isAmong, ownVolumesOf, type Volume } from '@quorate/core/compute/vm';
+import { MIGRATION_PROTOCOL, type MoveMark, type MoveVerdict, moveAsks, moveCalls, moveStreams } from '@quorate/core/compute/move-calls';
+import { isAmong, isPausedByDisk, ownVolumesOf, type Volume } from '@quorate/core/compute/vm';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
+import type { z } from 'zod';
 import { withTimeout } from '../../kit/abort';
 import { joinStreams } from '../../kit/wire-stream';
 import { FILES } from '../../qemu/arguments';
-import { callOff, EXPORT_DIR, EXPORT_SOCKET, expectGuest, mirrorDisks, outSocket, receiveGuest, sendGuest } from '../../qemu/migration';
+import {
+  announceGuest,
+  callOff,
+  EXPORT_DIR,
+  EXPORT_SOCKET,
+  expectGuest,
+  mirrorDisks,
+  mustPauseGuest,
+  outSocket,
+  receiveGuest,
+  sendGuest,
+} from '../../qemu/migration';
 import type { Qmp } from '../../qemu/qmp';
 import { connectSocket, listenSocket } from '../../qemu/sockets';
 import type { AgentHere, Run } from '../here';
+import { releaseReservedSpace, reportingFullPool, reserveSpace } from './full-pool';
 import type { Machine } from './machine';
 import type { Surroundings } from './needs';
 import { claim, launch, qemuOf, stop } from './power';
 import type { MachineRecord } from './record';
+import { loadSavedMemory, openMemoryWriter } from './saved-memory';
 import { boardOf } from './snapshots';
 import type { Table } from './table';
 
@@ -28,6 +42,8 @@ type Mark = NonNullable<MachineRecord['move']>;
 type OfMove = { readonly id: string; readonly fence: string; readonly attempt: string };
 type Here = Pick<AgentHere, 'handle' | 'serve'>;
 
+const monitorOf = (machine: Machine): Qmp => machine.monitor('its process has ended while it was moved');
+
 export const handleMoves = ({ handle, serve }: Here, around: Surroundings, table: Table): void => {
   const { get, find, change } = table;
   /** A step of the move that the machine is marked for. It ends when that is decided. */
@@ -38,7 +54,6 @@ export const handleMoves = ({ handle, serve }: Here, around: Surroundings, table
       return {};
     });
   };
-  const monitorOf = (machine: Machine): Qmp => machine.monitor('its process has ended while it was moved');
   const telling =
     ({ progress }: Run, words: string) =>
     (percent: number) =>
@@ -46,7 +61,7 @@ export const handleMoves = ({ handle, serve }: Here, around: Surroundings, table
 
   handle(moveCalls.host, async () => {
     const { accel, version } = qemuOf(around);
-    return { accel, version, processor: cpus()[0]?.model ?? '' };
+    return { accel, version, processor: cpus()[0]?.model ?? '', protocol: MIGRATION_PROTOCOL };
   });
   handle(moveCalls.expect, (input, run) =>
     change(input, run.signal, async (machine) => {
@@ -55,35 +70,32 @@ export const handleMoves = ({ handle, serve }: Here, around: Surroundings, table
       return {};
     }),
   );
-  handle(moveCalls.leave, ({ mark, isLive, waitMs, ...which }, run) =>
-    change(which, run.signal, async (machine, signal) => {
-      const { state } = machine.status();
-      const isRunning = machine.live !== null;
-      if (isRunning && state !== 'running' && state !== 'paused') machine.refuse('only one that runs, is paused or is stopped can be moved');
-      const isPaused = isLive && state === 'paused';
-      await markAs(machine, { ...mark, isRunning, isPaused }, {});
-      if (isRunning && !isLive) await stop(machine, { waitMs, isForced: false, state }, AbortSignal.any([signal, undecided(machine, mark.attempt)]));
-      const board = machine.live === null ? null : await boardOf(monitorOf(machine));
-      return { isRunning, isPaused, board, consoleLog: machine.serial.tail(LOG_TAKEN_BYTES).toString('base64') };
-    }),
-  );
+  handle(moveCalls.leave, (input, run) => change(input, run.signal, (machine, signal) => leave(machine, input, signal)));
   handle(moveCalls.prepare, (input, run) =>
     step(input, run, async (machine, signal) => {
       const { isRunning, isPaused, board, consoleLog } = input.luggage;
       const { move, spec } = machine.record;
+      const { memoryBytes = spec.memoryBytes } = input;
       await machine.save({ move: move && { ...move, isRunning, isPaused } });
       writeFileSync(join(machine.dir, FILES.consoleLog), Buffer.from(consoleLog, 'base64'), { mode: 0o600 });
       if (board === null || machine.live !== null) return;
+      if (move?.savedMemory !== undefined) return loadSavedMemory(machine, { volume: move.savedMemory, board, memoryBytes }, signal);
       mkdirSync(join(machine.dir, EXPORT_DIR), { recursive: true });
       chmodSync(join(machine.dir, EXPORT_DIR), 0o777);
-      await launch(machine, spec, { signal, board, isIncoming: true, andThen: (qmp) => expectGuest(qmp, input.disks) });
+      await launch(machine, spec, { signal, board, memoryBytes, isIncoming: true, andThen: (qmp) => expectGuest(qmp, input.disks) });
     }),
   );
   handle(moveCalls.mirror, (input, run) =>
     step(input, run, (machine, signal) => mirrorDisks(monitorOf(machine), { ...input, signal, onPercent: telling(run, 'copying its disks while it runs') })),
   );
   handle(moveCalls.send, (input, run) =>
-    step(input, run, (machine, signal) => sendGuest(monitorOf(machine), { ...input, signal, onPercent: telling(run, 'sending its memory while it runs') })),
+    step(input, run, async (machine, signal) => {
+      const qmp = monitorOf(machine);
+      // If the migration fails, `goOn` resumes the guest, also after a restart of the agent.
+      if (await mustPauseGuest(qmp, machine.processMemoryBytes())) await qmp.run('stop', {}, { signal, timeoutMs: null });
+      const words = (await machine.look(signal)) === 'running' ? 'sending its memory while it runs' : 'sending its memory while the VM is paused';
+      await reportingFullPool(machine, () => sendGuest(qmp, { ...input, signal, onPercent: telling(run, words) }));
+    }),
   );
   handle(moveCalls.receive, (input, run) => step(input, run, (machine, signal) => receiveGuest(monitorOf(machine), { ...input, signal })));
   handle(moveCalls.settle, async ({ id }, { signal }) => {
@@ -95,6 +107,8 @@ export const handleMoves = ({ handle, serve }: Here, around: Surroundings, table
   serve(moveStreams.in, async ({ id, attempt, disk }) => {
     const machine = get(id);
     const signal = undecided(machine, attempt);
+    const savedMemory = machine.record.move?.savedMemory;
+    if (savedMemory !== undefined) return endingWith(signal, openMemoryWriter(machine, savedMemory));
     return endingWith(signal, await connectSocket(join(machine.dir, disk === null ? FILES.incoming : EXPORT_SOCKET)));
   });
   serve(moveStreams.out, async ({ id, attempt, disk }) => {
@@ -102,6 +116,30 @@ export const handleMoves = ({ handle, serve }: Here, around: Surroundings, table
     const signal = undecided(machine, attempt);
     return endingWith(signal, await awaitQemu(join(machine.dir, outSocket(disk))));
   });
+};
+
+/** Marks the VM on the source node, and shuts the guest down unless its memory is migrated. */
+const leave = async (machine: Machine, { mark, isLive, waitMs, ...input }: z.output<typeof moveCalls.leave.input>, signal: AbortSignal) => {
+  const { state } = machine.status();
+  const { name } = machine.record.spec;
+  const isRunning = machine.live !== null;
+  if (isRunning && state !== 'running' && state !== 'paused' && !(isLive && isPausedByDisk(state)))
+    machine.refuse('only a running, paused or stopped VM can be migrated');
+  const process = isRunning && isLive ? { board: await boardOf(monitorOf(machine)), memoryBytes: machine.processMemoryBytes() } : undefined;
+  // A 0.3.2 replica does not pass the size on, so the target would reject the memory. The next attempt may run on another replica.
+  if (process !== undefined && process.memoryBytes !== (input.memoryBytes ?? machine.record.spec.memoryBytes))
+    throw new AppError('NODE_UNFIT', {
+      message: `the replica that runs this job needs Quorate 0.4.0 to migrate ${name}`,
+      hint: 'Finish the upgrade of the replicas ("quorate upgrade plan"), then try again.',
+      data: { isFinal: false },
+    });
+  const isPaused = isLive && state === 'paused';
+  await markAs(machine, { ...mark, isRunning, isPaused, savedProcess: mark.savedMemory && process }, {});
+  // QEMU may need space to flush the disks.
+  if (isPausedByDisk(state)) releaseReservedSpace(machine.dir);
+  if (isRunning && !isLive) await stop(machine, { waitMs, isForced: false, state }, AbortSignal.any([signal, undecided(machine, mark.attempt)]));
+  const pausesGuest = process !== undefined && state === 'running' && (await mustPauseGuest(monitorOf(machine), process.memoryBytes));
+  return { isRunning, isPaused, pausesGuest, board: process?.board ?? null, consoleLog: machine.serial.tail(LOG_TAKEN_BYTES).toString('base64') };
 };
 
 const endingWith = (signal: AbortSignal, stream: Duplex): Duplex => {
@@ -181,31 +219,61 @@ const keep = async (machine: Machine, { spec, isStale }: Extract<MoveVerdict, { 
   if (move === null) return;
   if (spec !== null) await machine.save({ spec });
   let failure: unknown = null;
+  const recordCrash = (error: unknown): Promise<void> => {
+    if (machine.around.signal.aborted) throw error;
+    failure = error;
+    return machine.become({ state: 'crashed', detail: `it could not start after its move: ${errorChain(error)[0]}`, isNews: true });
+  };
   if (isStale === true) await machine.end({ state: 'stopped' });
-  else if (machine.live !== null) await goOn(machine, move, signal);
-  else if (move.isRunning && state !== 'powered-off')
-    await launch(machine, machine.record.spec, { signal }).catch((error: unknown) => {
-      if (machine.around.signal.aborted) throw error;
-      failure = error;
-      return machine.become({ state: 'crashed', detail: `it could not start after its move: ${errorChain(error)[0]}`, isNews: true });
-    });
-  const own = ownVolumesOf(machine.record.spec);
-  await removeAll(
-    machine,
-    move.volumes.filter((volume) => !isAmong(own, volume)),
-  );
+  else {
+    await switchToNewPool(machine, recordCrash, signal);
+    if (machine.live !== null) await goOn(machine, move, signal);
+    else if (failure === null && move.isRunning && state !== 'powered-off')
+      await launch(machine, machine.record.spec, { signal }).then(() => announceGuest(monitorOf(machine)), recordCrash);
+  }
+  await removeUnused(machine, move.volumes);
   await machine.note({ move: null });
   machine.tell();
   if (failure !== null) throw failure;
 };
 
+const removeUnused = (machine: Machine, volumes: readonly Volume[]): Promise<void> => {
+  const own = ownVolumesOf(machine.record.spec);
+  const unused = volumes.filter((volume) => !isAmong(own, volume));
+  return removeAll(machine, unused);
+};
+
+/** Completes a migration with saved memory within this node: a new process on the new disks replaces the old process. */
+const switchToNewPool = async (machine: Machine, onFailure: (error: unknown) => Promise<void>, signal: AbortSignal): Promise<void> => {
+  const { move, spec } = machine.record;
+  if (move?.savedMemory === undefined || move.savedProcess === undefined) return;
+  const { savedMemory, savedProcess } = move;
+  const isCommitted = spec.disks.every(({ volume }) => volume.pool.name === savedMemory.pool.name);
+  if (!isCommitted) return;
+  await machine.end({ state: 'stopped' });
+  // The new process needs space in the VM's directory, which can be on the same file system as the full pool.
+  await removeUnused(
+    machine,
+    move.volumes.filter((volume) => !isAmong([savedMemory], volume)),
+  );
+  if (move.isRunning) await loadSavedMemory(machine, { volume: savedMemory, ...savedProcess }, signal).catch(onFailure);
+  // This write precedes the guest's first instruction. Loading the memory again after that would corrupt the disks.
+  await machine.save({ move: { ...move, savedProcess: undefined } });
+};
+
 const goOn = async (machine: Machine, { role, isPaused }: Mark, signal: AbortSignal): Promise<void> => {
   const qmp = machine.monitor('its process does not answer');
-  await (role === 'target' ? claim(machine, signal) : callOff(qmp, signal));
+  if (role !== 'target') {
+    await callOff(qmp, signal);
+    // A guest that resumes in a full pool would take the space that the next migration needs.
+    reserveSpace(machine.dir);
+  }
+  if (role !== 'source') await claim(machine, signal);
   const status = await machine.look(signal);
-  if (status !== 'paused' && status !== 'postmigrate') return;
+  // The guest already runs if an earlier agent exited just after `cont`. The remaining steps are still due then.
+  if (!['paused', 'postmigrate', 'io-error', 'running'].includes(status)) return;
   // Also one that is to stay paused: only this gives it its disks.
   await qmp.run('cont');
-  if (isPaused) await qmp.run('stop');
+  await (isPaused ? qmp.run('stop') : announceGuest(qmp));
   await machine.look(signal);
 };

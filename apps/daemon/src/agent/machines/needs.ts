@@ -23,6 +23,8 @@ export type MachineNeeds = {
   /** Null: this host has none. */
   readonly qemu: Qemu | null;
   readonly pathOf: (volume: Volume) => string;
+  /** Creates a volume from what `fill` writes to `path`, and flushes it to disk. Throws POOL_FULL. */
+  readonly makeVolume: (volume: Volume, fill: (path: string) => Promise<void>) => Promise<void>;
   readonly removeVolume: (volume: Volume) => Promise<void>;
   /** Brings the VM's cloud-init seed in line with its NICs. */
   readonly updateSeed: (spec: VmSpec, signal: AbortSignal) => Promise<void>;

@@ -5,6 +5,7 @@ import { vmCalls, vmStreams } from '@quorate/core/compute/vm-calls';
 import { readFileIfExists } from '../../kit/atomic-file';
 import { processStartTime } from '../../kit/process-info';
 import { diskNode, FILES } from '../../qemu/arguments';
+import { memoryBytesOf } from '../../qemu/process';
 import type { Qmp } from '../../qemu/qmp';
 import { connectSocket } from '../../qemu/sockets';
 import type { AgentHere, Run } from '../here';
@@ -114,7 +115,12 @@ const handleLooks = ({ handle, serve }: Here, { get, kept }: Table): void => {
   handle(vmCalls.specs, async ({ id }) => ({
     vms: kept()
       .filter(({ record }) => record.spec.id === (id ?? record.spec.id))
-      .map((machine) => ({ spec: machine.record.spec, status: machine.status(), fence: machine.record.fence })),
+      .map((machine) => ({
+        spec: machine.record.spec,
+        status: machine.status(),
+        fence: machine.record.fence,
+        processMemoryBytes: machine.live === null ? undefined : memoryBytesOf(machine.live.process),
+      })),
   }));
   handle(vmCalls.samples, async ({ id }) => ({ samples: get(id).live?.samples.last() ?? [] }));
   handle(vmCalls.counters, async () => ({

@@ -1,8 +1,8 @@
 /** Beginning, finding again and ending the process of a machine. Each of these is called in the machine's turn. */
 import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
-import { statfs } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
+import { bootMemoryBytes } from '@quorate/core/compute/guest-memory';
 import type { ProcessState, VmSpec } from '@quorate/core/compute/vm';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
 import { isTimeout, raceAbort, withTimeout } from '../../kit/abort';
@@ -10,9 +10,11 @@ import { FILES, qemuArguments } from '../../qemu/arguments';
 import { basesOf } from '../../qemu/disk-chain';
 import { failedDisk } from '../../qemu/disks';
 import { describeExit, lastOutput } from '../../qemu/exit-report';
+import { resumeGuest } from '../../qemu/migration';
 import type { Qemu } from '../../qemu/probe';
 import { findQemu, isGoneWithin, launchQemu } from '../../qemu/process';
 import type { Qmp } from '../../qemu/qmp';
+import { isPoolFull, poolFullError } from './full-pool';
 import type { Machine } from './machine';
 import type { Surroundings } from './needs';
 
@@ -23,7 +25,6 @@ const ADOPT_MS = 1_000;
 const PRESS_EVERY_MS = 2_000;
 const AGAIN_EVERY_MS = 15_000;
 const AGAIN_FOR_MS = 600_000;
-const ROOM_TO_GO_ON_BYTES = 8 * 2 ** 20;
 
 /** Throws QEMU_MISSING. */
 export const qemuOf = ({ qemu }: Surroundings): Qemu => {
@@ -34,15 +35,17 @@ export const qemuOf = ({ qemu }: Surroundings): Qemu => {
 type How = {
   readonly signal: AbortSignal;
   readonly board?: string | null;
+  /** The exact size of the memory that the process will load from a migration or snapshot. Default: the size for a boot. */
+  readonly memoryBytes?: number;
   readonly isIncoming?: boolean;
   /** What is done with the process, which has run nothing yet. Default: the guest is let run. */
   readonly andThen?: (qmp: Qmp) => Promise<void>;
 };
 
 /** Begins a process. Whatever fails, none is left. */
-export const launch = async (machine: Machine, spec: VmSpec, { signal, board = null, isIncoming = false, andThen }: How): Promise<void> => {
+export const launch = async (machine: Machine, spec: VmSpec, { signal, board = null, memoryBytes, isIncoming = false, andThen }: How): Promise<void> => {
   const { around, dir } = machine;
-  const { system, accel } = qemuOf(around);
+  const { system, accel, version } = qemuOf(around);
   if (spec.ha && around.claims === undefined) throw new AppError('NODE_UNFIT', { message: `this node cannot hold the claim that ${spec.name} needs for ha` });
   const run = { name: `quorate-vm-${spec.name}-${randomBytes(3).toString('hex')}`, boot: around.boot, spec };
   const [disks, others] = [spec.disks.map(({ volume }) => around.pathOf(volume)), around.runs()];
@@ -60,7 +63,8 @@ export const launch = async (machine: Machine, spec: VmSpec, { signal, board = n
     const { args } = await around.networks.connect(spec, { dir, uid: null }, signal);
     signal.throwIfAborted();
     const runsAtOnce = andThen === undefined && !spec.ha;
-    const command = [system, ...qemuArguments({ spec, accel, pathOf: around.pathOf, bases, network: args, board, isIncoming, runsAtOnce })];
+    const sized = { ...spec, memoryBytes: memoryBytes ?? bootMemoryBytes({ accel, version }, spec.memoryBytes) };
+    const command = [system, ...qemuArguments({ spec: sized, accel, pathOf: around.pathOf, bases, network: args, board, isIncoming, runsAtOnce })];
     const found = await launchQemu(around.launcher, { spec, name: run.name, dir, command, disks, others, signal });
     isLaunched = true;
     // The disk takes the record of a new one while QEMU begins.
@@ -107,7 +111,7 @@ const takeBack = async (machine: Machine, spec: VmSpec, error: unknown): Promise
 const letRun = async (machine: Machine, signal: AbortSignal): Promise<void> => {
   const qmp = machine.monitor('its process has ended');
   await claim(machine, signal);
-  await qmp.run('cont', {}, { signal });
+  await resumeGuest(qmp, signal);
 };
 
 /** Takes the claim of a machine that needs one. */
@@ -211,7 +215,7 @@ const pressButton = async (machine: Machine, waitMs: number, outer: AbortSignal)
   const press = (): void => void qmp.run('system_powerdown').catch(() => undefined);
   const asked = { state: 'stopped' } as const;
   live.asked ??= asked;
-  if (machine.record.state === 'paused') void qmp.run('cont').catch(() => undefined);
+  if (machine.record.state === 'paused') void resumeGuest(qmp).catch(() => undefined);
   press();
   let again = setTimeout(function repeat() {
     press();
@@ -243,7 +247,7 @@ export const reset = async (machine: Machine, signal: AbortSignal): Promise<void
   } finally {
     unlisten();
   }
-  await qmp.run('cont');
+  await resumeGuest(qmp);
   await machine.look(signal);
 };
 
@@ -256,10 +260,7 @@ export const resume = async (machine: Machine, signal: AbortSignal): Promise<voi
   const wish = machine.status().state === 'panicked' ? 'reset it, or stop it' : 'only one that is paused, or held for its disk, can be resumed';
   const qmp = monitorIf(machine, ['running', 'paused', 'out-of-space', 'io-error'], wish);
   const volume = machine.record.state === 'out-of-space' ? machine.live?.run.spec.disks[(await failedDisk(qmp)).index]?.volume : undefined;
-  if (volume !== undefined) {
-    const { bavail, bsize } = await statfs(dirname(machine.around.pathOf(volume)));
-    if (bavail * bsize < ROOM_TO_GO_ON_BYTES) throw new AppError('POOL_FULL', { message: `the pool ${volume.pool.name} is still full` });
-  }
-  await qmp.run('cont', {}, { signal });
+  if (volume !== undefined && (await isPoolFull(machine, volume))) throw poolFullError(machine, `the pool ${volume.pool.name} is still full`);
+  await resumeGuest(qmp, signal);
   await machine.look(signal);
 };

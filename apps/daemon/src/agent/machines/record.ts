@@ -27,7 +27,12 @@ const RecordSchema = z.object({
   /** No replica has heard of it yet. */
   isNews: z.boolean(),
   /** While it is moved from or to this node, only the cluster can say whether it may run here. `isRunning`: whether it is to, where it ends up. */
-  move: MoveMarkSchema.extend({ isRunning: z.boolean(), isPaused: z.boolean() }).nullable(),
+  move: MoveMarkSchema.extend({
+    isRunning: z.boolean(),
+    isPaused: z.boolean(),
+    /** In a migration within this node: the hardware of the process whose memory is saved. Removed when the memory has been loaded. */
+    savedProcess: z.object({ board: z.string(), memoryBytes: z.number() }).optional(),
+  }).nullable(),
 });
 export type MachineRecord = z.infer<typeof RecordSchema>;
 

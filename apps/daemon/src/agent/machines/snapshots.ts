@@ -1,11 +1,14 @@
 /** What changes the disks of a machine: growing them, and snapshots within them. Each is called in the machine's turn. */
 import { isDeepStrictEqual } from 'node:util';
-import { nicAddressesOf, type VmSnapshot } from '@quorate/core/compute/vm';
+import { possibleMemorySizes } from '@quorate/core/compute/guest-memory';
+import { nicAddressesOf, type VmSnapshot, type VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { hardwareOf } from '../../qemu/arguments';
 import { basesOf } from '../../qemu/disk-chain';
 import { type Disks, heldDisks, restingDisks, snapshotIn } from '../../qemu/disks';
+import { resumeGuest } from '../../qemu/migration';
 import type { Qmp } from '../../qemu/qmp';
+import { poolFullError, reportingFullPool } from './full-pool';
 import type { Machine } from './machine';
 import { claim, launch, qemuOf, stop } from './power';
 
@@ -33,7 +36,7 @@ export const grow = async (machine: Machine, { disk, sizeBytes }: { readonly dis
   const size = (await disks.look())[disk]?.['virtual-size'];
   if (size === undefined) throw new AppError('NOT_FOUND', { message: `${spec.name} has no disk ${disk}` });
   if (size > sizeBytes) throw new AppError('VM_STATE', { message: `disk ${disk} of ${spec.name} has ${size} bytes already, and cannot shrink` });
-  if (size < sizeBytes) await disks.resize(disk, sizeBytes);
+  if (size < sizeBytes) await reportingFullPool(machine, () => disks.resize(disk, sizeBytes));
   await machine.note({ spec: { ...spec, disks: spec.disks.map((one, index) => (index === disk ? { ...one, sizeBytes } : one)) } });
 };
 
@@ -44,12 +47,19 @@ export const snapshot = async (machine: Machine, name: string, signal: AbortSign
   if (known !== undefined && (await disks.look()).every((image) => snapshotIn(image, name) !== undefined)) return known;
   if (record.spec.disks.length === 0 || record.spec.disks.some(({ volume }) => volume.format !== 'qcow2'))
     throw new AppError('VM_STATE', { message: `a snapshot of ${record.spec.name} takes disks that are all qcow2` });
+  if (record.state === 'out-of-space') throw poolFullError(machine, `cannot create a snapshot of ${record.spec.name}: ${record.detail}`);
   if (live !== null && record.state !== 'running' && record.state !== 'paused') machine.refuse('a snapshot takes one that runs, is paused or is stopped');
   // One that no spec names is what an attempt left behind, of any age.
   await deleteSnapshot(machine, name);
-  const fits = live?.qmp ? { fits: { hardware: hardwareOf(live.run.spec), board: await boardOf(live.qmp) }, nics: nicAddressesOf(live.run.spec.nics) } : {};
+  // The actual memory size is part of `hardware`, which 0.3.2 passes on unchanged and checks before it reverts any disk.
+  const fits = live?.qmp
+    ? {
+        fits: { hardware: hardwareOf({ ...live.run.spec, memoryBytes: machine.processMemoryBytes() }), board: await boardOf(live.qmp) },
+        nics: nicAddressesOf(live.run.spec.nics),
+      }
+    : {};
   try {
-    await disks.snapshot(name);
+    await reportingFullPool(machine, () => disks.snapshot(name));
     signal.throwIfAborted();
   } catch (error) {
     await deleteSnapshot(machine, name).catch(() => undefined);
@@ -60,7 +70,18 @@ export const snapshot = async (machine: Machine, name: string, signal: AbortSign
 
 export const deleteSnapshot = async (machine: Machine, name: string): Promise<void> => {
   const disks = await disksOf(machine);
-  if ((await disks.look()).some((image) => snapshotIn(image, name) !== undefined)) await disks.deleteSnapshot(name);
+  if ((await disks.look()).some((image) => snapshotIn(image, name) !== undefined)) await reportingFullPool(machine, () => disks.deleteSnapshot(name));
+};
+
+/** The exact size of a snapshot's memory in bytes. Throws VM_STATE if the VM's hardware was edited since the snapshot. */
+const snapshotMemoryBytes = (spec: VmSpec, { name, hardware }: { readonly name: string; readonly hardware: string }): number => {
+  const size = possibleMemorySizes(spec.memoryBytes).find((memoryBytes) => hardwareOf({ ...spec, memoryBytes }) === hardware);
+  if (size !== undefined) return size;
+  const configuredHardware = hardware.replace(/\.\d+ MiB/, ' MiB');
+  throw new AppError('VM_STATE', {
+    message: `the memory in ${name} fits ${spec.name} only as it was then (${configuredHardware})`,
+    hint: 'Edit the machine to be like that, and repeat.',
+  });
 };
 
 /** Always into a new process: the one that runs may have panicked, or be of other hardware. */
@@ -72,15 +93,11 @@ export const revert = async (machine: Machine, { name, hasMemory }: { readonly n
   const saved = spec.snapshots.find((one) => one.name === name);
   const memory = hasMemory ? saved?.fits : undefined;
   // QEMU finds that out only after it has put the disks back.
-  if (memory !== undefined && memory.hardware !== hardwareOf(spec))
-    throw new AppError('VM_STATE', {
-      message: `the memory in ${name} fits ${spec.name} only as it was then (${memory.hardware})`,
-      hint: 'Edit the machine to be like that, and repeat.',
-    });
+  const memoryBytes = memory === undefined ? spec.memoryBytes : snapshotMemoryBytes(spec, { name, hardware: memory.hardware });
   signal.throwIfAborted();
   await machine.end({ state: 'stopped' });
   const goBack = async (disks: Disks): Promise<void> => {
-    await disks.revert(name);
+    await reportingFullPool(machine, () => disks.revert(name));
     // A snapshot holds the size too, and disks never shrink.
     for (const [index, image] of (await disks.look()).entries()) {
       const sizeBytes = spec.disks[index]?.sizeBytes ?? 0;
@@ -96,9 +113,9 @@ export const revert = async (machine: Machine, { name, hasMemory }: { readonly n
     // It writes the disks.
     await claim(machine, signal);
     await goBack(heldDisks(qmp, spec.disks.length));
-    await qmp.run('cont', {}, { signal });
+    await resumeGuest(qmp, signal);
   };
-  await launch(machine, spec, { signal, board: memory?.board ?? null, andThen });
+  await launch(machine, spec, { signal, board: memory?.board ?? null, memoryBytes, andThen });
   if (saved?.nics === undefined || isDeepStrictEqual(saved.nics, nicAddressesOf(spec.nics))) return;
   // The saved memory is configured for other NICs, and cloud-init applies the current ones only at boot. The memory
   // is still loaded first, so that the guest can flush the writes that it had cached when the snapshot was taken.

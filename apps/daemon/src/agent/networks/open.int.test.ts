@@ -90,7 +90,15 @@ describe.skipIf(qemuHere === null || !existsSync(IMAGE))('guests in networks', {
       forwarding: { forward_address: FORWARDED_AT, forward_ports: '80,18000-18099' },
       launcher,
     });
-    await openMachines(link.here, { qemu: qemuHere, pathOf, removeVolume: async () => undefined, updateSeed: seeds.update, networks, launcher });
+    await openMachines(link.here, {
+      qemu: qemuHere,
+      pathOf,
+      makeVolume: async () => undefined,
+      removeVolume: async () => undefined,
+      updateSeed: seeds.update,
+      networks,
+      launcher,
+    });
     const consoleOf = async ({ id }: VmSpec) => consoleOn(await link.links.open({ node: link.node, stream: vmStreams.serial }, { id }, signal));
     return { ...link, networks, consoleOf, to: <Call>(call: Call) => ({ node: link.node, call }) };
   };

@@ -68,6 +68,7 @@ export const openTestNode = async (given: Partial<MachineNeeds> = {}, openMore?:
     const machines = await openMachines(link.here, {
       qemu: qemuHere,
       pathOf,
+      makeVolume: (volume, fill) => fill(pathOf(volume)),
       removeVolume: async (volume) => rmSync(pathOf(volume)),
       updateSeed: async () => undefined,
       networks,

@@ -2,27 +2,21 @@
  * Moving a machine to another node or pool. One write decides: before it the machine is the source's and the target lets nothing run, after it the reverse.
  * Nodes never hear the outcome from the job; they ask for it (`judge`), so it is the same whether the job lives, dies or is cancelled. See DESIGN.md.
  */
-import type { Duplex } from 'node:stream';
 import type { MoveVmInput, VmTask } from '@quorate/core/api/vms';
-import { type MoveMark, moveCalls, moveStreams } from '@quorate/core/compute/move-calls';
-import { planMove, whyNotLive } from '@quorate/core/compute/move-plan';
-import { volumeCalls } from '@quorate/core/compute/pool-calls';
-import { ComputeNameSchema, hasProcess, type VmSpec } from '@quorate/core/compute/vm';
-import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { moveCalls } from '@quorate/core/compute/move-calls';
+import { ComputeNameSchema } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
-import type { NodeLinks } from '../../here';
 import { withTimeout } from '../../kit/abort';
 import { randomHex } from '../../kit/ids';
-import { joinStreams } from '../../kit/wire-stream';
 import { commit } from '../../store/txn';
 import type { VmRecord, VmRow } from '../../store/vms-store';
 import type { VmsDeps } from './deps';
+import { type Attempt, type Brought, bring, resumeIfPausedByJob } from './move-transfer';
 import { abandon } from './move-verdict';
 import { needsOf, survey } from './survey';
 import { type Asking, beginTask, isAlive, openJobOf, requireIdle, saveUnder, type TaskPlan, taskKind, unknownVm, type Working } from './tasks';
 
-const BUTTON_MS = 120_000;
 /** For taking a move back, when its job has no time left. Nodes that miss it ask by themselves. */
 const TAKE_BACK_MS = 15_000;
 /** For a node that is to let go of a guest which stands still. */
@@ -115,6 +109,7 @@ export const moveKind = (deps: VmsDeps) =>
           const signal = withTimeout(deps.signal, TAKE_BACK_MS);
           await abandon(deps, { id, attempt }, signal).catch(() => undefined);
           await Promise.allSettled([settle(way.to, signal), settle(way.from, signal)]);
+          await resumeIfPausedByJob(deps, at, signal).catch(() => undefined);
           throw error;
         }
       }
@@ -133,9 +128,6 @@ export const moveKind = (deps: VmsDeps) =>
     },
   });
 
-type Attempt = Way & { readonly attempt: string };
-type Brought = { readonly spec: VmSpec; readonly how: string };
-
 /** The one write. */
 const decide = async (deps: VmsDeps, { from, to, pool, attempt, run }: Attempt & Pick<Working, 'run'>, { spec, how }: Brought): Promise<void> => {
   const { events, store } = deps;
@@ -147,95 +139,7 @@ const decide = async (deps: VmsDeps, { from, to, pool, attempt, run }: Attempt &
     const found = await store.get(name, run.signal);
     if (found?.value.task?.jobId !== run.id || found.value.move?.attempt !== attempt)
       throw new AppError('CLAIM_LOST', { message: `this move of ${name} is over` });
-    const then = [store.put({ ...found.value, node: to, spec, move: undefined, movedBy: { jobId: run.id, attempt } }), told];
+    const then = [store.put({ ...found.value, node: to, spec, move: undefined, pausedByJobId: undefined, movedBy: { jobId: run.id, attempt } }), told];
     if ((await commit(deps, { compares: [store.unchanged(name, found.modRevision)], then }, { signal: run.signal })).ok) return;
-  }
-};
-
-/** Everything up to the decision: afterwards the target has all of the machine, and nothing of it runs. */
-const bring = async (deps: VmsDeps, { from, to, pool: poolName, attempt }: Attempt, { row, run, fenced }: Working): Promise<Brought> => {
-  const { links, pools } = deps;
-  const { signal } = run;
-  const on =
-    (node: string): Working['call'] =>
-    (call, input) =>
-      links.call({ node, call }, input, { signal, onProgress: run.progress });
-  const [source, target] = [on(from), on(to)];
-  const { pool } = await survey(deps, signal);
-  const plan = planMove(row.spec, {
-    attempt,
-    isSameNode: from === to,
-    pool: poolName === null ? null : pool(poolName).place,
-    isShared: (name) => pool(name).isShared,
-  });
-  const { spec, bases } = await provideImages(deps, { spec: plan.spec, node: to }, run);
-
-  const status = (await source(vmCalls.list, {})).vms.find(({ id }) => id === spec.id);
-  const hosts = status !== undefined && hasProcess(status.state) ? await Promise.all([source(moveCalls.host, {}), target(moveCalls.host, {})]) : null;
-  const why = hosts && whyNotLive({ ...plan, hosts, isSameNode: from === to, isRestartNeeded: status?.isRestartNeeded ?? false });
-  const [old, fresh] = [plan.copies.map((copy) => copy.from), plan.copies.map((copy) => copy.to)];
-  const mark = { attempt, generation: deps.generation };
-  if (from !== to) await target(moveCalls.expect, { ...fenced, spec, mark: { ...mark, role: 'target', peer: from, volumes: fresh } });
-  if (why !== null) {
-    run.log(`${spec.name} is shut down, and started again afterwards: ${why}`, 'note');
-    run.progress({ percent: null, words: `shutting it down, since ${why}` });
-  }
-  const own: MoveMark = from === to ? { ...mark, role: 'both', peer: to, volumes: [...old, ...fresh] } : { ...mark, role: 'source', peer: to, volumes: old };
-  const luggage = await source(moveCalls.leave, { ...fenced, mark: own, isLive: hosts !== null && why === null, waitMs: BUTTON_MS });
-
-  deps.failpoint('move.marked');
-  const isLive = luggage.board !== null;
-  const disks = isLive ? plan.copies.flatMap(({ disk }) => disk ?? []) : [];
-  for (const copy of plan.copies) {
-    const { disk, to: volume } = copy;
-    if (!isLive || disk === null) await pools.carryVolume({ from: { node: from, volume: copy.from }, to: { node: to, volume } }, run);
-    else await target(volumeCalls.create, { volume, sizeBytes: spec.disks[disk]?.sizeBytes ?? 0, base: bases[disk] ?? null });
-  }
-  const step = { ...fenced, attempt, disks };
-  if (from !== to) await target(moveCalls.prepare, { ...step, luggage });
-  deps.failpoint('move.prepared');
-  if (!isLive) return { spec, how: luggage.isRunning ? `, with a restart: ${why ?? 'it had only just started'}` : '' };
-
-  await overChannels(links, { from, to, id: spec.id, attempt, signal }, async (connect) => {
-    for (const disk of disks) await connect(disk);
-    if (disks.length > 0) await source(moveCalls.mirror, step);
-    deps.failpoint('move.mirrored');
-    await connect(null);
-    await source(moveCalls.send, step);
-    await target(moveCalls.receive, step);
-  });
-  return { spec, how: ', while it ran' };
-};
-
-/** Brings what the disks read from, and the ISO. `bases`: by the place of the disk. */
-const provideImages = async ({ pools }: VmsDeps, { spec, node }: { readonly spec: VmSpec; readonly node: string }, run: Working['run']) => {
-  const bases = [];
-  for (const { image, volume } of spec.disks) bases.push(image === null ? null : await pools.provideImage({ image, node, pool: volume.pool }, run));
-  const [iso, pool] = [spec.iso, spec.disks[0]?.volume.pool];
-  if (iso === null || pool === undefined) return { spec, bases };
-  return { spec: { ...spec, iso: { ...iso, volume: await pools.provideImage({ image: iso.image, node, pool }, run) } }, bases };
-};
-
-type Ends = { readonly from: string; readonly to: string; readonly id: string; readonly attempt: string; readonly signal: AbortSignal };
-
-/** Joins sockets of the two QEMUs through this replica, for as long as `use` runs. */
-const overChannels = async (
-  links: NodeLinks,
-  { from, to, signal, ...which }: Ends,
-  use: (connect: (disk: number | null) => Promise<void>) => Promise<void>,
-) => {
-  const streams: Duplex[] = [];
-  const open = async (node: string, stream: typeof moveStreams.in, disk: number | null): Promise<Duplex> => {
-    const opened = await links.open({ node, stream }, { ...which, disk }, signal);
-    streams.push(opened.on('error', () => undefined));
-    return opened;
-  };
-  try {
-    await use(async (disk) => joinStreams(await open(from, moveStreams.out, disk), await open(to, moveStreams.in, disk)));
-  } catch (error) {
-    // QEMU only knows that its socket broke.
-    throw streams.find(({ errored }) => isAppError(errored, 'NODE_UNREACHABLE'))?.errored ?? error;
-  } finally {
-    for (const stream of streams) stream.destroy();
   }
 };

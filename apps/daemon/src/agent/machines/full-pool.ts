@@ -1,0 +1,68 @@
+/** Detects a full storage pool, and reserves the space that a node needs to migrate a VM out of one. */
+import { randomBytes } from 'node:crypto';
+import { appendFileSync, rmSync, statSync } from 'node:fs';
+import { statfs } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import type { VmSpec, Volume } from '@quorate/core/compute/vm';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import type { Surroundings } from './needs';
+
+/** A pool with less free space than this counts as full. */
+const MIN_FREE_BYTES = 8 * 2 ** 20;
+const RESERVE_FILE = 'reserve';
+const RESERVE_BYTES = 2 ** 20;
+
+type Vm = { readonly around: Pick<Surroundings, 'pathOf'>; readonly record: { readonly spec: VmSpec } };
+
+/** Whether the pool that holds `volume` is full. Throws the file system's error if the pool cannot be read. */
+export const isPoolFull = async ({ around }: Vm, volume: Volume): Promise<boolean> => {
+  const { bavail, bsize } = await statfs(dirname(around.pathOf(volume)));
+  return bavail * bsize < MIN_FREE_BYTES;
+};
+
+/** A POOL_FULL error whose hint names both remedies. */
+export const poolFullError = ({ record }: Vm, message: string): AppError =>
+  new AppError('POOL_FULL', {
+    message,
+    hint: `Free up space in the pool and try again, or migrate the VM to another pool: "quorate vm move ${record.spec.name} --pool NAME".`,
+  });
+
+/**
+ * Runs an operation that writes to a VM's disks. QEMU reports many failed writes only as "Input/output error", so a
+ * failure while one of the VM's pools is full is rethrown as POOL_FULL.
+ */
+export const reportingFullPool = async <T>(vm: Vm, operation: () => Promise<T>): Promise<T> => {
+  try {
+    return await operation();
+  } catch (error) {
+    if (!isAppError(error, 'QEMU_FAILED')) throw error;
+    for (const { volume } of vm.record.spec.disks)
+      if (await isPoolFull(vm, volume).catch(() => false)) throw poolFullError(vm, `the pool ${volume.pool.name} is full: ${error.message}`);
+    throw error;
+  }
+};
+
+/**
+ * Keeps a file of 1 MiB in the VM's directory, as far as there is space. The pool `local` shares its file system with
+ * that directory, and a migration cannot start until the node has written the VM's record there.
+ */
+export const reserveSpace = (dir: string): void => {
+  const path = join(dir, RESERVE_FILE);
+  try {
+    const missingBytes = RESERVE_BYTES - (statSync(path, { throwIfNoEntry: false })?.size ?? 0);
+    // Random bytes take up space on a compressing file system too.
+    if (missingBytes > 0) appendFileSync(path, randomBytes(missingBytes), { mode: 0o600 });
+  } catch {
+    // The file system is full. A later call completes the file.
+  }
+};
+
+/** Frees the space that `reserveSpace` took. */
+export const releaseReservedSpace = (dir: string): void => rmSync(join(dir, RESERVE_FILE), { force: true });
+
+/** Runs a write to the VM's directory. If the write fails, runs it once more with the reserved space freed. */
+export const usingReservedSpace = (dir: string, write: () => Promise<void>): Promise<void> =>
+  write().catch(() => {
+    releaseReservedSpace(dir);
+    return write().finally(() => reserveSpace(dir));
+  });

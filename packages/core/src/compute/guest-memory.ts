@@ -1,0 +1,35 @@
+/**
+ * The memory size of a VM's QEMU process, which can be 8 KiB more than the VM's configured memory.
+ *
+ * Under emulation (TCG), QEMU before 9.0 can miss a guest's writes during a live migration and still report success.
+ * Its fast path for reading the dirty bitmap does not reset the emulated TLB, so later writes to a page that was
+ * already sent go unnoticed. The fast path is used for memory blocks whose size is a multiple of 64 pages.
+ * Source: `cpu_physical_memory_sync_dirty_bitmap` in QEMU's include/exec/ram_addr.h, fixed in March 2024.
+ */
+import { inNaturalOrder } from '../cluster/natural-order';
+
+/** `version`: of QEMU, for example "7.2.22". */
+type Emulator = { readonly accel: 'kvm' | 'tcg'; readonly version: string };
+
+const MIB = 2 ** 20;
+const FIRST_FIXED_VERSION = '9.0.0';
+const FAST_PATH_ALIGNMENT_BYTES = 64 * 4_096;
+/** QEMU rounds the memory size up to a multiple of 8 KiB, so this is the smallest possible padding. */
+const PADDING_BYTES = 8 * 1_024;
+
+/** Whether a QEMU process with this much guest memory must be paused before its memory is migrated. */
+export const mustPauseToMigrate = ({ accel, version }: Emulator, memoryBytes: number): boolean =>
+  accel === 'tcg' && inNaturalOrder(version, FIRST_FIXED_VERSION) < 0 && memoryBytes % FAST_PATH_ALIGNMENT_BYTES === 0;
+
+/** The memory size in bytes for a VM that boots: the configured size, padded if that makes live migration safe. */
+export const bootMemoryBytes = (emulator: Emulator, configuredBytes: number): number =>
+  mustPauseToMigrate(emulator, configuredBytes) ? configuredBytes + PADDING_BYTES : configuredBytes;
+
+/** A memory size in bytes without padding. Configured sizes are whole MiB. */
+export const withoutPadding = (memoryBytes: number): number => memoryBytes - (memoryBytes % MIB);
+
+/** Every memory size in bytes that a process of a VM with this configured size can have, on any node. */
+export const possibleMemorySizes = (configuredBytes: number): readonly number[] => {
+  const unpadded = withoutPadding(configuredBytes);
+  return [unpadded, unpadded + PADDING_BYTES];
+};
