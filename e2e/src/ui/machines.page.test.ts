@@ -206,6 +206,15 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
     expect(asked.at(-1)).toEqual({ id: 'backup000000', as: 'gone-restored', start: false });
   });
 
+  it('lists an unauthenticated backup separately, and asks for confirmation to restore it', async () => {
+    await show('/machines?tab=backups');
+    const table = page.getByRole('table', { name: 'Unauthenticated backups' });
+    await table.getByRole('button', { name: /^Restore the backup of unsigned/ }).click();
+    await page.getByRole('checkbox', { name: /no valid signature/ }).check();
+    await machines.press('Restore');
+    await expect.poll(() => asked.at(-1)).toMatchObject({ as: 'unsigned-restored', allowUnauthenticated: true });
+  });
+
   it('uploads an image as a file of its own', async () => {
     await show('/machines?tab=images&new=1');
     await page.getByLabel('File', { exact: true }).setInputFiles({ name: 'My Router.qcow2', mimeType: 'application/octet-stream', buffer: Buffer.from('QFI') });

@@ -44,6 +44,7 @@ const MORE: readonly { readonly task: string; readonly codes: readonly ErrorCode
   { task: 'machines.md#when-something-goes-wrong', codes: ['QEMU_MISSING', 'QEMU_FAILED', 'NODE_UNFIT'] },
   { task: 'storage.md#when-something-goes-wrong', codes: ['POOL_UNUSABLE', 'POOL_FULL', 'IMAGE_INVALID'] },
   { task: 'back-up-machines.md#what-a-proof-proves', codes: ['BACKUP_UNPROVEN'] },
+  { task: 'back-up-machines.md#encryption-and-authentication', codes: ['BACKUP_UNAUTHENTICATED'] },
   { task: 'machines.md#states', codes: ['VM_STATE', 'VM_BUSY', 'VM_IGNORES_STOP'] },
   { task: 'replace-a-host.md', codes: ['MEMBER_REMOVE_UNSAFE', 'MEMBER_REMOVE_REFUSED'] },
   { task: 'full-database.md#it-is-full', codes: ['NO_SPACE'] },

@@ -37,7 +37,7 @@ export const openComputeRooms = (context: ReplicaContext, { fencing, files, poli
     networksOf: (signal): Promise<(node: string) => readonly string[]> => networks.networksOf(signal),
     backupsOn: async (node, signal): Promise<VmBackup[]> => {
       const shared = (await storage.usable(signal)).flatMap(({ place, isShared }) => (isShared ? [place.name] : []));
-      return backupsOnlyOn(node, (await backups.forPeople.list({}, signal)).backups, shared);
+      return backupsOnlyOn(node, await backups.forPeople.list({}, signal), shared);
     },
   });
   const storage = openPoolsRoom(context, { links: nodes.links, nodes: nodes.all, files, queue });

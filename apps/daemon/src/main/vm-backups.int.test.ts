@@ -1,8 +1,11 @@
+import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
+import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
 import { EnqueuedSchema, JobSchema } from '@quorate/core/api/jobs';
+import { KeyRotationOutputSchema } from '@quorate/core/api/key-rotation';
 import { GetPoolOutputSchema } from '@quorate/core/api/pools';
 import { ListVmBackupsOutputSchema } from '@quorate/core/api/vm-backups';
 import { VmSchema } from '@quorate/core/api/vms';
@@ -13,6 +16,7 @@ import { consoleOn, killQemusBelow, signal } from '../agent/testing/machines';
 import { type ObjectStore, openObjectStore } from '../host/object-store';
 import { startTestStore, type TestStore } from '../host/testing/test-store';
 import { DIRECT } from '../kit/proxy-settings';
+import { openPass } from '../kit/testing/open-pass';
 import { readSeed } from '../qemu/seed';
 import { qemuHere } from '../qemu/testing/installed';
 import { TINY_GREETING } from '../qemu/tiny-guest';
@@ -41,6 +45,22 @@ const consoleOf = async (name: string) => {
   return terminal;
 };
 
+const readObject = async (key: string): Promise<Buffer> => Buffer.concat(await Readable.from(objects.get(key, signal)).toArray());
+const putObject = (key: string, bytes: Buffer) =>
+  objects.putStream(key, { sizeBytes: bytes.length, content: Readable.from([bytes]) }, { pace: async () => undefined, signal: openPass(signal) });
+const keyOf = async (id: string, ending: string): Promise<string> => (await inBucket()).find((key) => key.includes(id) && key.endsWith(ending)) ?? '';
+const unauthenticatedIds = async () => (await ask(ListVmBackupsOutputSchema, 'vmBackups.list')).unauthenticated.map(({ id }) => id);
+/** Stores a backup as 0.3.2 or a forger would: the unencrypted disk of the stopped VM web1, and a manifest without a valid signature. */
+const putUnsigned = async (like: string, change: { readonly id: string; readonly fence: string; readonly signature?: undefined }): Promise<void> => {
+  const manifestKey = await keyOf(like, 'manifest.json');
+  const manifest = JSON.parse((await readObject(manifestKey)).toString());
+  const disk = readFileSync(join(pool(), readdirSync(pool()).find((name) => name.startsWith('web1-')) ?? ''));
+  const disks = [{ ...manifest.disks[0], sizeBytes: disk.length, sha256: createHash('sha256').update(disk).digest('hex'), key: null }];
+  const prefix = `${manifestKey.slice(0, manifestKey.lastIndexOf('/'))}/backup-${change.id}-${change.fence}`;
+  await putObject(`${prefix}-disk0.qcow2`, disk);
+  await putObject(`${prefix}-manifest.json`, Buffer.from(JSON.stringify({ ...manifest, ...change, disks, takenAtMs: Date.now() + 3_600_000 })));
+};
+
 describe.skipIf(qemuHere === null)('backups of a machine', () => {
   beforeAll(async () => {
     store = await startTestStore({ address: ADDRESS, bucket: BUCKET });
@@ -57,7 +77,7 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
     });
     replica = await createLocalReplica(ADDRESS, 'n1');
     const s3 = { endpoint, bucket: BUCKET, access_key_id: accessKeyId, secret_access_key: secretAccessKey, path_style: true };
-    await replica.serve({ node: { enabled: true, accel: 'tcg' }, workers: { backup: { s3, retention: 1, encryption: 'cluster-key' } } });
+    await replica.serve({ node: { enabled: true, accel: 'tcg' }, workers: { backup: { s3, retention: 1 } } });
     await untilReady(1);
     await done('vms.create', { name: 'web1', image: 'tiny', memoryBytes: 16 * 2 ** 20, nics: [] });
   }, 100_000);
@@ -171,11 +191,68 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
     const ids = (await backups()).map(({ id }) => id);
     await done('vms.delete', { name: 'web1', confirm: 'web1' });
     await etcdctlAt(replica, 'del', '--prefix', keysIn('compute/vm-backups').prefix);
-    expect(await done('vmBackups.scan', {})).toEqual({ found: 3, gone: 0, unanswered: [] });
+    expect(await done('vmBackups.scan', {})).toEqual({ found: 3, unauthenticated: 0, gone: 0, unanswered: [] });
     await done('vmBackups.restore', { id: ids[2], as: 'web1' });
     await expect(tell('vmBackups.delete', { id: ids[0] })).rejects.toThrow(/CONFIRMATION_REQUIRED/);
     for (const id of ids) await done('vmBackups.delete', { id, confirm: 'web1' });
     expect([await backups(), await inBucket(), inPool()]).toEqual([[], [], []]);
+  });
+
+  it('list an unsigned or forged manifest separately, ignore it for retention, and restore it only on request', async () => {
+    const real = await take({ prove: false });
+    await putUnsigned(real, { id: 'unsigned0001', fence: '1', signature: undefined });
+    await putUnsigned(real, { id: 'forged000001', fence: '1' });
+    expect(await done('vmBackups.scan', {})).toMatchObject({ found: 0, unauthenticated: 2 });
+    const newer = await take({ prove: false });
+    expect([(await backups()).map(({ id }) => id), await unauthenticatedIds()]).toEqual([[newer], ['forged000001', 'unsigned0001']]);
+
+    await expect(tell('vmBackups.restore', { id: 'unsigned0001', as: 'old' })).rejects.toThrow(/BACKUP_UNAUTHENTICATED/);
+    await done('vmBackups.restore', { id: 'unsigned0001', as: 'old', start: true, allowUnauthenticated: true });
+    await (await consoleOf('old')).type('D', 'disk 2');
+    for (const id of await unauthenticatedIds()) await done('vmBackups.delete', { id, confirm: 'web1' });
+  });
+
+  it('refuse an operator who asks to restore an unauthenticated backup', async () => {
+    const { plaintext } = CreateApiTokenOutputSchema.parse(await tell('access.tokens.create', { name: 'ci', role: 'operator', scopes: ['machines'] }));
+    const answer = await fetch(`http://${ADDRESS}:8080/v1/vm-backups/unsigned0001/restore`, {
+      method: 'POST',
+      headers: { authorization: `Bearer ${plaintext}`, 'content-type': 'application/json' },
+      body: JSON.stringify({ as: 'refused', allowUnauthenticated: true }),
+    });
+    expect([answer.status, await answer.text()]).toEqual([403, expect.stringContaining('needs the role admin')]);
+  });
+
+  it('are not hidden by a forged manifest with the same ID, and stay authenticated after a key rotation', async () => {
+    const { id = '' } = (await backups())[0] ?? {};
+    // The scan reads this one first.
+    await putUnsigned(id, { id, fence: '0' });
+    await replica.call('mutation', 'clusterKey.start');
+    await expect.poll(async () => (await ask(KeyRotationOutputSchema, 'clusterKey.rotation')).rotation?.phase, PATIENT).toBe('done');
+    await etcdctlAt(replica, 'del', '--prefix', keysIn('compute/vm-backups').prefix);
+    await done('vmBackups.scan', {});
+    expect([await backups(), await unauthenticatedIds()]).toMatchObject([[{ id, isAuthenticated: true, place: { isSealed: true } }], []]);
+    await done('vmBackups.prove', { id });
+    for (const part of ['manifest.json', 'disk0.qcow2']) await objects.remove(await keyOf(`${id}-0-`, part), openPass(signal));
+  });
+
+  it("are not restored from another backup's disk or from an unencrypted disk", async () => {
+    const { id: other = '' } = (await backups())[0] ?? {};
+    const id = await take({ prove: false });
+    const plain = readFileSync(join(pool(), readdirSync(pool()).find((name) => name.startsWith('web1-')) ?? ''));
+    for (const [as, bytes] of Object.entries({ swapped: await readObject(await keyOf(other, '.qcow2')), plain })) {
+      await putObject(await keyOf(id, '.qcow2'), bytes);
+      expect((await job('vmBackups.restore', { id, as })).error).toMatchObject({ code: 'SNAPSHOT_BROKEN' });
+    }
+  });
+
+  it('do not trust a forged manifest that completes an unfinished record', async () => {
+    const { id = '' } = (await backups())[0] ?? {};
+    const key = keysIn('compute/vm-backups').keyOf(id);
+    const row = JSON.parse((await etcdctlAt(replica, 'get', '--print-value-only', key)).stdout);
+    await putUnsigned(id, { id, fence: row.fence });
+    await etcdctlAt(replica, 'put', key, JSON.stringify({ ...row, phase: 'taking', work: { jobId: id, scratch: null } }));
+    await done('vmBackups.scan', {});
+    expect(await unauthenticatedIds()).toEqual([id]);
   });
 
   it('include the cloud-init seed, whose user reaches restores and clones together with their own NICs', async () => {

@@ -34,6 +34,7 @@ export const VmBackupManifestSchema = z.object({
     }),
   ),
 });
+export type VmBackupManifest = z.infer<typeof VmBackupManifestSchema>;
 
 const RowSchema = VmBackupManifestSchema.extend({
   /** Only one that is `kept` is a backup. */
@@ -43,6 +44,8 @@ const RowSchema = VmBackupManifestSchema.extend({
     z.object({ kind: z.literal('object-store'), bucket: z.string() }),
   ]),
   proof: VmBackupProofSchema.nullable(),
+  /** The record was created from a manifest without a valid signature, so any of its fields can be forged. */
+  isUnauthenticated: z.boolean().optional(),
   /** The job that works on it, and what that has put on a node for the while. When the job is over, any other may clear that away. */
   work: z.object({ jobId: z.string(), scratch: z.object({ node: z.string(), volumes: z.array(VolumeSchema) }).nullable() }).nullable(),
 });

@@ -31,7 +31,8 @@ const REMEDIES: Readonly<Record<string, string>> = {
   QEMU_FAILED: 'These are the words of QEMU. Correct what they name, and try again.',
   VM_BUSY: 'Wait for the job that works on the machine, or cancel it.',
   VM_IGNORES_STOP: 'Shut it down from its console, give it more time, or pull its plug.',
-  POOL_FULL: 'Make room in the pool, or choose another: Hosts, Storage pools.',
+  POOL_FULL: 'Free up space in the pool, choose another (Hosts, Storage pools), or move a VM to another pool.',
+  BACKUP_UNAUTHENTICATED: 'Choose another backup. If you trust this one, an administrator can confirm that in the restore dialog.',
   POOL_UNUSABLE: 'See that its directory is there on that host, mounted, and writable for Quorate.',
   IMAGE_INVALID: 'Give a qcow2, raw or ISO file that names no other file.',
 };

@@ -34,6 +34,8 @@ export const VmBackupSchema = z.object({
     z.object({ kind: z.literal('node'), node: z.string(), pool: z.string() }),
     z.object({ kind: z.literal('object-store'), isSealed: z.boolean() }),
   ]),
+  /** False if a scan found the backup and its manifest has no valid signature of this cluster. It can then be forged. */
+  isAuthenticated: z.boolean().default(true),
   sizeBytes: z.number(),
   cpus: z.number().int(),
   memoryBytes: z.number(),
@@ -46,7 +48,11 @@ export type VmBackup = z.infer<typeof VmBackupSchema>;
 export const ListVmBackupsInputSchema = z.object({ vm: ComputeNameSchema.optional().describe('Only those of this machine.') });
 export type ListVmBackupsInput = z.output<typeof ListVmBackupsInputSchema>;
 /** Newest first. */
-export const ListVmBackupsOutputSchema = z.object({ backups: z.array(VmBackupSchema) });
+export const ListVmBackupsOutputSchema = z.object({
+  backups: z.array(VmBackupSchema),
+  /** Backups whose `isAuthenticated` is false. Retention ignores them, and only an administrator can restore them. */
+  unauthenticated: z.array(VmBackupSchema).default([]),
+});
 export type ListVmBackupsOutput = z.infer<typeof ListVmBackupsOutputSchema>;
 
 export const TakeVmBackupInputSchema = z.object({
@@ -70,15 +76,18 @@ export const RestoreVmBackupInputSchema = OneVmBackupSchema.extend({
   pool: ComputeNameSchema.optional().describe('Default: `local`.'),
   nics: z.array(NicWishSchema).max(8).optional().describe('Default: the networks that it had, with new addresses and without forwards.'),
   start: z.boolean().default(false),
+  allowUnauthenticated: z.boolean().optional().describe('Restore the backup even if its manifest has no valid signature. Requires the role `admin`.'),
 });
 export type RestoreVmBackupInput = z.output<typeof RestoreVmBackupInputSchema>;
+/** The backup that a restore reads from. */
+export type RestoreSource = Pick<RestoreVmBackupInput, 'allowUnauthenticated' | 'id'>;
 
 export const DeleteVmBackupInputSchema = OneVmBackupSchema.extend({ confirm: z.string().max(64).optional().describe('The name of its machine.') });
 export type DeleteVmBackupInput = z.output<typeof DeleteVmBackupInputSchema>;
 
-/** 202: its job will run, and says in its result how many were `found`, and how many are `gone`. */
+/** 202: its job will run, and says in its result how many were `found`, how many more are `unauthenticated`, and how many are `gone`. */
 export const ScanVmBackupsOutputSchema = z.object({ jobId: JobIdSchema });
 
 /** Those that nobody reaches without this node. `sharedPools`: names. */
-export const backupsOnlyOn = (node: string, backups: readonly VmBackup[], sharedPools: readonly string[]): VmBackup[] =>
-  backups.filter(({ place }) => place.kind === 'node' && place.node === node && !sharedPools.includes(place.pool));
+export const backupsOnlyOn = (node: string, { backups, unauthenticated }: ListVmBackupsOutput, sharedPools: readonly string[]): VmBackup[] =>
+  [...backups, ...unauthenticated].filter(({ place }) => place.kind === 'node' && place.node === node && !sharedPools.includes(place.pool));

@@ -131,6 +131,7 @@ const remedies: Readonly<Record<ErrorCode, string>> = {
   VM_BUSY: '',
   VM_STATE: '',
   BACKUP_UNPROVEN: '',
+  BACKUP_UNAUTHENTICATED: '',
   VM_IGNORES_STOP: '',
   POOL_FULL: '',
   POOL_UNUSABLE: '',

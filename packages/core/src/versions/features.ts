@@ -42,6 +42,8 @@ export const features = {
   'network-rules': '0.4.0',
   /** Fencing tokens include an offset: an older replica would issue tokens without it, and nodes would refuse them. */
   'fence-offset': '0.4.0',
+  /** Scans for VM backups: an older replica would trust a forged manifest, restore it and count it for retention. */
+  'authenticated-vm-backups': '0.4.0',
 } as const satisfies Record<string, string>;
 export type Feature = keyof typeof features;
 

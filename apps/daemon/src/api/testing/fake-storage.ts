@@ -105,16 +105,20 @@ export const fakeVmBackups = (hasPast = false, job = anyJob): ApiServices['vmBac
     const id = `backup${String(backups.size).padStart(6, '0')}`;
     const disks = [{ sizeBytes: GIB / 2, virtualBytes: 8 * GIB, sha256: '5f1c2d3e4a5b6c7d'.repeat(4) }];
     const usual = { takenAt: new Date().toISOString(), takenBy: 'ada', wasRunning: true, sizeBytes: GIB / 2, cpus: 1, memoryBytes: GIB / 4, disks };
-    backups.set(id, { id, vm, ...usual, place: { kind: 'node', node: 'quorate-1', pool: 'local' }, proof: good(), ...more });
+    backups.set(id, { id, vm, ...usual, isAuthenticated: true, place: { kind: 'node', node: 'quorate-1', pool: 'local' }, proof: good(), ...more });
     return id;
   };
   if (hasPast) {
     keep('gone', { place: { kind: 'object-store', isSealed: true }, proof: null });
     keep('web1', { proof: proof(false, 'disk 0 does not have its SHA-256') });
     keep('web1');
+    keep('unsigned', { place: { kind: 'object-store', isSealed: false }, proof: null, isAuthenticated: false });
   }
   return {
-    list: async ({ vm }) => ({ backups: [...backups.values()].filter((one) => one.vm === (vm ?? one.vm)).toReversed() }),
+    list: async ({ vm }) => {
+      const all = [...backups.values()].filter((one) => one.vm === (vm ?? one.vm)).toReversed();
+      return { backups: all.filter((one) => one.isAuthenticated), unauthenticated: all.filter((one) => !one.isAuthenticated) };
+    },
     get: async (id) => find(backups, id),
     take: async ({ vm, prove }) => ({ id: keep(vm, prove ? {} : { proof: null }), jobId: await job('vm.backup', { vm }) }),
     prove: async (id) => {

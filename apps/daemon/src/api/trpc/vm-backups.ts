@@ -12,6 +12,7 @@ import {
   VmBackupTaskSchema,
 } from '@quorate/core/api/vm-backups';
 import { VmTaskSchema } from '@quorate/core/api/vms';
+import { AppError } from '@quorate/core/errors/app-error';
 import type { Actor } from '../../services/access/actor';
 import { type RestMeta, t } from './init';
 import { changeOf, operatorProcedure, viewerProcedure } from './procedures';
@@ -54,7 +55,15 @@ export const vmBackupsRouter = t.router({
   restore: task('POST', `${ONE}/restore`, 'Make a new machine of a backup')
     .input(RestoreVmBackupInputSchema.strict())
     .output(VmTaskSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.vms.restore(input, changeOf(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => {
+      const { name, role } = ctx.actor;
+      if (input.allowUnauthenticated && role !== 'admin')
+        throw new AppError('FORBIDDEN', {
+          message: `restoring an unauthenticated backup needs the role admin; ${name} has the role ${role}`,
+          data: { neededRole: 'admin', role },
+        });
+      return ctx.services.vms.restore(input, changeOf(ctx, signal));
+    }),
   delete: task('DELETE', ONE, 'Delete a backup of a machine')
     .input(DeleteVmBackupInputSchema.strict())
     .output(VmBackupTaskSchema)

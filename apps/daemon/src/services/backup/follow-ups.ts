@@ -156,7 +156,7 @@ export const sharedWithMachines = (here: BackupHere) => {
   return {
     rules: async (signal: AbortSignal) => {
       const now = await policy(signal);
-      return { retention: planningPolicyOf(now, now.dir).retention, isSealed: now.encryption !== 'none', bytesPerSecond: now.rate_limit };
+      return { retention: planningPolicyOf(now, now.dir).retention, bytesPerSecond: now.rate_limit };
     },
     /** Null: there is none. */
     bucket: async (signal: AbortSignal) => {

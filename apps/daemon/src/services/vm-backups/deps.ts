@@ -36,7 +36,7 @@ export type Neighbours = {
   };
   /** Of the snapshots of the cluster. */
   readonly policy: {
-    readonly rules: (signal: AbortSignal) => Promise<{ readonly retention: Retention; readonly isSealed: boolean; readonly bytesPerSecond: number }>;
+    readonly rules: (signal: AbortSignal) => Promise<{ readonly retention: Retention; readonly bytesPerSecond: number }>;
     /** `former`: of lineages before this one. `claim`: comes before any change there; throws CONFLICT where another cluster writes. Null: there is none. */
     readonly bucket: (signal: AbortSignal) => Promise<{
       readonly own: Folder;

@@ -5,8 +5,9 @@ import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { JobRun } from '../../kit/job-kind';
 import { commit } from '../../store/txn';
-import { filesOf, manifestFileOf, VmBackupManifestSchema, type VmBackupRow } from '../../store/vm-backups-store';
+import { filesOf, manifestFileOf, type VmBackupRow } from '../../store/vm-backups-store';
 import type { BackupsDeps } from './deps';
+import { readManifest, requireClusterKey } from './manifest';
 import { inWords, type Place, shelfAt } from './shelf';
 
 export const unknownBackup = (id: string): AppError =>
@@ -62,10 +63,12 @@ export const rescue = async (deps: BackupsDeps, row: VmBackupRow, signal: AbortS
   const text = await shelfAt(deps, row.place)
     .getText(manifestFileOf(row), signal)
     .catch((error: unknown) => (['NOT_FOUND', 'NODE_UNFIT'].includes(toAppError(error).code) ? null : Promise.reject(error)));
-  const manifest = VmBackupManifestSchema.safeParse(parsed(text)).data;
-  if (manifest === undefined) return row;
-  const { wasRunning, disks } = manifest;
-  const change = (now: VmBackupRow) => (now.phase === 'taking' ? ({ ...now, phase: 'kept', wasRunning, disks } as const) : now);
+  const read = readManifest(text, { key: requireClusterKey(deps), place: row.place });
+  // The signed manifest of another backup can have been copied to this name.
+  if (read === null || manifestFileOf(read.manifest) !== manifestFileOf(row)) return row;
+  const { wasRunning, disks } = read.manifest;
+  const isUnauthenticated = !read.isAuthenticated;
+  const change = (now: VmBackupRow) => (now.phase === 'taking' ? ({ ...now, phase: 'kept', wasRunning, disks, isUnauthenticated } as const) : now);
   return (await changeRow(deps, { row, change }, signal)) ?? row;
 };
 
@@ -89,7 +92,8 @@ const superfluousOf = async ({ clock, policy }: BackupsDeps, { rows, like }: { r
   const shelfOf = ({ place }: VmBackupRow): string => (place.kind === 'node' ? '' : place.bucket);
   const nameOf = ({ takenAtMs }: VmBackupRow): string => snapshotNameAt(takenAtMs, String(takenAtMs % 1_000).padStart(8, '0'));
   const its = rows
-    .filter((row) => row.phase === 'kept' && row.vm.id === like.vm.id && shelfOf(row) === shelfOf(like) && scheduleOf(row) === scheduleOf(like))
+    .filter((row) => row.phase === 'kept' && !row.isUnauthenticated)
+    .filter((row) => row.vm.id === like.vm.id && shelfOf(row) === shelfOf(like) && scheduleOf(row) === scheduleOf(like))
     .sort((a, b) => b.takenAtMs - a.takenAtMs);
   // Where none is known to be good and the newest is not, one that was never tried may be the last that is.
   const best = its.find(({ proof }) => proof?.isGood);
@@ -118,12 +122,19 @@ export const tidy = async (deps: BackupsDeps, like: VmBackupRow | null, { id: jo
   if (like !== null) for (const row of await superfluousOf(deps, { rows, like }, signal)) await tried(row, prune(row));
 };
 
-const parsed = (text: string | null): unknown => {
-  try {
-    return JSON.parse(text ?? '');
-  } catch {
-    return null;
-  }
+/** Creates the record of a manifest that a scan found. Resolves to what the scan counts it as, or to null if nothing changed. */
+const recordManifest = async (deps: BackupsDeps, { place, name }: { readonly place: Place; readonly name: string }, signal: AbortSignal) => {
+  const { store } = deps;
+  const read = readManifest(await shelfAt(deps, place).getText(name, signal), { key: requireClusterKey(deps), place });
+  if (read === null || manifestFileOf(read.manifest) !== name) return null;
+  const { manifest, isAuthenticated } = read;
+  const known = await store.get(manifest.id, signal);
+  // A forged manifest with the same ID must not hide the real backup.
+  const replacesKnown = isAuthenticated && known?.value.isUnauthenticated === true && known.value.work === null;
+  if (known !== null && !replacesKnown) return null;
+  const then = [store.put(manifest.id, { ...manifest, phase: 'kept', place, proof: null, work: null, isUnauthenticated: !isAuthenticated })];
+  if (!(await commit(deps, { compares: [store.unchanged(manifest.id, known?.modRevision ?? 0n)], then }, { signal })).ok) return null;
+  return isAuthenticated ? 'found' : 'unauthenticated';
 };
 
 const scanPlace = async (deps: BackupsDeps, { place, isHere }: { readonly place: Place; readonly isHere: (other: Place) => boolean }, signal: AbortSignal) => {
@@ -132,13 +143,12 @@ const scanPlace = async (deps: BackupsDeps, { place, isHere }: { readonly place:
   // Records first: what is taken in between is not missed.
   const rows = (await store.all(signal)).map(({ value }) => value);
   const { names, isComplete } = await shelf.list(signal);
-  const [known, there] = [new Set(rows.map(manifestFileOf)), new Set(names)];
-  const tally = { found: 0, gone: 0 };
+  const known = new Set(rows.filter((row) => !row.isUnauthenticated).map(manifestFileOf));
+  const there = new Set(names);
+  const tally = { found: 0, unauthenticated: 0, gone: 0 };
   for (const name of names.filter((one) => /^backup-[0-9a-z]{8,48}-\d{1,20}-manifest\.json$/.test(one) && !known.has(one))) {
-    const manifest = VmBackupManifestSchema.safeParse(parsed(await shelf.getText(name, signal))).data;
-    if (manifest === undefined || manifestFileOf(manifest) !== name) continue;
-    const then = [store.put(manifest.id, { ...manifest, phase: 'kept', place, proof: null, work: null })];
-    if ((await commit(deps, { compares: [store.unchanged(manifest.id, 0n)], then }, { signal })).ok) tally.found += 1;
+    const outcome = await recordManifest(deps, { place, name }, signal);
+    if (outcome !== null) tally[outcome] += 1;
   }
   for (const row of rows.filter((one) => isComplete && one.phase === 'kept' && isHere(one.place) && !filesOf(one).some((name) => there.has(name))))
     if ((await changeRow(deps, { row, change: (now) => (now.work === null ? null : undefined) }, signal)) === null) tally.gone += 1;
@@ -161,15 +171,17 @@ export const scanBackups = async (deps: BackupsDeps, run: JobRun) => {
       isHere: (other: Place) => other.kind === 'object-store' && other.bucket === place,
     })),
   ];
-  const result = { found: 0, gone: 0, unanswered: [] as string[] };
+  const result = { found: 0, unauthenticated: 0, gone: 0, unanswered: [] as string[] };
   for (const one of places) {
     run.progress({ percent: null, words: `looking into ${inWords(one.place)}` });
-    const { found, gone } = await scanPlace(deps, one, signal).catch((error: unknown) => {
+    const { found, unauthenticated, gone } = await scanPlace(deps, one, signal).catch((error: unknown) => {
       signal.throwIfAborted();
       result.unanswered.push(`${inWords(one.place)}: ${toAppError(error).message}`);
-      return { found: 0, gone: 0 };
+      return { found: 0, unauthenticated: 0, gone: 0 };
     });
-    [result.found, result.gone] = [result.found + found, result.gone + gone];
+    result.found += found;
+    result.unauthenticated += unauthenticated;
+    result.gone += gone;
   }
   await tidy(deps, null, run);
   return result;

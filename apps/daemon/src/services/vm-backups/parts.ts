@@ -3,6 +3,7 @@ import {
   type DeleteVmBackupInput,
   type ListVmBackupsInput,
   type ListVmBackupsOutput,
+  type RestoreSource,
   type TakeVmBackupInput,
   VM_BACKUP_KIND,
   type VmBackup,
@@ -30,7 +31,8 @@ export const createParts = (here: BackupsHere, neighbours: Neighbours) => {
   return {
     list: async ({ vm }: ListVmBackupsInput, signal: AbortSignal): Promise<ListVmBackupsOutput> => {
       const rows = (await deps.store.all(signal)).flatMap(({ value }) => (value.phase === 'kept' && value.vm.name === (vm ?? value.vm.name) ? [value] : []));
-      return { backups: rows.sort((a, b) => b.takenAtMs - a.takenAtMs).map(describe) };
+      const all = rows.sort((a, b) => b.takenAtMs - a.takenAtMs).map(describe);
+      return { backups: all.filter((backup) => backup.isAuthenticated), unauthenticated: all.filter((backup) => !backup.isAuthenticated) };
     },
     /** Throws NOT_FOUND. */
     get: async (id: string, signal: AbortSignal): Promise<VmBackup> => describe(await findKept(deps, id, signal)),
@@ -49,21 +51,25 @@ export const createParts = (here: BackupsHere, neighbours: Neighbours) => {
       change.audit.change({ target: id });
       return { id, jobId: await enqueue({ ...machinesJob('vm.backup-prove', { id }), uniqueKey: id }, change) };
     },
-    scan: async (change: AuditedChange) => ({ jobId: await enqueue(machinesJob('vm.backup-scan', {}), change) }),
+    /** Throws CONFLICT while a replica runs a version that trusts every manifest. */
+    scan: async (change: AuditedChange) => {
+      requireFeature('authenticated-vm-backups', deps.observer.feed.get().members);
+      return { jobId: await enqueue(machinesJob('vm.backup-scan', {}), change) };
+    },
     /** Throws NOT_FOUND, CONFIRMATION_REQUIRED, IN_USE. */
     remove: (input: DeleteVmBackupInput, change: AuditedChange): Promise<VmBackupTask> => remove(deps, input, change),
-    /** What a machine is like that is made of it. Throws NOT_FOUND. */
-    shapeOf: async (id: string, signal: AbortSignal) => {
-      const row = await findKept(deps, id, signal);
+    /** What a machine is like that is made of it. Throws NOT_FOUND, BACKUP_UNAUTHENTICATED. */
+    shapeOf: async (source: RestoreSource, signal: AbortSignal) => {
+      const row = await findRestorable(deps, source, signal);
       return { ...row.vm, disks: withoutSeed(row, row.disks) };
     },
     /** Writes the backup's disks to these volumes, followed by its seed if it includes one. */
-    fill: async ({ id, ...to }: { readonly id: string; readonly node: string; readonly volumes: readonly Volume[] }, run: JobRun): Promise<void> => {
-      const kept = await findKept(deps, id, run.signal);
+    fill: async ({ node, volumes, ...source }: RestoreSource & { readonly node: string; readonly volumes: readonly Volume[] }, run: JobRun): Promise<void> => {
+      const kept = await findRestorable(deps, source, run.signal);
       // So it is neither pruned nor deleted meanwhile, also between two attempts.
       const change = (now: VmBackupRow) => (now.work === null ? { ...now, work: { jobId: run.id, scratch: null } } : undefined);
       const row = (await changeRow(deps, { row: kept, change }, run.signal)) ?? kept;
-      await bringDisks(deps, { row, ...to }, run);
+      await bringDisks(deps, { row, node, volumes }, run);
       if (row.work?.jobId === run.id) await endWork(deps, row, run.signal);
     },
     takeBackup: takeBackup.bind(null, deps),
@@ -73,9 +79,16 @@ export const createParts = (here: BackupsHere, neighbours: Neighbours) => {
   };
 };
 
-const describe = ({ id, vm, takenAtMs, takenBy, wasRunning, place, disks, proof }: VmBackupRow): VmBackup => ({
+const findRestorable = async (deps: BackupsDeps, { id, allowUnauthenticated }: RestoreSource, signal: AbortSignal): Promise<VmBackupRow> => {
+  const row = await findKept(deps, id, signal);
+  if (!row.isUnauthenticated || allowUnauthenticated === true) return row;
+  throw new AppError('BACKUP_UNAUTHENTICATED', { message: `the manifest of the backup ${id} has no valid signature of this cluster`, data: { id } });
+};
+
+const describe = ({ id, vm, takenAtMs, takenBy, wasRunning, place, disks, proof, isUnauthenticated }: VmBackupRow): VmBackup => ({
   ...{ id, vm: vm.name, takenAt: new Date(takenAtMs).toISOString(), takenBy, wasRunning, cpus: vm.cpus, memoryBytes: vm.memoryBytes, proof },
   place: place.kind === 'node' ? { ...place, pool: place.pool.name } : { kind: place.kind, isSealed: disks.every(({ key }) => key !== null) },
+  isAuthenticated: !isUnauthenticated,
   sizeBytes: disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
   disks: withoutSeed({ vm }, disks).map(({ sizeBytes, virtualBytes, sha256 }) => ({ sizeBytes, virtualBytes, sha256 })),
 });

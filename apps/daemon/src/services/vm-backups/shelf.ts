@@ -10,6 +10,7 @@ import { createRateLimit } from '../../kit/rate-limit';
 import { createFileKey } from '../../pki/snapshot-keys';
 import { diskFileOf, type VmBackupRow } from '../../store/vm-backups-store';
 import type { BackupsDeps, Bytes, Run } from './deps';
+import { requireClusterKey } from './manifest';
 
 export type Place = VmBackupRow['place'];
 type Disk = VmBackupRow['disks'][number];
@@ -129,10 +130,8 @@ const inBucket = ({ clock, gate, policy }: BackupsDeps, place: string): Shelf =>
 /** Resolves to what it is sealed with. Throws CLUSTER_KEY_MISSING. */
 export const putDisk = async (deps: BackupsDeps, { row, index, bytes }: { row: VmBackupRow; index: number; bytes: Bytes }, run: Run): Promise<Disk['key']> => {
   const put = (what: Bytes) => shelfAt(deps, row.place).put(diskFileOf(row, index), what, run);
-  if (row.place.kind === 'node' || !(await deps.policy.rules(run.signal)).isSealed) return put(bytes).then(() => null);
-  const clusterKey = deps.clusterKey();
-  if (clusterKey === null) throw new AppError('CLUSTER_KEY_MISSING', { message: 'this replica has no key to seal with yet', data: { isFinal: false } });
-  const { fileKey, ...key } = createFileKey(clusterKey);
+  if (row.place.kind === 'node') return put(bytes).then(() => null);
+  const { fileKey, ...key } = createFileKey(requireClusterKey(deps));
   const sizeBytes = bytes.sizeBytes + TAG_BYTES * Math.max(1, Math.ceil(bytes.sizeBytes / CHUNK_BYTES));
   await put({ ...bytes, sizeBytes, content: sealChunks(fileKey, bytes.content) });
   return key;

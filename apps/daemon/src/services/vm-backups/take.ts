@@ -12,10 +12,11 @@ import { without } from '@quorate/core/versions/features';
 import type { JobRun } from '../../kit/job-kind';
 import { MACHINES_RETRY, mayPass } from '../../kit/machines-job';
 import { commit } from '../../store/txn';
-import { backupFileOf, diskFileOf, manifestFileOf, VmBackupManifestSchema, type VmBackupRow, withoutSeed } from '../../store/vm-backups-store';
+import { backupFileOf, diskFileOf, manifestFileOf, type VmBackupRow, withoutSeed } from '../../store/vm-backups-store';
 import type { VmRow } from '../../store/vms-store';
 import type { BackupsDeps } from './deps';
 import { changeRow, discard, endWork, findKept, rescue, tidy, unknownBackup } from './keep';
+import { requireClusterKey, writeManifest } from './manifest';
 import { bringDisks, inWords, nodeFor, type Place, putDisk, shelfAt, volumeIn } from './shelf';
 
 const BACKUPS_MAX = 5_000;
@@ -59,7 +60,7 @@ export const unknownVm = (name: string): AppError =>
 const begin = async (deps: BackupsDeps, wish: TakeVmBackupInput, { id, fence, signal }: JobRun) => {
   const { store } = deps;
   const [{ createdBy }, all] = await Promise.all([deps.queue().jobs.show(id, signal), store.all(signal)]);
-  if (all.length >= BACKUPS_MAX)
+  if (all.filter(({ value }) => !value.isUnauthenticated).length >= BACKUPS_MAX)
     throw new AppError('QUOTA_EXCEEDED', { message: `there are ${BACKUPS_MAX} backups, and may be no more`, hint: 'Delete some.' });
   for (;;) {
     const { vms, turn } = await deps.vms.look(signal);
@@ -118,7 +119,7 @@ const take = async (deps: BackupsDeps, wish: TakeVmBackupInput, run: JobRun): Pr
       const key = await putDisk(deps, { row, index, bytes }, run);
       disks.push({ sizeBytes: bytes.sizeBytes, virtualBytes: virtualBytes[index] ?? SEED_BYTES, sha256: bytes.sha256(), key });
     }
-    const manifest = Buffer.from(`${JSON.stringify(VmBackupManifestSchema.parse({ ...row, wasRunning, disks }), null, 2)}\n`);
+    const manifest = Buffer.from(writeManifest({ ...row, wasRunning, disks }, { key: requireClusterKey(deps), place: row.place }));
     const sha256 = () => createHash('sha256').update(manifest).digest('hex');
     await shelfAt(deps, row.place).put(manifestFileOf(row), { sizeBytes: manifest.length, content: Readable.from([manifest]), sha256 }, run);
     const change = (now: VmBackupRow) => (now.phase === 'taking' ? ({ ...now, phase: 'kept', wasRunning, disks } as const) : undefined);
@@ -164,6 +165,11 @@ export const takeBackup = (deps: BackupsDeps, wish: TakeVmBackupInput, run: JobR
     }
     const row = before?.phase === 'kept' ? before : await take(deps, wish, run);
     if (row.work?.jobId === id) await endWork(deps, row, signal);
+    if (row.isUnauthenticated)
+      throw new AppError('BACKUP_UNAUTHENTICATED', {
+        message: `an earlier attempt left the backup ${id} with a manifest that has no valid signature`,
+        hint: `Take another backup: "quorate vm backup take ${wish.vm}".`,
+      });
     try {
       return { id, proof: wish.prove ? await prove(deps, id, run) : null };
     } finally {

@@ -1,5 +1,6 @@
 /** What the parts of this room are given. */
 import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
+import type { RestoreSource } from '@quorate/core/api/vm-backups';
 import type { CloudInit, NicWish } from '@quorate/core/api/vms';
 import type { SeedUser } from '@quorate/core/compute/network-calls';
 import type { PlacedNode } from '@quorate/core/compute/placement';
@@ -85,10 +86,10 @@ export type Neighbours = {
     readonly seedUserOf: (cloudInit: CloudInit) => Promise<SeedUser>;
   };
   readonly backups: {
-    /** What a machine is like that is made of one. Throws NOT_FOUND. */
-    readonly shapeOf: (id: string, signal: AbortSignal) => Promise<BackupShape>;
+    /** What a machine is like that is made of one. Throws NOT_FOUND, BACKUP_UNAUTHENTICATED. */
+    readonly shapeOf: (source: RestoreSource, signal: AbortSignal) => Promise<BackupShape>;
     /** Writes the backup's disks to these volumes, followed by its seed if it includes one. */
-    readonly fill: (to: { readonly id: string; readonly node: string; readonly volumes: readonly Volume[] }, run: JobRun) => Promise<void>;
+    readonly fill: (to: RestoreSource & { readonly node: string; readonly volumes: readonly Volume[] }, run: JobRun) => Promise<void>;
   };
   /** Opened after this room, whose kinds it runs. */
   readonly queue: () => Queue;

@@ -120,7 +120,7 @@ const planRestore = async (deps: VmsDeps, input: RestoreVmBackupInput, asking: A
   const { signal } = asking;
   const { id, as: name, start } = input;
   const now = await survey(deps, signal);
-  const { cpus, memoryBytes, networks, hasSeed, includesSeed, disks: kept } = await deps.backups.shapeOf(id, signal);
+  const { cpus, memoryBytes, networks, hasSeed, includesSeed, disks: kept } = await deps.backups.shapeOf(input, signal);
   const wishes = input.nics ?? networks.map((network) => ({ network, forwards: [] }));
   const nics = [...(await deps.networks.planNics({ wishes, had: [], node: '', others: now.othersThan(name) }, signal))];
   const pool = now.pool(input.pool ?? 'local').place;
@@ -131,7 +131,11 @@ const planRestore = async (deps: VmsDeps, input: RestoreVmBackupInput, asking: A
   const seed = hasSeed ? volume(pool, 'seed', includesSeed ? 'qcow2' : 'raw') : null;
   const spec = { ...fields, cpus, memoryBytes, disks, iso: null, seed, nics, ha: false, startOrder: 100 };
   requireQuota(deps.config, now.look, spec);
-  return { records: [fresh(spec, node, start)], payload: { backup: id }, turn: now.look.turn };
+  return {
+    records: [fresh(spec, node, start)],
+    payload: { backup: id, ...(input.allowUnauthenticated ? { allowUnauthenticated: true } : {}) },
+    turn: now.look.turn,
+  };
 };
 
 /** `watch`: told of each new machine, to take it out again if its job does not make it. */
@@ -199,13 +203,13 @@ export const makingKinds = (deps: VmsDeps, watch: (task: VmTask) => void): reado
   }),
   makingKind(deps, {
     kind: 'vm.restore',
-    shape: { backup: z.string() },
-    work: async ({ backup: id }, at) => {
+    shape: { backup: z.string(), allowUnauthenticated: z.boolean().optional() },
+    work: async ({ backup: id, allowUnauthenticated }, at) => {
       const { node, spec } = at.row;
-      const original = await deps.backups.shapeOf(id, at.run.signal);
+      const original = await deps.backups.shapeOf({ id, allowUnauthenticated }, at.run.signal);
       // For a backup without the seed, the original's seed is reconstructed, but its user is unknown.
       if (!original.includesSeed) await writeSeed(at, { instanceId: original.id, cloudInit: null });
-      await deps.backups.fill({ id, node, volumes: ownVolumesOf(spec) }, at.run);
+      await deps.backups.fill({ id, allowUnauthenticated, node, volumes: ownVolumesOf(spec) }, at.run);
       await adoptSeed(at);
       await bringToLife(deps, at, spec);
     },

@@ -92,7 +92,7 @@ export const RemoveHostDialog = ({ node: { name, used, isReplica }, onClose }: P
   const api = useApi();
   const [pools, kept] = [usePools(), useVmBackups()];
   const shared = (pools.data?.pools ?? []).flatMap((pool) => (pool.isShared ? [pool.name] : []));
-  const backups = backupsOnlyOn(name, kept.data?.backups ?? [], shared);
+  const backups = kept.data ? backupsOnlyOn(name, kept.data, shared) : [];
   const force = used.vms > 0 || backups.length > 0;
   const remove = useComputeChange({ run: (_input: undefined, once) => api.nodes.remove.mutate({ name, force, confirm: name }, once), onSuccess: onClose });
   return (

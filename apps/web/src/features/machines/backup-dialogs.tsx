@@ -56,13 +56,16 @@ export const ScheduleBackupsDialog = ({ name, onClose }: { readonly name: string
 
 type Props = { readonly backup: VmBackup; readonly onClose: () => void };
 
-export const RestoreBackupDialog = ({ backup: { id, vm }, onClose }: Props) => {
+export const RestoreBackupDialog = ({ backup: { id, vm, isAuthenticated }, onClose }: Props) => {
   const api = useApi();
-  const [draft, setDraft] = useState({ as: `${vm.slice(0, 31)}-restored`, node: '', pool: '', start: false });
+  const [draft, setDraft] = useState({ as: `${vm.slice(0, 31)}-restored`, node: '', pool: '', start: false, allowUnauthenticated: false });
   const set = (part: Partial<typeof draft>): void => setDraft({ ...draft, ...part });
   const restore = useComputeChange({
-    run: ({ node, pool, ...rest }: typeof draft, once) =>
-      api.vmBackups.restore.mutate({ id, ...rest, ...(node ? { node } : {}), ...(pool ? { pool } : {}) }, once),
+    run: ({ node, pool, allowUnauthenticated, ...rest }: typeof draft, once) =>
+      api.vmBackups.restore.mutate(
+        { id, ...rest, ...(node ? { node } : {}), ...(pool ? { pool } : {}), ...(allowUnauthenticated ? { allowUnauthenticated } : {}) },
+        once,
+      ),
     onSuccess: ({ name }) => navigate(machineAddress(name)),
   });
   return (
@@ -81,6 +84,11 @@ export const RestoreBackupDialog = ({ backup: { id, vm }, onClose }: Props) => {
       <Checkbox checked={draft.start} onChange={(start) => set({ start })}>
         Start it
       </Checkbox>
+      {!isAuthenticated && (
+        <Checkbox checked={draft.allowUnauthenticated} onChange={(allowUnauthenticated) => set({ allowUnauthenticated })}>
+          Restore this backup although it has no valid signature. Anyone who can write to its storage could have created it.
+        </Checkbox>
+      )}
     </FormDialog>
   );
 };

@@ -35,6 +35,7 @@ export const BackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
   const take = useComputeChange({ run: (name: string, once) => api.vmBackups.take.mutate({ vm: name }, once), onSuccess: follow('Backing up') });
   const prove = useComputeChange({ run: (id: string, once) => api.vmBackups.prove.mutate({ id }, once), onSuccess: follow('Trying the backup') });
   const backups = query.data?.backups ?? [];
+  const unauthenticated = query.data?.unauthenticated ?? [];
   const onClose = (): void => setDoing(null);
   const scan = useComputeChange({ run: (_input: undefined, once) => api.vmBackups.scan.mutate(undefined, once), onSuccess: follow('Looking for backups') });
   const actions =
@@ -59,6 +60,18 @@ export const BackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
         </Button>
       </>
     );
+  const tableOf = (label: string, rows: readonly VmBackup[]) => (
+    <Table label={label} head={<Heads names={['Taken', ...(vm ? [] : ['Machine']), 'Size', 'Lies', 'Started in a trial']} actions />}>
+      {rows.map((backup) => (
+        <BackupRow
+          key={backup.id}
+          backup={backup}
+          isNamed={vm === null}
+          onDeed={(deed) => (deed === 'prove' ? prove.mutate(backup.id) : setDoing({ deed, backup }))}
+        />
+      ))}
+    </Table>
+  );
   const empty = (
     <Empty icon={Archive} title="There is no backup">
       <p className="max-w-prose">
@@ -80,18 +93,14 @@ export const BackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
         flush
       >
         <ListState query={query} what="The backups" isEmpty={backups.length === 0} empty={empty}>
-          <Table label="Backups" head={<Heads names={['Taken', ...(vm ? [] : ['Machine']), 'Size', 'Lies', 'Started in a trial']} actions />}>
-            {backups.map((backup) => (
-              <BackupRow
-                key={backup.id}
-                backup={backup}
-                isNamed={vm === null}
-                onDeed={(deed) => (deed === 'prove' ? prove.mutate(backup.id) : setDoing({ deed, backup }))}
-              />
-            ))}
-          </Table>
+          {tableOf('Backups', backups)}
         </ListState>
       </Panel>
+      {unauthenticated.length > 0 && (
+        <Panel title="Unauthenticated backups" note="These have no valid signature and could be forged. Retention ignores them." flush>
+          {tableOf('Unauthenticated backups', unauthenticated)}
+        </Panel>
+      )}
       {doing?.deed === 'schedule' && vm && <ScheduleBackupsDialog name={vm.name} onClose={onClose} />}
       {doing?.deed === 'restore' && <RestoreBackupDialog backup={doing.backup} onClose={onClose} />}
       {doing?.deed === 'delete' && <DeleteBackupDialog backup={doing.backup} onBegun={follow('Deleting the backup')} onClose={onClose} />}
@@ -123,6 +132,7 @@ type RowProps = { readonly backup: VmBackup; readonly isNamed: boolean; readonly
 
 const BackupRow = ({ backup, isNamed, onDeed }: RowProps) => {
   const refusal = useFrame().refusalFor('operator');
+  const restoreRefusal = useFrame().refusalFor(backup.isAuthenticated ? 'operator' : 'admin');
   const { vm, takenAt, place, proof } = backup;
   const name = `the backup of ${vm} of ${takenAt.slice(0, 16).replace('T', ' ')} UTC`;
   return (
@@ -157,7 +167,7 @@ const BackupRow = ({ backup, isNamed, onDeed }: RowProps) => {
         )}
       </Cell>
       <Actions>
-        <RowButton verb="Restore…" name={name} refusal={refusal} onClick={() => onDeed('restore')} />
+        <RowButton verb="Restore…" name={name} refusal={restoreRefusal} onClick={() => onDeed('restore')} />
         <RowButton verb="Try" name={name} refusal={refusal} onClick={() => onDeed('prove')} />
         <RowButton verb="Delete…" name={name} refusal={refusal} isDanger onClick={() => onDeed('delete')} />
       </Actions>

@@ -15,7 +15,11 @@ export const STATES: Readonly<Record<VmState, StateWords>> = {
   'powered-off': { word: 'powered off', tone: 'neutral' },
   crashed: { word: 'crashed', tone: 'critical', meaning: 'Its process ended without being asked to. Start it again; its disks are as after a power cut.' },
   panicked: { word: 'panicked', tone: 'critical', meaning: 'The kernel of the guest has given up. Its console may tell why; a reset starts it anew.' },
-  'out-of-space': { word: 'out of space', tone: 'critical', meaning: 'It is held, and nothing is lost. Make room in its pool, then resume it.' },
+  'out-of-space': {
+    word: 'out of space',
+    tone: 'critical',
+    meaning: 'The VM is paused because its pool is full. No data is lost. Free up space and resume the VM, or move the VM to another pool.',
+  },
   'io-error': { word: 'disk error', tone: 'critical', meaning: 'Its disk cannot be read or written, so it is held. Mend the storage, then resume it.' },
   unresponsive: { word: 'unresponsive', tone: 'warning', meaning: 'Its process is there and does not answer. If that lasts, stop it by pulling its plug.' },
   unknown: {

@@ -22,7 +22,8 @@ import { followTask, runTask, type TaskOptions } from './vm-task';
 type Placed = TaskOptions & { readonly node?: string; readonly pool?: string };
 
 const ID = ['<id>', 'as "quorate vm backup list" shows it'] as const;
-const ScannedSchema = z.object({ found: z.number(), gone: z.number(), unanswered: z.array(z.string()) });
+const ScannedSchema = z.object({ found: z.number(), unauthenticated: z.number().default(0), gone: z.number(), unanswered: z.array(z.string()) });
+const UNAUTHENTICATED_HEADING = 'Unauthenticated backups (no valid signature; ignored by retention; only an administrator can restore them):';
 
 const waiting = (command: Command): Command => command.option('--no-wait', 'end as soon as the job is recorded');
 const placeOf = ({ place }: VmBackup): string =>
@@ -36,6 +37,7 @@ const backupView = (backup: VmBackup, { terminal }: Session): string => {
     ['Of', `${vm}, ${wasRunning ? 'while it ran' : 'while it was stopped'}`],
     ['Taken', `${ago(takenAt, terminal.now())}, by ${oneLine(takenBy)}`],
     ['Lies in', placeOf(backup)],
+    ['Authenticated', backup.isAuthenticated ? 'yes' : 'NO: its manifest has no valid signature of this cluster'],
     ['Takes', bytes(sizeBytes)],
     ['Proof', proof === null ? 'none' : `${proof.isGood ? 'good' : 'FAILED'}, ${ago(proof.at, terminal.now())}: ${oneLine(proof.words)}`],
   ]);
@@ -77,7 +79,7 @@ const listCommand: AddCommand = (run) =>
       run(async (session, _options, [vm]) => {
         const input = checkInput(ListVmBackupsInputSchema, { vm }, 'vm backup list');
         const list = await (await session.connect()).ask(ListVmBackupsOutputSchema, (api, at) => api.vmBackups.list.query(input, at));
-        const rows = () =>
+        const rows = (backups: readonly VmBackup[]) =>
           table<VmBackup>(
             [
               { title: 'ID', cell: ({ id }) => id },
@@ -87,10 +89,12 @@ const listCommand: AddCommand = (run) =>
               { title: 'LIES IN', cell: placeOf },
               { title: 'PROOF', cell: ({ proof }) => (proof === null ? 'none' : proof.isGood ? 'good' : 'FAILED') },
             ],
-            list.backups,
+            backups,
             session.terminal,
           );
-        show(session, list, () => (list.backups.length === 0 ? 'There is no backup. Take one with "quorate vm backup take".\n' : rows()));
+        const authenticated = () => (list.backups.length === 0 ? 'There is no backup. Take one with "quorate vm backup take".\n' : rows(list.backups));
+        const unauthenticated = () => (list.unauthenticated.length === 0 ? '' : `\n${UNAUTHENTICATED_HEADING}\n${rows(list.unauthenticated)}`);
+        show(session, list, () => authenticated() + unauthenticated());
       }),
     );
 
@@ -116,7 +120,7 @@ const proveCommand: AddCommand = (run) =>
       }),
     );
 
-type RestoreOptions = Placed & { readonly as: string; readonly start?: boolean; readonly network: boolean };
+type RestoreOptions = Placed & { readonly as: string; readonly start?: boolean; readonly network: boolean; readonly allowUnauthenticated?: boolean };
 
 const restoreCommand: AddCommand = (run) =>
   waiting(
@@ -130,9 +134,14 @@ const restoreCommand: AddCommand = (run) =>
     .option('--pool <name>', 'default: local')
     .option('--no-network', 'without a network card; default: in the networks that it had, with new addresses')
     .option('--start', 'start it')
+    .option('--allow-unauthenticated', 'restore the backup even if its manifest has no valid signature; administrators only')
     .action(
-      run(async (session, { wait, as, node, pool, network, start = false }: RestoreOptions, [id = '']) => {
-        const input = checkInput(RestoreVmBackupInputSchema, { id, as, node, pool, start, nics: network ? undefined : [] }, 'vm backup restore');
+      run(async (session, { wait, as, node, pool, network, start = false, allowUnauthenticated }: RestoreOptions, [id = '']) => {
+        const input = checkInput(
+          RestoreVmBackupInputSchema,
+          { id, as, node, pool, start, allowUnauthenticated, nics: network ? undefined : [] },
+          'vm backup restore',
+        );
         const done = (task: { readonly node: string }) => `${as} ${start ? 'runs' : 'is made'} on ${task.node}`;
         await runTask(session, { wait, ask: (api, at) => api.vmBackups.restore.mutate(input, at), done });
       }),
@@ -146,7 +155,12 @@ const scanCommand: AddCommand = (run) =>
       const client = await session.connect();
       const { jobId } = await client.ask(ScanVmBackupsOutputSchema, (api, at) => api.vmBackups.scan.mutate(undefined, at));
       const result = ScannedSchema.parse((await followTask(session, client, jobId)).result);
-      show(session, result, () => `${result.found} found, ${result.gone} gone\n${result.unanswered.map((why) => `left out: ${oneLine(why)}\n`).join('')}`);
+      const warning = result.unauthenticated === 0 ? '' : `${result.unauthenticated} unauthenticated: see "quorate vm backup list"\n`;
+      show(
+        session,
+        result,
+        () => `${result.found} found, ${result.gone} gone\n${warning}${result.unanswered.map((why) => `left out: ${oneLine(why)}\n`).join('')}`,
+      );
     }),
   );
 
