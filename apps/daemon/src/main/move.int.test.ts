@@ -29,6 +29,7 @@ import { qemuHere } from '../qemu/testing/installed';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 
 const MIB = 2 ** 20;
+const WRITER_BYTES = 256 * MIB;
 const CAN_MOUNT = spawnSync('unshare', ['--mount', 'true']).status === 0;
 const MigrationSchema = z.object({ status: z.string().optional(), ram: z.object({ 'dirty-sync-count': z.number() }).optional() });
 const NODE = { enabled: true, accel: 'tcg' };
@@ -213,7 +214,7 @@ describe.skipIf(qemuHere === null)('a migrated VM', { timeout: 120_000 }, () => 
   beforeAll(async () => {
     for (const name of ['r0', 'h1']) await replica.call('mutation', 'nodes.undrain', { name });
   });
-  const isAffected = mustPauseToMigrate({ accel: 'tcg', version: qemuHere?.version ?? '' }, 16 * MIB);
+  const isAffected = mustPauseToMigrate({ accel: 'tcg', version: qemuHere?.version ?? '' }, WRITER_BYTES);
   /** Has h1 start a process with exactly its configured memory size, as 0.3.2 did, by reporting a QEMU that needs no padding. */
   const withoutPaddingOnH1 = async (boot: () => Promise<void>): Promise<void> => {
     const script = `#!/bin/sh\n[ "$1" = --version ] && exec echo version 9.0.0\nexec ${qemuHere?.system} "$@"\n`;
@@ -235,19 +236,26 @@ describe.skipIf(qemuHere === null)('a migrated VM', { timeout: 120_000 }, () => 
     traps.set('move.brought', () => {
       differentPages = countDifferentPages(['r0', 'h1'].map(vmDirOn), 16 * MIB);
     });
-    const hasCopiedEnough = async (): Promise<boolean> => {
-      const { status, ram } = MigrationSchema.parse(await qmp.run('query-migrate'));
-      return ram !== undefined && (ram['dirty-sync-count'] >= 5 || status !== 'active');
-    };
+    const untilRound = (round: number) =>
+      vi.waitUntil(
+        async () => {
+          const { status, ram } = MigrationSchema.parse(await qmp.run('query-migrate'));
+          return ram !== undefined && (ram['dirty-sync-count'] >= round || status !== 'active');
+        },
+        { ...PATIENT, interval: 1 },
+      );
     const allowSwitchover = async (): Promise<void> => {
-      await vi.waitUntil(hasCopiedEnough, { ...PATIENT, interval: 1 });
+      await untilRound(1);
+      // QEMU starts no second round if the first one takes less than 100 ms.
+      await qmp.run('migrate-set-parameters', { 'max-bandwidth': 4 * MIB });
+      await untilRound(5);
       await qmp.run('migrate-set-parameters', { 'downtime-limit': 60_000 });
     };
     await Promise.all([done('move'), allowSwitchover().finally(qmp.close)]);
     return differentPages;
   };
   const bootMemoryWriter = async (node: string): Promise<void> => {
-    await recreate({ node, pool: 'shared', start: false });
+    await recreate({ node, pool: 'shared', memoryBytes: WRITER_BYTES, start: false });
     installMemoryWriter(join(dirOf('shared'), readdirSync(dirOf('shared')).find((name) => name.startsWith('web-')) ?? ''), replica.dataDir);
     await done('start');
     await vi.waitFor(() => expect(readFileSync(join(vmDirOn(node), 'console.log'), 'utf8')).toBe(MEMORY_WRITER_READY), PATIENT);
@@ -261,11 +269,11 @@ describe.skipIf(qemuHere === null)('a migrated VM', { timeout: 120_000 }, () => 
     await untilState('running');
     expect(await migrateInRounds()).toBe(0);
     expect([await processMemoryBytes(), await lastMove()]).toEqual([size, 'web has moved from h1 to r0, while it ran']);
-    expect(await show()).toMatchObject({ memoryBytes: 16 * MIB, isRestartNeeded: false });
+    expect(await show()).toMatchObject({ memoryBytes: WRITER_BYTES, isRestartNeeded: false });
   });
 
   it.runIf(isAffected)('is paused while its memory is copied if 0.3.2 started it, also after a revert to a snapshot of that time', async () => {
-    await done('move', { node: 'h1' });
+    await recreate({ node: 'h1' });
     await withoutPaddingOnH1(() => bootMemoryWriter('h1'));
     failAt('move.brought');
     expect([await run('move'), (await show()).state]).toEqual(['failed: a trap', 'running']);
@@ -273,12 +281,12 @@ describe.skipIf(qemuHere === null)('a migrated VM', { timeout: 120_000 }, () => 
     await done('revert', { snapshot: 'old' });
     for (const node of ['r0', 'h1']) {
       expect(await migrateInRounds()).toBe(0);
-      expect([await show(), await processMemoryBytes()]).toMatchObject([{ node, state: 'running' }, 16 * MIB]);
+      expect([await show(), await processMemoryBytes()]).toMatchObject([{ node, state: 'running' }, WRITER_BYTES]);
       expect(await lastMove()).toContain('paused while its memory was copied');
     }
     await done('stop', { force: true });
     await done('start');
-    expect(await processMemoryBytes()).toBe(16 * MIB + 8_192);
+    expect(await processMemoryBytes()).toBe(WRITER_BYTES + 8_192);
   });
 
   // QEMU's own announcements start before the capture does, so fewer than five of them can be captured.
