@@ -138,6 +138,7 @@ beforeAll(async () => {
   await done('create', { image: 'tiny', memoryBytes: 16 * MIB, node: 'r0', cloudInit: { user: 'ada' } });
   await untilBooted(1);
 }, 100_000);
+afterEach(() => traps.clear());
 afterAll(async () => {
   if (qemuHere === null) return;
   await stopH1();

@@ -1,6 +1,6 @@
 /** Detects a full storage pool, and reserves the space that a node needs to migrate a VM out of one. */
 import { randomBytes } from 'node:crypto';
-import { appendFileSync, rmSync, statSync } from 'node:fs';
+import { appendFileSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { VmSpec, Volume } from '@quorate/core/compute/vm';
@@ -11,8 +11,12 @@ import type { Surroundings } from './needs';
 const MIN_FREE_BYTES = 8 * 2 ** 20;
 const RESERVE_FILE = 'reserve';
 const RESERVE_BYTES = 2 ** 20;
+/** More than the largest record of a VM. */
+const RECORD_BYTES = 128 * 1_024;
 
 type Vm = { readonly around: Pick<Surroundings, 'pathOf'>; readonly record: { readonly spec: VmSpec } };
+
+const sizeOf = (path: string): number => statSync(path, { throwIfNoEntry: false })?.size ?? 0;
 
 /** Whether the pool that holds `volume` is full. Throws the file system's error if the pool cannot be read. */
 export const isPoolFull = async ({ around }: Vm, volume: Volume): Promise<boolean> => {
@@ -49,7 +53,7 @@ export const reportingFullPool = async <T>(vm: Vm, operation: () => Promise<T>):
 export const reserveSpace = (dir: string): void => {
   const path = join(dir, RESERVE_FILE);
   try {
-    const missingBytes = RESERVE_BYTES - (statSync(path, { throwIfNoEntry: false })?.size ?? 0);
+    const missingBytes = RESERVE_BYTES - sizeOf(path);
     // Random bytes take up space on a compressing file system too.
     if (missingBytes > 0) appendFileSync(path, randomBytes(missingBytes), { mode: 0o600 });
   } catch {
@@ -60,9 +64,15 @@ export const reserveSpace = (dir: string): void => {
 /** Frees the space that `reserveSpace` took. */
 export const releaseReservedSpace = (dir: string): void => rmSync(join(dir, RESERVE_FILE), { force: true });
 
-/** Runs a write to the VM's directory. If the write fails, runs it once more with the reserved space freed. */
+/**
+ * Runs the write of a VM's record. If it fails, frees a part of the reserved space and runs it once more. The rest stays
+ * reserved, because another process can take the freed space first.
+ */
 export const usingReservedSpace = (dir: string, write: () => Promise<void>): Promise<void> =>
-  write().catch(() => {
-    releaseReservedSpace(dir);
+  write().catch((error: unknown) => {
+    const path = join(dir, RESERVE_FILE);
+    const reservedBytes = sizeOf(path);
+    if (reservedBytes === 0) throw error;
+    truncateSync(path, Math.max(0, reservedBytes - RECORD_BYTES));
     return write().finally(() => reserveSpace(dir));
   });
