@@ -123,7 +123,7 @@ describe.runIf(executablePath !== null)(`signing in at an identity provider, loo
     await button(page).click();
     await signInAtProvider(page, 'eve');
     await consent(page);
-    await expectPage(page.getByRole('alert').filter({ hasText: 'none of its groups may come in here' })).toBeVisible({ timeout: WITHIN_MS });
+    await expectPage(page.getByRole('alert').filter({ hasText: 'none of your groups has a role in this cluster' })).toBeVisible({ timeout: WITHIN_MS });
     await takePicture(page, 'oidc-refused-light');
     await page.getByRole('button', { name: 'Begin again' }).click();
     await expectPage(createSignInPage(page).heading).toBeVisible();
