@@ -48,4 +48,3 @@ export const createAddressHistory = (clock: Pick<Clock, 'monotonic'>, lookUp: Lo
     return entry.hasAnswer ? [...entry.seenAtMs.keys()].sort() : null;
   };
 };
-export type AddressHistory = ReturnType<typeof createAddressHistory>;
