@@ -12,7 +12,6 @@ import { snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
 import type { Config } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ConditionFacts } from '@quorate/core/health/catalogue';
-import type { ReplicaPaths } from '../config/paths';
 import type { Logger } from '../kit/logger';
 
 export type PermissionProblem = ConditionFacts['FILE_PERMISSIONS_UNSAFE']['problems'][number];
@@ -39,7 +38,7 @@ type Rule = {
 
 export type CheckedFiles = {
   readonly config: Config;
-  readonly paths: ReplicaPaths;
+  readonly paths: Readonly<Record<'dataDir' | 'etcdDataDir' | 'caCertFile' | 'caKeyFile' | 'clusterKeyFile', string>>;
   readonly configFile: string | null;
   /** The directory of cluster backups that was last used, if it is known. */
   readonly backupDir?: string | undefined;
