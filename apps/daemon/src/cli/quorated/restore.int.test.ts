@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { copyFile, cp, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { ClaimJobsOutputSchema, WorkerSchema } from '@quorate/core/api/workers';
 import { errorRow } from '@quorate/core/errors/codes';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { findEtcdTool } from '../../etcd/testing/etcd-binary';
@@ -95,6 +96,23 @@ describe('quorated restore', () => {
       .toBe('succeeded');
     await mint(host);
     await stop();
+  });
+
+  it('issues higher fencing tokens each time the same snapshot is restored on a new host', { timeout: 120_000 }, async () => {
+    /** Each job is a write, so more jobs lead to a higher revision. */
+    const fenceAfterRestore = async (name: string, jobCount: number): Promise<bigint> => {
+      const host = await another(name);
+      await keysFrom(first, host);
+      await runInside('restore', '--from', snapshot, '--take-over', '--config', host.configFile);
+      await start(host);
+      for (let count = 0; count < jobCount; count += 1) await host.call('mutation', 'jobs.enqueue', { kind: 'test.held' });
+      const { id } = WorkerSchema.parse(await host.call('mutation', 'workers.register', { name: 'holder' }));
+      const { jobs } = ClaimJobsOutputSchema.parse(await host.call('mutation', 'workers.claim', { id, kinds: ['test.held'] }));
+      await stop();
+      return BigInt(jobs[0]?.fence ?? -1);
+    };
+    const before = await fenceAfterRestore('f1', 20);
+    expect(await fenceAfterRestore('f2', 1)).toBeGreaterThan(before);
   });
 
   it('asks at a terminal whether the new cluster takes the place of the old one', async () => {
