@@ -108,6 +108,12 @@ export const playMachines = async ([replica, agent]: readonly [SystemdHost, Syst
     await booted(4);
     return `shut down: ${order}; all run again`;
   });
+  await step('a killed QEMU is reported with its signal', async () => {
+    await replica.must("systemctl kill --signal KILL 'quorate-vm-app-*'", WAIT);
+    const detail = await replica.must('for _ in $(seq 100); do quorate vm show app | grep SIGKILL && exit; sleep 0.5; done; exit 1', WAIT);
+    await quorate('vm start app');
+    return detail.trim();
+  });
   await checkStopDuringStart(replica, step);
   await step('removed, while a highly available VM is running', async () => {
     await replica.must('mkdir /srv/shared');

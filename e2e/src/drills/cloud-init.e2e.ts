@@ -1,6 +1,7 @@
 /**
  * Clones, restores and network changes of a Debian guest with real cloud-init. The test logs in over SSH, so each step
  * also verifies that the guest is reachable at the expected address. Emulated boots are slow: each one checks several things.
+ * The two halves are independent: `-t "is added|copy"` and `-t "is added|network change"`.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
