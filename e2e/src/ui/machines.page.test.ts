@@ -145,7 +145,7 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
 
   it('says what a broken state means, and of a silent host that nothing is known', async () => {
     await show('/machines?name=logs&tab=details');
-    await sees(/The pool local is full. It is held/);
+    await sees(/The pool local is full. The VM is paused/);
     await machines.press('Resume');
     await expectPage(machines.state).toHaveText('running');
     await show('/machines?name=old', { vm: { state: 'unknown' } });

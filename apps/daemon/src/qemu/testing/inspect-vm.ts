@@ -1,6 +1,6 @@
 /** Inspects a running QEMU from a test, through the spare monitor in the VM's directory. */
 import { execFileSync } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FILES } from '../arguments';
 
@@ -21,10 +21,17 @@ require('node:readline').createInterface({ input: socket }).on('line', (line) =>
 const runQmpSync = (dir: string, command: string, args: object): void =>
   void execFileSync(process.execPath, ['-e', QMP_CLIENT, JSON.stringify({ execute: command, arguments: args, id: 1 })], { cwd: dir });
 
+/** Creates an empty file that QEMU can write, also when it runs as another user. Returns the file's name. */
+const createForQemu = (dir: string, name: string): string => {
+  writeFileSync(join(dir, name), '');
+  chmodSync(join(dir, name), 0o666);
+  return name;
+};
+
 /** The number of pages that differ between the first `bytes` of memory of two paused guests. */
 export const countDifferentPages = (dirs: readonly string[], bytes: number): number => {
   const [one, other] = dirs.map((dir) => {
-    runQmpSync(dir, 'pmemsave', { val: 0, size: bytes, filename: 'memory.dump' });
+    runQmpSync(dir, 'pmemsave', { val: 0, size: bytes, filename: createForQemu(dir, 'memory.dump') });
     return readFileSync(join(dir, 'memory.dump'));
   });
   if (one === undefined || other === undefined) throw new Error('two guests are needed for a comparison');
@@ -34,7 +41,7 @@ export const countDifferentPages = (dirs: readonly string[], bytes: number): num
 
 /** Starts to capture the frames of the first network card. Returns a function that counts the RARP announcements since then. */
 export const captureAnnouncements = (dir: string): (() => number) => {
-  runQmpSync(dir, 'object-add', { 'qom-type': 'filter-dump', id: 'capture', netdev: 'net0', file: 'frames.pcap' });
+  runQmpSync(dir, 'object-add', { 'qom-type': 'filter-dump', id: 'capture', netdev: 'net0', file: createForQemu(dir, 'frames.pcap') });
   return () => {
     const pcap = readFileSync(join(dir, 'frames.pcap'));
     let count = 0;
