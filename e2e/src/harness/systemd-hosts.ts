@@ -115,7 +115,7 @@ const createHost = async ({ name, wire, image, address, volumes, number, areNode
   await must(['ip', '-n', wire, 'link', 'set', `p${number}`, 'master', 'br0', 'up']);
   await must(['ip', '-n', name, 'link', 'set', 'eth0', 'up']);
   await plugIn();
-  const powers = areNodes ? ['--cap-add', 'SYS_ADMIN', '--device', '/dev/net/tun'] : [];
+  const powers = areNodes ? ['--cap-add', 'SYS_ADMIN,SYS_PTRACE', '--device', '/dev/net/tun'] : [];
   await must(
     podman(
       ...['run', '-d', '--systemd=always', ...LIMITS, ...powers, '--cap-add', 'NET_ADMIN,AUDIT_WRITE', ...volumes.flatMap((one) => ['-v', one])],
