@@ -66,6 +66,13 @@ describe("a node's filter", () => {
     expect(networksWithRules()).toEqual(['restored']);
   });
 
+  it('accepts the rules of an earlier generation after a recovery is undone', async () => {
+    const { open, networksWithRules } = arrange();
+    await (await open()).update(report('a', { host: '198.51.100.201', network: 'recovered', generation: 2, revision: 1_000_000_010 }), signal);
+    await (await open()).update(report('a', { host: '198.51.100.201', network: 'original', generation: 1, revision: 10 }), signal);
+    expect(networksWithRules()).toEqual(['original']);
+  });
+
   it('resolves host names', async () => {
     const { open, blocks } = arrange();
     await (await open()).update(report('a', { host: 'localhost' }), signal);

@@ -82,8 +82,9 @@ const merge = (before: Reports | null, update: FilterUpdate): Reports => {
   return { replicas: [own, ...others.filter((report) => members.includes(report.replica))], rules };
 };
 
-/** Revisions are comparable only within one generation of one cluster. */
-const isOutdated = ({ rules }: FilterUpdate, current: Reports['rules']): boolean => {
-  if (rules.clusterId !== current.clusterId) return false;
-  return rules.generation === current.generation ? BigInt(rules.revision) < BigInt(current.revision) : rules.generation < current.generation;
-};
+/**
+ * Revisions are comparable only within one generation of one cluster. Any other generation replaces the rules, even a
+ * lower one: the agent has links with one generation at a time, and returns to a lower one when a recovery is undone.
+ */
+const isOutdated = ({ rules }: FilterUpdate, current: Reports['rules']): boolean =>
+  rules.clusterId === current.clusterId && rules.generation === current.generation && BigInt(rules.revision) < BigInt(current.revision);
