@@ -49,6 +49,17 @@ describe('the check of file permissions', () => {
     expect(warnings).toEqual([expect.objectContaining({ count: 10 })]);
   });
 
+  it("keeps the user of one VM out of the other VMs' directories, but not out of its own", async () => {
+    const parents = ['data/node/machines', 'data/node/proofs'];
+    for (const parent of parents) {
+      await create(`${parent}/vm/qemu.log`, 0o600);
+      await chmod(join(base, parent), 0o755);
+      await chmod(join(base, parent, 'vm'), 0o711);
+    }
+    expect(await check()).toEqual([]);
+    expect(await Promise.all(parents.flatMap((parent) => [modeOf(parent), modeOf(`${parent}/vm`)]))).toEqual(['700', '711', '700', '711']);
+  });
+
   it('does not change a data directory that is shared with something else, but protects its own part', async () => {
     await create('data/www/index.html', 0o644);
     await create('data/pki/peer.key', 0o600);

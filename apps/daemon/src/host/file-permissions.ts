@@ -116,6 +116,8 @@ const ownRules = async ({ paths, backupDir }: CheckedFiles): Promise<readonly Ru
     ...entries.filter(({ name }) => SECRET_FILES.has(name)).map(({ name }) => own(join(dataDir, name))),
     own(join(dataDir, 'identity.json'), NO_WRITE),
     own(join(dataDir, 'node', 'node.json')),
+    // Each QEMU runs in a subdirectory of these. Only their modes keep it from the sockets and consoles of other VMs.
+    ...['machines', 'proofs'].map((name) => own(join(dataDir, 'node', name))),
     own(paths.caCertFile, NO_WRITE),
     own(paths.caKeyFile),
     own(paths.clusterKeyFile),
