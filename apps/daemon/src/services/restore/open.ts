@@ -2,6 +2,7 @@
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RestorePlanSchema, RestoreStartedOutputSchema } from '@quorate/core/api/restore';
+import { isUp } from '@quorate/core/cluster/member';
 import { errorChain } from '@quorate/core/errors/app-error';
 import { RestoreProgressSchema, type RestoreReadiness, RestoreReadinessSchema } from '@quorate/core/restore/wire';
 import { QUORATE_VERSION } from '@quorate/core/version';
@@ -125,9 +126,7 @@ export const openRestoreRoom = (here: RestoreHere, given: Given): RestoreRoom =>
       if (await isThere(join(given.snapshotDir(), name))) return null;
       const having = (await backups.list(signal)).filter((found) => found.name === name).map(({ replica }) => replica);
       const { members } = observer.feed.get();
-      return (
-        members.find((member) => !member.isSelf && member.role === 'voter' && member.phase === 'ready' && having.includes(member.name))?.replicaUrl ?? null
-      );
+      return members.find((member) => !member.isSelf && member.role === 'voter' && isUp(member) && having.includes(member.name))?.replicaUrl ?? null;
     },
     planAt: (url, name, signal) =>
       client().call({
