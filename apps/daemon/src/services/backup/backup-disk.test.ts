@@ -1,8 +1,11 @@
 import { existsSync, statSync } from 'node:fs';
 import { mkdir, mkdtemp, readdir, realpath, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { BackupConfigSchema } from '@quorate/core/config/backup-schema';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { silentLogger } from '../../kit/logger';
 import { checkBackupDisk } from './backup-disk';
+import { createPolicyHere } from './policy-here';
 
 /** A directory on the root file system, and a separate file system that every Linux has. */
 const ON_ROOT = '/var/tmp';
@@ -44,6 +47,26 @@ describe.runIf(existsSync(OTHER_DISK) && isOnRoot(ON_ROOT) && !isOnRoot(OTHER_DI
   it('rejects a missing mount below another separate file system', async () => {
     const mountPoint = join(OTHER_DISK, 'nested');
     await expect(checkBackupDisk({ ...paths, dir: join(mountPoint, 'backups') }, { isOnOwnDisk: true, mountPoint })).rejects.toThrow('is not mounted');
+  });
+
+  it('rejects a new directory on the same missing disk until an administrator confirms it', async () => {
+    const retention = { newest: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
+    const policy = createPolicyHere({
+      file: BackupConfigSchema.parse({}),
+      said: {},
+      cluster: () => ({ clusterId: 'c1', generation: 1 }),
+      memory: { v: 1, clusterId: 'c1', dir: paths.dir, ...unmounted(), generation: 1, edit: null, retention, isHeld: false },
+      dataDir: paths.dataDir,
+      remember: async () => undefined,
+      logger: silentLogger,
+    });
+    const dir = join(base, 'mnt', 'other');
+    await policy.requireMounted(join(base, 'elsewhere'));
+    await expect(policy.requireMounted(dir)).rejects.toThrow('is not mounted');
+    await mkdir(dir, { recursive: true });
+    await writeFile(join(dir, '.accept-this-disk'), '');
+    await policy.requireMounted(dir);
+    await policy.useDir(dir);
   });
 
   it('accepts the system disk once an administrator confirms it', async () => {

@@ -42,6 +42,9 @@ export const checkBackupDisk = async ({ dir, dataDir }: { readonly dir: string; 
   return { isOnOwnDisk: mountPoint !== sep, mountPoint: needsCheck ? mountPoint : null };
 };
 
+/** Whether `dir` is the mount point of the known disk or is located below it. */
+export const isBelowMountPoint = (dir: string, { mountPoint }: KnownDisk): boolean => mountPoint != null && (dir === mountPoint || isInside(dir, mountPoint));
+
 /** When a disk is unmounted, its directory falls back to a file system that is mounted further up. */
 const hasLostMount = (known: KnownDisk, current: string, isInDataDir: boolean): boolean => {
   if (known.mountPoint === undefined) return known.isOnOwnDisk && current === sep && !isInDataDir;

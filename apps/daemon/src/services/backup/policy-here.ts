@@ -16,7 +16,7 @@ import { readFileIfExists, writeFileAtomic } from '../../kit/atomic-file';
 import { createFeed } from '../../kit/feed';
 import type { Logger } from '../../kit/logger';
 import { type FoundBackupPolicy, rulesOf } from '../../store/backup-policy-store';
-import { checkBackupDisk, type KnownDisk } from './backup-disk';
+import { checkBackupDisk, isBelowMountPoint, type KnownDisk } from './backup-disk';
 
 /** How often it is looked whether something is due: a part of the interval, within bounds. */
 const LOOK_MS = { part: 0.1, min: 1_000, max: 30_000 };
@@ -110,7 +110,9 @@ export const createPolicyHere = (deps: PolicyDeps) => {
     memory = { ...memory, dir, ...disk };
     await remember();
   };
-  const checkDisk = (dir: string) => checkBackupDisk({ dir, dataDir: deps.dataDir }, memory?.dir === dir ? memory : null);
+  /** A new directory on the disk of the previous directory needs the same mount. */
+  const knownDiskOf = (dir: string) => (memory !== null && (memory.dir === dir || isBelowMountPoint(dir, memory)) ? memory : null);
+  const checkDisk = (dir: string) => checkBackupDisk({ dir, dataDir: deps.dataDir }, knownDiskOf(dir));
 
   return {
     file,
@@ -146,8 +148,12 @@ export const createPolicyHere = (deps: PolicyDeps) => {
      * @throws AppError `BACKUP_DIR_UNUSABLE` if the disk that held the directory is not mounted.
      */
     requireMounted: async (dir: string): Promise<void> => {
+      const known = knownDiskOf(dir);
       const disk = await checkDisk(dir);
-      if (memory?.dir === dir) await rememberDir(dir, disk);
+      if (known === null || memory?.dir !== known.dir) return;
+      // An administrator has accepted the loss of the disk, which also held the previous directory.
+      const isDiskGone = !isBelowMountPoint(disk.mountPoint ?? '', known);
+      if (known.dir === dir || isDiskGone) await rememberDir(known.dir, disk);
     },
     /** Records that this replica's backups are now stored in `dir`. Throws as `requireMounted` does. */
     useDir: async (dir: string): Promise<void> => rememberDir(dir, await checkDisk(dir)),
