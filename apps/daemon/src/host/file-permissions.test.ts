@@ -2,7 +2,7 @@ import { chmod, chown, mkdir, mkdtemp, realpath, rm, stat, symlink, writeFile } 
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { ConfigSchema } from '@quorate/core/config/schema';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { resolvePaths } from '../config/paths';
 import { checkFilePermissions } from './file-permissions';
 
@@ -80,6 +80,17 @@ describe('the check of file permissions', () => {
       `chmod 0640 '${keyFile}'`,
     ]);
     expect(await Promise.all(['etc/tls key.pem', 'etc/ca.key'].map(modeOf))).toEqual(['644', '644']);
+  });
+
+  it.runIf(process.getuid?.() === 0)('keeps the access of a daemon that is not root to keys that root provides (requires root)', async () => {
+    await mkdir(join(base, 'data/ca'), { recursive: true, mode: 0o700 });
+    await symlink(await create('etc/cluster.key', 0o640), join(base, 'data/ca/cluster.key'));
+    const key = join(base, 'data/ca/cluster-ca.key');
+    await symlink(await create('etc/ca.key', 0o644), key);
+    onTestFinished(() => void vi.restoreAllMocks());
+    vi.spyOn(process, 'getuid').mockReturnValue(4321);
+    vi.spyOn(process, 'getgid').mockReturnValue(4322);
+    expect((await check()).map(({ command }) => command)).toEqual([`chgrp 4322 ${key} && chmod 0640 ${key}`]);
   });
 
   it.runIf(process.getuid?.() === 0)('reports a directory of another user once, with the command that fixes it (requires root)', async () => {

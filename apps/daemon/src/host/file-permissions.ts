@@ -21,6 +21,7 @@ const NO_ACCESS = 0o077;
 const NO_WRITE = 0o022;
 /** Keys that an administrator supplies are often readable by a group on purpose, such as Debian's ssl-cert. */
 const NO_WORLD_ACCESS = 0o027;
+const GROUP_BITS = 0o070;
 const STICKY = 0o1000;
 
 /** A data directory with any other subdirectory is shared with something else, so its own mode is not changed. */
@@ -63,10 +64,14 @@ export const checkFilePermissions = async (files: CheckedFiles, logger: Pick<Log
       problems.push(ownerProblem);
       foreign.push(rule.path);
     }
-    if ((found.mode & rule.forbidden) === 0) continue;
-    const wanted = found.mode & 0o7777 & ~rule.forbidden;
+    // A daemon that is not root reaches root's files through their group, or because everyone may read them.
+    const isProvidedByRoot = rule.kind === 'own' && found.uid === 0 && (process.getuid?.() ?? 0) !== 0;
+    const forbidden = isProvidedByRoot ? rule.forbidden & ~GROUP_BITS : rule.forbidden;
+    if ((found.mode & forbidden) === 0) continue;
+    const wanted = found.mode & 0o7777 & ~forbidden;
+    const chgrp = isProvidedByRoot ? `chgrp ${process.getgid?.() ?? 0} ${quote(rule.path)} && ` : '';
     if (rule.kind === 'own' && (await repairMode(rule.path, wanted))) repaired.push(`${rule.path} (${octal(found.mode)} to ${octal(wanted)})`);
-    else problems.push({ path: rule.path, problem: `has mode ${octal(found.mode)}`, command: `chmod ${octal(wanted)} ${quote(rule.path)}` });
+    else problems.push({ path: rule.path, problem: `has mode ${octal(found.mode)}`, command: `${chgrp}chmod ${octal(wanted)} ${quote(rule.path)}` });
   }
   if (repaired.length > 0)
     logger.warn({ count: repaired.length, repaired: repaired.slice(0, 20) }, 'other users had access to keys or data; the modes were repaired');
