@@ -5,7 +5,7 @@ import { toClientError } from './client-error';
 import { platformPorts } from './ports';
 import { createQuorateClient } from './quorate-client';
 import { createFakeCluster, okBody, refusalBody } from './testing/fake-cluster';
-import { isOutcomeUnknown, mayHaveApplied, RESEND_PAUSE_MS } from './unknown-outcome';
+import { isOutcomeUnknown, markIfUnknown, mayHaveApplied, RESEND_PAUSE_MS } from './unknown-outcome';
 
 const url = 'http://r1.example:8080';
 type Api = { readonly change: { readonly mutate: (input: unknown, options: { context: object }) => Promise<unknown> } };
@@ -48,6 +48,11 @@ describe('a change whose outcome is unknown', () => {
     expect(isOutcomeUnknown(error)).toBe(false);
   });
 
+  it('stays unknown if the first attempt may be the reason why the replica rejects the second one', () => {
+    const rejected = new AppError('RECOVERY_REFUSED', { message: 'a recovery is in progress' });
+    expect(isOutcomeUnknown(markIfUnknown({ kind: 'mutation', path: 'recovery.start', input: {}, key: 'k' }, rejected))).toBe(true);
+  });
+
   it('stays unknown when the session ends or the time runs out', async () => {
     expect(isOutcomeUnknown(await changeAgainst([lost, () => refusalBody('SESSION_ENDED', 401)], 600_000).result)).toBe(true);
     expect(isOutcomeUnknown(await changeAgainst([lost], 120_000).result)).toBe(true);
@@ -65,6 +70,10 @@ describe('a failed attempt', () => {
       applies('INTERNAL'),
       applies('NO_SPACE', { outcome: 'unknown' }),
     ]).not.toContain(false);
+  });
+
+  it('changed nothing if it only requested a ticket or a plan', () => {
+    expect([applies('TIMEOUT', {}, 'vms.console'), applies('TIMEOUT', {}, 'recordRestore.plan')]).toEqual([false, false]);
   });
 
   it('was not applied if the replica says so, the request was never sent, or it was a sign-in', () => {

@@ -12,13 +12,18 @@ const NEVER_SENT: ReadonlySet<unknown> = new Set(['refused', 'dns', 'no-route', 
 /** A replica returns these before it looks up the idempotency key, so they say nothing about an earlier attempt. */
 const OVERLOADED: ReadonlySet<string> = new Set(['RATE_LIMITED', 'TOO_MANY_UPDATES', 'CLUSTER_KEY_MISSING']);
 const DENIED: ReadonlySet<string> = new Set(['UNAUTHENTICATED', 'SESSION_ENDED', 'FORBIDDEN']);
+/** These mutations only check something or issue a ticket. After a lost response, there is no result to find out. */
+const WITHOUT_EFFECT: ReadonlySet<string> = new Set(['audit.verify', 'backups.download', 'backups.upload', 'recordRestore.plan', 'vms.console']);
+/** A replica stores no result for these changes, so it may reject a second attempt because the first attempt succeeded. */
+const WITHOUT_STORED_RESULT: ReadonlySet<string> = new Set(['host.join', 'recovery.start', 'recovery.undo', 'session.setup']);
 /** The pause before a change is resent, in milliseconds. */
 export const RESEND_PAUSE_MS = 2_000;
 
 /** Whether one attempt that failed with `error` may have changed something. */
 export const mayHaveApplied = ({ kind, path }: Question, { code, data }: AppError): boolean => {
+  if (kind !== 'mutation' || WITHOUT_EFFECT.has(path)) return false;
   // A sign-in whose response was lost leaves only an unused session.
-  if (kind !== 'mutation' || (path.startsWith('session.') && path !== 'session.setup')) return false;
+  if (path.startsWith('session.') && path !== 'session.setup') return false;
   if (data.outcome !== undefined) return data.outcome === 'unknown';
   if (code === 'INTERNAL') return typeof data.status !== 'number' || data.status >= 500;
   return mayHaveRun(code) && !NEVER_SENT.has(data.reason);
@@ -32,7 +37,7 @@ export const mayHaveApplied = ({ kind, path }: Question, { code, data }: AppErro
  */
 export const markIfUnknown = (question: Question, error: AppError): AppError => {
   const isFinal = !isWorthResending(error) && !DENIED.has(error.code) && !mayHaveApplied(question, error);
-  if (isFinal) return error;
+  if (isFinal && !WITHOUT_STORED_RESULT.has(question.path)) return error;
   const data = { ...error.data, mayBeApplied: true, procedure: question.path, idempotencyKey: question.key };
   // The hint of a later attempt can say "nothing was written", which is not known to be true of the earlier attempt.
   const hint = 'The change may have been applied. Send it again with the same idempotency key to find out.';
