@@ -44,7 +44,7 @@ describe('quorate upgrade plan', () => {
     const { out } = await quorate(['plan']);
     expect(out).toMatch(/members +RED +n3 does not answer/);
     expect(out).toContain('- Put etcd 3.6 on every host.\n');
-    expect(out).toContain('It would be refused');
+    expect(out).toContain('The upgrade would be refused');
   });
 });
 

@@ -11,7 +11,7 @@ import { changingKinds, nameCheck, sortFindings } from './describe-restore';
 export const RestorePlanView = ({ plan }: { readonly plan: RestorePlan }) => (
   <>
     {!plan.isAllowed && (
-      <Notice tone="critical" role="alert" title="This restore is refused until what failed is put right">
+      <Notice tone="critical" role="alert" title="This restore is refused until the failed checks are fixed">
         <p>Nothing has changed. Put it right, then check again.</p>
       </Notice>
     )}

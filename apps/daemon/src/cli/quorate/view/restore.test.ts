@@ -7,12 +7,12 @@ describe('a plan on the terminal', () => {
     const failed = { check: 'replica', replica: 'n2', outcome: 'failed' as const, detail: 'is a learner', fix: 'Wait until it is a voter, or remove it.' };
     const view = restorePlanView(restorePlan({ checks: [failed], isAllowed: false }));
     expect(view).toMatch(/n2 +FAILED +is a learner/);
-    expect(view).toContain('To put right n2: Wait until it is a voter, or remove it.\n');
-    expect(view).toContain('This restore is refused until what failed is put right.');
+    expect(view).toContain('To fix n2: Wait until it is a voter, or remove it.\n');
+    expect(view).toContain('This restore is refused. Apply the fix shown for each failed check.');
   });
 
-  it('has nothing to put right when all passed', () => {
-    expect(restorePlanView(restorePlan())).not.toContain('put right');
+  it('shows no fix when all checks passed', () => {
+    expect(restorePlanView(restorePlan())).not.toContain('To fix');
   });
 });
 

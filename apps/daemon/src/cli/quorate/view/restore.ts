@@ -19,7 +19,7 @@ export const restorePlanView = (plan: RestorePlan): string => {
     plan.checks.map(toFix).join(''),
     changes.length === 0 ? 'No kind of record would change in number.\n' : table(changeColumns, changes),
     plan.consequences.map((line) => `- ${oneLine(line)}\n`).join(''),
-    plan.isAllowed ? '' : 'This restore is refused until what failed is put right.\n',
+    plan.isAllowed ? '' : 'This restore is refused. Apply the fix shown for each failed check.\n',
   ];
   return parts.filter((part) => part !== '').join('\n');
 };
@@ -49,7 +49,7 @@ export const refusedView = (refused: RestoreStatusOutput['refused']): string =>
 
 /** What to do about what failed, under the table: it is a sentence. */
 const toFix = ({ outcome, replica, check, fix }: RestoreCheck): string =>
-  outcome === 'failed' && fix !== null ? `To put right ${oneLine(replica ?? check)}: ${oneLine(fix)}\n` : '';
+  outcome === 'failed' && fix !== null ? `To fix ${oneLine(replica ?? check)}: ${oneLine(fix)}\n` : '';
 
 const checkColumns = [
   { title: 'CHECK', cell: ({ check }: RestoreCheck) => check },

@@ -14,7 +14,7 @@ export const upgradePlanView = ({ replicas, rounds, missing, gates, notes, confi
       : rounds.map((round, at) => `${at + 1}. ${wordsOf(round)}: ${orderOf(replicas)}\n`).join(''),
     table(gateColumns, gates),
     [...missing, ...notes].map((line) => `- ${oneLine(line)}\n`).join(''),
-    confirm === null && rounds.length > 0 ? 'It would be refused until what is red is put right.\n' : '',
+    confirm === null && rounds.length > 0 ? 'The upgrade would be refused. Fix the failed checks first.\n' : '',
   ];
   return parts.filter((part) => part !== '').join('\n');
 };
