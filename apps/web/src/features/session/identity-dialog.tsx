@@ -29,7 +29,8 @@ export const IdentityDialog = ({ aim, user, provider, onClose }: IdentityDialogP
   const remove = useChange({
     run: async (input: { password: string }, once) => {
       await account.removeIdentityLink.mutate(input, once);
-      session.accept(await session.api.session.refresh.mutate());
+      // The change has succeeded even if this refresh fails. The next refresh then updates the session.
+      await session.api.session.refresh.mutate().then(session.accept, () => undefined);
     },
     onSuccess: onClose,
   });

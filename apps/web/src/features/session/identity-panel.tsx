@@ -55,7 +55,8 @@ const useLinkAnswer = () => {
   const link = useChange({
     run: async (input: { callbackUrl: string; ticket: string }, once) => {
       await session.api.account.confirmIdentityLink.mutate(input, once);
-      session.accept(await session.api.session.refresh.mutate());
+      // The change has succeeded even if this refresh fails. The next refresh then updates the session.
+      await session.api.session.refresh.mutate().then(session.accept, () => undefined);
     },
   });
   const { mutate } = link;

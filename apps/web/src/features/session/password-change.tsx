@@ -17,12 +17,14 @@ export const PasswordChange = ({ userName }: { readonly userName: string }) => {
   const [current, setCurrent] = useState('');
   const [password, setPassword] = useState({ next: '', again: '' });
   const [isChecked, setIsChecked] = useState(false);
+  const [isChanged, setIsChanged] = useState(false);
   const form = useSubmit();
   const [key] = useState(createChangeKey);
   const leaving = useSubmit();
   const change = (): void => {
     setIsChecked(true);
     if (passwordProblem(password, userName) !== null) return;
+    setIsChanged(false);
     form.submit(async () => {
       const input = { current, next: password.next };
       try {
@@ -33,12 +35,18 @@ export const PasswordChange = ({ userName }: { readonly userName: string }) => {
         key.ended(readFailure(error));
         throw error;
       }
+      setIsChanged(true);
       session.accept(await session.api.session.refresh.mutate());
     });
   };
   return (
     <GateScreen title="Choose a password" description={`Somebody else knows the present one of ${userName}: make it your own before anything else.`}>
-      {form.failure && <FailureNotice failure={form.failure} what="The password was not changed" />}
+      {form.failure && (
+        <FailureNotice
+          failure={form.failure}
+          what={isChanged ? 'The password was changed. Sign out, then sign in with the new password' : 'The password was not changed'}
+        />
+      )}
       <GateForm onSubmit={change}>
         <TextField
           label="Present password"
