@@ -258,6 +258,20 @@ describe('quorate backup import', () => {
     expect((await quorate(['import', path.join(directory, 'none')])).status).toBe(64);
   });
 
+  it('reports an unknown result if the replica cannot confirm a file that was sent completely', async () => {
+    const { receive } = port;
+    port = {
+      ...port,
+      receive: async (...args) => {
+        await receive(...args);
+        throw new AppError('TIMEOUT', { message: 'etcd did not respond' });
+      },
+    };
+    const file = path.join(directory, NAME);
+    await writeFile(file, CONTENT);
+    expect(await quorate(['import', file])).toMatchObject({ status: 13, err: expect.stringContaining(`quorate backup show ${NAME}`) });
+  });
+
   it('tells why a file was refused, although it was not read to its end', async () => {
     port = {
       ...port,

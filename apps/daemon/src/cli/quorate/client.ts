@@ -9,6 +9,7 @@ import { isOutcomeUnknown, type OutcomeCheck } from '@quorate/core/client/unknow
 import { AppError } from '@quorate/core/errors/app-error';
 import type { z } from 'zod';
 import type { AppRouter } from '../../api/trpc/router';
+import { toOutcomeUnknown } from '../unknown-outcome';
 import type { Connection } from './context/connection';
 import { type StreamObserver, streamOf } from './stream';
 import { type ConsoleEnds, holdConsole } from './transport/console';
@@ -118,12 +119,7 @@ const parseAnswer = <S extends z.ZodType>(schema: S, answer: unknown): z.output<
 
 /** What can be done about it from a command line. */
 const explain = (error: AppError): AppError => {
-  if (isOutcomeUnknown(error))
-    return new AppError('OUTCOME_UNKNOWN', {
-      message: `the result of ${String(error.data.procedure)} is unknown`,
-      cause: error,
-      data: { ...error.data, lastCode: error.code },
-    });
+  if (isOutcomeUnknown(error)) return toOutcomeUnknown(error);
   const hint = HINTS[String(error.data.reason)];
   if (hint === undefined) return error;
   return new AppError('DAEMON_UNREACHABLE', { message: error.message, cause: error.cause, hint, data: error.data });

@@ -1,4 +1,4 @@
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { previewLeadership } from '@quorate/core/cluster/leadership';
@@ -330,6 +330,15 @@ describe('a command whose result is unknown', () => {
     const { status, err } = await quorate([...remove, '--json']);
     expect(JSON.parse(err.trim().split('\n').at(-1) ?? '')).toMatchObject({ code: 'OUTCOME_UNKNOWN', data: { lastCode: 'NO_QUORUM' } });
     expect(status).toBe(13);
+  });
+
+  it('keeps the uploaded file of an image that may have been added', async () => {
+    const add = () => Promise.reject(new AppError('NO_QUORUM', { message: 'too few voters are reachable', data: { outcome: 'unknown' } }));
+    await serve({ ...fake, images: { ...fake.images, add } });
+    const file = path.join(directory, 'disk.qcow2');
+    await writeFile(file, 'disk');
+    expect((await quorate(['image', 'add', 'mine', '--file', file])).status).toBe(13);
+    expect((await quorate(['file', 'list'])).out).toContain('mine.image');
   });
 
   it('fails immediately if the replica knows that nothing was changed', async () => {

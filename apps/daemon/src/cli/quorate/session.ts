@@ -1,14 +1,12 @@
 import type { OutcomeCheck } from '@quorate/core/client/unknown-outcome';
 import type { Environment } from '../../config/environment';
+import { CHECK_OUTCOME_MS, checkingNotice } from '../unknown-outcome';
 import { createClient, type QuorateClient } from './client';
 import { type ConnectionOptions, chooseConnection } from './context/connection';
 import { type ContextsFile, contextNamed, createContextsFile, withContext } from './context/contexts';
 import type { Terminal } from './terminal';
 import { splitPins } from './transport/trust';
 import { oneLine } from './view/table';
-
-/** Long enough for a failover or the restart of a replica. */
-const CHECK_OUTCOME_MS = 60_000;
 
 /** Options of every command, as commander names them. */
 export type GlobalOptions = ConnectionOptions & { readonly json?: boolean; readonly output?: 'text' | 'json' };
@@ -32,6 +30,8 @@ export type Session = {
   readonly keepLearnt: () => Promise<void>;
   /** Where to look for an admin socket when nothing is named; default: of an installed replica. */
   readonly defaultSockets?: readonly string[];
+  /** For every client that sends changes. */
+  readonly checkOutcome: OutcomeCheck;
 };
 
 export type SessionDeps = Pick<Session, 'terminal' | 'env' | 'signal' | 'defaultSockets'> & {
@@ -50,11 +50,12 @@ export const createSession = (deps: SessionDeps, options: GlobalOptions): Sessio
     forMs: deps.checkOutcomeForMs ?? CHECK_OUTCOME_MS,
     onStart: ({ message }) => {
       // With --json, standard error holds only the problem document.
-      if (!wantsJson(options)) deps.terminal.err(`Result unknown: ${oneLine(message)}. Checking whether the change was applied…\n`);
+      if (!wantsJson(options)) deps.terminal.err(checkingNotice(oneLine(message)));
     },
   };
   return {
     ...deps,
+    checkOutcome,
     options,
     contexts,
     isJson: wantsJson(options),

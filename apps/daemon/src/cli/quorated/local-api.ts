@@ -1,10 +1,15 @@
 /** Questions to the daemon on this host over its admin socket, as the local administrator. */
-import { AppError } from '@quorate/core/errors/app-error';
+import { createIdempotencyKey } from '@quorate/core/client/api-proxy';
+import type { Question as Call } from '@quorate/core/client/exchange';
+import { platformPorts } from '@quorate/core/client/ports';
+import { isOutcomeUnknown, markIfUnknown, mayHaveApplied, type OutcomeCheck, sendUntilKnown } from '@quorate/core/client/unknown-outcome';
+import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { ProblemSchema } from '@quorate/core/errors/problem';
 import { z } from 'zod';
 import { resolvePaths } from '../../config/paths';
 import { requestJson } from '../../kit/http-json';
+import { CHECK_OUTCOME_MS, checkingNotice, toOutcomeUnknown } from '../unknown-outcome';
 import { type ConfigOptions, loadFrom } from './options';
 
 /** Hashing a password and waiting for an election are the slowest parts. */
@@ -16,22 +21,59 @@ const ResultBodySchema = z.object({ result: z.object({ data: z.unknown() }) });
 type Question<S extends z.ZodType> = { readonly kind: 'query' | 'mutation'; readonly procedure: string; readonly input: unknown; readonly answer: S };
 export type AskLocal = <S extends z.ZodType>(question: Question<S>) => Promise<z.output<S>>;
 
-/** Asks the daemon that these options configure. Throws what it refuses with; DAEMON_UNREACHABLE, CONFIG_INVALID. */
+/**
+ * Returns a function that calls the daemon that these options configure.
+ *
+ * @throws AppError `CONFIG_INVALID`. The returned function throws as `createLocalApi` describes.
+ */
 export const openLocalApi = async (options: ConfigOptions): Promise<AskLocal> => {
   const socketPath = resolvePaths((await loadFrom(options)).config).adminSocket;
-  return async ({ kind, procedure, input, answer }) => {
-    const query = kind === 'query' ? `?input=${encodeURIComponent(JSON.stringify(input))}` : '';
-    const response = await requestJson({
-      method: kind === 'query' ? 'GET' : 'POST',
-      url: `http://localhost/trpc/${procedure}${query}`,
-      ...(kind === 'query' ? {} : { body: input }),
-      socketPath,
-      timeoutMs: TIMEOUT_MS,
-    });
-    const result = ResultBodySchema.safeParse(response.json);
-    if (response.status === 200 && result.success) return answer.parse(result.data.result.data);
-    throw refusalIn(response.json, response.status);
+  return createLocalApi(socketPath, { forMs: CHECK_OUTCOME_MS, onStart: ({ message }) => void process.stderr.write(checkingNotice(message)) });
+};
+
+/**
+ * Returns a function that calls the daemon at this socket. A change whose response is lost is resent with the same
+ * idempotency key. The function throws the daemon's error, `DAEMON_UNREACHABLE` or `OUTCOME_UNKNOWN`.
+ */
+export const createLocalApi =
+  (socketPath: string, check: OutcomeCheck): AskLocal =>
+  async ({ kind, procedure: path, input, answer }) => {
+    if (kind === 'query') return answer.parse(await exchange(socketPath, { kind, path, input, key: null }));
+    try {
+      return answer.parse(await sendChange(socketPath, { kind, path, input, key: createIdempotencyKey() }, check));
+    } catch (error) {
+      throw isOutcomeUnknown(error) ? toOutcomeUnknown(toAppError(error)) : error;
+    }
   };
+
+const sendChange = async (socketPath: string, call: Call, check: OutcomeCheck): Promise<unknown> => {
+  const send = (attempt: Call, isResend: boolean): Promise<unknown> =>
+    exchange(socketPath, attempt).catch((thrown: unknown) => {
+      const error = toAppError(thrown);
+      throw isResend || mayHaveApplied(attempt, error) ? markIfUnknown(attempt, error) : error;
+    });
+  try {
+    return await sendUntilKnown((isResend) => send(call, isResend), { ports: platformPorts, check, signal: new AbortController().signal });
+  } catch (error) {
+    if (!isAppError(error, 'CA_KEY_MISSING') || isOutcomeUnknown(error)) throw error;
+    // A replica without the cluster key rejects idempotency keys, but root must still be able to reset a password there.
+    return send({ ...call, key: null }, false);
+  }
+};
+
+const exchange = async (socketPath: string, { kind, path, input, key }: Call): Promise<unknown> => {
+  const query = kind === 'query' ? `?input=${encodeURIComponent(JSON.stringify(input))}` : '';
+  const response = await requestJson({
+    method: kind === 'query' ? 'GET' : 'POST',
+    url: `http://localhost/trpc/${path}${query}`,
+    ...(kind === 'query' ? {} : { body: input }),
+    headers: key === null ? {} : { 'idempotency-key': key },
+    socketPath,
+    timeoutMs: TIMEOUT_MS,
+  });
+  const result = ResultBodySchema.safeParse(response.json);
+  if (response.status === 200 && result.success) return result.data.result.data;
+  throw refusalIn(response.json, response.status);
 };
 
 const refusalIn = (body: unknown, status: number): AppError => {

@@ -5,7 +5,7 @@ import { toFileDenied } from '../../kit/file-denied';
 /** What, why, how to fix: the form of every error on a terminal. */
 export const describeError = (error: AppError): string => {
   const [what = '', ...why] = errorChain(error);
-  const lines = [`error ${error.code}: ${what}`];
+  const lines = [`${error.code === 'OUTCOME_UNKNOWN' ? '' : 'error '}${error.code}: ${what}`];
   if (error.code !== 'INTERNAL') for (const reason of why) lines.push(`  because: ${reason}`);
   const lastLines = error.data.lastLines;
   if (Array.isArray(lastLines)) for (const line of lastLines.slice(-8)) lines.push(`  etcd: ${String(line)}`);

@@ -15,7 +15,8 @@ import {
 } from '@quorate/core/api/backups';
 import { LastSeenInputSchema, LastSeenOutputSchema } from '@quorate/core/api/browse';
 import { snapshotNameAt, snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
-import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { mayHaveApplied } from '@quorate/core/client/unknown-outcome';
+import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { Session } from '../session';
 import { backupStatusView, deletedView, snapshotsView, snapshotView } from '../view/backups';
 import { lastSeenView } from '../view/browse';
@@ -189,7 +190,14 @@ const backupImportCommand: AddCommand = (run) =>
         const as = name ?? (snapshotTimeOf(own) === null ? snapshotNameAt(found.mtimeMs) : own);
         const client = await session.connect();
         const upload = await client.ask(SnapshotUploadSchema, (api, at) => api.backups.upload.mutate({ name: as }, at));
-        const imported = await client.putFile(ImportedSnapshotSchema, { path: upload.file, body: createReadStream(file), sizeBytes: found.size });
+        const body = createReadStream(file);
+        const imported = await client.putFile(ImportedSnapshotSchema, { path: upload.file, body, sizeBytes: found.size }).catch((cause: unknown) => {
+          // The replica may have stored a file that was sent completely.
+          if (body.bytesRead < found.size || !mayHaveApplied({ kind: 'mutation', path: 'backups.import', input: null, key: null }, toAppError(cause)))
+            throw cause;
+          const hint = `Run "quorate backup show ${as}". If the backup does not exist, import the file again.`;
+          throw new AppError('OUTCOME_UNKNOWN', { message: `the result of the import of ${as} is unknown`, hint, cause });
+        });
         show(session, imported, () => `Imported on ${imported.replica} as ${imported.name}: ${bytes(imported.sizeBytes)}. A job verifies it.\n`);
       }),
     );

@@ -10,7 +10,7 @@ import {
   NamedImageSchema,
   ownFileOf,
 } from '@quorate/core/api/images';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { Option } from 'commander';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
@@ -91,6 +91,8 @@ const add = async (session: Session, { wait, file: local, clusterFile, ...rest }
   const task = await client
     .ask(ImageTaskSchema, (api, at) => api.images.add.mutate(input, at))
     .catch(async (error: unknown) => {
+      // The request may still be applied, and the import would then need the uploaded file.
+      if (isAppError(error, 'OUTCOME_UNKNOWN')) throw error;
       // Refused where an image has it after all.
       if (local !== undefined) await client.ask(NamedFileSchema, (api, at) => api.files.delete.mutate({ name: own }, at)).catch(() => undefined);
       throw error;

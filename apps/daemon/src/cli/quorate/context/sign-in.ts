@@ -24,7 +24,7 @@ export const withSignIn = async <T>(session: Session, { where, person }: SignIn,
     });
   }
   let token: string | null = null;
-  const client = createClient({ ...where, token: () => token, signal: session.signal });
+  const client = createClient({ ...where, token: () => token, signal: session.signal, checkOutcome: session.checkOutcome });
   const answer = await signIn(session, client, person);
   token = answer.accessToken;
   try {
