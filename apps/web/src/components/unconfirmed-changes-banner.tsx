@@ -1,6 +1,7 @@
 'use client';
 
 import { useQuery, useQueryClient } from '@tanstack/react-query';
+import { lostSecretAdvice } from '../lib/lost-secret';
 import { dismissChange, type UnconfirmedChange, unconfirmedChangesQuery } from '../lib/unconfirmed-changes';
 import { Button } from '../ui/button';
 import { Notice } from '../ui/notice';
@@ -29,7 +30,11 @@ const describe = ({ procedure, result }: UnconfirmedChange): { readonly tone: To
   const change = `Your earlier change (${procedure})`;
   if (result === 'checking')
     return { tone: 'warning', title: 'Result unknown, checking…', text: `${change} is not confirmed yet. Keep this browser tab open to see the result.` };
-  if (result === 'applied') return { tone: 'ok', title: 'Change applied', text: `${change} was applied.` };
+  if (result === 'applied') {
+    const advice = lostSecretAdvice(procedure);
+    if (advice !== null) return { tone: 'warning', title: 'Change applied', text: `${change} was applied. ${advice}` };
+    return { tone: 'ok', title: 'Change applied', text: `${change} was applied.` };
+  }
   if (result.outcome !== undefined)
     return { tone: 'warning', title: 'Result unknown', text: `${change} may have been applied. Check the audit log before you repeat it.` };
   return { tone: 'critical', title: 'Change not applied', text: `${change} was rejected. ${result.message} ${result.hint}` };

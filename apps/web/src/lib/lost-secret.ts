@@ -1,0 +1,17 @@
+/** Advice for a change that returned a secret after its dialog had been closed, so that the secret was never shown. */
+
+const NEW_RECOVERY_CODES = 'The recovery codes could not be shown. Create new recovery codes on the page “Sign-in security”.';
+
+const ADVICE: Readonly<Record<string, string>> = {
+  'access.tokens.create': 'The API token could not be shown. Revoke the token and create a new one.',
+  'access.users.create': 'A generated password could not be shown. Reset the password of the user to get a new one.',
+  'access.users.resetPassword': 'The new password could not be shown. Reset the password again.',
+  'account.confirmSecondFactor': NEW_RECOVERY_CODES,
+  'account.newRecoveryCodes': NEW_RECOVERY_CODES,
+  'alerts.putChannel': 'If this created a webhook channel, its signing secret could not be shown. Edit the channel and set a secret.',
+  'joinTokens.create': 'The join token could not be shown. Revoke the token and create a new one.',
+  'recoveryKit.create': 'The recovery kit could not be saved. Create a new recovery kit.',
+};
+
+/** Returns how to get a new secret, or null if the API procedure returns no secret. */
+export const lostSecretAdvice = (procedure: string): string | null => ADVICE[procedure] ?? null;
