@@ -26,7 +26,7 @@ const STICKY = 0o1000;
 
 /** A data directory with any other subdirectory is shared with something else, so its own mode is not changed. */
 const OWN_DIRECTORIES = new Set(
-  'backups ca etcd etcd-kept files from-bucket join lost+found node opened pki program quorated.lock recovery scans set-aside'.split(' '),
+  'backups ca config etcd etcd-kept files from-bucket join lost+found node opened pki program quorated.lock recovery scans set-aside'.split(' '),
 );
 const SECRET_FILES = new Set(['access-cache.json', 'cluster-join-token', 'pushed-join.json', 'restoring.json', 'setup-secret']);
 
