@@ -11,11 +11,11 @@ import { type Joined, joinAsNode, ownMembership, readJoined } from '../../agent/
 import { agentDirOf, lockAgentDir, startAgent } from '../../agent/run-agent';
 import { readEnvironment } from '../../config/environment';
 import { resolvePaths } from '../../config/paths';
+import { checkFilePermissions } from '../../host/file-permissions';
 import { AGENT_UNIT, notifyUnit, UNIT, unitState } from '../../host/systemd';
 import { untilAborted } from '../../kit/abort';
 import { systemClock as clock } from '../../kit/clock';
 import { createCloser } from '../../kit/closer';
-import { checkFilePermissions } from '../../host/file-permissions';
 import { openDataDir } from '../../kit/data-dir';
 import { exec } from '../../kit/exec';
 import { fitMemory } from '../../kit/fit-memory';

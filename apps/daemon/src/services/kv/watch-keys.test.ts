@@ -3,11 +3,11 @@ import { describe, expect, it } from 'vitest';
 import { systemClock } from '../../kit/clock';
 import { createWatchKeys } from './watch-keys';
 
-const watchOf = (value: string, maxAgeMs: () => number) =>
+const watchOf = (value: string, maxAgeMs: () => number, revision = async () => 7n) =>
   createWatchKeys({
     store: {
       all: async () => ({ entries: [{ key: 'a', value, version: 1, updatedAt: '', updatedBy: '' }], revision: 7n }),
-      revision: async () => 7n,
+      revision,
       changes: async function* (_at, signal) {
         if (!signal.aborted) await once(signal, 'abort');
         yield* [];
@@ -22,7 +22,11 @@ const watchOf = (value: string, maxAgeMs: () => number) =>
 describe('a watch of keys', () => {
   it('begins anew for a reader of another generation, and ends when nothing is confirmed any more although the other replicas are heard', async () => {
     let ageMs = 0;
-    const stream = watchOf('', () => ageMs)({ lastEventId: '1-7' }, new AbortController().signal);
+    const stream = watchOf(
+      '',
+      () => ageMs,
+      async () => (ageMs === 0 ? 7n : Promise.reject(new Error('etcd does not confirm the read'))),
+    )({ lastEventId: '1-7' }, new AbortController().signal);
     expect((await stream.next()).value).toMatchObject({ id: '2-7', message: { kind: 'reset' } });
     ageMs = 9_000;
     await expect(stream.next()).rejects.toMatchObject({ code: 'NO_QUORUM' });

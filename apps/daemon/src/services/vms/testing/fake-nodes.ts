@@ -72,7 +72,11 @@ export const startReplica = (etcd: EtcdClient, { nodes, generation = 1, beforeCo
     return { ...prepared, enqueue: (guard) => prepared.enqueue(guard).finally(() => (commitAttempts += 1)) };
   };
   const neighbours = {
-    fencing: { raiseAbove: async () => 0n }, ...inventoryOf(nodes), links: replica.links, queue: () => ({ maker: { prepare }, jobs }) };
+    fencing: { raiseAbove: async () => 0n },
+    ...inventoryOf(nodes),
+    links: replica.links,
+    queue: () => ({ maker: { prepare }, jobs }),
+  };
   const service = openVmsRoom(here as unknown as VmsHere, neighbours as unknown as Neighbours);
   const engine = createJobsEngine(
     { etcd, clock: systemClock, logger: silentLogger, random: Math.random, signal },
