@@ -24,6 +24,7 @@ import type {
   Versions,
 } from '@quorate/core/join/wire';
 import type { EtcdClient, EtcdMember } from '../../etcd/api';
+import { raceAbort, withTimeout } from '../../kit/abort';
 import type { ClusterClock } from '../../kit/cluster-clock';
 import type { ClusterCa, PeerIdentity } from '../../pki/api';
 import { readCsr } from '../../pki/csr';
@@ -71,6 +72,7 @@ type Report = {
 
 export const createReplicaPort = (deps: ReplicaPortDeps, checks: ClusterChecksDeps, reports: JoinReports) => {
   const side = createClusterSide({ ...deps, runChecks: createClusterChecks(checks) });
+  const etcdData = withoutLongWait(deps.etcdData);
 
   return {
     prepare: async (request: PrepareRequest, from: string, signal: AbortSignal): Promise<PrepareResponse> => {
@@ -127,7 +129,7 @@ export const createReplicaPort = (deps: ReplicaPortDeps, checks: ClusterChecksDe
 
     undo: async (wish: UndoWish, signal: AbortSignal): Promise<{ phase: JoinPhase }> => ({ phase: await side.undo(wish, signal) }),
 
-    replicaStatus: () => describeReplica(deps),
+    replicaStatus: () => describeReplica({ ...deps, etcdData }),
 
     view: (): PeerView => deps.view(),
     certificates: deps.certificates,
@@ -145,13 +147,33 @@ export const createReplicaPort = (deps: ReplicaPortDeps, checks: ClusterChecksDe
   };
 };
 
+const ETCD_DATA_WAIT_MS = 200;
+
+/**
+ * Reading etcd's database file takes many steps, and so many seconds on an overloaded host. A status response does not wait for
+ * that: it reports the result of the previous read, and the current read continues.
+ */
+const withoutLongWait = (read: ReplicaPortDeps['etcdData']): ReplicaPortDeps['etcdData'] => {
+  let known: ReplicaStatus['etcdData'] = null;
+  let reading: Promise<void> | null = null;
+  const refresh = async (): Promise<void> => {
+    known = await read().catch(() => null);
+    reading = null;
+  };
+  return async () => {
+    reading ??= refresh();
+    await raceAbort(reading, withTimeout(undefined, ETCD_DATA_WAIT_MS)).catch(() => undefined);
+    return known;
+  };
+};
+
 /** What it tells the others each second. */
 const describeReplica = async (deps: ReplicaPortDeps): Promise<ReplicaStatus> => {
   // A slow etcd gets the default timeout. A known problem is reported within the time that the caller waits for a response.
   const asked = deps.etcd.status(deps.etcdTrouble() === null ? {} : { timeoutMs: 700 }).catch((error: unknown) => {
     throw deps.etcdTrouble() ?? error;
   });
-  const [status, etcdData] = await Promise.all([asked, deps.etcdData().catch(() => null)]);
+  const [status, etcdData] = await Promise.all([asked, deps.etcdData()]);
   return {
     memberId: status.memberId.toString(16),
     name: deps.self().name,
