@@ -24,6 +24,8 @@ export type ReplicaConfig = {
   /** Of the issuing CA. */
   readonly rotateEvery?: string;
   readonly timerProfile?: 'default' | 'lan' | 'fast' | 'auto';
+  /** etcd's heartbeat interval and election timeout, instead of a profile. */
+  readonly timers?: { readonly heartbeat: string; readonly election: string };
   /** The part `workers` of the configuration. */
   readonly workers?: Tree;
   /** The part `node`. */
@@ -50,6 +52,8 @@ export const configText = (config: ReplicaConfig): string => {
       client_url: `https://${address.clientHost}:${address.clientPort}`,
       cluster_token: config.clusterToken,
       timer_profile: config.timerProfile,
+      heartbeat_interval: config.timers?.heartbeat,
+      election_timeout: config.timers?.election,
     },
     listeners: {
       public: {

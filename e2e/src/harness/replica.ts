@@ -39,6 +39,7 @@ export type ReplicaSpec = {
     | 'rebuildCorrupt'
     | 'hashInterval'
     | 'timerProfile'
+    | 'timers'
     | 'virtual'
     | 'workers'
     | 'node'

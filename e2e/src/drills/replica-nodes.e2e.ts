@@ -1,0 +1,55 @@
+/** A replica with `node.enabled` joins without noise in its log, and leaves no node behind when its join is undone or it is removed. */
+import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
+import { describe, expect, it } from 'vitest';
+import { makeAdministrator } from '../harness/administrator';
+import type { Replica } from '../harness/replica';
+import { expectSuccess } from '../harness/run-command';
+import { useCluster } from '../harness/test-cluster';
+import { waitFor } from '../harness/wait-for';
+
+const WAIT = { timeoutMs: 90_000 };
+
+describe('the node of a replica', () => {
+  const config = { evictAfter: '30s', node: { enabled: true, accel: 'tcg' } };
+  const present = useCluster('replica-nodes', { count: 3, block: 193, story: true, config });
+  const nodeNames = async () => ListNodesOutputSchema.parse(await present().replica(0).ask('nodes.list', {})).nodes.map(({ name }) => name);
+  const untilNodes = (...names: string[]) => expect.poll(nodeNames, { timeout: WAIT.timeoutMs }).toEqual(names);
+  const eventTypes = async ({ name }: Replica) => (await present().events(present().replica(0), name)).map(({ type }) => type);
+
+  it('is created when the replica is promoted, and the learner logs no failures until then', async () => {
+    const [first, joiner] = [present().replica(0), present().replica(1)];
+    first.ensureConfig();
+    // The only daemon that could promote the learner freezes, while its etcd keeps running.
+    first.start({ env: { QUORATE_FAILPOINT: 'freeze:admit:catching-up' } });
+    await first.waitReady(WAIT);
+    await makeAdministrator(first);
+    expectSuccess('join', await present().join(joiner));
+    joiner.start();
+    const joined = await waitFor(() => joiner.log().find(({ msg }) => msg === 'joined as learner'), { ...WAIT, what: 'the learner' });
+    // A learner starts its services after three seconds, and they retry every second.
+    await waitFor(() => Date.now() - Date.parse(joined.time) > 10_000, { ...WAIT, what: 'the learner to run its services' });
+    first.resume();
+    await joiner.waitReady(WAIT);
+    expect(joiner.log().filter((line) => /LEARNER_READ_ONLY|loop failed/.test(JSON.stringify(line)))).toEqual([]);
+    await untilNodes(first.name, joiner.name);
+  });
+
+  it('is not left behind by a learner that is evicted', async () => {
+    const joiner = present().replica(2);
+    expectSuccess('join', await present().join(joiner));
+    joiner.start();
+    // Without its etcd the learner cannot be promoted, while its agent connects to the cluster as usual.
+    process.kill(await waitFor(() => joiner.etcdPid(), { ...WAIT, everyMs: 5, what: "the learner's etcd" }), 'SIGSTOP');
+    await waitFor(async () => (await eventTypes(joiner)).includes('join.undone'), { ...WAIT, everyMs: 500, what: 'the eviction' });
+    await joiner.killAll();
+    expect(await eventTypes(joiner)).not.toContain('node.joined');
+    expect(await nodeNames()).toEqual(['quorate-0', 'quorate-1']);
+  });
+
+  it('is removed together with its replica', async () => {
+    const [first, leaving] = [present().replica(0), present().replica(1)];
+    await present().remove(first, leaving.name);
+    await untilNodes(first.name);
+    expect(await eventTypes(leaving)).toContain('node.removed');
+  });
+});

@@ -1,0 +1,143 @@
+/** Replicas with a tenth of a CPU each report that they are slow, never that they are down, and still report real failures. */
+import { type ClusterStatus, ClusterStatusSchema } from '@quorate/core/api/cluster';
+import { afterAll, describe, expect, it } from 'vitest';
+import { type CpuLimit, limitWithCgroup, limitWithSignals } from '../harness/cpu-limit';
+import { expectStatus } from '../harness/operator';
+import type { Replica } from '../harness/replica';
+import { useCluster } from '../harness/test-cluster';
+import { waitFor } from '../harness/wait-for';
+
+const SHARE = 0.1;
+const ROUNDS = 20;
+const CALL_TIMEOUT_MS = 60_000;
+const WAIT = { timeoutMs: 90_000, everyMs: 500 };
+const NAMES = ['quorate-0', 'quorate-1', 'quorate-2'];
+const OUTAGE_CONDITIONS = ['NO_QUORUM', 'MEMBER_UNREACHABLE', 'NODE_NOT_READY', 'CLOCK_SKEW'];
+const OUTAGE_EVENTS = ['member.lost', 'quorum.lost', 'node.not-ready'];
+
+/** Everything in a status that would be false while all replicas run and accept writes. */
+const falseClaims = ({ quorum, members, conditions, links }: ClusterStatus): string[] => [
+  ...(quorum.hasQuorum && quorum.reachable === quorum.voters ? [] : [quorum.words]),
+  ...members.filter(({ phase }) => phase !== 'ready' && phase !== 'slow').map(({ name, phase }) => `${name} is ${phase}`),
+  ...conditions.filter(({ code }) => OUTAGE_CONDITIONS.includes(code)).map(({ title }) => title),
+  ...links.filter(({ state }) => state === 'cut').map(({ fromId, toId }) => `the link ${fromId}-${toId} is cut`),
+];
+
+const useSlowCluster = (name: string, options: { readonly count: number; readonly block: number }) => {
+  const limits: CpuLimit[] = [];
+  const release = () => Promise.all(limits.splice(0).map((limit) => limit.release()));
+  // The election timeout is longer than the pauses below, so that etcd keeps working and every claim of an outage is false.
+  const config = { timers: { heartbeat: '500ms', election: '5s' }, node: { enabled: true, accel: 'tcg' } };
+  const present = useCluster(name, { ...options, founders: options.count, story: true, config });
+  afterAll(release);
+  const call = (via: Replica, request: { readonly path: string; readonly method?: 'PUT'; readonly body?: unknown }) =>
+    via.call({ ...request, token: present().adminToken(), timeoutMs: CALL_TIMEOUT_MS });
+  const status = async (via: Replica) => ClusterStatusSchema.parse(expectStatus('the status', await call(via, { path: '/v1/cluster' }), 200));
+
+  /** Alternates status reads and writes over all replicas, until enough writes have succeeded. */
+  const readAndWrite = async (): Promise<ClusterStatus[]> => {
+    const seen: ClusterStatus[] = [];
+    let written = 0;
+    const round = async (): Promise<boolean> => {
+      const via = present().replica(seen.length % options.count);
+      seen.push(await status(via));
+      const write = await call(via, { method: 'PUT', path: '/v1/kv/keys/slow', body: { value: String(seen.length) } });
+      if (write.status === 200) written += 1;
+      return written >= ROUNDS;
+    };
+    await waitFor(round, { timeoutMs: 240_000, everyMs: 500, what: `${ROUNDS} writes to succeed` });
+    const slowestMs = Math.max(...seen.flatMap(({ members }) => members.map(({ rttMs }) => rttMs ?? 0)));
+    process.stderr.write(`${name}: the slowest status request between replicas took ${Math.round(slowestMs)} ms\n`);
+    process.stderr.write(`${name}: ${written} of ${seen.length} writes succeeded; ${seen.filter(saysSlow).length} status reads reported slow replicas\n`);
+    return seen;
+  };
+
+  const expectNoFalseEvents = async (): Promise<void> => {
+    const events = await present().events(present().replica(0));
+    expect(events.filter(({ type }) => OUTAGE_EVENTS.includes(type))).toEqual([]);
+    const terms = events.filter(({ type }) => type === 'leader.changed').flatMap(({ detail }) => /^term \d+$/.exec(detail) ?? []);
+    expect(terms).toEqual([...new Set(terms)]);
+  };
+  return { present, limits, release, call, status, readAndWrite, expectNoFalseEvents };
+};
+
+const saysSlow = ({ conditions }: ClusterStatus): boolean => conditions.some(({ code }) => code === 'REPLICAS_SLOW');
+
+describe('three replicas with a tenth of a CPU each', () => {
+  const { present, limits, release, call, status, readAndWrite, expectNoFalseEvents } = useSlowCluster('slow-hosts', { count: 3, block: 191 });
+  const limitAll = (): void => {
+    for (const replica of present().replicas) limits.push(limitWithCgroup(replica, SHARE) ?? limitWithSignals(replica, { share: SHARE, periodMs: 500 }));
+  };
+
+  it('report no outage while they are busy', async () => {
+    await present().found();
+    for (const replica of present().replicas) await present().waitVoters(replica, NAMES, WAIT.timeoutMs);
+    limitAll();
+    let isOver = false;
+    const keepBusy = async (via: Replica): Promise<void> => {
+      while (!isOver) await call(via, { path: '/metrics' });
+    };
+    const load = Promise.all(present().replicas.flatMap((via) => [keepBusy(via), keepBusy(via), keepBusy(via)]));
+    try {
+      expect((await readAndWrite()).flatMap(falseClaims)).toEqual([]);
+    } finally {
+      isOver = true;
+      await release();
+      await load;
+    }
+    await expectNoFalseEvents();
+  });
+
+  it('report that a replica is slow when it gets its share in bursts', async () => {
+    const { replicas, leader } = present();
+    const leading = await leader(replicas);
+    const slow = replicas.filter((replica) => replica !== leading);
+    for (const replica of slow) limits.push(limitWithSignals(replica, { share: SHARE, periodMs: 3_500 }));
+    const claims: string[] = [];
+    const isReportedSlow = async (): Promise<boolean> => {
+      const found = await status(leading);
+      claims.push(...falseClaims(found));
+      return saysSlow(found) && found.members.some(({ phase }) => phase === 'slow');
+    };
+    await waitFor(isReportedSlow, { ...WAIT, everyMs: 100, what: 'the leader to report slow replicas' });
+    expect((await call(leading, { path: '/v1/health/quorum' })).status).toBe(200);
+    expect((await leading.quorate(['cluster', 'status'])).stdout).toMatch(/3 of 3 voters reachable[\s\S]*REPLICAS_SLOW/);
+    expect([...claims, ...(await readAndWrite()).flatMap(falseClaims)]).toEqual([]);
+    await release();
+    await expectNoFalseEvents();
+  });
+
+  it('still report a frozen replica, a dead one and the lost quorum', async () => {
+    const [survivor, frozen, dead] = [present().replica(0), present().replica(1), present().replica(2)];
+    limits.push(limitWithCgroup(survivor, SHARE) ?? limitWithSignals(survivor, { share: SHARE, periodMs: 500 }));
+    const isUnreachable = ({ name }: Replica, { members }: ClusterStatus) => members.some((member) => member.name === name && member.phase === 'unreachable');
+    frozen.pause();
+    await waitFor(async () => isUnreachable(frozen, await status(survivor)), { ...WAIT, what: 'the frozen replica to be unreachable' });
+    await dead.killAll();
+    await waitFor(async () => isUnreachable(dead, await status(survivor)), { ...WAIT, what: 'the dead replica to be unreachable' });
+    await waitFor(async () => (await status(survivor)).quorum.words === 'cannot write: 2 of 3 voters are down', { ...WAIT, what: 'the lost quorum' });
+    expect((await call(survivor, { path: '/v1/health/quorum' })).status).toBe(503);
+    frozen.resume();
+    await waitFor(async () => (await status(survivor)).quorum.hasQuorum, { ...WAIT, what: 'the quorum to return' });
+  });
+});
+
+describe('a single replica whose etcd is slow', () => {
+  const { present, limits, release, readAndWrite, expectNoFalseEvents } = useSlowCluster('slow-host', { count: 1, block: 192 });
+
+  it('keeps its quorum, and reports its election once', async () => {
+    const replica = await present().found();
+    const signalEtcd = (signal: NodeJS.Signals) => () => void process.kill(replica.etcdPid() ?? Number.NaN, signal);
+    limits.push(limitWithSignals({ pause: signalEtcd('SIGSTOP'), resume: signalEtcd('SIGCONT') }, { share: SHARE, periodMs: 4_500 }));
+    const claims: string[] = [];
+    const isReportedSlow = async (): Promise<boolean> => {
+      const found = await present().status(replica);
+      claims.push(...falseClaims(found));
+      return saysSlow(found);
+    };
+    await waitFor(isReportedSlow, { ...WAIT, everyMs: 100, what: 'the replica to report that it is slow' });
+    expect([...claims, ...(await readAndWrite()).flatMap(falseClaims)]).toEqual([]);
+    await release();
+    await expectNoFalseEvents();
+  });
+});
