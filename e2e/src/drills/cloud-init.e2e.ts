@@ -71,7 +71,7 @@ describe.runIf(canRun)('a Debian guest with cloud-init', { timeout: 2 * BOOT_MS 
     return task('vms.create', { name, image: 'debian', memoryBytes: 512 * 2 ** 20, cloudInit, ...more });
   };
   const changeAccounts = async (guest: Endpoint): Promise<Identity> => {
-    await inGuest(guest, 'echo ada:changed | sudo chpasswd && sudo useradd bob');
+    await inGuest(guest, 'echo ada:changed | sudo chpasswd && sudo useradd bob && sync');
     return inspect(guest);
   };
   const backUpAndRestore = async (vm: string, restore: { readonly as: string; readonly nics?: readonly object[] }) => {

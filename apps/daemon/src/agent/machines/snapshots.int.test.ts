@@ -20,7 +20,7 @@ describe.skipIf(qemuHere === null)('snapshots', () => {
     await vm.terminal.type('CW', 'disk 1');
     const snapshots = [await node.call(vmCalls.snapshot, { ...vm, name: 'before' })];
     await vm.terminal.type('CW', 'disk 2');
-    await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, snapshots, nics: [{ ...nic, mac: '52:54:00:00:00:02' }] } });
+    await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, snapshots, nics: [nic, { ...nic, mac: '52:54:00:00:00:02' }] } });
 
     const status = await node.call(vmCalls.revert, { ...vm, name: 'before', hasMemory: true });
     expect(status).toMatchObject({ state: 'running', detail: expect.stringContaining('its network has changed') });

@@ -10,10 +10,7 @@ import { resumeGuest } from '../../qemu/migration';
 import type { Qmp } from '../../qemu/qmp';
 import { poolFullError, reportingFullPool } from './full-pool';
 import type { Machine } from './machine';
-import { claim, launch, qemuOf, stop } from './power';
-
-/** How long a reverted guest has to shut down before it is restarted by force. */
-const SHUTDOWN_MS = 120_000;
+import { claim, launch, qemuOf } from './power';
 
 const disksOf = async (machine: Machine): Promise<Disks> => {
   const { around, live, record } = machine;
@@ -91,7 +88,11 @@ export const revert = async (machine: Machine, { name, hasMemory }: { readonly n
   if (images.length === 0 || images.some((image) => snapshotIn(image, name) === undefined))
     throw new AppError('NOT_FOUND', { message: `the disks of ${spec.name} hold no snapshot ${name}` });
   const saved = spec.snapshots.find((one) => one.name === name);
-  const memory = hasMemory ? saved?.fits : undefined;
+  // Memory that was saved with other NICs is discarded. The guest in it is configured for the old network, and QEMU
+  // cannot load the state of a NIC that was on a bridge into a NIC in a NAT network.
+  const hasOtherNics = saved?.nics !== undefined && !isDeepStrictEqual(saved.nics, nicAddressesOf(spec.nics));
+  const loadsMemory = hasMemory && !hasOtherNics;
+  const memory = loadsMemory ? saved?.fits : undefined;
   // QEMU finds that out only after it has put the disks back.
   const memoryBytes = memory === undefined ? spec.memoryBytes : snapshotMemoryBytes(spec, { name, hardware: memory.hardware });
   signal.throwIfAborted();
@@ -104,10 +105,13 @@ export const revert = async (machine: Machine, { name, hasMemory }: { readonly n
       if (image['virtual-size'] < sizeBytes) await disks.resize(index, sizeBytes);
     }
   };
-  if (!hasMemory) {
+  if (!loadsMemory) {
     await goBack(await disksOf(machine));
     machine.passing = null;
-    return machine.become({ state: 'stopped' }, { run: null });
+    await machine.become({ state: 'stopped' }, { run: null });
+    if (!hasMemory) return;
+    await launch(machine, spec, { signal });
+    return machine.note({ detail: `The VM booted from the disks of the snapshot ${name}, without its memory, because its network has changed since then.` });
   }
   const andThen = async (qmp: Qmp): Promise<void> => {
     // It writes the disks.
@@ -116,10 +120,4 @@ export const revert = async (machine: Machine, { name, hasMemory }: { readonly n
     await resumeGuest(qmp, signal);
   };
   await launch(machine, spec, { signal, board: memory?.board ?? null, memoryBytes, andThen });
-  if (saved?.nics === undefined || isDeepStrictEqual(saved.nics, nicAddressesOf(spec.nics))) return;
-  // The saved memory is configured for other NICs, and cloud-init applies the current ones only at boot. The memory
-  // is still loaded first, so that the guest can flush the writes that it had cached when the snapshot was taken.
-  await stop(machine, { waitMs: SHUTDOWN_MS, isForced: true, state: 'running' }, signal);
-  await launch(machine, spec, { signal });
-  await machine.note({ detail: `The VM was restarted because its network has changed since the snapshot ${name}.` });
 };
