@@ -38,6 +38,9 @@ export const playMachines = async ([replica, agent]: readonly [SystemdHost, Syst
   const reboot = async (): Promise<string> => {
     await replica.must(`systemd-run -p DefaultDependencies=no -p StandardOutput=truncate:/root/last-words journalctl --follow --lines 1 --output cat`);
     await until('the journal to be followed', () => replica.must('test -s /root/last-words && echo yes'));
+    // This unit stops after all ordinary services, and gives journalctl time to copy their last messages.
+    const stopsLast = '-p DefaultDependencies=no -p Conflicts=shutdown.target -p "Before=shutdown.target sysinit.target"';
+    await replica.must(`systemd-run ${stopsLast} -p RemainAfterExit=yes -p "ExecStop=/bin/sleep 3" true`);
     await replica.reboot();
     return replica.must('cat /root/last-words');
   };
