@@ -34,16 +34,6 @@ export const playMachines = async ([replica, agent]: readonly [SystemdHost, Syst
     for (const name of NAMES)
       await until(`boot ${times} of ${name}`, async () => JSON.stringify(await ask('vms.consoleLog', { name })).match(/Hello/g)?.length === times);
   };
-  /** The journal of these hosts does not outlive a boot: what it says until the end is kept in a file. */
-  const reboot = async (): Promise<string> => {
-    await replica.must(`systemd-run -p DefaultDependencies=no -p StandardOutput=truncate:/root/last-words journalctl --follow --lines 1 --output cat`);
-    await until('the journal to be followed', () => replica.must('test -s /root/last-words && echo yes'));
-    // This unit stops after all ordinary services, and gives journalctl time to copy their last messages.
-    const stopsLast = '-p DefaultDependencies=no -p Conflicts=shutdown.target -p "Before=shutdown.target sysinit.target"';
-    await replica.must(`systemd-run ${stopsLast} -p RemainAfterExit=yes -p "ExecStop=/bin/sleep 3" true`);
-    await replica.reboot();
-    return replica.must('cat /root/last-words');
-  };
   const namesIn = (journal: string, verb: string) => [...journal.matchAll(new RegExp(`^${verb} .*Quorate machine (\\w+)`, 'gm'))].map(([, name]) => name);
   const expectOrder = (seen: readonly unknown[], wanted: readonly string[]): string => {
     must(seen.slice(-wanted.length).join() === wanted.join(), `the order was ${seen.join(', ')}`);
@@ -95,13 +85,13 @@ export const playMachines = async ([replica, agent]: readonly [SystemdHost, Syst
     return 'its guest has booted once';
   });
   await step('the host reboots', async () => {
-    const down = expectOrder(namesIn(await reboot(), 'Stopped'), NAMES.toReversed());
+    const down = expectOrder(namesIn(await rebootAndReadJournal(replica), 'Stopped'), NAMES.toReversed());
     await booted(2);
     return `shut down: ${down}; started: ${expectOrder(namesIn(await replica.must('journalctl --output cat'), 'Started'), NAMES)}`;
   });
   await step('the host reboots while its daemon is stopped, and then loses its power', async () => {
     await replica.must('systemctl disable --now --quiet quorated', WAIT);
-    const order = expectOrder(namesIn(await reboot(), 'Stopped'), NAMES.toReversed());
+    const order = expectOrder(namesIn(await rebootAndReadJournal(replica), 'Stopped'), NAMES.toReversed());
     const said = await replica.must('cat /var/lib/quorate/node/machines/*/qemu.log');
     must(!said.includes('signal'), `a guest was not shut down by its button: ${said}`);
     await replica.must('systemctl enable --now --quiet quorated', WAIT);
@@ -126,6 +116,17 @@ export const playMachines = async ([replica, agent]: readonly [SystemdHost, Syst
     await expectCleanStop(replica, 'quorate*');
     return 'no process is left';
   });
+};
+
+/** Reboots the host and returns the journal of its shutdown. The journal is copied to a file, because these hosts do not persist it. */
+const rebootAndReadJournal = async (host: SystemdHost): Promise<string> => {
+  await host.must(`systemd-run -p DefaultDependencies=no -p StandardOutput=truncate:/root/last-words journalctl --follow --lines 1 --output cat`);
+  await waitFor(() => host.must('test -s /root/last-words && echo yes').catch(() => null), { ...WAIT, everyMs: 1_000, what: 'the journal to be followed' });
+  // This unit stops after all ordinary services, and gives journalctl time to copy their last messages.
+  const stopsLast = '-p DefaultDependencies=no -p Conflicts=shutdown.target -p "Before=shutdown.target sysinit.target"';
+  await host.must(`systemd-run ${stopsLast} -p RemainAfterExit=yes -p "ExecStop=/bin/sleep 3" true`);
+  await host.reboot();
+  return host.must('cat /root/last-words');
 };
 
 const checkIsolation = (host: SystemdHost, step: Step): Promise<void> =>
