@@ -17,6 +17,8 @@ import { duplexOf } from '../pools/streams';
 import type { Machine } from './machine';
 import { launch } from './power';
 
+const CLOSED_BY_PEER = ['ERR_STREAM_PREMATURE_CLOSE', 'EPIPE', 'ECONNRESET'];
+
 /** `board` and `memoryBytes` describe the process whose memory was saved to `volume`. */
 type SavedMemory = { readonly volume: Volume; readonly board: string; readonly memoryBytes: number };
 
@@ -37,7 +39,11 @@ export const loadSavedMemory = (machine: Machine, { volume, board, memoryBytes }
   const copyToQemu = async (): Promise<void> => {
     const socket = await connectSocket(join(machine.dir, FILES.incoming));
     const file = await open(machine.around.pathOf(volume), constants.O_RDONLY | constants.O_NOFOLLOW);
-    await pipeline(file.createReadStream(), socket, { signal });
+    await pipeline(file.createReadStream(), socket, { signal }).catch((error: NodeJS.ErrnoException) => {
+      // QEMU closes the socket as soon as it has read the last section, which can be before the file stream ends.
+      // `receiveGuest` reports whether the load succeeded.
+      if (!CLOSED_BY_PEER.includes(error.code ?? '')) throw error;
+    });
   };
   const load = async (qmp: Qmp): Promise<void> => {
     await expectGuest(qmp, []);
