@@ -23,14 +23,14 @@ for (const [file, text] of documents) {
 await writeFile(path.join(out, 'docs.html'), await render({ file: 'docs/README.md', text: documents.get('docs/README.md'), from: '.' }));
 // For the palette: each by its title, and found by its chapters too.
 const titles = [...documents]
-  .filter(([file]) => /^docs\/(?:tasks|reference)\//.test(file))
+  .filter(([file]) => /^docs\/[a-z-]+\/(?!README)/.test(file))
   .map(([file, text]) => {
     const [title, ...chapters] = [...text.replace(/^```.*?^```/gms, '').matchAll(/^##? (.*)$/gm)].map(([, name]) => name.replaceAll('`', ''));
-    return { path: file.slice('docs/'.length, -'.md'.length), title, words: file.includes('/tasks/') ? chapters.join(' ') : 'reference' };
+    return { path: file.slice('docs/'.length, -'.md'.length), title, words: file.includes('/reference/') ? 'reference' : chapters.join(' ') };
   });
 await writeFile(path.join(out, 'docs/titles.json'), JSON.stringify(titles));
 
-/** docs/tasks/grow.md → docs/tasks/grow.html */
+/** docs/getting-started/add-replicas.md → docs/getting-started/add-replicas.html */
 function pageOf(file) {
   return file.replace(/README\.md$/, 'index.html').replace(/\.md$/, '.html');
 }
@@ -112,7 +112,7 @@ async function render({ file, text, from }) {
 <link rel="stylesheet" href="${to('docs/documents.css')}">
 </head>
 <body>
-<header><nav aria-label="Documents"><a href="${to('docs')}/">Documents</a> <a href="${to('docs/symptoms')}">Symptoms</a> <a href="${to('.')}/">Dashboard</a></nav></header>
+<header><nav aria-label="Documents"><a href="${to('docs')}/">Documents</a> <a href="${to('docs/troubleshooting')}/">Troubleshooting</a> <a href="${to('.')}/">Dashboard</a></nav></header>
 <main id="main">
 ${chapters.length > 3 ? content.replace('</h1>\n', `</h1>\n<nav class="chapters" aria-label="On this page"><ul>${chapters.join('')}</ul></nav>\n`) : content}</main>
 </body>

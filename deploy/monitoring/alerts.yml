@@ -15,7 +15,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Nothing can be written: a majority of voters is down"
-          description: "Start the replicas that are down. Remove no member and delete no data. Are they gone for good: /docs/tasks/lost-quorum on any replica."
+          description: "Start the replicas that are down. Remove no member and delete no data. Are they gone for good: /docs/troubleshooting/lost-quorum on any replica."
       - alert: QuorateNoTolerance
         expr: max(quorate_tolerance) == 0 and max(quorate_voters) > 1
         for: 5m
@@ -43,7 +43,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The database is full in {{ $value | humanizeDuration }} if it goes on like this"
-          description: "/docs/tasks/full-database on any replica says what takes the room and how to get it back."
+          description: "/docs/troubleshooting/full-or-corrupt-database on any replica says what takes the room and how to get it back."
       - alert: QuorateWritesSlow
         expr: histogram_quantile(0.99, sum by (le) (rate(quorate_write_duration_seconds_bucket[10m]))) > 0.5
         for: 15m

@@ -18,16 +18,23 @@ describe('the documents', () => {
     expect(broken).toEqual([]);
   });
 
-  it('are all listed in docs/README.md, but for those about the code', () => {
+  it('are all listed in the index, docs/README.md, except for design decisions', () => {
     const listed = linksOf(documents.get('docs/README.md') ?? '').map((target) => normalize(join('docs', target)));
-    const guides = [...documents.keys()].filter((path) => /^docs\/(?!README|decisions|examples)/.test(path));
-    expect(guides.filter((path) => !listed.includes(path))).toEqual([]);
+    const pages = [...documents.keys()].filter((path) => /^docs\/(?!README|decisions)/.test(path));
+    expect(pages.filter((path) => !listed.includes(path))).toEqual([]);
   });
 
-  it('say in each task when somebody needs it, and show a command', () => {
+  it('start with a title and an introductory paragraph', () => {
     for (const [path, text] of documents) {
-      if (!path.startsWith('docs/tasks/')) continue;
-      expect(text, path).toMatch(/^# .+\n\n\*\*You need this\*\*/);
+      if (!/^docs\/(?:getting-started|concepts|guides|troubleshooting)\//.test(path)) continue;
+      const withoutComments = text.replace(/<!--[\s\S]*?-->\n+/g, '');
+      expect(withoutComments, path).toMatch(/^# .+\n\n(?!#|\||- |\d+\. |>|```|!\[)\S/);
+    }
+  });
+
+  it('show at least one command or configuration in each how-to guide', () => {
+    for (const [path, text] of documents) {
+      if (!path.startsWith('docs/guides/')) continue;
       expect(blocksOf(text).filter(({ language }) => language === 'sh' || language === 'yaml').length, path).toBeGreaterThan(0);
     }
   });

@@ -1,5 +1,5 @@
 /**
- * Bad days: what happens to hosts, what the product promises then, and the proof on real replicas. `npm run badday` plays them; docs/bad-days.md lists them.
+ * Bad days: what happens to hosts, what the product promises then, and the proof on real replicas. `npm run badday` plays them; docs/concepts/failure-scenarios.md lists them.
  *
  * A topic is a file in `days/` with days that share one cluster, each replica in a network namespace of its own. A day begins with all replicas as voters
  * and ends so again, unless it says that it uses its cluster up. Whatever was acknowledged on the way has to be there afterwards, at every replica.

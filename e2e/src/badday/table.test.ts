@@ -5,8 +5,8 @@ import { childEnv } from '../harness/paths';
 import { renderBadDays } from './table';
 import { TOPICS } from './topics';
 
-it('docs/bad-days.md is what the rows say (UPDATE_DOCS=1 writes it)', async () => {
-  const file = fileURLToPath(new URL('../../../docs/bad-days.md', import.meta.url));
+it('docs/concepts/failure-scenarios.md is what the rows say (UPDATE_DOCS=1 writes it)', async () => {
+  const file = fileURLToPath(new URL('../../../docs/concepts/failure-scenarios.md', import.meta.url));
   if (childEnv().UPDATE_DOCS === '1') await writeFile(file, renderBadDays(TOPICS));
   expect(await readFile(file, 'utf8')).toBe(renderBadDays(TOPICS));
 });

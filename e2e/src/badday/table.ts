@@ -2,7 +2,7 @@ import type { Seen, Topic } from './bad-day';
 
 const cell = (text: string): string => text.replaceAll('|', '\\|').replaceAll('<', '&lt;').replaceAll('\n', ' ');
 
-/** The page docs/bad-days.md: every topic with its rows. */
+/** The page docs/concepts/failure-scenarios.md: every topic with its rows. */
 export const renderBadDays = (topics: readonly Topic[]): string => {
   const parts = topics.map(({ name, about, rows }) => {
     const lines = rows.map((row) => `| ${cell(row.injected)} | ${cell(row.promised)} | ${cell(row.by)} | \`${row.name}\` |`);
@@ -20,12 +20,12 @@ export const renderBadDays = (topics: readonly Topic[]): string => {
   return `${INTRODUCTION}\n\n${count} days; each row is played on real replicas by \`npm run badday\`, and by the name in its last column alone.\n\n${parts.join('\n\n')}\n`;
 };
 
-const INTRODUCTION = `# Bad days
+const INTRODUCTION = `# Failure scenarios
 
 <!-- Generated from e2e/src/badday/days by the test e2e/src/badday/table.test.ts. Do not edit: change the rows and run it with UPDATE_DOCS=1. -->
 
 What ordinary misfortunes of hosts do to a cluster, and what brings it back. The rule behind all of them: a living quorum outranks any single replica, file,
-answer or moment. Why a replica ends, or stops its etcd, is listed in [endings](reference/endings.md).`;
+answer or moment. Why a replica ends, or stops its etcd, is listed in [endings](../reference/exit-reasons.md).`;
 
 /** What was seen, for a terminal. */
 export const renderSeen = ({ row, outcome, seen, seconds }: Seen): string =>

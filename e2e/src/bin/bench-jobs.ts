@@ -1,4 +1,4 @@
-// `npm run bench:jobs`: the job queue beside others and beside etcd alone, in one run; writes docs/figures-jobs.md when no part of it was chosen.
+// `npm run bench:jobs`: the job queue beside others and beside etcd alone, in one run; writes docs/benchmarks/job-queue.md when no part of it was chosen.
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
@@ -31,7 +31,7 @@ machine: it is measured when it is named.
   --seconds N    how long each load counts (default ${DEFAULTS.seconds})
   --rounds N     how often the contenders take turns; figures are medians (default ${DEFAULTS.rounds})
   --jobs N       for million and size (default ${DEFAULTS.jobs})
-  --out FILE     where the tables go (default docs/figures-jobs.md for a whole run, else .quorate/bench-jobs/figures.md)
+  --out FILE     where the tables go (default docs/benchmarks/job-queue.md for a whole run, else .quorate/bench-jobs/figures.md)
 
 Installs what is missing of the others: redis-server and postgresql with apt-get when run as root, their npm packages below
 .quorate/bench-jobs. What cannot be installed is left out. Servers listen on 127.0.50.x and are ended with the run.
@@ -68,7 +68,7 @@ const readWish = (): Wish | 'help' | 'wrong' => {
   const named = values.loads === 'all' ? WORKLOADS : values.loads?.split('+');
   const loads = named === undefined ? null : WORKLOADS.filter((one) => named.includes(one));
   if (loads?.length !== named?.length || !Object.values(numbers).every((one) => one > 0) || only?.some((name) => !NAMES.includes(name))) return 'wrong';
-  const whole = path.join(repoRoot(), 'docs/figures-jobs.md');
+  const whole = path.join(repoRoot(), 'docs/benchmarks/job-queue.md');
   return {
     only,
     loads,

@@ -180,7 +180,7 @@ const play = async (hosts: Hosts, hasFormer: boolean): Promise<void> => {
       await first.must(`dpkg -i /packages/quorate*.deb && quorate upgrade give /packages/quorate-${QUORATE_VERSION}.tar.gz`, { timeoutMs: WAIT_MS });
       const seen = await upgradeTo(first, '');
       for (const host of hosts) await expectVersion(host, QUORATE_VERSION);
-      // As docs/tasks/upgrade.md says.
+      // As docs/guides/upgrade.md says.
       for (const host of [second, third])
         await host.must('install -m 0644 /usr/lib/quorate-upgrades/current/quorated.service /etc/systemd/system/ && systemctl daemon-reload');
       return seen;
@@ -277,7 +277,7 @@ const pasteAndUndo = async (from: SystemdHost, to: SystemdHost): Promise<string>
   return `exit status ${code}, ${headOf(stderr)}`;
 };
 
-/** Follows docs/tasks/upgrade.md while a client writes keys, and verifies that every acknowledged key exists afterwards. */
+/** Follows docs/guides/upgrade.md while a client writes keys, and verifies that every acknowledged key exists afterwards. */
 const upgradeRuntime = async ([first, ...others]: Hosts): Promise<string> => {
   for (const host of others) await host.must('dpkg -i /packages/quorate-runtime*.deb', { timeoutMs: WAIT_MS });
   const writer = first.must(

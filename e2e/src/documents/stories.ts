@@ -16,7 +16,7 @@ const START = 'systemctl start quorated';
 const STATUS = 'quorate cluster status';
 const A_VOTER = /is a voter/;
 
-/** What docs/tasks/automate.md sets up, kept from step to step. */
+/** What docs/guides/api-and-automation.md sets up, kept from step to step. */
 const FOR_CURL = `cp /root/quorate-token api-token; cp /var/lib/quorate/ca/cluster-ca.crt .
 keep QUORATE_TOKEN "$(cat api-token)"; keep url https://10.0.0.10:8080
 q() { curl --cacert cluster-ca.crt -H "authorization: Bearer $QUORATE_TOKEN" -H 'content-type: application/json' --fail-with-body -sS "$@"; }; declare -f q >> kept`;

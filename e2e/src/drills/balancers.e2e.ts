@@ -1,5 +1,5 @@
 /**
- * HAProxy (to all, and to the leader alone), nginx and keepalived at once, as docs/tasks/behind-a-proxy.md configures them, with a writer behind each: the leader is
+ * HAProxy (to all, and to the leader alone), nginx and keepalived at once, as docs/guides/reverse-proxy.md configures them, with a writer behind each: the leader is
  * cut off from the others, the next one dies, and every write that was acknowledged is there.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -163,7 +163,7 @@ const configure = (cluster: Cluster): Record<keyof typeof FRONTS, string> => {
     return path.join(cluster.dir, name);
   };
   const certificate = write('site.pem', ['crt', 'key'].map((part) => readFileSync(path.join(dataDir, `pki/server.${part}`), 'utf8')).join(''));
-  const blocks = blocksOf(readDocuments('docs').get('docs/tasks/behind-a-proxy.md') ?? '');
+  const blocks = blocksOf(readDocuments('docs').get('docs/guides/reverse-proxy.md') ?? '');
   const block = (wanted: string, withNote = ''): string =>
     (blocks.find(({ language, note }) => language === wanted && note === withNote)?.text ?? '')
       .replaceAll('10.0.0.100', SHARED)

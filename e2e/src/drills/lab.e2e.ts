@@ -69,7 +69,7 @@ describe('the lab', () => {
 
   it('does what the tour says, and comes back as it says', { timeout: 120_000 }, async () => {
     const cluster = present();
-    const { stdout } = expectSuccess('docs/tour.md', await runDocument(cluster, 'docs/tour.md'));
+    const { stdout } = expectSuccess('docs/getting-started/quick-start.md', await runDocument(cluster, 'docs/getting-started/quick-start.md'));
     expect(stdout).toMatch(/3 of 3 voters reachable[\s\S]*nightly/);
     await waitFor(async () => (await cluster.status(cluster.replica(0))).quorum.reachable === 2, {
       timeoutMs: 15_000,
@@ -84,7 +84,7 @@ describe('the lab', () => {
     const { stdout } = expectSuccess('quorate backup list', await cluster.replica(0).quorate(['backup', 'list']));
     const snapshots = stdout.match(/quorate-\d\S*\.db/g) ?? [];
     const failed: string[] = [];
-    for (const file of RUNNABLE.filter((one) => one !== 'docs/tour.md')) {
+    for (const file of RUNNABLE.filter((one) => one !== 'docs/getting-started/quick-start.md')) {
       const { code, stdout: out, stderr } = await runDocument(cluster, file, snapshots);
       if (code !== 0) failed.push(`${file} ended with ${code}\n${out.slice(-1_000)}\n${stderr.slice(-2_000)}`);
     }

@@ -1,5 +1,5 @@
 /**
- * Programs that people put in front of replicas, with the configurations of docs/tasks/behind-a-proxy.md as they stand there, at the root of a site and
+ * Programs that people put in front of replicas, with the configurations of docs/guides/reverse-proxy.md as they stand there, at the root of a site and
  * below a path. Only addresses, names and files are those of this machine.
  */
 import { randomBytes } from 'node:crypto';
@@ -109,7 +109,7 @@ const configure = (cluster: Cluster, program: Program, isBelow: boolean): string
   const certificate = path.join(dir, 'site.pem');
   mkdirSync(dir, { recursive: true });
   writeFileSync(certificate, ['crt', 'key'].map((part) => readFileSync(path.join(dataDir, `pki/server.${part}`), 'utf8')).join(''), { mode: 0o600 });
-  const blocks = blocksOf(readDocuments('docs').get('docs/tasks/behind-a-proxy.md') ?? '').filter(({ language }) => language === program.language);
+  const blocks = blocksOf(readDocuments('docs').get('docs/guides/reverse-proxy.md') ?? '').filter(({ language }) => language === program.language);
   const [text = '', lines = ''] = ['', 'below'].map((wanted) => blocks.find(({ note }) => note === wanted)?.text);
   const here = (isBelow ? program.below(text, lines) : text)
     .replaceAll(`quorate.${SITE}`, SITE)

@@ -152,7 +152,7 @@ describe('a cluster that lost its quorum for good', () => {
   it('ends what both of them began while it was away, as soon as they meet', { timeout: 120_000 }, async () => {
     const cluster = present();
     await cluster.replica(0).stop();
-    // Nothing can be asked while the new cluster is away: two of three are a quorum. docs/tasks/lost-quorum.md says so.
+    // Nothing can be asked while the new cluster is away: two of three are a quorum. docs/troubleshooting/lost-quorum.md says so.
     const both = bringBack(cluster);
     for (const old of both) old.start();
     for (const old of both) await old.waitReady();

@@ -23,7 +23,7 @@ export const labSummary = (cluster: Cluster, options: { readonly status: Cluster
     row('API token', here(apiTokenFile(home))),
     row('Data and logs', here(path.join(repoRoot(), '.quorate/lab'))),
     '',
-    'Next things to try, in another terminal; docs/tour.md has more',
+    'Next things to try, in another terminal; docs/getting-started/quick-start.md has more',
     ...(hasQemu() ? [row('run a machine', `${home.publicUrl}/machines`)] : []),
     row('the command line', `export PATH="$PWD/${here(commandDirOf(cluster))}:$PATH"`),
     row('see the members', 'quorate cluster member list'),

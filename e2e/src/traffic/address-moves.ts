@@ -27,7 +27,7 @@ export const onHost = async ({ namespaces }: Cluster, index: number | 'operator'
   return expectSuccess(command, await runCommand([...enter, 'sh', '-ec', command], { env: childEnv() })).stdout;
 };
 
-/** As docs/tasks/one-address.md says; and the operator's host gets an address of IPv6. */
+/** As docs/guides/virtual-ip.md says; and the operator's host gets an address of IPv6. */
 export const prepareHosts = async (cluster: Cluster, block: number): Promise<void> => {
   const settings = 'cd /proc/sys/net/ipv6/conf; echo 1 > eth0/ndisc_notify; echo 0 > eth0/accept_dad';
   for (const index of cluster.replicas.keys()) await onHost(cluster, index, `${settings}; ip address add fd99:${block}::${index + 1}/64 dev eth0 nodad`);

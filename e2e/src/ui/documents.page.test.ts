@@ -14,8 +14,8 @@ describe.runIf(hasBrowser)('the documents', () => {
   });
 
   it.each([
-    ['docs', 'Documents'],
-    ['docs/tasks/install', 'Install'],
+    ['docs', 'Quorate documentation'],
+    ['docs/getting-started/install', 'Install Quorate'],
   ])('/%s can be read by everybody, in light and dark, narrow and wide', async (place, heading) => {
     const { page, problems } = opened;
     await page.goto(`${played.replica().url}/${place}`);
@@ -48,7 +48,7 @@ describe.runIf(hasBrowser)('the documents', () => {
       await other.waitForLoadState();
       return new URL(other.url());
     };
-    expect((await help(/^Help$/)).pathname).toBe('/docs/tasks/monitor');
+    expect((await help(/^Help$/)).pathname).toBe('/docs/guides/monitoring');
     expect((await help(/^More about: /)).pathname).toMatch(/^\/docs\/\w/);
   });
 });

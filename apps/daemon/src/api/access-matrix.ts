@@ -103,7 +103,7 @@ const replicaMarksOf = (rule: ReplicaRule): readonly string[] => {
   ];
 };
 
-const INTRODUCTION = `# Who may ask what
+const INTRODUCTION = `# API permissions
 
 <!-- Generated from the routes by the test apps/daemon/src/api/access-matrix.test.ts. Do not edit: change what a route declares, and run it with
      UPDATE_DOCS=1. -->

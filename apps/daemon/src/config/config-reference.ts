@@ -34,7 +34,7 @@ export const renderConfigReference = (): string => {
   return `${[INTRODUCTION, ...sections].join('\n\n')}\n`;
 };
 
-const INTRODUCTION = `# Configuration
+const INTRODUCTION = `# Configuration reference
 
 <!-- Generated from packages/core/src/config/schema.ts by the test apps/daemon/src/config/reference.test.ts. Do not edit:
      change the schema and run it with UPDATE_DOCS=1. -->

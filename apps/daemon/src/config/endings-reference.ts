@@ -1,4 +1,4 @@
-/** docs/reference/endings.md, generated: every way in which a replica ends by itself, or stops its etcd. */
+/** docs/reference/exit-reasons.md, generated: every way in which a replica ends by itself, or stops its etcd. */
 import { type Ending, endings } from '@quorate/core/endings/endings';
 
 const SECTIONS: readonly { readonly ends: Ending['ends']; readonly title: string }[] = [
@@ -22,7 +22,7 @@ export const renderEndingsReference = (): string => {
   return `${[INTRODUCTION, ...sections].join('\n\n')}\n`;
 };
 
-const INTRODUCTION = `# Endings
+const INTRODUCTION = `# Exit reasons
 
 <!-- Generated from packages/core/src/endings/endings.ts by the test apps/daemon/src/config/reference.test.ts. Do not edit:
      change the table and run it with UPDATE_DOCS=1. -->

@@ -11,7 +11,7 @@ import { getAt } from './tree';
 const pages = [
   { page: 'config.md', render: renderConfigReference },
   { page: 'errors.md', render: renderErrorReference },
-  { page: 'endings.md', render: renderEndingsReference },
+  { page: 'exit-reasons.md', render: renderEndingsReference },
 ];
 
 describe('the generated reference', () => {

@@ -48,7 +48,7 @@ export const routes: readonly Route[] = [
     icon: Gauge,
     group: 'Cluster',
     key: 'o',
-    help: 'tasks/monitor',
+    help: 'guides/monitoring',
     part: createReadyPart(OverviewRoute),
   },
   {
@@ -57,7 +57,7 @@ export const routes: readonly Route[] = [
     icon: Network,
     group: 'Cluster',
     key: 'm',
-    help: 'tasks/replace-a-host',
+    help: 'guides/replace-a-replica',
     part: createLazyPart(() => import('./members/members-route').then((file) => file.MembersRoute)),
   },
   {
@@ -66,7 +66,7 @@ export const routes: readonly Route[] = [
     icon: PlugZap,
     group: 'Cluster',
     key: 'j',
-    help: 'tasks/grow',
+    help: 'getting-started/add-replicas',
     part: createLazyPart(() => import('./join/join-route').then((file) => file.JoinRoute)),
   },
   {
@@ -75,7 +75,7 @@ export const routes: readonly Route[] = [
     icon: SlidersHorizontal,
     group: 'Cluster',
     key: 's',
-    help: 'tasks/plan#how-many-replicas',
+    help: 'getting-started/requirements#how-many-replicas',
     part: createLazyPart(() => import('./simulator/simulator-route').then((file) => file.SimulatorRoute)),
   },
   {
@@ -84,7 +84,7 @@ export const routes: readonly Route[] = [
     icon: Bell,
     group: 'Cluster',
     key: 'l',
-    help: 'tasks/alerts',
+    help: 'guides/alerts',
     part: createLazyPart(() => import('./alerts/alerts-route').then((file) => file.AlertsRoute)),
   },
   {
@@ -93,7 +93,7 @@ export const routes: readonly Route[] = [
     icon: Activity,
     group: 'Cluster',
     key: 'd',
-    help: 'tasks/look-into-a-host',
+    help: 'guides/logs-and-diagnostics',
     part: createLazyPart(() => import('./diagnostics/diagnostics-route').then((file) => file.DiagnosticsRoute)),
   },
   {
@@ -102,7 +102,7 @@ export const routes: readonly Route[] = [
     icon: Monitor,
     group: 'Work',
     key: 'v',
-    help: 'tasks/machines',
+    help: 'guides/virtual-machines',
     part: createLazyPart(() => import('./machines/machines-route').then((file) => file.MachinesRoute)),
   },
   {
@@ -111,7 +111,7 @@ export const routes: readonly Route[] = [
     icon: Server,
     group: 'Work',
     key: 'h',
-    help: 'tasks/hosts',
+    help: 'guides/nodes',
     part: createLazyPart(() => import('./hosts/hosts-route').then((file) => file.HostsRoute)),
   },
   {
@@ -120,7 +120,7 @@ export const routes: readonly Route[] = [
     icon: ListTodo,
     group: 'Work',
     key: 'w',
-    help: 'tasks/run-jobs',
+    help: 'guides/jobs',
     part: createLazyPart(() => import('./jobs/jobs-route').then((file) => file.JobsRoute)),
   },
   {
@@ -129,7 +129,7 @@ export const routes: readonly Route[] = [
     icon: Braces,
     group: 'Work',
     key: 'k',
-    help: 'tasks/keys',
+    help: 'guides/key-value-store',
     part: createLazyPart(() => import('./keys/keys-route').then((file) => file.KeysRoute)),
   },
   {
@@ -138,7 +138,7 @@ export const routes: readonly Route[] = [
     icon: File,
     group: 'Work',
     key: 'f',
-    help: 'tasks/files',
+    help: 'guides/replicated-files',
     part: createLazyPart(() => import('./files/files-route').then((file) => file.FilesRoute)),
   },
   {
@@ -147,7 +147,7 @@ export const routes: readonly Route[] = [
     icon: Archive,
     group: 'Work',
     key: 'b',
-    help: 'tasks/back-up',
+    help: 'guides/cluster-backups',
     part: createLazyPart(() => import('./backups/backups-route').then((file) => file.BackupsRoute)),
   },
   {
@@ -156,7 +156,7 @@ export const routes: readonly Route[] = [
     icon: History,
     group: 'History',
     key: 'e',
-    help: 'tasks/monitor',
+    help: 'guides/monitoring',
     part: createLazyPart(() => import('./events/events-route').then((file) => file.EventsRoute)),
   },
   {
@@ -165,7 +165,7 @@ export const routes: readonly Route[] = [
     icon: Users,
     group: 'Administration',
     key: 'a',
-    help: 'tasks/sign-in',
+    help: 'guides/authentication',
     part: createLazyPart(() => import('./access/access-route').then((file) => file.AccessRoute)),
   },
   {
@@ -174,7 +174,7 @@ export const routes: readonly Route[] = [
     icon: BadgeCheck,
     group: 'Administration',
     key: 'c',
-    help: 'tasks/certificates',
+    help: 'guides/tls-certificates',
     part: createLazyPart(() => import('./certificates/certificates-route').then((file) => file.CertificatesRoute)),
   },
   {
@@ -183,7 +183,7 @@ export const routes: readonly Route[] = [
     icon: Settings,
     group: 'Administration',
     key: 't',
-    help: 'tasks/configure',
+    help: 'guides/configuration',
     part: createLazyPart(() => import('./settings/settings-route').then((file) => file.SettingsRoute)),
   },
   {
@@ -192,7 +192,7 @@ export const routes: readonly Route[] = [
     icon: History,
     group: null,
     key: 'r',
-    help: 'tasks/lost-quorum',
+    help: 'troubleshooting/lost-quorum',
     part: createLazyPart(() => import('./recovery/recovery-route').then((file) => file.RecoveryRoute)),
   },
   {
@@ -201,7 +201,7 @@ export const routes: readonly Route[] = [
     icon: UserCog,
     group: null,
     key: 'y',
-    help: 'tasks/sign-in',
+    help: 'guides/authentication',
     part: createLazyPart(() => import('./account/account-route').then((file) => file.AccountRoute)),
   },
 ];

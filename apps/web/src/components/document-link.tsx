@@ -3,7 +3,9 @@
 import type { ComponentProps } from 'react';
 import { useServingUrl } from '../lib/api-context';
 
-type DocumentLinkProps = Omit<ComponentProps<'a'>, 'href' | 'target' | 'rel'> & { /** "tasks/grow#the-token"; "" is the list of all. */ readonly to: string };
+type DocumentLinkProps = Omit<ComponentProps<'a'>, 'href' | 'target' | 'rel'> & {
+  /** "getting-started/add-replicas#the-token"; "" is the list of all. */ readonly to: string;
+};
 
 /** A link into the documents, beside the page. Every replica has them: they are asked of the one that serves now, as that of the address may be dead. */
 export const DocumentLink = ({ to, className, ...rest }: DocumentLinkProps) => (

@@ -101,7 +101,7 @@ const days: readonly HostDay[] = [
   },
 ];
 
-/** Three hosts: two with the packages, as docs/tasks/install.md says, and a bare one that is given the line which installs and joins. */
+/** Three hosts: two with the packages, as docs/getting-started/install.md says, and a bare one that is given the line which installs and joins. */
 const install = async ({ hosts }: SystemdHosts): Promise<Hosts> => {
   const [first, second, third] = hosts;
   if (first === undefined || second === undefined || third === undefined) throw new Error('three hosts are needed');

@@ -1,4 +1,4 @@
-/** One set of facts for every condition: what docs/symptoms.md is made from, and what the catalogue is tried with. */
+/** One set of facts for every condition: what docs/troubleshooting/README.md is made from, and what the catalogue is tried with. */
 import type { ConditionFacts } from './catalogue';
 import type { ConditionCode } from './condition';
 import type { Disk } from './disk';

@@ -6,7 +6,7 @@ import { accessWords, type RestOperation, restOperations } from './operations';
 /** The whole page. */
 export const renderApiReference = (): string => [INTRODUCTION, calls(), operations(), health(), CLOSING].join('\n');
 
-const INTRODUCTION = `# API
+const INTRODUCTION = `# API reference
 
 <!-- Generated from the procedures below apps/daemon/src/api/trpc by the test apps/daemon/src/api/rest/api-reference.test.ts. Do not edit:
      change them, or api-reference.ts beside the test, and run it with UPDATE_DOCS=1. -->
@@ -266,5 +266,5 @@ const CLOSING = `## Answers of another form
 **Replica listener** (port 8443, TLS 1.3, cluster CA): for other replicas and joining hosts only. Ten wrong join tokens a minute from one address are looked
 at, then it gets 429.
 
-[Who may ask what](access.md) names every route of every listener.
+[API permissions](access.md) names every route of every listener.
 `;

@@ -13,7 +13,7 @@ export const renderCliReference = (): string => {
   return [INTRODUCTION, '```text', helpOf(program), '```', '', ...sections].join('\n');
 };
 
-const INTRODUCTION = `# quorate
+const INTRODUCTION = `# CLI reference
 
 <!-- Generated from the commands in apps/daemon/src/cli/quorate by the test cli-reference.test.ts beside them. Do not edit:
      change them and run it with UPDATE_DOCS=1. -->

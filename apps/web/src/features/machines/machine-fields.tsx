@@ -59,7 +59,7 @@ export const HaField = ({ draft, set, pool }: Part<'ha'> & { readonly pool: Pool
     Start it on another host when its own is lost
     {(draft.ha || !pool?.isShared) && (
       <span className="block text-xs text-soft">
-        {describeFencing(pool)} <DocumentLink to="tasks/ha">More about it</DocumentLink>
+        {describeFencing(pool)} <DocumentLink to="guides/vm-high-availability">More about it</DocumentLink>
       </span>
     )}
   </Checkbox>

@@ -45,7 +45,7 @@ export const PasskeysPanel = ({ user, refusal }: { readonly user: SessionUser; r
         <p>A passkey signs you in without the password. While the second factor is on, it also does in the place of the six digits.</p>
         <p className={notHere === null ? undefined : 'text-warning'}>
           {notHere ?? 'It is bound to a name, and takes a certificate that the browser trusts.'}{' '}
-          <DocumentLink to="tasks/sign-in#passkeys">Where passkeys work</DocumentLink>
+          <DocumentLink to="guides/authentication#passkeys">Where passkeys work</DocumentLink>
         </p>
       </div>
       <ListState query={query} what="The passkeys" isEmpty={passkeys.length === 0} empty={<p className="-mt-4 text-faint">You have none.</p>}>

@@ -42,7 +42,7 @@ export const SetupForm = () => {
           The secret is in the file <code className="font-mono">setup-secret</code> in the data directory of the first replica, by default{' '}
           <code className="font-mono break-all">/var/lib/quorate/setup-secret</code>, readable by root only. On the host itself{' '}
           <code className="font-mono">quorated init</code> does the same without it.{' '}
-          <DocumentLink to="tasks/sign-in#the-first-administrator">More</DocumentLink>
+          <DocumentLink to="guides/authentication#the-first-administrator">More</DocumentLink>
         </p>
       }
     >

@@ -158,7 +158,7 @@ const OtherWays = ({ onUseToken }: Pick<SignInFormProps, 'onUseToken'>) => (
       Use an API token
     </button>{' '}
     instead. Lost your password? An administrator can reset it, and so can root on a replica: <code className="font-mono">quorated user reset-password</code>.{' '}
-    <DocumentLink to="tasks/sign-in#somebody-cannot-sign-in">More</DocumentLink>
+    <DocumentLink to="guides/authentication#somebody-cannot-sign-in">More</DocumentLink>
   </p>
 );
 
