@@ -177,7 +177,7 @@ const play = async (hosts: Hosts, hasFormer: boolean): Promise<void> => {
   });
   if (hasFormer)
     await step('from the earlier release to this checkout: by packages on the first host, by one file on the others', async () => {
-      await first.must(`dpkg -i /packages/quorate*.deb && quorate upgrade give /packages/quorate-${QUORATE_VERSION}.tar.gz`, { timeoutMs: WAIT_MS });
+      await first.must(`dpkg -i /packages/quorate*.deb && quorate upgrade upload /packages/quorate-${QUORATE_VERSION}.tar.gz`, { timeoutMs: WAIT_MS });
       const seen = await upgradeTo(first, '');
       for (const host of hosts) await expectVersion(host, QUORATE_VERSION);
       // As docs/guides/upgrade.md says.
@@ -193,7 +193,7 @@ const play = async (hosts: Hosts, hasFormer: boolean): Promise<void> => {
   });
   await step('one address for the cluster, and its holder is killed', () => moveAddress(hosts));
   await step('a program that does not start', async () => {
-    await first.must(`quorate upgrade give /packages/quorate-${BROKEN}.tar.gz`, { timeoutMs: WAIT_MS });
+    await first.must(`quorate upgrade upload /packages/quorate-${BROKEN}.tar.gz`, { timeoutMs: WAIT_MS });
     await first.must('quorate upgrade start --yes --no-wait --no-snapshot');
     const said = await untilUpgrade(first, 'stopped');
     await untilVoters(first, 3);
@@ -207,7 +207,7 @@ const play = async (hosts: Hosts, hasFormer: boolean): Promise<void> => {
     return headOf(stderr);
   });
   await step('another version, given once', async () => {
-    await first.must(`quorate upgrade give /packages/quorate-${NEXT}.tar.gz`, { timeoutMs: WAIT_MS });
+    await first.must(`quorate upgrade upload /packages/quorate-${NEXT}.tar.gz`, { timeoutMs: WAIT_MS });
     const seen = await upgradeTo(first, '');
     for (const host of hosts) await expectVersion(host, NEXT);
     return seen;

@@ -71,16 +71,16 @@ export const playMachines = async ([replica, agent]: readonly [SystemdHost, Syst
     return `the same processes, ${before}`;
   });
   await step('a snapshot, a larger disk, a backup, a frozen QEMU stopped by force, and back to the snapshot', async () => {
-    await quorate('vm snapshot create db warm && quorate vm grow db 2M && quorate vm backup take db');
+    await quorate('vm snapshot create db warm && quorate vm resize db 2M && quorate vm backup create db');
     await replica.must(`systemctl kill --signal STOP 'quorate-vm-db-*' && quorate vm stop db --force && quorate vm snapshot revert db warm --yes`, WAIT);
     return `running as ${await pids()}`;
   });
   await step('one moves to the other host and back while it runs; that agent is restarted meanwhile', async () => {
-    await quorate(`vm move web --node ${agent.name}`);
+    await quorate(`vm migrate web --node ${agent.name}`);
     const before = await pids();
     await agent.must('systemctl restart quorate-agent', WAIT);
     must((await pids()) === before, 'it has another process');
-    await quorate(`vm move web --node ${OWN_NODE}`);
+    await quorate(`vm migrate web --node ${OWN_NODE}`);
     await booted(1);
     return 'its guest has booted once';
   });

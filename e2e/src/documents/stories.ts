@@ -88,7 +88,7 @@ const members: readonly Step[] = [
   type(0, 'quorate cluster member remove e23', { after: 'voters 3; member quorate-2' }),
   type(0, 'quorate cluster member remove quorate-2', { ends: 'refused', sees: /MEMBER_REMOVE_UNSAFE/ }),
   type(0, [`q ${MEMBER_URL}/removal`, `q -X DELETE "${MEMBER_URL}?force`], { after: `voters 2; ${asksToComeBack('quorate-2')}` }),
-  type(0, ['quorate cluster rejoin list', 'quorate cluster rejoin refuse']),
+  type(0, ['quorate cluster rejoin list', 'quorate cluster rejoin deny']),
   arrange(2, 'soon "systemctl is-failed quorated"'),
   ...[`q -X DELETE ${MEMBER_URL}`, ...['a30', '42f', 'quorate-2 --yes'].map((whom) => `quorate cluster member remove ${whom}`)].flatMap((remove) => [
     ...thirdIsBack,
@@ -110,7 +110,7 @@ const automation: readonly Step[] = [
   ...threeReplicas,
   arrange(3, `${INSTALL}; systemd-run ${RUNTIME}/node -e 'http.createServer((_, answer) => answer.end()).listen(8000)'`),
   type(0, [`${HOOK}}' --wait`, `${HOOK}, "body"`, 'quorate job list'], { sees: /succeeded/, after: newestJob('http.request') }),
-  type(0, ['quorate job show', 'quorate job log', 'quorate job wait', 'quorate job delete']),
+  type(0, ['quorate job show', 'quorate job logs', 'quorate job wait', 'quorate job delete']),
   type(0, 'quorate job enqueue report.make', { after: newestJob('report.make') }),
   type(0, ['quorate job cancel', 'quorate job retry']),
   type(0, [`printf '%s\\n' '{"kind"`, 'quorate job enqueue --file']),
@@ -124,7 +124,7 @@ const automation: readonly Step[] = [
   type(0, 'q "$url/v1/events?limit=50&cursor', { before: 'cursor=$(q "$url/v1/events?limit=1" | jq -r .nextCursor)', sees: /cluster\.created/ }),
   type(3, 'quorate login', { before: 'quorate login --endpoint $url --ca-fingerprint $PIN --token-file api-token --context lab' }),
   follow(3, 'quorate cluster status --watch', /3 of 3/),
-  type(3, 'quorate recovery-kit create --out kit.json', { after: '[ -s kit.json ]' }),
+  type(3, 'quorate recovery-kit create --to kit.json', { after: '[ -s kit.json ]' }),
   type(3, ['quorate config list', 'quorate logout'], { sees: /production/ }),
 ];
 
@@ -145,7 +145,7 @@ const backups: readonly Step[] = [
   type(0, 'quorated backup decode quorate-20260606T031500Z.db --to', { after: 'mv plain.db first.db' }),
   type(3, 'quorated backup decode quorate-20260606T031500Z.db --key', { before: INSTALL, after: 'cmp plain.db first.db' }),
   type(0, 'quorate backup restore-records quorate-20260606T031500Z.db --path schedules/nightly', {
-    before: 'quorate schedule remove nightly --yes',
+    before: 'quorate schedule delete nightly --yes',
     after: `${HAS_NIGHTLY}; keep ID "$(quorate backup undo-records | grep -oE '[0-9a-f]{32}' | sed -n 1p)"`,
   }),
   type(0, 'quorate backup undo-records ID', { after: LOST_NIGHTLY }),
@@ -172,13 +172,13 @@ const backups: readonly Step[] = [
 
 const fromNothing: readonly Step[] = [
   oneReplica,
-  type(0, ['quorate recovery-kit create --out /media', 'quorate recovery-kit show'], {
+  type(0, ['quorate recovery-kit create --to /media', 'quorate recovery-kit show'], {
     before: `mkdir /media/usb; ${NIGHTLY}; ${fetched}`,
     after: 'cp /media/usb/kit.json .',
   }),
   type(0, 'quorated backup verify /var', { before: 'cp $SNAPSHOT /var/backups/quorate/' }),
   type(0, ['PATH=', 'mv /var/lib', 'etcdutl snapshot restore', START], {
-    before: `quorate schedule remove nightly --yes; ${STOP}`,
+    before: `quorate schedule delete nightly --yes; ${STOP}`,
     after: `soon '${HAS_NIGHTLY}'; wipe`,
   }),
   type(1, ['quorated recovery-kit open', 'quorated backup verify quorate', 'quorated restore --from', START], { before: INSTALL, after: HAS_NIGHTLY }),
@@ -190,7 +190,7 @@ const MOVED = (on: number) => `ip addr flush dev eth0; ip addr add 10.78.0.${11 
 const damage: readonly Step[] = [
   ...[0, 1, 2].map((on) => arrange(on, 'systemctl set-environment QUORATE_MAINTENANCE__HASH_INTERVAL=2s')),
   ...threeReplicas,
-  type(0, 'quorate cluster reclaim', { after: 'voters 3; quorate cluster join-token create --name the-mark' }),
+  type(0, 'quorate cluster defrag', { after: 'voters 3; quorate cluster join-token create --name the-mark' }),
   arrange(2, `${STOP}; LC_ALL=C sed s/the-mark/The-mark/g ${DATABASE} > changed; cat changed > ${DATABASE}; ${START}; soon "ls /var/lib/quorate/fenced.json"`),
   type(0, 'quorate cluster member rebuild', { before: `soon '${STATUS} | grep MEMBER_CORRUPT'`, after: 'voters 3' }),
   arrange(2, `soon 'curl -fsk https://localhost:8080/readyz'; ${STOP}; echo '{' > /var/lib/quorate/identity.json; ${START}`),
@@ -234,12 +234,12 @@ const upgraded = `soon 'quorate upgrade status --json | jq -e ".upgrade.state ==
 
 const upgrades: readonly Step[] = [
   ...threeReplicas,
-  type(0, ['quorate upgrade give', 'quorate upgrade start'], {
+  type(0, ['quorate upgrade upload', 'quorate upgrade start'], {
     before: 'cp next/quorate-90.0.0.tar.gz quorate-0.3.0.tar.gz',
     after: 'quorated --version | grep 90.0.0',
   }),
   type(0, ['quorate upgrade start --yes', 'quorate upgrade pause', 'quorate upgrade status', 'quorate upgrade resume'], {
-    before: 'quorate upgrade give next/quorate-90.0.1.tar.gz',
+    before: 'quorate upgrade upload next/quorate-90.0.1.tar.gz',
     after: upgraded,
   }),
   ...[0, 1, 2].map((on) => arrange(on, 'cp -r next/etcd-3.* /opt/')),

@@ -34,7 +34,7 @@ const GROUPS: readonly SymptomGroup[] = [
       {
         seen: 'Nothing can be saved, although all are up; `NO_SPACE`',
         cause: 'the database is full',
-        help: '`quorate cluster reclaim`',
+        help: '`quorate cluster defrag`',
         read: 'troubleshooting/full-or-corrupt-database#it-is-full',
       },
       {

@@ -103,7 +103,7 @@ describe.runIf(canRun)('a Debian guest with cloud-init', { timeout: 2 * BOOT_MS 
     helpers.start({ command: inNamespace(['dnsmasq', '--no-daemon', ...dhcp]), env: childEnv(), logFile: file('dnsmasq.log'), deathSignal: 'SIGKILL' });
     expectSuccess('ssh-keygen', await onHost(['ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', file('key')]));
 
-    await quorate(`image add debian --file ${IMAGE}`);
+    await quorate(`image create debian --file ${IMAGE}`);
     await quorate('network create lan --bridge br0');
     await quorate('network create office --bridge br1 --cidr 192.168.8.0/24 --range 192.168.8.50-192.168.8.99');
   });

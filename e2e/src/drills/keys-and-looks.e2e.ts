@@ -39,8 +39,8 @@ describe('keys of one’s own, and a look into the hosts', () => {
     expect(hosts.map(({ vitals }) => [vitals?.roundTrips.length, (vitals?.etcd?.residentBytes ?? 0) > 1e6, vitals?.disks.length])).toEqual(
       Array(3).fill([2, true, 1]),
     );
-    expect(await said(0, 'debug log quorate-2 --text name=quorate-2')).toMatch(/Z {2}info {3}ready /);
-    expect(await said(1, 'debug log quorate-2 --etcd --text leader')).toContain('elected leader');
+    expect(await said(0, 'debug logs quorate-2 --text name=quorate-2')).toMatch(/Z {2}info {3}ready /);
+    expect(await said(1, 'debug logs quorate-2 --etcd --text leader')).toContain('elected leader');
   });
 
   it('are followed by commands across the restart of a replica, which keeps its figures', async () => {
@@ -52,7 +52,7 @@ describe('keys of one’s own, and a look into the hosts', () => {
       const ended = present().replica(index).quorate(args.split(' '), { onStdout, interrupt: interrupt.signal });
       return { ended, says: (wanted: RegExp) => expect.poll(() => printed.join(''), { timeout: 20_000 }).toMatch(wanted) };
     };
-    const log = follow(0, 'debug log quorate-2 --text name=quorate-2 --follow');
+    const log = follow(0, 'debug logs quorate-2 --text name=quorate-2 --follow');
     const hosts = follow(0, 'debug hosts --watch');
     const keys = follow(2, 'kv watch seen/ --prefix');
     await said(0, 'kv put seen/a 1');

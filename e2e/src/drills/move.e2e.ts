@@ -63,10 +63,10 @@ describe.skipIf(!hasQemu())('a move', () => {
     await restartMover();
     await expect.poll(async () => (await said('node list')).match(/ ready/g)?.length, SOON).toBe(3);
     await said('vm create web --image tiny --memory 16M --node quorate-1');
-    await expect.poll(() => said('vm console web --log'), SOON).toContain('button');
+    await expect.poll(() => said('vm logs web'), SOON).toContain('button');
     watched = watch();
     await expectWhole('quorate-1');
-    expect(await said('vm move web --node quorate-0')).toBe('web is on quorate-0\n');
+    expect(await said('vm migrate web --node quorate-0')).toBe('web is on quorate-0\n');
     await expectWhole('quorate-0');
   });
 

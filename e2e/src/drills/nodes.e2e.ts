@@ -59,7 +59,7 @@ describe.runIf(hasQemu())('nodes that are no replicas', { timeout: 180_000 }, ()
     const [stays, leaves] = [await at().vm('on-one'), await at().vm('on-other')];
     await said('backup create --replica quorate-0 --wait');
     await add('late');
-    await said('node remove gone --yes');
+    await said('node delete gone --yes');
     host('one').agent().signal('SIGKILL');
     await host('one').agent().exited;
     host('one').start();

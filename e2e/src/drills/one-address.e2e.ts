@@ -89,7 +89,7 @@ describe('an address that a script moves', () => {
     expectSuccess('drain', await second.quorate(['cluster', 'member', 'drain', second.name]));
     const problems = async () => (await cluster.status(broken ?? first)).conditions.filter(({ code }) => code === 'VIRTUAL_ADDRESS_FAILING');
     await expect.poll(problems, { timeout: 30_000 }).toMatchObject([{ evidence: expect.stringContaining('the provider says no') }]);
-    expectSuccess('resume', await second.quorate(['cluster', 'member', 'resume', second.name]));
+    expectSuccess('resume', await second.quorate(['cluster', 'member', 'uncordon', second.name]));
     await expect.poll(() => last(1)).toEqual([`${second.name} add eth0 192.0.2.7`]);
     await broken?.killAll();
     await expect.poll(() => last(1)).toEqual([`${second.name} remove eth0 192.0.2.7`]);

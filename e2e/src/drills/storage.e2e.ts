@@ -56,11 +56,11 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
 
   it('takes an image by upload, and leaves nothing of one that is none', async () => {
     writeFileSync(local('none.qcow2'), 'no image');
-    expect(await refused(0, `image add none --file ${local('none.qcow2')}`)).toContain('IMAGE_INVALID');
+    expect(await refused(0, `image create none --file ${local('none.qcow2')}`)).toContain('IMAGE_INVALID');
     await said(0, 'vm create seed --image tiny --memory 16M --pool nas --no-start');
     const disk = readdirSync(local('nas')).find((name) => name.startsWith('seed-')) ?? '';
     execFileSync('qemu-img', ['convert', '-c', '-f', 'qcow2', '-O', 'qcow2', local('nas', disk), local('guest.qcow2')]);
-    expect(await said(2, `image add guest --file ${local('guest.qcow2')}`)).toContain('guest, ready');
+    expect(await said(2, `image create guest --file ${local('guest.qcow2')}`)).toContain('guest, ready');
     expect(JSON.parse(await said(1, 'file list --json')).files).toMatchObject([{ name: 'guest.image' }]);
   });
 
@@ -70,8 +70,8 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
     expect(await typed('web1', 'CCCW')).toBe('disk 3');
     await said(2, 'schedule set nightly --every 5s --overlap skip --kind vm.backup --payload {"vm":"web1"}');
     await expect.poll(async () => (await backups()).some(({ proof }) => proof?.isGood), SOON).toBe(true);
-    await said(2, 'schedule remove nightly --yes');
-    expect(await said(2, 'vm backup take web1 --node quorate-2')).toMatch(/Proof +good/);
+    await said(2, 'schedule delete nightly --yes');
+    expect(await said(2, 'vm backup create web1 --node quorate-2')).toMatch(/Proof +good/);
     expect((await backups()).map(({ place }) => place)).not.toContainEqual(expect.objectContaining({ node: 'quorate-0' }));
   });
 
@@ -92,18 +92,18 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
   it('restores it when the machine and its host are gone', async () => {
     const [{ id } = { id: '' }] = await backups();
     await said(1, 'vm create spare --image guest --memory 16M --node quorate-1');
-    await said(1, 'vm backup take spare --node quorate-0 --no-prove');
+    await said(1, 'vm backup create spare --node quorate-0 --no-verify');
     await at(0).killAll();
     for (const { pid } of nodeProcessesBelow(at(0).dataDir)) process.kill(pid, 'SIGKILL');
     rmSync(path.join(at(0).dataDir, 'node'), { recursive: true });
     await expect.poll(async () => (await at(2).quorate(['node', 'list'])).stdout, SOON).toMatch(/quorate-0 +not.ready/);
-    expect(await said(2, `vm backup restore ${id} --as web2 --node quorate-2 --start`)).toContain('web2 runs on quorate-2');
+    expect(await said(2, `vm backup restore ${id} --name web2 --node quorate-2 --start`)).toContain('web2 runs on quorate-2');
     expect(await typed('web2', 'D')).toBe('disk 3');
     expect(await said(1, `vm backup show ${id}`)).toContain('| Hello from the tiny guest');
   });
 
   it('says what a host has of machines and of backups before it is removed', async () => {
-    expect(await refused(1, 'node remove quorate-0 --yes')).toMatch(/machines are on quorate-0: .*web1; quorate-0 alone has backups of: spare/);
-    expect(await said(1, 'node remove quorate-0 --force --yes')).toMatch(/forgotten: .*web1/);
+    expect(await refused(1, 'node delete quorate-0 --yes')).toMatch(/machines are on quorate-0: .*web1; quorate-0 alone has backups of: spare/);
+    expect(await said(1, 'node delete quorate-0 --force --yes')).toMatch(/forgotten: .*web1/);
   });
 });

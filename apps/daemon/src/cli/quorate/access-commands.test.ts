@@ -44,21 +44,21 @@ describe('quorate user', () => {
   });
 
   it('changes only what it saw, and something at all', async () => {
-    expect((await quorate(['user', 'update', 'ada', '--role', 'viewer'])).status).toBe(0);
+    expect((await quorate(['user', 'set', 'ada', '--role', 'viewer'])).status).toBe(0);
     expect(inputOf('updateUser')).toEqual({ id: 'u-ada', role: 'viewer', ifMatch: '7' });
-    expect((await quorate(['user', 'update', 'ada', '--disable', '--if-match', '6'])).err).toContain('STALE_EDIT');
-    expect((await quorate(['user', 'update', 'ada'])).status).toBe(64);
-    expect((await quorate(['user', 'update', 'ada', '--disable', '--enable'])).status).toBe(64);
+    expect((await quorate(['user', 'set', 'ada', '--disable', '--if-match', '6'])).err).toContain('STALE_EDIT');
+    expect((await quorate(['user', 'set', 'ada'])).status).toBe(64);
+    expect((await quorate(['user', 'set', 'ada', '--disable', '--enable'])).status).toBe(64);
   });
 
   it('removes and resets after the name was typed, and not without', async () => {
-    for (const verb of ['remove', 'reset-password']) {
+    for (const verb of ['delete', 'reset-password']) {
       expect((await quorate(['user', verb, 'ada'])).err).toContain('CONFIRMATION_REQUIRED');
       expect((await quorate(['user', verb, 'ada'], { answer: 'bob' })).status).toBe(64);
     }
     expect([inputOf('removeUser'), inputOf('resetPassword')]).toEqual([undefined, undefined]);
-    expect((await quorate(['user', 'reset-password', 'ada', '--remove-second-factor'], { answer: 'ada' })).out).toContain('made-password');
-    expect((await quorate(['user', 'remove', 'ada', '--yes'])).out).toBe('removed ada\n');
+    expect((await quorate(['user', 'reset-password', 'ada', '--disable-2fa'], { answer: 'ada' })).out).toContain('made-password');
+    expect((await quorate(['user', 'delete', 'ada', '--yes'])).out).toBe('removed ada\n');
     expect([inputOf('removeUser'), inputOf('resetPassword')]).toEqual([
       { id: 'u-ada', ifMatch: '7' },
       { id: 'u-ada', removeSecondFactor: true },
@@ -177,12 +177,12 @@ describe('quorate account', () => {
   });
 
   it('adds a second factor and shows the recovery codes once', async () => {
-    const enabled = await account(['second-factor', 'enable', '--user', 'ada'], { answer: PASSWORD });
+    const enabled = await account(['2fa', 'enable', '--user', 'ada'], { answer: PASSWORD });
     // The same answer to every question: no code, and so refused by the form of the API.
     expect([enabled.status, enabled.err]).toEqual([64, expect.stringContaining('abcd efgh')]);
-    const codes = await account(['second-factor', 'recovery-codes', '--user', 'ada', '--password-stdin'], { input: PASSWORD });
+    const codes = await account(['2fa', 'recovery-codes', '--user', 'ada', '--password-stdin'], { input: PASSWORD });
     expect(codes.out).toContain('  aaaa-bbbb\n');
-    const disabled = await account(['second-factor', 'disable', '--user', 'ada', '--password-stdin', '--yes'], { input: PASSWORD });
+    const disabled = await account(['2fa', 'disable', '--user', 'ada', '--password-stdin', '--yes'], { input: PASSWORD });
     expect(disabled.out).toBe('ada signs in with the password alone\n');
   });
 
@@ -196,8 +196,8 @@ describe('quorate account', () => {
   it('renames a passkey, and removes one after its id was typed', async () => {
     const passkey = (...args: string[]) => account(['passkey', ...args, '--user', 'ada', '--password-stdin'], { input: PASSWORD });
     expect((await passkey('rename', '5f1c09a2b7d4', 'old laptop')).out).toBe('the passkey 5f1c09a2b7d4 is called old laptop\n');
-    expect((await passkey('remove', '5f1c09a2b7d4')).err).toContain('CONFIRMATION_REQUIRED');
-    expect((await passkey('remove', '5f1c09a2b7d4', '--yes')).status).toBe(0);
+    expect((await passkey('delete', '5f1c09a2b7d4')).err).toContain('CONFIRMATION_REQUIRED');
+    expect((await passkey('delete', '5f1c09a2b7d4', '--yes')).status).toBe(0);
     expect(inputOf('removePasskey')).toEqual({ id: '5f1c09a2b7d4', password: PASSWORD.trim() });
   });
 

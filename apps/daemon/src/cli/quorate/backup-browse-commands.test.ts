@@ -92,7 +92,7 @@ describe('quorate backup browse', () => {
 describe('quorate backup diff', () => {
   it('compares with the live store, or with another snapshot', async () => {
     expect((await backup('diff', NAME)).out).toContain('- schedules/a');
-    await backup('diff', NAME, OTHER, '--prefix', 'schedules/', '--change', 'removed', '--bookkeeping');
+    await backup('diff', NAME, OTHER, '--prefix', 'schedules/', '--change', 'removed', '--internal');
     expect(asked).toEqual([
       { name: NAME, against: 'live', prefix: '', bookkeeping: false, limit: 50 },
       { name: NAME, against: OTHER, prefix: 'schedules/', change: 'removed', bookkeeping: true, limit: 50 },

@@ -337,7 +337,7 @@ describe('a command whose result is unknown', () => {
     await serve({ ...fake, images: { ...fake.images, add } });
     const file = path.join(directory, 'disk.qcow2');
     await writeFile(file, 'disk');
-    expect((await quorate(['image', 'add', 'mine', '--file', file])).status).toBe(13);
+    expect((await quorate(['image', 'create', 'mine', '--file', file])).status).toBe(13);
     expect((await quorate(['file', 'list'])).out).toContain('mine.image');
   });
 

@@ -56,7 +56,7 @@ describe('quorate job', () => {
     expect([waited.status, waited.out]).toEqual([0, expect.stringMatching(new RegExp(`^${id}  succeeded`))]);
     const shown = await quorate('job', 'show', id);
     expect(shown.out).toMatch(/kind +http\.request\nqueue +hooks, priority 5\nphase +succeeded\nattempts +1 of [\s\S]*TRY +REPLICA[\s\S]*1 +n1 .*succeeded/);
-    expect((await quorate('job', 'log', id, '--follow')).status).toBe(0);
+    expect((await quorate('job', 'logs', id, '--follow')).status).toBe(0);
     expect((await json<{ jobs: Job[] }>('job', 'list', '--phase', 'succeeded', '--queue', 'hooks')).jobs.map((one) => one.id)).toEqual([id]);
     expect((await quorate('queue', 'list')).out).toMatch(/hooks +open/);
   });
@@ -116,7 +116,7 @@ describe('quorate queue and schedule', () => {
     expect((await quorate('schedule', 'pause', 'often')).out).toMatch(/^often {2}every 1s {2}paused/);
     expect((await quorate('schedule', 'run', 'often', '--wait')).status).toBe(0);
     expect((await quorate('schedule', 'list')).out).toMatch(/often +every 1s +http\.request +paused/);
-    expect((await quorate('schedule', 'remove', 'often', '--yes')).out).toBe('removed often\n');
+    expect((await quorate('schedule', 'delete', 'often', '--yes')).out).toBe('removed often\n');
     expect((await quorate('schedule', 'show', 'often')).status).toBe(65);
   });
 });

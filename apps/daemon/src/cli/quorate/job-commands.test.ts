@@ -290,20 +290,20 @@ describe('quorate job log', () => {
 
   it('prints every line, page by page, as it was said', async () => {
     havingSaid();
-    expect(await quorate(['job', 'log', 'jobone01'])).toMatchObject({ status: 0, out: said, err: '' });
-    expect((await quorate(['job', 'log', 'jobone01', '--after', '3', '--timestamps'])).out).toBe(
+    expect(await quorate(['job', 'logs', 'jobone01'])).toMatchObject({ status: 0, out: said, err: '' });
+    expect((await quorate(['job', 'logs', 'jobone01', '--after', '3', '--timestamps'])).out).toBe(
       `   4  2026-01-02T03:04:05.000Z  1  -- the worker of n1 was lost\n   5  2026-01-02T03:04:05.000Z  2  again\n`,
     );
-    const json = (await quorate(['job', 'log', 'jobone01', '--json'])).out.trim().split('\n');
+    const json = (await quorate(['job', 'logs', 'jobone01', '--json'])).out.trim().split('\n');
     expect(json.map((line) => JSON.parse(line) as object)).toEqual(lines);
-    expect((await quorate(['job', 'log', 'nojob001'])).status).toBe(65);
-    expect((await quorate(['job', 'log', 'jobone01', '--after', 'x'])).status).toBe(64);
+    expect((await quorate(['job', 'logs', 'nojob001'])).status).toBe(65);
+    expect((await quorate(['job', 'logs', 'jobone01', '--after', 'x'])).status).toBe(64);
   });
 
   it('follows until the job is over, from where it is told to, and says what is not kept', async () => {
     havingSaid();
-    expect(await quorate(['job', 'log', 'jobone01', '--follow'])).toMatchObject({ status: 0, out: said, err: '(3 older lines not kept)\n' });
-    expect((await quorate(['job', 'log', 'jobone01', '--follow', '--after', '4'])).out).toBe('again\n');
+    expect(await quorate(['job', 'logs', 'jobone01', '--follow'])).toMatchObject({ status: 0, out: said, err: '(3 older lines not kept)\n' });
+    expect((await quorate(['job', 'logs', 'jobone01', '--follow', '--after', '4'])).out).toBe('again\n');
     expect(calls).toEqual([
       ['watchLog', 'jobone01', 0],
       ['watchLog', 'jobone01', 4],

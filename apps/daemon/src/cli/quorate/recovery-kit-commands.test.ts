@@ -36,7 +36,7 @@ const filesHere = async () => (await readdir(directory)).filter((name) => name !
 
 describe('quorate recovery-kit create', () => {
   it('asks for the passphrase twice and writes the kit that came to a new file that only its owner reads', async () => {
-    const { status, out, questions } = await quorate(['create', '--out', file], { answer: PASSPHRASE });
+    const { status, out, questions } = await quorate(['create', '--to', file], { answer: PASSPHRASE });
     expect([status, questions]).toEqual([0, ['Passphrase of the new kit: ', 'Again: ']]);
     expect(out).toContain(`quorated recovery-kit open ${file}`);
     expect(JSON.parse(await readFile(file, 'utf8'))).toEqual(recoveryKit({ createdBy: 'local administrator' }));
@@ -46,27 +46,27 @@ describe('quorate recovery-kit create', () => {
 
   it('takes the passphrase from a file or from standard input, for programs', async () => {
     await writeFile(path.join(directory, 'p'), `${PASSPHRASE}\nmore\n`);
-    expect((await quorate(['create', '--out', file, '--passphrase-file', path.join(directory, 'p'), '--json'])).status).toBe(0);
-    const { out } = await quorate(['create', '--out', `${file}2`, '--passphrase-stdin', '--json'], { input: `${PASSPHRASE}\n` });
+    expect((await quorate(['create', '--to', file, '--passphrase-file', path.join(directory, 'p'), '--json'])).status).toBe(0);
+    const { out } = await quorate(['create', '--to', `${file}2`, '--passphrase-stdin', '--json'], { input: `${PASSPHRASE}\n` });
     expect(JSON.parse(out)).toMatchObject({ file: `${file}2`, clusterId: 'c0ffee00c0ffee00' });
     expect(asked()).toEqual([{ passphrase: PASSPHRASE }, { passphrase: PASSPHRASE }]);
   });
 
   it('makes nothing when the file is there, when nobody can be asked, when the passphrase is too short', async () => {
     await writeFile(file, 'an older kit');
-    expect(await quorate(['create', '--out', file], { answer: PASSPHRASE })).toMatchObject({ status: 64, err: expect.stringContaining('exists already') });
+    expect(await quorate(['create', '--to', file], { answer: PASSPHRASE })).toMatchObject({ status: 64, err: expect.stringContaining('exists already') });
     expect(await readFile(file, 'utf8')).toBe('an older kit');
-    expect(await quorate(['create', '--out', `${file}2`])).toMatchObject({ status: 64, err: expect.stringContaining('--passphrase-file') });
-    expect((await quorate(['create', '--out', `${file}2`, '--passphrase-file', '/nowhere'])).err).toContain('cannot read the passphrase');
-    expect((await quorate(['create', '--out', `${file}.d/kit`], { answer: PASSPHRASE })).err).toContain('there is no directory');
-    expect((await quorate(['create', '--out', `${file}2`], { answer: 'short' })).status).toBe(64);
+    expect(await quorate(['create', '--to', `${file}2`])).toMatchObject({ status: 64, err: expect.stringContaining('--passphrase-file') });
+    expect((await quorate(['create', '--to', `${file}2`, '--passphrase-file', '/nowhere'])).err).toContain('cannot read the passphrase');
+    expect((await quorate(['create', '--to', `${file}.d/kit`], { answer: PASSPHRASE })).err).toContain('there is no directory');
+    expect((await quorate(['create', '--to', `${file}2`], { answer: 'short' })).status).toBe(64);
     expect([asked(), await filesHere()]).toEqual([[], ['kit.json']]);
   });
 
   it('over the network signs in for this alone, and proves the password; a wrong one makes nothing', async () => {
     const served = await servePublic({ fake });
     const over = (password: string) =>
-      runCommand(['--endpoint', served.url, 'recovery-kit', 'create', '--out', file, '--user', 'ada', '--password-stdin', '--passphrase-stdin'], {
+      runCommand(['--endpoint', served.url, 'recovery-kit', 'create', '--to', file, '--user', 'ada', '--password-stdin', '--passphrase-stdin'], {
         input: `${password}\n${PASSPHRASE}\n`,
       });
     try {

@@ -44,7 +44,7 @@ describe('quorate cluster rejoin', () => {
 
   it('approves and refuses by name, in the name of whoever asks', async () => {
     expect((await quorate('approve', 'n3')).out).toContain('n3 may come back');
-    expect((await quorate('refuse', 'n4')).out).toBe('n4 is not let in again\n');
+    expect((await quorate('deny', 'n4')).out).toBe('n4 is not let in again\n');
     const by = 'local administrator';
     expect(fake.calls).toEqual([
       { name: 'decideRejoin', args: ['n3', { state: 'approved', by }] },

@@ -159,7 +159,7 @@ describe('quorate schedule set', () => {
       { ...same, timing: { cron: '30 4 * * *', zone: 'Europe/Berlin' }, job: kind },
       { ...same, timing: { cron: '0 3 * * *', zone: 'UTC' }, job: { ...kind, timeout: 300_000 } },
     ]);
-    await quorate(['schedule', 'set', 'nightly', '--anew', '--every', '1h', '--kind', 'c.d']);
+    await quorate(['schedule', 'set', 'nightly', '--replace', '--every', '1h', '--kind', 'c.d']);
     expect(puts[2]).toEqual({
       name: 'nightly',
       timing: { every: 3_600_000 },
@@ -204,10 +204,10 @@ describe('quorate schedule pause, resume, run, remove', () => {
   });
 
   it('remove after the name was typed, and only what was seen', async () => {
-    expect((await quorate(['schedule', 'remove', 'nightly'])).err).toContain('CONFIRMATION_REQUIRED');
-    expect((await quorate(['schedule', 'remove', 'nightly'], { answer: 'daily' })).status).toBe(64);
-    expect((await quorate(['schedule', 'remove', 'nightly'], { answer: 'nightly' })).out).toBe('removed nightly\n');
-    expect((await quorate(['schedule', 'remove', 'nightly', '--yes', '--json'])).out).toBe('{"name":"nightly"}\n');
+    expect((await quorate(['schedule', 'delete', 'nightly'])).err).toContain('CONFIRMATION_REQUIRED');
+    expect((await quorate(['schedule', 'delete', 'nightly'], { answer: 'daily' })).status).toBe(64);
+    expect((await quorate(['schedule', 'delete', 'nightly'], { answer: 'nightly' })).out).toBe('removed nightly\n');
+    expect((await quorate(['schedule', 'delete', 'nightly', '--yes', '--json'])).out).toBe('{"name":"nightly"}\n');
     expect(asked).toEqual([
       ['remove', { name: 'nightly', ifMatch: '7' }],
       ['remove', { name: 'nightly' }],

@@ -77,9 +77,9 @@ describe('quorate upgrade give', () => {
   it('sends the file with its checksum, and tells which version it is', async () => {
     const file = path.join(directory, 'quorate.tar.gz');
     await writeFile(file, 'an archive');
-    expect((await quorate(['give', file])).out).toContain('the cluster has Quorate 0.9.0 now');
+    expect((await quorate(['upload', file])).out).toContain('the cluster has Quorate 0.9.0 now');
     expect(inputOf('giveProgram')).toBe('an archive');
-    expect((await quorate(['give', path.join(directory, 'none')])).err).toContain('cannot be read');
+    expect((await quorate(['upload', path.join(directory, 'none')])).err).toContain('cannot be read');
   });
 });
 

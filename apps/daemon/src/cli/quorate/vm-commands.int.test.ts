@@ -90,9 +90,9 @@ describe.skipIf(qemuHere === null)('quorate vm', () => {
     ['vm create other --memory much', 'INVALID_INPUT'],
     ['vm create other --cpus 4', 'QUOTA_EXCEEDED'],
     ['vm create other --ha', 'INVALID_INPUT'],
-    ['vm grow web 1M', 'INVALID_INPUT'],
+    ['vm resize web 1M', 'INVALID_INPUT'],
     ['vm clone web other', 'VM_STATE'],
-    ['vm edit web --ha', 'VM_STATE'],
+    ['vm set web --ha', 'VM_STATE'],
     ['vm snapshot revert web none --yes', 'NOT_FOUND'],
     ['vm delete web', 'CONFIRMATION_REQUIRED'],
     ['job enqueue vm.delete --payload {"name":"web"}', 'INVALID_INPUT'],
@@ -107,14 +107,14 @@ describe.skipIf(qemuHere === null)('quorate vm', () => {
     await said('vm resume web');
     await said('vm reset web');
     await expect.poll(() => greetings('web')).toBe(2);
-    await said('vm grow web 8M');
+    await said('vm resize web 8M');
     await said('vm snapshot create web clean');
     await said('vm stop web');
     expect(await shown('web')).toMatchObject({ state: 'stopped', pid: null, snapshots: [{ name: 'clean', hasMemory: true }] });
     expect(await refused('vm pause web')).toContain('error VM_STATE');
     expect((await shown('web')).failure).toMatchObject({ kind: 'vm.pause', code: 'VM_STATE' });
     await said('vm snapshot revert web clean --yes');
-    await said('vm edit web --memory 32M');
+    await said('vm set web --memory 32M');
     expect(await shown('web')).toMatchObject({ state: 'running', isRestartNeeded: true, disks: [{ sizeBytes: 8 * 2 ** 20 }], failure: null });
     expect(await greetings('web')).toBe(2);
     // The hint comes from the node and passes through the job record.
@@ -172,11 +172,11 @@ describe.skipIf(qemuHere === null)('quorate vm', () => {
   it('boots from an ISO while its disk is empty; the image stays as long as it is in a drive', async () => {
     const file = join(quorated.directory, 'boot.iso');
     await writeFile(file, bootableIso());
-    await said(`image add boot --file ${file}`);
+    await said(`image create boot --file ${file}`);
     await said('vm create setup --iso boot --disk 1M --memory 16M --network none');
     await expect.poll(() => greetings('setup')).toBe(1);
     expect(await refused('image delete boot --yes')).toContain('error IN_USE');
-    await said('vm edit setup --iso none');
+    await said('vm set setup --iso none');
     expect(await shown('setup')).toMatchObject({ iso: null, isRestartNeeded: true });
     await said('vm delete setup --yes');
   });

@@ -89,7 +89,7 @@ describe('quorated user', () => {
 
   it('gives somebody who cannot sign in a new password', async () => {
     expect((await signIn(PASSWORD)).status).toBe(201);
-    const reset = await run('user', 'reset-password', 'ada', '--remove-second-factor', '--json');
+    const reset = await run('user', 'reset-password', 'ada', '--disable-2fa', '--json');
     expect(reset.code).toBe(0);
     const { password } = JSON.parse(reset.stdout) as { password: string };
     expect((await signIn(PASSWORD)).status).toBe(401);

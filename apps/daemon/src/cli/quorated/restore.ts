@@ -29,7 +29,7 @@ type RestoreOptions = ConfigOptions &
     readonly fromBucket?: boolean;
     readonly kit?: string;
     readonly force?: boolean;
-    readonly dropSealed?: boolean;
+    readonly dropEncrypted?: boolean;
     readonly drill?: boolean;
     readonly takeOver?: boolean;
     readonly json?: boolean;
@@ -48,7 +48,7 @@ export const restoreCommand = (): Command =>
     .option('--from-bucket', 'the newest snapshot in the object store of workers.backup.s3, or the one that --from names, and the continuous copy behind it')
     .option('--kit <file>', 'recovery kit of the cluster: brings its CA and cluster key')
     .option('--force', 'set aside the data that are here, below set-aside/ in the data directory; the newest three are kept')
-    .option('--drop-sealed', 'go on without what only a lost cluster key opens: second factors are gone then; for a snapshot that is not encrypted')
+    .option('--drop-encrypted', 'go on without what only a lost cluster key opens: second factors are gone then; for a snapshot that is not encrypted')
     .option('--take-over', 'the cluster that the snapshot is from is gone for good, and this one takes its place: jobs, schedules and copies begin at once')
     .addOption(new Option('--drill', 'go on although the cluster lives: this host becomes a second one beside it, held as a copy').conflicts('takeOver'))
     .option('--json', 'print JSON')
@@ -103,7 +103,7 @@ const restore = async (options: RestoreOptions): Promise<void> => {
         failpoint: createFailpoint(env.QUORATE_FAILPOINT ?? null),
         host: await resolveHost(config, { paths, searchPath, peers: [] }, signal),
         force: options.force === true,
-        dropsSealed: options.dropSealed === true,
+        dropsSealed: options.dropEncrypted === true,
         kit,
         takesOverBy: takesOver ? `${userInfo().username} with quorated restore` : null,
         report: say,

@@ -6,7 +6,7 @@ import { type AskLocal, openLocalApi } from './local-api';
 import { type ConfigOptions, withConfigOptions } from './options';
 import { runCommand } from './print-error';
 
-type UserOptions = ConfigOptions & { readonly json?: boolean; readonly removeSecondFactor?: boolean };
+type UserOptions = ConfigOptions & { readonly json?: boolean; readonly disable2fa?: boolean };
 
 /** `quorated user`: help for people who cannot sign in, by whoever is root on a replica. */
 export const userCommand = (): Command => {
@@ -19,7 +19,7 @@ export const userCommand = (): Command => {
       'Give a user a new password, printed once; ends all sessions of the user and a link to the identity provider, removes passkeys, opens a locked account.',
     )
       .argument('<name>', 'name of the user')
-      .option('--remove-second-factor', 'for somebody who lost the authenticator and the recovery codes')
+      .option('--disable-2fa', 'for somebody who lost the authenticator and the recovery codes')
       .action((name: string, options: UserOptions) => runCommand(() => resetPassword(name, options))),
   );
   command.addCommand(
@@ -39,7 +39,7 @@ const list = async (options: UserOptions): Promise<void> => {
 const resetPassword = async (name: string, options: UserOptions): Promise<void> => {
   const ask = await openLocalApi(options);
   const { id } = await findUser(ask, name);
-  const input = { id, removeSecondFactor: options.removeSecondFactor === true };
+  const input = { id, removeSecondFactor: options.disable2fa === true };
   await deliverSecret(SECRET_STDOUT, {
     create: () => ask({ kind: 'mutation', procedure: 'access.users.resetPassword', input, answer: CreateUserOutputSchema }),
     format: (reset) =>

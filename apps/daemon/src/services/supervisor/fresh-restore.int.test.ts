@@ -238,7 +238,7 @@ describe('restoring with a recovery kit', () => {
     await expect(restoreFresh(deps(), wanted({ keys }), signal)).rejects.toMatchObject({
       code: 'CLUSTER_KEY_DIVERGED',
       message: expect.stringMatching(/^this kit is of \S+ with the cluster key \w+, the snapshot needs the cluster key \w+$/),
-      hint: expect.stringContaining('--drop-sealed'),
+      hint: expect.stringContaining('--drop-encrypted'),
     });
     const told: string[] = [];
     await restoreFresh(deps({ report: (line) => told.push(line) }), { ...wanted({ keys }), dropsSealed: true }, signal);

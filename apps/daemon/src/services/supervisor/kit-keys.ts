@@ -95,7 +95,7 @@ export const otherKit = (
     hint: [
       `The snapshot is whole: find a kit that was made ${takenAt === null ? 'later' : `after ${takenAt}`} ("quorated recovery-kit open FILE" shows what is in one), or use a snapshot of the time of this kit.`,
       ...(canDrop
-        ? ['If there is none: --drop-sealed goes on without what only that key opens. Second factors go then: their users sign in with the password alone.']
+        ? ['If there is none: --drop-encrypted goes on without what only that key opens. Second factors go then: their users sign in with the password alone.']
         : []),
     ].join(' '),
     ...(cause === undefined ? {} : { cause }),

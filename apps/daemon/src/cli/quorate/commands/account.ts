@@ -161,7 +161,7 @@ const passkeyRenameCommand: AddCommand = (run) =>
     );
 
 const passkeyRemoveCommand: AddCommand = (run) =>
-  withPerson(verb('remove', 'Remove a passkey of yours. Asks for its id first.', ['quorate account passkey remove 5f1c09a2b7d4 --user ada']))
+  withPerson(verb('delete', 'Remove a passkey of yours. Asks for its id first.', ['quorate account passkey remove 5f1c09a2b7d4 --user ada']))
     .argument(...PASSKEY_ID)
     .option('--yes', 'do not ask')
     .action(
@@ -183,7 +183,7 @@ const passkeyCommand = noun('passkey', 'Your passkeys. One is added in a browser
 
 /** `quorate account …`: each command signs in with the password for as long as it runs; an API token may not do these things. */
 export const accountCommand: AddCommand = (run) => {
-  const secondFactor = verb('second-factor', 'The second factor of your account: codes of an authenticator app.');
+  const secondFactor = verb('2fa', 'The second factor of your account: codes of an authenticator app.');
   for (const add of [accountSecondFactorEnableCommand, accountSecondFactorDisableCommand, accountSecondFactorCodesCommand]) secondFactor.addCommand(add(run));
   return verb('account', 'Your own account: password, second factor, passkeys, link to the identity provider.')
     .addCommand(accountPasswordCommand(run))

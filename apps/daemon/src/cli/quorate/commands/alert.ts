@@ -79,7 +79,7 @@ const listCommand: AddCommand = (run) =>
     }),
   );
 
-const FINDING = ['<finding>', 'its code, as "quorate cluster status" shows it'] as const;
+const FINDING = ['<check>', 'its code, as "quorate cluster status" shows it'] as const;
 const SUBJECT = ['[subject]', 'what it is about, mostly a replica; without it, whatever it is about'] as const;
 
 const muteCommand: AddCommand = (run) =>
@@ -136,14 +136,14 @@ type SetOptions = {
   readonly from?: string;
   readonly to?: string[];
   readonly severity: Severity;
-  readonly quietTimes?: string;
+  readonly quietHours?: string;
   readonly timeZone: string;
 };
 
 const channelSetCommand: AddCommand = (run) =>
   verb('set', 'Make a channel, or replace it. URL and secret stay unless they are given.', [
     'quorate alert channel set pager --kind webhook --url https://hooks.example.net/quorate --severity critical',
-    'quorate alert channel set chat --kind slack --url-stdin --quiet-times 22:00-07:00 --time-zone Europe/Berlin',
+    'quorate alert channel set chat --kind slack --url-stdin --quiet-hours 22:00-07:00 --time-zone Europe/Berlin',
     'quorate alert channel set phone --kind ntfy --url https://ntfy.example.net/cluster --secret-stdin',
     'quorate alert channel set mail --kind mail --url smtp://ops@mail.example.net:587 --secret-stdin --from quorate@example.net --to ops@example.net',
   ])
@@ -154,8 +154,8 @@ const channelSetCommand: AddCommand = (run) =>
     .option('--secret-stdin', 'read from standard input, after the URL: what a webhook is signed with, the token of ntfy, the password of mail')
     .option('--from <address>', 'of mail: the sender')
     .option('--to <address...>', 'of mail: who gets it')
-    .addOption(new Option('--severity <least>', 'the least that it is told of').choices(SeveritySchema.options).default('warning'))
-    .option('--quiet-times <from-to>', 'every day, when only what is critical is sent: 22:00-07:00')
+    .addOption(new Option('--severity <level>', 'the least that it is told of').choices(SeveritySchema.options).default('warning'))
+    .option('--quiet-hours <from-to>', 'every day, when only what is critical is sent: 22:00-07:00')
     .option('--time-zone <zone>', 'of the quiet times', 'UTC')
     .action(
       run(async (session, options: SetOptions, [name = '']) => {
@@ -179,11 +179,11 @@ const channelSetCommand: AddCommand = (run) =>
       }),
     );
 
-const quietOf = ({ quietTimes, timeZone }: SetOptions) => {
-  if (quietTimes === undefined) return null;
-  const [, from, to] = /^((?:[01]\d|2[0-3]):[0-5]\d)-((?:[01]\d|2[0-3]):[0-5]\d)$/.exec(quietTimes) ?? [];
+const quietOf = ({ quietHours, timeZone }: SetOptions) => {
+  if (quietHours === undefined) return null;
+  const [, from, to] = /^((?:[01]\d|2[0-3]):[0-5]\d)-((?:[01]\d|2[0-3]):[0-5]\d)$/.exec(quietHours) ?? [];
   if (from !== undefined && to !== undefined) return { from, to, timeZone };
-  throw new AppError('INVALID_INPUT', { message: `--quiet-times ${JSON.stringify(quietTimes)} is not two times of day, as 22:00-07:00` });
+  throw new AppError('INVALID_INPUT', { message: `--quiet-hours ${JSON.stringify(quietHours)} is not two times of day, as 22:00-07:00` });
 };
 
 const channelTestCommand: AddCommand = (run) =>

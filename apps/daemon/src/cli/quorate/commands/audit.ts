@@ -60,7 +60,7 @@ type AuditOptions = ListOptions & Readonly<Partial<Record<'actor' | 'action' | '
 const auditListCommand: AddCommand = (run) =>
   withPaging(verb('list', 'List who changed what, newest first. Needs the role operator.'))
     .option('--actor <name>', 'only what this user or token did')
-    .option('--action <begin>', 'only actions that begin with this: joinTokens, cluster.removeMember')
+    .option('--action <prefix>', 'only actions that begin with this: joinTokens, cluster.removeMember')
     .option('--target <id>', 'only what was done to this')
     .addOption(new Option('--result <result>', 'only what ended like this').choices(['done', 'refused', 'failed', 'unknown']))
     .option('--text <text>', 'only entries that contain this')

@@ -51,8 +51,8 @@ const RULES = {
   each: ['<yes|no>', 'each replica takes its own, not one for the cluster'],
   copies: ['<yes|no>', 'replicas pull what others have taken'],
   target_age: ['<duration>', 'the newest verified one should never be older'],
-  compression: ['<how>', 'none or gzip'],
-  encryption: ['<how>', 'none or cluster-key'],
+  compression: ['<mode>', 'none or gzip'],
+  encryption: ['<mode>', 'none or cluster-key'],
   rate_limit: ['<n>', 'bytes a second at most; 0: no limit'],
 } as const satisfies Record<keyof BackupRulesText, readonly [string, string]>;
 

@@ -31,7 +31,7 @@ export const backupBrowseCommand: AddCommand = (run) =>
   withPaging(
     verb('browse', 'Look into a snapshot on the replica that answers: its records by kind, those below a prefix, or one of them. Needs the role operator.'),
   )
-    .argument('<snapshot>', 'name, as "quorate backup list" shows it')
+    .argument('<backup>', 'name, as "quorate backup list" shows it')
     .option('--prefix <path>', 'list the records whose path begins with this: access/users/')
     .option('--text <text>', 'list the records whose path contains this')
     .option('--record <path>', 'show this record, without its secrets')
@@ -75,17 +75,17 @@ const showRecord = async ({ session, client, name }: Browsing, { path, secrets }
   return show(session, answer, () => recordView(answer));
 };
 
-type DiffOptions = ListOptions & { readonly prefix?: string; readonly change?: RecordChange; readonly bookkeeping?: boolean; readonly record?: string };
+type DiffOptions = ListOptions & { readonly prefix?: string; readonly change?: RecordChange; readonly internal?: boolean; readonly record?: string };
 
 export const backupDiffCommand: AddCommand = (run) =>
   withPaging(
     verb('diff', 'Compare a snapshot with the live store, or with another snapshot: what was added, removed and changed since. Needs the role operator.'),
   )
-    .argument('<snapshot>', 'name, as "quorate backup list" shows it')
-    .argument('[against]', 'another snapshot, or "live"', 'live')
+    .argument('<backup>', 'name, as "quorate backup list" shows it')
+    .argument('[other]', 'another snapshot, or "live"', 'live')
     .option('--prefix <path>', 'only records whose path begins with this: access/')
     .addOption(new Option('--change <change>', 'only these').choices([...RECORD_CHANGES]))
-    .option('--bookkeeping', 'also what the daemon keeps for itself: counts, leases, claims')
+    .option('--internal', 'also what the daemon keeps for itself: counts, leases, claims')
     .option('--record <path>', 'one record, field by field')
     .addHelpText(
       'after',
@@ -96,7 +96,7 @@ Examples:
   quorate backup diff quorate-20260606T031500Z.db quorate-20260607T031500Z.db --record schedules/nightly`,
     )
     .action(
-      run(async (session, { prefix, change, bookkeeping, record, ...paging }: DiffOptions, [name = '', against = 'live']) => {
+      run(async (session, { prefix, change, internal: bookkeeping, record, ...paging }: DiffOptions, [name = '', against = 'live']) => {
         const client = await session.connect();
         if (record !== undefined) {
           const answer = await client.ask(CompareRecordOutputSchema, (api, at) => api.browse.compare.query({ name, against, path: record }, at));
@@ -115,7 +115,7 @@ type RestoreOptions = { readonly path?: readonly string[]; readonly prefix?: rea
 export const backupRestoreRecordsCommand: AddCommand = (run) =>
   new Command('restore-records')
     .description('Put single records of a snapshot back, after showing what that changes. Asks first. Needs the role admin; --dry-run the role operator.')
-    .argument('<snapshot>', 'name, as "quorate backup list" shows it')
+    .argument('<backup>', 'name, as "quorate backup list" shows it')
     .option('--path <path...>', 'these records: schedules/nightly')
     .option('--prefix <path...>', 'all records whose paths begin with these: schedules/')
     .option('--dry-run', 'show the plan, and change nothing')

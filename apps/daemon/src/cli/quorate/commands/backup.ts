@@ -34,7 +34,7 @@ const backupFindCommand: AddCommand = (run) =>
     'quorate backup find quorate-20260606T031500Z.db schedules/nightly',
     'quorate backup find quorate-20260606T031500Z.db schedules/nightly --limit 20 --json | jq -r .found.name',
   ])
-    .argument('<snapshot>', 'the newest to look into, as "quorate backup list" shows it')
+    .argument('<backup>', 'the newest to look into, as "quorate backup list" shows it')
     .argument('<record>', 'path of the record: schedules/nightly')
     .option('--limit <n>', 'snapshots to open at most, 1 to 20', '5')
     .action(
@@ -71,7 +71,7 @@ const backupDeleteCommand: AddCommand = (run) =>
     'quorate backup delete quorate-20260606T031500Z.db',
     'quorate backup delete quorate-20260606T031500Z.db --replica n2 --yes',
   ])
-    .argument('<snapshot>', 'name, as "quorate backup list" shows it')
+    .argument('<backup>', 'name, as "quorate backup list" shows it')
     .option('--replica <name>', 'only the copy of this replica; when it pulls copies it may pull it again')
     .option('--force', 'also when no verified copy of the newest verified snapshot would be left')
     .option('--yes', 'do not ask')
@@ -95,7 +95,7 @@ const backupDownloadCommand: AddCommand = (run) =>
     'quorate backup download quorate-20260606T031500Z.db',
     'quorate backup download quorate-20260606T031500Z.db --to /mnt/safe/last.db',
   ])
-    .argument('<snapshot>', 'name, as "quorate backup list" shows it')
+    .argument('<backup>', 'name, as "quorate backup list" shows it')
     .option('--to <file>', 'file to write, mode 0600; default: the name of the snapshot, in this directory')
     .action(
       run(async (session, { to }: { readonly to?: string }, [name = '']) => {
@@ -162,7 +162,7 @@ const backupFetchCommand: AddCommand = (run) =>
     'quorate backup fetch quorate-20260606T031500Z.db --wait',
     'quorate backup fetch quorate-20260606T031500Z.db --replica n2',
   ])
-    .argument('<snapshot>', 'name, as "quorate backup list" shows it')
+    .argument('<backup>', 'name, as "quorate backup list" shows it')
     .option('--replica <name>', 'bring it to this replica; else to the first that has workers.backup.s3')
     .option('--wait', 'follow the job to its end; the exit status tells how it ended, as that of "quorate job wait"')
     .action(
@@ -180,7 +180,7 @@ const backupImportCommand: AddCommand = (run) =>
     'quorate backup import etcd.snapshot --name quorate-20260606T031500Z.db',
   ])
     .argument('<file>', 'the file')
-    .option('--name <snapshot>', 'its name there; default: that of the file, or after the time when the file was last written')
+    .option('--name <backup>', 'its name there; default: that of the file, or after the time when the file was last written')
     .action(
       run(async (session, { name }: { readonly name?: string }, [file = '']) => {
         const found = await stat(file).catch((cause: unknown) => {
@@ -227,7 +227,7 @@ const backupShowCommand: AddCommand = (run) =>
     'quorate backup show quorate-20260606T031500Z.db',
     `quorate backup show quorate-20260606T031500Z.db --json | jq -r '.snapshot.copies[].replica'`,
   ])
-    .argument('<snapshot>', 'name, as "quorate backup list" shows it')
+    .argument('<backup>', 'name, as "quorate backup list" shows it')
     .action(
       run(async (session, _options: object, [name = '']) => {
         const client = await session.connect();
@@ -260,7 +260,7 @@ const backupVerifyCommand: AddCommand = (run) =>
     'quorate backup verify quorate-20260606T031500Z.db --wait',
     'quorate backup verify quorate-20260606T031500Z.db --replica n2',
   ])
-    .argument('<snapshot>', 'name, as "quorate backup list" shows it')
+    .argument('<backup>', 'name, as "quorate backup list" shows it')
     .option('--replica <name>', 'verify the copy of this replica; else one that is not verified yet')
     .option('--wait', 'follow the job to its end; the exit status tells how it ended, as that of "quorate job wait"')
     .action(

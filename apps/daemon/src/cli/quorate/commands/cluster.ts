@@ -88,7 +88,7 @@ const LOOK_EVERY_MS = 500;
 const SILENCE_MS = 120_000;
 
 const reclaimCommand: AddCommand = (run) =>
-  new Command('reclaim')
+  new Command('defrag')
     .description('Give free space of the database back: compact, defragment every member (leader last), and take the alarm of a full database back.')
     .option('--yes', 'do not ask')
     .addHelpText(
@@ -108,7 +108,7 @@ const reclaim = async (session: Session, { yes }: { yes?: boolean }): Promise<vo
   const usage = await client.ask(DatabaseUsageSchema, (api, at) => api.database.usage.query(undefined, at));
   say(`${databaseView(usage)}\n`);
   const act = 'compact, and defragment each member in its turn';
-  if (yes !== true) await confirm(session, { word: 'reclaim', doing: 'reclaiming space', act, done: 'reclaimed' });
+  if (yes !== true) await confirm(session, { word: 'defrag', doing: 'reclaiming space', act, done: 'reclaimed' });
   const begun = await client.ask(ReclaimStateSchema, (api, at) => api.database.reclaim.mutate(undefined, at));
   const end = await follow(session, { client, begun });
   if (end.error !== null) {

@@ -15,7 +15,7 @@ const configListCommand: AddCommand = (run) =>
   );
 
 const configRemoveCommand: AddCommand = (run) =>
-  verb('remove', 'Forget a context. A token in it that is still good is not revoked: "quorate logout" first.', [
+  verb('delete', 'Forget a context. A token in it that is still good is not revoked: "quorate logout" first.', [
     'quorate config remove laptop',
     'quorate config remove laptop --yes',
   ])

@@ -66,13 +66,13 @@ const lineView = ({ at, level, message, facts }: LogLine): string => `${oneLine(
 type LogOptions = { readonly etcd?: boolean; readonly level: LogLine['level']; readonly text?: string; readonly limit: string; readonly follow?: boolean };
 
 const logCommand: AddCommand = (run) =>
-  verb('log', 'Print the end of the log of any replica, oldest first. Works without quorum too.', [
+  verb('logs', 'Print the end of the log of any replica, oldest first. Works without quorum too.', [
     'quorate debug log quorate-1 --level warn',
     'quorate debug log quorate-1 --etcd --text election --follow',
   ])
     .argument('[replica]', 'its name; default: the one that is asked')
     .option('--etcd', 'that of its etcd')
-    .addOption(new Option('--level <least>', 'the least severe that is wanted').choices(SHOWN_LEVELS).default('debug'))
+    .addOption(new Option('--level <level>', 'the least severe that is wanted').choices(SHOWN_LEVELS).default('debug'))
     .option('--text <text>', 'only lines that contain this, in whatever case')
     .option('--limit <n>', `the newest so many, ${LOG_LINES_MAX} at most`, '200')
     .option('--follow', 'then each further line, until interrupted')

@@ -104,7 +104,7 @@ const add = async (session: Session, { wait, file: local, clusterFile, ...rest }
 };
 
 const addCommand: AddCommand = (run) =>
-  verb('add', 'Add an image: a qcow2 or raw disk, or an ISO. It is inspected first. Repeated, an upload goes on where it broke off.', [
+  verb('create', 'Add an image: a qcow2 or raw disk, or an ISO. It is inspected first. Repeated, an upload goes on where it broke off.', [
     'quorate image add debian-13 --file debian-13-genericcloud-amd64.qcow2',
     'quorate image add installer --url https://example.net/installer.iso --sha256 "$SUM"',
   ])

@@ -120,7 +120,7 @@ type LogOptions = { readonly follow?: boolean; readonly after: string; readonly 
 type Read = { readonly client: QuorateClient; readonly id: string; readonly after: number };
 
 const jobLogCommand: AddCommand = (run) =>
-  verb('log', 'Print what a job said while it ran, over all its attempts; the newest 256 KiB are kept. With --json one line per line.', [
+  verb('logs', 'Print what a job said while it ran, over all its attempts; the newest 256 KiB are kept. With --json one line per line.', [
     'quorate job log 1k2j3h4g5f0a5m9x8c7v6b0001a2b3 --timestamps',
     'quorate job log 1k2j3h4g5f0a5m9x8c7v6b0001a2b3 --follow',
     `quorate job log 1k2j3h4g5f0a5m9x8c7v6b0001a2b3 --json | jq -r 'select(.stream == "err").text'`,

@@ -41,7 +41,7 @@ export const memberSetCommand: AddCommand = (run) =>
     'quorate cluster member set quorate-3 --replaces-after 10m    of a standby',
   ])
     .argument('<member>', MEMBER)
-    .addOption(new Option('--leadership <when>', 'when a voter leads').choices(LEADERSHIPS))
+    .addOption(new Option('--leadership <preference>', 'when a voter leads').choices(LEADERSHIPS))
     .option('--replaces-after <duration>', 'a standby takes the place of a voter that has been away for so long; "never": of none')
     .action(
       run(async (session, { leadership, replacesAfter }: { leadership?: Leadership; replacesAfter?: string }, [wanted]) => {
@@ -102,7 +102,7 @@ export const memberDrainCommand: AddCommand = (run) =>
     );
 
 export const memberResumeCommand: AddCommand = (run) =>
-  verb('resume', 'End the maintenance of a replica before its time.', ['quorate cluster member resume quorate-2'])
+  verb('uncordon', 'End the maintenance of a replica before its time.', ['quorate cluster member resume quorate-2'])
     .argument('<member>', MEMBER)
     .action(
       run(async (session, _options, [wanted]) => {

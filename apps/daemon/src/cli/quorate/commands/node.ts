@@ -47,7 +47,7 @@ const nodeView = (node: Node, nowMs: number): string =>
 
 const listCommand: AddCommand = (run) =>
   verb('list', 'List the nodes, with what their machines take of them.', ["quorate node list --json | jq -r '.nodes[] | select(.isAlive | not).name'"])
-    .option('--search <words>', 'only those in whose name, state, pools or networks each word occurs')
+    .option('--search <text>', 'only those in whose name, state, pools or networks each word occurs')
     .action(
       run(async (session, { search }: { readonly search?: string }) => {
         const list = await (await session.connect()).ask(ListNodesOutputSchema, (api, at) => api.nodes.list.query({ search }, at));
@@ -85,7 +85,7 @@ const drainCommand: AddCommand = (run) =>
     );
 
 const undrainCommand: AddCommand = (run) =>
-  verb('undrain', 'Let a node take machines again. None comes back by itself.', ['quorate node undrain rack-4'])
+  verb('uncordon', 'Let a node take machines again. None comes back by itself.', ['quorate node undrain rack-4'])
     .argument(...NAME)
     .action(
       run(async (session, _options, [name = '']) => {
@@ -96,7 +96,7 @@ const undrainCommand: AddCommand = (run) =>
     );
 
 const removeCommand: AddCommand = (run) =>
-  verb('remove', 'Take a node out of the cluster. Its certificate ends; nothing on the host is deleted.', ['quorate node remove rack-4 --yes'])
+  verb('delete', 'Take a node out of the cluster. Its certificate ends; nothing on the host is deleted.', ['quorate node remove rack-4 --yes'])
     .argument(...NAME)
     .option('--force', 'also while machines or backups are on it: the cluster forgets the first and cannot reach the others')
     .option('--yes', 'do not ask')

@@ -27,7 +27,7 @@ export const withSearch = (where: string, command: Command): Command => withSear
 
 /** For one that comes whole. */
 export const withSearchAlone = (where: string, command: Command): Command =>
-  command.option('--search <words>', `only those with each of these words in ${where}`);
+  command.option('--search <text>', `only those with each of these words in ${where}`);
 
 /** What is shown of such a list, of which `total` fit. */
 export const foundView = (text: string, total: number, search: string | undefined): string =>

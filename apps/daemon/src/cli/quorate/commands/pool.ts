@@ -126,7 +126,7 @@ const createCommand: AddCommand = (run) =>
 
 const editCommand: AddCommand = (run) =>
   withNodes(
-    verb('edit', 'Name all nodes that have a pool from now on, and make its trial again. Needs the role admin.', [
+    verb('set', 'Name all nodes that have a pool from now on, and make its trial again. Needs the role admin.', [
       'quorate pool edit nas --node n1 --node n2 --node n3',
     ]),
   )

@@ -11,13 +11,13 @@ import { signInTo } from '../context/sign-in';
 import type { Session } from '../session';
 import { type AddCommand, askSecret, readSecretLines, show, verb } from './command';
 
-type CreateOptions = PersonOptions & { readonly out: string; readonly passphraseFile?: string; readonly passphraseStdin?: boolean };
+type CreateOptions = PersonOptions & { readonly to: string; readonly passphraseFile?: string; readonly passphraseStdin?: boolean };
 type Proof = { readonly passphrase: string; readonly password?: string };
 
 const recoveryKitCreateCommand: AddCommand = (run) =>
   withPerson(
     verb('create', 'Make a recovery kit and write it to a new file. Needs the role admin and your password; as root on a replica, neither.')
-      .requiredOption('--out <file>', 'file to write, mode 0600; what is there is not overwritten')
+      .requiredOption('--to <file>', 'file to write, mode 0600; what is there is not overwritten')
       .option('--passphrase-file <file>', 'file whose first line is the passphrase; without it the terminal is asked')
       .option('--passphrase-stdin', 'read the passphrase from standard input; behind the password when that comes from there too'),
   )
@@ -28,16 +28,16 @@ The kit holds the key of the cluster CA and the cluster key: whoever has it and 
 the replicas. Make a new one after each change of CA or cluster key. Try it: "quorated recovery-kit open FILE".
 
 Examples:
-  quorate recovery-kit create --out kit.json --user ada         from anywhere
-  sudo quorate recovery-kit create --out /media/usb/kit.json    on a replica, through its admin socket`,
+  quorate recovery-kit create --to kit.json --user ada         from anywhere
+  sudo quorate recovery-kit create --to /media/usb/kit.json    on a replica, through its admin socket`,
     )
     .action(
       run(async (session, options: CreateOptions) => {
-        const { out } = options;
+        const { to: out } = options;
         const { kit } = await deliverSecret(secretFile(out, 'reject'), {
           create: () => create(session, options),
           format: (created) => `${JSON.stringify(created.kit, null, 2)}\n`,
-          recover: () => 'The cluster recorded a recovery kit that you do not have. Run the command again with another --out file.',
+          recover: () => 'The cluster recorded a recovery kit that you do not have. Run the command again with another --to file.',
         });
         const facts = { file: out, clusterId: kit.clusterId, caFingerprint: kit.caFingerprint, createdAt: kit.createdAt };
         show(session, facts, () => `Written to ${out}.\nTry it where quorated is installed: quorated recovery-kit open ${out}\n`);
@@ -93,11 +93,11 @@ const recoveryKitView = ({ last, problem }: RecoveryKitState): string => {
 const problemWords = (problem: KitProblem): string => {
   switch (problem) {
     case 'never':
-      return 'No recovery kit was made yet: "quorate recovery-kit create --out FILE".';
+      return 'No recovery kit was made yet: "quorate recovery-kit create --to FILE".';
     case 'older-ca':
-      return 'The cluster has another CA since: make a new one, "quorate recovery-kit create --out FILE".';
+      return 'The cluster has another CA since: make a new one, "quorate recovery-kit create --to FILE".';
     case 'older-key':
-      return 'The cluster has another cluster key since: make a new one, "quorate recovery-kit create --out FILE".';
+      return 'The cluster has another cluster key since: make a new one, "quorate recovery-kit create --to FILE".';
     default:
       return assertNever(problem);
   }

@@ -41,7 +41,7 @@ const approveCommand: AddCommand = (run) =>
     );
 
 const refuseCommand: AddCommand = (run) =>
-  verb('refuse', 'Do not let a replica in again, whatever membership.rejoin says; it stops. Approving it later takes that back.', [
+  verb('deny', 'Do not let a replica in again, whatever membership.rejoin says; it stops. Approving it later takes that back.', [
     'quorate cluster rejoin refuse quorate-2',
   ])
     .argument('<name>', 'name, as "quorate cluster rejoin list" shows it')

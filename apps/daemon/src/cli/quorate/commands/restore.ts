@@ -69,7 +69,7 @@ const restoreApplyCommand: AddCommand = (run) =>
     'quorate restore apply quorate-20260606T031500Z.db         shows the plan, asks for the name',
     'quorate restore apply quorate-20260606T031500Z.db --yes --json',
   ])
-    .argument('<snapshot>', 'name of the snapshot, as "quorate backup list" shows it')
+    .argument('<backup>', 'name of the snapshot, as "quorate backup list" shows it')
     .option('--yes', 'do not ask')
     .action(
       run(async (session, options: { yes?: boolean }, [name = '']) => {
@@ -90,7 +90,7 @@ const restorePlanCommand: AddCommand = (run) =>
     'quorate restore plan quorate-20260606T031500Z.db',
     'quorate restore plan quorate-20260606T031500Z.db --json',
   ])
-    .argument('<snapshot>', 'name of the snapshot, as "quorate backup list" shows it')
+    .argument('<backup>', 'name of the snapshot, as "quorate backup list" shows it')
     .action(
       run(async (session, _options, [name = '']) => {
         const client = await session.connect();

@@ -47,7 +47,7 @@ const schedulePauseCommand: AddCommand = (run) =>
     );
 
 const scheduleRemoveCommand: AddCommand = (run) =>
-  verb('remove', 'Delete a schedule; the jobs that it made stay. Asks for the name first. Needs the role operator.', [
+  verb('delete', 'Delete a schedule; the jobs that it made stay. Asks for the name first. Needs the role operator.', [
     'quorate schedule remove nightly',
     'quorate schedule remove nightly --yes',
   ])
@@ -103,7 +103,7 @@ type SetOptions = JobOptions & {
   readonly missed?: Put['missed'];
   readonly overlap?: Put['overlap'];
   readonly paused?: boolean;
-  readonly anew?: boolean;
+  readonly replace?: boolean;
 };
 
 const scheduleSetCommand: AddCommand = (run) =>
@@ -120,7 +120,7 @@ const scheduleSetCommand: AddCommand = (run) =>
     )
     .addOption(new Option('--overlap <policy>', 'a tick while the job of the one before is not over (default: allow)').choices(['allow', 'skip']))
     .option('--paused', 'make it paused')
-    .option('--anew', 'keep nothing of what the schedule says now')
+    .option('--replace', 'keep nothing of what the schedule says now')
     .addHelpText(
       'after',
       `
@@ -132,7 +132,7 @@ Examples:
     .action(
       run(async (session, options: SetOptions, [name = '']) => {
         const client = await session.connect();
-        const before = options.anew === true ? null : await find(client, name);
+        const before = options.replace === true ? null : await find(client, name);
         const input = checkInput(PutScheduleInputSchema, await putOf(session, { name, options, before }));
         const answer = await client.ask(ScheduleOutputSchema, (api, at) => api.schedules.put.mutate(input, at));
         show(session, answer, () => scheduleView(answer.schedule, session.terminal.now()));

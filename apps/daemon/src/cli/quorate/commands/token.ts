@@ -27,7 +27,7 @@ const tokenCreateCommand: AddCommand = (run) =>
     .argument('[name]', 'what it is for')
     .option('--name <name>', 'the same')
     .addOption(new Option('--role <role>', 'what it may do, at most what you may').choices([...ROLES]).makeOptionMandatory())
-    .option('--scope <nouns>', `only these nouns, separated by commas: ${SCOPES.join(', ')}`)
+    .option('--scope <scopes>', `only these nouns, separated by commas: ${SCOPES.join(', ')}`)
     .option('--ttl <duration>', 'how long it is good for, 5m to 366d (default 90d)')
     .option('--no-expiry', 'good until it is revoked; whoever is signed in is asked for the password')
     .option('--to <file>', 'write it to this file, mode 0600, instead of showing it; an existing file is replaced')

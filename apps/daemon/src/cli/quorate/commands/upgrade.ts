@@ -75,7 +75,7 @@ Examples:
 
 const giveCommand: AddCommand = (run) =>
   verb(
-    'give',
+    'upload',
     'Give the cluster another Quorate: it is checked, and every replica keeps it until "quorate upgrade start" brings it into use, one after the other.',
     ['quorate upgrade give quorate-0.3.0.tar.gz', 'quorate upgrade give quorate_0.3.0_all.deb --json'],
   )

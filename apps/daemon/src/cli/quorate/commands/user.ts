@@ -71,7 +71,7 @@ Examples:
     );
 
 const userRemoveCommand: AddCommand = (run) =>
-  verb('remove', 'Remove a user, with all its sessions and API tokens. Asks for the name first.', [
+  verb('delete', 'Remove a user, with all its sessions and API tokens. Asks for the name first.', [
     'quorate user remove grace',
     'quorate user remove grace --yes --json',
   ])
@@ -88,16 +88,16 @@ const userRemoveCommand: AddCommand = (run) =>
       }),
     );
 
-type ResetOptions = { readonly removeSecondFactor?: boolean; readonly yes?: boolean };
+type ResetOptions = { readonly disable2fa?: boolean; readonly yes?: boolean };
 
 const userResetPasswordCommand: AddCommand = (run) =>
   verb(
     'reset-password',
     'Give a user a new password, shown once; ends all its sessions and a link to the identity provider, removes its passkeys, opens a locked account. Asks for the name first.',
-    ['quorate user reset-password grace', 'quorate user reset-password grace --remove-second-factor --yes --json | jq -r .password'],
+    ['quorate user reset-password grace', 'quorate user reset-password grace --disable-2fa --yes --json | jq -r .password'],
   )
     .argument('<user>', 'name or id, as "quorate user list" shows them')
-    .option('--remove-second-factor', 'for somebody who lost the authenticator and the recovery codes')
+    .option('--disable-2fa', 'for somebody who lost the authenticator and the recovery codes')
     .option('--yes', 'do not ask')
     .action(
       run(async (session, options: ResetOptions, [wanted = '']) => {
@@ -105,7 +105,7 @@ const userResetPasswordCommand: AddCommand = (run) =>
         const { id, userName } = await findUser(client, wanted);
         const act = 'replace the password; its sessions end';
         if (!options.yes) await confirm(session, { word: userName, doing: `resetting the password of ${userName}`, act, done: 'reset' });
-        const input = { id, removeSecondFactor: options.removeSecondFactor === true };
+        const input = { id, removeSecondFactor: options.disable2fa === true };
         await showSecret(session, {
           create: () => client.ask(CreateUserOutputSchema, (api, at) => api.access.users.resetPassword.mutate(input, at)),
           view: (reset) => givenPasswordView(`reset the password of ${reset.user.userName}`, reset.password),
@@ -145,7 +145,7 @@ type UpdateOptions = {
 };
 
 const userUpdateCommand: AddCommand = (run) =>
-  verb('update', 'Change role or display name of a user, or let nobody sign in as it. What somebody else changed meanwhile is not overwritten.', [
+  verb('set', 'Change role or display name of a user, or let nobody sign in as it. What somebody else changed meanwhile is not overwritten.', [
     'quorate user update grace --role admin',
     'quorate user update grace --disable',
   ])

@@ -55,7 +55,7 @@ const runOn = async (session: Session, wait: boolean, ask: (api: Api, at: { read
 
 const takeCommand: AddCommand = (run) =>
   waiting(
-    verb('take', 'Back a machine up, also while it runs, and prove the backup by a start.', [
+    verb('create', 'Back a machine up, also while it runs, and prove the backup by a start.', [
       'quorate vm backup take web1',
       `quorate schedule set web1-nightly --cron '0 3 * * *' --kind vm.backup --payload '{"vm": "web1"}'`,
     ]),
@@ -64,9 +64,9 @@ const takeCommand: AddCommand = (run) =>
     .addOption(new Option('--to <place>', 'default: the object store of the snapshots if there is one, else another node').choices(['node', 'object-store']))
     .option('--node <name>', 'that keeps it; default: the one with most room')
     .option('--pool <name>', 'of that node; default: local')
-    .option('--no-prove', 'do not start it')
+    .option('--no-verify', 'do not start it')
     .action(
-      run(async (session, { wait, to, node, pool, prove }: Placed & Pick<TakeVmBackupInput, 'prove' | 'to'>, [vm = '']) => {
+      run(async (session, { wait, to, node, pool, verify: prove }: Placed & Pick<TakeVmBackupInput, 'to'> & { readonly verify: boolean }, [vm = '']) => {
         const input = checkInput(TakeVmBackupInputSchema, { vm, to, node, pool, prove }, 'vm backup take');
         await runOn(session, wait, (api, at) => api.vmBackups.take.mutate(input, at));
       }),
@@ -111,7 +111,7 @@ const showCommand: AddCommand = (run) =>
     );
 
 const proveCommand: AddCommand = (run) =>
-  waiting(verb('prove', 'Check a backup where it lies, and start it without a network in a machine that is thrown away.', ['quorate vm backup prove "$ID"']))
+  waiting(verb('verify', 'Check a backup where it lies, and start it without a network in a machine that is thrown away.', ['quorate vm backup prove "$ID"']))
     .argument(...ID)
     .action(
       run(async (session, { wait }: TaskOptions, [id = '']) => {
@@ -120,23 +120,23 @@ const proveCommand: AddCommand = (run) =>
       }),
     );
 
-type RestoreOptions = Placed & { readonly as: string; readonly start?: boolean; readonly network: boolean; readonly allowUnauthenticated?: boolean };
+type RestoreOptions = Placed & { readonly name: string; readonly start?: boolean; readonly network: boolean; readonly allowUnauthenticated?: boolean };
 
 const restoreCommand: AddCommand = (run) =>
   waiting(
     verb('restore', 'Make a new machine of a backup. The original stays as it is, and need not be there.', [
-      'quorate vm backup restore "$ID" --as web2 --start',
+      'quorate vm backup restore "$ID" --name web2 --start',
     ]),
   )
     .argument(...ID)
-    .requiredOption('--as <name>', 'of the new machine')
+    .requiredOption('--name <name>', 'of the new machine')
     .option('--node <name>', 'default: placed by free capacity')
     .option('--pool <name>', 'default: local')
     .option('--no-network', 'without a network card; default: in the networks that it had, with new addresses')
     .option('--start', 'start it')
     .option('--allow-unauthenticated', 'restore the backup even if its manifest has no valid signature; administrators only')
     .action(
-      run(async (session, { wait, as, node, pool, network, start = false, allowUnauthenticated }: RestoreOptions, [id = '']) => {
+      run(async (session, { wait, name: as, node, pool, network, start = false, allowUnauthenticated }: RestoreOptions, [id = '']) => {
         const input = checkInput(
           RestoreVmBackupInputSchema,
           { id, as, node, pool, start, allowUnauthenticated, nics: network ? undefined : [] },

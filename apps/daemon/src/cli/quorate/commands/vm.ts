@@ -89,7 +89,7 @@ const cloudInitOf = async (session: Session, { user, passwordStdin, sshKey = [] 
 };
 
 type Where = { readonly image?: string; readonly iso?: string; readonly disk?: string; readonly node?: string; readonly pool?: string };
-type CreateOptions = TaskOptions & Shape & Wired & Guest & Where & { readonly spread?: string[]; readonly start: boolean };
+type CreateOptions = TaskOptions & Shape & Wired & Guest & Where & { readonly antiAffinity?: string[]; readonly start: boolean };
 
 const createCommand: AddCommand = (run) =>
   withShape(
@@ -103,14 +103,14 @@ const createCommand: AddCommand = (run) =>
     .option('--disk <size>', 'default: as large as the image, or 1G')
     .option('--node <node>', 'default: the one with most room')
     .option('--pool <pool>', 'default: local')
-    .option('--spread <machine>', 'keep it off the node of this one; may be repeated', collect)
+    .option('--anti-affinity <machine>', 'keep it off the node of this one; may be repeated', collect)
     .option('--user <name>', 'made by cloud-init')
     .option('--password-stdin', 'read the password of that user from standard input')
     .option('--ssh-key <file>', 'public keys of that user; may be repeated', collect)
     .option('--no-start', 'only make it')
     .action(
       run(async (session, options: CreateOptions, [name = '']) => {
-        const { image, iso, node, pool, spread, start, wait } = options;
+        const { image, iso, node, pool, antiAffinity: spread, start, wait } = options;
         const diskBytes = given(options.disk, (text) => parseSize('--disk', text));
         const nics = nicsOf(options, [{ network: 'default', forwards: [] }]);
         const wish = { name, ...shapeOf(options), image, iso, diskBytes, node, pool, spread, start, nics, cloudInit: await cloudInitOf(session, options) };
@@ -124,7 +124,7 @@ const createCommand: AddCommand = (run) =>
 
 const editCommand: AddCommand = (run) =>
   withShape(
-    taskVerb('edit', 'Change a machine. One that runs takes it up when it is stopped and started.', [
+    taskVerb('set', 'Change a machine. One that runs takes it up when it is stopped and started.', [
       'quorate vm edit web1 --memory 4G --cpus 2',
       'quorate vm edit web1 --iso none --forward 8081:80',
     ]),
@@ -196,7 +196,7 @@ const stopCommand: AddCommand = (run) =>
     );
 
 const growCommand: AddCommand = (run) =>
-  taskVerb('grow', 'Make a disk larger, also while its machine runs. The guest grows its partitions itself.', ['quorate vm grow web1 40G'])
+  taskVerb('resize', 'Make a disk larger, also while its machine runs. The guest grows its partitions itself.', ['quorate vm grow web1 40G'])
     .argument('<size>', 'that the disk is to have')
     .option('--disk <n>', 'which one', '0')
     .action(
@@ -218,7 +218,7 @@ const cloneCommand: AddCommand = (run) =>
     );
 
 const moveCommand: AddCommand = (run) =>
-  taskVerb('move', 'Move a machine to another node or pool. One that runs goes on running; where it cannot, it is shut down and started again.', [
+  taskVerb('migrate', 'Move a machine to another node or pool. One that runs goes on running; where it cannot, it is shut down and started again.', [
     'quorate vm move web1',
     'quorate vm move web1 --node n2 --pool shared',
   ])

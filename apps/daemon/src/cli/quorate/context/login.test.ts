@@ -167,8 +167,8 @@ describe('contexts', () => {
     const shown = await quorate(['config', 'show', '--json']);
     expect(JSON.parse(shown.out)).toMatchObject({ name: 'prod', isCurrent: true, endpoints: [url] });
     expect(shown.out).not.toContain(ADMIN_TOKEN);
-    expect((await quorate(['config', 'remove', 'prod'])).status).toBe(64);
-    expect((await quorate(['config', 'remove', 'prod'], { answer: 'prod' })).status).toBe(0);
+    expect((await quorate(['config', 'delete', 'prod'])).status).toBe(64);
+    expect((await quorate(['config', 'delete', 'prod'], { answer: 'prod' })).status).toBe(0);
     expect(await stored()).toMatchObject({ current: null, contexts: { lab: {} } });
     expect((await quorate(['config', 'use', 'prod'])).status).toBe(65);
     expect((await quorate(['--context', 'prod', 'cluster', 'status'])).status).toBe(65);
