@@ -213,7 +213,7 @@ describe.skipIf(qemuHere === null)('a machine that is moved', { timeout: 90_000 
 
 describe.skipIf(qemuHere === null)('a migrated VM', { timeout: 120_000 }, () => {
   beforeAll(async () => {
-    for (const name of ['r0', 'h1']) await replica.call('mutation', 'nodes.undrain', { name });
+    for (const name of ['r0', 'h1']) await replica.call('mutation', 'nodes.uncordon', { name });
   });
   const isAffected = mustPauseToMigrate({ accel: 'tcg', version: qemuHere?.version ?? '' }, WRITER_BYTES);
   /** Has h1 start a process with exactly its configured memory size, as 0.3.2 did, by reporting a QEMU that needs no padding. */

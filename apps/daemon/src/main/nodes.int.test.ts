@@ -121,7 +121,7 @@ describe('nodes of a real replica', { timeout: 60_000 }, () => {
     await vi.waitFor(async () => expect(await findings()).not.toContain('NODE_NOT_READY'), PATIENT);
     expect(await replica.call('mutation', 'nodes.drain', { name: 'h1' })).toMatchObject({ node: { state: 'maintenance' }, tasks: [] });
     await replica.call('mutation', 'nodes.drain', { name: 'h1' });
-    expect(await replica.call('mutation', 'nodes.undrain', { name: 'h1' })).toMatchObject({ state: 'ready' });
+    expect(await replica.call('mutation', 'nodes.uncordon', { name: 'h1' })).toMatchObject({ state: 'ready' });
     expect(await eventsOf('h1')).toEqual(['node.joined', 'node.ready', 'node.not-ready', 'node.ready', 'node.drained', 'node.undrained']);
   });
 

@@ -23,6 +23,8 @@ const RowSchema = z.object({
   isAlive: z.boolean(),
   sinceMs: z.number().int(),
   isDrained: z.boolean(),
+  /** No new VMs are placed on the node. Absent in records of 0.3.2. */
+  isCordoned: z.boolean().optional(),
   joinedAtMs: z.number().int(),
 });
 export type NodeRow = z.infer<typeof RowSchema>;

@@ -36,6 +36,8 @@ const RowSchema = z.object({
   move: z.object({ to: z.string(), attempt: z.string().nullable() }).optional(),
   /** The migration job that paused the VM on a 0.3.2 node. The VM resumes when that job ends, whichever attempt ends it. */
   pausedByJobId: z.string().optional(),
+  /** The last reboot job that shut down the guest. Later attempts of that job only start the VM. */
+  shutDownByJobId: z.string().optional(),
   /** The last move that was decided. */
   movedBy: z.object({ jobId: z.string(), attempt: z.string() }).optional(),
   /** With `ha`: when the cluster has lately started it again by itself, oldest first. */

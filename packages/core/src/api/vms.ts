@@ -119,6 +119,13 @@ export const StopVmInputSchema = NamedVmSchema.extend({
 });
 export type StopVmInput = z.output<typeof StopVmInputSchema>;
 
+export const RebootVmInputSchema = NamedVmSchema.extend({
+  wait: DurationSchema.refine((ms) => ms > 0, 'must be greater than 0')
+    .optional()
+    .describe('How long to wait for the guest to shut down. If this time expires, the job fails and the VM keeps running. Default: 2m.'),
+});
+export type RebootVmInput = z.output<typeof RebootVmInputSchema>;
+
 export const GrowVmInputSchema = NamedVmSchema.extend({ disk: z.number().int().min(0).default(0), sizeBytes: DiskBytes });
 export type GrowVmInput = z.output<typeof GrowVmInputSchema>;
 export const VmSnapshotInputSchema = NamedVmSchema.extend({ snapshot: ComputeNameSchema });

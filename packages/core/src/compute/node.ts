@@ -21,13 +21,19 @@ export const NodeFactsSchema = z.object({
 });
 export type NodeFacts = z.infer<typeof NodeFactsSchema>;
 
-/** `not-ready`: two of its heartbeats are missing. `maintenance`: it was drained, and is given no machines, whether it answers or not. */
-export const NodeStateSchema = z.enum(['ready', 'not-ready', 'maintenance']);
+/**
+ * - `not-ready`: the node has missed two heartbeats.
+ * - `cordoned`: the node is reachable and keeps its VMs, but no other VM is placed on it.
+ * - `maintenance`: the node was drained. No VM is placed or started on it, whether or not it is reachable.
+ */
+export const NodeStateSchema = z.enum(['ready', 'not-ready', 'cordoned', 'maintenance']);
 export type NodeState = z.infer<typeof NodeStateSchema>;
 
 export const NodeInfoSchema = NodeFactsSchema.extend({
   name: z.string(),
   state: NodeStateSchema,
+  /** Present while the node is cordoned, even if its state is `not-ready` or `maintenance`. */
+  isCordoned: z.boolean().optional(),
   /** Its heartbeats come, also under maintenance. */
   isAlive: z.boolean(),
   /** Since when they do, or do not; ISO 8601. */
@@ -37,3 +43,6 @@ export const NodeInfoSchema = NodeFactsSchema.extend({
   joinedAt: z.string(),
 });
 export type NodeInfo = z.infer<typeof NodeInfoSchema>;
+
+/** Returns true if the node is reachable and not drained. Cordoning only affects the placement of VMs, so a cordoned node is in service. */
+export const isInService = ({ state }: { readonly state: NodeState }): boolean => state === 'ready' || state === 'cordoned';

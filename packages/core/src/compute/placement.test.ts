@@ -28,6 +28,13 @@ describe('placing a machine', () => {
     expect(placeVm(wish({ memoryBytes: 7 * GIB }), { nodes, vms: [vm('web', 'n1', 7)] })).toBe('n1');
   });
 
+  it('places no new VM on a cordoned node, but starts a VM that is already there', () => {
+    const cluster = { nodes: [node('n1', { state: 'cordoned' }), node('n2')], vms: [vm('db', 'n1', 0), vm('large', 'n2', 4)] };
+    expect(placeVm(wish(), cluster)).toBe('n2');
+    expect(() => placeVm(wish({ name: 'large', node: 'n1' }), cluster)).toThrow('n1 is cordoned');
+    expect(placeVm(wish({ name: 'db', node: 'n1' }), cluster)).toBe('n1');
+  });
+
   it('refuses with the code that all nodes share, and names the reason of each', () => {
     const pool = { name: 'fast', nodes: [{ node: 'n1', freeBytes: 2 ** 20 }] };
     const pools = [{ pool, bytes: 0 }];

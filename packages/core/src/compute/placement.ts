@@ -2,6 +2,7 @@
 import { inNaturalOrder } from '../cluster/natural-order';
 import { AppError } from '../errors/app-error';
 import type { ErrorCode } from '../errors/codes';
+import type { NodeState } from './node';
 import { type NetworkPlace, ownVolumesOf, type PoolPlace, type VmSpec } from './vm';
 
 const MIB = 2 ** 20;
@@ -12,7 +13,7 @@ const LEAST_FREE_BYTES = 32 * MIB;
 
 export type PlacedNode = {
   readonly name: string;
-  readonly state: 'ready' | 'not-ready' | 'maintenance';
+  readonly state: NodeState;
   readonly memoryBytes: number;
   readonly qemuVersion: string | null;
 };
@@ -38,6 +39,8 @@ export type PlacementWish = {
 type Cluster = { readonly nodes: readonly PlacedNode[]; readonly vms: readonly PlacedVm[] };
 type Unfit = { readonly code: ErrorCode; readonly words: string; readonly isSentence?: true };
 
+const CORDONED: Unfit = { code: 'NODE_UNFIT', words: 'is cordoned' };
+
 /**
  * The name of the node: fewest machines that it is to keep away from, then the smallest part of its memory taken, then fewest machines. Memory is never
  * promised twice; processors and thin disks are.
@@ -51,7 +54,10 @@ export const placeVm = (wish: PlacementWish, { nodes, vms }: Cluster): string =>
     const there = vms.filter((vm) => vm.node === node.name && vm.name !== wish.name);
     const takenBytes = there.reduce((sum, vm) => sum + (vm.isRunning ? vm.memoryBytes : 0), 0);
     const near = there.filter(({ name }) => wish.spread?.includes(name)).length;
-    return { name: node.name, unfit: unfitOf(node, wish, takenBytes), near, part: (takenBytes + wish.memoryBytes) / node.memoryBytes, count: there.length };
+    // A cordoned node still starts the VMs that it already has.
+    const isExcluded = node.state === 'cordoned' && !vms.some((vm) => vm.node === node.name && vm.name === wish.name);
+    const unfit = isExcluded ? CORDONED : unfitOf(node, wish, takenBytes);
+    return { name: node.name, unfit, near, part: (takenBytes + wish.memoryBytes) / node.memoryBytes, count: there.length };
   });
   const [best] = judged
     .filter(({ unfit }) => unfit === null)

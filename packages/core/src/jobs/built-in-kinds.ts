@@ -41,6 +41,7 @@ export const BUILT_IN_KINDS = {
   'vm.restore': { ...COMPUTE, command: 'quorate vm backup restore' },
   'vm.start': { ...COMPUTE, command: 'quorate vm start' },
   'vm.stop': { ...COMPUTE, command: 'quorate vm stop', isDestructive: true },
+  'vm.reboot': { ...COMPUTE, command: 'quorate vm reboot', isDestructive: true },
   'vm.reset': { ...COMPUTE, command: 'quorate vm reset', isDestructive: true },
   'vm.pause': { ...COMPUTE, command: 'quorate vm pause' },
   'vm.resume': { ...COMPUTE, command: 'quorate vm resume' },

@@ -44,6 +44,10 @@ export const features = {
   'fence-offset': '0.4.0',
   /** Scans for VM backups: an older replica would trust a forged manifest, restore it and count it for retention. */
   'authenticated-vm-backups': '0.4.0',
+  /** Reboot jobs: an older replica has no handler for them and cannot read their event. */
+  'vm-reboot': '0.4.0',
+  /** Cordoned nodes: an older replica would still place VMs on them. */
+  'node-cordon': '0.4.0',
 } as const satisfies Record<string, string>;
 export type Feature = keyof typeof features;
 

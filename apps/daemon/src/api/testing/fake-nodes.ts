@@ -43,7 +43,8 @@ export const fakeNodes = (hasPast = false): ApiServices['nodes'] => {
     list: async ({ search }) => ({ nodes: [...searched([...nodes.values()], search, ({ name, state }) => [name, state])] }),
     get: async (name) => get(name),
     drain: async (name) => ({ node: set(name, 'maintenance'), tasks: [] }),
-    undrain: async (name) => set(name, get(name).isAlive ? 'ready' : 'not-ready'),
+    cordon: async (name) => set(name, get(name).state === 'ready' ? 'cordoned' : get(name).state),
+    uncordon: async (name) => set(name, get(name).isAlive ? 'ready' : 'not-ready'),
     remove: async ({ name, force, confirm }) => {
       if (force && confirm !== name) throw new AppError('CONFIRMATION_REQUIRED', { message: `this forgets the machines on ${name}` });
       if (get(name).used.vms > 0 && !force) throw new AppError('IN_USE', { message: `machines are on ${name}` });

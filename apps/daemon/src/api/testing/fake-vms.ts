@@ -92,6 +92,7 @@ export const fakeVms = (hasPast = false): ApiServices['vms'] => {
     })),
     start: change(() => running),
     stop: change(() => stopped),
+    reboot: change(() => ({ ...running, isRestartNeeded: false })),
     reset: change(() => running),
     pause: change(() => ({ state: 'paused' })),
     resume: change(() => running),

@@ -31,11 +31,17 @@ export const nodesRouter = t.router({
     .output(DrainNodeOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.nodes.drain(input.name, changeOf(ctx, signal))),
 
-  undrain: operatorProcedure
-    .meta({ rest: { ...rest, method: 'POST', path: '/v1/nodes/{name}/undrain', summary: 'Let a node take machines again' } })
+  cordon: operatorProcedure
+    .meta({ rest: { ...rest, method: 'POST', path: '/v1/nodes/{name}/cordon', summary: 'Mark a node as unschedulable, without migrating its VMs' } })
     .input(NamedNodeSchema.strict())
     .output(NodeSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.nodes.undrain(input.name, changeOf(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.nodes.cordon(input.name, changeOf(ctx, signal))),
+
+  uncordon: operatorProcedure
+    .meta({ rest: { ...rest, method: 'POST', path: '/v1/nodes/{name}/uncordon', summary: 'Mark a cordoned or drained node as schedulable' } })
+    .input(NamedNodeSchema.strict())
+    .output(NodeSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.nodes.uncordon(input.name, changeOf(ctx, signal))),
 
   remove: adminProcedure
     .meta({ rest: { ...rest, method: 'DELETE', summary: 'Take a node out of the cluster; its certificate ends' } })

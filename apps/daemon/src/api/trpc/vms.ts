@@ -8,6 +8,7 @@ import {
   ListVmsOutputSchema,
   MoveVmInputSchema,
   NamedVmSchema,
+  RebootVmInputSchema,
   StopVmInputSchema,
   VmConsoleLogSchema,
   VmFiguresSchema,
@@ -72,6 +73,9 @@ export const vmsRouter = t.router({
   stop: task('POST', `${ONE}/stop`, 'Stop a machine by its power button, or by force')
     .input(StopVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.stop(input, changeOf(ctx, signal))),
+  reboot: task('POST', `${ONE}/reboot`, 'Shut down a VM gracefully (ACPI) and start it again, applying pending configuration changes')
+    .input(RebootVmInputSchema.strict())
+    .mutation(({ ctx, input, signal }) => ctx.services.vms.reboot(input, changeOf(ctx, signal))),
   reset: task('POST', `${ONE}/reset`, 'Press the reset button of a machine')
     .input(Named)
     .mutation(({ ctx, input, signal }) => ctx.services.vms.reset(input, changeOf(ctx, signal))),

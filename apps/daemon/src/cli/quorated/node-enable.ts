@@ -120,6 +120,7 @@ const enableReplica = async (ask: AskLocal): Promise<void> => {
   }
   const speed = node.accel === 'kvm' ? 'with KVM' : 'without KVM, so VMs are emulated and slow';
   if (node.state === 'maintenance') say(`node ${name} is enabled but drained. To place VMs on it, run "quorate node undrain ${name}".`);
+  else if (node.state === 'cordoned') say(`node ${name} is enabled but cordoned. To place VMs on it, run "quorate node uncordon ${name}".`);
   else say(`node ${name} is ready (${speed})`);
 };
 

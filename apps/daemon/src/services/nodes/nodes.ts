@@ -2,9 +2,11 @@
 import type { DrainNodeOutput, ListNodesInput, ListNodesOutput, Node, RemoveNodeInput, RemoveNodeOutput } from '@quorate/core/api/nodes';
 import { searched } from '@quorate/core/api/search';
 import type { VmTask } from '@quorate/core/api/vms';
-import type { NodeInfo } from '@quorate/core/compute/node';
+import type { NodeInfo, NodeState } from '@quorate/core/compute/node';
 import { nodeCalls } from '@quorate/core/compute/node-wire';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { EventType } from '@quorate/core/events/event';
+import { requireFeature } from '@quorate/core/versions/features';
 import type { Here, NodeLinks } from '../../here';
 import { withTimeout } from '../../kit/abort';
 import { endSerials } from '../../store/ended-certificates-store';
@@ -22,30 +24,51 @@ export type Neighbours = {
   /** Backups of machines that nobody reaches without it. */
   readonly backupsOn: (node: string, signal: AbortSignal) => Promise<readonly { readonly vm: string }[]>;
 };
-type Deps = Pick<Here, 'clock' | 'etcd' | 'events'> & Neighbours & { readonly store: NodesStore; readonly links: NodeLinks };
+type Deps = Pick<Here, 'clock' | 'etcd' | 'events' | 'observer'> & Neighbours & { readonly store: NodesStore; readonly links: NodeLinks };
 
 /** One transaction holds no more than 128 writes. */
 const FORGET_AT_ONCE = 100;
 
-export const infoOf = ({ name, facts, isAlive, isDrained, sinceMs, publicKeyPem, joinedAtMs }: NodeRow): NodeInfo => ({
+const stateOf = ({ isDrained, isAlive, isCordoned }: Pick<NodeRow, 'isDrained' | 'isAlive' | 'isCordoned'>): NodeState => {
+  if (isDrained) return 'maintenance';
+  if (!isAlive) return 'not-ready';
+  return isCordoned ? 'cordoned' : 'ready';
+};
+
+export const infoOf = ({ name, facts, isAlive, isDrained, isCordoned, sinceMs, publicKeyPem, joinedAtMs }: NodeRow): NodeInfo => ({
   ...facts,
   name,
-  state: isDrained ? 'maintenance' : isAlive ? 'ready' : 'not-ready',
+  state: stateOf({ isDrained, isAlive, isCordoned }),
+  ...(isCordoned ? { isCordoned } : {}),
   isAlive,
   since: new Date(sinceMs).toISOString(),
   isReplica: publicKeyPem === null,
   joinedAt: new Date(joinedAtMs).toISOString(),
 });
 
+/** Returns the changed record and the event that reports the change, or null if there is nothing to change. */
+type SchedulingChange = (row: NodeRow) => { readonly row: NodeRow; readonly type: EventType } | null;
+
+const markDrained: SchedulingChange = (row) => (row.isDrained ? null : { row: { ...row, isDrained: true }, type: 'node.drained' });
+
+const markCordoned: SchedulingChange = (row) => (row.isDrained || row.isCordoned ? null : { row: { ...row, isCordoned: true }, type: 'node.cordoned' });
+
+const markSchedulable: SchedulingChange = (row) => {
+  if (!row.isDrained && !row.isCordoned) return null;
+  // Replicas of 0.3.2 can read `node.undrained`. A node can be cordoned only after all of them are upgraded.
+  return { row: { ...row, isDrained: false, isCordoned: false }, type: row.isDrained ? 'node.undrained' : 'node.uncordoned' };
+};
+
 export const createNodes = (deps: Deps) => {
   const { etcd, events, store } = deps;
   const describeOne = async (row: NodeRow, signal: AbortSignal): Promise<Node> => (await describer(deps, signal))(row);
-  const setDrained = async (name: string, isDrained: boolean, { actor, audit, signal }: AuditedChange): Promise<NodeRow> => {
+  const setScheduling = async (name: string, apply: SchedulingChange, { actor, audit, signal }: AuditedChange): Promise<NodeRow> => {
     for (;;) {
       const { value, modRevision } = await recordOf(store, name, signal);
-      if (value.isDrained === isDrained) return value;
-      const row = { ...value, isDrained };
-      const told = await events.toPut({ type: isDrained ? 'node.drained' : 'node.undrained', subject: name, detail: `by ${actor.name}` }, signal);
+      const changed = apply(value);
+      if (changed === null) return value;
+      const { row, type } = changed;
+      const told = await events.toPut({ type, subject: name, detail: `by ${actor.name}` }, signal);
       if (!(await commit({ etcd }, { compares: [store.unchanged(name, modRevision)], then: [told, store.put(row)] }, { signal })).ok) continue;
       audit.change({ before: { state: infoOf(value).state }, after: { state: infoOf(row).state } });
       return row;
@@ -60,11 +83,17 @@ export const createNodes = (deps: Deps) => {
     /** Throws NOT_FOUND, as all below do. */
     get: async (name: string, signal: AbortSignal): Promise<Node> => describeOne((await recordOf(store, name, signal)).value, signal),
     drain: async (name: string, change: AuditedChange): Promise<DrainNodeOutput> => {
-      const row = await setDrained(name, true, change);
+      const row = await setScheduling(name, markDrained, change);
       const tasks = [...(await deps.drain(name, change))];
       return { node: await describeOne(row, change.signal), tasks };
     },
-    undrain: async (name: string, change: AuditedChange): Promise<Node> => describeOne(await setDrained(name, false, change), change.signal),
+    /** Stops placing new VMs on a node, without migrating its VMs. Throws CONFLICT until every replica supports cordoning. */
+    cordon: async (name: string, change: AuditedChange): Promise<Node> => {
+      requireFeature('node-cordon', deps.observer.feed.get().members);
+      return describeOne(await setScheduling(name, markCordoned, change), change.signal);
+    },
+    /** Makes a cordoned or drained node schedulable again. */
+    uncordon: async (name: string, change: AuditedChange): Promise<Node> => describeOne(await setScheduling(name, markSchedulable, change), change.signal),
     /** Throws IN_USE, CONFIRMATION_REQUIRED, and CONFLICT for a replica that would be a node again at once. */
     remove: (input: RemoveNodeInput, change: AuditedChange): Promise<RemoveNodeOutput> => remove(deps, input, change),
   };

@@ -1,4 +1,5 @@
 /** The work of `image.import` and `image.delete`. Each does nothing unless the record of its image names it, and bears being repeated. */
+import { isInService } from '@quorate/core/compute/node';
 import type { FileContent } from '@quorate/core/api/files';
 import { type ImageFormat, ownFileOf } from '@quorate/core/api/images';
 import { LOCAL_POOL } from '@quorate/core/api/pools';
@@ -106,7 +107,7 @@ type Sampling = Pick<PoolsDeps, 'links' | 'nodes'> & { readonly bytes: (signal: 
  */
 export const sampleImage = async ({ links, nodes, bytes }: Sampling, image: ReadyImage, run: JobRun): Promise<void> => {
   const volume = baseOf(image, { name: LOCAL_POOL, type: 'dir', path: null });
-  const ready = (await nodes(run.signal)).filter(({ state }) => state === 'ready').sort((a, b) => Number(b.isReplica) - Number(a.isReplica));
+  const ready = (await nodes(run.signal)).filter(isInService).sort((a, b) => Number(b.isReplica) - Number(a.isReplica));
   const refusals: { message: string; hint: string }[] = [];
   for (const { name: node } of ready.slice(0, SAMPLE.nodes)) {
     const signal = withTimeout(run.signal, SAMPLE.leastMs + image.sizeBytes / SAMPLE.bytesPerMs);

@@ -1,4 +1,5 @@
 /** The work of `vm.backup` and `vm.backup-prove`. An attempt never goes on with what another has begun: it clears that away, and takes the disks anew. */
+import { isInService } from '@quorate/core/compute/node';
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { LOCAL_POOL } from '@quorate/core/api/pools';
@@ -30,7 +31,7 @@ const byRoom = async (deps: BackupsDeps, name: string, signal: AbortSignal) => {
   const pool = pools.find(({ place }) => place.name === name);
   if (pool === undefined) throw new AppError('NOT_FOUND', { message: `there is no pool ${name}`, hint: '"quorate pool list" shows those that there are.' });
   const sorted = pool.nodes.toSorted((a, b) => (b.freeBytes ?? 0) - (a.freeBytes ?? 0));
-  return { pool, ready: sorted.flatMap(({ node }) => nodes.filter((one) => one.name === node && one.state === 'ready')) };
+  return { pool, ready: sorted.flatMap(({ node }) => nodes.filter((one) => one.name === node && isInService(one))) };
 };
 
 /** Throws INVALID_INPUT, NOT_FOUND, CONFLICT, NODE_UNFIT. */

@@ -18,6 +18,7 @@ export const TASK_KINDS = [
   'vm.restore',
   'vm.start',
   'vm.stop',
+  'vm.reboot',
   'vm.reset',
   'vm.pause',
   'vm.resume',

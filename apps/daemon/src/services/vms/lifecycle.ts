@@ -1,5 +1,5 @@
 /** What is done to a machine that is there: each a request that records a task, and the kind of job that does it. */
-import type { DeleteVmInput, EditVmInput, GrowVmInput, StopVmInput, VmSnapshotInput, VmTask } from '@quorate/core/api/vms';
+import type { DeleteVmInput, EditVmInput, GrowVmInput, RebootVmInput, StopVmInput, VmSnapshotInput, VmTask } from '@quorate/core/api/vms';
 import { ComputeNameSchema, nicAddressesOf, type VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -10,6 +10,7 @@ import type { TaskKindName, VmsDeps } from './deps';
 import { hasLostItsNode, planElsewhere } from './failover';
 import { requireImage } from './make';
 import { requireQuota } from './quota';
+import { requireRebootable } from './reboot';
 import { remove, requireNowhereElse } from './remove';
 import { needsOf, survey } from './survey';
 import { type Asking, beginTask, requireIdle, type TaskKind, type TaskPlan, taskKind, unknownVm, type Working } from './tasks';
@@ -18,7 +19,7 @@ import { requireStopped } from './view';
 const BUTTON_MS = 120_000;
 const SNAPSHOTS_MAX = 32;
 /** Tasks that a stop by force may take the machine from: none of them is in the middle of its disks. */
-const INTERRUPTIBLE = ['vm.start', 'vm.stop', 'vm.reset', 'vm.pause', 'vm.resume'];
+const INTERRUPTIBLE = ['vm.start', 'vm.stop', 'vm.reboot', 'vm.reset', 'vm.pause', 'vm.resume'];
 
 type Named = { readonly name: string };
 type Plan = Omit<TaskPlan, 'records'> & { readonly row?: VmRow };
@@ -51,6 +52,10 @@ export const createLifecycle = (deps: VmsDeps) => {
       row: force ? { ...row, wanted: 'stopped' } : row,
       payload: { waitMs: wait ?? (force ? 0 : BUTTON_MS), isForced: force },
     })),
+    reboot: request('vm.reboot', async (row, { wait = BUTTON_MS }: RebootVmInput, signal) => {
+      await requireRebootable(deps, row, signal);
+      return { row: { ...row, wanted: 'running' }, payload: { waitMs: wait } };
+    }),
     reset: request<Named>('vm.reset'),
     pause: request<Named>('vm.pause'),
     resume: request<Named>('vm.resume'),

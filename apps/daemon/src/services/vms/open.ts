@@ -22,6 +22,7 @@ const CHANGES = [
   'edit',
   'start',
   'stop',
+  'reboot',
   'reset',
   'pause',
   'resume',

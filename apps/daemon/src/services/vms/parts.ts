@@ -10,6 +10,7 @@ import { createLifecycle, lifecycleKinds } from './lifecycle';
 import { createMaking, makingKinds } from './make';
 import { createMoves, moveKind } from './move';
 import { judge } from './move-verdict';
+import { rebootKind } from './reboot';
 import { createReconciling, hear } from './reconcile';
 import { createView } from './view';
 
@@ -32,9 +33,9 @@ export const createParts = (here: VmsHere, neighbours: Neighbours) => {
   };
   superviseClaims(deps);
   const { soon, watch } = createReconciling(deps);
-  const { start, ...lifecycle } = createLifecycle(deps);
+  const { start, reboot, ...lifecycle } = createLifecycle(deps);
   const limits = new Map<string, ReturnType<typeof createRateLimit>>();
-  const kinds = [...makingKinds(deps, watch), ...lifecycleKinds(deps), moveKind(deps)];
+  const kinds = [...makingKinds(deps, watch), ...lifecycleKinds(deps), rebootKind(deps), moveKind(deps)];
   return {
     ...createView(deps),
     ...createMaking(deps, watch),
@@ -49,6 +50,12 @@ export const createParts = (here: VmsHere, neighbours: Neighbours) => {
     },
     start: async (...asked: Parameters<typeof start>) => {
       const task = await start(...asked);
+      watch(task);
+      return task;
+    },
+    reboot: async (...request: Parameters<typeof reboot>) => {
+      const task = await reboot(...request);
+      // If the start fails, reconciliation releases the memory that is allocated to the VM.
       watch(task);
       return task;
     },

@@ -1,4 +1,5 @@
 /** One look at machines, nodes and pools: all that is needed to decide where a machine may be. */
+import { isInService } from '@quorate/core/compute/node';
 import { type PlacementWish, placeVm, whyPinned } from '@quorate/core/compute/placement';
 import type { VmNic, VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -53,7 +54,7 @@ export const survey = async (deps: VmsDeps, signal: AbortSignal, { isHopeful = f
     /** The node. Throws as `placeVm` does. */
     place: async ({ nics, ...wish }: Wish): Promise<string> => {
       const others = othersThan(wish.name);
-      const asked = nodes.filter(({ name, state }) => state === 'ready' && name === (wish.node ?? name));
+      const asked = nodes.filter((node) => isInService(node) && node.name === (wish.node ?? node.name));
       const lacking = new Map(
         await Promise.all(asked.map(async ({ name }) => [name, await deps.networks.lacks({ nics, node: name, others }, signal)] as const)),
       );

@@ -20,10 +20,12 @@ import type { Tone } from '../../ui/tone';
 import { ToneMark } from '../../ui/tone-mark';
 import { AddHostDialog, DrainHostDialog, RemoveHostDialog } from './host-dialogs';
 
-const STATES = { ready: ['ready', 'ok'], 'not-ready': ['not ready', 'critical'], maintenance: ['maintenance', 'info'] } as const satisfies Record<
-  Node['state'],
-  readonly [string, Tone]
->;
+const STATES = {
+  ready: ['ready', 'ok'],
+  'not-ready': ['not ready', 'critical'],
+  cordoned: ['cordoned', 'info'],
+  maintenance: ['maintenance', 'info'],
+} as const satisfies Record<Node['state'], readonly [string, Tone]>;
 type Deed = 'drain' | 'resume' | 'remove';
 type Doing = { readonly deed: 'add' } | { readonly deed: Deed; readonly node: Node };
 
@@ -33,7 +35,7 @@ export const HostsPanel = () => {
   const refusal = useFrame().refusalFor('admission');
   const query = useNodes();
   const [doing, setDoing] = useDoing<Doing>({ deed: 'add' });
-  const resume = useComputeChange({ run: (name: string, once) => api.nodes.undrain.mutate({ name }, once) });
+  const resume = useComputeChange({ run: (name: string, once) => api.nodes.uncordon.mutate({ name }, once) });
   const nodes = query.data?.nodes ?? [];
   const onClose = (): void => setDoing(null);
   const add = (

@@ -90,7 +90,7 @@ const undrainCommand: AddCommand = (run) =>
     .action(
       run(async (session, _options, [name = '']) => {
         const named = checkInput(NamedNodeSchema, { name }, 'node undrain');
-        const node = await (await session.connect()).ask(NodeSchema, (api, at) => api.nodes.undrain.mutate(named, at));
+        const node = await (await session.connect()).ask(NodeSchema, (api, at) => api.nodes.uncordon.mutate(named, at));
         show(session, node, () => `${name} is ${stateOf(node)}\n`);
       }),
     );
