@@ -5,7 +5,7 @@ import './globals.css';
 
 export const metadata: Metadata = {
   title: 'Quorate',
-  description: 'The state of this Quorate cluster: replicas, tolerance, joins and findings.',
+  description: 'Dashboard for managing a Quorate cluster: VMs, replicas, jobs and backups.',
   referrer: 'no-referrer',
   robots: { index: false, follow: false },
 };
@@ -27,7 +27,7 @@ const RootLayout = ({ children }: { children: ReactNode }) => (
       </a>
       {/* Seen only where the style sheet was not found, and so none of the other files: else the page would be blank. */}
       <p className="hidden">
-        The files of this page were not found. Below a path, such as /quorate/, the proxy has to take that path away before it asks the replica.
+        The dashboard failed to load its files. If a reverse proxy serves Quorate under a path prefix such as /quorate/, the proxy must strip the prefix before it forwards requests.
       </p>
       <AppRoot>{children}</AppRoot>
     </body>

@@ -22,9 +22,9 @@ export const OverviewMore = () => {
   const isNarrow = useMediaQuery(NARROW);
   usePreloadDialogs(tokensPanel, metricsPanel);
   const folds = [
-    { name: 'figures', label: 'Figures over time', part: <metricsPanel.Part status={status} /> },
+    { name: 'figures', label: 'Metrics', part: <metricsPanel.Part status={status} /> },
     { name: 'tokens', label: 'Join tokens', part: <tokensPanel.Part disabledReason={refusalFor('operator')} /> },
-    ...(status.joins.length === 0 ? [] : [{ name: 'joins', label: `Joins under way: ${status.joins.length}`, part: <JoinsPanel joins={status.joins} /> }]),
+    ...(status.joins.length === 0 ? [] : [{ name: 'joins', label: `Joins in progress: ${status.joins.length}`, part: <JoinsPanel joins={status.joins} /> }]),
     ...(isNarrow ? [{ name: 'topology', label: 'Topology', part: <TopologyPanel status={status} /> }] : []),
   ];
   const open = folds.find(({ name }) => name === address.get('show'));

@@ -43,7 +43,7 @@ const Overview = ({ status, isStale, refusalFor }: Frame) => {
   const alone = isAlone(status);
   const addButton = (
     <Button look="primary" icon={Plus} disabledReason={refusal} onClick={() => setIsAdding(true)}>
-      Add a replica
+      Add replica
     </Button>
   );
   return (

@@ -4,7 +4,7 @@ type AnnouncerProps = { /** What has just changed, for screen readers; empty whi
 
 /** The one polite live region of the page. */
 export const Announcer = ({ text }: AnnouncerProps) => (
-  <div role="status" aria-live="polite" aria-label="Changes" className="sr-only">
+  <div role="status" aria-live="polite" aria-label="Cluster changes" className="sr-only">
     {text}
   </div>
 );

@@ -28,7 +28,7 @@ export const CheckList = ({ label, checks }: CheckListProps) => (
                 <span className="sr-only">{word}: </span>
                 {checkWords[check.id]}
               </span>
-              <span className="text-xs text-faint">seen by the {sides[check.side]}</span>
+              <span className="text-xs text-faint">checked by the {sides[check.side]}</span>
             </span>
             <span className="text-xs wrap-anywhere text-soft">
               <TextWithTimes text={check.detail} />

@@ -5,21 +5,21 @@ export const checkWords = {
   token: 'Join token',
   'cluster-token': 'Cluster token',
   name: 'Name',
-  'peer-url': 'Peer address',
+  'peer-url': 'Peer URL',
   voters: 'Voters',
   versions: 'Versions',
-  timers: 'Timers',
-  clock: 'Clocks',
-  'round-trip': 'Round trip',
+  timers: 'etcd timeouts',
+  clock: 'Clock skew',
+  'round-trip': 'Round-trip time',
   fsync: 'Disk speed',
-  'free-space': 'Free space',
-  'local-data': 'Own data of the host',
+  'free-space': 'Free disk space',
+  'local-data': 'Existing data on the host',
   'listen-peer': 'Peer port',
   'listen-replica': 'Replica port',
-  'dial-peer': 'From host to cluster',
-  'dial-back-peer': 'From cluster to peer port',
-  'dial-back-replica': 'From cluster to replica port',
-  queue: 'Queue',
+  'dial-peer': 'Connection from host to cluster',
+  'dial-back-peer': 'Connection from cluster to peer port',
+  'dial-back-replica': 'Connection from cluster to replica port',
+  queue: 'Join queue',
 } as const satisfies Record<CheckId, string>;
 
 const rank = { fail: 0, warn: 1, pass: 2 } as const satisfies Record<JoinCheck['verdict'], number>;
@@ -36,5 +36,5 @@ export const countChecks = (checks: readonly JoinCheck[]): string => {
     warned > 0 ? `${warned} ${warned === 1 ? 'warning' : 'warnings'}` : '',
     passed > 0 ? `${passed} passed` : '',
   ];
-  return parts.filter((part) => part !== '').join(', ') || 'nothing was checked';
+  return parts.filter((part) => part !== '').join(', ') || 'no checks were run';
 };

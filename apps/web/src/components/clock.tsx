@@ -26,6 +26,6 @@ export const ClockProvider = ({ offsetMs, children }: ClockProviderProps) => {
 /** Wall-clock milliseconds of the replica that serves the page; current to a few seconds. */
 export const useNow = (): number => {
   const now = useContext(NowContext);
-  if (now === null) throw new Error('useNow needs a ClockProvider above it');
+  if (now === null) throw new Error('useNow must be used inside a ClockProvider');
   return now;
 };

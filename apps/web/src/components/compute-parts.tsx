@@ -25,16 +25,16 @@ export const ENABLE_NODE = 'sudo quorated node enable';
 
 /** What to do on the page, where the remedy of a code names a command; a job keeps none at all. */
 const REMEDIES: Readonly<Record<string, string>> = {
-  NODE_UNREACHABLE: 'See under Hosts whether it runs and reaches the replicas.',
-  NODE_UNFIT: 'Ask for less, choose another host, or give one what it lacks.',
-  QEMU_MISSING: `Run "${ENABLE_NODE}" on that host. The command installs QEMU.`,
-  QEMU_FAILED: 'These are the words of QEMU. Correct what they name, and try again.',
-  VM_BUSY: 'Wait for the job that works on the machine, or cancel it.',
-  VM_IGNORES_STOP: 'Shut it down from its console, give it more time, or pull its plug.',
-  POOL_FULL: 'Free up space in the pool, choose another (Hosts, Storage pools), or move a VM to another pool.',
-  BACKUP_UNAUTHENTICATED: 'Choose another backup. If you trust this one, an administrator can confirm that in the restore dialog.',
-  POOL_UNUSABLE: 'See that its directory is there on that host, mounted, and writable for Quorate.',
-  IMAGE_INVALID: 'Give a qcow2, raw or ISO file that names no other file.',
+  NODE_UNREACHABLE: 'On the Nodes page, check that the node is running and can reach the replicas.',
+  NODE_UNFIT: 'Request fewer resources, choose another node or storage pool, or add capacity to a node.',
+  QEMU_MISSING: `Run "${ENABLE_NODE}" on the node to install QEMU.`,
+  QEMU_FAILED: 'QEMU reported this error. Fix the cause and try again.',
+  VM_BUSY: 'Wait for the running job on this VM to finish, or cancel the job.',
+  VM_IGNORES_STOP: 'Shut down the guest from its console, retry with a longer timeout, or power off the VM.',
+  POOL_FULL: 'Free up space in the storage pool, choose another pool, or migrate a VM to another pool.',
+  BACKUP_UNAUTHENTICATED: 'Choose another backup. If you trust this backup, an administrator can override the signature check in the restore dialog.',
+  POOL_UNUSABLE: 'Check that the directory of the storage pool exists on the node, is mounted, and is writable by Quorate.',
+  IMAGE_INVALID: 'Use a qcow2, raw or ISO file that does not refer to a backing file or any other external file.',
 };
 
 export const Code = ({ children }: { readonly children: ReactNode }) => <code className="rounded-sm bg-raised px-1 font-mono text-xs">{children}</code>;
@@ -73,7 +73,7 @@ export const NameField = (props: Pick<ComponentProps<typeof TextField>, 'value' 
     autoComplete="off"
     autoCapitalize="none"
     spellCheck={false}
-    hint="Up to 40 lower-case letters, digits and -; a letter first, no - last."
+    hint="Use up to 40 lowercase letters, digits and hyphens. Start with a letter and do not end with a hyphen."
     {...props}
   />
 );
@@ -161,7 +161,7 @@ export const JobFailure = ({ title, jobId, error: { code, message, hint }, child
       {children}
       <FailureFacts failure={{ code: code as ApiFailure['code'], message, hint: '', requestId: '' }} />
       <PageLink href={`/jobs?id=${jobId}`} className="text-soft underline underline-offset-4">
-        Show the job
+        View job
       </PageLink>
     </div>
   </Notice>
@@ -197,17 +197,17 @@ export const JobNotice = ({ jobId, doing, done, isQuiet = false }: JobNoticeProp
   );
   return (
     <Notice tone="info" icon={LoaderCircle} role="status" title={doing} actions={stop}>
-      <p className="wrap-anywhere">{cancel.isSuccess ? 'It was told to stop.' : beginSentence(progressWords(job))}</p>
+      <p className="wrap-anywhere">{cancel.isSuccess ? 'Cancellation requested.' : beginSentence(progressWords(job))}</p>
       <ProgressBar label={doing} percent={job?.progress?.percent ?? null} />
-      <ComputeFailure failure={cancel.failure} what="The job was not cancelled" />
+      <ComputeFailure failure={cancel.failure} what="Failed to cancel the job" />
     </Notice>
   );
 };
 
 const progressWords = (job: Job | undefined): string => {
-  if (job?.phase === 'retrying' && job.error) return `${job.error.message}; it is tried again`;
-  if (job?.phase === 'running') return job.progress?.words ?? 'under way';
-  return job?.waitsFor ? `waits for ${job.waitsFor}` : 'waits for its turn';
+  if (job?.phase === 'retrying' && job.error) return `${job.error.message}; retrying`;
+  if (job?.phase === 'running') return job.progress?.words ?? 'in progress';
+  return job?.waitsFor ? `waiting for ${job.waitsFor}` : 'queued';
 };
 
 /** How much of something is taken: in words, and as a bar. */

@@ -15,16 +15,16 @@ export const describeFailure = (reason: string): string => {
     case 'LEARNER_READ_ONLY':
       return 'was still a learner';
     case 'ETCD_UNAVAILABLE':
-      return 'had lost its etcd';
+      return 'lost the connection to its etcd member';
     case 'no connection':
       return 'could not be reached';
     default:
-      return 'stopped answering';
+      return 'stopped responding';
   }
 };
 
 /** Why the page went on elsewhere: "r1 stopped answering", or "as you asked". */
-export const describeLeaving = (name: string, reason: string): string => (reason === ASKED_FOR ? 'as you asked' : `${name} ${describeFailure(reason)}`);
+export const describeLeaving = (name: string, reason: string): string => (reason === ASKED_FOR ? 'you switched replicas' : `${name} ${describeFailure(reason)}`);
 
 /** `removed`: it is no member any more. `elsewhere`: it answers, at another address than that of the page. */
 export type HomeFate = { readonly kind: 'removed' } | { readonly kind: 'elsewhere'; readonly publicUrl: string };

@@ -35,7 +35,7 @@ const UnknownOutcomeNotice = ({ failure }: { readonly failure: ApiFailure }) => 
       <p className="text-soft">
         {isChecking
           ? 'The dashboard resends the change until the cluster confirms it, and the change is applied only once. Closing the dialog or opening another page does not cancel the change.'
-          : 'The change may have been applied. Check the audit log, or submit the same values again here: the change is applied only once.'}
+          : 'The change may have been applied. Check the audit log, or submit the same values again. Resubmitting does not apply the change twice.'}
       </p>
       <FailureFacts failure={failure} />
     </Notice>
@@ -55,7 +55,7 @@ type ReadFailureProps = {
 export const ReadFailure = ({ error, what, isShown = false }: ReadFailureProps) => {
   const { readObstacle } = useFrame();
   if (error === null) return null;
-  return <FailureNotice tone="warning" hint={readObstacle} failure={readFailure(error)} what={`${what} could not be read${isShown ? ' anew' : ''}`} />;
+  return <FailureNotice tone="warning" hint={readObstacle} failure={readFailure(error)} what={`${what} could not be ${isShown ? 'refreshed' : 'loaded'}`} />;
 };
 
 /** The code, which leads to all that is known of it, and the request id, for a bug report. */
@@ -66,8 +66,8 @@ export const FailureFacts = ({ failure }: { readonly failure: ApiFailure }) => (
     </DocumentLink>
     {failure.requestId !== '' && (
       <span className="inline-flex items-center gap-1">
-        request {failure.requestId}
-        <CopyButton text={failure.requestId} what="request id" />
+        Request ID {failure.requestId}
+        <CopyButton text={failure.requestId} what="request ID" />
       </span>
     )}
   </p>

@@ -28,6 +28,6 @@ export const FrameProvider = FrameContext.Provider;
 /** The frame of the page around, for parts deep below it. */
 export const useFrame = (): Frame => {
   const frame = useContext(FrameContext);
-  if (!frame) throw new Error('useFrame needs an AppFrame above it');
+  if (!frame) throw new Error('useFrame must be used inside an AppFrame');
   return frame;
 };

@@ -11,14 +11,14 @@ export const HostsLack = ({ nodes }: { readonly nodes: readonly Node[] }) => {
   const bare = nodes.filter(({ qemuVersion }) => qemuVersion === null).map(({ name }) => name);
   if (nodes.length === 0)
     return (
-      <Notice tone="info" title="Machines need a host, and there is none yet">
-        <CopyBlock label="Run VMs on a replica" hint="on the replica's host; installs QEMU" text={ENABLE_NODE} />
+      <Notice tone="info" title="This cluster has no nodes to run VMs on">
+        <CopyBlock label="Run VMs on a replica" hint="run on the replica's host to install QEMU" text={ENABLE_NODE} />
         <p>
-          Or{' '}
+          Alternatively,{' '}
           <PageLink href="/hosts?new=1" className={LINK}>
-            add another computer as a host
+            add another host as a node
           </PageLink>
-          , with one command.
+          .
         </p>
         <p>
           In the <Code>npm start</Code> lab, install QEMU with <Code>apt install --no-install-recommends qemu-system-x86 qemu-utils</Code> and start the lab
@@ -29,16 +29,16 @@ export const HostsLack = ({ nodes }: { readonly nodes: readonly Node[] }) => {
   if (bare.length > 0)
     return (
       <Notice tone="warning" title={`QEMU is not installed on ${formatList(bare)}`}>
-        <p>VMs need QEMU. This command installs QEMU and restarts Quorate.</p>
-        <CopyBlock label="Command" hint="on each of these hosts" text={ENABLE_NODE} />
+        <p>Nodes need QEMU to run VMs. This command installs QEMU and restarts Quorate.</p>
+        <CopyBlock label="Command" hint="run on each of these nodes" text={ENABLE_NODE} />
       </Notice>
     );
   return (
-    <Notice tone="warning" title="No host is ready">
+    <Notice tone="warning" title="No node is ready to run VMs">
       <p>
-        Each is away or under maintenance: see{' '}
+        All nodes are unreachable, cordoned or drained. See{' '}
         <PageLink href="/hosts" className={LINK}>
-          Hosts
+          Nodes
         </PageLink>
         .
       </p>

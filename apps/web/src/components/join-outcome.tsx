@@ -28,9 +28,9 @@ type CheckDetailsProps = { readonly name: string; readonly checks: NonNullable<J
 /** The checks of a join, folded away while nothing is wrong with them. */
 export const CheckDetails = ({ name, checks, isOpen, note }: CheckDetailsProps) => (
   <details open={isOpen ?? checks.some((check) => check.verdict === 'fail')} className="group">
-    <summary className="cursor-pointer text-sm font-medium text-soft select-none hover:text-ink">Checks: {countChecks(checks)}</summary>
+    <summary className="cursor-pointer text-sm font-medium text-soft select-none hover:text-ink">Preflight checks: {countChecks(checks)}</summary>
     <div className="flex flex-col gap-2 pt-2">
-      <CheckList label={`Checks of ${name}`} checks={checks} />
+      <CheckList label={`Preflight checks for ${name}`} checks={checks} />
       {note && <p className="text-xs text-faint">{note}</p>}
     </div>
   </details>
@@ -39,16 +39,16 @@ export const CheckDetails = ({ name, checks, isOpen, note }: CheckDetailsProps) 
 type StepLook = { readonly icon: LucideIcon; readonly color: string; readonly word: string };
 const looks = {
   done: { icon: CircleCheck, color: 'text-ok', word: 'done' },
-  active: { icon: LoaderCircle, color: 'text-accent motion-safe:animate-spin', word: 'under way' },
-  waiting: { icon: CircleDashed, color: 'text-faint', word: 'to come' },
-  failed: { icon: CircleX, color: 'text-critical', word: 'failed here' },
+  active: { icon: LoaderCircle, color: 'text-accent motion-safe:animate-spin', word: 'in progress' },
+  waiting: { icon: CircleDashed, color: 'text-faint', word: 'pending' },
+  failed: { icon: CircleX, color: 'text-critical', word: 'failed' },
 } as const satisfies Record<SagaStep['state'], StepLook>;
 
 type JoinSagaProps = { /** Name of the host. */ readonly name: string; readonly saga: SagaFacts };
 
 /** A join as a row of steps: what is done, what is under way, where it failed. */
 const JoinSaga = ({ name, saga }: JoinSagaProps) => (
-  <ol aria-label={`Steps of ${name}`} className="grid grid-cols-1 gap-x-3 gap-y-1.5 sm:grid-cols-5">
+  <ol aria-label={`Join steps for ${name}`} className="grid grid-cols-1 gap-x-3 gap-y-1.5 sm:grid-cols-5">
     {sagaSteps(saga).map(({ label, note, state }) => {
       const { icon: Icon, color, word } = looks[state];
       return (

@@ -41,7 +41,7 @@ const OnItsWay = () => {
       {isLate && (
         <p className="flex items-center gap-2 rounded-lg border border-line bg-raised px-4 py-2.5 font-medium shadow-panel">
           <LoaderCircle aria-hidden className="size-4 shrink-0 text-accent motion-safe:animate-spin" />
-          One moment: this part of the page is on its way.
+          Loading…
         </p>
       )}
     </div>

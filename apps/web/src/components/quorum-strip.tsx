@@ -9,7 +9,7 @@ export const QuorumStrip = ({ quorum }: { readonly quorum: QuorumReport }) => (
       <span className="whitespace-normal">{capitalise(quorum.words)}</span>
     </ToneMark>
     <span className="text-soft tabular-nums">
-      {quorum.reachable} of {formatPlural(quorum.voters, 'voter')} in contact, {quorum.needed} needed to write
+      {quorum.reachable} of {formatPlural(quorum.voters, 'voter')} reachable, {quorum.needed} required for quorum
     </span>
   </p>
 );

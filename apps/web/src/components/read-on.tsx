@@ -34,7 +34,7 @@ export const SearchHalted = ({ onGoOn, children }: { readonly onGoOn: () => void
   <div className="flex flex-wrap items-center gap-3 text-sm text-soft">
     <span role="status">{children}</span>
     <Button size="small" onClick={onGoOn}>
-      Search the rest
+      Continue searching
     </Button>
   </div>
 );

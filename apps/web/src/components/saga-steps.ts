@@ -9,11 +9,11 @@ const order: readonly JoinPhase[] = ['reserved', 'checked', 'learner-added', 'st
 
 /** Each step ends when the phase `until` is reached. */
 const steps = [
-  { label: 'Checks', note: 'both sides, nothing is spent', until: 'checked' },
-  { label: 'Admission', note: 'the token is spent, a learner added', until: 'learner-added' },
+  { label: 'Preflight checks', note: 'the host and the cluster are checked', until: 'checked' },
+  { label: 'Admission', note: 'the token is used and a learner is added', until: 'learner-added' },
   { label: 'Start', note: 'etcd starts on the host', until: 'started' },
-  { label: 'Copy', note: 'the learner copies the data', until: 'promoted' },
-  { label: 'Voter', note: 'it votes, and counts for the quorum', until: 'promoted' },
+  { label: 'Replication', note: 'the learner receives the cluster data', until: 'promoted' },
+  { label: 'Voter', note: 'the replica counts toward quorum', until: 'promoted' },
 ] as const satisfies readonly { readonly label: string; readonly note: string; readonly until: JoinPhase }[];
 
 export type SagaFacts = Pick<JoinProgress, 'phase' | 'checks' | 'standby'> & {
@@ -29,6 +29,6 @@ export const sagaSteps = ({ phase, checks, standby, isOver = false }: SagaFacts)
   return steps.map(({ label, note }, index) => {
     const isOpen = firstOpen !== -1 && index >= firstOpen;
     const state = !isOpen ? 'done' : index > firstOpen ? 'waiting' : hasFailed ? 'failed' : 'active';
-    return standby && label === 'Voter' ? { label: 'Standby', note: 'it serves, and has no vote', state } : { label, note, state };
+    return standby && label === 'Voter' ? { label: 'Standby', note: 'the replica serves requests but does not vote', state } : { label, note, state };
   });
 };

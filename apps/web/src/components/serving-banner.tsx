@@ -26,8 +26,8 @@ export const ServingBanner = ({ serving, home, fate, onReturn, onDismiss }: Serv
   const { left } = serving;
   if (serving.phase === 'unreachable') {
     return (
-      <Notice tone="critical" role="alert" title="No replica answers">
-        <p>The page shows what it knew last and keeps trying. It goes on by itself as soon as one of these answers.</p>
+      <Notice tone="critical" role="alert" title="No replica is responding">
+        <p>The dashboard shows the last known state. It reconnects automatically as soon as one of these replicas responds.</p>
         <EndpointList endpoints={serving.endpoints} />
       </Notice>
     );
@@ -45,7 +45,7 @@ export const ServingBanner = ({ serving, home, fate, onReturn, onDismiss }: Serv
       icon={ArrowLeftRight}
       title={
         fate?.kind === 'removed' ? (
-          `${homeName} was removed: this page goes on at ${now}`
+          `${homeName} was removed from the cluster. The dashboard is now served by ${now}.`
         ) : (
           <>
             {serving.url === home ? `Served by ${now} again` : `Now served by ${now}`} – {describeLeaving(before, left.reason)} at{' '}
@@ -57,7 +57,7 @@ export const ServingBanner = ({ serving, home, fate, onReturn, onDismiss }: Serv
         <>
           {onReturn && (
             <Button size="small" icon={Undo2} onClick={onReturn}>
-              Use {homeName} again
+              Switch back to {homeName} {''}
             </Button>
           )}
           <IconButton icon={X} label="Dismiss" onClick={onDismiss} />
@@ -66,18 +66,18 @@ export const ServingBanner = ({ serving, home, fate, onReturn, onDismiss }: Serv
     >
       {onReturn && (
         <p>
-          {homeName} is back. Nothing is lost by staying with {now}.
+          {homeName} is available again. You can also keep using {now}.
         </p>
       )}
       {!onReturn && serving.url !== home && (
         <p>
-          {fate?.kind === 'removed' && 'The address in your browser will not answer any more. '}
+          {fate?.kind === 'removed' && "The URL in your browser's address bar no longer works. "}
           {fate?.kind === 'elsewhere' ? (
             <>
-              {homeName} answers at another address now: <ReplicaLink publicUrl={fate.publicUrl}>go there</ReplicaLink>
+              {homeName} has a new address: <ReplicaLink publicUrl={fate.publicUrl}>open its dashboard</ReplicaLink>
             </>
           ) : (
-            <ReplicaLink publicUrl={serving.url}>Go on at {now}</ReplicaLink>
+            <ReplicaLink publicUrl={serving.url}>Open the dashboard on {now}</ReplicaLink>
           )}
           . You stay signed in.
         </p>

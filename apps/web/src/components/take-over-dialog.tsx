@@ -11,21 +11,21 @@ export const TakeOverDialog = ({ refusal, onClose }: { readonly refusal: string 
   const change = useChange({ run: (input: Record<string, never>, once) => cluster.takeOver.mutate(input, once) });
   return (
     <ConfirmDialog
-      title="Does this cluster take the place of the other one?"
+      title="Take over from the original cluster?"
       name="take over"
       verb="Take over"
       icon={Power}
       refusal={refusal}
       busy={change.isPending}
       failure={change.failure}
-      what="It is held as before"
+      what="Failed to take over. The cluster is still suspended."
       onConfirm={() => change.mutate({}, { onSuccess: onClose })}
       onClose={onClose}
     >
       <ul aria-label="What will happen" className="flex list-disc flex-col gap-1 pl-5">
-        <li>Jobs that wait are run, and schedules fire; what they missed is made up for as after an outage.</li>
-        <li>Requests, signs of life and copies in the object store begin, in a folder of this cluster alone.</li>
-        <li>The other cluster is not told. See first that it is off for good: else both do the same work.</li>
+        <li>Queued jobs start and schedules resume. Missed scheduled runs are handled the same way as after an outage.</li>
+        <li>Outgoing requests, alerts, heartbeats and uploads to the object store resume. Uploads use a separate folder for this cluster.</li>
+        <li>The original cluster is not notified. Make sure that it is permanently shut down, or both clusters will run the same jobs.</li>
       </ul>
     </ConfirmDialog>
   );

@@ -39,9 +39,9 @@ export const useUpload = (file: File | null, onChange: () => unknown) => {
       present.current.stop = new AbortController();
       const { signal } = present.current.stop;
       const sizeBytes = file.size;
-      const sha256 = await sumOf(file, signal, (percent) => setProgress({ doing: 'Reading it, for its SHA-256', percent }));
+      const sha256 = await sumOf(file, signal, (percent) => setProgress({ doing: 'Computing the SHA-256 checksum', percent }));
       const sent = (bytes: number) =>
-        setProgress(bytes < sizeBytes ? { doing: 'Sending it', percent: (100 * bytes) / sizeBytes } : { doing: 'Other replicas copy it', percent: null });
+        setProgress(bytes < sizeBytes ? { doing: 'Uploading', percent: (100 * bytes) / sizeBytes } : { doing: 'Copying the file to the other replicas', percent: null });
       await putFile({
         begin: () => files.upload.mutate({ name, sizeBytes, sha256 }, { signal }),
         send: (path, offset) => {
@@ -64,6 +64,6 @@ export const UploadProgress = ({ doing, percent }: Progress) => (
     <p role="status" className="text-soft">
       {doing}
     </p>
-    <ProgressBar label="Progress of the upload" percent={percent} />
+    <ProgressBar label="Upload progress" percent={percent} />
   </div>
 );

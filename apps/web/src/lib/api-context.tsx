@@ -42,7 +42,7 @@ export const ApiProvider = ({ client, onFailure, status, children }: ApiProvider
 
 const useClient = (): Api => {
   const client = useContext(ApiContext);
-  if (!client) throw new Error('this needs an ApiProvider above it');
+  if (!client) throw new Error('API hooks must be used inside an ApiProvider');
   return client;
 };
 

@@ -29,14 +29,14 @@ const describe = (error: AppError): ApiFailure => {
 /** Not an answer of a daemon: of something in between, or a defect here. */
 const foreign = (message: string | null): ApiFailure => ({
   code: 'UNKNOWN',
-  message: message ?? 'The answer is not one of Quorate.',
-  hint: 'Look for a proxy between the browser and the replica; if there is none, reload the page, it may be of another version.',
+  message: message ?? 'The response did not come from the Quorate API.',
+  hint: 'Check any proxy between your browser and the replica. If there is no proxy, reload the page, because the replica may have been upgraded.',
   requestId: '',
 });
 
 /** Where the remedy of the code speaks to somebody at a command line. */
 const hintOf = (code: ErrorCode): string | null => {
-  if (code === 'DAEMON_UNREACHABLE') return 'The page keeps trying. Check that quorated runs on the hosts, and the network between here and there.';
+  if (code === 'DAEMON_UNREACHABLE') return 'The dashboard keeps retrying. Check that quorated is running on the replicas and that your browser can reach them.';
   if (code === 'UNAUTHENTICATED') return 'Sign in again.';
   return null;
 };

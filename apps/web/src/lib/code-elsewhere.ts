@@ -29,7 +29,7 @@ const fetchAny = (path: string, homes: readonly string[]): Promise<string> => {
   return Promise.any(
     homes.map(async (home) => {
       const answer = await fetch(home + path.slice(1), { credentials: 'omit', signal });
-      if (!answer.ok) throw new Error(`${home} has no ${path}`);
+      if (!answer.ok) throw new Error(`failed to fetch ${path} from ${home}`);
       return answer.text();
     }),
   );

@@ -1,10 +1,10 @@
 /** Advice for a change that returned a secret after its dialog had been closed, so that the secret was never shown. */
 
-const NEW_RECOVERY_CODES = 'The recovery codes could not be shown. Create new recovery codes on the page “Sign-in security”.';
+const NEW_RECOVERY_CODES = 'The recovery codes could not be shown. Create new recovery codes on the Account page.';
 
 const ADVICE: Readonly<Record<string, string>> = {
   'access.tokens.create': 'The API token could not be shown. Revoke the token and create a new one.',
-  'access.users.create': 'A generated password could not be shown. Reset the password of the user to get a new one.',
+  'access.users.create': "The generated password could not be shown. Reset the user's password to get a new password.",
   'access.users.resetPassword': 'The new password could not be shown. Reset the password again.',
   'account.confirmSecondFactor': NEW_RECOVERY_CODES,
   'account.newRecoveryCodes': NEW_RECOVERY_CODES,

@@ -19,7 +19,7 @@ const tabs = [
 
 /** Users, API tokens and sessions. */
 export const AccessRoute = () => (
-  <AppFrame title="Access" description="Who may do what: people, programs, and where they are signed in.">
+  <AppFrame title="Access control" description="Manage users, roles, API tokens and active sessions.">
     {(frame) => <Access frame={frame} />}
   </AppFrame>
 );
@@ -36,7 +36,7 @@ const Access = ({ frame }: { readonly frame: Frame }) => {
   }));
   return (
     <>
-      <PageTabs label="Access" tabs={links} />
+      <PageTabs label="Access control" tabs={links} />
       <current.Part {...frame} />
       {address.has('removed') && (
         <removedUsers.Part onClose={() => changeAddress({ removed: null })} onDone={(search) => changeAddress({ removed: null, search })} />

@@ -5,7 +5,7 @@ import { AppFrame } from '../app-frame';
 
 /** The reader's own password, second factor and sessions. */
 export const AccountRoute = () => (
-  <AppFrame title="Sign-in security" description="What protects your own account.">
+  <AppFrame title="Account" description="Manage your password, two-factor authentication (2FA), passkeys and sessions.">
     {({ refusal }) => <AccountPage refusal={refusal} />}
   </AppFrame>
 );

@@ -22,8 +22,8 @@ export const BackupsRoute = () => {
 /** Whether one could restore now, and from what. */
 const Snapshots = () => (
   <AppFrame
-    title="Backups"
-    description="Snapshots of the whole state, each restored in a throwaway etcd to prove that it brings everything back."
+    title="Cluster backups"
+    description="Backups of the cluster state (etcd snapshots), verified by a test restore. They do not include VM disks."
     actions={({ refusalFor }) => (
       <>
         <Button icon={Upload} disabledReason={refusalFor('admin')} onClick={() => navigate('/backups?import=1')}>

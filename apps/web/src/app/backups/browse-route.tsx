@@ -10,7 +10,7 @@ const restoreDialog = createLazyDialog(() => import('../../features/record-resto
 export const BrowseRoute = () => {
   usePreloadDialogs(restoreDialog);
   return (
-    <AppFrame title="Browse a snapshot" description="What lies in it, what has changed since, and which snapshot still has what is gone.">
+    <AppFrame title="Browse a cluster backup" description="Inspect the records in a backup, compare them with the current state, and find deleted records.">
       {() => <BrowseView restore={restoreDialog.Part} />}
     </AppFrame>
   );

@@ -5,7 +5,7 @@ import { AppFrame } from '../app-frame';
 
 /** Every certificate with the time it has left. */
 export const CertificatesRoute = () => (
-  <AppFrame title="Certificates" description="What replicas and clients trust, how long it lasts, and who renews it.">
+  <AppFrame title="Certificates" description="View the cluster's TLS certificates, their expiry dates and how they are renewed.">
     {() => <CertificatesPage />}
   </AppFrame>
 );

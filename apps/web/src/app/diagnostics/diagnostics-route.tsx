@@ -13,7 +13,7 @@ const trends = createLazyPart(async () => (await import('../../features/metrics/
 
 /** A look into the host of each replica. */
 export const DiagnosticsRoute = () => (
-  <AppFrame title="Diagnostics" description="How the host of each replica is now and was over weeks, and what it writes to its log.">
+  <AppFrame title="Diagnostics" description="View the resource usage, metrics history and logs of each replica.">
     {() => <DiagnosticsPage />}
   </AppFrame>
 );
@@ -22,8 +22,8 @@ const DiagnosticsPage = () => {
   const isTrends = useSearchParams().get('tab') === 'trends';
   usePreload(trends);
   const tabs = [
-    { href: '/diagnostics', label: 'Now', isCurrent: !isTrends },
-    { href: '/diagnostics?tab=trends', label: 'Over time', isCurrent: isTrends },
+    { href: '/diagnostics', label: 'Status and logs', isCurrent: !isTrends },
+    { href: '/diagnostics?tab=trends', label: 'Metrics history', isCurrent: isTrends },
   ];
   return (
     <>

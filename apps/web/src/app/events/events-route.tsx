@@ -13,12 +13,12 @@ import { AppFrame } from '../app-frame';
 const tabs = [
   { tab: null, href: '/events', label: 'Events' },
   { tab: 'timeline', href: '/events?tab=timeline', label: 'Timeline' },
-  { tab: 'audit', href: '/events?tab=audit', label: 'Audit' },
+  { tab: 'audit', href: '/events?tab=audit', label: 'Audit log' },
 ] as const;
 
 /** What happened, and who asked for it. */
 export const EventsRoute = () => (
-  <AppFrame title="Events and audit" description="What happened to the cluster, who led it when, and who asked for each change.">
+  <AppFrame title="Events" description="View cluster events, the history of leader changes, and the audit log.">
     {(frame) => <EventsPage frame={frame} />}
   </AppFrame>
 );
@@ -28,7 +28,7 @@ const EventsPage = ({ frame }: { readonly frame: Frame }) => {
   const tab = tabs.find((one) => one.tab === asked)?.tab ?? null;
   return (
     <>
-      <PageTabs label="Events and audit" tabs={tabs.map(({ href, label, tab: own }) => ({ href, label, isCurrent: own === tab }))} />
+      <PageTabs label="Events" tabs={tabs.map(({ href, label, tab: own }) => ({ href, label, isCurrent: own === tab }))} />
       {tab === null && <EventLogPanel />}
       {tab === 'timeline' && <TimelinePanel />}
       {tab === 'audit' && (roleAllows(frame.reader.role, 'operator') ? <AuditPanel /> : <AuditRefusal frame={frame} />)}
@@ -37,10 +37,9 @@ const EventsPage = ({ frame }: { readonly frame: Frame }) => {
 };
 
 const AuditRefusal = ({ frame }: { readonly frame: Frame }) => (
-  <Notice tone="info" title="The audit log is for operators and administrators">
+  <Notice tone="info" title="The audit log requires the operator or admin role">
     <p>
-      Your role is {frame.reader.role}. The log tells who changed what and from which address, so it is not open to everybody. An administrator can give you the
-      role of an operator on the page Access.
+      Your role is {frame.reader.role}. The audit log shows who made each change and from which IP address, so access is restricted. An administrator can change your role on the Access control page.
     </p>
   </Notice>
 );

@@ -24,10 +24,10 @@ const tabs = [
 export const JobsRoute = () => (
   <AppFrame
     title="Jobs"
-    description="Work that the cluster does for you: each job is kept by a majority and runs on whichever replica is free."
+    description="Background jobs are stored in the replicated queue and run on any available worker."
     actions={(frame) => (
       <Button look="primary" icon={Plus} disabledReason={frame.refusalFor('operator')} onClick={() => navigate('/jobs?new=1')}>
-        New job
+        Create job
       </Button>
     )}
   >

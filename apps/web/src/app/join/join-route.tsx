@@ -13,7 +13,7 @@ import { AppFrame } from '../app-frame';
 
 /** Invitations, tokens, and the joins under way. */
 export const JoinRoute = () => (
-  <AppFrame title="Join" description="Bring new hosts into the cluster, and see who came with which token.">
+  <AppFrame title="Add replica" description="Join a new host to the cluster as a replica, and manage join tokens.">
     {(frame) => <Join {...frame} />}
   </AppFrame>
 );

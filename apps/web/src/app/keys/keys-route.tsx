@@ -5,7 +5,7 @@ import { AppFrame } from '../app-frame';
 
 /** Keys and values of one's own. */
 export const KeysRoute = () => (
-  <AppFrame title="Keys and values" description="Small facts that your programs agree on, as who is the master of a database.">
+  <AppFrame title="Key-value store" description="Store small, strongly consistent values for your applications, such as the address of a primary database.">
     {() => <KeysPanel />}
   </AppFrame>
 );

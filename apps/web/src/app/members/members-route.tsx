@@ -15,11 +15,11 @@ import { AppFrame } from '../app-frame';
 /** Voters and learners with all figures and what can be done with them. */
 export const MembersRoute = () => (
   <AppFrame
-    title="Members"
-    description="Who votes, who is still copying, and what can be done with each."
+    title="Replicas"
+    description="The replicas that form the control plane, with the role and state of their etcd members."
     actions={(frame) => (
       <Button look="primary" icon={Plus} disabledReason={frame.refusalFor('admission')} onClick={() => navigate('/join')}>
-        Add a replica
+        Add replica
       </Button>
     )}
   >

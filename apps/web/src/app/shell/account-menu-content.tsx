@@ -16,7 +16,7 @@ const zoneSegments = [
 
 const themeSegments = [
   { value: 'light', label: 'Light', icon: Sun },
-  { value: 'system', label: 'As the system', icon: Monitor },
+  { value: 'system', label: 'System', icon: Monitor },
   { value: 'dark', label: 'Dark', icon: Moon },
 ] as const satisfies readonly Segment<Theme>[];
 
@@ -34,7 +34,7 @@ export const AccountMenuContent = ({ onLeave }: { readonly onLeave: () => void }
           <span className="text-xs text-soft">{reader.role}</span>
         </div>
         <div className="flex items-center justify-between gap-3">
-          <span className="text-soft">Times</span>
+          <span className="text-soft">Time zone</span>
           <Segmented label="Time zone" segments={zoneSegments} value={zone} onChange={timeZonePreference.write} />
         </div>
         <div className="flex items-center justify-between gap-3">
@@ -45,7 +45,7 @@ export const AccountMenuContent = ({ onLeave }: { readonly onLeave: () => void }
       <div className="flex flex-col gap-2 border-t border-line p-4">
         <PageLink href="/account" onClick={onLeave} className="flex items-center gap-2 font-medium text-accent underline-offset-4 hover:underline">
           <UserCog aria-hidden className="size-4" />
-          Sign-in security
+          Account settings
         </PageLink>
         <Button icon={LogOut} onClick={() => void session.end(false).catch(() => undefined)}>
           Sign out

@@ -24,9 +24,9 @@ export const ClusterFailure = ({ failure, onRetry }: ClusterFailureProps) => {
       <FailureFacts failure={failure} />
       <div className="flex items-center gap-3">
         <Button icon={RotateCw} onClick={onRetry}>
-          Try now
+          Retry now
         </Button>
-        <span className="text-xs text-faint">Tried again every 5 s.</span>
+        <span className="text-xs text-faint">The dashboard retries every 5 seconds.</span>
       </div>
     </div>
   );
@@ -39,12 +39,12 @@ const titleOf = (failure: ApiFailure): string => {
     case 'STOPPING':
       return 'This replica is stopping';
     case 'NO_QUORUM':
-      return 'No quorum';
+      return 'The cluster has lost quorum';
     case 'NO_LEADER':
-      return 'An election is in progress';
+      return 'A leader election is in progress';
     case 'DAEMON_UNREACHABLE':
-      return 'This replica does not answer';
+      return 'This replica is not responding';
     default:
-      return 'The cluster cannot be shown';
+      return 'Failed to load the cluster status';
   }
 };

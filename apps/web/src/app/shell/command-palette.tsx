@@ -66,8 +66,8 @@ export const CommandPalette = ({ commands, things, text, onText, note, onClose }
                 aria-controls={`${id}-list`}
                 aria-activedescendant={current ? `${id}-${found.indexOf(current)}` : undefined}
                 aria-autocomplete="list"
-                aria-label="Find a page, an action, or anything by its name"
-                placeholder="Find a page, an action, or anything by its name"
+                aria-label="Search pages, actions, resources and documentation"
+                placeholder="Search pages, actions, resources and documentation"
                 value={text}
                 onChange={(event) => {
                   onText(event.target.value);
@@ -80,13 +80,13 @@ export const CommandPalette = ({ commands, things, text, onText, note, onClose }
                 className="h-12 min-w-0 grow bg-transparent text-base outline-none placeholder:text-faint"
               />
             </div>
-            <div id={`${id}-list`} role="listbox" aria-label="Found" className="min-h-0 overflow-y-auto p-1.5">
+            <div id={`${id}-list`} role="listbox" aria-label="Search results" className="min-h-0 overflow-y-auto p-1.5">
               {found.map((command, at) => (
                 <PaletteOption key={command.id} id={`${id}-${at}`} command={command} isMarked={command === current} onRun={() => run(command)} />
               ))}
             </div>
             <p role="status" className="px-4 pb-3 text-xs text-soft empty:hidden">
-              {note ?? (found.length === 0 ? 'Nothing is called that.' : null)}
+              {note ?? (found.length === 0 ? 'No results.' : null)}
             </p>
           </Base.Popup>
         </Base.Viewport>

@@ -44,7 +44,7 @@ export const Commands = ({ members }: { readonly members: readonly Member[] }) =
         className="flex h-8 items-center gap-2 rounded-md border border-line bg-surface px-2.5 text-soft hover:bg-raised hover:text-ink"
       >
         <Search aria-hidden className="size-4 shrink-0" />
-        <span className="max-sm:sr-only">Find</span>
+        <span className="max-sm:sr-only">Search</span>
         <kbd className="rounded-sm border border-line bg-raised px-1 font-mono text-xs max-lg:hidden">Ctrl K</kbd>
       </button>
       {open === 'palette' && <palette.Part members={members} onHelp={() => setOpen('help')} onClose={close} />}

@@ -14,7 +14,7 @@ type ConnectionMarkProps = {
 
 /** Whether what is on the page is live, in words with an icon. */
 export const ConnectionMark = ({ connection, isAnswering, isUnreachable, hasQuorum }: ConnectionMarkProps) => (
-  <span role="status" aria-label="Live stream">
+  <span role="status" aria-label="Live updates">
     {markOf(isUnreachable ? 'lost' : connection.phase, isAnswering && !isUnreachable, hasQuorum)}
   </span>
 );
@@ -42,7 +42,7 @@ const markOf = (phase: Connection['phase'], isAnswering: boolean, hasQuorum: boo
     case 'lost':
       return (
         <ToneMark pill tone={isAnswering ? 'warning' : 'critical'} icon={isAnswering ? RefreshCw : Unplug}>
-          {isAnswering ? 'Stream lost, polling' : 'Lost'}
+          {isAnswering ? 'Live updates lost, polling' : 'Disconnected'}
         </ToneMark>
       );
   }

@@ -17,14 +17,14 @@ export const describeChanges = (before: ClusterStatus, after: ClusterStatus): st
 };
 
 const describeMember = (before: Member | undefined, after: Member): string[] => {
-  if (!before) return [`${memberLabel(after)} was added as ${after.role}.`];
+  if (!before) return [`${memberLabel(after)} was added as a ${after.role}.`];
   const lines: string[] = [];
-  if (before.role !== after.role) lines.push(`${memberLabel(after)} is a ${after.role} now.`);
-  if (before.phase !== after.phase) lines.push(`${memberLabel(after)} is ${phaseLooks[after.phase].words.toLowerCase()} now.`);
+  if (before.role !== after.role) lines.push(`${memberLabel(after)} is now a ${after.role}.`);
+  if (before.phase !== after.phase) lines.push(`${memberLabel(after)} is now ${phaseLooks[after.phase].words.toLowerCase()}.`);
   return lines;
 };
 
 const describeLeader = (status: ClusterStatus): string => {
   const leader = status.members.find((member) => member.id === status.leaderId);
-  return leader ? `${memberLabel(leader)} is the leader now.` : 'There is no leader now.';
+  return leader ? `${memberLabel(leader)} is now the leader.` : 'The cluster has no leader.';
 };

@@ -19,10 +19,10 @@ export const NavRail = ({ path, status }: NavRailProps) => (
     <NavList path={path} />
     {status && (
       <dl className="mt-auto flex flex-col gap-0.5 px-2.5 text-xs">
-        <dt className="text-faint">Cluster</dt>
+        <dt className="text-faint">Cluster ID</dt>
         <dd className="flex items-center gap-0.5 font-mono">
           <span title={status.clusterId}>{formatShortId(status.clusterId)}</span>
-          <CopyButton text={status.clusterId} what="cluster id" />
+          <CopyButton text={status.clusterId} what="cluster ID" />
         </dd>
       </dl>
     )}

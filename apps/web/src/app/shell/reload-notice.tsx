@@ -25,17 +25,17 @@ export const ReloadNotice = ({ status }: { readonly status: ClusterStatus }) => 
     <Notice
       tone="info"
       role="status"
-      title={`${text} ${names.length === 1 ? 'is' : 'are'} new since this page was loaded`}
+      title={`${text} joined the cluster after you opened the dashboard`}
       actions={
         <>
           <Button size="small" icon={RotateCw} onClick={() => location.reload()}>
-            Load again
+            Reload
           </Button>
           <IconButton icon={X} label="Dismiss" onClick={() => setDismissed(text)} />
         </>
       }
     >
-      <p>Load it again, so that it can go on there when {status.servedBy.name} dies. You stay signed in.</p>
+      <p>Reload the page so that the dashboard can fail over to new replicas if {status.servedBy.name} fails. You stay signed in.</p>
     </Notice>
   );
 };

@@ -4,8 +4,8 @@ import { routes } from '../routes';
 export type Shortcut = { readonly keys: readonly string[]; readonly what: string };
 
 export const shortcuts: readonly Shortcut[] = [
-  { keys: ['Ctrl K', '⌘ K'], what: 'Command palette' },
-  { keys: ['?'], what: 'This help' },
+  { keys: ['Ctrl K', '⌘ K'], what: 'Search (command palette)' },
+  { keys: ['?'], what: 'Show keyboard shortcuts' },
   ...routes.map((route) => ({ keys: [`g ${route.key}`], what: route.label })),
 ];
 

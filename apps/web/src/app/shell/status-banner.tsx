@@ -13,11 +13,11 @@ import { Notice } from '../../ui/notice';
 
 /** What to expect while all replicas change over, on every page. */
 export const RestoreBanner = () => (
-  <Notice tone="info" role="status" title="A restore of the whole cluster is under way">
+  <Notice tone="info" role="status" title="A cluster restore is in progress">
     <p>
-      The replicas restart with the other data. Nothing can be written for some seconds, and this page may ask you to sign in again; it goes on by itself.{' '}
+      The replicas are restarting with the restored data. The cluster is read-only for a few seconds, and you may need to sign in again. The dashboard reconnects automatically.{' '}
       <PageLink href="/backups" className="font-medium text-accent underline underline-offset-4">
-        See how far it is
+        View progress
       </PageLink>
     </p>
   </Notice>
@@ -39,7 +39,7 @@ export const QuorumBanner = ({ status }: { readonly status: ClusterStatus }) => 
       </Notice>
     );
   return (
-    <Notice tone="critical" role="alert" title="No quorum: every write is refused">
+    <Notice tone="critical" role="alert" title="Quorum lost: the cluster is read-only">
       <p>
         {formatPlural(reachable, 'voter')} of {voters} can be reached and {needed} are needed. This page shows what {status.servedBy.name} knows; reads may be
         old.{' '}
@@ -75,13 +75,13 @@ export const StaleBanner = ({ status, failure }: StaleBannerProps) => {
       role="alert"
       title={
         <>
-          Not current: as of <TimeText at={status.observedAt} />
+          The displayed data is out of date. Last update: <TimeText at={status.observedAt} />
         </>
       }
     >
       <p>
-        {failure ? `${failure.message} ${failure.hint}` : `${status.servedBy.name} has stopped sending.`} The page keeps trying.
-        {others.length > 0 && ' The same page is on: '}
+        {failure ? `${failure.message} ${failure.hint}` : `${status.servedBy.name} has stopped sending updates.`} The dashboard keeps retrying.
+        {others.length > 0 && ' You can also open the dashboard on another replica: '}
         {others.map((member, index) => (
           <span key={member.id}>
             {index > 0 && ', '}

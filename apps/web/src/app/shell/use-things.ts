@@ -32,7 +32,7 @@ const word = encodeURIComponent;
 
 const KINDS: readonly Kind[] = [
   {
-    group: 'Machines',
+    group: 'VMs',
     icon: Monitor,
     list: '/machines?',
     find: (api, ...ask) => api.vms.list.query(...ask).then((page) => ({ ...page, things: page.vms.map(({ name }) => [name, `/machines?name=${name}`]) })),
@@ -46,7 +46,7 @@ const KINDS: readonly Kind[] = [
       api.access.users.list.query(...ask).then((page) => ({ ...page, things: page.users.map(({ userName, id }) => [userName, `/access?user=${word(id)}`]) })),
   },
   {
-    group: 'Snapshots',
+    group: 'Cluster backups',
     icon: Archive,
     list: '/backups?',
     find: (api, ...ask) =>
@@ -128,9 +128,9 @@ export const useThings = (text: string, role: Role): { readonly things: readonly
   const pending = answers.findIndex(({ isPending }) => isPending);
   const things = kinds.slice(0, pending === -1 ? undefined : pending).flatMap(({ group, icon, list }, at) => {
     const { things: all = [], nextCursor = null } = answers[at]?.data ?? {};
-    const more = nextCursor !== null || all.length > SHOWN ? [[`Search all for “${search}”`, `${list}search=${word(search)}`] as const] : [];
+    const more = nextCursor !== null || all.length > SHOWN ? [[`Show all results for “${search}”`, `${list}search=${word(search)}`] as const] : [];
     return [...all.slice(0, SHOWN), ...more].map(([label, address], place) => ({ id: `${group} ${place}`, group, icon, label, run: () => navigate(address) }));
   });
   const failed = kinds.filter((_, at) => answers[at]?.isError).map(({ group }) => group);
-  return { things, note: pending !== -1 ? 'Searching…' : failed.length > 0 ? `Could not be searched now: ${formatList(failed)}.` : null };
+  return { things, note: pending !== -1 ? 'Searching…' : failed.length > 0 ? `Search is currently unavailable for: ${formatList(failed)}.` : null };
 };

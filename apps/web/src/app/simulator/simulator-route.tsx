@@ -5,7 +5,7 @@ import { AppFrame } from '../app-frame';
 
 /** What would be left without some replicas or links, before anybody turns them off. */
 export const SimulatorRoute = () => (
-  <AppFrame title="Simulator" description="Turn replicas and links down in thought and see what survives. Nothing here touches the cluster.">
+  <AppFrame title="Failure simulator" description="Simulate replica and network failures to see whether the cluster would keep quorum. The real cluster is not affected.">
     {({ status }) => <SimulatorPage status={status} />}
   </AppFrame>
 );

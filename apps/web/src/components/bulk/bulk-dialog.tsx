@@ -34,7 +34,7 @@ export const BulkDialog = <Item,>(props: BulkDialogProps<Item>) => {
         title={`${deed}?`}
         name={action.word}
         verb={deed}
-        wayOut="Leave them"
+        wayOut="Go back"
         icon={action.icon}
         look={action.isHarmless ? 'primary' : 'danger'}
         refusal={refusal}
@@ -45,7 +45,7 @@ export const BulkDialog = <Item,>(props: BulkDialogProps<Item>) => {
         onClose={onClose}
       >
         <p>{action.consequence}</p>
-        <Names label="Meant" rows={items.map((item) => ({ key: keyOf(item), name: nameOf(item) }))} />
+        <Names label="Selected items" rows={items.map((item) => ({ key: keyOf(item), name: nameOf(item) }))} />
       </ConfirmDialog>
     );
   const problems = items.flatMap((item) => {
@@ -64,7 +64,7 @@ export const BulkDialog = <Item,>(props: BulkDialogProps<Item>) => {
       [
         done < items.length && (
           <Button key="again" disabledReason={refusal} onClick={start}>
-            Try the rest again
+            Retry remaining
           </Button>
         ),
         <Button key="main" look="primary" onClick={onClose}>
@@ -77,11 +77,11 @@ export const BulkDialog = <Item,>(props: BulkDialogProps<Item>) => {
       {phase === 'running' ? (
         <>
           <ProgressBar label={deed} percent={(outcomes.size / items.length) * 100} />
-          <p className="text-soft tabular-nums">{sum}. Keep this page open until it is through.</p>
+          <p className="text-soft tabular-nums">{sum}. Keep this page open until all items are processed.</p>
         </>
       ) : (
         <Notice tone={done === items.length ? 'ok' : 'warning'} role="alert" title={sum}>
-          {untried > 0 && <p>Stopped: {formatCount(untried)} not tried.</p>}
+          {untried > 0 && <p>Stopped. Items not processed: {formatCount(untried)} {''}</p>}
         </Notice>
       )}
       {PROBLEM_GROUPS.map(({ outcome, label }) => {

@@ -7,10 +7,10 @@ import { TextArea } from '../../ui/text-area';
 import { TextField } from '../../ui/text-field';
 import { type DraftProblems, type JobDraft, KIND_EXAMPLES, OTHER_KIND, withKind } from './job-draft';
 
-const kindOptions = [...Object.keys(KIND_EXAMPLES).map((kind) => ({ value: kind, label: kind })), { value: OTHER_KIND, label: 'Another kind…' }];
+const kindOptions = [...Object.keys(KIND_EXAMPLES).map((kind) => ({ value: kind, label: kind })), { value: OTHER_KIND, label: 'Custom kind…' }];
 const priorityOptions = Array.from({ length: 10 }, (_, priority) => ({
   value: String(priority),
-  label: `${priority}${{ 0: ' (first)', 5: ' (usual)', 9: ' (last)' }[priority] ?? ''}`,
+  label: `${priority}${{ 0: ' (highest)', 5: ' (default)', 9: ' (lowest)' }[priority] ?? ''}`,
 }));
 
 type JobDraftFieldsProps = {
@@ -41,7 +41,7 @@ export const JobDraftFields = ({ draft, onDraft, problems, replicas, withDelay }
           />
           {draft.choice === OTHER_KIND && (
             <TextField
-              label="Name of the kind"
+              label="Custom kind"
               mono
               placeholder="mail.send"
               autoCapitalize="none"
@@ -54,12 +54,12 @@ export const JobDraftFields = ({ draft, onDraft, problems, replicas, withDelay }
             />
           )}
         </div>
-        <p className="text-xs text-soft">{KIND_EXAMPLES[draft.choice]?.meaning ?? 'A program of yours claims it and does it: a worker over REST or tRPC.'}</p>
+        <p className="text-xs text-soft">{KIND_EXAMPLES[draft.choice]?.meaning ?? 'An external worker that you provide claims and runs the job through the REST or tRPC API.'}</p>
         {draft.choice === 'command.run' && commands !== null && <AllowedCommands commands={commands} />}
       </div>
       <TextArea
-        label="Input (JSON)"
-        hint="What the kind is given; at most 256 KiB."
+        label="Payload (JSON)"
+        hint="The input that is passed to the job. The maximum size is 256 KiB."
         rows={7}
         error={problems.payload ?? null}
         value={draft.payload}
@@ -68,7 +68,7 @@ export const JobDraftFields = ({ draft, onDraft, problems, replicas, withDelay }
       <div className="grid grid-cols-1 items-start gap-3 sm:grid-cols-2">
         <TextField
           label="Queue"
-          hint="Made when it is new."
+          hint="The queue is created if it does not exist."
           mono
           autoCapitalize="none"
           autoComplete="off"
@@ -81,7 +81,7 @@ export const JobDraftFields = ({ draft, onDraft, problems, replicas, withDelay }
         {withDelay && (
           <TextField
             label="Delay"
-            hint="30s, 15m, 6h, 7d. Empty: as soon as a worker is free."
+            hint="For example 30s, 15m, 6h or 7d. Leave empty to run the job as soon as a worker is free."
             mono
             autoCapitalize="none"
             autoComplete="off"
@@ -106,7 +106,7 @@ export const JobDraftFields = ({ draft, onDraft, problems, replicas, withDelay }
 
 const AllowedCommands = ({ commands }: { readonly commands: readonly string[] }) => (
   <p className="text-xs text-soft">
-    {commands.length === 0 ? 'No replica allows any command yet: name them in its configuration, ' : 'Allowed on some replica: '}
+    {commands.length === 0 ? 'No replica allows any command yet. List the allowed commands in the configuration key ' : 'Commands allowed on at least one replica: '}
     <code className="font-mono wrap-anywhere">{commands.length === 0 ? 'workers.commands' : commands.join(', ')}</code>.
   </p>
 );

@@ -21,11 +21,11 @@ export type JobDraft = {
 /** Kinds that Quorate runs itself, each with an input to begin with. */
 export const KIND_EXAMPLES: Readonly<Record<string, { readonly meaning: string; readonly payload: unknown }>> = {
   'http.request': {
-    meaning: 'Sends one HTTP request, such as a webhook. Answers from 500 on are tried again.',
+    meaning: 'Sends one HTTP request, such as a webhook call. The request is retried if the response status is 500 or higher.',
     payload: { url: 'https://example.org/hook', method: 'POST', body: { hello: 'world' } },
   },
   'command.run': {
-    meaning: 'Runs a command of the host, without a shell. Only commands that the configuration of the replica allows.',
+    meaning: "Runs a command on a replica's host, without a shell. The replica's configuration must allow the command.",
     payload: { command: '/path/of/the/command', args: [] },
   },
 };
@@ -70,10 +70,10 @@ export const readJobDraft = (draft: JobDraft): { readonly ok: true; readonly wis
   const queue = draft.queue.trim();
   const delay = draft.delay.trim();
   const problems: DraftProblems = {
-    ...(KIND.test(kind) ? {} : { otherKind: 'Words of lower-case letters and digits, joined by dots: mail.send' }),
+    ...(KIND.test(kind) ? {} : { otherKind: 'Use lowercase letters and digits separated by dots, such as mail.send.' }),
     ...(typeof payload === 'string' ? { payload } : {}),
-    ...(QUEUE.test(queue) ? {} : { queue: 'Lower-case letters, digits, ".", "_" or "-"; it starts with a letter or digit.' }),
-    ...(delay === '' || DELAY.test(delay) ? {} : { delay: 'A whole number and a unit: 30s, 15m, 6h, 7d' }),
+    ...(QUEUE.test(queue) ? {} : { queue: 'Use lowercase letters, digits, ".", "_" or "-", and start with a letter or digit.' }),
+    ...(delay === '' || DELAY.test(delay) ? {} : { delay: 'Enter a whole number and a unit, such as 30s, 15m, 6h or 7d.' }),
   };
   if (Object.keys(problems).length > 0 || typeof payload === 'string') return { ok: false, problems };
   const wish = { kind, payload, queue, priority: Number(draft.priority) };
@@ -89,8 +89,8 @@ const readPayload = (text: string): Record<string, JsonValue> | string => {
   try {
     const value: unknown = JSON.parse(text.trim() === '' ? '{}' : text);
     if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as Record<string, JsonValue>;
-    return 'The input is an object: { "name": "value" }';
+    return 'The payload must be a JSON object, such as { "name": "value" }.';
   } catch (error) {
-    return `This is not JSON. ${beginSentence(error instanceof Error ? error.message : 'It cannot be read')}.`;
+    return `The payload is not valid JSON. ${beginSentence(error instanceof Error ? error.message : 'Parsing failed')}.`;
   }
 };

@@ -7,14 +7,14 @@ type JobPhaseLook = { readonly tone: Tone; readonly words: string; readonly mean
 
 /** How each phase of a job is told, in the order in which people ask for them: what lives, what needs somebody, what is over. */
 export const jobPhaseLooks = {
-  running: { tone: 'info', words: 'Running', meaning: 'at work now', icon: CirclePlay },
-  queued: { tone: 'neutral', words: 'Queued', meaning: 'ready to run', icon: Hourglass },
-  retrying: { tone: 'warning', words: 'Retrying', meaning: 'again soon', icon: RotateCw },
-  scheduled: { tone: 'neutral', words: 'Scheduled', meaning: 'for later', icon: CalendarClock },
-  quarantined: { tone: 'critical', words: 'Quarantined', meaning: 'needs you', icon: ShieldAlert },
-  failed: { tone: 'critical', words: 'Failed', meaning: 'given up' },
+  running: { tone: 'info', words: 'Running', meaning: 'in progress', icon: CirclePlay },
+  queued: { tone: 'neutral', words: 'Queued', meaning: 'waiting for a worker', icon: Hourglass },
+  retrying: { tone: 'warning', words: 'Retrying', meaning: 'waiting to retry', icon: RotateCw },
+  scheduled: { tone: 'neutral', words: 'Scheduled', meaning: 'will run later', icon: CalendarClock },
+  quarantined: { tone: 'critical', words: 'Quarantined', meaning: 'needs attention', icon: ShieldAlert },
+  failed: { tone: 'critical', words: 'Failed', meaning: 'will not be retried' },
   succeeded: { tone: 'ok', words: 'Succeeded', meaning: 'done' },
-  cancelled: { tone: 'neutral', words: 'Cancelled', meaning: 'will not run', icon: Ban },
+  cancelled: { tone: 'neutral', words: 'Canceled', meaning: 'will not run', icon: Ban },
 } as const satisfies Record<JobPhase, JobPhaseLook>;
 
 /** The phases in the order of the table. */

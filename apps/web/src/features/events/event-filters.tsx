@@ -10,14 +10,14 @@ import { SelectField } from '../../ui/select-field';
 
 const nouns = [
   { value: 'leader', label: 'Leadership' },
-  { value: 'member,learner', label: 'Members' },
+  { value: 'member,learner', label: 'Membership' },
   { value: 'join', label: 'Joins' },
   { value: 'token', label: 'Join tokens' },
-  { value: 'replica', label: 'Starts' },
+  { value: 'replica', label: 'Replica starts' },
   { value: 'user', label: 'Users' },
-  { value: 'cluster', label: 'The cluster' },
+  { value: 'cluster', label: 'Cluster' },
 ];
-const typeOptions = [{ value: '', label: 'Everything' }, ...nouns, ...EVENT_TYPES.map((type) => ({ value: type as string, label: type as string }))];
+const typeOptions = [{ value: '', label: 'All types' }, ...nouns, ...EVENT_TYPES.map((type) => ({ value: type as string, label: type as string }))];
 
 /** From the query string; what the server would refuse is left out. */
 export const readEventFilter = (query: Pick<URLSearchParams, 'get'>): EventFilter => {
@@ -49,15 +49,15 @@ export const EventFilters = ({ filter, replicas, isEmpty, onChange }: EventFilte
       <div className="col-span-2 lg:col-span-1">
         <FilterField label="Contains" placeholder="Name, reason, address…" maxLength={128} value={filter.text ?? ''} onValue={(q) => onChange({ q })} />
       </div>
-      <SelectField label="What" options={typeOptions} value={filter.type ?? ''} onValue={(type) => onChange({ type })} />
-      <FilterField label="Happened to" placeholder="Member, token" maxLength={128} value={filter.subject ?? ''} onValue={(subject) => onChange({ subject })} />
+      <SelectField label="Type" options={typeOptions} value={filter.type ?? ''} onValue={(type) => onChange({ type })} />
+      <FilterField label="Subject" placeholder="Replica, VM, token…" maxLength={128} value={filter.subject ?? ''} onValue={(subject) => onChange({ subject })} />
       <SelectField
-        label="Told by"
+        label="Reported by"
         options={[{ value: '', label: 'Any replica' }, ...known.map((name) => ({ value: name, label: name }))]}
         value={filter.replica ?? ''}
         onValue={(replica) => onChange({ replica })}
       />
-      <Button icon={FilterX} disabledReason={isEmpty ? 'Nothing is filtered.' : null} onClick={() => onChange(NO_FILTER)}>
+      <Button icon={FilterX} disabledReason={isEmpty ? 'No filters are set.' : null} onClick={() => onChange(NO_FILTER)}>
         Clear
       </Button>
     </search>

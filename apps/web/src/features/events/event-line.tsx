@@ -19,7 +19,7 @@ export const EventLine = ({ event, onSubject }: EventLineProps) => {
           <button
             type="button"
             onClick={() => onSubject(event.subject)}
-            title={`Only what happened to ${event.subject}`}
+            title={`Show only events for ${event.subject}`}
             className="rounded-sm text-left font-medium wrap-anywhere decoration-field underline-offset-4 hover:underline"
           >
             {event.subject}
@@ -33,7 +33,7 @@ export const EventLine = ({ event, onSubject }: EventLineProps) => {
           <TimeText at={event.at} />
         </span>
         <span className="font-mono max-lg:hidden">{event.type}</span>
-        <span>told by {event.event_src_id}</span>
+        <span>reported by {event.event_src_id}</span>
       </p>
     </div>
   );

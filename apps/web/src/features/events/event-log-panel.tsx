@@ -26,7 +26,7 @@ export const EventLogPanel = () => {
   const { waiting, isPaused } = log;
   return (
     <Panel
-      title="Log of events"
+      title="Event log"
       flush
       note={<StreamMark log={log} />}
       actions={
@@ -55,16 +55,16 @@ export const EventLogPanel = () => {
 };
 
 const StreamMark = ({ log: { isPaused, stream, waiting } }: { readonly log: EventLog }) => (
-  <span role="status" aria-label="Stream of events" className="flex flex-wrap items-center gap-x-3">
+  <span role="status" aria-label="Event stream" className="flex flex-wrap items-center gap-x-3">
     <ToneMark tone={isPaused ? 'neutral' : stream.isLive ? 'ok' : 'warning'}>{isPaused ? 'Paused' : stream.isLive ? 'Live' : 'Reconnecting'}</ToneMark>
-    {waiting > 0 && <span>{formatPlural(waiting, 'new event')} held back</span>}
+    {waiting > 0 && <span>{formatPlural(waiting, 'new event')} not shown yet</span>}
   </span>
 );
 
 const LogFailure = ({ log: { query, stream } }: { readonly log: EventLog }) => (
   <ListFailure
     error={query.error ?? stream.error}
-    what={query.data ? 'Further events' : 'The events'}
+    what={query.data ? 'Older events' : 'The events'}
     onRetry={query.isError ? () => void (query.data ? query.fetchNextPage() : query.refetch()) : undefined}
   />
 );
@@ -87,9 +87,9 @@ const LogList = ({ log }: { readonly log: EventLog }) => {
       onTopChange={log.onTopChange}
       footer={
         readOn.isHalted ? (
-          <SearchHalted onGoOn={readOn.goOn}>{`${formatCount(shown.length)} found among the newer events; older ones were not looked at.`}</SearchHalted>
+          <SearchHalted onGoOn={readOn.goOn}>{`Found ${formatPlural(shown.length, 'matching event')} so far. Older events have not been searched yet.`}</SearchHalted>
         ) : query.hasNextPage ? (
-          'Reading older events…'
+          'Loading older events…'
         ) : (
           `${formatPlural(shown.length, 'event')}. Events are kept for 30 days.`
         )
@@ -100,7 +100,7 @@ const LogList = ({ log }: { readonly log: EventLog }) => {
 
 const NothingThere = ({ isFiltered, onShowAll }: { readonly isFiltered: boolean; readonly onShowAll: () => void }) => (
   <div className="p-4">
-    <Empty icon={History} title={isFiltered ? 'No event fits' : 'Nothing has happened yet'}>
+    <Empty icon={History} title={isFiltered ? 'No events match the filters' : 'No events yet'}>
       <p>Events are kept for 30 days.</p>
       {isFiltered && (
         <div className="pt-2">

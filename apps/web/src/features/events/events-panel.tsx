@@ -26,7 +26,7 @@ export const EventsPanel = () => {
       }
       flush
     >
-      <ListState query={query} what="The events" isEmpty={events.length === 0} empty={<Empty icon={History} title="Nothing has happened yet" />}>
+      <ListState query={query} what="The events" isEmpty={events.length === 0} empty={<Empty icon={History} title="No events yet" />}>
         <ol aria-label="Recent events" className="divide-y divide-line">
           {events.map((event) => (
             <EventItem key={event.id} event={event} />

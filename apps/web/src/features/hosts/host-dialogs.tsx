@@ -24,18 +24,17 @@ export const AddHostDialog = ({ onClose }: { readonly onClose: () => void }) => 
   if (create.data) return <HostCommand issued={create.data} onClose={onClose} />;
   return (
     <FormDialog
-      title="Add a host"
-      verb="Make the command"
+      title="Add node"
+      verb="Create join command"
       icon={KeyRound}
       rule="admission"
       change={create}
-      what="No token was made"
+      what="Failed to create the join token"
       onSubmit={() => create.mutate(undefined)}
       onClose={onClose}
     >
       <p>
-        One command makes a Linux computer a host. It runs machines, holds none of the data of the cluster, and has no vote. It must reach port 8443 of the
-        replicas.
+        Run one command on a Linux host to add it as a node. A node runs VMs, but does not store cluster data or vote. The node must be able to reach port 8443 on the replicas.
       </p>
       <p className="text-soft">
         To run VMs on a replica, run <Code>{ENABLE_NODE}</Code> on its host instead.
@@ -49,14 +48,14 @@ const HostCommand = ({ issued, onClose }: { readonly issued: CreateJoinTokenOutp
   const [before] = useState(names);
   const come = names.filter((name) => !before.includes(name));
   return (
-    <Dialog open sticky title="Add a host" onClose={onClose} footer={<Button onClick={onClose}>Done</Button>}>
-      <CopyBlock label="Join" hint="where Quorate is installed" text={issued.joinCommand} />
-      {issued.installCommand !== null && <CopyBlock label="Or install Quorate and join" hint="from this replica" text={issued.installCommand} />}
+    <Dialog open sticky title="Add node" onClose={onClose} footer={<Button onClick={onClose}>Done</Button>}>
+      <CopyBlock label="Join command" hint="if Quorate is already installed" text={issued.joinCommand} />
+      {issued.installCommand !== null && <CopyBlock label="Or install Quorate and join" hint="downloads Quorate from this replica" text={issued.installCommand} />}
       <CopyBlock label="Then install QEMU" hint="on the new host, if QEMU is missing" text={ENABLE_NODE} />
       <p className="text-xs text-soft">
-        Shown once. It lets one host in, and ends <RelativeTime at={issued.token.expiresAt} />.
+        The join token is shown only once and is valid for one node. It expires <RelativeTime at={issued.token.expiresAt} />.
       </p>
-      <Notice tone={come.length > 0 ? 'ok' : 'neutral'} role="status" title={come.length > 0 ? `${formatList(come)} has joined` : 'Waiting for the host'} />
+      <Notice tone={come.length > 0 ? 'ok' : 'neutral'} role="status" title={come.length > 0 ? `${formatList(come)} joined the cluster` : 'Waiting for the node to join'} />
     </Dialog>
   );
 };
@@ -70,19 +69,19 @@ export const DrainHostDialog = ({ node: { name, used }, onClose }: Props) => {
     <ConfirmDialog
       title={`Drain ${name}?`}
       name={null}
-      verb="Drain host"
+      verb="Drain node"
       icon={Wrench}
       look="primary"
       refusal={useFrame().refusalFor('operator')}
       busy={drain.isPending}
       failure={drain.failure}
-      what="The host was not drained"
+      what="Failed to drain the node"
       onConfirm={() => drain.mutate(undefined)}
       onClose={onClose}
     >
       <p>
-        It is put under maintenance, and given no machine until you resume it.
-        {used.vms > 0 && ` It has ${formatPlural(used.vms, 'machine')}: each moves to another host, or is shut down where it cannot.`}
+        No new VMs are placed on the node until you uncordon it.
+        {used.vms > 0 && ` The node has ${formatPlural(used.vms, 'VM')}. Each VM is migrated to another node, or shut down if it cannot be migrated.`}
       </p>
     </ConfirmDialog>
   );
@@ -97,31 +96,31 @@ export const RemoveHostDialog = ({ node: { name, used, isReplica }, onClose }: P
   const remove = useComputeChange({ run: (_input: undefined, once) => api.nodes.remove.mutate({ name, force, confirm: name }, once), onSuccess: onClose });
   return (
     <ConfirmDialog
-      title={`Remove ${name}?`}
+      title={`Delete node ${name}?`}
       name={name}
-      verb={used.vms > 0 ? `Remove it, and forget ${formatPlural(used.vms, 'machine')}` : 'Remove host'}
+      verb={used.vms > 0 ? `Delete node and unregister ${formatPlural(used.vms, 'VM')}` : 'Delete node'}
       icon={Trash2}
       refusal={useFrame().refusalFor('admin')}
       busy={remove.isPending}
       failure={remove.failure}
-      what="The host was not removed"
+      what="Failed to delete the node"
       onConfirm={() => remove.mutate(undefined)}
       onClose={onClose}
     >
       <p>
         {isReplica
-          ? 'Turn node.enabled off in its configuration first, and restart it. It stays a replica of the cluster.'
-          : 'Its certificate ends: to come back, it needs a new token.'}{' '}
-        Nothing on its disks is deleted.
+          ? "First set node.enabled to false in the replica's configuration and restart the replica. The replica remains part of the cluster."
+          : "The node's certificate is revoked. To rejoin, the node needs a new join token."}{' '}
+        No data is deleted from the node's disks.
       </p>
       {used.vms > 0 && (
-        <Notice tone="warning" title={`It still has ${formatPlural(used.vms, 'machine')}`}>
-          <p>The cluster forgets them, and stops none. To keep them, drain the host first.</p>
+        <Notice tone="warning" title={`The node still has ${formatPlural(used.vms, 'VM')}`}>
+          <p>VMs on this node are unregistered from the cluster, but are not stopped. To keep them, drain the node first.</p>
         </Notice>
       )}
       {backups.length > 0 && (
-        <Notice tone="warning" title={`It alone has ${formatPlural(backups.length, 'backup')}`}>
-          <p>Of {formatList([...new Set(backups.map(({ vm }) => vm))])}. What lies there cannot be restored until it is a host again.</p>
+        <Notice tone="warning" title={`The node stores the only copy of ${formatPlural(backups.length, 'VM backup')}`}>
+          <p>Affected VMs: {formatList([...new Set(backups.map(({ vm }) => vm))])}. Backups on this node cannot be restored unless the node rejoins the cluster.</p>
         </Notice>
       )}
     </ConfirmDialog>

@@ -40,7 +40,7 @@ export const HostsPanel = () => {
   const onClose = (): void => setDoing(null);
   const add = (
     <Button size="small" look="primary" icon={Plus} disabledReason={refusal} onClick={() => setDoing({ deed: 'add' })}>
-      Add a host
+      Add node
     </Button>
   );
   return (
@@ -48,13 +48,13 @@ export const HostsPanel = () => {
       {query.data && !nodes.some(({ qemuVersion }) => qemuVersion !== null) && <HostsLack nodes={nodes} />}
       <ComputeFailure failure={resume.failure} what={`${resume.variables} is still under maintenance`} />
       <Panel
-        title="All hosts"
+        title="All nodes"
         note={nodes.length > 0 && `${nodes.filter(({ state }) => state === 'ready').length} of ${nodes.length} ready`}
         actions={add}
         flush
       >
-        <ListState query={query} what="The hosts" isEmpty={nodes.length === 0} empty={<Empty icon={Server} title="There is no host" />}>
-          <Table label="Hosts" head={<Heads names={['Name', 'State', 'Processors given', 'Memory given', 'Disk', 'Runs machines by']} actions />}>
+        <ListState query={query} what="The nodes" isEmpty={nodes.length === 0} empty={<Empty icon={Server} title="No nodes" />}>
+          <Table label="Nodes" head={<Heads names={['Name', 'State', 'vCPUs allocated', 'Memory allocated', 'Disk', 'Virtualization']} actions />}>
             {nodes.map((node) => (
               <HostRow key={node.name} node={node} onDeed={(deed) => (deed === 'resume' ? resume.mutate(node.name) : setDoing({ deed, node }))} />
             ))}
@@ -77,14 +77,14 @@ const HostRow = ({ node, onDeed }: { readonly node: Node; readonly onDeed: (deed
       <RowHead>
         <span className="font-semibold whitespace-nowrap">{name}</span>
         <span className="block text-xs whitespace-nowrap text-soft">
-          {node.isReplica ? 'a replica too' : 'agent'}, {node.quorateVersion}
+          {node.isReplica ? 'replica and node' : 'agent'}, {node.quorateVersion}
         </span>
       </RowHead>
       <Cell>
         <ToneMark tone={tone}>{word}</ToneMark>
         {!node.isAlive && (
           <span className="block text-xs whitespace-nowrap text-soft">
-            last heard <RelativeTime at={node.since} />
+            last seen <RelativeTime at={node.since} />
           </span>
         )}
         <PageLink href={`/machines?host=${encodeURIComponent(name)}`} className={`block w-fit py-1 text-xs whitespace-nowrap ${LINK}`}>
@@ -92,19 +92,19 @@ const HostRow = ({ node, onDeed }: { readonly node: Node; readonly onDeed: (deed
         </PageLink>
       </Cell>
       <Cell>
-        <Meter label={`Processors of ${name} that machines have`} used={used.cpus} all={cpus}>
+        <Meter label={`vCPUs allocated on ${name}`} used={used.cpus} all={cpus}>
           {used.cpus} of {cpus} <span className="text-xs text-soft">{node.arch}</span>
         </Meter>
       </Cell>
       <Cell>
-        <Meter label={`Memory of ${name} that machines have`} used={used.memoryBytes} all={memoryBytes}>
+        <Meter label={`Memory allocated on ${name}`} used={used.memoryBytes} all={memoryBytes}>
           {formatBytes(used.memoryBytes)} of {formatBytes(memoryBytes)}
         </Meter>
-        {freeMemoryBytes !== null && <span className="block pt-1 text-xs text-soft">{formatBytes(freeMemoryBytes)} free now</span>}
+        {freeMemoryBytes !== null && <span className="block pt-1 text-xs text-soft">{formatBytes(freeMemoryBytes)} currently free</span>}
       </Cell>
       <Cell>
         <span className="whitespace-nowrap">
-          {freeDiskBytes === null ? <span className="text-faint">not known</span> : `${formatBytes(freeDiskBytes)} free`}
+          {freeDiskBytes === null ? <span className="text-faint">unknown</span> : `${formatBytes(freeDiskBytes)} free`}
         </span>
       </Cell>
       <Cell>
@@ -125,10 +125,10 @@ const HostRow = ({ node, onDeed }: { readonly node: Node; readonly onDeed: (deed
 const Engine = ({ accel, qemuVersion }: Pick<Node, 'accel' | 'qemuVersion'>) => (
   <>
     <ToneMark tone={accel === 'kvm' ? 'ok' : accel === 'tcg' ? 'info' : 'warning'}>
-      {accel === 'kvm' ? 'KVM' : accel === 'tcg' ? 'emulation' : 'no QEMU'}
+      {accel === 'kvm' ? 'KVM' : accel === 'tcg' ? 'emulation' : 'QEMU not installed'}
     </ToneMark>
     <span className="block min-w-32 text-xs text-soft">
-      {qemuVersion === null ? <Code>{ENABLE_NODE}</Code> : `QEMU ${qemuVersion}${accel === 'tcg' ? '; slow without KVM' : ''}`}
+      {qemuVersion === null ? <Code>{ENABLE_NODE}</Code> : `QEMU ${qemuVersion}${accel === 'tcg' ? ', slow without KVM' : ''}`}
     </span>
   </>
 );

@@ -21,12 +21,12 @@ import { TextArea } from '../../ui/text-area';
 import { TextField } from '../../ui/text-field';
 
 const TYPES = [
-  { value: 'nat', label: 'NAT: needs no set-up' },
-  { value: 'bridge', label: 'Bridge: one that the hosts have' },
+  { value: 'nat', label: 'NAT (no setup required)' },
+  { value: 'bridge', label: 'Bridge (an existing Linux bridge on the nodes)' },
 ] as const;
 const MEANINGS = {
-  nat: 'Its machines go out through their host, and are reached by forwarded ports. Those on one host reach each other; those on different hosts do not.',
-  bridge: 'Its machines are in the network of that bridge like any other computer, on whichever host they run.',
+  nat: 'VMs reach external networks through their node, and accept incoming connections through port forwarding. VMs can reach each other only if they run on the same node.',
+  bridge: "VMs connect directly to the bridge's network, like physical hosts, regardless of which node they run on.",
 } as const;
 
 /** Each network, with who is on it. */
@@ -38,9 +38,9 @@ export const NetworksPanel = () => {
   return (
     <>
       <div className="flex flex-wrap items-center justify-between gap-2">
-        <p className="text-soft">A machine keeps its MAC and its address, also when it moves.</p>
+        <p className="text-soft">A VM keeps its MAC address and IP address when it is migrated.</p>
         <Button size="small" look="primary" icon={Plus} disabledReason={refusal} onClick={() => setDoing('add')}>
-          Add a network
+          Create network
         </Button>
       </div>
       {query.isPending && <Skeleton className="h-32" />}
@@ -58,12 +58,12 @@ const NetworkPanel = ({ network, refusal, onDelete }: { readonly network: Networ
   const lacking = network.nodes?.filter(({ hasBridge }) => !hasBridge).map(({ node }) => node) ?? [];
   const facts = [
     type === 'nat' ? 'NAT' : `bridge ${bridge}`,
-    cidr ?? 'addresses by its own DHCP server',
+    cidr ?? 'addresses from an external DHCP server',
     gateway && `gateway ${gateway}`,
-    range && `gives ${range.first} to ${range.last}`,
+    range && `address range ${range.first} to ${range.last}`,
   ];
   const [isEditingRules, setEditingRules] = useState(false);
-  const obstacle = network.isBuiltIn ? 'It is built in.' : machines.length > 0 ? 'Machines are on it.' : null;
+  const obstacle = network.isBuiltIn ? 'Built-in networks cannot be deleted.' : machines.length > 0 ? 'VMs are attached to this network.' : null;
   return (
     <Panel
       title={name}
@@ -78,13 +78,13 @@ const NetworkPanel = ({ network, refusal, onDelete }: { readonly network: Networ
     >
       <div className={`flex flex-col gap-3 px-4 py-3 ${machines.length > 0 ? 'border-b border-line' : ''}`}>
         <p className="text-soft">
-          {MEANINGS[type]} {machines.length === 0 && 'No machine is on it.'}
+          {MEANINGS[type]} {machines.length === 0 && 'No VMs are attached to this network.'}
         </p>
         <p className="text-soft">{describeRules(network)}</p>
-        {lacking.length > 0 && <Notice tone="warning" title={`There is no bridge ${bridge} on ${formatList(lacking)}: its machines cannot run there.`} />}
+        {lacking.length > 0 && <Notice tone="warning" title={`Bridge ${bridge} does not exist on ${formatList(lacking)}. VMs on this network cannot run there.`} />}
       </div>
       {machines.length > 0 && (
-        <Table label={`Machines on ${name}`} head={<Heads names={['Machine', 'Host', 'Address', 'MAC', 'Forwarded ports']} />}>
+        <Table label={`VMs on network ${name}`} head={<Heads names={['VM', 'Node', 'IP address', 'MAC', 'Port forwarding']} />}>
           {machines.map(({ name: machine, node, address, mac, forwards }) => (
             <tr key={mac} className="whitespace-nowrap">
               <RowHead>
@@ -106,7 +106,7 @@ const NetworkPanel = ({ network, refusal, onDelete }: { readonly network: Networ
 };
 
 const describeRules = ({ type, rules: { allow, deny } }: Network): string => {
-  if (type === 'bridge') return 'Traffic on a bridge is not filtered: guests can reach the management ports.';
+  if (type === 'bridge') return 'Traffic on a bridge is not filtered, so guests can reach the management ports.';
   return [
     'Management ports and the object store are blocked unless a rule allows them.',
     ...(allow.length > 0 ? [`Allowed: ${allow.join(', ')}.`] : []),
@@ -123,13 +123,13 @@ const RulesDialog = ({ network: { name, rules }, onClose }: { readonly network: 
   const save = useComputeChange({ run: (edited: Network['rules'], once) => api.networks.setRules.mutate({ name, ...edited }, once), onSuccess: onClose });
   return (
     <FormDialog
-      title={`Rules of ${name}`}
-      description="Enter one destination per line, such as 10.0.0.5, 10.0.0.0/24:443 or 10.0.0.5:8000-8099. The most specific rule decides."
+      title={`Traffic rules of network ${name}`}
+      description="Enter one destination per line, such as 10.0.0.5, 10.0.0.0/24:443 or 10.0.0.5:8000-8099. The most specific rule applies."
       verb="Save rules"
       icon={Shield}
       rule="admin"
       change={save}
-      what="The rules were not saved"
+      what="Failed to save the rules"
       onSubmit={() => save.mutate({ allow: destinationsIn(allow), deny: destinationsIn(deny) })}
       onClose={onClose}
     >
@@ -156,31 +156,31 @@ const AddNetworkDialog = ({ onClose }: { readonly onClose: () => void }) => {
   const add = useComputeChange({ run: (asked: typeof input, once) => api.networks.create.mutate(asked, once), onSuccess: onClose });
   return (
     <FormDialog
-      title="Add a network"
-      verb="Add network"
+      title="Create network"
+      verb="Create"
       icon={NetworkIcon}
       rule="admin"
       change={add}
-      what="The network was not added"
+      what="Failed to create the network"
       onSubmit={() => add.mutate(input)}
       onClose={onClose}
     >
       <NameField {...field('name')} />
       <SelectField label="Type" size="normal" options={TYPES} value={type} onValue={setType} />
       <p className="text-xs text-soft">{MEANINGS[type]}</p>
-      {type === 'bridge' && <TextField label="Bridge" required hint="Its name on each host." {...field('bridge')} />}
+      {type === 'bridge' && <TextField label="Bridge" required hint="The name of the Linux bridge on each node." {...field('bridge')} />}
       <TextField
-        label="Addresses"
+        label="Subnet (CIDR)"
         placeholder="10.93.0.0/24"
-        hint={type === 'nat' ? 'Empty: a block that is free.' : 'Empty: the DHCP server of that network gives them.'}
+        hint={type === 'nat' ? 'Leave empty to choose an unused subnet automatically.' : "Leave empty to use the network's own DHCP server."}
         {...field('cidr')}
       />
       {isManaged && (
         <div className="grid grid-cols-2 gap-3">
-          <TextField label="First for machines" required {...field('first')} />
-          <TextField label="Last for machines" required {...field('last')} />
+          <TextField label="First VM address" required {...field('first')} />
+          <TextField label="Last VM address" required {...field('last')} />
           <TextField label="Gateway" {...field('gateway')} />
-          <TextField label="Name servers" {...field('dns')} />
+          <TextField label="DNS servers" {...field('dns')} />
         </div>
       )}
     </FormDialog>
@@ -192,18 +192,18 @@ const DeleteNetworkDialog = ({ name, onClose }: { readonly name: string; readonl
   const remove = useComputeChange({ run: (_input: undefined, once) => api.networks.delete.mutate({ name }, once), onSuccess: onClose });
   return (
     <ConfirmDialog
-      title={`Delete ${name}?`}
+      title={`Delete network ${name}?`}
       name={name}
       verb="Delete network"
       icon={Trash2}
       refusal={useFrame().refusalFor('admin')}
       busy={remove.isPending}
       failure={remove.failure}
-      what="The network was not deleted"
+      what="Failed to delete the network"
       onConfirm={() => remove.mutate(undefined)}
       onClose={onClose}
     >
-      <p>The cluster forgets it. A bridge stays on the hosts.</p>
+      <p>The network is removed from the cluster. Linux bridges on the nodes are not changed.</p>
     </ConfirmDialog>
   );
 };

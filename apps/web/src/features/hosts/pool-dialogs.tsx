@@ -25,14 +25,14 @@ export const PoolDialog = ({ pool, onClose }: { readonly pool: Pool | null; read
   });
   return (
     <FormDialog
-      title={pool ? `Hosts that have ${pool.name}` : 'Add a storage pool'}
-      description="Each host is asked to write there. Of a shared pool a trial shows whether all see the same files, and whether locks hold between them."
-      verb={pool ? 'Try and save' : 'Try and add'}
+      title={pool ? `Nodes of storage pool ${pool.name}` : 'Create storage pool'}
+      description="Quorate checks that each node can write to the directory. For a shared pool, Quorate also checks that all nodes see the same files and that file locking works between them."
+      verb={pool ? 'Check and save' : 'Check and create'}
       icon={HardDrive}
       rule="admin"
-      lack={nodes.length === 0 ? 'Choose at least one host.' : null}
+      lack={nodes.length === 0 ? 'Select at least one node.' : null}
       change={save}
-      what={pool ? 'The pool was not changed' : 'The pool was not added'}
+      what={pool ? 'Failed to update the storage pool' : 'Failed to create the storage pool'}
       onSubmit={() => save.mutate({ ...draft, path: draft.path.trim().replace(/(?<=.)\/+$/, ''), nodes })}
       onClose={onClose}
     >
@@ -45,18 +45,18 @@ export const PoolDialog = ({ pool, onClose }: { readonly pool: Pool | null; read
             required
             pattern="/.+"
             placeholder="/srv/machines"
-            hint="It must be there on each of the hosts, and writable for Quorate."
+            hint="The directory must exist on each selected node and be writable by Quorate."
             value={draft.path}
             onValue={(path) => setDraft({ ...draft, path })}
           />
           <Checkbox checked={draft.shared} onChange={(shared) => setDraft({ ...draft, shared })}>
-            It is the same on all of them, as with NFS or CephFS
-            <span className="block text-xs text-soft">Machines then move without a copy, and can outlive their host.</span>
+            Shared storage, such as NFS or CephFS
+            <span className="block text-xs text-soft">VMs on shared storage can migrate without copying their disks, and can use high availability (HA).</span>
           </Checkbox>
         </>
       )}
       <fieldset className="flex flex-col gap-2">
-        <legend className="mb-1 text-sm font-medium">Hosts</legend>
+        <legend className="mb-1 text-sm font-medium">Nodes</legend>
         {[...new Set([...hosts.map(({ name }) => name), ...nodes])].map((name) => (
           <Checkbox key={name} checked={nodes.includes(name)} onChange={(isOn) => setChosen(isOn ? [...nodes, name] : nodes.filter((one) => one !== name))}>
             {name}
@@ -72,18 +72,18 @@ export const DeletePoolDialog = ({ name, onClose }: { readonly name: string; rea
   const remove = useComputeChange({ run: (_input: undefined, once) => api.pools.delete.mutate({ name, confirm: name }, once), onSuccess: onClose });
   return (
     <ConfirmDialog
-      title={`Delete ${name}?`}
+      title={`Delete storage pool ${name}?`}
       name={name}
       verb="Delete pool"
       icon={Trash2}
       refusal={useFrame().refusalFor('admin')}
       busy={remove.isPending}
       failure={remove.failure}
-      what="The pool was not deleted"
+      what="Failed to delete the storage pool"
       onConfirm={() => remove.mutate(undefined)}
       onClose={onClose}
     >
-      <p>The cluster forgets it. The directory stays, with all that is in it.</p>
+      <p>The storage pool is removed from the cluster. The directory and its files are not deleted.</p>
     </ConfirmDialog>
   );
 };

@@ -44,7 +44,7 @@ export const PoolsPanel = () => {
   };
   const add = (
     <Button size="small" look="primary" icon={Plus} disabledReason={refusal} onClick={() => setDoing({ deed: 'edit', pool: null })}>
-      Add a pool
+      Create pool
     </Button>
   );
   return (
@@ -57,10 +57,10 @@ export const PoolsPanel = () => {
           done={({ result }) => <Scanned {...(result as PoolScanResult)} />}
         />
       )}
-      <ComputeFailure failure={scan.failure} what={`${scan.variables} is not scanned`} />
+      <ComputeFailure failure={scan.failure} what={`Failed to scan storage pool ${scan.variables}`} />
       <Panel title="Storage pools" note="Directories that the disks of machines lie in." actions={add} flush>
-        <ListState query={query} what="The pools" isEmpty={pools.length === 0}>
-          <Table label="Storage pools" head={<Heads names={['Name', 'Shared', 'Room', 'Machines', 'Last scan']} actions />}>
+        <ListState query={query} what="The storage pools" isEmpty={pools.length === 0}>
+          <Table label="Storage pools" head={<Heads names={['Name', 'Shared', 'Capacity', 'VMs', 'Last scan']} actions />}>
             {pools.map((pool) => (
               <PoolRow key={pool.name} pool={pool} onDeed={(deed) => act(pool, deed)} />
             ))}
@@ -78,23 +78,23 @@ const Scanned = ({ pool, volumes, appeared, missing, unanswered }: PoolScanResul
   <Notice
     tone={missing > 0 || unanswered.length > 0 ? 'warning' : 'ok'}
     role="status"
-    title={`${pool} has ${formatPlural(volumes, 'volume')}: ${appeared} appeared, ${missing} missing`}
+    title={`Storage pool ${pool} has ${formatPlural(volumes, 'volume')}: ${appeared} new, ${missing} missing`}
   >
-    {unanswered.length > 0 && <p>Left out, for want of an answer: {formatList(unanswered)}.</p>}
+    {unanswered.length > 0 && <p>These nodes did not respond and were skipped: {formatList(unanswered)}.</p>}
   </Notice>
 );
 
 const PoolRow = ({ pool, onDeed }: { readonly pool: Pool; readonly onDeed: (deed: Deed) => void }) => {
   const { refusalFor } = useFrame();
   const { name, path, machines, lastScan } = pool;
-  const fixed = refusalFor('admin') ?? (path === null ? 'It is built in: every host has it.' : null);
+  const fixed = refusalFor('admin') ?? (path === null ? 'The built-in pool exists on every node and cannot be changed.' : null);
   return (
     <tr>
       <RowHead>
         <button type="button" onClick={() => onDeed('show')} className={`whitespace-nowrap ${LINK}`}>
           {name}
         </button>
-        <span className={`block min-w-32 text-xs wrap-anywhere text-soft ${path ? 'font-mono' : ''}`}>{path ?? 'beside the data of each host'}</span>
+        <span className={`block min-w-32 text-xs wrap-anywhere text-soft ${path ? 'font-mono' : ''}`}>{path ?? "in each node's data directory"}</span>
       </RowHead>
       <Cell>
         <Sharing {...pool} />
@@ -109,7 +109,7 @@ const PoolRow = ({ pool, onDeed }: { readonly pool: Pool; readonly onDeed: (deed
         {lastScan ? <RelativeTime at={lastScan.at} /> : <span className="text-faint">never</span>}
         {lastScan && (
           <span className={`block text-xs ${lastScan.missing > 0 ? 'text-critical' : 'text-soft'}`}>
-            {lastScan.appeared} appeared, {lastScan.missing} missing
+            {lastScan.appeared} new, {lastScan.missing} missing
           </span>
         )}
       </Cell>
@@ -119,7 +119,7 @@ const PoolRow = ({ pool, onDeed }: { readonly pool: Pool; readonly onDeed: (deed
         <RowButton
           verb="Delete…"
           name={name}
-          refusal={fixed ?? (machines.length > 0 ? 'Machines have their disks in it.' : null)}
+          refusal={fixed ?? (machines.length > 0 ? 'The pool contains VM disks.' : null)}
           isDanger
           onClick={() => onDeed('delete')}
         />
@@ -129,16 +129,16 @@ const PoolRow = ({ pool, onDeed }: { readonly pool: Pool; readonly onDeed: (deed
 };
 
 const Sharing = ({ isShared, locksHold }: Pool) => {
-  if (!isShared) return <span className="block min-w-32 text-soft">No: each host has its own</span>;
+  if (!isShared) return <span className="block min-w-32 text-soft">No, local to each node</span>;
   const why = locksHold
-    ? 'A second host was refused a disk that is in use.'
+    ? 'A second node cannot open a disk that is in use.'
     : locksHold === null
-      ? 'That takes two hosts.'
-      : 'A second host could open a disk that is in use.';
+      ? 'Testing file locking requires two nodes.'
+      : 'A second node was able to open a disk that was in use.';
   return (
     <>
       <ToneMark tone={locksHold ? 'ok' : locksHold === null ? 'neutral' : 'warning'}>
-        {locksHold ? 'Yes, locks hold' : locksHold === null ? 'Yes, locks not tried' : 'Yes, locks do not hold'}
+        {locksHold ? 'Yes, locking works' : locksHold === null ? 'Yes, locking not tested' : 'Yes, locking does not work'}
       </ToneMark>
       <span className="block max-w-56 text-xs text-soft">{why}</span>
     </>
@@ -150,10 +150,10 @@ const Room = ({ name, isShared, nodes }: Pool) => {
   const ready = nodes.filter(({ state }) => state === 'ready');
   return (
     <div className="flex flex-col gap-2">
-      {nodes.length === 0 && <span className="text-faint">on no host</span>}
+      {nodes.length === 0 && <span className="text-faint">not available on any node</span>}
       {(isShared ? ready.slice(0, 1) : ready).map(({ node, freeBytes, totalBytes }) => (
         <div key={node} className="flex items-start gap-3">
-          <Meter label={`Taken of ${name} on ${node}`} used={(totalBytes ?? 0) - (freeBytes ?? 0)} all={totalBytes ?? 0}>
+          <Meter label={`Space used in pool ${name} on ${node}`} used={(totalBytes ?? 0) - (freeBytes ?? 0)} all={totalBytes ?? 0}>
             {formatBytes(freeBytes ?? 0)} free
           </Meter>
           <span className="min-w-20 text-xs leading-5 text-soft">on {isShared ? formatList(ready.map((one) => one.node)) : node}</span>
@@ -163,7 +163,7 @@ const Room = ({ name, isShared, nodes }: Pool) => {
         .filter(({ state }) => state !== 'ready')
         .map(({ node, state, problem }) => (
           <div key={node}>
-            <ToneMark tone={state === 'unusable' ? 'critical' : 'warning'}>{state === 'unusable' ? `unusable on ${node}` : `${node} does not answer`}</ToneMark>
+            <ToneMark tone={state === 'unusable' ? 'critical' : 'warning'}>{state === 'unusable' ? `unusable on ${node}` : `${node} is not responding`}</ToneMark>
             {state === 'unusable' && <span className="block text-xs text-soft">{problem}</span>}
           </div>
         ))}
@@ -184,19 +184,19 @@ const VolumesDrawer = ({ name, onClose }: { readonly name: string; readonly onCl
       open
       wide
       title={`Volumes in ${name}`}
-      description={query.data && `${formatCount(volumes.length)} in all; what is missing or has appeared comes first.`}
+      description={query.data && `${formatCount(volumes.length)} total. Missing and new volumes are listed first.`}
       onClose={onClose}
     >
-      {query.data?.isComplete === false && <Notice tone="warning" title="There may be more: a host did not answer, or has more than it tells." />}
+      {query.data?.isComplete === false && <Notice tone="warning" title="This list may be incomplete, because a node did not respond or has too many volumes to list." />}
       <div>
         <ListState
           query={pages}
           what="The volumes"
           isEmpty={volumes.length === 0}
           more="Show more volumes"
-          empty={<Empty icon={HardDrive} title="Nothing lies in it" />}
+          empty={<Empty icon={HardDrive} title="The pool has no volumes" />}
         >
-          <Table label="Volumes" head={<Heads names={['Name', 'State', 'Belongs to', 'Host', 'Takes']} />}>
+          <Table label="Volumes" head={<Heads names={['Name', 'State', 'Owner', 'Node', 'Space used']} />}>
             {volumes.slice(0, most).map((volume) => (
               <VolumeRow key={`${volume.node} ${volume.name}`} {...volume} />
             ))}
@@ -211,14 +211,14 @@ const VolumeRow = ({ name, node, state, owner, sizeBytes, virtualBytes, base }: 
   <tr>
     <RowHead>
       <span className="block min-w-48 font-mono text-xs leading-5 wrap-anywhere">{name}</span>
-      {base && <span className="block text-xs wrap-anywhere text-soft">reads from {base}</span>}
+      {base && <span className="block text-xs wrap-anywhere text-soft">backing file: {base}</span>}
     </RowHead>
     <Cell>
       <ToneMark tone={state === 'missing' ? 'critical' : state === 'appeared' ? 'info' : 'ok'}>{state}</ToneMark>
     </Cell>
     <Cell>
       {owner === null ? (
-        <span className="text-faint">nobody known</span>
+        <span className="text-faint">unknown</span>
       ) : owner.kind === 'machine' ? (
         <MachineLink name={owner.name} />
       ) : (

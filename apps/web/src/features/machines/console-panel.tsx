@@ -35,19 +35,19 @@ const whyNot = (vm: Vm, kind: Kind): string | null => {
   if (!isComing) return null;
   if (vm.task) return `${doingOf(vm.task.kind)}…`;
   return vm.state === 'unknown'
-    ? `Waiting for ${vm.node}: this goes on by itself when that host answers.`
-    : `${vm.name} does not run. Start it to see its screen.`;
+    ? `Waiting for node ${vm.node}. The console reconnects automatically when the node responds.`
+    : `${vm.name} is not running. Start the VM to use the VNC console.`;
 };
 
 const troubleOf = ({ failures, failure }: ConsoleLine): string | null => {
   if (failures <= QUIET_FAILURES) return null;
-  return failure ? `${failure.message} It is tried again.` : 'It does not open, and is tried again. A proxy in between must pass WebSockets.';
+  return failure ? `${failure.message} Retrying…` : 'Failed to connect to the console. Retrying… If you use a reverse proxy, it must support WebSockets.';
 };
 
 const silenceOf = (vm: Vm): string => {
   if (vm.task) return `${doingOf(vm.task.kind)}…`;
-  if (isOff(vm)) return `${vm.name} does not run. Start it to see what it says.`;
-  return 'The guest has said nothing here yet. Press Enter, or look at its screen: some systems use only that.';
+  if (isOff(vm)) return `${vm.name} is not running. Start the VM to see its console output.`;
+  return 'The guest has not written anything to the serial console yet. Press Enter, or try the VNC console. Some guests do not use the serial port.';
 };
 
 /** Console or screen of a machine: whether it is there, and why not. */
@@ -58,11 +58,11 @@ export const ConsolePanel = ({ vm, kind, signIn }: { readonly vm: Vm; readonly k
   const [hasSpoken, setHasSpoken] = useState(false);
   const [isReadAloud, setIsReadAloud] = useState(false);
   const [viewer, box, wayOut] = [useRef<Screen>(null), useRef<HTMLDivElement>(null), useRef<HTMLParagraphElement>(null)];
-  const title = kind === 'serial' ? 'Serial console' : 'Screen';
+  const title = kind === 'serial' ? 'Serial console' : 'VNC console';
   if (!roleAllows(reader.role, 'operator'))
     return (
       <Panel title={title}>
-        <Empty icon={KeyRound} title="It is the keyboard of the machine as well">
+        <Empty icon={KeyRound} title="Console access requires the operator role">
           <p>{refusalFor('operator')}</p>
         </Empty>
       </Panel>
@@ -86,15 +86,15 @@ export const ConsolePanel = ({ vm, kind, signIn }: { readonly vm: Vm; readonly k
       {kind === 'serial' ? (
         <span className="text-xs text-soft">
           <Checkbox checked={isReadAloud} onChange={setIsReadAloud}>
-            For a screen reader
+            Screen reader mode
           </Checkbox>
         </span>
       ) : (
-        <Button size="small" disabledReason={line.isOpen ? null : 'It is not connected.'} onClick={() => viewer.current?.sendCtrlAltDel()}>
+        <Button size="small" disabledReason={line.isOpen ? null : 'The console is not connected.'} onClick={() => viewer.current?.sendCtrlAltDel()}>
           Send Ctrl-Alt-Del
         </Button>
       )}
-      <IconButton icon={Maximize} label="Fill the screen" onClick={() => void box.current?.requestFullscreen?.().catch(() => undefined)} />
+      <IconButton icon={Maximize} label="Full screen" onClick={() => void box.current?.requestFullscreen?.().catch(() => undefined)} />
     </>
   );
   return (
@@ -113,7 +113,7 @@ export const ConsolePanel = ({ vm, kind, signIn }: { readonly vm: Vm; readonly k
         </div>
       </div>
       <p ref={wayOut} tabIndex={-1} className="rounded-b-xl px-4 py-2 text-xs text-faint focus-visible:-outline-offset-2">
-        Click into it to type. All keys then go to the guest, but <Code>Ctrl ]</Code>, which gives the keyboard back to the page.
+        Click the console to type. All keys are then sent to the guest. Press <Code>Ctrl ]</Code>{' '}to release the keyboard.
       </p>
     </Panel>
   );
@@ -130,6 +130,6 @@ const SignIn = ({ user, password }: NonNullable<Made['signIn']>) =>
     <p className="flex flex-wrap items-center gap-x-1.5 border-b border-line px-4 py-2">
       <KeyRound aria-hidden className="size-4 text-faint" /> Sign in as <Code>{user}</Code> with the password <Code>{password}</Code>
       <CopyButton text={password} what="the password" />
-      <span className="text-xs text-soft">Keep it: once you leave Machines, nobody can show it again.</span>
+      <span className="text-xs text-soft">Save this password now. It cannot be shown again after you leave the VMs page.</span>
     </p>
   );

@@ -26,9 +26,9 @@ type CreateProps = {
 };
 
 const labelOf = ({ name, format }: Image): string => {
-  if (name === 'tiny') return 'tiny: a guest of one sector, to try things with';
-  if (name === 'tiny-linux') return 'tiny-linux: a small Linux, to try things with';
-  return format === 'iso' ? `${name}: install from this CD` : name;
+  if (name === 'tiny') return 'tiny (minimal boot sector for testing)';
+  if (name === 'tiny-linux') return 'tiny-linux (small Linux for testing)';
+  return format === 'iso' ? `${name} (installer ISO)` : name;
 };
 
 /** Comes filled in. */
@@ -47,12 +47,12 @@ export const CreateMachineDialog = ({ images, taken, onMade, onClose }: CreatePr
   });
   return (
     <FormDialog
-      title="New machine"
+      title="Create VM"
       verb={draft.start ? 'Create and start' : 'Create'}
       icon={Plus}
       lack={nicsLack(draft.nics)}
       change={create}
-      what="The machine was not created"
+      what="Failed to create the VM"
       onSubmit={() => create.mutate(toCreateInput(draft, image))}
       onClose={onClose}
     >
@@ -61,12 +61,12 @@ export const CreateMachineDialog = ({ images, taken, onMade, onClose }: CreatePr
         <SelectField
           label="Image"
           size="normal"
-          options={[...ready.map((one) => ({ value: one.name, label: labelOf(one) })), { value: '', label: 'None: an empty disk' }]}
+          options={[...ready.map((one) => ({ value: one.name, label: labelOf(one) })), { value: '', label: 'None (empty disk)' }]}
           value={draft.image}
           onValue={(chosen) => set(sizesFor(ready.find(({ name }) => name === chosen)))}
         />
         <p className="text-xs text-faint">
-          For Debian, Ubuntu or any other system,{' '}
+          To use Debian, Ubuntu or another operating system,{' '}
           <PageLink href="/machines?tab=images&new=1" className={LINK}>
             add its image
           </PageLink>{' '}
@@ -76,11 +76,11 @@ export const CreateMachineDialog = ({ images, taken, onMade, onClose }: CreatePr
       <div className="grid grid-cols-3 items-end gap-3">
         <SizeFields draft={draft} set={set} />
         <TextField
-          label="Disk, GiB"
+          label="Disk (GiB)"
           type="number"
           min={0.001}
           step="any"
-          placeholder="as image"
+          placeholder="Image size"
           value={draft.diskGib}
           onValue={(diskGib) => set({ diskGib })}
         />
@@ -90,16 +90,16 @@ export const CreateMachineDialog = ({ images, taken, onMade, onClose }: CreatePr
       </p>
       {takesUser(image) && <UserFields draft={draft} set={set} />}
       <details>
-        <summary className="w-fit rounded-sm font-medium text-accent select-none">Host, storage, network, SSH keys</summary>
+        <summary className="w-fit rounded-sm font-medium text-accent select-none">Node, storage, network, SSH keys and HA</summary>
         <div className="mt-3 flex flex-col gap-3">
-          <PlaceFields draft={draft} set={set} anyPool={draft.ha ? 'The shared one with most room' : 'The disk of its host'} />
+          <PlaceFields draft={draft} set={set} anyPool={draft.ha ? 'Automatic (shared pool with most free space)' : "Default (the node's local pool)"} />
           <NicFields draft={draft} set={set} />
           {takesUser(image) && (
-            <TextArea label="SSH keys" rows={2} hint="Public keys, one a line." value={draft.sshKeys} onValue={(sshKeys) => set({ sshKeys })} />
+            <TextArea label="SSH keys" rows={2} hint="Enter one public key per line." value={draft.sshKeys} onValue={(sshKeys) => set({ sshKeys })} />
           )}
           <HaField draft={draft} set={set} pool={pool} />
           <Checkbox checked={draft.start} onChange={(start) => set({ start })}>
-            Start it now
+            Start the VM after creating it
           </Checkbox>
         </div>
       </details>
@@ -115,7 +115,7 @@ const UserFields = ({ draft, set }: { readonly draft: MachineDraft; readonly set
       pattern="[a-z_][a-z0-9_\-]{0,31}"
       autoComplete="off"
       autoCapitalize="none"
-      hint="Up to 32 lower-case letters, digits, _ and -."
+      hint="Created by cloud-init. Use up to 32 lowercase letters, digits, _ and -."
       value={draft.user}
       onValue={(user) => set({ user })}
     />
@@ -126,7 +126,7 @@ const UserFields = ({ draft, set }: { readonly draft: MachineDraft; readonly set
       autoComplete="off"
       autoCapitalize="none"
       spellCheck={false}
-      hint="Shown once more, beside the console."
+      hint="The password is shown one more time after the VM is created."
       value={draft.password}
       onValue={(password) => set({ password })}
     />

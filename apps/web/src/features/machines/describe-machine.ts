@@ -13,37 +13,37 @@ export const STATES: Readonly<Record<VmState, StateWords>> = {
   paused: { word: 'paused', tone: 'info' },
   stopped: { word: 'stopped', tone: 'neutral' },
   'powered-off': { word: 'powered off', tone: 'neutral' },
-  crashed: { word: 'crashed', tone: 'critical', meaning: 'Its process ended without being asked to. Start it again; its disks are as after a power cut.' },
-  panicked: { word: 'panicked', tone: 'critical', meaning: 'The kernel of the guest has given up. Its console may tell why; a reset starts it anew.' },
+  crashed: { word: 'crashed', tone: 'critical', meaning: "The VM's QEMU process exited unexpectedly. Start the VM again. Its disks are in the same state as after a power failure." },
+  panicked: { word: 'panicked', tone: 'critical', meaning: 'The guest kernel panicked. Check the console for the cause, then reset the VM.' },
   'out-of-space': {
     word: 'out of space',
     tone: 'critical',
-    meaning: 'The VM is paused because its pool is full. No data is lost. Free up space and resume the VM, or move the VM to another pool.',
+    meaning: 'The VM is paused because its storage pool is full. No data is lost. Free up space and resume the VM, or migrate the VM to another pool.',
   },
-  'io-error': { word: 'disk error', tone: 'critical', meaning: 'Its disk cannot be read or written, so it is held. Mend the storage, then resume it.' },
-  unresponsive: { word: 'unresponsive', tone: 'warning', meaning: 'Its process is there and does not answer. If that lasts, stop it by pulling its plug.' },
+  'io-error': { word: 'disk error', tone: 'critical', meaning: 'The VM is paused because of a disk I/O error. Fix the storage, then resume the VM.' },
+  unresponsive: { word: 'unresponsive', tone: 'warning', meaning: "The VM's QEMU process is running but not responding. If this continues, power off the VM." },
   unknown: {
     word: 'unknown',
     tone: 'warning',
-    meaning: 'The machine may well run: machines go on while the daemon of their host is away.',
+    meaning: "The VM may still be running. VMs keep running when the Quorate daemon on their node is stopped or unreachable.",
   },
 };
 
 const DOINGS: Readonly<Record<string, string>> = {
   create: 'Creating',
-  edit: 'Changing',
+  edit: 'Updating',
   start: 'Starting',
   stop: 'Stopping',
   reset: 'Resetting',
   pause: 'Pausing',
   resume: 'Resuming',
-  grow: 'Growing a disk',
-  snapshot: 'Taking a snapshot',
-  revert: 'Going back to a snapshot',
+  grow: 'Resizing a disk',
+  snapshot: 'Creating a snapshot',
+  revert: 'Reverting to a snapshot',
   'delete-snapshot': 'Deleting a snapshot',
   clone: 'Cloning',
   restore: 'Restoring',
-  move: 'Moving',
+  move: 'Migrating',
   delete: 'Deleting',
 };
 
@@ -60,30 +60,30 @@ const among =
     states.includes(state) ? null : why;
 
 const BY_STATE: Partial<Record<Deed, (vm: Pick<Vm, 'state'>) => string | null>> = {
-  start: (vm) => (isOff(vm) ? null : 'It has been started already.'),
-  stop: (vm) => (isOff(vm) ? 'It does not run.' : null),
-  reset: among(['running', 'paused', 'panicked'], 'It does not run.'),
-  pause: among(['running'], 'It does not run.'),
-  resume: among(['paused', 'out-of-space', 'io-error'], 'It is not paused.'),
-  clone: (vm) => (isOff(vm) ? null : 'Stop it first: its disks are copied.'),
+  start: (vm) => (isOff(vm) ? null : 'The VM is already started.'),
+  stop: (vm) => (isOff(vm) ? 'The VM is not running.' : null),
+  reset: among(['running', 'paused', 'panicked'], 'The VM is not running.'),
+  pause: among(['running'], 'The VM is not running.'),
+  resume: among(['paused', 'out-of-space', 'io-error'], 'The VM is not paused.'),
+  clone: (vm) => (isOff(vm) ? null : 'Shut down the VM before cloning it.'),
 };
 
 /** Why that cannot be done with it now; null: it can. */
 export const obstacleOf = (vm: Pick<Vm, 'ha' | 'node' | 'state' | 'task'>, deed: Deed): string | null => {
   // Its plug can be pulled whatever else is under way.
-  if (vm.task !== null && deed !== 'stop') return `A job works on it: ${doingOf(vm.task.kind).toLowerCase()}. Wait for that, or cancel it.`;
-  if (vm.state === 'unknown') return deed === 'delete' || (deed === 'stop' && vm.ha) ? null : `Its host ${vm.node} tells nothing of it.`;
+  if (vm.task !== null && deed !== 'stop') return `The VM is busy (${doingOf(vm.task.kind).toLowerCase()}). Wait for the job to finish, or cancel it.`;
+  if (vm.state === 'unknown') return deed === 'delete' || (deed === 'stop' && vm.ha) ? null : `Node ${vm.node} is not reporting the state of this VM.`;
   return BY_STATE[deed]?.(vm) ?? null;
 };
 
 /** What keeps a machine with `ha` from running twice in this pool, and what does not. */
 export const describeFencing = (pool: Pick<Pool, 'name' | 'isShared' | 'locksHold'> | undefined): string => {
-  if (!pool?.isShared) return 'That takes a shared pool: another host must reach its disks.';
+  if (!pool?.isShared) return "High availability requires a shared storage pool, so that another node can access the VM's disks.";
   const locks =
     pool.locksHold === true
-      ? `In a trial the locks of ${pool.name} held between hosts, which is a second guard.`
+      ? `File locking works between nodes on pool ${pool.name}, which adds a second layer of protection.`
       : pool.locksHold === false
-        ? `The locks of ${pool.name} do not hold between hosts: there is no second guard.`
-        : `Whether the locks of ${pool.name} hold between hosts has not been tried.`;
-  return `A host that loses the cluster ends the machine by itself before another starts it; so it also stops when the cluster has had no quorum for some 20 seconds. ${locks} Nothing cuts off power or storage: a host that freezes as a whole and wakes up may write for a moment.`;
+        ? `File locking does not work between nodes on pool ${pool.name}, so self-fencing is the only protection.`
+        : `File locking between nodes has not been tested on pool ${pool.name}.`;
+  return `A node that loses contact with the cluster powers off its HA VMs before another node starts them (self-fencing). HA VMs therefore also stop if the cluster has no quorum for about 20 seconds. ${locks} There is no power or storage fencing, so a node that freezes and then resumes may briefly write to the VM's disks.`;
 };

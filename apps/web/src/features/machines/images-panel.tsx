@@ -24,13 +24,13 @@ import { ToneMark } from '../../ui/tone-mark';
 
 const PHASES = {
   ready: ['ready', 'ok'],
-  importing: ['being added', 'info'],
-  deleting: ['being deleted', 'info'],
+  importing: ['importing', 'info'],
+  deleting: ['deleting', 'info'],
   failed: ['failed', 'critical'],
 } as const satisfies Record<Image['phase'], readonly [string, Tone]>;
 const SOURCES = [
   { value: 'file', label: 'Upload a file' },
-  { value: 'url', label: 'Fetch from a URL' },
+  { value: 'url', label: 'Download from a URL' },
 ] as const;
 
 /** What machines begin as. */
@@ -45,18 +45,18 @@ export const ImagesPanel = () => {
   const onClose = (): void => setDoing(null);
   const add = (
     <Button size="small" look="primary" icon={Plus} disabledReason={refusal} onClick={() => setDoing('add')}>
-      Add an image
+      Add image
     </Button>
   );
   return (
     <>
-      {added && <JobNotice key={added.jobId} jobId={added.jobId} doing={`Adding ${added.name}`} />}
+      {added && <JobNotice key={added.jobId} jobId={added.jobId} doing={`Importing ${added.name}`} />}
       {underWay.map(({ name, jobId, phase }) => (
-        <JobNotice key={jobId} jobId={jobId} doing={`${phase === 'deleting' ? 'Deleting' : 'Adding'} ${name}`} />
+        <JobNotice key={jobId} jobId={jobId} doing={`${phase === 'deleting' ? 'Deleting' : 'Importing'} ${name}`} />
       ))}
       <Panel title="Images" note="What the disk of a machine begins as, or what it is installed from." actions={add} flush>
         <ListState query={query} what="The images" isEmpty={images.length === 0}>
-          <Table label="Images" head={<Heads names={['Name', 'State', 'Kind', 'Size', 'Used by', 'Added']} actions />}>
+          <Table label="Images" head={<Heads names={['Name', 'State', 'Format', 'Size', 'Used by', 'Added']} actions />}>
             {images.map((image) => (
               <ImageRow key={image.name} image={image} refusal={refusal} onDelete={() => setDoing(image)} />
             ))}
@@ -72,7 +72,7 @@ const ImageRow = ({ image, refusal, onDelete }: { readonly image: Image; readonl
   const { name, format, sizeBytes, virtualBytes, machines, createdAt } = image;
   const [word, tone] = PHASES[image.phase];
   const isBuiltIn = image.file === null && createdAt === null;
-  const obstacle = isBuiltIn ? 'It is built in.' : machines.length > 0 ? `It is used by ${formatPlural(machines.length, 'machine')}.` : null;
+  const obstacle = isBuiltIn ? 'Built-in images cannot be deleted.' : machines.length > 0 ? `The image is used by ${formatPlural(machines.length, 'VM')}.` : null;
   return (
     <tr>
       <RowHead>
@@ -83,17 +83,17 @@ const ImageRow = ({ image, refusal, onDelete }: { readonly image: Image; readonl
         <ToneMark tone={tone}>{word}</ToneMark>
       </Cell>
       <Cell>
-        <span className="whitespace-nowrap">{format === 'iso' ? 'CD' : format && `disk, ${format}`}</span>
+        <span className="whitespace-nowrap">{format === 'iso' ? 'CD' : format && `Disk (${format})`}</span>
       </Cell>
       <Cell>
         <span className="whitespace-nowrap">{sizeBytes !== null && formatBytes(sizeBytes)}</span>
-        {virtualBytes !== null && <span className="block text-xs whitespace-nowrap text-soft">{formatBytes(virtualBytes)} for the guest</span>}
+        {virtualBytes !== null && <span className="block text-xs whitespace-nowrap text-soft">{formatBytes(virtualBytes)} virtual size</span>}
       </Cell>
       <Cell>
         <MachineLinks names={machines} />
       </Cell>
       <Cell>
-        <span className="whitespace-nowrap">{createdAt === null ? 'built in' : <RelativeTime at={createdAt} />}</span>
+        <span className="whitespace-nowrap">{createdAt === null ? 'built-in' : <RelativeTime at={createdAt} />}</span>
       </Cell>
       <Actions>
         <RowButton verb="Delete…" name={name} refusal={refusal ?? obstacle} isDanger onClick={onDelete} />
@@ -128,29 +128,29 @@ const AddImageDialog = ({ onBegun, onClose }: { readonly onBegun: (task: ImageTa
     onSuccess: onBegun,
   });
   const lack =
-    source === 'file' && file === null ? 'Choose a file first.' : taken.some((one) => one.name === name) ? `There is an image ${name} already.` : null;
+    source === 'file' && file === null ? 'Choose a file first.' : taken.some((one) => one.name === name) ? `An image named ${name} already exists.` : null;
   return (
     <FormDialog
-      title="Add an image"
-      description="A cloud image (qcow2 or raw) gives a machine that is ready to use. An ISO is installed from, on the screen of the machine."
-      verb="Add image"
+      title="Add image"
+      description="Use a cloud image (qcow2 or raw) to create VMs that are ready to run. Use an ISO to install an operating system through the VNC console."
+      verb="Add"
       icon={Disc}
       lack={lack}
       change={add}
-      what="The image was not added"
+      what="Failed to add the image"
       // A file of this name belongs to the image, and goes with it.
       onSubmit={() => add.mutate(source === 'file' ? { name, file: `${name}.image` } : { name, url, sha256: sha256.toLowerCase() }, { onSuccess: onClose })}
       onClose={onClose}
     >
       <fieldset disabled={add.isPending} className="flex min-w-0 flex-col gap-3">
         <div>
-          <Segmented label="Where it comes from" segments={SOURCES} value={source} onChange={setSource} />
+          <Segmented label="Source" segments={SOURCES} value={source} onChange={setSource} />
         </div>
         <div hidden={source !== 'file'}>
           <FileField
             label="File"
             accept=""
-            hint={file ? formatBytes(file.size) : 'An upload that broke off goes on when the same file is chosen again.'}
+            hint={file ? formatBytes(file.size) : 'To resume an interrupted upload, choose the same file again.'}
             onFile={setFile}
           />
         </div>
@@ -161,7 +161,7 @@ const AddImageDialog = ({ onBegun, onClose }: { readonly onBegun: (task: ImageTa
               type="url"
               mono
               required
-              hint="The cluster fetches it, not this browser."
+              hint="The cluster downloads the image directly from this URL."
               value={url}
               onValue={(text) => set({ url: text })}
             />
@@ -170,7 +170,7 @@ const AddImageDialog = ({ onBegun, onClose }: { readonly onBegun: (task: ImageTa
               mono
               required
               pattern="[0-9a-fA-F]{64}"
-              hint="As its publisher lists it: 64 digits."
+              hint="The checksum published with the image (64 hexadecimal digits)."
               value={sha256}
               onValue={(text) => set({ sha256: text.trim() })}
             />
@@ -182,7 +182,7 @@ const AddImageDialog = ({ onBegun, onClose }: { readonly onBegun: (task: ImageTa
           required
           pattern="[a-z0-9][a-z0-9._\-]{0,63}"
           autoComplete="off"
-          hint="Lower-case letters, digits and . _ -"
+          hint="Use lowercase letters, digits, dots, underscores and hyphens."
           value={name}
           onValue={(text) => set({ typed: text })}
         />
@@ -197,18 +197,18 @@ const DeleteImageDialog = ({ name, onClose }: { readonly name: string; readonly 
   const remove = useComputeChange({ run: (_input: undefined, once) => api.images.delete.mutate({ name, confirm: name }, once), onSuccess: onClose });
   return (
     <ConfirmDialog
-      title={`Delete ${name}?`}
+      title={`Delete image ${name}?`}
       name={name}
       verb="Delete image"
       icon={Trash2}
       refusal={useFrame().refusalFor('operator')}
       busy={remove.isPending}
       failure={remove.failure}
-      what="The image was not deleted"
+      what="Failed to delete the image"
       onConfirm={() => remove.mutate(undefined)}
       onClose={onClose}
     >
-      <p>It goes for good, with its copies in all pools.</p>
+      <p>The image and its copies in all storage pools are permanently deleted.</p>
     </ConfirmDialog>
   );
 };

@@ -29,7 +29,7 @@ export const DetailsPanels = ({ vm }: { readonly vm: Vm }) => {
   const [growing, setGrowing] = useState<number | null>(null);
   return (
     <>
-      <Panel title="Disks" note={vm.iso && `in its CD drive: ${vm.iso}`} flush>
+      <Panel title="Disks" note={vm.iso && `CD-ROM: ${vm.iso}`} flush>
         <Table label="Disks" head={<Heads names={['Disk', 'Size', 'Pool', 'Image', 'Volume']} actions />}>
           {vm.disks.map(({ volume, sizeBytes, pool, image }, at) => (
             <tr key={volume}>
@@ -47,7 +47,7 @@ export const DetailsPanels = ({ vm }: { readonly vm: Vm }) => {
                 <span className="font-mono text-xs whitespace-nowrap">{volume}</span>
               </Cell>
               <Actions>
-                <RowButton verb="Grow…" name={`disk ${at}`} refusal={refusal} onClick={() => setGrowing(at)} />
+                <RowButton verb="Resize…" name={`disk ${at}`} refusal={refusal} onClick={() => setGrowing(at)} />
               </Actions>
             </tr>
           ))}
@@ -61,11 +61,11 @@ export const DetailsPanels = ({ vm }: { readonly vm: Vm }) => {
 };
 
 const NicsPanel = ({ vm: { nics, node } }: { readonly vm: Vm }) => (
-  <Panel title="Networks" note="Edit… changes them, and forwards ports" flush={nics.length > 0}>
+  <Panel title="Network interfaces" note="Edit the VM to change its NICs or port forwarding." flush={nics.length > 0}>
     {nics.length === 0 ? (
-      <Empty icon={Network} title="It is in no network" />
+      <Empty icon={Network} title="The VM has no NICs" />
     ) : (
-      <Table label="Network cards" head={<Heads names={['Network', 'Address', 'MAC', 'Forwarded ports']} />}>
+      <Table label="NICs" head={<Heads names={['Network', 'IP address', 'MAC', 'Port forwarding']} />}>
         {nics.map(({ network, address, mac, forwards }) => (
           <tr key={mac}>
             <RowHead>
@@ -73,7 +73,7 @@ const NicsPanel = ({ vm: { nics, node } }: { readonly vm: Vm }) => (
                 {network}
               </PageLink>
             </RowHead>
-            <Cell>{address ? <span className="font-mono text-xs">{address}</span> : <span className="text-soft">given by that network</span>}</Cell>
+            <Cell>{address ? <span className="font-mono text-xs">{address}</span> : <span className="text-soft">assigned by external DHCP</span>}</Cell>
             <Cell>
               <span className="font-mono text-xs">{mac}</span>
             </Cell>
@@ -122,17 +122,17 @@ export const SnapshotsPanel = ({ vm }: { readonly vm: Vm }) => {
   const onClose = (): void => setDoing(null);
   const take = (
     <Button size="small" look="primary" icon={Camera} disabledReason={refusal} onClick={() => setDoing('take')}>
-      Take a snapshot
+      Create snapshot
     </Button>
   );
   return (
-    <Panel title="Snapshots" note="They lie within its disks, and are lost with them: a backup is not." actions={take} flush={vm.snapshots.length > 0}>
+    <Panel title="Snapshots" note="Snapshots are stored in the VM's disks. To protect against disk loss, use backups." actions={take} flush={vm.snapshots.length > 0}>
       {vm.snapshots.length === 0 ? (
-        <Empty icon={Camera} title="There is no snapshot">
-          <p>Take one before a change that you may want to take back.</p>
+        <Empty icon={Camera} title="No snapshots">
+          <p>Create a snapshot before making a change that you may want to roll back.</p>
         </Empty>
       ) : (
-        <Table label="Snapshots" head={<Heads names={['Name', 'Taken', 'Holds']} actions />}>
+        <Table label="Snapshots" head={<Heads names={['Name', 'Created', 'Contents']} actions />}>
           {vm.snapshots.toReversed().map((snapshot) => (
             <tr key={snapshot.name}>
               <RowHead>
@@ -161,21 +161,21 @@ const SnapshotDeedDialog = ({ name, deed, snapshot, onClose }: SnapshotDeed & { 
   const isBack = deed === 'revert';
   return (
     <ConfirmDialog
-      title={isBack ? `Take ${name} back to ${snapshot.name}?` : `Delete ${snapshot.name}?`}
+      title={isBack ? `Revert ${name} to snapshot ${snapshot.name}?` : `Delete snapshot ${snapshot.name}?`}
       name={isBack ? name : snapshot.name}
-      verb={isBack ? 'Go back' : 'Delete snapshot'}
+      verb={isBack ? 'Revert' : 'Delete snapshot'}
       icon={isBack ? Undo2 : Trash2}
       refusal={useFrame().refusalFor('operator')}
       busy={change.isPending}
       failure={change.failure}
-      what={isBack ? 'The machine was not taken back' : 'The snapshot was not deleted'}
+      what={isBack ? 'Failed to revert the VM' : 'Failed to delete the snapshot'}
       onConfirm={() => change.mutate(undefined)}
       onClose={onClose}
     >
       <p>
         {isBack
-          ? `All that it has written since is lost, unless another snapshot holds it. Afterwards it ${snapshot.hasMemory ? 'runs as it did then' : 'is stopped'}.`
-          : 'The machine stays as it is, and can no longer go back there.'}
+          ? `All changes made since this snapshot are lost, unless another snapshot contains them. After the revert, the VM ${snapshot.hasMemory ? 'resumes from the saved memory state' : 'is stopped'}.`
+          : "The VM's current state does not change, but you can no longer revert to this snapshot."}
       </p>
     </ConfirmDialog>
   );
@@ -193,7 +193,7 @@ export const MachineEvents = ({ name }: { readonly name: string }) => {
   const events = query.data?.pages.flatMap((page) => page.events) ?? [];
   const jobs = (
     <PageLink href={`/jobs?queue=machines&search=${name}`} className={`text-xs ${LINK}`}>
-      Its jobs
+      View jobs for this VM
     </PageLink>
   );
   return (
@@ -202,8 +202,8 @@ export const MachineEvents = ({ name }: { readonly name: string }) => {
         query={query}
         what="The events"
         isEmpty={events.length === 0}
-        more="Look further back"
-        empty={<Empty icon={History} title="Nothing has happened to it lately" />}
+        more="Show older events"
+        empty={<Empty icon={History} title="No recent events for this VM" />}
       >
         <ul className="divide-y divide-line">
           {events.map(({ id, at, type, subject, detail }) => (

@@ -69,16 +69,16 @@ export const ResetDialog = ({ vm: { name }, onClose }: Props) => {
     <ConfirmDialog
       title={`Reset ${name}?`}
       name={null}
-      verb="Reset machine"
+      verb="Reset VM"
       icon={RotateCcw}
       refusal={useFrame().refusalFor('operator')}
       busy={reset.isPending}
       failure={reset.failure}
-      what="The machine was not reset"
+      what="Failed to reset the VM"
       onConfirm={() => reset.mutate(undefined)}
       onClose={onClose}
     >
-      <p>It starts anew at once, as by the reset button of a computer. The guest loses what it has not written to its disks.</p>
+      <p>A hard reset restarts the VM immediately, without shutting down the guest. Data that the guest has not written to disk is lost.</p>
     </ConfirmDialog>
   );
 };
@@ -107,23 +107,23 @@ export const EditDialog = ({ vm, onClose }: Props) => {
     ...(draft.order === before.order ? {} : { startOrder: Number(draft.order) }),
   };
   const edit = useComputeChange({ run: (asked: typeof changes, once) => api.vms.edit.mutate({ name: vm.name, ...asked }, once), onSuccess: onClose });
-  const lack = 'ha' in changes && !isOff(vm) ? 'Stop it first: what happens when its host is lost is chosen while it does not run.' : nicsLack(draft.nics);
+  const lack = 'ha' in changes && !isOff(vm) ? 'Shut down the VM before changing its high availability setting.' : nicsLack(draft.nics);
   return (
     <FormDialog
       title={`Edit ${vm.name}`}
-      description="A machine that runs takes up changes when it is next stopped and started."
+      description="If the VM is running, changes take effect at the next reboot."
       verb="Save"
       icon={Save}
-      lack={Object.keys(changes).length === 0 ? 'Nothing was changed.' : lack}
+      lack={Object.keys(changes).length === 0 ? 'There are no changes to save.' : lack}
       change={edit}
-      what="The machine was not changed"
+      what="Failed to update the VM"
       onSubmit={() => edit.mutate(changes)}
       onClose={onClose}
     >
       <div className="grid grid-cols-2 gap-3">
         <SizeFields draft={draft} set={set} />
         <SelectField
-          label="CD drive"
+          label="CD-ROM"
           size="normal"
           options={[{ value: '', label: 'Empty' }, ...isos.map(({ name }) => ({ value: name, label: name }))]}
           value={draft.iso}
@@ -135,7 +135,7 @@ export const EditDialog = ({ vm, onClose }: Props) => {
           required
           min={0}
           max={1_000}
-          hint="Lower ones start first and stop last."
+          hint="VMs with lower numbers start first and stop last."
           value={draft.order}
           onValue={(order) => set({ order })}
         />
@@ -156,17 +156,17 @@ export const CloneDialog = ({ vm: { name }, onClose }: Props) => {
   return (
     <FormDialog
       title={`Clone ${name}`}
-      description="A new machine with copies of its disks, and with addresses of its own."
+      description="Creates a new VM with copies of this VM's disks and with new MAC and IP addresses."
       verb="Clone"
       icon={Copy}
       change={clone}
-      what="The machine was not cloned"
+      what="Failed to clone the VM"
       onSubmit={() => clone.mutate(draft)}
       onClose={onClose}
     >
-      <NameField label="Name of the new machine" value={draft.as} onValue={(as) => setDraft({ ...draft, as })} />
+      <NameField label="Name of the new VM" value={draft.as} onValue={(as) => setDraft({ ...draft, as })} />
       <Checkbox checked={draft.start} onChange={(start) => setDraft({ ...draft, start })}>
-        Start it
+        Start the new VM
       </Checkbox>
     </FormDialog>
   );
@@ -184,25 +184,25 @@ export const MoveDialog = ({ vm, onClose }: Props) => {
   });
   return (
     <FormDialog
-      title={`Move ${vm.name} away from ${vm.node}`}
-      verb="Move"
+      title={`Migrate ${vm.name} from ${vm.node}`}
+      verb="Migrate"
       icon={ArrowRightLeft}
-      lack={isAlone ? 'No other host is ready.' : null}
+      lack={isAlone ? 'No other node is ready.' : null}
       change={move}
-      what="The machine was not moved"
+      what="Failed to migrate the VM"
       onSubmit={() => move.mutate(draft)}
       onClose={onClose}
     >
-      <PlaceFields draft={draft} set={(part) => setDraft({ ...draft, ...part })} from={vm.node} anyPool={`The one it is in: ${own}`} />
+      <PlaceFields draft={draft} set={(part) => setDraft({ ...draft, ...part })} from={vm.node} anyPool={`Current pool (${own})`} />
       <p className="text-soft">
-        {isAlone && 'No other host is ready to run machines. '}
-        {staysPut ? 'Its disks stay where they are: their pool is shared.' : 'Its disks are copied.'}
+        {isAlone && 'No other node is ready to run VMs. '}
+        {staysPut ? "The VM's disks are on shared storage and do not need to be copied." : "The VM's disks are copied to the target node."}
       </p>
       {!isOff(vm) && (
         <p className="text-soft">
           {vm.isRestartNeeded || (!staysPut && vm.snapshots.length > 0)
-            ? `It is shut down and started again, since ${vm.isRestartNeeded ? 'it was changed after it started' : 'its disks have snapshots'}.`
-            : 'It goes on running, and stands still for a moment at the end. Only where the hosts differ in processors, KVM or QEMU is it shut down and started again.'}
+            ? `The VM is shut down and started on the target node. Live migration is not possible because ${vm.isRestartNeeded ? 'the VM has pending changes' : 'its disks have snapshots'}.`
+            : 'The VM keeps running during live migration, with a brief pause at the end. If the nodes differ in CPU, KVM support or QEMU version, the VM is shut down and started on the target node instead.'}
         </p>
       )}
     </FormDialog>
@@ -218,21 +218,21 @@ export const DeleteDialog = ({ vm, onClose }: Props) => {
   });
   return (
     <ConfirmDialog
-      title={`Delete ${name}?`}
+      title={`Delete VM ${name}?`}
       name={name}
-      verb="Delete machine"
+      verb="Delete VM"
       icon={Trash2}
       refusal={useFrame().refusalFor('operator')}
       busy={remove.isPending}
       failure={remove.failure}
-      what="The machine was not deleted"
+      what="Failed to delete the VM"
       onConfirm={() => remove.mutate(undefined)}
       onClose={onClose}
     >
       <p>
-        {!isOff(vm) && 'If it still runs, its plug is pulled. '}
-        It goes for good, with {formatPlural(disks.length, 'disk')}
-        {snapshots.length > 0 && ` and ${formatPlural(snapshots.length, 'snapshot')}`}. Its backups stay.
+        {!isOff(vm) && 'If the VM is running, it is powered off first. '}
+        This permanently deletes the VM, including {formatPlural(disks.length, 'disk')}
+        {snapshots.length > 0 && ` and ${formatPlural(snapshots.length, 'snapshot')}`}. Backups of the VM are kept.
       </p>
     </ConfirmDialog>
   );
@@ -245,17 +245,17 @@ export const GrowDialog = ({ vm, disk, onClose }: Props & { readonly disk: numbe
   const grow = useComputeChange({ run: (sizeBytes: number, once) => api.vms.grow.mutate({ name: vm.name, disk, sizeBytes }, once), onSuccess: onClose });
   return (
     <FormDialog
-      title={`Grow a disk of ${vm.name}`}
-      description="It cannot shrink again. Partition and file system are for the guest to grow; cloud images do so when they start."
-      verb="Grow"
+      title={`Resize disk ${disk} of ${vm.name}`}
+      description="Disks can be enlarged but not shrunk. The guest must extend its partition and file system. Cloud images do this automatically at boot."
+      verb="Resize"
       icon={HardDrive}
-      lack={bytesOfGib(gib) > nowBytes ? null : `It has ${formatBytes(nowBytes)} already.`}
+      lack={bytesOfGib(gib) > nowBytes ? null : `The new size must be larger than ${formatBytes(nowBytes)}.`}
       change={grow}
-      what="The disk was not grown"
+      what="Failed to resize the disk"
       onSubmit={() => grow.mutate(bytesOfGib(gib))}
       onClose={onClose}
     >
-      <TextField label="New size, GiB" type="number" required step="any" hint={`Now ${formatBytes(nowBytes)}.`} value={gib} onValue={setGib} />
+      <TextField label="New size (GiB)" type="number" required step="any" hint={`The current size is ${formatBytes(nowBytes)}.`} value={gib} onValue={setGib} />
     </FormDialog>
   );
 };
@@ -271,12 +271,12 @@ export const SnapshotDialog = ({ vm, onClose }: Props) => {
   const take = useComputeChange({ run: (snapshot: string, once) => api.vms.snapshot.mutate({ name: vm.name, snapshot }, once), onSuccess: onClose });
   return (
     <FormDialog
-      title={`Take a snapshot of ${vm.name}`}
-      description={isOff(vm) ? 'Of its disks.' : 'Of its disks and its memory; it stands still while that is written.'}
-      verb="Take snapshot"
+      title={`Create a snapshot of ${vm.name}`}
+      description={isOff(vm) ? "The snapshot contains the VM's disks." : "The snapshot contains the VM's disks and memory. The VM is paused while the snapshot is written."}
+      verb="Create"
       icon={Camera}
       change={take}
-      what="The snapshot was not taken"
+      what="Failed to create the snapshot"
       onSubmit={() => take.mutate(name)}
       onClose={onClose}
     >

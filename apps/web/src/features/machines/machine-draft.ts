@@ -76,7 +76,7 @@ export const parseForwards = (text: string): Forward[] | null => {
 };
 
 export const nicsLack = (nics: readonly NicDraft[]): string | null =>
-  nics.some(({ forwards }) => parseForwards(forwards) === null) ? 'Correct the forwarded ports.' : null;
+  nics.some(({ forwards }) => parseForwards(forwards) === null) ? 'Correct the port forwarding rules.' : null;
 
 export const nicDrafts = ({ nics }: Pick<Vm, 'nics'>): readonly NicDraft[] =>
   nics.map(({ network, forwards }, key) => ({ key, network, forwards: forwards.map(formatForward).join(', ') }));
@@ -114,9 +114,9 @@ export const overcommitWords = ({ cpus, diskGib }: Pick<MachineDraft, 'cpus' | '
   const mostCpus = Math.max(0, ...nodes.map((node) => node.cpus));
   const mostBytes = Math.max(0, ...pools.flatMap((pool) => pool.nodes.map(({ freeBytes }) => freeBytes ?? 0)));
   return [
-    mostCpus > 0 && Number(cpus) > mostCpus && `No host has more than ${formatPlural(mostCpus, 'processor')}: with more a machine gets slower.`,
+    mostCpus > 0 && Number(cpus) > mostCpus && `No node has more than ${formatPlural(mostCpus, 'CPU')}. A VM with more vCPUs than its node has CPUs runs slower.`,
     mostBytes > 0 &&
       Number(diskGib) * 2 ** 30 > mostBytes &&
-      `No pool has more than ${formatBytes(mostBytes)} free: a disk takes room as it is written, and its machine is held when the pool is full.`,
+      `No storage pool has more than ${formatBytes(mostBytes)} free. Disks are thin-provisioned, and the VM is paused if its pool becomes full.`,
   ].filter((words) => words !== false);
 };

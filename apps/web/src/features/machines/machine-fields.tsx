@@ -22,8 +22,8 @@ export const canRunMachines = ({ state, qemuVersion }: Pick<Node, 'state' | 'qem
 
 export const SizeFields = ({ draft, set }: Part<'cpus' | 'memoryMib'>) => (
   <>
-    <TextField label="Processors" type="number" required min={1} max={255} value={draft.cpus} onValue={(cpus) => set({ cpus })} />
-    <TextField label="Memory, MiB" type="number" required min={16} value={draft.memoryMib} onValue={(memoryMib) => set({ memoryMib })} />
+    <TextField label="vCPUs" type="number" required min={1} max={255} value={draft.cpus} onValue={(cpus) => set({ cpus })} />
+    <TextField label="Memory (MiB)" type="number" required min={16} value={draft.memoryMib} onValue={(memoryMib) => set({ memoryMib })} />
   </>
 );
 
@@ -32,20 +32,20 @@ type PlaceProps = Part<'node' | 'pool'> & { /** The host that it is to leave. */
 export const PlaceFields = ({ draft, set, from, anyPool }: PlaceProps) => {
   const nodes = (useNodes().data?.nodes ?? []).filter((node) => canRunMachines(node) && node.name !== from);
   const pools = usePools().data?.pools ?? [];
-  const hosts = nodes.map(({ name, freeMemoryBytes: free }) => ({ value: name, label: free === null ? name : `${name}, ${formatBytes(free)} of memory free` }));
+  const hosts = nodes.map(({ name, freeMemoryBytes: free }) => ({ value: name, label: free === null ? name : `${name} (${formatBytes(free)} of memory free)` }));
   return (
     <div className="grid gap-3 sm:grid-cols-2">
       <SelectField
-        label="Host"
+        label="Node"
         size="normal"
-        options={[{ value: '', label: 'The one with most room' }, ...hosts]}
+        options={[{ value: '', label: 'Automatic (most free capacity)' }, ...hosts]}
         value={draft.node}
         onValue={(node) => set({ node })}
       />
       <SelectField
         label="Storage pool"
         size="normal"
-        options={[{ value: '', label: anyPool }, ...pools.map(({ name, isShared }) => ({ value: name, label: isShared ? `${name}, on several hosts` : name }))]}
+        options={[{ value: '', label: anyPool }, ...pools.map(({ name, isShared }) => ({ value: name, label: isShared ? `${name} (shared)` : name }))]}
         value={draft.pool}
         onValue={(pool) => set({ pool })}
       />
@@ -56,10 +56,10 @@ export const PlaceFields = ({ draft, set, from, anyPool }: PlaceProps) => {
 /** `pool`: the one that its disks lie in, or would. */
 export const HaField = ({ draft, set, pool }: Part<'ha'> & { readonly pool: Pool | undefined }) => (
   <Checkbox checked={draft.ha} onChange={(ha) => set({ ha })}>
-    Start it on another host when its own is lost
+    High availability (HA): restart the VM on another node if its node fails
     {(draft.ha || !pool?.isShared) && (
       <span className="block text-xs text-soft">
-        {describeFencing(pool)} <DocumentLink to="guides/vm-high-availability">More about it</DocumentLink>
+        {describeFencing(pool)} <DocumentLink to="guides/vm-high-availability">Learn more</DocumentLink>
       </span>
     )}
   </Checkbox>
@@ -81,17 +81,17 @@ export const NicFields = ({ draft: { nics }, set }: Part<'nics'>) => {
             onValue={(network) => change(nic, isNat(network) ? { network } : { network, forwards: '' })}
           />
           <TextField
-            label={at === 0 ? 'Forwarded ports' : `Forwarded ports ${at + 1}`}
+            label={at === 0 ? 'Port forwarding' : `Port forwarding ${at + 1}`}
             mono
             disabled={!isNat(nic.network)}
             autoComplete="off"
-            hint={isNat(nic.network) ? '2222:22 leads from port 2222 of its host to its port 22.' : 'On a bridge it is reached at its own address.'}
-            error={parseForwards(nic.forwards) === null ? 'Write them as 2222:22, 5353:53/udp.' : null}
+            hint={isNat(nic.network) ? '2222:22 forwards port 2222 on the node to port 22 on the VM.' : 'A VM on a bridge is reachable directly at its own IP address.'}
+            error={parseForwards(nic.forwards) === null ? 'Use the format 2222:22, 5353:53/udp.' : null}
             value={nic.forwards}
             onValue={(forwards) => change(nic, { forwards })}
           />
           <span className="pt-6.5">
-            <IconButton icon={X} label={`Remove network card ${at + 1}`} onClick={() => set({ nics: nics.filter((one) => one !== nic) })} />
+            <IconButton icon={X} label={`Remove NIC ${at + 1}`} onClick={() => set({ nics: nics.filter((one) => one !== nic) })} />
           </span>
         </div>
       ))}
@@ -99,10 +99,10 @@ export const NicFields = ({ draft: { nics }, set }: Part<'nics'>) => {
         <Button
           size="small"
           icon={Plus}
-          disabledReason={nics.length < MOST_NICS ? null : `A machine has ${MOST_NICS} at most.`}
+          disabledReason={nics.length < MOST_NICS ? null : `A VM can have at most ${MOST_NICS} NICs.`}
           onClick={() => set({ nics: [...nics, { key: (nics.at(-1)?.key ?? 0) + 1, network: 'default', forwards: '' }] })}
         >
-          Add a network card
+          Add NIC
         </Button>
       </div>
     </>

@@ -9,7 +9,7 @@ export const MachineState = ({ vm: { state, task, failure, isRestartNeeded }, pi
   // Its host has not heard of it yet.
   const isNew = state === 'unknown' && task !== null && /create|clone|restore/.test(task.kind);
   const icon = isNew ? LoaderCircle : state === 'paused' ? CirclePause : undefined;
-  const note = task ? `${doingOf(task.kind)}…` : failure ? `${doingOf(failure.kind)} failed` : isRestartNeeded ? 'Changes wait for a restart' : null;
+  const note = task ? `${doingOf(task.kind)}…` : failure ? `${doingOf(failure.kind)} failed` : isRestartNeeded ? 'Pending changes' : null;
   return (
     <>
       <ToneMark tone={isNew ? 'info' : tone} pill={pill} {...(icon ? { icon } : {})}>

@@ -43,9 +43,9 @@ const useMachines = (search: string, node: string) => {
 const bulkActions = (api: ApiClient): readonly BulkAction<Vm>[] => [
   {
     verb: 'Start',
-    done: 'told to start',
+    done: 'starting',
     icon: Play,
-    consequence: 'Each is started on its host.',
+    consequence: 'Each selected VM is started on its node.',
     word: null,
     isHarmless: true,
     appliesTo: (vm) => obstacleOf(vm, 'start') === null,
@@ -53,9 +53,9 @@ const bulkActions = (api: ApiClient): readonly BulkAction<Vm>[] => [
   },
   {
     verb: 'Shut down',
-    done: 'told to shut down',
+    done: 'shutting down',
     icon: Power,
-    consequence: 'The power button of each is pressed. One that has not shut down after two minutes goes on running, and says so.',
+    consequence: 'Each selected VM receives an ACPI shutdown request. A VM that does not shut down within two minutes keeps running and reports an error.',
     word: null,
     appliesTo: ({ state, task }) => state === 'running' && task === null,
     run: ({ name }, once) => api.vms.stop.mutate({ name }, once),
@@ -75,7 +75,7 @@ export const MachinesPanel = ({ onMade }: { readonly onMade: (made: Made) => voi
   const [isNew, setIsNew] = useAddressFlag('new');
   const [stopping, setStopping] = useState<Vm | null>(null);
   const start = useComputeChange({ run: (name: string, once) => api.vms.start.mutate({ name }, once) });
-  const lack = refusal ?? (nodes?.some(canRunMachines) === false ? 'No host is ready to run a machine.' : null);
+  const lack = refusal ?? (nodes?.some(canRunMachines) === false ? 'No node is ready to run VMs.' : null);
   const create = (words: string, size: 'small' | 'normal') => (
     <Button size={size} look="primary" icon={Plus} disabledReason={lack} onClick={() => setIsNew(true)}>
       {words}
@@ -95,12 +95,12 @@ export const MachinesPanel = ({ onMade }: { readonly onMade: (made: Made) => voi
       <Panel
         title="Virtual machines"
         note={first && first.used.vms > 0 && `${countWords(query.data, { read: vms.length, search: search + host })}; ${usedWords(first)}`}
-        actions={create('New machine', 'small')}
+        actions={create('Create VM', 'small')}
         flush
       >
         {(vms.length > 0 || isNarrowed) && (
-          <ListSearch what="machines" placeholder="Name, host, address">
-            <SelectField label="Host" options={hosts} value={host} onValue={(name) => changeAddress({ host: name })} />
+          <ListSearch what="machines" placeholder="Name, node or IP address">
+            <SelectField label="Node" options={hosts} value={host} onValue={(name) => changeAddress({ host: name })} />
           </ListSearch>
         )}
         <BulkBar
@@ -113,17 +113,17 @@ export const MachinesPanel = ({ onMade }: { readonly onMade: (made: Made) => voi
           onSettled={refresh}
         />
         <div className="p-4 empty:hidden">
-          <ComputeFailure failure={start.failure} what={`${start.variables} was not started`} />
+          <ComputeFailure failure={start.failure} what={`Failed to start ${start.variables}`} />
           {isNew && <ReadFailure error={images.error} what="The images" />}
         </div>
         <ListState
           query={query}
-          what="The machines"
+          what="The VMs"
           isEmpty={vms.length === 0}
-          more="Show more machines"
-          empty={isNarrowed ? <NothingFound search={search || host} /> : <NoMachine>{create('Create your first machine', 'normal')}</NoMachine>}
+          more="Show more VMs"
+          empty={isNarrowed ? <NothingFound search={search || host} /> : <NoMachine>{create('Create your first VM', 'normal')}</NoMachine>}
         >
-          <Table label="Machines" head={<Heads names={['Name', 'State', 'Host', 'Size', 'Address']} actions />}>
+          <Table label="VMs" head={<Heads names={['Name', 'State', 'Node', 'Resources', 'IP address']} actions />}>
             {vms.map((vm) => (
               <MachineRow key={vm.id} vm={vm} selection={selection} onPower={() => (isOff(vm) ? start.mutate(vm.name) : setStopping(vm))} />
             ))}
@@ -139,17 +139,17 @@ export const MachinesPanel = ({ onMade }: { readonly onMade: (made: Made) => voi
 };
 
 const usedWords = ({ used, quota }: ListVmsOutput): string => {
-  const of = (limit: number, format: (value: number) => string): string => (limit === 0 ? '' : ` (at most ${format(limit)})`);
-  const room = quota.vms > 0 && used.vms >= 0.9 * quota.vms ? `there may be ${quota.vms}; ` : '';
-  const all = `${room}together they have ${formatPlural(used.cpus, 'processor')}${of(quota.cpus, String)}`;
-  return `${all}, ${formatBytes(used.memoryBytes)} of memory${of(quota.memoryBytes, formatBytes)}, ${formatBytes(used.diskBytes)} of disks${of(quota.diskBytes, formatBytes)}`;
+  const of = (limit: number, format: (value: number) => string): string => (limit === 0 ? '' : ` (quota ${format(limit)})`);
+  const room = quota.vms > 0 && used.vms >= 0.9 * quota.vms ? `The quota is ${formatPlural(quota.vms, 'VM')}. ` : '';
+  const all = `${room}Allocated: ${formatPlural(used.cpus, 'vCPU')}${of(quota.cpus, String)}`;
+  return `${all}, ${formatBytes(used.memoryBytes)} memory${of(quota.memoryBytes, formatBytes)}, ${formatBytes(used.diskBytes)} disk${of(quota.diskBytes, formatBytes)}`;
 };
 
 const NoMachine = ({ children }: { readonly children: ReactNode }) => (
   <div className="flex flex-col items-center gap-3 py-10 text-center">
     <Monitor aria-hidden className="size-8 text-faint" />
-    <p className="text-base font-semibold">There is no machine yet</p>
-    <p className="max-w-md text-soft">Everything is filled in: one more press starts it, and you get its console here, in the browser.</p>
+    <p className="text-base font-semibold">No VMs yet</p>
+    <p className="max-w-md text-soft">Create a VM with the default settings, then open its console in your browser.</p>
     {children}
   </div>
 );
@@ -170,19 +170,19 @@ const MachineRow = ({ vm, selection, onPower }: { readonly vm: Vm; readonly sele
       </Cell>
       <Cell>
         <span className="whitespace-nowrap">{vm.node}</span>
-        {vm.ha && <span className="block text-xs text-soft">or another, if it is lost</span>}
+        {vm.ha && <span className="block text-xs text-soft">HA enabled</span>}
       </Cell>
       <Cell>
         <span className="whitespace-nowrap">
           {formatPlural(vm.cpus, 'processor')}, {formatBytes(vm.memoryBytes)}
         </span>
-        <span className="block text-xs text-soft">{vm.disks.map(({ sizeBytes, pool }) => `${formatBytes(sizeBytes)} in ${pool}`).join(', ')}</span>
+        <span className="block text-xs text-soft">{vm.disks.map(({ sizeBytes, pool }) => `${formatBytes(sizeBytes)} disk on ${pool}`).join(', ')}</span>
       </Cell>
       <Cell>
         {vm.nics.map(({ mac, address, network }) => (
           <span key={mac} className="block whitespace-nowrap">
             {address && <span className="font-mono text-xs">{address} </span>}
-            <span className="text-xs text-soft">in {network}</span>
+            <span className="text-xs text-soft">on {network}</span>
           </span>
         ))}
       </Cell>

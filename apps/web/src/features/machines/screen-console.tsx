@@ -20,7 +20,7 @@ export const ScreenConsole = ({ ref, ...props }: ConsoleProps & { readonly ref: 
     if (!host.current) return () => undefined;
     const made = Object.assign(new Rfb(host.current, socket), { scaleViewport: true, background: 'transparent' });
     const canvas = host.current.querySelector('canvas');
-    Object.assign(canvas ?? {}, { tabIndex: 0, role: 'application', ariaLabel: `Screen of ${props.vm.name}` });
+    Object.assign(canvas ?? {}, { tabIndex: 0, role: 'application', ariaLabel: `VNC console of ${props.vm.name}` });
     // The way out is pressed with Ctrl, which the guest would never see released.
     canvas?.addEventListener('blur', () => {
       for (const [keysym, code] of CONTROL) made.sendKey(keysym, code, false);

@@ -3,16 +3,15 @@ import { Notice } from '../../ui/notice';
 
 /** For a cluster of one: what to do next. */
 export const AloneNotice = () => (
-  <Notice tone="info" title="There is one replica: losing its disk would lose everything">
+  <Notice tone="info" title="The cluster has only one replica, so a disk failure would destroy the cluster state">
     <p className="max-w-prose text-soft">
-      Add two more, and the cluster survives the loss of any one of them. Each joins with one command, copies the data as a learner, and becomes a voter by
-      itself.{' '}
+      With three replicas, the cluster tolerates the failure of any one replica. Each new replica joins with one command, receives the data as a learner, and is promoted to voter automatically.{' '}
       <PageLink href="/join" className="font-medium text-accent underline underline-offset-4">
-        Invite a replica
+        Add a replica
       </PageLink>{' '}
       or{' '}
       <PageLink href="/simulator?add=2" className="font-medium text-accent underline underline-offset-4">
-        see what two more would survive
+        simulate a cluster with three replicas
       </PageLink>
       .
     </p>

@@ -12,8 +12,8 @@ export const countMembers = (members: readonly Member[]): string => {
  */
 export const danglingReason = (member: Member): string | null => {
   if (member.role !== 'learner') return null;
-  if (member.join === null && member.phase !== 'catching-up') return 'No join stands behind this learner: nobody will bring it on.';
-  if (member.phase === 'stalled') return 'This learner makes no progress.';
-  if (member.phase === 'unreachable') return 'Nobody has heard of this learner for a while.';
+  if (member.join === null && member.phase !== 'catching-up') return 'This learner has no active join, so it will not be promoted automatically.';
+  if (member.phase === 'stalled') return 'This learner is not making progress.';
+  if (member.phase === 'unreachable') return 'This learner is unreachable.';
   return null;
 };

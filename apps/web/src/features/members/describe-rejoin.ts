@@ -6,11 +6,11 @@ type RejoinWords = { readonly tone: Tone; readonly mark: string; readonly senten
 /** Why it is away, and what comes next. */
 export const describeRejoin = ({ reason, generation, state, by }: Rejoin): RejoinWords => {
   const why = {
-    removed: 'Its member was removed.',
-    fenced: `The cluster went on without it; it is of generation ${generation}.`,
-    damaged: 'Its data are damaged; its member makes room for a new one.',
+    removed: 'This replica was removed from the cluster.',
+    fenced: `The cluster was restored or recovered without this replica, which still has data from generation ${generation}.`,
+    damaged: "This replica's data is corrupt, so its etcd member will be replaced.",
   }[reason];
-  if (state === 'approved') return { tone: 'info', mark: 'approved', sentence: `${why} ${by ?? 'Somebody'} lets it in: it asks again within seconds.` };
-  if (state === 'refused') return { tone: 'neutral', mark: 'refused', sentence: `${why} ${by ?? 'Somebody'} keeps it out, until it is approved.` };
-  return { tone: 'warning', mark: 'waits', sentence: `${why} It joins as a learner, with its old data set aside, once somebody approves it.` };
+  if (state === 'approved') return { tone: 'info', mark: 'approved', sentence: `${why} ${by ?? 'An administrator'} approved the request. The replica will rejoin within a few seconds.` };
+  if (state === 'refused') return { tone: 'neutral', mark: 'refused', sentence: `${why} ${by ?? 'An operator'} denied the request. The replica cannot rejoin unless the request is approved.` };
+  return { tone: 'warning', mark: 'waits', sentence: `${why} If you approve the request, the replica moves its old data to a backup directory and rejoins as a learner.` };
 };

@@ -26,9 +26,9 @@ import { Consequences, QuorumChange } from './quorum-change';
 import { ReplacingDialog } from './standby-dialogs';
 
 const roles = {
-  any: { label: 'Voter', is: 'leads when it is elected' },
-  preferred: { label: 'Preferred leader', is: 'leads whenever it has been well for ten seconds' },
-  never: { label: 'Witness', is: 'votes, and hands leadership on within a second when it is elected' },
+  any: { label: 'Voter', is: 'can be elected leader' },
+  preferred: { label: 'Preferred leader', is: 'takes over leadership whenever it has been healthy for 10 seconds' },
+  never: { label: 'Witness', is: 'votes, but transfers leadership within a second if it is elected' },
 } as const satisfies Record<Leadership, { readonly label: string; readonly is: string }>;
 
 export const RoleDialog = (props: MemberDialogProps) => (props.member.role === 'standby' ? <ReplacingDialog {...props} /> : <LeadingDialog {...props} />);
@@ -47,14 +47,14 @@ const LeadingDialog = ({ member: { id, name, leadership: before }, refusal, onCl
     <Dialog
       open
       onClose={onClose}
-      title={`Role of ${name}`}
-      description="Votes and tolerance stay as they are."
+      title={`Change the role of ${name}`}
+      description="The number of voters and the fault tolerance do not change."
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
           <Button
             look="primary"
-            disabledReason={refusal ?? why ?? (leadership === before ? 'That is its role already.' : null)}
+            disabledReason={refusal ?? why ?? (leadership === before ? 'The replica already has this role.' : null)}
             busy={change.isPending}
             onClick={() => change.mutate({ id, leadership })}
           >
@@ -70,18 +70,18 @@ const LeadingDialog = ({ member: { id, name, leadership: before }, refusal, onCl
         value={leadership}
         onValue={setLeadership}
       />
-      <Consequences lines={why === null ? [`It ${roles[leadership].is}.`, ...(former ? [`${former.name} is not preferred any more.`] : [])] : [why]} />
-      {change.failure && <FailureNotice failure={change.failure} what="The role was not changed" />}
+      <Consequences lines={why === null ? [`The replica ${roles[leadership].is}.`, ...(former ? [`${former.name} is no longer the preferred leader.`] : [])] : [why]} />
+      {change.failure && <FailureNotice failure={change.failure} what="Failed to change the role" />}
     </Dialog>
   );
 };
 
 const SPANS = [
   { value: '15m', label: '15 minutes' },
-  { value: '1h', label: 'An hour' },
-  { value: '4h', label: 'Four hours' },
-  { value: '1d', label: 'A day' },
-  { value: '7d', label: 'A week' },
+  { value: '1h', label: '1 hour' },
+  { value: '4h', label: '4 hours' },
+  { value: '1d', label: '1 day' },
+  { value: '7d', label: '1 week' },
 ] as const;
 
 export const DrainDialog = ({ member, refusal, onClose, onDone }: MemberDialogProps) => {
@@ -92,25 +92,25 @@ export const DrainDialog = ({ member, refusal, onClose, onDone }: MemberDialogPr
   const [reason, setReason] = useState(maintenance?.reason ?? '');
   const begin = useChange({
     run: (input: { readonly id: string; readonly for: string; readonly reason?: string }, once) => api.cluster.beginMaintenance.mutate(input, once),
-    onSuccess: () => onDone(`${name} is under maintenance.`),
+    onSuccess: () => onDone(`${name} is in maintenance mode.`),
   });
   const end = useChange({
     run: (input: { readonly id: string }, once) => api.cluster.endMaintenance.mutate(input, once),
-    onSuccess: () => onDone(`The maintenance of ${name} has ended.`),
+    onSuccess: () => onDone(`${name} is no longer in maintenance mode.`),
   });
   const failure = begin.failure ?? end.failure;
   return (
     <Dialog
       open
       onClose={onClose}
-      title={maintenance ? `Maintenance of ${name}` : `Drain ${name}?`}
-      description="For repairs of its host. The mark ends by itself."
+      title={maintenance ? `${name} is in maintenance mode` : `Drain ${name}?`}
+      description="Use maintenance mode while you work on the replica's host. Maintenance mode ends automatically after the selected duration."
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
           {maintenance && (
             <Button disabledReason={refusal} busy={end.isPending} onClick={() => end.mutate({ id })}>
-              End it now
+              Uncordon
             </Button>
           )}
           <Button
@@ -120,20 +120,20 @@ export const DrainDialog = ({ member, refusal, onClose, onDone }: MemberDialogPr
             busy={begin.isPending}
             onClick={() => begin.mutate({ id, for: span, ...(reason.trim() === '' ? {} : { reason }) })}
           >
-            {maintenance ? 'Set anew' : `Drain ${name}`}
+            {maintenance ? 'Update maintenance' : `Drain ${name}`}
           </Button>
         </>
       }
     >
       {maintenance && (
         <p>
-          {maintenance.by} put it under maintenance until <TimeText at={maintenance.until} />.
+          {maintenance.by} put this replica in maintenance mode until <TimeText at={maintenance.until} />.
         </p>
       )}
-      <SelectField label="From now on for" size="normal" options={SPANS} value={span} onValue={setSpan} />
-      <TextField label="Reason" hint="For whoever finds the mark." maxLength={80} value={reason} onValue={setReason} />
+      <SelectField label="Duration (from now)" size="normal" options={SPANS} value={span} onValue={setSpan} />
+      <TextField label="Reason" hint="The reason is shown to other operators." maxLength={80} value={reason} onValue={setReason} />
       <Consequences lines={describeMaintenance(members, member)} />
-      {failure && <FailureNotice failure={failure} what="Nothing was changed" />}
+      {failure && <FailureNotice failure={failure} what="Failed to change maintenance mode" />}
     </Dialog>
   );
 };
@@ -144,9 +144,9 @@ export const RestartDialog = ({ member: { id, name, isLeader }, refusal, onClose
   const [isForced, setIsForced] = useState(false);
   const restart = useChange({
     run: (input: { readonly id: string; readonly force: boolean }, once) => api.cluster.restartMember.mutate(input, once),
-    onSuccess: () => onDone(`${name} restarts.`),
+    onSuccess: () => onDone(`${name} is restarting.`),
   });
-  const obstacle = safety === undefined ? 'Whether that is safe is not known yet.' : safety.isSafe || isForced ? null : 'It is not safe now.';
+  const obstacle = safety === undefined ? 'The safety check has not finished yet.' : safety.isSafe || isForced ? null : 'Restarting this replica is currently unsafe.';
   return (
     <ConfirmDialog
       title={`Restart ${name}?`}
@@ -157,20 +157,20 @@ export const RestartDialog = ({ member: { id, name, isLeader }, refusal, onClose
       refusal={refusal ?? obstacle}
       busy={restart.isPending}
       failure={restart.failure}
-      what={`${name} was not restarted`}
+      what={`Failed to restart ${name}`}
       onConfirm={() => restart.mutate({ id, force: safety?.isSafe === false && isForced })}
       onClose={onClose}
     >
-      {error && <FailureNotice failure={readFailure(error)} what="Whether that is safe could not be found out" />}
+      {error && <FailureNotice failure={readFailure(error)} what="Failed to check whether the restart is safe" />}
       {safety ? <QuorumChange before={safety.before} after={safety.after} /> : !error && <Skeleton className="h-32 w-full" />}
-      <Consequences lines={[...(isLeader ? ['It hands leadership over first.'] : []), 'It hands back its jobs, and is away for some seconds.']} />
+      <Consequences lines={[...(isLeader ? ['The replica transfers leadership first.'] : []), 'The replica returns its running jobs to the queue and is unavailable for a few seconds.']} />
       {safety?.isSafe === false && (
         <>
-          <Notice tone="warning" title="It is not safe now">
+          <Notice tone="warning" title="Restarting this replica is currently unsafe">
             <p>{safety.reasons.join(' ')}</p>
           </Notice>
           <Checkbox checked={isForced} onChange={setIsForced}>
-            <span className="font-medium">Restart it all the same</span>
+            <span className="font-medium">Restart anyway</span>
           </Checkbox>
         </>
       )}

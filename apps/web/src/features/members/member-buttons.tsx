@@ -59,12 +59,12 @@ export const OfferList = ({ offers, label, onAct }: OfferListProps) => (
 );
 
 const actionMeaning = {
-  transfer: 'Hands leadership to it. Writes wait for some milliseconds; none fails.',
-  set: 'Makes it the preferred leader, or a witness that votes and never leads; of a standby: says whether it replaces a lost voter.',
-  drain: 'Puts it under maintenance, or ends that: no leadership, no jobs, no warnings.',
-  restart: 'Stops its etcd and its listeners and starts them anew, if the others can do without it.',
-  promote: 'Gives it a vote now, if it has caught up.',
-  evict: 'Takes it out of the cluster and undoes its join.',
-  remove: 'Takes it out of the cluster. It must join anew to come back.',
-  demote: 'Takes its vote. It comes back by itself as a standby, with all data.',
+  transfer: 'Transfers leadership to this replica. Writes pause for a few milliseconds but do not fail.',
+  set: 'Makes a voter the preferred leader or a witness (a voter that never leads). For a standby, sets whether it replaces a failed voter.',
+  drain: 'Starts or ends maintenance mode. A replica in maintenance mode does not lead, run jobs or trigger warnings.',
+  restart: "Restarts the replica's etcd member and listeners, if the cluster keeps quorum without the replica.",
+  promote: 'Promotes the replica to voter, if it has caught up with the leader.',
+  evict: 'Removes the learner from the cluster and rolls back its join.',
+  remove: 'Removes the replica from the cluster. To return, the replica must join again.',
+  demote: 'Demotes the voter. The replica rejoins automatically as a standby with a full copy of the data.',
 } as const satisfies Record<MemberOffer['action'], string>;

@@ -20,7 +20,7 @@ import type { MemberListProps } from './member-table';
 
 /** The members as cards, for screens where the table would not fit. */
 export const MemberCards = ({ members, ...rest }: MemberListProps) => (
-  <ul aria-label="Members" className="grid grid-cols-1 gap-px overflow-hidden rounded-b-xl bg-line md:grid-cols-2">
+  <ul aria-label="Replicas" className="grid grid-cols-1 gap-px overflow-hidden rounded-b-xl bg-line md:grid-cols-2">
     {members.map((member) => (
       <MemberCard key={member.id} member={member} {...rest} />
     ))}
@@ -54,7 +54,7 @@ export const MemberFactList = ({ member }: { readonly member: Member }) => (
     <Fact name="Last contact">
       <MemberContact member={member} />
     </Fact>
-    <Fact name="Lag, entries">
+    <Fact name="Lag (entries)">
       <MemberLag member={member} />
     </Fact>
     <Fact name="Applied index">

@@ -56,10 +56,10 @@ export const MemberDrawer = ({ status, member, refusal, history, onAct, onClose 
       {member.join && <JoinProgressView join={member.join} />}
       <DanglingMark member={member} />
       <MemberFactList member={member} />
-      <Part title="Links">
+      <Part title="Raft links">
         <LinksOf status={status} member={member} />
       </Part>
-      {!member.isLeader && <Part title="Lag, last half hour">{history}</Part>}
+      {!member.isLeader && <Part title="Replication lag (last 30 minutes)">{history}</Part>}
       <Part title="Actions">
         <OfferList offers={offersOf(status.members, member, refusal)} label={label} onAct={(action) => onAct(action, member)} />
       </Part>
@@ -81,14 +81,14 @@ const Part = ({ title, children }: { readonly title: string; readonly children: 
 
 const linkLooks = {
   up: { tone: 'ok', words: 'up' },
-  'one-way': { tone: 'warning', words: 'one way' },
+  'one-way': { tone: 'warning', words: 'one-way' },
   cut: { tone: 'critical', words: 'cut' },
   unknown: { tone: 'neutral', words: 'unknown' },
 } as const;
 
 const LinksOf = ({ status, member }: { readonly status: ClusterStatus; readonly member: Member }) => {
   const links = status.links.filter(({ fromId, toId }) => fromId === member.id || toId === member.id);
-  if (links.length === 0) return <p className="text-soft">There is no other replica to talk to.</p>;
+  if (links.length === 0) return <p className="text-soft">The cluster has no other replicas.</p>;
   return (
     <ul className="grid grid-cols-1 gap-x-6 gap-y-1 sm:grid-cols-2">
       {links.map((link) => {
@@ -116,8 +116,8 @@ const MemberEvents = ({ name }: { readonly name: string }) => {
   const events = query.data?.events ?? [];
   return (
     <div className="flex flex-col gap-2">
-      <ReadFailure error={query.error} what="Its events" />
-      {query.data && events.length === 0 && <p className="text-soft">Nothing is known to have happened to {name}. Events are kept for 30 days.</p>}
+      <ReadFailure error={query.error} what="The events of this replica" />
+      {query.data && events.length === 0 && <p className="text-soft">There are no events for {name}. Events are kept for 30 days.</p>}
       {events.length > 0 && (
         <ol aria-label={`Events of ${name}`} className="flex flex-col gap-2 border-l border-line pl-4">
           {events.map((event) => (

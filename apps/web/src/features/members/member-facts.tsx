@@ -14,7 +14,7 @@ type FactProps = { readonly member: Member };
 const Unknown = () => (
   <span className="text-faint">
     <span aria-hidden>–</span>
-    <span className="sr-only">not known</span>
+    <span className="sr-only">unknown</span>
   </span>
 );
 
@@ -29,14 +29,14 @@ export const MemberBadges = ({ member }: FactProps) => (
     )}
     <ActiveBadge member={member} />
     {member.maintenance && <span className="rounded-full bg-raised px-1.5 py-px text-xs font-medium text-soft">Maintenance</span>}
-    {member.isSelf && <span className="text-xs font-normal text-faint">this page</span>}
+    {member.isSelf && <span className="text-xs font-normal text-faint">serving this dashboard</span>}
   </>
 );
 
 const ActiveBadge = ({ member }: FactProps) => {
   const { virtual } = useFrame().status;
   return (
-    virtual?.active === member.name && <span className="rounded-full bg-raised px-1.5 py-px text-xs font-medium text-soft">Holds {virtual.addresses[0]}</span>
+    virtual?.active === member.name && <span className="rounded-full bg-raised px-1.5 py-px text-xs font-medium text-soft">Virtual IP {virtual.addresses[0]}</span>
   );
 };
 
@@ -57,7 +57,7 @@ export const MemberIdentity = ({ member, onOpen }: FactProps & { readonly onOpen
     </span>
     <span className="flex items-center gap-0.5 font-mono text-xs text-faint">
       {member.id}
-      <CopyButton text={member.id} what={`member id of ${memberLabel(member)}`} />
+      <CopyButton text={member.id} what={`member ID of ${memberLabel(member)}`} />
     </span>
   </div>
 );
@@ -87,7 +87,7 @@ export const MemberDatabase = ({ member }: FactProps): ReactNode => (member.dbSi
 export const MemberVersions = ({ member }: FactProps) => (
   <span className="flex flex-col whitespace-nowrap">
     <span>etcd {member.etcdVersion ?? <Unknown />}</span>
-    <span className="text-xs text-faint">quorate {member.quorateVersion ?? <Unknown />}</span>
+    <span className="text-xs text-faint">Quorate {member.quorateVersion ?? <Unknown />}</span>
   </span>
 );
 
@@ -105,7 +105,7 @@ export const MemberAddress = ({ member }: FactProps) => (
     )}
     {member.publicUrl !== null && !member.isSelf && (
       <a href={member.publicUrl} className="inline-flex items-center gap-1 self-start text-xs text-accent underline-offset-4 hover:underline">
-        Page of {memberLabel(member)}
+        Dashboard on {memberLabel(member)}
         <ExternalLink aria-hidden className="size-3" />
       </a>
     )}
@@ -116,7 +116,7 @@ export const MemberAddress = ({ member }: FactProps) => (
 export const MemberContact = ({ member, bare = false }: FactProps & { /** Without the time it took. */ readonly bare?: boolean }) => (
   <span className="flex flex-col items-start">
     {member.isSelf ? (
-      <span className="text-soft">itself</span>
+      <span className="text-soft">this replica</span>
     ) : member.lastContactAt === null ? (
       <span className="text-faint">never</span>
     ) : (

@@ -14,8 +14,8 @@ type MemberSummaryProps = { readonly status: ClusterStatus; readonly actions: Re
 
 /** Every member in a line or two, with the way to its page. Each draws its own border: a last row that is not full leaves the panel as it is. */
 export const MemberSummary = ({ status, actions }: MemberSummaryProps) => (
-  <Panel title="Members" note={countMembers(status.members)} actions={actions} flush>
-    <ul aria-label="Members" className="grid grid-cols-1 gap-px overflow-hidden rounded-b-xl md:grid-cols-2 wide:grid-cols-3">
+  <Panel title="Replicas" note={countMembers(status.members)} actions={actions} flush>
+    <ul aria-label="Replicas" className="grid grid-cols-1 gap-px overflow-hidden rounded-b-xl md:grid-cols-2 wide:grid-cols-3">
       {sortMembers(status.members).map((member) => (
         <SummaryItem key={member.id} member={member} />
       ))}
@@ -51,7 +51,7 @@ const SummaryItem = ({ member }: { readonly member: Member }) => (
         <MemberDatabase member={member} />
       </Small>
       {!member.isSelf && (
-        <Small name="Heard">
+        <Small name="Last contact">
           <MemberContact member={member} bare />
         </Small>
       )}

@@ -31,12 +31,12 @@ export type MemberListProps = {
 /** The members, one row each. */
 export const MemberTable = ({ members, ...rest }: MemberListProps) => (
   <Table
-    label="Members"
+    label="Replicas"
     head={
       <>
-        <Head>Member</Head>
+        <Head>Replica</Head>
         <Head>State</Head>
-        <Head align="right">Lag, entries</Head>
+        <Head align="right">Lag (entries)</Head>
         <Head align="right">Database</Head>
         <Head>Last contact</Head>
         <Head>Versions</Head>
@@ -71,7 +71,7 @@ const MemberRow = ({ member, all, refusal, onOpen, onAct }: Omit<MemberListProps
           <MemberLag member={member} />
         </span>
         <span className="text-xs text-faint">
-          at <MemberAppliedIndex member={member} />
+          index <MemberAppliedIndex member={member} />
         </span>
       </span>
     </Cell>

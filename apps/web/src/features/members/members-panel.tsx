@@ -63,17 +63,17 @@ export const MembersPanel = ({ status, refusal, historyOf }: MembersPanelProps) 
         <Notice
           tone="neutral"
           role="status"
-          title={`No member has the id ${openId}`}
+          title={`No replica has the member ID ${openId}`}
           actions={
             <Button size="small" onClick={() => replaceQuery('')}>
               Show all
             </Button>
           }
         >
-          <p className="text-soft">It was removed, or the address is of another cluster.</p>
+          <p className="text-soft">The replica was removed, or the link belongs to another cluster.</p>
         </Notice>
       )}
-      <Panel id={MEMBERS_ANCHOR} title="Members" note={countMembers(members)} flush>
+      <Panel id={MEMBERS_ANCHOR} title="Replicas" note={countMembers(members)} flush>
         <List members={members} all={status.members} refusal={refusal} onOpen={(id) => replaceQuery(`id=${id}`)} onAct={act} />
       </Panel>
       <MemberDrawer status={status} member={open} refusal={refusal} history={open && historyOf(open)} onAct={act} onClose={() => replaceQuery('')} />

@@ -30,14 +30,14 @@ export const PromoteDialog = ({ member, refusal, onClose, onDone }: MemberDialog
     run: (input: { readonly id: string }, once) => api.cluster.promoteMember.mutate(input, once),
     onSettled: () => queryClient.invalidateQueries({ queryKey: queryKeys.clusterStatus }),
   });
-  const reason = refusal ?? (present === undefined ? 'It is no longer a member.' : present.role === 'voter' ? 'It has a vote already.' : null);
+  const reason = refusal ?? (present === undefined ? 'The replica is no longer a member of the cluster.' : present.role === 'voter' ? 'The replica is already a voter.' : null);
   return (
     <Dialog
       open
       onClose={onClose}
       title={`Promote ${label}?`}
       description={
-        member.role === 'standby' ? 'It stands by no more, and votes.' : 'Learners become voters by themselves once they have caught up; this asks for it now.'
+        member.role === 'standby' ? 'The standby becomes a voter.' : 'Learners are promoted automatically when they have caught up with the leader. This action requests the promotion now.'
       }
       footer={
         <>
@@ -50,7 +50,7 @@ export const PromoteDialog = ({ member, refusal, onClose, onDone }: MemberDialog
             onClick={() =>
               promotion.mutate(
                 { id: member.id },
-                { onSuccess: ({ wasVoter }) => onDone(wasVoter ? `${label} was a voter already.` : `${label} is a voter now.`) },
+                { onSuccess: ({ wasVoter }) => onDone(wasVoter ? `${label} was already a voter.` : `${label} is now a voter.`) },
               )
             }
           >
@@ -63,16 +63,16 @@ export const PromoteDialog = ({ member, refusal, onClose, onDone }: MemberDialog
       {present?.join && <JoinProgressView join={present.join} />}
       <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-4 marker:text-faint">
         <li>
-          It counts from then on: {formatPlural(after.needed, 'vote')} of {after.voters} will be needed to write.
+          After the promotion, quorum requires {formatPlural(after.needed, 'vote')} of {after.voters} voters.
         </li>
-        <li>It is refused while the {member.role} is too far behind: as a voter it would hold writes up.</li>
+        <li>The promotion is rejected if the {member.role} is too far behind the leader, because a lagging voter would delay writes.</li>
         {after.voters % 2 === 0 && (
           <li>
-            {after.voters} voters survive no more failures than {after.voters - 1}: one more replica makes an odd number.
+            {after.voters} voters tolerate no more failures than {after.voters - 1}. Add another replica to get an odd number of voters.
           </li>
         )}
       </ul>
-      {promotion.failure && <FailureNotice failure={promotion.failure} what={`${label} was not promoted`} />}
+      {promotion.failure && <FailureNotice failure={promotion.failure} what={`Failed to promote ${label}`} />}
     </Dialog>
   );
 };

@@ -7,19 +7,19 @@ type QuorumChangeProps = { readonly before: QuorumReport; readonly after: Quorum
 /** Tolerance before and after a change, side by side. */
 export const QuorumChange = ({ before, after }: QuorumChangeProps) => (
   <div className="grid grid-cols-[1fr_auto_1fr] items-center gap-3">
-    <Tolerance name="Now" report={before} />
+    <Tolerance name="Before" report={before} />
     <ArrowRight aria-hidden className="size-4 text-faint" />
-    <Tolerance name="Afterwards" report={after} />
+    <Tolerance name="After" report={after} />
   </div>
 );
 
 const Tolerance = ({ name, report }: { readonly name: string; readonly report: QuorumReport }) => (
-  <div role="group" aria-label={`Tolerance ${name.toLowerCase()}`} className="flex h-full flex-col rounded-lg border border-line bg-raised px-3 py-2.5">
+  <div role="group" aria-label={`Fault tolerance ${name.toLowerCase()} the change`} className="flex h-full flex-col rounded-lg border border-line bg-raised px-3 py-2.5">
     <span className="text-xs text-faint">{name}</span>
     <span className="text-2xl font-semibold tabular-nums">{report.toleranceNow}</span>
     <span className="font-medium">{capitalise(report.words)}</span>
     <span className="text-xs text-soft">
-      {report.reachable} of {report.voters} voters up, {report.needed} needed
+      {report.reachable} of {report.voters} voters up, {report.needed} required for quorum
     </span>
   </div>
 );

@@ -30,8 +30,8 @@ export const RejoinsPanel = ({ refusal }: { readonly refusal: string | null }) =
   const rejoins = data?.rejoins ?? [];
   if (rejoins.length === 0) return null;
   return (
-    <Panel title="Asking to come back" note={formatPlural(rejoins.length, 'replica')} flush>
-      <ul aria-label="Asking to come back" className="flex flex-col divide-y divide-line">
+    <Panel title="Rejoin requests" note={formatPlural(rejoins.length, 'replica')} flush>
+      <ul aria-label="Rejoin requests" className="flex flex-col divide-y divide-line">
         {rejoins.map((rejoin) => (
           <RejoinLine key={rejoin.name} rejoin={rejoin} refusal={refusal} />
         ))}
@@ -60,7 +60,7 @@ const RejoinLine = ({ rejoin, refusal }: { readonly rejoin: Rejoin; readonly ref
               {words.mark}
             </ToneMark>
             <span className="text-xs text-faint">
-              asked <TimeText at={askedAt} />
+              requested <TimeText at={askedAt} />
             </span>
           </p>
           <p className="max-w-prose text-soft">{words.sentence}</p>
@@ -68,7 +68,7 @@ const RejoinLine = ({ rejoin, refusal }: { readonly rejoin: Rejoin; readonly ref
         <div className="flex flex-wrap gap-2">
           {state !== 'refused' && (
             <Button size="small" look="quiet-danger" icon={Ban} busy={refuse.isPending} disabledReason={refusal} onClick={() => refuse.mutate({ name })}>
-              Refuse
+              Deny
             </Button>
           )}
           {state !== 'approved' && (
@@ -85,7 +85,7 @@ const RejoinLine = ({ rejoin, refusal }: { readonly rejoin: Rejoin; readonly ref
           )}
         </div>
       </div>
-      {failure && <FailureNotice failure={failure} what="Nothing was decided" />}
+      {failure && <FailureNotice failure={failure} what="Failed to save the decision" />}
     </li>
   );
 };

@@ -6,7 +6,7 @@ import { QuorumChange } from './quorum-change';
 const verdicts = {
   safe: { tone: 'ok', words: 'Safe' },
   unsafe: { tone: 'warning', words: 'Unsafe' },
-  refused: { tone: 'critical', words: 'Refused' },
+  refused: { tone: 'critical', words: 'Not allowed' },
 } as const satisfies Record<RemovalPreview['verdict'], { readonly tone: Tone; readonly words: string }>;
 
 /** Tolerance before and after, the verdict, and what will be true afterwards: all as the daemon says it. */
@@ -16,7 +16,7 @@ export const RemovalPreviewView = ({ preview }: { readonly preview: RemovalPrevi
     <div className="flex flex-col gap-4">
       <QuorumChange before={preview.before} after={preview.after} />
       <div className="flex flex-col gap-2">
-        <div role="status" aria-label="Verdict">
+        <div role="status" aria-label="Safety check">
           <ToneMark tone={verdict.tone} pill>
             {verdict.words}
           </ToneMark>

@@ -10,8 +10,8 @@ type Readiness = {
 
 /** Why the member cannot be removed yet; null when it can. */
 export const removalDisabledReason = ({ preview, label, typed, isForced }: Readiness): string | null => {
-  if (!preview) return 'What the removal would do is not known yet.';
-  if (preview.verdict === 'refused') return preview.consequences[0] ?? 'This can never be done safely.';
-  if (preview.verdict === 'unsafe' && !isForced) return 'It is unsafe: accept the loss of tolerance first.';
+  if (!preview) return 'The safety check has not finished yet.';
+  if (preview.verdict === 'refused') return preview.consequences[0] ?? 'This replica cannot be removed safely.';
+  if (preview.verdict === 'unsafe' && !isForced) return 'This removal is unsafe. Select the checkbox to accept the reduced fault tolerance.';
   return typed.trim() === label ? null : `Type ${label} to confirm.`;
 };

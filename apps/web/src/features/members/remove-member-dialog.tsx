@@ -55,8 +55,8 @@ export const RemoveMemberDialog = ({ member, refusal, onClose, onDone }: MemberD
       title={`${verb} ${label}?`}
       description={
         isLearner
-          ? 'The learner leaves the cluster at once and its join is undone: it can join again. Its data stays on its disk.'
-          : 'The member leaves the cluster at once. Its data stays on its disk.'
+          ? "The learner is removed from the cluster immediately and its join is rolled back. The host keeps its data on disk and can join again."
+          : 'The replica is removed from the cluster immediately. Its data remains on its disk.'
       }
       footer={
         <>
@@ -68,12 +68,12 @@ export const RemoveMemberDialog = ({ member, refusal, onClose, onDone }: MemberD
       }
     >
       {preview.isPending && <Skeleton className="h-32 w-full" />}
-      {preview.isError && <FailureNotice failure={readFailure(preview.error)} what="What the removal would do could not be worked out" />}
+      {preview.isError && <FailureNotice failure={readFailure(preview.error)} what="Failed to check whether the removal is safe" />}
       {preview.data && <RemovalPreviewView preview={preview.data} />}
       {verdict === 'unsafe' && (
         <Checkbox checked={isForced} onChange={setIsForced}>
-          <span className="font-medium">Remove although it is unsafe</span>
-          <span className="block text-soft">I accept the loss of tolerance described above.</span>
+          <span className="font-medium">Remove anyway</span>
+          <span className="block text-soft">I accept the reduced fault tolerance described above.</span>
         </Checkbox>
       )}
       {(verdict === 'safe' || verdict === 'unsafe') && (
@@ -90,7 +90,7 @@ export const RemoveMemberDialog = ({ member, refusal, onClose, onDone }: MemberD
           onValue={setTyped}
         />
       )}
-      {removal.failure && <FailureNotice failure={removal.failure} what={`${label} was not ${isLearner ? 'evicted' : 'removed'}`} />}
+      {removal.failure && <FailureNotice failure={removal.failure} what={`Failed to ${isLearner ? 'evict' : 'remove'} ${label}`} />}
     </Dialog>
   );
 };

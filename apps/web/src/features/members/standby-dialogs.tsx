@@ -24,7 +24,7 @@ export const DemoteDialog = ({ member, refusal, onClose, onDone }: MemberDialogP
   const [isForced, setIsForced] = useState(false);
   const demotion = useChange({
     run: (input: { readonly id: string; readonly force: boolean }, once) => api.cluster.demoteMember.mutate(input, once),
-    onSuccess: () => onDone(`${name} has no vote, and comes back as a standby.`),
+    onSuccess: () => onDone(`${name} was demoted and will rejoin as a standby.`),
   });
   const present = members.find((one) => one.id === id);
   const { before, after, verdict, reasons, consequences } = previewDemotion(present ? members : [...members, member], present ?? member);
@@ -36,10 +36,10 @@ export const DemoteDialog = ({ member, refusal, onClose, onDone }: MemberDialogP
       verb={`Demote ${name}`}
       icon={ArrowDownFromLine}
       look="danger"
-      refusal={refusal ?? (present ? obstacle : 'It is no longer a member.')}
+      refusal={refusal ?? (present ? obstacle : 'The replica is no longer a member of the cluster.')}
       busy={demotion.isPending}
       failure={demotion.failure}
-      what={`${name} was not demoted`}
+      what={`Failed to demote ${name}`}
       onConfirm={() => demotion.mutate({ id, force: verdict === 'unsafe' && isForced })}
       onClose={onClose}
     >
@@ -47,7 +47,7 @@ export const DemoteDialog = ({ member, refusal, onClose, onDone }: MemberDialogP
       <Consequences lines={consequences} />
       {verdict === 'unsafe' && (
         <Checkbox checked={isForced} onChange={setIsForced}>
-          <span className="font-medium">Take its vote all the same</span>
+          <span className="font-medium">Demote anyway</span>
         </Checkbox>
       )}
     </ConfirmDialog>
@@ -71,14 +71,14 @@ export const ReplacingDialog = ({ member: { id, name, replacesAfterMs: before = 
     <Dialog
       open
       onClose={onClose}
-      title={`Role of ${name}`}
-      description="A standby has all data and no vote."
+      title={`Change the role of ${name}`}
+      description="A standby keeps a full copy of the data but does not vote."
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
           <Button
             look="primary"
-            disabledReason={refusal ?? (afterMs === before ? 'That is its role already.' : null)}
+            disabledReason={refusal ?? (afterMs === before ? 'The standby already has this setting.' : null)}
             busy={change.isPending}
             onClick={() => change.mutate({ id, replacesAfter: afterMs === 0 ? null : formatDuration(afterMs) })}
           >
@@ -87,14 +87,14 @@ export const ReplacingDialog = ({ member: { id, name, replacesAfterMs: before = 
         </>
       }
     >
-      <SelectField label="Replaces a lost voter" size="normal" options={options} value={String(afterMs)} onValue={(value) => setAfterMs(Number(value))} />
+      <SelectField label="Replace a failed voter" size="normal" options={options} value={String(afterMs)} onValue={(value) => setAfterMs(Number(value))} />
       <Consequences
         lines={[
-          `It ${words}.`,
-          ...(afterMs === 0 ? [] : ['That needs a quorum. A voter under maintenance is not replaced; one that was comes back as a standby.']),
+          `The standby ${words}.`,
+          ...(afterMs === 0 ? [] : ['Replacement requires quorum. A voter in maintenance mode is not replaced. A replaced voter that recovers rejoins as a standby.']),
         ]}
       />
-      {change.failure && <FailureNotice failure={change.failure} what="The role was not changed" />}
+      {change.failure && <FailureNotice failure={change.failure} what="Failed to change the role" />}
     </Dialog>
   );
 };

@@ -27,13 +27,13 @@ export const TransferDialog = ({ member, refusal, onClose, onDone }: MemberDialo
     run: (input: { readonly to: Member['id'] }, once) => api.cluster.transferLeadership.mutate(input, once),
     onSettled: () => queryClient.invalidateQueries({ queryKey: queryKeys.clusterStatus }),
   });
-  const reason = refusal ?? (preview.data ? preview.data.reason : 'What this would mean is not known yet.');
+  const reason = refusal ?? (preview.data ? preview.data.reason : 'The safety check has not finished yet.');
   return (
     <Dialog
       open
       onClose={onClose}
       title={`Make ${label} the leader?`}
-      description="The leader decides the order of all writes. Any voter that is in contact can lead."
+      description="The Raft leader orders all writes. Any reachable voter can become the leader."
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
@@ -43,7 +43,7 @@ export const TransferDialog = ({ member, refusal, onClose, onDone }: MemberDialo
             disabledReason={reason}
             busy={transfer.isPending}
             onClick={() =>
-              transfer.mutate({ to: member.id }, { onSuccess: (moved) => onDone(`${moved.name} leads now; that took ${formatRoundTrip(moved.tookMs)}.`) })
+              transfer.mutate({ to: member.id }, { onSuccess: (moved) => onDone(`${moved.name} is now the leader. The transfer took ${formatRoundTrip(moved.tookMs)}.`) })
             }
           >
             Make {label} the leader
@@ -52,10 +52,10 @@ export const TransferDialog = ({ member, refusal, onClose, onDone }: MemberDialo
       }
     >
       {preview.isPending && <Skeleton className="h-32 w-full" />}
-      {preview.isError && <FailureNotice failure={readFailure(preview.error)} what="What this would mean could not be worked out" />}
+      {preview.isError && <FailureNotice failure={readFailure(preview.error)} what="Failed to check whether the leadership transfer is possible" />}
       {preview.data && <QuorumChange before={preview.data.quorum} after={preview.data.quorum} />}
       {preview.data && <Consequences lines={preview.data.reason === null ? preview.data.consequences : [preview.data.reason]} />}
-      {transfer.failure && <FailureNotice failure={transfer.failure} what={`${label} does not lead`} />}
+      {transfer.failure && <FailureNotice failure={transfer.failure} what={`Failed to transfer leadership to ${label}`} />}
     </Dialog>
   );
 };

@@ -15,14 +15,14 @@ const severityOrder = { critical: 0, warning: 1, info: 2 } as const;
 
 /** Where a finding is mended with a button. */
 const MENDED_AT: Partial<Record<ConditionCode, { readonly label: string; readonly href: string }>> = {
-  BACKUP_FAILING: { label: 'Open backups', href: '/backups' },
-  BACKUP_STALE: { label: 'Open backups', href: '/backups' },
-  BACKUP_ON_GONE_HOSTS: { label: 'Open backups', href: '/backups' },
-  BACKUP_RETENTION_HELD: { label: 'Decide', href: '/backups' },
-  BACKUP_ON_ONE_DISK: { label: 'Choose another place', href: '/backups?policy=edit' },
-  WORK_FOR_NOBODY: { label: 'Show the jobs', href: '/jobs?stranded=1' },
-  RECOVERY_KIT_MISSING: { label: 'Make a recovery kit', href: '/certificates?kit=new' },
-  RECOVERY_KIT_OUTDATED: { label: 'Make a recovery kit', href: '/certificates?kit=new' },
+  BACKUP_FAILING: { label: 'View cluster backups', href: '/backups' },
+  BACKUP_STALE: { label: 'View cluster backups', href: '/backups' },
+  BACKUP_ON_GONE_HOSTS: { label: 'View cluster backups', href: '/backups' },
+  BACKUP_RETENTION_HELD: { label: 'Review retention', href: '/backups' },
+  BACKUP_ON_ONE_DISK: { label: 'Edit backup policy', href: '/backups?policy=edit' },
+  WORK_FOR_NOBODY: { label: 'View jobs', href: '/jobs?stranded=1' },
+  RECOVERY_KIT_MISSING: { label: 'Create recovery kit', href: '/certificates?kit=new' },
+  RECOVERY_KIT_OUTDATED: { label: 'Create recovery kit', href: '/certificates?kit=new' },
 };
 
 /** What is wrong and what to do about it, the worst first; one quiet line while nothing is. */
@@ -32,15 +32,15 @@ export const ConditionsPanel = ({ conditions }: { readonly conditions: readonly 
   const sorted = conditions.filter((condition) => !dismissed.has(condition)).sort((a, b) => severityOrder[a.severity] - severityOrder[b.severity]);
   const hidden = conditions.length - sorted.length;
   return (
-    <Panel title="Findings" note={sorted.length} flush>
-      <ul aria-label="Findings" className="divide-y divide-line">
+    <Panel title="Health checks" note={sorted.length} flush>
+      <ul aria-label="Health checks" className="divide-y divide-line">
         {sorted.map((condition) => (
           <ConditionItem key={`${condition.code}-${condition.subject ?? ''}`} condition={condition} onDismiss={() => dismissed.add(condition)} />
         ))}
       </ul>
       {hidden > 0 && (
         <p className="flex flex-wrap items-center gap-x-3 px-4 py-2.5 text-soft">
-          {hidden === 1 ? 'One finding is' : `${hidden} findings are`} dismissed in this browser.
+          {hidden === 1 ? '1 health check is' : `${hidden} health checks are`} dismissed in this browser.
           <Button size="small" look="quiet" onClick={dismissed.clear}>
             Show again
           </Button>
@@ -51,10 +51,10 @@ export const ConditionsPanel = ({ conditions }: { readonly conditions: readonly 
 };
 
 const NoConditions = () => (
-  <section aria-label="Findings" className="flex flex-wrap items-center gap-x-4 gap-y-1 rounded-xl border border-line bg-surface px-4 py-3 shadow-panel">
-    <h2 className="text-sm font-semibold">Findings</h2>
-    <ToneMark tone="ok">No findings</ToneMark>
-    <p className="text-soft">Members, joins, disks, certificates and versions are as they should be.</p>
+  <section aria-label="Health checks" className="flex flex-wrap items-center gap-x-4 gap-y-1 rounded-xl border border-line bg-surface px-4 py-3 shadow-panel">
+    <h2 className="text-sm font-semibold">Health checks</h2>
+    <ToneMark tone="ok">All checks passed</ToneMark>
+    <p className="text-soft">No problems were found with replicas, joins, disks, certificates or versions.</p>
   </section>
 );
 
@@ -78,7 +78,7 @@ const ConditionItem = ({ condition, onDismiss }: { readonly condition: Condition
           <div hidden={!isOpen} className="max-w-3xl wrap-anywhere text-soft">
             <p>{condition.why}</p>
             <p>
-              Seen: <TextWithTimes text={condition.evidence} />
+              Observed: <TextWithTimes text={condition.evidence} />
             </p>
           </div>
         </div>
@@ -88,11 +88,11 @@ const ConditionItem = ({ condition, onDismiss }: { readonly condition: Condition
               {mended.label}
             </Button>
           )}
-          <Button size="small" look="quiet" aria-expanded={isOpen} aria-label={`Why: ${condition.title}`} onClick={() => setIsOpen(!isOpen)}>
-            Why
+          <Button size="small" look="quiet" aria-expanded={isOpen} aria-label={`Details: ${condition.title}`} onClick={() => setIsOpen(!isOpen)}>
+            Details
           </Button>
-          <DocumentLink to={conditionDocuments[condition.code]} aria-label={`More about: ${condition.title}`}>
-            More
+          <DocumentLink to={conditionDocuments[condition.code]} aria-label={`Documentation: ${condition.title}`}>
+            Documentation
           </DocumentLink>
           {canDismiss(condition) && (
             <Button size="small" look="quiet" aria-label={`Dismiss: ${condition.title}`} onClick={onDismiss}>

@@ -29,7 +29,7 @@ export const describeDrawing = (status: ClusterStatus): string => {
   const leader = status.members.find((member) => member.isLeader);
   const members = sortMembers(status.members).map((member) => `${memberLabel(member)}: ${captionOf(member).toLowerCase()}`);
   const links = status.links.length === 0 ? '' : ` Links: ${describeLinks(status).words}.`;
-  return `Topology of ${formatPlural(status.members.length, 'replica')}: ${formatList(members)}. ${leader ? `${memberLabel(leader)} leads.` : 'There is no leader.'}${links}`;
+  return `Topology of ${formatPlural(status.members.length, 'replica')}: ${formatList(members)}. ${leader ? `${memberLabel(leader)} is the leader.` : 'There is no leader.'}${links}`;
 };
 
 /** A learner that is not there has no links yet: what is wrong with it is told where it stands. */
@@ -43,7 +43,7 @@ export const describeLinks = (status: Pick<ClusterStatus, 'links' | 'members'>):
   const [up, cut, oneWay, unknown] = [count('up'), count('cut'), count('one-way'), count('unknown')];
   if (links.length === 0) return { tone: 'neutral', words: 'none' };
   if (cut + oneWay > 0) {
-    const parts = [...(cut > 0 ? [`${cut} cut`] : []), ...(oneWay > 0 ? [`${oneWay} one way`] : [])];
+    const parts = [...(cut > 0 ? [`${cut} down`] : []), ...(oneWay > 0 ? [`${oneWay} one-way`] : [])];
     return { tone: cut > 0 ? 'critical' : 'warning', words: parts.join(', ') };
   }
   return unknown > 0 ? { tone: 'neutral', words: `${up} of ${links.length} up, ${unknown} unknown` } : { tone: 'ok', words: `${up} of ${links.length} up` };
@@ -52,8 +52,8 @@ export const describeLinks = (status: Pick<ClusterStatus, 'links' | 'members'>):
 /** How the state of one link is told in a table. */
 export const linkWords = {
   up: { tone: 'ok', words: 'Up' },
-  'one-way': { tone: 'warning', words: 'One way' },
-  cut: { tone: 'critical', words: 'Cut' },
+  'one-way': { tone: 'warning', words: 'One-way' },
+  cut: { tone: 'critical', words: 'Down' },
   unknown: { tone: 'neutral', words: 'Unknown' },
 } as const satisfies Record<Link['state'], { readonly tone: Tone; readonly words: string }>;
 
@@ -71,5 +71,5 @@ const captionOf = (member: Member): string => {
   if (member.phase === 'stalled') return 'Stalled';
   if (member.phase === 'slow') return `${role}, slow`;
   if (member.join?.percent != null) return `${role}, ${Math.floor(member.join.percent)} %`;
-  return member.isSelf ? `${role}, this page` : role;
+  return member.isSelf ? `${role}, serving` : role;
 };

@@ -13,12 +13,12 @@ export const LinkTable = ({ status }: { readonly status: ClusterStatus }) => {
   };
   return (
     <Table
-      label="Links"
+      label="Raft links"
       head={
         <>
           <Head>Between</Head>
           <Head>State</Head>
-          <Head align="right">Round trip</Head>
+          <Head align="right">Round-trip time</Head>
         </>
       }
     >

@@ -19,7 +19,7 @@ export const judgeTolerance = (quorum: QuorumReport): Verdict => {
 export const severityVerdicts = {
   critical: { tone: 'critical', words: 'Critical' },
   warning: { tone: 'warning', words: 'Warning' },
-  info: { tone: 'info', words: 'Note' },
+  info: { tone: 'info', words: 'Info' },
 } as const satisfies Record<Severity, Verdict>;
 
 /** What is survived with the links that are cut now, where that is less than the votes alone say; null where it is not. */

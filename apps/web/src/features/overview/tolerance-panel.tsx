@@ -16,9 +16,9 @@ import { VoteBar } from './vote-bar';
 export const TolerancePanel = ({ status, isStale }: { readonly status: ClusterStatus; readonly isStale: boolean }) => {
   const { quorum } = status;
   const cutWords = useLasting(describeCutTolerance(status));
-  const verdict = cutWords === null || !quorum.hasQuorum ? judgeTolerance(quorum) : ({ tone: 'warning', words: 'Links cut' } as const);
+  const verdict = cutWords === null || !quorum.hasQuorum ? judgeTolerance(quorum) : ({ tone: 'warning', words: 'Links down' } as const);
   return (
-    <section aria-label="Tolerance" className="flex flex-col gap-5 rounded-xl border border-line bg-surface p-5 shadow-panel">
+    <section aria-label="Fault tolerance" className="flex flex-col gap-5 rounded-xl border border-line bg-surface p-5 shadow-panel">
       <div className="flex flex-col items-start gap-2.5">
         <ToneMark tone={isStale ? 'neutral' : verdict.tone} pill>
           {verdict.words}
@@ -34,9 +34,9 @@ export const TolerancePanel = ({ status, isStale }: { readonly status: ClusterSt
           <p className="flex max-w-prose items-start gap-1.5 font-medium text-critical">
             <Unlink aria-hidden className="mt-0.5 size-4 shrink-0" />
             <span>
-              With the links that are cut now: {cutWords}.{' '}
+              Some Raft links are down. Current fault tolerance: {cutWords}.{' '}
               <PageLink href="/simulator" className="underline underline-offset-4">
-                See why
+                Open the failure simulator
               </PageLink>
             </span>
           </p>
@@ -64,15 +64,15 @@ const useLasting = (words: string | null): string | null => {
 const explainTolerance = (quorum: QuorumReport): string => {
   const { voters, needed, reachable, toleranceNow, toleranceNominal } = quorum;
   if (!quorum.hasQuorum && (reachable >= needed || voters === 1))
-    return 'Writes need a running etcd with a leader. Reads may be old; nothing is lost while the disks are safe.';
+    return 'Writes require a running etcd cluster with a leader. Reads may return stale data. No data is lost as long as the disks are intact.';
   if (!quorum.hasQuorum)
-    return `A write needs ${formatPlural(needed, 'vote')} of ${voters}, and only ${reachable} can be had. Reads may be old; nothing is lost while the disks are safe.`;
-  if (voters === 1) return 'There is one copy of the data. With three replicas the cluster survives the loss of any one of them.';
+    return 'Too few voters are reachable to accept writes. Reads may return stale data. No data is lost as long as the disks are intact.';
+  if (voters === 1) return 'There is only one copy of the cluster state. With three replicas, the cluster tolerates the failure of any one replica.';
   const missing = voters - reachable;
   if (missing > 0)
-    return `${formatPlural(missing, 'voter')} cannot be reached. With ${missing === 1 ? 'it' : 'all of them'} back the cluster survives ${formatPlural(toleranceNominal, 'failure')}.`;
-  if (toleranceNow === 0) return `All voters are up, but ${needed} of ${voters} votes are needed to write. A third replica makes it survive one failure.`;
-  return `All voters are up. Writes go on while at least ${needed} of ${voters} can reach each other.`;
+    return `${formatPlural(missing, 'voter')} ${missing === 1 ? 'is' : 'are'} unreachable. With all voters up, the cluster tolerates ${formatPlural(toleranceNominal, 'failure')}.`;
+  if (toleranceNow === 0) return 'Every voter is required for quorum. Add a third replica to tolerate one failure.';
+  return 'The cluster accepts writes as long as a majority of voters can reach each other.';
 };
 
 const ClusterFacts = ({ status }: { readonly status: ClusterStatus }) => {

@@ -20,7 +20,7 @@ export const TopologyPanel = ({ status }: { readonly status: ClusterStatus }) =>
   return (
     <Panel
       title="Topology"
-      note={status.links.length === 0 ? undefined : 'round trips as both ends measure them'}
+      note={status.links.length === 0 ? undefined : 'Raft links and round-trip times'}
       actions={
         status.links.length === 0 ? undefined : (
           <ToneMark tone={links.tone} pill>
@@ -31,7 +31,7 @@ export const TopologyPanel = ({ status }: { readonly status: ClusterStatus }) =>
     >
       {status.members.length > MOST_DRAWN ? (
         <p className="text-soft">
-          Up to {MOST_DRAWN} replicas are drawn. The members table shows all {status.members.length}.
+          The diagram is limited to {MOST_DRAWN} replicas. The Replicas page lists all {status.members.length}.
         </p>
       ) : (
         <TopologyDrawing {...drawStatus(status)} label={describeDrawing(status)} onNode={(id) => navigate(`/members?id=${id}`)} />
@@ -45,7 +45,7 @@ const LinkDetails = ({ status }: { readonly status: ClusterStatus }) => {
   const isShown = useTurn(linkTable);
   return (
     <details className="group mt-3 -mb-1">
-      <summary className="w-fit rounded-sm text-xs text-soft underline-offset-4 select-none hover:underline">Links as a table</summary>
+      <summary className="w-fit rounded-sm text-xs text-soft underline-offset-4 select-none hover:underline">Show links as a table</summary>
       <div className="mt-2 rounded-lg border border-line">
         <Suspense>{isShown && <linkTable.Part status={status} />}</Suspense>
       </div>

@@ -15,7 +15,7 @@ export const VoteBar = ({ quorum }: { readonly quorum: QuorumReport }) => (
     </div>
     <dl className="flex flex-wrap gap-x-6 gap-y-1 text-sm">
       <Figure name={quorum.voters === 1 ? 'voter' : 'voters'} value={quorum.voters} />
-      <Figure name="needed to write" value={quorum.needed} />
+      <Figure name="required for quorum" value={quorum.needed} />
       <Figure name="reachable" value={quorum.reachable} />
     </dl>
   </div>

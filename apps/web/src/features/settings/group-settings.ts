@@ -11,10 +11,10 @@ const titles: Readonly<Record<string, string>> = {
   'listeners.replica': 'Replica listener',
   'listeners.admin_socket': 'Admin socket',
   membership: 'Membership',
-  'access.oidc': 'OpenID Connect',
-  'workers.backup': 'Backups',
-  'workers.backup.s3': 'Copies of backups in an object store',
-  log: 'Log',
+  'access.oidc': 'Single sign-on (OIDC)',
+  'workers.backup': 'Cluster backups',
+  'workers.backup.s3': 'Object store (S3)',
+  log: 'Logging',
 };
 
 /** By what stands before the last dot, in the order of the schema; only those that contain the text in key, value or description. */

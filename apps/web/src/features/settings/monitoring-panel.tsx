@@ -11,7 +11,7 @@ export const MonitoringPanel = ({ status }: { readonly status: ClusterStatus }) 
   <Panel title="API and monitoring">
     <div className="flex flex-col gap-4">
       <p>
-        Everything on these pages is a documented call:{' '}
+        Everything in the dashboard is also available through the REST API:{' '}
         <a
           href={linkTo('/openapi.json')}
           target="_blank"
@@ -23,12 +23,11 @@ export const MonitoringPanel = ({ status }: { readonly status: ClusterStatus }) 
         </a>
       </p>
       <p className="max-w-prose text-soft">
-        <code className="font-mono text-xs">/metrics</code> holds the figures of each replica for Prometheus. It needs a token of a viewer, narrowed to the
-        scope cluster:{' '}
+        <code className="font-mono text-xs">/metrics</code> exposes Prometheus metrics on each replica. The endpoint requires an API token with the viewer role and the cluster scope.{' '}
         <PageLink href="/access" className="font-medium text-accent underline underline-offset-4">
-          make one
+          Create a token
         </PageLink>
-        , and keep it in a file that only Prometheus reads. The CA is <code className="font-mono text-xs">ca/cluster-ca.crt</code> in the data directory.
+        {' '}and store it in a file that only Prometheus can read. The CA certificate is <code className="font-mono text-xs">ca/cluster-ca.crt</code> in the data directory.
       </p>
       <CopyBlock label="Prometheus configuration" hint="prometheus.yml" text={prometheusSnippet(status.members.map(({ publicUrl }) => publicUrl))} />
     </div>

@@ -15,19 +15,19 @@ type ReplicaPanelProps = { readonly shown: SettingsOutput; readonly status: Clus
 export const ReplicaPanel = ({ shown, status }: ReplicaPanelProps) => {
   const others = sortMembers(status.members).filter((member) => member.name !== shown.replica);
   return (
-    <Panel title={`Replica ${shown.replica}`} note="the one that serves this page">
+    <Panel title={`Replica ${shown.replica}`} note="serving this dashboard">
       <dl className="grid grid-cols-2 gap-x-6 gap-y-4">
         <Fact name="Quorate">{shown.versions.quorate}</Fact>
         <Fact name="etcd">{shown.versions.etcd}</Fact>
         <Fact name="Node.js">{shown.versions.node}</Fact>
-        <Fact name="Running since">
+        <Fact name="Started">
           <RelativeTime at={shown.startedAt} />
         </Fact>
-        <Fact name="Heartbeat">{shown.timers.heartbeatMs} ms</Fact>
-        <Fact name="Election time-out">{shown.timers.electionMs} ms</Fact>
+        <Fact name="Heartbeat interval">{shown.timers.heartbeatMs} ms</Fact>
+        <Fact name="Election timeout">{shown.timers.electionMs} ms</Fact>
         <Fact name="Configuration file" wide>
           {shown.configFile === null ? (
-            <span className="text-soft">none: every key has its default</span>
+            <span className="text-soft">None. All settings use their default values.</span>
           ) : (
             <Path text={shown.configFile} what="path of the configuration file" />
           )}
@@ -35,15 +35,15 @@ export const ReplicaPanel = ({ shown, status }: ReplicaPanelProps) => {
         <Fact name="Data directory" wide>
           <Path text={shown.dataDir} what="path of the data directory" />
         </Fact>
-        <Fact name="Settings of the others" wide>
+        <Fact name="Settings of other replicas" wide>
           {others.length === 0 ? (
-            <span className="text-soft">There is no other replica.</span>
+            <span className="text-soft">The cluster has no other replicas.</span>
           ) : (
             <ul aria-label="Settings of other replicas" className="flex flex-wrap gap-x-4 gap-y-1">
               {others.map((member) => (
                 <li key={member.id}>
                   {member.publicUrl === null ? (
-                    <span className="text-faint">{memberLabel(member)}: address not known</span>
+                    <span className="text-faint">{memberLabel(member)}: address unknown</span>
                   ) : (
                     <a
                       href={`${member.publicUrl}/settings`}

@@ -26,7 +26,7 @@ export const SettingsPage = () => {
   return (
     <div className="grid grid-cols-1 items-start gap-4 xl:grid-cols-[minmax(0,1fr)_26rem]">
       <div className="flex min-w-0 flex-col gap-4">
-        {query.isError && <FailureNotice tone="warning" failure={readFailure(query.error)} what="The settings could not be read" />}
+        {query.isError && <FailureNotice tone="warning" failure={readFailure(query.error)} what="The settings could not be loaded" />}
         {query.isPending && <Skeleton className="h-96" />}
         {query.data && <SettingsList shown={query.data} />}
       </div>
@@ -46,7 +46,7 @@ const zones = [
 ] as const satisfies readonly Segment<TimeZone>[];
 const themes = [
   { value: 'light', label: 'Light' },
-  { value: 'system', label: 'As the system' },
+  { value: 'system', label: 'System' },
   { value: 'dark', label: 'Dark' },
 ] as const satisfies readonly Segment<Theme>[];
 
@@ -56,18 +56,18 @@ const PreferencesPanel = () => {
   const theme = useTheme();
   const nowMs = useNow();
   return (
-    <Panel title="This browser" note="kept here, for nobody else">
+    <Panel title="Display preferences" note="stored in this browser only">
       <div className="flex flex-col gap-4">
         <div className="flex flex-wrap items-center justify-between gap-x-4 gap-y-2">
           <span>Theme</span>
-          <Segmented label="Theme of this browser" segments={themes} value={theme} onChange={themePreference.write} />
+          <Segmented label="Display theme" segments={themes} value={theme} onChange={themePreference.write} />
         </div>
         <div className="flex flex-wrap items-center justify-between gap-x-4 gap-y-2">
           <span>
-            Times
-            <span className="block text-xs text-faint tabular-nums">now {formatTimestamp(nowMs, zone)}</span>
+            Time zone
+            <span className="block text-xs text-faint tabular-nums">Current time: {formatTimestamp(nowMs, zone)}</span>
           </span>
-          <Segmented label="Time zone of this browser" segments={zones} value={zone} onChange={timeZonePreference.write} />
+          <Segmented label="Display time zone" segments={zones} value={zone} onChange={timeZonePreference.write} />
         </div>
       </div>
     </Panel>

@@ -23,12 +23,12 @@ export const isRestoring = ({ conditions }: Pick<ClusterStatus, 'conditions'>): 
   conditions.some(({ code, severity }) => code === 'RESTORE_RUNNING' && severity === 'info');
 
 /** When lists that etcd must confirm can be read again; null while nothing stands in the way. */
-export const readObstacle = (status: ClusterStatus): string | null => (status.quorum.hasQuorum ? null : 'It can be read again as soon as there is a quorum.');
+export const readObstacle = (status: ClusterStatus): string | null => (status.quorum.hasQuorum ? null : 'This data is available again when quorum is restored.');
 
 /** Why the serving replica would refuse every write now; null when it would not. */
 export const writeRefusal = (status: ClusterStatus): string | null => {
-  if (!status.quorum.hasQuorum && isRestoring(status)) return 'A restore of the whole cluster is under way: nothing can be written for some seconds.';
-  if (!status.quorum.hasQuorum) return 'No quorum: every write is refused until more voters are back.';
-  if (status.servedBy.role === 'learner') return 'This replica is a learner and cannot write yet. Use the page of a voter.';
+  if (!status.quorum.hasQuorum && isRestoring(status)) return 'A cluster restore is in progress. The cluster is read-only for a few seconds.';
+  if (!status.quorum.hasQuorum) return 'The cluster has lost quorum and is read-only until more voters are reachable.';
+  if (status.servedBy.role === 'learner') return 'This replica is a learner and cannot accept changes yet. Open the dashboard on a voter.';
   return null;
 };

@@ -14,6 +14,6 @@ export const LiveProvider = ({ onFailure, children }: { readonly onFailure: (fai
 /** The cluster as it is followed. Pages use `AppFrame` instead. */
 export const useLive = (): LiveCluster => {
   const live = useContext(LiveContext);
-  if (!live) throw new Error('useLive needs a LiveProvider above it');
+  if (!live) throw new Error('useLive must be used inside a LiveProvider');
   return live;
 };

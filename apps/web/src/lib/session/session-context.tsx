@@ -57,7 +57,7 @@ export const SessionProvider = ({ fallback, children }: { readonly fallback: Rea
 /** The session, to sign in and out. */
 export const useSession = (): Session => {
   const session = useContext(SessionContext);
-  if (!session) throw new Error('useSession needs a SessionProvider above it');
+  if (!session) throw new Error('useSession must be used inside a SessionProvider');
   return session;
 };
 

@@ -28,15 +28,15 @@ export const TimelinePanel = () => {
   const zone = usePreference(timeZonePreference);
   const { query, span, setSpan, range, lanes, leads, inRange } = useTimeline();
   return (
-    <Panel title="Membership and leadership" actions={<Segmented label="Span of time" segments={spanSegments} value={span} onChange={setSpan} />}>
+    <Panel title="Membership and leadership" actions={<Segmented label="Time range" segments={spanSegments} value={span} onChange={setSpan} />}>
       {query.isPending ? (
         <Skeleton className="h-40" />
       ) : (
         <div className="flex flex-col gap-3">
-          <ReadFailure error={query.error} what="What happened before" />
+          <ReadFailure error={query.error} what="The event history" />
           <p className="text-soft">
             {formatPlural(leads.length, 'lead')}, {formatPlural(inRange.filter(({ type }) => type === 'replica.started').length, 'start')} and{' '}
-            {formatPlural(inRange.filter(({ type }) => /^(member|learner|join)\./.test(type)).length, 'change')} of membership since{' '}
+            {formatPlural(inRange.filter(({ type }) => /^(member|learner|join)\./.test(type)).length, 'change')} since{' '}
             <TimeText at={new Date(range.fromMs).toISOString()} />.
           </p>
           <ul className="flex flex-wrap gap-x-5 gap-y-1 text-xs text-soft">

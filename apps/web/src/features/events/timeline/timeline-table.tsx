@@ -23,25 +23,25 @@ export const TimelineTable = ({ leads, changes, range }: TimelineTableProps) => 
   const [isOpen, setIsOpen] = useState(false);
   return (
     <details onToggle={(event) => setIsOpen(event.currentTarget.open)}>
-      <summary className="w-fit rounded-sm text-soft underline-offset-4 select-none hover:underline">The timeline as tables</summary>
+      <summary className="w-fit rounded-sm text-soft underline-offset-4 select-none hover:underline">Show the timeline as tables</summary>
       {isOpen && (
         <div className="mt-3 grid grid-cols-1 items-start gap-4 2xl:grid-cols-2">
           <div className="min-w-0 rounded-lg border border-line">
             <Table
-              label="Who led when"
+              label="Leader history"
               head={
                 <>
                   <Head>Leader</Head>
                   <Head>From</Head>
                   <Head>Until</Head>
-                  <Head align="right">For</Head>
+                  <Head align="right">Duration</Head>
                 </>
               }
             >
               {leads.slice(0, ROWS).map((lead) => (
                 <tr key={lead.fromMs}>
                   <RowHead>{lead.name}</RowHead>
-                  <Cell>{lead.fromMs === range.fromMs ? 'before this span' : <TimeText at={new Date(lead.fromMs).toISOString()} />}</Cell>
+                  <Cell>{lead.fromMs === range.fromMs ? 'before this time range' : <TimeText at={new Date(lead.fromMs).toISOString()} />}</Cell>
                   <Cell>{lead.toMs === range.toMs ? 'now' : <TimeText at={new Date(lead.toMs).toISOString()} />}</Cell>
                   <Cell align="right">{formatSpan(lead.toMs - lead.fromMs)}</Cell>
                 </tr>
@@ -50,12 +50,12 @@ export const TimelineTable = ({ leads, changes, range }: TimelineTableProps) => 
           </div>
           <div className="min-w-0 rounded-lg border border-line">
             <Table
-              label="What changed"
+              label="Membership changes"
               head={
                 <>
-                  <Head>When</Head>
-                  <Head>What</Head>
-                  <Head>Why</Head>
+                  <Head>Time</Head>
+                  <Head>Event</Head>
+                  <Head>Details</Head>
                 </>
               }
             >
@@ -71,7 +71,7 @@ export const TimelineTable = ({ leads, changes, range }: TimelineTableProps) => 
                 </tr>
               ))}
             </Table>
-            {changes.length > ROWS && <p className="px-4 py-2 text-xs text-faint">The newest {ROWS}; the log of events has all.</p>}
+            {changes.length > ROWS && <p className="px-4 py-2 text-xs text-faint">Showing the latest {ROWS}changes. See the event log for older changes.</p>}
           </div>
         </div>
       )}
