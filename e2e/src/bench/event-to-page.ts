@@ -26,7 +26,7 @@ export const eventToPage: BenchPart = {
       const figures: Figure[] = [];
       for (const path of PAGES) {
         await page.goto(`${cluster.replica(0).publicUrl}${path}`);
-        await page.getByRole('status', { name: 'Live stream' }).getByText('Live').waitFor();
+        await page.getByRole('status', { name: 'Live updates' }).getByText('Live').waitFor();
         // Whatever happened last: the first of its page.
         await page
           .getByText(/became a voter|was created/)

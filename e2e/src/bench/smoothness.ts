@@ -95,7 +95,7 @@ const typeFilters = async (page: Page): Promise<readonly number[]> => {
 };
 
 const openMembers = async (page: Page, cluster: Cluster, at: string): Promise<readonly number[]> => {
-  await page.goto(`${at}/members`);
+  await page.goto(`${at}/replicas`);
   const { dialog } = createDashboardPage(page);
   await page.getByRole('button', { name: 'quorate-1', exact: true }).waitFor();
   await page.waitForTimeout(SETTLED_MS);

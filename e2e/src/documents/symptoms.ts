@@ -11,7 +11,7 @@ type SymptomGroup = { readonly title: string; readonly symptoms: readonly Sympto
 
 const GROUPS: readonly SymptomGroup[] = [
   {
-    title: 'The cluster',
+    title: 'Cluster',
     symptoms: [
       {
         seen: 'Nothing can be saved; the page says *No quorum*; programs get 503 `NO_QUORUM`',

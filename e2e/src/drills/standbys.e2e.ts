@@ -70,11 +70,11 @@ describe('a standby', () => {
     await takePicture(page, 'standby-members');
     await press(standby.name);
     await press(`Change role ${standby.name}: details`);
-    await page.getByLabel('Replaces a lost voter').selectOption('After 10m');
+    await page.getByLabel('Replace a failed voter').selectOption('After 10m');
     await takePicture(page, 'standby-role');
     await press('Change role');
     await expect.poll(async () => (await present().members(standby)).members.at(-1)?.replacesAfterMs, { timeout: 20_000 }).toBe(600_000);
-    await page.goto(`${standby.publicUrl}/members`);
+    await page.goto(`${standby.publicUrl}/replicas`);
     await press('quorate-1');
     await press('Demote quorate-1: details');
     await expectPage(page.getByRole('list', { name: 'Consequences' })).toContainText('would survive none afterwards');

@@ -24,7 +24,7 @@ export const labSummary = (cluster: Cluster, options: { readonly status: Cluster
     row('Data and logs', here(path.join(repoRoot(), '.quorate/lab'))),
     '',
     'Next things to try, in another terminal; docs/getting-started/quick-start.md has more',
-    ...(hasQemu() ? [row('run a machine', `${home.publicUrl}/machines`)] : []),
+    ...(hasQemu() ? [row('run a machine', `${home.publicUrl}/vms`)] : []),
     row('the command line', `export PATH="$PWD/${here(commandDirOf(cluster))}:$PATH"`),
     row('see the members', 'quorate cluster member list'),
     row('ask what would fail', `quorate cluster simulate --down ${victim.name}`),

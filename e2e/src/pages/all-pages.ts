@@ -22,7 +22,7 @@ export const ALL_PAGES: readonly PageRow[] = [
     title: /^Overview · /,
     change: { button: /^Add a replica/, role: 'admin' },
   },
-  { name: 'members', path: '/members', heading: /^Members$/, title: /^Members · /, change: { button: /^Remove quorate-1/, role: 'operator' } },
+  { name: 'members', path: '/replicas', heading: /^Members$/, title: /^Members · /, change: { button: /^Remove quorate-1/, role: 'operator' } },
   { name: 'join', path: '/join', heading: /^Join$/, title: /^Join · /, change: { button: /^(Create|Make).*(token|invitation)/, role: 'admin' } },
   { name: 'join-pull', path: '/join?way=pull', heading: /^Join$/, title: /^Join · / },
   { name: 'simulator', path: '/simulator', heading: /^Simulator$/, title: /^Simulator · / },
@@ -31,19 +31,19 @@ export const ALL_PAGES: readonly PageRow[] = [
   { name: 'trends', path: '/diagnostics?tab=trends', heading: /^Diagnostics$/, title: /^Diagnostics · / },
   { name: 'keys', path: '/keys', heading: /^Keys and values$/, title: /^Keys and values · /, change: { button: /^New key/, role: 'operator' } },
   { name: 'files', path: '/files', heading: /^Files$/, title: /^Files · /, change: { button: /^Upload a file/, role: 'operator' } },
-  { name: 'machines', path: '/machines', heading: /^Machines$/, title: /^Machines · /, change: { button: /^New machine/, role: 'operator' } },
-  { name: 'machine', path: '/machines?name=db1&tab=details', heading: /^db1$/, title: /^db1 · /, change: { button: /^Stop…/, role: 'operator' } },
-  { name: 'images', path: '/machines?tab=images', heading: /^Machines$/, title: /^Machines · /, change: { button: /^Add an image/, role: 'operator' } },
+  { name: 'machines', path: '/vms', heading: /^Machines$/, title: /^Machines · /, change: { button: /^New machine/, role: 'operator' } },
+  { name: 'machine', path: '/vms?name=db1&tab=details', heading: /^db1$/, title: /^db1 · /, change: { button: /^Stop…/, role: 'operator' } },
+  { name: 'images', path: '/images', heading: /^Machines$/, title: /^Machines · /, change: { button: /^Add an image/, role: 'operator' } },
   {
     name: 'machine-backups',
-    path: '/machines?name=web1&tab=backups',
+    path: '/vms?name=web1&tab=backups',
     heading: /^web1$/,
     title: /^web1 · /,
     change: { button: /^Back up now/, role: 'operator' },
   },
-  { name: 'hosts', path: '/hosts', heading: /^Hosts$/, title: /^Hosts · /, change: { button: /^Add a host/, role: 'admin' } },
-  { name: 'pools', path: '/hosts?tab=pools', heading: /^Hosts$/, title: /^Hosts · /, change: { button: /^Add a pool/, role: 'admin' } },
-  { name: 'networks', path: '/hosts?tab=networks', heading: /^Hosts$/, title: /^Hosts · /, change: { button: /^Add a network/, role: 'admin' } },
+  { name: 'hosts', path: '/nodes', heading: /^Hosts$/, title: /^Hosts · /, change: { button: /^Add a host/, role: 'admin' } },
+  { name: 'pools', path: '/storage', heading: /^Hosts$/, title: /^Hosts · /, change: { button: /^Add a pool/, role: 'admin' } },
+  { name: 'networks', path: '/networks', heading: /^Hosts$/, title: /^Hosts · /, change: { button: /^Add a network/, role: 'admin' } },
   { name: 'jobs', path: '/jobs', heading: /^Jobs$/, title: /^Jobs · /, change: { button: /^New job/, role: 'operator' } },
   { name: 'queues', path: '/jobs?tab=queues', heading: /^Jobs$/, title: /^Jobs · / },
   { name: 'schedules', path: '/jobs?tab=schedules', heading: /^Jobs$/, title: /^Jobs · /, change: { button: /^New schedule/, role: 'operator' } },
@@ -70,6 +70,6 @@ export const goTo = (page: Page, address: string): Promise<void> => page.evaluat
  */
 export const goAfresh = async (page: Page, address: string): Promise<void> => {
   await goTo(page, '/account');
-  await expectPage(page.getByRole('heading', { level: 1, name: 'Sign-in security' })).toBeVisible();
+  await expectPage(page.getByRole('heading', { level: 1, name: 'Account' })).toBeVisible();
   await goTo(page, address);
 };

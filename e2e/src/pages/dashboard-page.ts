@@ -31,7 +31,7 @@ export const createDashboardPage = (page: Page): DashboardPage => {
         .getByRole('row', { name })
         .or(page.getByRole('list', { name: 'Members' }).getByRole('listitem', { name, exact: true })),
     join: (name) => page.getByRole('list', { name: 'Joins under way' }).getByRole('listitem', { name, exact: true }),
-    stream: page.getByRole('status', { name: 'Live stream' }),
+    stream: page.getByRole('status', { name: 'Live updates' }),
     dialog,
     expectFetchedAhead: async () => {
       await page.getByRole('button', { name: 'Add a replica' }).first().click();

@@ -38,8 +38,8 @@ export const createJobsPage = (page: Page): JobsPage => {
       const dialog = page.getByRole('dialog', { name: 'New job' });
       const isKnown = (await dialog.getByRole('combobox', { name: 'Kind' }).locator(`option[value="${kind}"]`).count()) > 0;
       await dialog.getByRole('combobox', { name: 'Kind' }).selectOption(isKnown ? kind : 'other');
-      if (!isKnown) await dialog.getByLabel('Name of the kind').fill(kind);
-      await dialog.getByLabel('Input (JSON)').fill(JSON.stringify(payload));
+      if (!isKnown) await dialog.getByLabel('Custom kind').fill(kind);
+      await dialog.getByLabel('Payload (JSON)').fill(JSON.stringify(payload));
       if (queue !== undefined) await dialog.getByLabel('Queue', { exact: true }).fill(queue);
       await dialog.getByRole('button', { name: 'Enqueue' }).click();
       await dialog.waitFor({ state: 'detached' });

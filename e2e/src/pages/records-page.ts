@@ -24,7 +24,7 @@ export const createRecordsPage = (page: Page): RecordsPage => {
   const box = page.getByRole('region', { name: 'Events, scrollable' });
   return {
     events: page.getByRole('list', { name: 'Events', exact: true }),
-    eventStream: page.getByRole('status', { name: 'Stream of events' }),
+    eventStream: page.getByRole('status', { name: 'Event stream' }),
     audit: page.getByRole('list', { name: 'Audit log' }),
     readToTheEnd: async () => {
       await box.evaluate(async (element) => {

@@ -32,7 +32,7 @@ export const createSurvivingPage = (page: Page, cluster: () => Cluster): Survivi
   };
   return {
     banner,
-    noQuorum: page.getByRole('alert').filter({ hasText: 'No quorum: every write is refused' }),
+    noQuorum: page.getByRole('alert').filter({ hasText: 'Quorum lost: the cluster is read-only' }),
     serving: async () => {
       const text = (await servedBy.textContent()) ?? '';
       const found = cluster().replicas.find((replica) => text.includes(replica.name));

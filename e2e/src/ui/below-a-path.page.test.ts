@@ -45,7 +45,7 @@ describe.runIf(hasBrowser)('below a path of another site', () => {
     await createDashboardPage(page).tolerance.waitFor();
     await page.getByRole('navigation').getByRole('link', { name: 'Members' }).click();
     await page.getByRole('heading', { level: 1, name: 'Members' }).waitFor();
-    expect(new URL(page.url()).pathname).toBe(`${BELOW}/members`);
+    expect(new URL(page.url()).pathname).toBe(`${BELOW}/replicas`);
     await page.reload();
     await page.getByRole('heading', { level: 1, name: 'Members' }).waitFor();
     expect(astray.filter((url) => url !== '/favicon.ico')).toEqual([]);

@@ -122,7 +122,7 @@ describe.runIf(executablePath !== null)('looking into snapshots in the page', ()
     await expectPage(page.getByRole('progressbar', { name: 'Opening the snapshot' })).toBeVisible(shown);
     await lookAt('opening', ['light']);
     letGo();
-    await expectPage(page.getByRole('heading', { level: 1, name: 'Browse a snapshot' })).toBeVisible();
+    await expectPage(page.getByRole('heading', { level: 1, name: 'Browse a cluster backup' })).toBeVisible();
     await expectPage(browse.kinds.getByRole('link', { name: /^schedules 2 records, .*B$/ })).toBeVisible(shown);
     await expectPage(browse.kinds.getByRole('link', { name: /^users 1 record, / })).toBeVisible();
   });

@@ -16,14 +16,14 @@ describe.runIf(hasBrowser)('caring for the cluster', () => {
   const press = (name: string | RegExp) => page.getByRole('button', { name, exact: true }).last().click();
 
   it('drains a replica and ends that', async () => {
-    await goAfresh(page, '/members');
+    await goAfresh(page, '/replicas');
     await press('Drain quorate-1…');
     await page.getByLabel('Reason').fill('new disk');
     await press('Drain quorate-1');
     await expectPage(page.getByText('Maintenance', { exact: true })).toBeVisible();
     await takePicture(page, 'member-maintenance');
     await press('Drain quorate-1…');
-    await press('End it now');
+    await press('Uncordon');
     await expectPage(page.getByText('Maintenance', { exact: true })).toBeHidden();
   });
 
@@ -37,7 +37,7 @@ describe.runIf(hasBrowser)('caring for the cluster', () => {
     played.replica().setAway('quorate-1');
     await press('Restart quorate-2: details');
     await expectPage(page.getByText('quorate-1 does not answer.').last()).toBeVisible();
-    await page.getByLabel('Restart it all the same').check();
+    await page.getByLabel('Restart anyway').check();
     await expectPage(page.getByRole('button', { name: 'Restart quorate-2', exact: true })).toBeDisabled();
     await expectAccessible(page);
     await takePicture(page, 'member-restart');
@@ -45,7 +45,7 @@ describe.runIf(hasBrowser)('caring for the cluster', () => {
   });
 
   it('shows who holds the address of the cluster', async () => {
-    await goAfresh(page, '/members');
+    await goAfresh(page, '/replicas');
     played.replica().tell({ virtual: { addresses: ['10.0.0.100', 'fd00::100'], active: 'quorate-1', problem: null } });
     await expectPage(page.getByRole('button', { name: 'quorate-1', exact: true }).locator('..')).toContainText('Holds 10.0.0.100');
     await takePicture(page, 'member-active');
@@ -125,7 +125,7 @@ describe.runIf(hasBrowser)('caring for the cluster', () => {
     };
     await goAfresh(page, '/files');
     await choose('stuck.bin');
-    await expectPage(page.getByText('Other replicas copy it')).toBeVisible();
+    await expectPage(page.getByText('Copying the file to the other replicas')).toBeVisible();
     await takePicture(page, 'files-busy');
     await press('Cancel');
     await expectPage(page.getByRole('row', { name: /stuck.bin/ })).toContainText('upload not finished');

@@ -96,7 +96,7 @@ describe.runIf(hasBrowser)('finding things', () => {
     await goAfresh(page, '/events?subject=needle');
     await expectPage(page.getByText('0 found among the newer events')).toBeVisible();
     await takePicture(page, 'events-halted');
-    await page.getByRole('button', { name: 'Search the rest' }).click();
+    await page.getByRole('button', { name: 'Continue searching' }).click();
     await expectPage(page.getByRole('list', { name: 'Events', exact: true })).toContainText('needle');
   });
 

@@ -84,7 +84,7 @@ describe.runIf(executablePath !== null)('on the page Jobs, somebody', () => {
     await made.getByLabel('Name', { exact: true }).fill('nightly');
     await made.getByLabel('Cron expression').fill('0 3 * * *');
     await made.getByRole('combobox', { name: 'Kind' }).selectOption('command.run');
-    await made.getByLabel('Input (JSON)').fill('{"command":"/bin/sh","args":["-c","echo night"]}');
+    await made.getByLabel('Payload (JSON)').fill('{"command":"/bin/sh","args":["-c","echo night"]}');
     await made.getByRole('button', { name: 'Create schedule' }).click();
     const schedule = page.getByRole('list', { name: 'Schedules' }).getByRole('listitem', { name: 'nightly' });
     await expectPage(schedule).toContainText('0 3 * * *', shown);

@@ -76,10 +76,10 @@ describe.runIf(executablePath !== null)('the page Jobs', () => {
   it('says what is wrong with the input before it is sent, and what the server refuses', { timeout: 120_000 }, async () => {
     await page.getByRole('button', { name: 'New job' }).click();
     const dialog = page.getByRole('dialog', { name: 'New job' });
-    await dialog.getByLabel('Input (JSON)').fill('{"url": }');
+    await dialog.getByLabel('Payload (JSON)').fill('{"url": }');
     await dialog.getByRole('button', { name: 'Enqueue' }).click();
-    await expectPage(dialog.getByLabel('Input (JSON)')).toHaveAccessibleDescription(/This is not JSON/);
-    await dialog.getByLabel('Input (JSON)').fill('{"uri": "x"}');
+    await expectPage(dialog.getByLabel('Payload (JSON)')).toHaveAccessibleDescription(/This is not JSON/);
+    await dialog.getByLabel('Payload (JSON)').fill('{"uri": "x"}');
     await dialog.getByRole('button', { name: 'Enqueue' }).click();
     await expectPage(dialog.getByRole('alert')).toContainText('No job was made');
     await page.keyboard.press('Escape');
@@ -193,7 +193,7 @@ describe.runIf(executablePath !== null)('the page Jobs', () => {
     await dialog.getByRole('radio', { name: 'At an interval' }).check();
     await dialog.getByRole('textbox', { name: 'Interval' }).fill('1s');
     await dialog.getByRole('combobox', { name: 'Kind' }).selectOption('command.run');
-    await dialog.getByLabel('Input (JSON)').fill('{"command":"/bin/sh","args":["-c","echo tick"]}');
+    await dialog.getByLabel('Payload (JSON)').fill('{"command":"/bin/sh","args":["-c","echo tick"]}');
     await dialog.getByRole('button', { name: 'Create schedule' }).click();
     const schedule = page.getByRole('list', { name: 'Schedules' }).getByRole('listitem', { name: 'often' });
     await expectPage(schedule).toContainText('Every second', shown);

@@ -60,17 +60,17 @@ describe.runIf(executablePath !== null && hasQemu() && existsSync(LINUX))('a fir
     await expectPage(page.getByRole('row', { name: /tiny-linux/ })).toContainText('ready', patient);
     await takePicture(page, 'first-machine-images');
     await follow('Machines');
-    await machines.press('Create your first machine');
+    await machines.press('Create your first VM');
     const [user, password] = [await page.getByLabel('User').inputValue(), await page.getByLabel('Password').inputValue()];
     // On the replica that serves the page: it is to lose both at once.
-    await page.getByText('Host, storage, network, SSH keys').click();
+    await page.getByText('Node, storage, network, SSH keys and HA').click();
     await page.getByRole('dialog').getByLabel('Host', { exact: true }).selectOption(home.name);
     await page.getByLabel('Processors').fill('255');
-    await page.getByLabel('Disk, GiB').fill('60000');
+    await page.getByLabel('Disk (GiB)').fill('60000');
     await expectPage(page.getByText(/No host has more than .* No pool has more than/)).toBeVisible();
     await takePicture(page, 'first-machine-too-large');
     await page.getByLabel('Processors').fill('1');
-    await page.getByLabel('Disk, GiB').clear();
+    await page.getByLabel('Disk (GiB)').clear();
     await machines.press('Create and start');
     await expectPage(page.getByRole('heading', { level: 1, name: NAME })).toBeVisible(patient);
     await takePicture(page, 'first-machine-coming');
@@ -160,8 +160,8 @@ describe.runIf(executablePath !== null && hasQemu() && existsSync(LINUX))('a fir
     await expectPage(page.getByRole('listitem').first()).toBeVisible();
     await takePicture(page, 'first-machine-events');
     await machines.press('Delete…');
-    await machines.confirm(NAME, 'Delete machine');
-    await expectPage(page.getByText('There is no machine yet')).toBeVisible(patient);
+    await machines.confirm(NAME, 'Delete VM');
+    await expectPage(page.getByText('No VMs yet')).toBeVisible(patient);
     expect(qemus()).toEqual([]);
   });
 

@@ -67,20 +67,20 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
   const sees = (text: string | RegExp) => expectPage(page.getByText(text).first()).toBeVisible();
 
   it('says how to get a host, and which package it lacks', async () => {
-    await show('/machines', { isEmpty: true, nodes: () => [] });
-    await sees('Machines need a host, and there is none yet');
-    await expectPage(page.getByRole('button', { name: 'Create your first machine' })).toHaveAccessibleDescription(/No host is ready/);
+    await show('/vms', { isEmpty: true, nodes: () => [] });
+    await sees('This cluster has no nodes to run VMs on');
+    await expectPage(page.getByRole('button', { name: 'Create your first VM' })).toHaveAccessibleDescription(/No host is ready/);
     await expectLooks(page, 'machines-no-host');
-    await show('/machines', { isEmpty: true, nodes: (all) => all.slice(0, 2).map((node) => ({ ...node, qemuVersion: null, accel: null })) });
+    await show('/vms', { isEmpty: true, nodes: (all) => all.slice(0, 2).map((node) => ({ ...node, qemuVersion: null, accel: null })) });
     await sees('QEMU is not installed on quorate-0 and quorate-1');
     await sees('sudo quorated node enable');
   });
 
   it('leads from nothing to a console with two presses, and tells there what to sign in with', async () => {
-    await show('/machines', { isEmpty: true });
-    await machines.press('Create your first machine');
+    await show('/vms', { isEmpty: true });
+    await machines.press('Create your first VM');
     const password = await page.getByLabel('Password').inputValue();
-    await page.getByText('Host, storage, network, SSH keys').click();
+    await page.getByText('Node, storage, network, SSH keys and HA').click();
     await expectLooks(page, 'machine-new');
     await machines.press('Create and start');
     await expectPage(machines.terminal).toContainText('machine-1 login:');
@@ -98,7 +98,7 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
   });
 
   it('opens a console again that has ended, and shows its log once', async () => {
-    await show('/machines?name=web1');
+    await show('/vms?name=web1');
     await expectPage(machines.terminal).toContainText('web1 login:');
     await machines.type('before');
     await expectPage(machines.terminal).toContainText('before');
@@ -121,7 +121,7 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
   });
 
   it('shows the job that works on a machine, refuses all else but its plug meanwhile, and cancels it', async () => {
-    await show('/machines?name=web1&tab=snapshots', { vm: { task: { jobId: RUNNING_JOB, kind: 'vm.move' } } });
+    await show('/vms?name=web1&tab=snapshots', { vm: { task: { jobId: RUNNING_JOB, kind: 'vm.move' } } });
     await expectPage(page.getByRole('progressbar', { name: 'Moving' })).toHaveAttribute('aria-valuenow', '62');
     await expectPage(page.getByRole('button', { name: 'Delete…' })).toHaveAccessibleDescription(/A job works on it: moving/);
     await expectLooks(page, 'machine-busy');
@@ -130,13 +130,13 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
   });
 
   it('stops by the button, and offers the plug when the guest has ignored that', async () => {
-    await show('/machines?name=db1&tab=events');
+    await show('/vms?name=db1&tab=events');
     await machines.press('Stop…');
     await machines.press('Shut down');
     await expectPage(machines.state).toHaveText('stopped');
     expect(asked.at(-1)).toEqual({ name: 'db1', force: false, wait: 120_000 });
     const failure = { jobId: RUNNING_JOB, kind: 'vm.stop', code: 'VM_IGNORES_STOP', message: 'db1 still runs 2m after its power button was pressed' };
-    await show('/machines?name=db1&tab=events', { vm: { state: 'running', failure } });
+    await show('/vms?name=db1&tab=events', { vm: { state: 'running', failure } });
     await machines.press('Pull the plug…');
     await takePicture(page, 'page-machine-stop');
     await machines.press('Pull the plug');
@@ -144,18 +144,18 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
   });
 
   it('says what a broken state means, and of a silent host that nothing is known', async () => {
-    await show('/machines?name=logs&tab=details');
+    await show('/vms?name=logs&tab=details');
     await sees(/The pool local is full. The VM is paused/);
     await machines.press('Resume');
     await expectPage(machines.state).toHaveText('running');
-    await show('/machines?name=old', { vm: { state: 'unknown' } });
+    await show('/vms?name=old', { vm: { state: 'unknown' } });
     await sees('Waiting for quorate-2');
     await sees('Port 2222 is taken.');
     await expectLooks(page, 'machine-broken');
   });
 
   it('tells why a machine was not made, of which nothing is left', async () => {
-    await show('/machines?new=1', { isUnmade: true });
+    await show('/vms?new=1', { isUnmade: true });
     await page.getByLabel('Name', { exact: true }).fill('unlucky');
     await machines.press('Create and start');
     await sees('There is no machine unlucky');
@@ -164,12 +164,12 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
 
   it('sends of an edit only what was changed, and is honest about fencing', async () => {
     const disks = [{ pool: 'shared', volume: 'web1.qcow2', sizeBytes: 2 ** 30, image: null }];
-    await show('/machines?name=web1&tab=details', { vm: { ha: true, disks } });
+    await show('/vms?name=web1&tab=details', { vm: { ha: true, disks } });
     await sees(/The locks of shared do not hold between hosts.*Nothing cuts off power or storage/);
     await machines.press('Edit…');
-    await page.getByLabel('Forwarded ports').fill('22');
+    await page.getByLabel('Port forwarding').fill('22');
     await expectPage(page.getByRole('button', { name: 'Save' })).toBeDisabled();
-    await page.getByLabel('Forwarded ports').fill('2222:22');
+    await page.getByLabel('Port forwarding').fill('2222:22');
     await machines.press('Save');
     await expect
       .poll(() => asked.at(-1))
@@ -177,7 +177,7 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
   });
 
   it('finds machines, starts many, and deletes one by its name', async () => {
-    await show('/machines');
+    await show('/vms');
     await page.getByRole('checkbox', { name: /^Select all/ }).check();
     await machines.press('Start 2 machines…');
     await machines.press('Start 2 machines');
@@ -187,19 +187,19 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
     await sees(/^1 found/);
     await page.getByRole('link', { name: 'old', exact: true }).click();
     await machines.press('Delete…');
-    await machines.confirm('old', 'Delete machine');
+    await machines.confirm('old', 'Delete VM');
     await sees(/^4 in all/);
   });
 
   it('schedules backups, and restores one of a machine that is gone', async () => {
-    await show('/machines?name=web1&tab=backups');
+    await show('/vms?name=web1&tab=backups');
     await machines.press('Schedule…');
     await page.getByLabel('Time').fill('04:05');
     await machines.press('Save schedule');
     await expect
       .poll(() => asked.at(-1))
       .toMatchObject({ name: 'backup-web1', timing: { cron: '5 4 * * *' }, job: { kind: 'vm.backup', payload: { vm: 'web1' } } });
-    await show('/machines?tab=backups');
+    await show('/vm-backups');
     await page.getByRole('button', { name: /^Restore the backup of gone/ }).click();
     await machines.press('Restore');
     await expectPage(page.getByRole('heading', { level: 1, name: 'gone-restored' })).toBeVisible();
@@ -207,7 +207,7 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
   });
 
   it('lists an unauthenticated backup separately, and asks for confirmation to restore it', async () => {
-    await show('/machines?tab=backups');
+    await show('/vm-backups');
     const table = page.getByRole('table', { name: 'Unauthenticated backups' });
     await table.getByRole('button', { name: /^Restore the backup of unsigned/ }).click();
     await page.getByRole('checkbox', { name: /no valid signature/ }).check();
@@ -216,7 +216,7 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
   });
 
   it('uploads an image as a file of its own', async () => {
-    await show('/machines?tab=images&new=1');
+    await show('/images?new=1');
     await page.getByLabel('File', { exact: true }).setInputFiles({ name: 'My Router.qcow2', mimeType: 'application/octet-stream', buffer: Buffer.from('QFI') });
     await machines.press('Add image');
     await expectPage(page.getByRole('rowheader', { name: 'my-router' })).toBeVisible();
@@ -224,21 +224,21 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
   });
 
   it('gives the command for a new host, drains one, and says why a pool was refused', async () => {
-    await show('/hosts');
+    await show('/nodes');
     await machines.press('Drain quorate-1…');
-    await machines.press('Drain host');
+    await machines.press('Drain node');
     await expectPage(page.getByRole('row', { name: /quorate-1/ })).toContainText('maintenance');
     await machines.press('Add a host');
-    await machines.press('Make the command');
-    await sees('Waiting for the host');
+    await machines.press('Create join command');
+    await sees('Waiting for the node to join');
     told.nodes = (all) => [...all, ...all.slice(0, 1).map((node) => ({ ...node, name: 'rack-5' }))];
     await sees('rack-5 has joined');
     await takePicture(page, 'page-host-add');
-    await show('/hosts?tab=pools&new=1');
+    await show('/storage?new=1');
     await page.getByLabel('Name').fill('fast');
     await page.getByLabel('Directory').fill('/mnt/away/');
     await page.getByRole('checkbox', { name: 'quorate-1' }).uncheck();
-    await machines.press('Try and add');
+    await machines.press('Check and create');
     await expectPage(page.getByRole('dialog').getByRole('alert')).toContainText('there is no directory /mnt/away');
     expect(asked.at(-1)).toEqual({ name: 'fast', path: '/mnt/away', shared: false, nodes: ['quorate-0', 'quorate-2'] });
   });
@@ -264,9 +264,9 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
   };
 
   it('says that the result is unknown when a response is lost, and then shows the new VM with its password', async () => {
-    await show('/machines', { isEmpty: true });
+    await show('/vms', { isEmpty: true });
     const { keys, release } = await loseResponses();
-    await machines.press('Create your first machine');
+    await machines.press('Create your first VM');
     await page.getByLabel('Name', { exact: true }).fill('unconfirmed-1');
     const password = await page.getByLabel('Password').inputValue();
     await machines.press('Create and start');
@@ -281,9 +281,9 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
   });
 
   it('reports the result in a banner when the dialog is closed while the result is unknown', async () => {
-    await show('/machines', { isEmpty: true });
+    await show('/vms', { isEmpty: true });
     const { release } = await loseResponses();
-    await machines.press('Create your first machine');
+    await machines.press('Create your first VM');
     await page.getByLabel('Name', { exact: true }).fill('unconfirmed-2');
     const password = await page.getByLabel('Password').inputValue();
     await machines.press('Create and start');

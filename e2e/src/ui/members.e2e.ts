@@ -55,7 +55,7 @@ describe.runIf(executablePath !== null)('the members page', () => {
     await expectPage(dashboard.dialog.getByRole('region', { name: 'Actions' })).toContainText('Standbys need etcd 3.6 or newer');
     await expectPage(dashboard.dialog.getByRole('list', { name: 'Events of quorate-2' })).toContainText('quorate-2 started');
     await page.keyboard.press('Escape');
-    await expectPage(page).toHaveURL(/\/members$/);
+    await expectPage(page).toHaveURL(/\/replicas$/);
   });
 
   it('refuses to promote a learner that never started, says why, and evicts it', { timeout: 90_000 }, async () => {

@@ -64,7 +64,7 @@ describe.runIf(executablePath !== null)(`signing in at an identity provider, loo
     for (const replica of cluster.replicas) provider.configure(replica);
     const first = await cluster.found();
     const page = await openPage();
-    await page.goto(`${first.publicUrl}/members`);
+    await page.goto(`${first.publicUrl}/replicas`);
     await expectPage(button(page)).toBeVisible({ timeout: WITHIN_MS });
     await takePicture(page, 'oidc-card-light');
     await button(page).click();

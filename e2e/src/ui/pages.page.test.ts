@@ -41,7 +41,7 @@ describe.runIf(hasBrowser)('every page of the dashboard', () => {
 
   it('keeps what can be done with a learner in sight where the table of members is wider than the page', async () => {
     const wide = await played.signIn({ width: 1440 });
-    await wide.page.goto(`${played.replica().url}/members`);
+    await wide.page.goto(`${played.replica().url}/replicas`);
     await expectPage(wide.page.getByRole('table', { name: 'Members' })).toBeVisible();
     await expectPage(wide.page.getByRole('button', { name: 'Evict quorate-3…' })).toBeInViewport({ ratio: 1 });
     await expectPage(wide.page.getByRole('button', { name: 'Remove quorate-2…' })).toBeInViewport({ ratio: 1 });
@@ -60,7 +60,7 @@ describe.runIf(hasBrowser)('every page of the dashboard', () => {
     await expectPage(page.getByRole('combobox', { name: /^Find a page/ })).toHaveCount(0);
     await page.keyboard.press('g');
     await page.keyboard.press('e');
-    await expectPage(page.getByRole('heading', { level: 1, name: 'Events and audit' })).toBeVisible();
+    await expectPage(page.getByRole('heading', { level: 1, name: 'Events' })).toBeVisible();
     await page.keyboard.press('?');
     await expectPage(page.getByRole('dialog', { name: 'Keyboard shortcuts' })).toBeVisible();
     await page.keyboard.press('Escape');
@@ -99,7 +99,7 @@ describe.runIf(hasBrowser)('every page of the dashboard', () => {
   });
 
   it('is read-only without a quorum, says why on every page, and comes back', async () => {
-    const banner = page.getByRole('alert').filter({ hasText: 'No quorum: every write is refused' });
+    const banner = page.getByRole('alert').filter({ hasText: 'Quorum lost: the cluster is read-only' });
     await page.goto(played.replica().url);
     await expectPage(createDashboardPage(page).stream).toContainText('Live');
     played.replica().setAway('quorate-1', 'quorate-2');
@@ -127,7 +127,7 @@ describe.runIf(hasBrowser)('every page of the dashboard', () => {
     await expectTabOrder(opened.page);
     expect(opened.problems).toEqual([]);
     await opened.page.goto(`${played.replica().url}/nowhere`);
-    await expectPage(opened.page.getByRole('heading', { level: 1, name: 'There is no such page' })).toBeVisible();
+    await expectPage(opened.page.getByRole('heading', { level: 1, name: 'Page not found' })).toBeVisible();
     await expectPage(opened.page).toHaveTitle(/Quorate/);
     await expectLooks(opened.page, 'not-found');
     expect(opened.problems.filter((text) => !text.includes('404'))).toEqual([]);

@@ -51,9 +51,9 @@ describe.runIf(hasBrowser)('the records of a cluster', () => {
     await expectPage(records.events.getByRole('listitem')).toHaveCount(2);
     expect(new URL(page.url()).searchParams.get('type')).toBe('member,learner');
     await page.getByLabel('Contains').fill('nothing like it');
-    await expectPage(page.getByText('No event fits')).toBeVisible();
+    await expectPage(page.getByText('No events match the filters')).toBeVisible();
     await page.getByRole('button', { name: 'Show all events' }).click();
-    await page.getByLabel('Happened to').fill('quorate-2');
+    await page.getByLabel('Subject').fill('quorate-2');
     await expectPage(event('quorate-2 became a voter')).toBeVisible();
     await expectPage(event('Join token')).toHaveCount(0);
     await page.getByRole('button', { name: 'Clear' }).click();
@@ -62,8 +62,8 @@ describe.runIf(hasBrowser)('the records of a cluster', () => {
 
   it('draws who was a member and who led, and says it in tables', async () => {
     await goTo(page, '/events?tab=timeline');
-    await page.getByText('The timeline as tables').click();
-    await expectPage(page.getByRole('table', { name: 'Who led when' }).getByRole('row')).not.toHaveCount(1);
+    await page.getByText('Show the timeline as tables').click();
+    await expectPage(page.getByRole('table', { name: 'Leader history' }).getByRole('row')).not.toHaveCount(1);
     await expectPage(page.getByRole('table', { name: 'What changed' })).toContainText('quorate-2 became a voter');
     await expectPage(page.getByRole('region', { name: 'Membership and leadership' })).toContainText('4 changes of membership');
   });
@@ -118,7 +118,7 @@ describe.runIf(hasBrowser)('the records of a cluster', () => {
     await page.getByRole('textbox', { name: 'Find' }).fill('no such key');
     await expectPage(list).toContainText('No key fits');
     await expectPage(page.getByRole('link', { name: 'quorate-1' })).toHaveAttribute('href', /quorate-1.*\/settings$/);
-    await expectPage(page.getByRole('group', { name: 'Cluster id' })).toContainText(/[0-9a-f]{16}/);
+    await expectPage(page.getByRole('group', { name: 'Cluster ID' })).toContainText(/[0-9a-f]{16}/);
     await expectPage(list).not.toContainText('etcd.name');
   });
 
@@ -135,7 +135,7 @@ describe.runIf(hasBrowser)('the records of a cluster', () => {
     process.stdout.write(`scrolling through ${PAST_EVENTS} events: ${JSON.stringify(figures)}\n`);
     expect(figures.rows).toBeGreaterThanOrEqual(PAST_EVENTS);
     expect(figures.inPage).toBeLessThan(120);
-    await opened.page.getByLabel('Happened to').fill('past-3');
+    await opened.page.getByLabel('Subject').fill('past-3');
     await expectPage(there.events.getByRole('listitem').filter({ hasText: 'past-4' })).toHaveCount(0);
     await expectPage(there.events.getByRole('listitem').filter({ hasText: 'past-3' }).first()).toBeVisible();
     expect(opened.problems).toEqual([]);

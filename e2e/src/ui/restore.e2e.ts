@@ -109,7 +109,7 @@ describe.runIf(executablePath !== null)('a restore of the whole cluster from the
     const name = new URL(page.url()).searchParams.get('restore') ?? '';
     await planned();
     await question().getByRole('textbox').fill(name);
-    await watchForWords(page, ['restore was not started', 'gone for good', 'No quorum']);
+    await watchForWords(page, ['Failed to start restore', 'gone for good', 'No quorum']);
     await question().getByRole('button', { name: 'Restore', exact: true }).click();
     await expectPage(panel().or(ended()).first()).toBeVisible(restored);
     await takePicture(page, 'restore-running');

@@ -48,7 +48,7 @@ describe.runIf(hasBrowser)('a page whose own replica gives no more code', () => 
     const page = await openJobs('**', hang);
     await press(page);
     // By its role: the menu of the account waits for its code as well, unseen.
-    await expectPage(page.getByRole('status').filter({ hasText: 'One moment: this part of the page is on its way.' })).toBeVisible();
+    await expectPage(page.getByRole('status').filter({ hasText: 'Loading…' })).toBeVisible();
     await page.unroute(`**/_next/static/chunks/${dialogFile()}`);
     await expectPage(dialog(page)).toBeVisible();
   });

@@ -62,7 +62,7 @@ describe.runIf(executablePath !== null)('work at the dashboard that replicas die
     await dying.stop();
     dying.start(dieAt('once:ran'));
     await dying.waitReady();
-    const { page, dashboard, surviving } = await open(`${dying.publicUrl}/members${asAdmin()}`);
+    const { page, dashboard, surviving } = await open(`${dying.publicUrl}/replicas${asAdmin()}`);
     await page.getByRole('button', { name: 'Evict quorate-3…' }).click({ timeout: TOLD_WITHIN_MS });
     await dashboard.dialog.getByRole('textbox').fill('quorate-3');
     await dashboard.dialog.getByRole('button', { name: 'Evict quorate-3' }).click();
@@ -93,7 +93,7 @@ describe.runIf(executablePath !== null)('work at the dashboard that replicas die
     const create = dashboard.dialog.getByRole('button', { name: 'Create token' });
     const killed = Promise.all(lost.map((replica) => replica.killAll()));
     // Behind the dialog it has no role.
-    const told = expectPage(page.getByText('No quorum: every write is refused', { exact: true })).toBeVisible({ timeout: TOLD_WITHIN_MS });
+    const told = expectPage(page.getByText('Quorum lost: the cluster is read-only', { exact: true })).toBeVisible({ timeout: TOLD_WITHIN_MS });
     await create.click();
     await expectPage(dashboard.dialog.getByRole('alert')).toContainText('NO_QUORUM', { timeout: TOLD_WITHIN_MS });
     await takePicture(page, 'click-without-quorum-light');

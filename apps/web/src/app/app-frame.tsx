@@ -74,6 +74,7 @@ export const AppFrame = ({ title, description, actions, ownHeading = false, chil
 
 const roleRefusal = (reader: Reader, rule: AccessRule, admittedBy: Role): string | null => {
   if (roleAllows(reader.role, rule, admittedBy)) return null;
-  const needed = (rule === 'admission' ? admittedBy : rule) === 'admin' ? 'an administrator' : 'an operator';
-  return `Your role is ${reader.role}: this needs ${needed}${rule === 'admission' && needed === 'an administrator' ? ', as whoever controls a host of the cluster is one' : ''}.`;
+  const needsAdmin = (rule === 'admission' ? admittedBy : rule) === 'admin';
+  const why = rule === 'admission' && needsAdmin ? ', because control of a cluster host is equivalent to administrator access' : '';
+  return `Your role is ${reader.role}. This action requires the ${needsAdmin ? 'admin' : 'operator'} role${why}.`;
 };

@@ -22,7 +22,7 @@ export const OverviewMore = () => {
   const isNarrow = useMediaQuery(NARROW);
   usePreloadDialogs(tokensPanel, metricsPanel);
   const folds = [
-    { name: 'figures', label: 'Metrics', part: <metricsPanel.Part status={status} /> },
+    { name: 'metrics', label: 'Metrics', part: <metricsPanel.Part status={status} /> },
     { name: 'tokens', label: 'Join tokens', part: <tokensPanel.Part disabledReason={refusalFor('operator')} /> },
     ...(status.joins.length === 0 ? [] : [{ name: 'joins', label: `Joins in progress: ${status.joins.length}`, part: <JoinsPanel joins={status.joins} /> }]),
     ...(isNarrow ? [{ name: 'topology', label: 'Topology', part: <TopologyPanel status={status} /> }] : []),

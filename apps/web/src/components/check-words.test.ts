@@ -15,6 +15,6 @@ describe('the checks of a join', () => {
     expect(countChecks([pass, pass])).toBe('2 passed');
     expect(countChecks([pass, warn, fail])).toBe('1 check failed, 1 warning, 1 passed');
     expect(countChecks([fail, fail, warn, warn])).toBe('2 checks failed, 2 warnings');
-    expect(countChecks([])).toBe('nothing was checked');
+    expect(countChecks([])).toBe('no checks were run');
   });
 });

@@ -9,7 +9,7 @@ import { type ComponentProps, type ReactNode, useEffect, useEffectEvent, useId }
 import { useApi } from '../lib/api-context';
 import type { ApiFailure } from '../lib/api-failure';
 import { isJobOver, useComputeChange, useJob, useRefresh } from '../lib/compute-queries';
-import { beginSentence, formatPlural } from '../lib/format';
+import { beginSentence } from '../lib/format';
 import { Button } from '../ui/button';
 import { Dialog } from '../ui/dialog';
 import { Notice } from '../ui/notice';
@@ -39,7 +39,7 @@ const REMEDIES: Readonly<Record<string, string>> = {
 
 export const Code = ({ children }: { readonly children: ReactNode }) => <code className="rounded-sm bg-raised px-1 font-mono text-xs">{children}</code>;
 
-export const machineAddress = (name: string, tab?: string): string => `/machines?name=${encodeURIComponent(name)}${tab ? `&tab=${tab}` : ''}`;
+export const machineAddress = (name: string, tab?: string): string => `/vms?name=${encodeURIComponent(name)}${tab ? `&tab=${tab}` : ''}`;
 
 export const MachineLink = ({ name }: { readonly name: string }) => (
   <PageLink href={machineAddress(name)} className={LINK}>
@@ -56,7 +56,7 @@ export const MachineLinks = ({ names }: { readonly names: readonly string[] }) =
     {names.slice(0, MOST_NAMED).map((name) => (
       <MachineLink key={name} name={name} />
     ))}
-    {names.length > MOST_NAMED && <span className="text-soft">and {formatPlural(names.length - MOST_NAMED, 'other')}</span>}
+    {names.length > MOST_NAMED && <span className="text-soft">and {names.length - MOST_NAMED} more</span>}
   </span>
 );
 

@@ -20,13 +20,13 @@ const join = (part: Partial<JoinProgress>): JoinProgress => ({
 
 describe('describeJoin', () => {
   it.each([
-    [{ queuePosition: 1 }, 'Waiting: next to be admitted'],
-    [{ queuePosition: 2 }, 'Waiting: 1 replica before it'],
-    [{ queuePosition: 4 }, 'Waiting: 3 replicas before it'],
-    [{ phase: 'reserved' }, 'Checking both sides'],
+    [{ queuePosition: 1 }, 'Waiting: next in the join queue'],
+    [{ queuePosition: 2 }, 'Waiting: 1 replica ahead in the join queue'],
+    [{ queuePosition: 4 }, 'Waiting: 3 replicas ahead in the join queue'],
+    [{ phase: 'reserved' }, 'Running preflight checks'],
     [
       { phase: 'reserved', checks: [failCheck({ id: 'name', side: 'cluster', detail: 'taken', fix: 'another', code: 'JOIN_NAME_TAKEN' })] },
-      'Checks failed; nothing is spent',
+      'Preflight checks failed. The join token was not used.',
     ],
     [{ percent: 62.9 }, 'Copying the data · 62 %'],
     [{ percent: 62, etaSeconds: 38 }, 'Copying the data · 62 % · about 40 s left'],

@@ -15,7 +15,7 @@ export const HostsLack = ({ nodes }: { readonly nodes: readonly Node[] }) => {
         <CopyBlock label="Run VMs on a replica" hint="run on the replica's host to install QEMU" text={ENABLE_NODE} />
         <p>
           Alternatively,{' '}
-          <PageLink href="/hosts?new=1" className={LINK}>
+          <PageLink href="/nodes?new=1" className={LINK}>
             add another host as a node
           </PageLink>
           .
@@ -37,7 +37,7 @@ export const HostsLack = ({ nodes }: { readonly nodes: readonly Node[] }) => {
     <Notice tone="warning" title="No node is ready to run VMs">
       <p>
         All nodes are unreachable, cordoned or drained. See{' '}
-        <PageLink href="/hosts" className={LINK}>
+        <PageLink href="/nodes" className={LINK}>
           Nodes
         </PageLink>
         .

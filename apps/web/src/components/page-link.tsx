@@ -3,7 +3,7 @@
 import type { ComponentProps } from 'react';
 import { linkTo, navigate } from '../lib/navigate';
 
-type PageLinkProps = Omit<ComponentProps<'a'>, 'href'> & { /** "/members?id=…". */ readonly href: string };
+type PageLinkProps = Omit<ComponentProps<'a'>, 'href'> & { /** "/replicas?id=…". */ readonly href: string };
 
 /** A link to another page of the dashboard. It is a real address, so that it can be opened in a new tab or copied. */
 export const PageLink = ({ href, onClick, ...rest }: PageLinkProps) => (

@@ -48,7 +48,7 @@ export const ServingBanner = ({ serving, home, fate, onReturn, onDismiss }: Serv
           `${homeName} was removed from the cluster. The dashboard is now served by ${now}.`
         ) : (
           <>
-            {serving.url === home ? `Served by ${now} again` : `Now served by ${now}`} – {describeLeaving(before, left.reason)} at{' '}
+            {serving.url === home ? `Served by ${now} again` : `Now served by ${now}`} because {describeLeaving(before, left.reason)} at{' '}
             <TimeText at={new Date(left.atMs).toISOString()} />
           </>
         )
@@ -57,7 +57,7 @@ export const ServingBanner = ({ serving, home, fate, onReturn, onDismiss }: Serv
         <>
           {onReturn && (
             <Button size="small" icon={Undo2} onClick={onReturn}>
-              Switch back to {homeName} {''}
+              Switch back to {homeName}
             </Button>
           )}
           <IconButton icon={X} label="Dismiss" onClick={onDismiss} />

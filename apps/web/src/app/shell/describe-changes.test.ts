@@ -18,9 +18,9 @@ describe('describeChanges', () => {
   });
   it('tells a new learner and its promotion', () => {
     const learner = memberOf('r3', { role: 'learner', phase: 'catching-up' });
-    expect(describeChanges(clusterOf([r1, r2]), clusterOf([r1, r2, learner]))).toEqual(['r3 was added as learner.']);
+    expect(describeChanges(clusterOf([r1, r2]), clusterOf([r1, r2, learner]))).toEqual(['r3 was added as a learner.']);
     expect(describeChanges(clusterOf([r1, r2, learner]), clusterOf([r1, r2, r3]))).toEqual([
-      'r3 is a voter now.',
+      'r3 is now a voter.',
       'r3 is ready now.',
       'Survives 1 more failure.',
     ]);
@@ -31,7 +31,7 @@ describe('describeChanges', () => {
       { ...r1, isLeader: false },
       { ...r2, isLeader: true },
     ]);
-    expect(describeChanges(clusterOf([r1, r2]), next)).toEqual(['r2 is the leader now.']);
-    expect(describeChanges(next, clusterOf([{ ...r1, isLeader: false }, r2]))).toEqual(['There is no leader now.']);
+    expect(describeChanges(clusterOf([r1, r2]), next)).toEqual(['r2 is now the leader.']);
+    expect(describeChanges(next, clusterOf([{ ...r1, isLeader: false }, r2]))).toEqual(['The cluster has no leader.']);
   });
 });

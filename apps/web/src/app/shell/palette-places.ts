@@ -5,10 +5,10 @@ import type { Role } from '@quorate/core/access/role';
 type Place = readonly [label: string, address: string, words: string, role?: Role];
 
 export const TABS: readonly Place[] = [
-  ['Images', '/machines?tab=images', 'machines iso qcow2 templates'],
-  ['Backups of machines', '/machines?tab=backups', 'vm restore'],
-  ['Storage pools', '/hosts?tab=pools', 'disks volumes scan nfs'],
-  ['Networks', '/hosts?tab=networks', 'machines nat bridge ports'],
+  ['Images', '/images', 'machines iso qcow2 templates'],
+  ['Backups of machines', '/vm-backups', 'vm restore'],
+  ['Storage pools', '/storage', 'disks volumes scan nfs'],
+  ['Networks', '/networks', 'machines nat bridge ports'],
   ['Queues', '/jobs?tab=queues', 'jobs pause resume drain limits'],
   ['Schedules', '/jobs?tab=schedules', 'jobs cron'],
   ['Workers', '/jobs?tab=workers', 'jobs kinds'],
@@ -21,7 +21,7 @@ export const TABS: readonly Place[] = [
   ['Sessions', '/access?tab=sessions', 'end signed in'],
   ['Join tokens', '/?show=tokens', 'revoke invitations'],
   ['Figures of all replicas over weeks', '/diagnostics?tab=trends', 'charts metrics graphs hosts'],
-  ['Figures over time', '/?show=figures', 'charts metrics graphs'],
+  ['Figures over time', '/?show=metrics', 'charts metrics graphs'],
 ];
 
 export const ACTIONS: readonly Place[] = [
@@ -31,12 +31,12 @@ export const ACTIONS: readonly Place[] = [
   ['Edit the backup policy', '/backups?policy=edit', 'snapshots retention s3', 'admin'],
   ['Invite a replica', '/join', 'add member create join token', 'operator'],
   ['Pull a host in', '/join?way=pull', 'add member replica join', 'operator'],
-  ['Plan an upgrade', '/members', 'version etcd update', 'admin'],
-  ['New machine', '/machines?new=1', 'create vm virtual guest', 'operator'],
-  ['Add an image', '/machines?tab=images&new=1', 'upload iso qcow2 url', 'operator'],
-  ['Add a host', '/hosts?new=1', 'node agent machines', 'operator'],
-  ['Add a storage pool', '/hosts?tab=pools&new=1', 'create directory shared', 'admin'],
-  ['Add a network', '/hosts?tab=networks&new=1', 'create nat bridge', 'admin'],
+  ['Plan an upgrade', '/replicas', 'version etcd update', 'admin'],
+  ['New machine', '/vms?new=1', 'create vm virtual guest', 'operator'],
+  ['Add an image', '/images?new=1', 'upload iso qcow2 url', 'operator'],
+  ['Add a host', '/nodes?new=1', 'node agent machines', 'operator'],
+  ['Add a storage pool', '/storage?new=1', 'create directory shared', 'admin'],
+  ['Add a network', '/networks?new=1', 'create nat bridge', 'admin'],
   ['New job', '/jobs?new=1', 'create enqueue task work', 'operator'],
   ['New schedule', '/jobs?tab=schedules&new=1', 'create cron', 'operator'],
   ['New key', '/keys?new=1', 'create kv put value', 'operator'],

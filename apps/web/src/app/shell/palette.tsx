@@ -43,7 +43,7 @@ export const Palette = ({ members, onHelp, onClose }: PaletteProps) => {
       label: memberLabel(member),
       words: `${member.role} ${member.id}`,
       icon: Server,
-      run: () => navigate(`/members?id=${member.id}`),
+      run: () => navigate(`/replicas?id=${member.id}`),
     })),
     { id: 'light', group: 'Actions', label: 'Light theme', icon: Sun, run: () => themePreference.write('light') },
     { id: 'dark', group: 'Actions', label: 'Dark theme', icon: Moon, run: () => themePreference.write('dark') },
@@ -85,7 +85,7 @@ const memberActions = (members: readonly Member[]): readonly PaletteCommand[] =>
         label: `${actionLooks[action].verb} ${memberLabel(member)}…`,
         icon: actionLooks[action].icon,
         isRare: true,
-        run: () => navigate(`/members?do=${action}&of=${member.id}`),
+        run: () => navigate(`/replicas?do=${action}&of=${member.id}`),
       })),
   );
 

@@ -12,7 +12,7 @@ describe('the keys of the page', () => {
 
   it('goes to a page by g and its key', () => {
     expect(readKey(press('g'), false)).toEqual({ do: 'prefix' });
-    expect(readKey(press('m'), true)).toEqual({ do: 'go', path: '/members' });
+    expect(readKey(press('m'), true)).toEqual({ do: 'go', path: '/replicas' });
     expect(readKey(press('m'), false)).toBeNull();
     expect(readKey(press('z'), true)).toBeNull();
     // Pressed twice, or again after it led nowhere.

@@ -41,13 +41,13 @@ export const QuorumBanner = ({ status }: { readonly status: ClusterStatus }) => 
   return (
     <Notice tone="critical" role="alert" title="Quorum lost: the cluster is read-only">
       <p>
-        {formatPlural(reachable, 'voter')} of {voters} can be reached and {needed} are needed. This page shows what {status.servedBy.name} knows; reads may be
-        old.{' '}
-        {down.length > 0 &&
-          `Start ${formatList(down, down.length > needed - reachable ? 'or' : 'and')}: writes return as soon as ${formatPlural(needed - reachable, 'more voter')} ${needed - reachable === 1 ? 'is' : 'are'} back.`}{' '}
+        {reachable} of {formatPlural(voters, 'voter')} {reachable === 1 ? 'is' : 'are'} reachable, and quorum requires {needed}. Data shown by{' '}
+        {status.servedBy.name} may be out of date. {down.length > 0 && `Start ${formatList(down, down.length > needed - reachable ? 'or' : 'and')} to restore quorum.`} If
+        the failed replicas cannot be restarted,{' '}
         <PageLink href="/recovery" className="font-medium text-accent underline underline-offset-4">
-          They are gone for good
+          recover the cluster
         </PageLink>
+        .
       </p>
     </Notice>
   );

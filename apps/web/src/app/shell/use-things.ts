@@ -34,8 +34,8 @@ const KINDS: readonly Kind[] = [
   {
     group: 'VMs',
     icon: Monitor,
-    list: '/machines?',
-    find: (api, ...ask) => api.vms.list.query(...ask).then((page) => ({ ...page, things: page.vms.map(({ name }) => [name, `/machines?name=${name}`]) })),
+    list: '/vms?',
+    find: (api, ...ask) => api.vms.list.query(...ask).then((page) => ({ ...page, things: page.vms.map(({ name }) => [name, `/vms?name=${name}`]) })),
   },
   {
     group: 'Users',

@@ -81,7 +81,7 @@ export const BulkDialog = <Item,>(props: BulkDialogProps<Item>) => {
         </>
       ) : (
         <Notice tone={done === items.length ? 'ok' : 'warning'} role="alert" title={sum}>
-          {untried > 0 && <p>Stopped. Items not processed: {formatCount(untried)} {''}</p>}
+          {untried > 0 && <p>Stopped. Items not processed: {formatCount(untried)}</p>}
         </Notice>
       )}
       {PROBLEM_GROUPS.map(({ outcome, label }) => {

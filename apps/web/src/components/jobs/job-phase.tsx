@@ -13,7 +13,7 @@ export const jobPhaseLooks = {
   scheduled: { tone: 'neutral', words: 'Scheduled', meaning: 'will run later', icon: CalendarClock },
   quarantined: { tone: 'critical', words: 'Quarantined', meaning: 'needs attention', icon: ShieldAlert },
   failed: { tone: 'critical', words: 'Failed', meaning: 'will not be retried' },
-  succeeded: { tone: 'ok', words: 'Succeeded', meaning: 'done' },
+  succeeded: { tone: 'ok', words: 'Succeeded', meaning: 'completed' },
   cancelled: { tone: 'neutral', words: 'Canceled', meaning: 'will not run', icon: Ban },
 } as const satisfies Record<JobPhase, JobPhaseLook>;
 

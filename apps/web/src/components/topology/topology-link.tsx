@@ -24,7 +24,7 @@ type Look = {
 const looks = {
   up: { line: 'stroke-accent-line', width: 1.75, words: null, text: 'fill-soft', pill: 'fill-surface stroke-line' },
   'one-way': { line: 'stroke-warning', width: 2, dash: '10 5', words: 'one-way', text: 'fill-warning', pill: 'fill-warning-soft stroke-warning' },
-  cut: { line: 'stroke-critical', width: 2.5, dash: '3 7', words: 'cut', text: 'fill-critical', pill: 'fill-critical-soft stroke-critical' },
+  cut: { line: 'stroke-critical', width: 2.5, dash: '3 7', words: 'down', text: 'fill-critical', pill: 'fill-critical-soft stroke-critical' },
   unknown: { line: 'stroke-field', width: 1.25, dash: '1 5', words: 'unknown', text: 'fill-soft', pill: 'fill-surface stroke-line' },
   off: { line: 'stroke-line', width: 1, dash: '2 6', words: null, text: 'fill-soft', pill: 'fill-surface stroke-line' },
 } as const satisfies Record<DrawnLink['state'], Look>;

@@ -9,6 +9,8 @@ import { FilterField } from '../../ui/filter-field';
 import { SelectField } from '../../ui/select-field';
 
 const nouns = [
+  { value: 'vm', label: 'VMs' },
+  { value: 'node', label: 'Nodes' },
   { value: 'leader', label: 'Leadership' },
   { value: 'member,learner', label: 'Membership' },
   { value: 'join', label: 'Joins' },

@@ -87,8 +87,8 @@ const HostRow = ({ node, onDeed }: { readonly node: Node; readonly onDeed: (deed
             last seen <RelativeTime at={node.since} />
           </span>
         )}
-        <PageLink href={`/machines?host=${encodeURIComponent(name)}`} className={`block w-fit py-1 text-xs whitespace-nowrap ${LINK}`}>
-          {formatPlural(used.vms, 'machine')}
+        <PageLink href={`/vms?node=${encodeURIComponent(name)}`} className={`block w-fit py-1 text-xs whitespace-nowrap ${LINK}`}>
+          {formatPlural(used.vms, 'VM')}
         </PageLink>
       </Cell>
       <Cell>

@@ -44,7 +44,7 @@ export const PoolDialog = ({ pool, onClose }: { readonly pool: Pool | null; read
             mono
             required
             pattern="/.+"
-            placeholder="/srv/machines"
+            placeholder="/srv/vms"
             hint="The directory must exist on each selected node and be writable by Quorate."
             value={draft.path}
             onValue={(path) => setDraft({ ...draft, path })}

@@ -58,7 +58,7 @@ export const PoolsPanel = () => {
         />
       )}
       <ComputeFailure failure={scan.failure} what={`Failed to scan storage pool ${scan.variables}`} />
-      <Panel title="Storage pools" note="Directories that the disks of machines lie in." actions={add} flush>
+      <Panel title="Storage pools" actions={add} flush>
         <ListState query={query} what="The storage pools" isEmpty={pools.length === 0}>
           <Table label="Storage pools" head={<Heads names={['Name', 'Shared', 'Capacity', 'VMs', 'Last scan']} actions />}>
             {pools.map((pool) => (
@@ -214,7 +214,7 @@ const VolumeRow = ({ name, node, state, owner, sizeBytes, virtualBytes, base }: 
       {base && <span className="block text-xs wrap-anywhere text-soft">backing file: {base}</span>}
     </RowHead>
     <Cell>
-      <ToneMark tone={state === 'missing' ? 'critical' : state === 'appeared' ? 'info' : 'ok'}>{state}</ToneMark>
+      <ToneMark tone={state === 'missing' ? 'critical' : state === 'appeared' ? 'info' : 'ok'}>{state === 'appeared' ? 'new' : state}</ToneMark>
     </Cell>
     <Cell>
       {owner === null ? (

@@ -89,7 +89,7 @@ const StateView = ({ state, join }: { readonly state: PullInState; readonly join
             <CircleCheck aria-hidden className="size-4 shrink-0 text-ok" />
             <span>
               <span className="font-semibold wrap-anywhere">{nameOf(state)}</span> is a voter of this cluster. See it among the{' '}
-              <PageLink href="/members" className="font-medium text-accent underline-offset-4 hover:underline">
+              <PageLink href="/replicas" className="font-medium text-accent underline-offset-4 hover:underline">
                 members
               </PageLink>
               .

@@ -67,7 +67,7 @@ export const CreateMachineDialog = ({ images, taken, onMade, onClose }: CreatePr
         />
         <p className="text-xs text-faint">
           To use Debian, Ubuntu or another operating system,{' '}
-          <PageLink href="/machines?tab=images&new=1" className={LINK}>
+          <PageLink href="/images?new=1" className={LINK}>
             add its image
           </PageLink>{' '}
           first.

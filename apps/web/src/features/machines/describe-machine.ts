@@ -9,7 +9,7 @@ type StateWords = { readonly word: string; readonly tone: Tone /** Where somebod
 export const STATES: Readonly<Record<VmState, StateWords>> = {
   running: { word: 'running', tone: 'ok' },
   starting: { word: 'starting', tone: 'info' },
-  migrating: { word: 'moving', tone: 'info' },
+  migrating: { word: 'migrating', tone: 'info' },
   paused: { word: 'paused', tone: 'info' },
   stopped: { word: 'stopped', tone: 'neutral' },
   'powered-off': { word: 'powered off', tone: 'neutral' },

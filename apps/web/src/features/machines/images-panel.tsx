@@ -54,7 +54,7 @@ export const ImagesPanel = () => {
       {underWay.map(({ name, jobId, phase }) => (
         <JobNotice key={jobId} jobId={jobId} doing={`${phase === 'deleting' ? 'Deleting' : 'Importing'} ${name}`} />
       ))}
-      <Panel title="Images" note="What the disk of a machine begins as, or what it is installed from." actions={add} flush>
+      <Panel title="All images" actions={add} flush>
         <ListState query={query} what="The images" isEmpty={images.length === 0}>
           <Table label="Images" head={<Heads names={['Name', 'State', 'Format', 'Size', 'Used by', 'Added']} actions />}>
             {images.map((image) => (
@@ -83,7 +83,7 @@ const ImageRow = ({ image, refusal, onDelete }: { readonly image: Image; readonl
         <ToneMark tone={tone}>{word}</ToneMark>
       </Cell>
       <Cell>
-        <span className="whitespace-nowrap">{format === 'iso' ? 'CD' : format && `Disk (${format})`}</span>
+        <span className="whitespace-nowrap">{format === 'iso' ? 'ISO' : format && `Disk (${format})`}</span>
       </Cell>
       <Cell>
         <span className="whitespace-nowrap">{sizeBytes !== null && formatBytes(sizeBytes)}</span>

@@ -38,7 +38,7 @@ export const DetailsPanels = ({ vm }: { readonly vm: Vm }) => {
                 <span className="whitespace-nowrap">{formatBytes(sizeBytes)}</span>
               </Cell>
               <Cell>
-                <PageLink href={`/hosts?tab=pools&pool=${pool}`} className={LINK}>
+                <PageLink href={`/storage?pool=${pool}`} className={LINK}>
                   {pool}
                 </PageLink>
               </Cell>
@@ -69,7 +69,7 @@ const NicsPanel = ({ vm: { nics, node } }: { readonly vm: Vm }) => (
         {nics.map(({ network, address, mac, forwards }) => (
           <tr key={mac}>
             <RowHead>
-              <PageLink href="/hosts?tab=networks" className={LINK}>
+              <PageLink href="/networks" className={LINK}>
                 {network}
               </PageLink>
             </RowHead>

@@ -214,7 +214,7 @@ export const DeleteDialog = ({ vm, onClose }: Props) => {
   const { name, disks, snapshots } = vm;
   const remove = useComputeChange({
     run: (_input: undefined, once) => api.vms.delete.mutate({ name, confirm: name }, once),
-    onSuccess: () => navigate('/machines'),
+    onSuccess: () => navigate('/vms'),
   });
   return (
     <ConfirmDialog

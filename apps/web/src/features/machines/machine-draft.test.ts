@@ -11,9 +11,9 @@ const [tiny, linux, debian, cd] = [
 
 describe('the form of a new machine', () => {
   it('can be sent as it comes: a free name, the small Linux, somebody to sign in as', () => {
-    const input = CreateVmInputSchema.strict().parse(toCreateInput(firstDraft([debian, tiny, linux], ['machine-1']), linux));
+    const input = CreateVmInputSchema.strict().parse(toCreateInput(firstDraft([debian, tiny, linux], ['vm-1']), linux));
     expect(input).toMatchObject({
-      name: 'machine-2',
+      name: 'vm-2',
       image: 'tiny-linux',
       start: true,
       cloudInit: { user: 'admin', password: expect.stringMatching(/^[a-z]{15}$/) },

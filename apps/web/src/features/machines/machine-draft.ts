@@ -43,7 +43,7 @@ export const takesUser = (image: Source | undefined): boolean => image !== undef
 /** Everything filled in, so that one press makes a machine that runs. */
 export const firstDraft = (images: readonly Source[], taken: readonly string[]): MachineDraft => ({
   ...sizesFor(images.find(({ name }) => name === TINY_LINUX) ?? images.find(takesUser) ?? images.find(({ name }) => name === TINY)),
-  name: freeName('machine', taken),
+  name: freeName('vm', taken),
   cpus: '1',
   user: 'admin',
   password: makePassword(),

@@ -29,7 +29,7 @@ import { MachineState } from './machine-state';
 const TABS = [
   ['console', 'Console'],
   ['screen', 'Screen'],
-  ['figures', 'Figures'],
+  ['metrics', 'Figures'],
   ['details', 'Disks and networks'],
   ['snapshots', 'Snapshots'],
   ['backups', 'Backups'],
@@ -86,7 +86,7 @@ export const MachineView = ({ name, made, charts }: MachineViewProps) => {
           {(tab === 'console' || tab === 'screen') && (
             <ConsolePanel key={`${vm.id} ${tab}`} vm={vm} kind={tab === 'screen' ? 'screen' : 'serial'} signIn={made?.signIn} />
           )}
-          {tab === 'figures' && charts(vm)}
+          {tab === 'metrics' && charts(vm)}
           {tab === 'details' && <DetailsPanels vm={vm} />}
           {tab === 'snapshots' && <SnapshotsPanel vm={vm} />}
           {tab === 'backups' && <BackupsPanel vm={vm} />}
@@ -106,7 +106,7 @@ const nullIfNone = (error: unknown): null => {
 
 const Heading = ({ name, vm }: { readonly name: string; readonly vm: Vm | undefined }) => (
   <div className="flex min-w-0 grow flex-col items-start gap-0.5">
-    <PageLink href="/machines" className="inline-flex min-h-6 items-center gap-1 rounded-sm text-xs text-soft hover:text-ink">
+    <PageLink href="/vms" className="inline-flex min-h-6 items-center gap-1 rounded-sm text-xs text-soft hover:text-ink">
       <ArrowLeft aria-hidden className="size-3.5" /> All machines
     </PageLink>
     <div className="flex flex-wrap items-center gap-x-3">
@@ -118,7 +118,7 @@ const Heading = ({ name, vm }: { readonly name: string; readonly vm: Vm | undefi
     {vm && (
       <p className="text-soft">
         On{' '}
-        <PageLink href="/hosts" className={LINK}>
+        <PageLink href="/nodes" className={LINK}>
           {vm.node}
         </PageLink>
         , with {formatPlural(vm.cpus, 'processor')} and {formatBytes(vm.memoryBytes)} of memory

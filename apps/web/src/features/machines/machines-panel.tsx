@@ -67,7 +67,7 @@ export const MachinesPanel = ({ onMade }: { readonly onMade: (made: Made) => voi
   const [api, queryClient] = [useApi(), useQueryClient()];
   const refusal = useFrame().refusalFor('operator');
   const [address, changeAddress] = useAddressQuery();
-  const [search, host] = [useSearch(), address.get('host') ?? ''];
+  const [search, host] = [useSearch(), address.get('node') ?? ''];
   const [query, images, nodes] = [useMachines(search, host), useImages(), useNodes().data?.nodes];
   const vms = query.data?.pages.flatMap((page) => page.vms) ?? [];
   const first = query.data?.pages[0];
@@ -99,13 +99,13 @@ export const MachinesPanel = ({ onMade }: { readonly onMade: (made: Made) => voi
         flush
       >
         {(vms.length > 0 || isNarrowed) && (
-          <ListSearch what="machines" placeholder="Name, node or IP address">
-            <SelectField label="Node" options={hosts} value={host} onValue={(name) => changeAddress({ host: name })} />
+          <ListSearch what="VMs" placeholder="Name, node or IP address">
+            <SelectField label="Node" options={hosts} value={host} onValue={(name) => changeAddress({ node: name })} />
           </ListSearch>
         )}
         <BulkBar
           selection={selection}
-          noun="machine"
+          noun="VM"
           nameOf={({ name }) => name}
           actions={bulkActions(api)}
           isNarrowed={isNarrowed}

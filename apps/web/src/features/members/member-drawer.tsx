@@ -82,7 +82,7 @@ const Part = ({ title, children }: { readonly title: string; readonly children: 
 const linkLooks = {
   up: { tone: 'ok', words: 'up' },
   'one-way': { tone: 'warning', words: 'one-way' },
-  cut: { tone: 'critical', words: 'cut' },
+  cut: { tone: 'critical', words: 'down' },
   unknown: { tone: 'neutral', words: 'unknown' },
 } as const;
 

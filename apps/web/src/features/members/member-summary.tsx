@@ -30,7 +30,7 @@ const SummaryItem = ({ member }: { readonly member: Member }) => (
   >
     <div className="flex items-start justify-between gap-3">
       <div className="flex min-w-0 flex-wrap items-center gap-x-2">
-        <PageLink href={`/members?id=${member.id}`} className="group inline-flex min-w-0 items-center gap-1 font-semibold underline-offset-4 hover:underline">
+        <PageLink href={`/replicas?id=${member.id}`} className="group inline-flex min-w-0 items-center gap-1 font-semibold underline-offset-4 hover:underline">
           <span className="truncate">{memberLabel(member)}</span>
           <ArrowRight aria-hidden className="size-3.5 shrink-0 text-faint group-hover:text-ink" />
         </PageLink>

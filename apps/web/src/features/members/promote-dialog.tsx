@@ -9,7 +9,6 @@ import { useFrame } from '../../components/frame';
 import { JoinProgressView } from '../../components/join-progress';
 import { memberLabel } from '../../components/member-label';
 import { useApi } from '../../lib/api-context';
-import { formatPlural } from '../../lib/format';
 import { queryKeys } from '../../lib/query-keys';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
@@ -63,7 +62,7 @@ export const PromoteDialog = ({ member, refusal, onClose, onDone }: MemberDialog
       {present?.join && <JoinProgressView join={present.join} />}
       <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-4 marker:text-faint">
         <li>
-          After the promotion, quorum requires {formatPlural(after.needed, 'vote')} of {after.voters} voters.
+          After the promotion, quorum requires {after.needed} of {after.voters} voters.
         </li>
         <li>The promotion is rejected if the {member.role} is too far behind the leader, because a lagging voter would delay writes.</li>
         {after.voters % 2 === 0 && (

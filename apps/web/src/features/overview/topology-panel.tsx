@@ -34,7 +34,7 @@ export const TopologyPanel = ({ status }: { readonly status: ClusterStatus }) =>
           The diagram is limited to {MOST_DRAWN} replicas. The Replicas page lists all {status.members.length}.
         </p>
       ) : (
-        <TopologyDrawing {...drawStatus(status)} label={describeDrawing(status)} onNode={(id) => navigate(`/members?id=${id}`)} />
+        <TopologyDrawing {...drawStatus(status)} label={describeDrawing(status)} onNode={(id) => navigate(`/replicas?id=${id}`)} />
       )}
       {status.links.length > 0 && <LinkDetails status={status} />}
     </Panel>

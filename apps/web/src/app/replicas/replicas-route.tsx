@@ -13,7 +13,7 @@ import { Button } from '../../ui/button';
 import { AppFrame } from '../app-frame';
 
 /** Voters and learners with all figures and what can be done with them. */
-export const MembersRoute = () => (
+export const ReplicasRoute = () => (
   <AppFrame
     title="Replicas"
     description="The replicas that form the control plane, with the role and state of their etcd members."

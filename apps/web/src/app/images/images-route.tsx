@@ -1,0 +1,11 @@
+'use client';
+
+import { ImagesPanel } from '../../features/machines/images-panel';
+import { AppFrame } from '../app-frame';
+
+/** The Images page. */
+export const ImagesRoute = () => (
+  <AppFrame title="Images" description="Cloud images and installer ISOs for creating VMs.">
+    {() => <ImagesPanel />}
+  </AppFrame>
+);

@@ -1,0 +1,11 @@
+'use client';
+
+import { PoolsPanel } from '../../features/hosts/pools-panel';
+import { AppFrame } from '../app-frame';
+
+/** The Storage page. */
+export const StorageRoute = () => (
+  <AppFrame title="Storage" description="A storage pool is a local or shared directory that holds VM disks.">
+    {() => <PoolsPanel />}
+  </AppFrame>
+);

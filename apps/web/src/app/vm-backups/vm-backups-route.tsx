@@ -1,0 +1,11 @@
+'use client';
+
+import { BackupsPanel } from '../../features/machines/backups-panel';
+import { AppFrame } from '../app-frame';
+
+/** The VM backups page. */
+export const VmBackupsRoute = () => (
+  <AppFrame title="VM backups" description="Restore, verify and delete the backups of all VMs, including VMs that were deleted.">
+    {() => <BackupsPanel vm={null} />}
+  </AppFrame>
+);
