@@ -4,22 +4,11 @@
  */
 import type { TimeZone } from './time-zone';
 
+export { formatBytes } from '@quorate/core/text/format';
+
 const MINUTE_MS = 60_000;
 const HOUR_MS = 3_600_000;
 const DAY_MS = 86_400_000;
-const BYTE_UNITS = ['KiB', 'MiB', 'GiB', 'TiB'] as const;
-
-/** 0 → "0 B", 1536 → "1.5 KiB", 25165824 → "24 MiB": three significant digits, binary units. */
-export const formatBytes = (bytes: number): string => {
-  if (bytes < 1024) return `${bytes} B`;
-  let value = bytes;
-  let unit = -1;
-  while (unit < 0 || (Math.round(value) >= 1024 && unit < BYTE_UNITS.length - 1)) {
-    value /= 1024;
-    unit += 1;
-  }
-  return `${Number(value.toFixed(value < 10 ? 2 : value < 100 ? 1 : 0))} ${BYTE_UNITS[unit]}`;
-};
 
 /** Groups digits with a narrow no-break space: 1234567 → "1 234 567". Takes text too, because Raft indexes exceed 2^53. */
 export const formatCount = (count: number | string): string => String(count).replace(/\B(?=(\d{3})+$)/g, '\u202f');
