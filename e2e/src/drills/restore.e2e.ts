@@ -135,7 +135,7 @@ describe('a restore of three replicas', () => {
     const applied = await cluster.replica(1).quorate(['restore', 'apply', snapshot, '--yes']);
     process.stderr.write(`${applied.stdout}${applied.stderr}\n`);
     expect(applied.code).not.toBe(0);
-    expect(applied.stderr).toContain('cannot serve it');
+    expect(applied.stderr).toContain('failed to start with the restored data');
     const given = (await restoreStatus(cluster.replica(2)))?.id ?? '';
     expect(await waitOver(cluster.replicas, given)).toEqual(['aborted', 'aborted', 'aborted']);
     await expectAllThere();

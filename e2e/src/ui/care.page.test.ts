@@ -33,10 +33,10 @@ describe.runIf(hasBrowser)('caring for the cluster', () => {
     await page.getByLabel('Role', { exact: true }).selectOption('Witness');
     await takePicture(page, 'member-role');
     await press('Change role');
-    await expectPage(page.getByText('It is a witness: it votes, and does not lead.').last()).toBeVisible();
+    await expectPage(page.getByText('This member is a witness, which votes but never becomes the leader.').last()).toBeVisible();
     played.replica().setAway('quorate-1');
     await press('Restart quorate-2: details');
-    await expectPage(page.getByText('quorate-1 does not answer.').last()).toBeVisible();
+    await expectPage(page.getByText('quorate-1 is unreachable.').last()).toBeVisible();
     await page.getByLabel('Restart anyway').check();
     await expectPage(page.getByRole('button', { name: 'Restart quorate-2', exact: true })).toBeDisabled();
     await expectAccessible(page);

@@ -27,7 +27,7 @@ const ROWS: readonly Row[] = [
   { name: 'member-transfer', path: '/replicas', button: /^Make leader quorate-1/, shows: 'hands leadership to quorate-1' },
   { name: 'member-remove', path: '/replicas', button: /^Remove quorate-2/, shows: '2 of 2 voters up' },
   { name: 'member-evict', path: '/replicas', button: /^Evict quorate-3/, shows: 'quorate-3' },
-  { name: 'member-drain', path: '/replicas', button: /^Drain quorate-0/, shows: 'It hands leadership over.' },
+  { name: 'member-drain', path: '/replicas', button: /^Drain quorate-0/, shows: 'Leadership is transferred to another voter.' },
   { name: 'alert-channel', path: '/alerts', button: 'Edit pager…', shows: 'Quiet times' },
   { name: 'key', path: '/keys', button: 'Open app/settings…', shows: 'No secrets' },
   { name: 'file-upload', path: '/files', button: 'Upload a file', shows: 'No secrets' },
@@ -124,7 +124,7 @@ describe.runIf(hasBrowser)('what opens over the pages', () => {
     const hold = { why: 'restored', what: 'restored from quorate-20260606T031500Z.db on quorate-0', sinceMs: Date.now() - 60_000 } as const;
     played.replica().tell({ outward: { hold, contested: null, waiting: { schedules: 1, jobs: 14 } } });
     await goAfresh(page, '/jobs');
-    const banner = page.getByText('This cluster is held as a copy: it does nothing outwards.').first();
+    const banner = page.getByText('This cluster may be a clone, so jobs, schedules, alerts and S3 uploads are suspended.').first();
     await expectPage(banner).toBeVisible();
     await expectLooks(page, 'held');
     await page.getByRole('button', { name: 'Take over…' }).click();

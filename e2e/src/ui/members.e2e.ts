@@ -39,7 +39,7 @@ describe.runIf(executablePath !== null)('the members page', () => {
     await page.goto(`${first.publicUrl}/members#token=${cluster.adminToken()}`);
     const leads = page.getByRole('button', { name: `Make leader ${leader}…` });
     await expectPage(leads).toBeDisabled();
-    await expectPage(leads).toHaveAccessibleDescription('It leads already.');
+    await expectPage(leads).toHaveAccessibleDescription('This member is already the leader.');
     await page.getByRole('button', { name: `Make leader ${next}…` }).click();
     await expectPage(dashboard.dialog.getByRole('list', { name: 'Consequences' })).toContainText(`${leader} hands leadership to ${next}`);
     await dashboard.dialog.getByRole('button', { name: `Make ${next} the leader` }).click();

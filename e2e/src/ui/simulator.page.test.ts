@@ -40,7 +40,7 @@ describe.runIf(hasBrowser)('the simulator of three replicas', () => {
     await page.getByRole('button', { name: 'Split 2 | 1, leader alone with the few' }).click();
     await expectPage(thenOn(page)).toContainText('Goes on writing');
     await expectPage(replica('quorate-0')).toContainText('Read only');
-    await expectPage(replica('quorate-1')).toContainText('Goes on reading and writing, and may lead.');
+    await expectPage(replica('quorate-1')).toContainText('Keeps serving reads and writes, and can become the leader.');
     await page.reload();
     await expectPage(replica('quorate-0')).toContainText('refuses writes');
     await takePicture(page, 'simulator-split-light');

@@ -103,7 +103,7 @@ describe.skipIf(qemuHere === null)('pools and images of a replica that is a node
 
   it.each([
     ['is no qcow2 file', () => Buffer.from('<html>not found</html>')],
-    ['names a backing file', () => qcow2('-b', '/etc/passwd', '-F', 'raw')],
+    ['has a backing file', () => qcow2('-b', '/etc/passwd', '-F', 'raw')],
     ['is damaged', () => qcow2('-o', 'preallocation=full').subarray(0, 2 ** 20)],
   ])('refuses an image that %s, and keeps neither it nor its file', async (why, bytes) => {
     const { error } = await job('images.add', { name: 'bad', file: await upload('bad.image', bytes()) });

@@ -2,10 +2,11 @@
 
 /** Why a page at this origin cannot use passkeys; null: it can, if the browser trusts its certificate. */
 export const whyNoPasskeys = (origin: string): string | null => {
-  if (!URL.canParse(origin)) return 'passkeys work in a browser only';
+  if (!URL.canParse(origin)) return 'passkeys work only in a browser';
   const { hostname, protocol } = new URL(origin);
-  if (/^(?:\[|[\d.]+$)/.test(hostname)) return `browsers refuse passkeys at an IP address such as ${hostname}: the page needs a name`;
-  return protocol === 'https:' || isBelow(hostname, 'localhost') ? null : 'browsers refuse passkeys on a page without TLS';
+  if (/^(?:\[|[\d.]+$)/.test(hostname))
+    return `browsers do not allow passkeys on an IP address such as ${hostname}, so the dashboard must be opened by DNS name`;
+  return protocol === 'https:' || isBelow(hostname, 'localhost') ? null : 'browsers allow passkeys only over HTTPS';
 };
 
 /** The name that a passkey made at this origin is bound to: `shared` where the host lies below that, else the host. */

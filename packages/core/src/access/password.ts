@@ -39,13 +39,13 @@ export const checkPassword = (text: string, owner: { readonly userName: string }
   const characters = [...password];
   const lower = password.toLowerCase();
   const name = owner.userName.toLowerCase();
-  if (characters.length < PASSWORD_LENGTH.min) return refuse(`has ${characters.length} characters; at least ${PASSWORD_LENGTH.min} are needed`);
+  if (characters.length < PASSWORD_LENGTH.min) return refuse(`must have at least ${PASSWORD_LENGTH.min} characters, but has ${characters.length}`);
   if (characters.length > PASSWORD_LENGTH.max) return refuse(`has more than ${PASSWORD_LENGTH.max} characters`);
   if (name.length >= NAME_MIN_LENGTH && lower.includes(name)) return refuse('contains the user name');
   if (new Set(lower).size < MIN_DIFFERENT) return refuse(`has fewer than ${MIN_DIFFERENT} different characters`);
-  if (isRepetition(lower)) return refuse('is one short text repeated');
-  if (isSequence(lower)) return refuse('is a plain sequence');
-  if (COMMON.has(lower) || COMMON_STEMS.has(lower) || COMMON_STEMS.has(stemOf(lower))) return refuse('is one of those that are guessed first');
+  if (isRepetition(lower)) return refuse('consists of a short repeated pattern');
+  if (isSequence(lower)) return refuse('is a simple character sequence');
+  if (COMMON.has(lower) || COMMON_STEMS.has(lower) || COMMON_STEMS.has(stemOf(lower))) return refuse('is too common and easy to guess');
   return { ok: true, password };
 };
 

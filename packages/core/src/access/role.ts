@@ -35,9 +35,9 @@ export type Scope = z.infer<typeof ScopeSchema>;
 
 /** Scopes that a token with the role admin can make itself everything with, and how: told wherever scopes are chosen. */
 export const scopesLikeAll = {
-  'join-tokens': 'lets hosts in, and root on a host of the cluster is an administrator',
-  cluster: 'lets hosts in, and root on a host of the cluster is an administrator',
-  backups: 'restores data, users among them',
+  'join-tokens': 'can add replicas, and root on any replica has administrator access',
+  cluster: 'can add replicas, and root on any replica has administrator access',
+  backups: 'can restore data, including user accounts',
 } as const satisfies Partial<Record<Scope, string>>;
 
 /** True when these scopes (null: all) include the noun. */
@@ -45,7 +45,7 @@ export const scopeAllows = (scopes: readonly Scope[] | null, scope: Scope): bool
 
 /** What each role is for, one sentence, for forms and help. */
 export const roleWords = {
-  viewer: 'sees everything but secrets, changes nothing',
-  operator: 'runs the cluster: leadership, removals, jobs, backups',
-  admin: 'also lets hosts in, restores, and decides who may do what',
+  viewer: 'has read-only access to everything except secrets',
+  operator: 'operates the cluster: transfers leadership, removes replicas, and manages jobs and backups',
+  admin: 'has full access: also adds replicas, restores backups, and manages users and permissions',
 } as const satisfies Record<Role, string>;

@@ -14,16 +14,16 @@ const isZone = (timeZone: string): boolean => {
     return false;
   }
 };
-const TimeOfDaySchema = z.string().regex(/^([01]\d|2[0-3]):[0-5]\d$/, 'a time of day is HH:MM, 00:00 to 23:59');
+const TimeOfDaySchema = z.string().regex(/^([01]\d|2[0-3]):[0-5]\d$/, 'the time must have the format HH:MM, from 00:00 to 23:59');
 const QuietFields = z.object({ from: TimeOfDaySchema, to: TimeOfDaySchema, timeZone: z.string().max(64) });
 export type Quiet = z.infer<typeof QuietFields>;
 
 /** As it is asked for. */
 export const QuietSchema = QuietFields.extend({
-  timeZone: z.string().max(64).refine(isZone, 'there is no such time zone; use a name such as Europe/Berlin').default('UTC'),
+  timeZone: z.string().max(64).refine(isZone, 'unknown time zone; use a name such as Europe/Berlin').default('UTC'),
 })
   .strict()
-  .refine(({ from, to }) => from !== to, 'quiet times begin and end at different times of day');
+  .refine(({ from, to }) => from !== to, 'the start and end of the quiet hours must be different times');
 
 /** All of a channel that may be shown. */
 export const ChannelSchema = z.object({

@@ -154,7 +154,9 @@ const planResolve = (view: IncidentView, key: string, incident: Incident): Step[
   if (!isOutage(incident.code) && view.unchangedMs(key) < SETTLE_MS) return [];
   const untilMs = Math.round(view.nowMs - (isOutage(incident.code) ? 0 : view.unchangedMs(key)));
   const isRemoved = incident.subject !== null && (member === undefined || member.role === 'learner');
-  const event = isRemoved ? {} : eventOf({ ...incident, untilMs }, `after ${Math.max(1, Math.round((untilMs - incident.sinceMs) / 1_000))} s`, untilMs);
+  const event = isRemoved
+    ? {}
+    : eventOf({ ...incident, untilMs }, `resolved after ${Math.max(1, Math.round((untilMs - incident.sinceMs) / 1_000))} s`, untilMs);
   return [{ kind: 'resolve', key, episode: incident.episode, untilMs, by: status.servedBy.name, ...event }];
 };
 

@@ -53,8 +53,8 @@ export const createChainCheck = (sha256: Sha256, start: ChainStart | null): Chai
 };
 
 const wrongWith = (entry: AuditEntry, due: ChainStart, sha256: Sha256): string | null => {
-  if (entry.seq > due.firstSeq) return `entry ${due.firstSeq} is missing: entry ${entry.seq} comes next`;
-  if (entry.seq < due.firstSeq) return `entry ${entry.seq} comes where entry ${due.firstSeq} belongs`;
-  if (entry.prevHash !== due.prevHash) return `entry ${entry.seq} does not follow the entry before it: one of the two was changed`;
-  return entry.hash === hashOfEntry(entry, sha256) ? null : `entry ${entry.seq} was changed: its hash does not belong to what it says`;
+  if (entry.seq > due.firstSeq) return `audit log entry ${due.firstSeq} is missing (the next entry is ${entry.seq})`;
+  if (entry.seq < due.firstSeq) return `audit log entry ${entry.seq} is out of order (expected entry ${due.firstSeq})`;
+  if (entry.prevHash !== due.prevHash) return `audit log entry ${entry.seq} does not match the hash of the previous entry, so one of the two was modified`;
+  return entry.hash === hashOfEntry(entry, sha256) ? null : `audit log entry ${entry.seq} was modified (its hash does not match its content)`;
 };

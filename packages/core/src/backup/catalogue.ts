@@ -68,7 +68,10 @@ export const BackupPolicyRowSchema = z.object({
   /** What the configuration of a replica says goes before it. Absent: it was set by a version that had it hold over the files, and does so until it is set anew. */
   isBelowFiles: z.boolean().optional(),
   place: BackupPlaceSchema.optional(),
-  rules: BackupRulesTextSchema.refine((rules) => BackupRulesSchema.safeParse(rules).success, 'holds rules that this version does not know'),
+  rules: BackupRulesTextSchema.refine(
+    (rules) => BackupRulesSchema.safeParse(rules).success,
+    'contains backup rules that this version of Quorate does not support',
+  ),
   setBy: z.string(),
   setAtMs: z.number(),
   /** Another one with every change, and never one that was there before. */

@@ -38,7 +38,7 @@ const BEHIND_MS = 30_000;
 export const continuousStatusOf = (row: ContinuousRow, nowMs: number): ContinuousStatus => {
   const { replica, place, base } = row;
   const isSilent = nowMs - row.atMs > 2 * TELL_EVERY_MS;
-  const problem = row.problem ?? (base === null ? 'no snapshot that the changes lead on from lies there yet' : isSilent ? 'no replica goes on with it' : null);
+  const problem = row.problem ?? (base === null ? 'the object store does not contain a base backup yet' : isSilent ? 'no replica is uploading changes' : null);
   const lagMs = Math.round(problem === null ? row.lagMs : Math.max(0, nowMs - (row.completeAtMs ?? row.sinceMs)));
   return { replica, place, base, lagMs, problem, isBehind: lagMs > BEHIND_MS };
 };

@@ -22,9 +22,9 @@ const manifest = {
 
 describe('how a snapshot is stored', () => {
   it('is told in words, without the key', () => {
-    expect(encodingWords(encoding)).toBe(`gzip, AES-256-GCM under cluster key ${KEY}`);
+    expect(encodingWords(encoding)).toBe(`gzip, AES-256-GCM with cluster key ${KEY}`);
     expect(encodingWords({ compression: 'gzip', keyId: null })).toBe('gzip');
-    expect(encodingWords({ compression: 'none', keyId: KEY })).toBe(`AES-256-GCM under cluster key ${KEY}`);
+    expect(encodingWords({ compression: 'none', keyId: KEY })).toBe(`AES-256-GCM with cluster key ${KEY}`);
   });
 
   it('takes no other ways than those that are known', () => {

@@ -7,7 +7,7 @@ const disk = { sizesBytes: [10, 10, 10, 10, 10], missingBytes: 15, retention, se
 describe('advice for a full backup disk', () => {
   it('names the command and a retention that leaves space for the next backup', () => {
     expect(adviseOnFullDisk(disk)).toBe(
-      'The disk can keep 3 backups and still take the next one, but retention is 30. Enlarge the disk, or run "quorate backup policy set --retention 3".',
+      'The disk has space for only 3 retained backups plus the next backup, but retention is 30. Enlarge the disk, or run "quorate backup policy set --retention 3".',
     );
   });
 

@@ -23,7 +23,7 @@ export const adviseOnFullDisk = ({ sizesBytes, missingBytes, retention, setIn }:
   const tiers = TIERS.filter((tier) => retention[tier] > 0);
   const values = { retention: Math.min(fitting, retention.newest), ...Object.fromEntries(tiers.map((tier) => [`keep_${tier}`, 0])) };
   const policy = [`retention is ${retention.newest}`, ...tiers.map((tier) => `keep_${tier} is ${retention[tier]}`)].join(', ');
-  return `The disk can keep ${fitting} ${fitting === 1 ? 'backup' : 'backups'} and still take the next one, but ${policy}. Enlarge the disk, or ${howToSet(values, setIn)}.`;
+  return `The disk has space for only ${fitting} retained ${fitting === 1 ? 'backup' : 'backups'} plus the next backup, but ${policy}. Enlarge the disk, or ${howToSet(values, setIn)}.`;
 };
 
 /** How many of the latest backups can stay if the oldest are deleted until `missingBytes` are free. */

@@ -42,7 +42,7 @@ const snapshotOf = (entries: readonly CatalogueEntry[], view: CatalogueView): Sn
   const sorted = entries.toSorted((one, other) => compare(one.replica, other.replica));
   // Whoever took it or was given it knows most of it; copies hold what they were told.
   const first = sorted.find(({ record }) => record.copiedFrom === null) ?? sorted[0];
-  if (first === undefined) throw new AppError('INTERNAL', { message: 'a snapshot without a copy' });
+  if (first === undefined) throw new AppError('INTERNAL', { message: 'a cluster backup is listed without any copy' });
   const { manifest } = first.record;
   const copies = sorted.map(
     ({ replica, record }): Copy => ({

@@ -20,5 +20,5 @@ export const planDeletion = (
   const newest = newestVerified(snapshots, wish.nowMs);
   if (newest?.name !== wish.name) return { from, refusal: null };
   const left = newest.copies.filter(({ replica, verification, isGone }) => isGone !== true && verification.state === 'verified' && !from.includes(replica));
-  return { from, refusal: left.length > 0 ? null : `${wish.name} is the newest verified snapshot, and no verified copy of it would be left` };
+  return { from, refusal: left.length > 0 ? null : `${wish.name} is the latest verified backup, and this would delete its last verified copy` };
 };

@@ -24,12 +24,12 @@ type Kind = {
  */
 export type Fate = 'goes' | 'ends' | 'expires' | 'continues';
 
-const OF_THE_CLUSTER = 'belongs to the cluster as it is now, not as it was';
-const A_SECRET = 'lets somebody in, and may have been ended for a reason: make a new one';
-const WITH_ITS_USER = 'goes with its user, access/users/…';
-const A_JOB = 'would run again: enqueue it anew';
-const HISTORY = 'tells what happened, and is never changed';
-const ON_DISKS = 'says what lies on disks now';
+const OF_THE_CLUSTER = 'describes the current state of the cluster, so an older version cannot be restored';
+const A_SECRET = 'is a credential that may have been revoked on purpose; create a new credential instead';
+const WITH_ITS_USER = 'is restored together with its user record (access/users/…)';
+const A_JOB = 'is a job that would run again if restored; enqueue a new job instead';
+const HISTORY = 'is part of the history, which cannot be modified';
+const ON_DISKS = 'describes the files that are currently on disk';
 
 const KINDS = {
   ca: { refusal: OF_THE_CLUSTER },
@@ -51,7 +51,7 @@ const KINDS = {
   'access/credentials': { refusal: WITH_ITS_USER, secrets: ['password', 'secondFactor.sealed', 'secondFactor.recovery', 'pending.sealed', 'resetTag'] },
   'access/user-names': { refusal: WITH_ITS_USER },
   'access/oidc-subjects': { refusal: WITH_ITS_USER },
-  'access/admins': { refusal: 'follows from the roles of the users' },
+  'access/admins': { refusal: 'is derived from the roles of the users' },
   'access/setup': { refusal: A_SECRET, secrets: ['sha256'] },
   // Some may have been ended since the snapshot was taken.
   'access/sessions': { refusal: A_SECRET, secrets: ['sha256', 'idToken'], restored: 'ends' },
@@ -63,7 +63,7 @@ const KINDS = {
   replicas: { refusal: OF_THE_CLUSTER, is: 'news', restored: 'goes' },
   removals: { refusal: OF_THE_CLUSTER, is: 'own', restored: 'goes' },
   active: { is: 'own', restored: 'goes' },
-  duties: { refusal: 'says who leads and who is under repair now: set it anew, "quorate cluster member set"' },
+  duties: { refusal: 'stores the current leader preference and maintenance state; use "quorate cluster member set" instead' },
   rejoins: { restored: 'expires' },
   'join-tokens': { refusal: A_SECRET, secrets: ['sha256'] },
   joins: { refusal: OF_THE_CLUSTER, restored: 'goes' },
@@ -72,7 +72,10 @@ const KINDS = {
   'maintenance/defragmenting': { is: 'own', restored: 'goes' },
   'maintenance/defragment-wishes': { is: 'own', restored: 'goes' },
 
-  'alerts/channels': { refusal: 'would be sent alerts again: set it anew, "quorate alert channel set"', secrets: ['sealed'] },
+  'alerts/channels': {
+    refusal: 'is an alert channel that would receive alerts again if restored; use "quorate alert channel set" instead',
+    secrets: ['sealed'],
+  },
   'alerts/mutes': { is: 'own' },
   'alerts/incidents': { is: 'own', restored: 'goes' },
   events: { refusal: HISTORY, is: 'news', restored: 'continues' },
@@ -83,7 +86,7 @@ const KINDS = {
   once: { is: 'own', secrets: ['sealed'] },
   'once-running': { is: 'own' },
 
-  'backups/policy': { refusal: 'decides which snapshots are deleted: set it anew, "quorate backup policy set"' },
+  'backups/policy': { refusal: 'is the backup policy, and restoring it could delete backups; use "quorate backup policy set" instead' },
   'backups/snapshots': { refusal: ON_DISKS, is: 'news' },
   'backups/deletions': { refusal: ON_DISKS, is: 'news' },
   'backups/states': { refusal: ON_DISKS, is: 'own' },
@@ -93,24 +96,24 @@ const KINDS = {
   'backups/record-restores': { is: 'own' },
   'backups/record-undos': { is: 'own' },
 
-  'kv/keys': { refusal: 'would bring back a version that was seen before: read its value here, and put it anew, "quorate kv put"' },
+  'kv/keys': { refusal: 'would reuse a version number that clients have already seen; copy its value and use "quorate kv put" instead' },
   'kv/receipts': { is: 'own' },
   'kv/usage': { is: 'own' },
 
-  'files/names': { refusal: 'leads to bytes that are in no snapshot: put the file anew, "quorate file put"' },
+  'files/names': { refusal: 'refers to file contents that backups do not include; upload the file again with "quorate file put"' },
   // The same bytes may have been put again since.
   'files/deleted': { is: 'own', restored: 'ends' },
 
-  'compute/vms': { refusal: 'says what lies on a node now: a machine that is there gets its record again by itself' },
-  'compute/networks': { refusal: 'its addresses may have been given to another since: "quorate network create" makes it again' },
-  'compute/network-rules': { refusal: 'may name addresses that other hosts use now: set the rules again with "quorate network set-rules"' },
-  'compute/pools': { refusal: 'was proven by a trial on its nodes: create it again, and its volumes are there' },
-  'compute/vm-backups': { refusal: 'says what lies in a pool or a bucket now: "quorate vm backup scan" finds it', secrets: ['disks'] },
+  'compute/vms': { refusal: 'describes the current state of a node; a VM that still exists on its node is registered again automatically' },
+  'compute/networks': { refusal: 'has an address range that another network may now use; use "quorate network create" instead' },
+  'compute/network-rules': { refusal: 'may contain addresses that other hosts use now; set the rules again with "quorate network set-rules"' },
+  'compute/pools': { refusal: 'is a storage pool, which must be checked on its nodes; create the pool again to access its volumes' },
+  'compute/vm-backups': { refusal: 'describes the current contents of a storage pool or bucket; use "quorate vm backup scan" instead', secrets: ['disks'] },
   'compute/scans': { is: 'own' },
-  'compute/images': { refusal: 'needs its file: add it again' },
+  'compute/images': { refusal: 'refers to an image file that backups do not include; use "quorate image create" instead' },
   'compute/deleted': { is: 'own' },
   'compute/turn': { is: 'own' },
-  'compute/nodes': { refusal: 'says which key is let in: a node that runs gets its record again by itself', is: 'news' },
+  'compute/nodes': { refusal: 'authorizes the key of a node; a running node is registered again automatically', is: 'news' },
   'compute/claims': { is: 'own', restored: 'goes' },
   'compute/claims-open': { is: 'own', restored: 'goes' },
   'compute/claims-closed': { is: 'own', restored: 'goes' },
@@ -158,7 +161,7 @@ export type ReadableKind = Exclude<StoredKind, KindsWith<{ readonly is: 'own' }>
 const OTHER = 'other';
 const OTHER_PREFIX = `${OTHER}:`;
 
-const FACTS: ReadonlyMap<string, Kind> = new Map<string, Kind>([...Object.entries(KINDS), [OTHER, { refusal: 'is no record of Quorate' }]]);
+const FACTS: ReadonlyMap<string, Kind> = new Map<string, Kind>([...Object.entries(KINDS), [OTHER, { refusal: 'was not created by Quorate' }]]);
 /** Families with several kinds of records below them. */
 const DIVIDED: ReadonlySet<string> = new Set([...FACTS.keys()].flatMap((kind) => (kind.includes('/') ? [kind.split('/', 1)[0] ?? ''] : [])));
 

@@ -5,7 +5,7 @@ export const isRestorableKind = (kind: string): kind is RestorableKind => factsO
 
 /** Why records of a kind are not put back; null: they are. */
 export const refusalOfKind = (kind: string): string | null => {
-  const { refusal = 'is kept by the daemon for itself' } = factsOf(kind);
+  const { refusal = 'is internal to Quorate' } = factsOf(kind);
   return refusal;
 };
 

@@ -60,7 +60,7 @@ describe('planCaRotation', () => {
     const reports = [report('1'), report('2'), report('3', { trusts: [OLD, NEW] })];
     expect(planCaRotation({ rotation: rotationAt('trust-both'), members: members({ away: ['3'] }), reports })).toEqual({
       kind: 'wait',
-      why: 'n3 does not answer; nobody restarts meanwhile',
+      why: 'n3 does not answer, so restarts are paused',
     });
   });
 

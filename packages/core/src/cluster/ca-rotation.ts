@@ -106,23 +106,23 @@ const NEXT: Readonly<Record<CaRotationPhase, CaRotationPhase | null>> = {
 export const planCaRotation = ({ rotation, members, reports }: CaRotationView): CaRotationStep => {
   const next = NEXT[rotation.phase];
   if (next === null) return { kind: 'over' };
-  if (members.length === 0) return { kind: 'wait', why: 'the members are not known yet' };
+  if (members.length === 0) return { kind: 'wait', why: 'the member list is not available yet' };
   const progress = (id: string) => caProgress(reports.find(({ memberId }) => memberId === id) ?? null, rotation);
   const open = members.filter(({ id }) => progress(id) !== 'there');
   const down = members.filter(({ isReady }) => !isReady);
   const isHeld = rotation.phase === 'trust-both' && rotation.isHeld === true;
-  if (open.length === 0 && isHeld) return { kind: 'held', why: 'every replica trusts both CAs; it is held so that clients can take the new one' };
+  if (open.length === 0 && isHeld) return { kind: 'held', why: 'every replica trusts both CAs; the rotation is paused so that clients can install the new CA' };
   if (open.length === 0) return down.length === 0 ? { kind: 'advance', phase: next } : { kind: 'wait', why: silent(down) };
   const holder = open.find(({ id }) => id === rotation.turn);
-  if (holder !== undefined) return { kind: 'wait', why: `${holder.name} restarts` };
+  if (holder !== undefined) return { kind: 'wait', why: `${holder.name} is restarting` };
   const away = open.filter(({ isReady }) => !isReady);
   if (away.length > 0) return { kind: 'wait', why: silent(away) };
   const preparing = open.filter(({ id }) => progress(id) === 'prepares');
-  if (preparing.length > 0) return { kind: 'wait', why: `${namesOf(preparing)} ${preparing.length === 1 ? 'prepares' : 'prepare'}` };
-  if (down.length > 0) return { kind: 'wait', why: `${silent(down)}; nobody restarts meanwhile` };
+  if (preparing.length > 0) return { kind: 'wait', why: `${namesOf(preparing)} ${preparing.length === 1 ? 'is' : 'are'} preparing certificates` };
+  if (down.length > 0) return { kind: 'wait', why: `${silent(down)}, so restarts are paused` };
   const [first] = [...open].sort((a, b) => Number(a.isLeader) - Number(b.isLeader) || (a.name < b.name ? -1 : 1));
-  return first === undefined ? { kind: 'wait', why: 'nobody is left' } : { kind: 'turn', to: first.id, why: `${first.name} may restart` };
+  return first === undefined ? { kind: 'wait', why: 'no replica is left to restart' } : { kind: 'turn', to: first.id, why: `${first.name} restarts next` };
 };
 
-const silent = (members: readonly RotatingMember[]): string => `${namesOf(members)} ${members.length === 1 ? 'does' : 'do'} not answer`;
+const silent = (members: readonly RotatingMember[]): string => `${namesOf(members)} ${members.length === 1 ? 'is' : 'are'} unreachable`;
 const namesOf = (members: readonly RotatingMember[]): string => members.map(({ id, name }) => name || id).join(', ');

@@ -85,25 +85,25 @@ describe('a leader', () => {
   it.each<[string, Partial<Member>[], Partial<LeaderView>, string]>([
     ['is a witness', [{ leadership: 'never' }, {}, {}], {}, 'n0 is a witness'],
     ['is a witness beside one under maintenance', [{ leadership: 'never' }, { maintenance: MARK }, { phase: 'unreachable' }], {}, 'n0 is a witness'],
-    ['is under maintenance, though preferred', [{ leadership: 'preferred', maintenance: MARK }, {}, {}], {}, 'n0 is under maintenance'],
+    ['is under maintenance, though preferred', [{ leadership: 'preferred', maintenance: MARK }, {}, {}], {}, 'n0 is in maintenance mode'],
     ['is not the preferred one', [{}, {}, { leadership: 'preferred' }], {}, 'n2 is the preferred leader'],
     [
       'has a slow disk',
       [{ leadership: 'preferred' }, { leadership: 'never' }, {}],
       slow,
-      'n0 is slow: a write to its disk takes 201 ms and an answer of its etcd 3.0 ms; on n2 0.4 ms and 3.0 ms',
+      'n0 is slow: fsync latency 201 ms and etcd latency 3.0 ms, compared with 0.4 ms and 3.0 ms on n2',
     ],
     [
       'answers slowly',
       [{}, {}, {}],
       { ...slow, ownPaces: Array(3).fill({ fsyncMs: 1, answerMs: 150 }) },
-      'n0 is slow: a write to its disk takes 1.0 ms and an answer of its etcd 150 ms; on n1 0.4 ms and 3.0 ms',
+      'n0 is slow: fsync latency 1.0 ms and etcd latency 150 ms, compared with 0.4 ms and 3.0 ms on n1',
     ],
     [
       'is slow after the cool-down',
       [{}, {}, {}],
       { ...slow, ...wasSlow('n1', COOL_DOWN_MS) },
-      'n0 is slow: a write to its disk takes 201 ms and an answer of its etcd 3.0 ms; on n2 0.4 ms and 3.0 ms',
+      'n0 is slow: fsync latency 201 ms and etcd latency 3.0 ms, compared with 0.4 ms and 3.0 ms on n2',
     ],
   ])('that %s hands over', (_what, members, part, reason) => {
     expect(plan(cluster(...members), part)?.reason).toBe(reason);
@@ -114,7 +114,7 @@ describe('a leader', () => {
     ['it is under maintenance and only a witness is left', [{ maintenance: MARK }, { leadership: 'never' }, { phase: 'unreachable' }], {}],
     ['all are under maintenance', [{ maintenance: MARK }, { maintenance: MARK }, { maintenance: MARK }], {}],
     ['the preferred one has only just come back', [{}, { leadership: 'preferred' }, {}], { preferredSteadyMs: PREFERRED_STEADY_MS - 1 }],
-    ['the preferred one is under maintenance', [{}, { leadership: 'preferred', maintenance: MARK }, {}], {}],
+    ['the preferred one is in maintenance mode', [{}, { leadership: 'preferred', maintenance: MARK }, {}], {}],
     ['the preferred one was slow', [{}, { leadership: 'preferred' }, {}], wasSlow('n1', SLOW_REMEMBERED_MS - 1)],
     ['it was slow twice only', [{}, {}, {}], { ...slow, ownPaces: [SLOW, SLOW] }],
     ['the others are hardly quicker', [{}, {}, {}], { ...slow, paces: new Map([['1', { fsyncMs: 60, answerMs: 3 }]]) }],
@@ -131,7 +131,7 @@ describe('going down', () => {
     const fitness = new Map(told.flatMap((one, at) => (one === null ? [] : [[String(at), { memberId: String(at), ...fit, ...one }] as const])));
     return judgeSafety({ members, conditions: [], committedIndex: 10n, fitness, ...part }, members[0] ?? null);
   };
-  const LEFT = 'Without n0, 1 of 3 voters would be left, and 2 are needed.';
+  const LEFT = 'Without n0, 1 of 3 voters would be available, but quorum requires 2.';
 
   it('is safe while a majority is left that has everything, also for one that is down already', () => {
     expect(judge([{}, {}, { raftAppliedIndex: '11' }])).toMatchObject({ isSafe: true, before: { toleranceNow: 1 }, after: { toleranceNow: 0 } });
@@ -139,7 +139,7 @@ describe('going down', () => {
   });
 
   it.each<[string, Partial<Fitness> | null]>([
-    ['n2 does not answer.', null],
+    ['n2 is unreachable.', null],
     ['n2 is 1 entry behind.', { raftAppliedIndex: '9' }],
     ['n2 is starting or stopping.', { isServing: false }],
   ])('is not safe while %s', (reason, third) => {

@@ -51,8 +51,8 @@ export const whyNoWitness = (members: readonly Pick<Member, 'name' | 'role' | 'l
   const most = votesNeeded(voters.length) - 1;
   if (witnesses <= most) return null;
   return most === 0
-    ? 'The only voter has to lead.'
-    : `Of ${voters.length} voters at most ${most} can be ${most === 1 ? 'a witness' : 'witnesses'}: else a majority could be left without anybody who may lead.`;
+    ? 'The only voter must be able to become the leader.'
+    : `With ${voters.length} voters, at most ${most} can be ${most === 1 ? 'a witness' : 'witnesses'}. Otherwise, a quorum could consist only of witnesses, which cannot become the leader.`;
 };
 
 type Wish = { readonly name: string; readonly leadership: Leadership; readonly members: readonly Member[] };
@@ -65,7 +65,11 @@ type Wish = { readonly name: string; readonly leadership: Leadership; readonly m
 export const withLeadership = (duties: Duties, { name, leadership, members }: Wish): Duties => {
   const stored = members.map((member) => ({ ...member, leadership: dutiesOf(duties, member.name, 0).leadership }));
   const why = leadership === 'never' ? whyNoWitness(stored, name) : null;
-  if (why !== null) throw new AppError('CONFLICT', { message: `${name} cannot be a witness. ${why}`, hint: 'Add voters first, or let a witness lead again.' });
+  if (why !== null)
+    throw new AppError('CONFLICT', {
+      message: `${name} cannot be a witness. ${why}`,
+      hint: 'Add voters first, or change an existing witness back to a regular voter.',
+    });
   return {
     ...duties,
     preferred: leadership === 'preferred' ? name : duties.preferred === name ? null : duties.preferred,
@@ -83,10 +87,12 @@ export const withMaintenance = (duties: Duties, name: string, mark: Omit<Mainten
 export const describeMaintenance = (members: readonly Member[], member: Member): string[] => {
   const others = members.filter((other) => other.id !== member.id && other.role === 'voter' && other.phase === 'ready' && other.maintenance === null);
   return [
-    ...(member.isLeader ? [others.length > 0 ? 'It hands leadership over.' : 'It goes on leading: no other voter could.'] : []),
+    ...(member.isLeader
+      ? [others.length > 0 ? 'Leadership is transferred to another voter.' : 'The replica remains the leader, because no other voter is available.']
+      : []),
     others.length > 0
-      ? 'Its jobs are handed back, and it takes none; those that only it may run wait.'
-      : 'Its jobs are handed back, and no replica is left to take any: all jobs wait, backups too.',
-    'It goes on voting and answering as long as it runs. Nobody is warned when it stops, unless the quorum is lost.',
+      ? 'Running jobs are requeued, and the replica accepts no new jobs. Jobs that are pinned to this replica wait.'
+      : 'Running jobs are requeued. No other replica can run jobs, so all jobs wait, including backups.',
+    'The replica keeps voting and serving requests while it runs. Stopping it triggers no alert unless quorum is lost.',
   ];
 };

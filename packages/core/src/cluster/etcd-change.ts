@@ -52,24 +52,24 @@ export const judgeEtcdChange = ({ servedBy, next, data }: EtcdChange): EtcdVerdi
   if (removed.length === 0 && to === '3.6') return SERVES;
   const what = [
     ...(learners.length === 0 ? [] : [`voters ${learners.join(', ')} as learners`]),
-    ...(removed.length === 0 ? [] : [`${removed.join(', ')}, which ${removed.length === 1 ? 'was' : 'were'} removed`]),
+    ...(removed.length === 0 ? [] : [`the removed ${removed.length === 1 ? 'member' : 'members'} ${removed.join(', ')}`]),
   ];
   return {
     kind: 'refused',
     reason: 'records',
-    why: `the database of this replica, written by etcd ${servedBy ?? 'before 3.5.26'}, lists ${what.join(' and ')}: etcd ${next} would believe it`,
-    fix: `Install etcd ${SOUND_ETCD} or a newer 3.5${removed.length === 0 ? ', or 3.6,' : ''} on every replica first. It corrects that within seconds; then etcd ${next} can follow.`,
+    why: `the database of this replica, written by etcd ${servedBy ?? 'before 3.5.26'}, still lists ${what.join(' and ')}, and etcd ${next} would use these outdated records`,
+    fix: `Install etcd ${SOUND_ETCD} or a newer 3.5 release${removed.length === 0 ? ', or 3.6,' : ''} on every replica first. That version corrects the records within seconds. Then upgrade to etcd ${next}.`,
   };
 };
 
 const refuseOlder = ({ servedBy, next, data }: EtcdChange, left: string): EtcdVerdict => ({
   kind: 'refused',
   reason: 'older',
-  why: `the data of this replica are those of etcd ${servedBy ?? left}; etcd ${next} cannot read them`,
+  why: `the data of this replica was written by etcd ${servedBy ?? left}, and etcd ${next} cannot read it`,
   fix:
     data.downgradeTo === minorOf(next)
-      ? `The cluster is on its way back to ${data.downgradeTo}, but this replica was changed too soon: start it with etcd ${left} once more, wait a minute, and change it then.`
-      : `Install etcd ${left} on this host again. Whoever wants to go back to ${minorOf(next)} leads the whole cluster there first, while etcd ${left} still runs.`,
+      ? `The cluster is being downgraded to ${data.downgradeTo}, but etcd on this replica was replaced too early. Start the replica with etcd ${left} again, wait a minute, and then replace etcd.`
+      : `Reinstall etcd ${left} on this host. To downgrade to ${minorOf(next)}, start a downgrade of the whole cluster while etcd ${left} is still running.`,
 });
 
 /** Of what the data are, the newer counts: during a downgrade the one follows the other. */

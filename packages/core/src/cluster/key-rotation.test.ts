@@ -37,7 +37,7 @@ describe('planKeyRotation', () => {
 
   it('is over when it is done, and waits while no members are known', () => {
     expect(planKeyRotation({ rotation: rotation('done'), members, reports: [] })).toEqual({ kind: 'over' });
-    expect(planKeyRotation({ rotation: rotation('use'), members: [], reports: [] })).toEqual({ kind: 'wait', why: 'the members are not known yet' });
+    expect(planKeyRotation({ rotation: rotation('use'), members: [], reports: [] })).toEqual({ kind: 'wait', why: 'the member list is not available yet' });
   });
 });
 

@@ -68,7 +68,10 @@ export const planKeyRotation = ({ rotation, members, reports }: KeyRotationView)
       ),
   );
   if (members.length === 0 || open.length > 0)
-    return { kind: 'wait', why: open.length === 0 ? 'the members are not known yet' : `waits for ${open.map(({ id, name }) => name || id).join(', ')}` };
+    return {
+      kind: 'wait',
+      why: open.length === 0 ? 'the member list is not available yet' : `waiting for ${open.map(({ id, name }) => name || id).join(', ')}`,
+    };
   if (rotation.phase === 'hand-out') return { kind: 'advance', phase: 'use' };
   return rotation.phase === 'use' ? { kind: 'advance', phase: 'reseal' } : { kind: 'reseal' };
 };

@@ -1,3 +1,4 @@
+import { pluralize } from '../text/format';
 import type { LeadershipPreview } from '../api/cluster';
 import { AppError } from '../errors/app-error';
 import type { Member } from './member';
@@ -32,7 +33,7 @@ export const previewLeadership = (members: readonly Member[], to: string | null)
 
 const findById = (members: readonly Member[], id: string): Member => {
   const found = members.find((member) => member.id === id);
-  if (!found) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the id ${id}`, data: { id } });
+  if (!found) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${id}`, data: { id } });
   return found;
 };
 
@@ -43,21 +44,21 @@ const refusalOf = (members: readonly Member[], member: Member): string | null =>
 
 const whyNobody = (members: readonly Member[]): string => {
   const others = members.filter((member) => member.role === 'voter' && !member.isLeader);
-  return others.length === 0 ? 'There is no other voter that could lead.' : 'No other voter is in contact.';
+  return others.length === 0 ? 'There is no other voter that could become the leader.' : 'No other voter is reachable.';
 };
 
 const describe = (leader: Member, successor: Member, words: string): string[] => {
-  const lines = [`${labelOf(leader)} hands leadership to ${labelOf(successor)}; writes wait for some milliseconds and none fails.`];
+  const lines = [`Leadership is transferred from ${labelOf(leader)} to ${labelOf(successor)}. Writes pause for a few milliseconds, but do not fail.`];
   if (successor.lagEntries !== null && successor.lagEntries > 0)
-    lines.push(`${labelOf(successor)} is ${successor.lagEntries} entries behind and copies them first.`);
-  lines.push(`Votes and tolerance stay as they are: ${words}.`);
+    lines.push(`${labelOf(successor)} is ${pluralize(successor.lagEntries, 'log entry', 'log entries')} behind and catches up first.`);
+  lines.push(`Quorum and fault tolerance do not change (${words}).`);
   return lines;
 };
 
 const comesBack = (members: readonly Member[], successor: Member): string[] =>
   members.flatMap((member) =>
     reluctanceOf(member) < 0 && member !== successor
-      ? [`${labelOf(member)} is the preferred leader: it leads again once it has been well for ten seconds, unless it is under maintenance.`]
+      ? [`${labelOf(member)} is the preferred leader. It becomes the leader again after it has been healthy for 10 seconds, unless it is in maintenance mode.`]
       : [],
   );
 

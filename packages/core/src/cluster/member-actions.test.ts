@@ -58,10 +58,10 @@ describe('what may be done with a member', () => {
   });
 
   it('says with every refusal why, and where something else leads to the same end, what', () => {
-    expect(memberActions(healthy, follower).evict).toEqual({ allowed: false, reason: 'It is a voter, and only learners are evicted.', instead: 'Remove it.' });
+    expect(memberActions(healthy, follower).evict).toEqual({ allowed: false, reason: 'Only learners can be evicted, and this member is a voter.', instead: 'Remove the member instead.' });
     expect(reasonOf([{ ...leader, etcdVersion: '3.5.30' }, follower], follower, 'demote')).toContain('etcd 3.6 or newer');
     expect(reasonOf([...healthy, learner], learner, 'demote')).toContain('learner already');
-    expect(reasonOf(healthy, leader, 'transfer')).toBe('It leads already.');
+    expect(reasonOf(healthy, leader, 'transfer')).toBe('This member is already the leader.');
     expect(reasonOf([leader, follower, down], down, 'transfer')).toContain('not in contact');
     expect(reasonOf([...healthy, learner], learner, 'transfer')).toContain('only a voter');
     expect(reasonOf([...healthy, dead], dead, 'promote')).toContain('could not answer');
@@ -102,10 +102,10 @@ describe('a preview of a hand-over', () => {
   });
 
   it.each([
-    ['to the leader itself', healthy, 'a', 'It leads already.'],
+    ['to the leader itself', healthy, 'a', 'This member is already the leader.'],
     ['to a learner', [...healthy, learner], 'd', 'only a voter'],
     ['without a second voter', [leader], null, 'no other voter'],
-    ['while the other voters are down', [leader, down], null, 'No other voter is in contact.'],
+    ['while the other voters are down', [leader, down], null, 'No other voter is reachable.'],
     ['without quorum', lost, 'b', 'not in contact'],
   ] as const)('%s says why not, and promises nothing', (_title, members, to, why) => {
     expect(previewLeadership(members, to)).toMatchObject({ successor: null, reason: expect.stringContaining(why), consequences: [] });

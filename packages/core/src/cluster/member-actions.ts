@@ -36,9 +36,14 @@ export const memberActions = (members: readonly Member[], member: Member): Reado
   drain: judgeDuty(members, member),
   restart: judgeRestart(members, member),
   promote: judgePromote(members, member),
-  evict: member.role === 'learner' ? judgeRemoval(members, member) : no(`It is a ${member.role}, and only learners are evicted.`, 'Remove it.'),
+  evict:
+    member.role === 'learner'
+      ? judgeRemoval(members, member)
+      : no(`Only learners can be evicted, and this member is a ${member.role}.`, 'Remove the member instead.'),
   remove:
-    member.role !== 'learner' ? judgeRemoval(members, member) : no('It is a learner.', 'Evict it: the same command and call remove it and undo its join.'),
+    member.role !== 'learner'
+      ? judgeRemoval(members, member)
+      : no('This member is a learner.', 'Evict the learner instead. Eviction uses the same command and API call, and also rolls back the join.'),
   demote: judgeDemote(members, member),
 });
 
@@ -57,11 +62,11 @@ export const reluctanceOf = ({ leadership, maintenance }: Pick<Member, 'leadersh
 
 /** Why this member cannot lead, whoever leads now; null when it can. */
 export const whyNotLead = (member: Member): string | null => {
-  if (member.role !== 'voter') return `It is a ${member.role}: only a voter can lead.`;
-  if (member.leadership === 'never') return 'It is a witness: it votes, and does not lead.';
-  if (member.maintenance !== null) return 'It is under maintenance.';
-  if (member.phase === 'slow') return 'It responds slowly, and every write would wait for it.';
-  return member.phase === 'ready' ? null : 'It is not in contact, and would leave the cluster without a leader until an election.';
+  if (member.role !== 'voter') return `Only a voter can become the leader, and this member is a ${member.role}.`;
+  if (member.leadership === 'never') return 'This member is a witness, which votes but never becomes the leader.';
+  if (member.maintenance !== null) return 'This replica is in maintenance mode.';
+  if (member.phase === 'slow') return 'This replica is responding slowly, and as the leader it would delay every write.';
+  return member.phase === 'ready' ? null : 'This replica is unreachable. A transfer would leave the cluster without a leader until the next election.';
 };
 
 /** Least behind first; unknown last. */
@@ -69,36 +74,39 @@ export const byLag = (a: Member, b: Member): number =>
   (a.lagEntries ?? Number.MAX_SAFE_INTEGER) - (b.lagEntries ?? Number.MAX_SAFE_INTEGER) || inNaturalOrder(a.name, b.name);
 
 const judgeTransfer = (members: readonly Member[], member: Member): Permission => {
-  if (member.isLeader) return no('It leads already.', 'Name another voter.');
+  if (member.isLeader) return no('This member is already the leader.', 'Choose another voter.');
   const why = whyNotLead(member) ?? whyNoChange(members);
   return why === null ? yes : no(why);
 };
 
 const judgeDuty = (members: readonly Member[], member: Member): Permission => {
-  const why = member.role === 'learner' ? 'It is a learner: that is for voters.' : whyNoChange(members);
+  const why = member.role === 'learner' ? 'This action is not available for a learner.' : whyNoChange(members);
   return why === null ? yes : no(why);
 };
 
 const judgeRestart = (members: readonly Member[], member: Member): Permission => {
-  if (member.role === 'learner') return no('It is a learner: its join is under way.');
-  if (!isUp(member)) return no('It is not in contact, and would not hear of it.', 'On its host: "systemctl restart quorated".');
+  if (member.role === 'learner') return no('This replica is a learner and is still joining the cluster.');
+  if (!isUp(member)) return no('This replica is unreachable, so it cannot receive the restart request.', 'Run "systemctl restart quorated" on its host.');
   const why = whyNoChange(members);
   if (why !== null) return no(why);
   if (member.role !== 'voter' || reportDependableQuorum(members).toleranceNow > 0) return yes;
   const isNeeded = reportQuorum(members.map(toQuorumMember)).toleranceNow === 0;
-  const reason = isNeeded ? 'Nothing can be written until it is back.' : 'Voters respond slowly, so writes may stop until it is back.';
+  const reason = isNeeded
+    ? 'The cluster cannot accept writes until this replica has restarted.'
+    : 'Some voters are responding slowly, so writes may stop until this replica has restarted.';
   return { allowed: true, needsForce: true, reason };
 };
 
 const judgePromote = (members: readonly Member[], member: Member): Permission => {
-  if (member.role === 'voter') return no('It has a vote already.');
+  if (member.role === 'voter') return no('This member is already a voter.');
   const why = whyNoChange(members);
   if (why !== null) return no(why);
-  if (member.phase === 'slow') return no('It responds slowly, and as a voter it would be needed for quorum.', 'Promote it when it is ready.');
+  if (member.phase === 'slow')
+    return no('This replica is responding slowly, and promoting it would put quorum at risk.', 'Promote the replica when it is ready.');
   if (member.phase === 'catching-up' || member.phase === 'ready') return yes;
   return no(
-    'It is not in contact: as a voter it would be needed for quorum and could not answer.',
-    `Start it, or ${member.role === 'learner' ? 'evict' : 'remove'} it.`,
+    'This replica is unreachable, and promoting it would put quorum at risk.',
+    `Start the replica, or ${member.role === 'learner' ? 'evict' : 'remove'} it.`,
   );
 };
 
@@ -110,7 +118,7 @@ const judgeRemoval = (members: readonly Member[], member: Member): Permission =>
 };
 
 const judgeDemote = (members: readonly Member[], member: Member): Permission => {
-  if (member.role !== 'voter') return no(`It is a ${member.role} already and has no vote.`);
+  if (member.role !== 'voter') return no(`This member is a ${member.role}, so it is already non-voting.`);
   const why = whyNoStandby(members);
   return why === null ? judgeRemoval(members, member) : no(why);
 };
@@ -118,8 +126,8 @@ const judgeDemote = (members: readonly Member[], member: Member): Permission => 
 /** Why the cluster can commit no change now; null when it can. */
 const whyNoChange = (members: readonly Member[]): string | null => {
   const quorum = reportQuorum(members.map(toQuorumMember));
-  if (!quorum.hasQuorum) return `The cluster ${quorum.words}. Bring voters back first.`;
-  return members.some((member) => member.isLeader) ? null : 'There is no leader: an election is in progress.';
+  if (!quorum.hasQuorum) return `The cluster ${quorum.words}. Restore quorum first.`;
+  return members.some((member) => member.isLeader) ? null : 'The cluster has no leader. An election is in progress.';
 };
 
 const yes: Permission = { allowed: true, needsForce: false, reason: null };

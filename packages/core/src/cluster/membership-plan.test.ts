@@ -143,7 +143,7 @@ const cases: readonly { name: string; view: MembershipView; change: unknown; rea
   {
     name: 'a learner whose join was undone, although it has caught up',
     view: view({ learners: [learner({ phase: 'undone' })] }),
-    change: { kind: 'evict', memberId: 'b', joinId: JOIN, reason: 'its join was undone and the learner was left behind' },
+    change: { kind: 'evict', memberId: 'b', joinId: JOIN, reason: 'the join was rolled back, but the learner was not removed' },
     reasons: [['promote', /undone/]],
   },
   {
@@ -176,7 +176,7 @@ const cases: readonly { name: string; view: MembershipView; change: unknown; rea
   {
     name: 'an admitted join whose learner was never added',
     view: view({ orphanedJoins: [{ joinId: JOIN, admittedAtMs: NOW - 61_000, memberId: null }] }),
-    change: { kind: 'undo-join', joinId: JOIN, reason: 'admitted 61 s ago, and its learner was never added' },
+    change: { kind: 'undo-join', joinId: JOIN, reason: 'the join was accepted 61 s ago, but its learner was never added' },
   },
   {
     name: 'an admitted join whose learner is on the way',
@@ -187,7 +187,7 @@ const cases: readonly { name: string; view: MembershipView; change: unknown; rea
   {
     name: 'an admitted join whose learner somebody removed',
     view: view({ orphanedJoins: [{ joinId: JOIN, admittedAtMs: NOW - 90_000, memberId: 'e' }] }),
-    change: { kind: 'undo-join', joinId: JOIN, reason: 'admitted 90 s ago, and its learner e is no longer a member' },
+    change: { kind: 'undo-join', joinId: JOIN, reason: 'the join was accepted 90 s ago, and its learner e is no longer a member' },
   },
   {
     name: 'an admitted join whose member is a voter already',

@@ -83,11 +83,11 @@ export const planPromotion = (
   memberId: string,
 ): { ok: true; change: Extract<Change, { kind: 'promote' }> } | { ok: false; reason: string } => {
   const learner = view.learners.find((candidate) => candidate.memberId === memberId);
-  if (!learner) return { ok: false, reason: 'it is not a learner of this cluster' };
-  if (!view.hasLeader) return { ok: false, reason: 'there is no leader to commit it' };
+  if (!learner) return { ok: false, reason: 'the member is not a learner of this cluster' };
+  if (!view.hasLeader) return { ok: false, reason: 'the cluster has no leader to commit the change' };
   const verdict = judgePromotion(learner, view, policy);
   if (!verdict.ok) return { ok: false, reason: verdict.rejection.reason };
-  return verdict.change.kind === 'promote' ? { ok: true, change: verdict.change } : { ok: false, reason: 'another change goes first' };
+  return verdict.change.kind === 'promote' ? { ok: true, change: verdict.change } : { ok: false, reason: 'another membership change must be applied first' };
 };
 
 type Verdict = { readonly ok: true; readonly change: Change } | { readonly ok: false; readonly rejection: Rejection };
@@ -106,15 +106,17 @@ export const planMembership = (view: MembershipView, policy: MembershipPolicy): 
   const rejected = verdicts.flatMap((verdict) => (verdict.ok ? [] : [verdict.rejection]));
   // Everything here ends in a write; without a leader none can be made, and the observation itself may be old.
   const change = view.hasLeader ? (possible[0] ?? null) : null;
-  const reason = view.hasLeader ? 'one change per round: another one goes first' : 'there is no leader to commit it';
+  const reason = view.hasLeader
+    ? 'membership changes are applied one at a time, and another change is first'
+    : 'the cluster has no leader to commit the change';
   const postponed = possible.filter((other) => other !== change).map((other) => ({ kind: other.kind, subject: subjectOf(other), reason }));
   return { change, rejected: [...postponed, ...rejected] };
 };
 
 const judgePromotion = (learner: PlannedLearner, view: MembershipView, policy: MembershipPolicy): Verdict => {
   const reject = (reason: string): Verdict => ({ ok: false, rejection: { kind: 'promote', subject: learner.memberId, reason } });
-  if (learner.phase === 'undone') return reject('its join was undone');
-  if (!isInContact(learner, view)) return reject('it is not in contact: as a voter it would be needed for quorum and could not answer');
+  if (learner.phase === 'undone') return reject('the join was rolled back');
+  if (!isInContact(learner, view)) return reject('the replica is unreachable, and promoting it would put quorum at risk');
   const gate = judgeLag(learner, view, policy);
   if (!gate.ok) return reject(gate.reason);
   if (learner.heldBecause) return reject(learner.heldBecause);
@@ -125,16 +127,17 @@ type Gate = { readonly ok: true; readonly lag: bigint | null } | { readonly ok: 
 
 const judgeLag = (learner: PlannedLearner, view: MembershipView, { maxLagEntries, evictAfterMs }: MembershipPolicy): Gate => {
   const leaderIndex = view.leaderAppliedIndex;
-  if (leaderIndex === null) return { ok: false, reason: "the leader's index is not known" };
+  if (leaderIndex === null) return { ok: false, reason: "the leader's applied index is unknown" };
   const lag = lagOf(learner, leaderIndex);
   if (lag !== null && lag <= BigInt(maxLagEntries)) return { ok: true, lag };
-  if (lag !== null && !learner.appliedIndexIsLowerBound) return { ok: false, reason: `it is ${lag} entries behind; at most ${maxLagEntries} are allowed` };
+  if (lag !== null && !learner.appliedIndexIsLowerBound)
+    return { ok: false, reason: `the learner is ${lag} log entries behind the leader (the limit is ${maxLagEntries})` };
   // An index that stays unknown for so long is not a late client port but an etcd that does not come up.
   const idleMs = idleMsOf(learner, view);
-  if (idleMs >= evictAfterMs) return { ok: false, reason: `its index is not known, and it has not progressed for ${seconds(idleMs)}` };
+  if (idleMs >= evictAfterMs) return { ok: false, reason: `the learner's applied index is unknown, and it has made no progress for ${seconds(idleMs)}` };
   const letThrough = leaderIndex / 10n;
   if (letThrough <= BigInt(maxLagEntries)) return { ok: true, lag: null };
-  const reason = `its index is not known, and etcd's own check would let it be ${letThrough} entries behind; at most ${maxLagEntries} are allowed`;
+  const reason = `the learner's applied index is unknown, and etcd's own check would allow a lag of ${letThrough} log entries (the limit is ${maxLagEntries})`;
   return { ok: false, reason };
 };
 
@@ -142,26 +145,27 @@ const judgeEviction = (learner: PlannedLearner, view: MembershipView, policy: Me
   const { memberId, joinId } = learner;
   const reject = (reason: string): Verdict => ({ ok: false, rejection: { kind: 'evict', subject: memberId, reason } });
   const evict = (reason: string): Verdict => ({ ok: true, change: { kind: 'evict', memberId, joinId, reason } });
-  if (learner.phase === 'undone') return evict('its join was undone and the learner was left behind');
+  if (learner.phase === 'undone') return evict('the join was rolled back, but the learner was not removed');
   const idleMs = idleMsOf(learner, view);
-  if (idleMs < policy.evictAfterMs) return reject(`it progressed ${seconds(idleMs)} ago; it is evicted after ${seconds(policy.evictAfterMs)} without progress`);
+  if (idleMs < policy.evictAfterMs)
+    return reject(`the learner last made progress ${seconds(idleMs)} ago, and is evicted only after ${seconds(policy.evictAfterMs)} without progress`);
   // An idle cluster gives a caught-up learner nothing to progress on: it waits for its promotion, it is not stalled.
-  if (isUp(learner, view) && judgeLag(learner, view, policy).ok) return reject('it has caught up and is in contact: it waits to be promoted');
+  if (isUp(learner, view) && judgeLag(learner, view, policy).ok) return reject('the learner is reachable, has caught up and is waiting for promotion');
   return evict(
-    `no progress for ${seconds(idleMs)} (limit ${seconds(policy.evictAfterMs)}), ${isUp(learner, view) ? 'although it is in contact' : 'and no contact'}`,
+    `no progress for ${seconds(idleMs)} (limit ${seconds(policy.evictAfterMs)}), ${isUp(learner, view) ? 'although the learner is reachable' : 'and the learner is unreachable'}`,
   );
 };
 
 const judgeUndo = (orphan: OrphanedJoin, view: MembershipView): Verdict => {
   const reject = (reason: string): Verdict => ({ ok: false, rejection: { kind: 'undo-join', subject: orphan.joinId, reason } });
   const member = view.members.find(({ id }) => id === orphan.memberId);
-  if (member) return reject(`its member ${member.id} is in the cluster as a ${member.role}`);
+  if (member) return reject(`member ${member.id} of this join is in the cluster as a ${member.role}`);
   const ageMs = Math.max(0, view.nowMs - orphan.admittedAtMs);
-  if (ageMs <= ORPHAN_AFTER_MS) return reject(`it was admitted ${seconds(ageMs)} ago; its learner may still be on the way`);
+  if (ageMs <= ORPHAN_AFTER_MS) return reject(`the join was accepted ${seconds(ageMs)} ago, so its learner may still be added`);
   const reason =
     orphan.memberId === null
-      ? `admitted ${seconds(ageMs)} ago, and its learner was never added`
-      : `admitted ${seconds(ageMs)} ago, and its learner ${orphan.memberId} is no longer a member`;
+      ? `the join was accepted ${seconds(ageMs)} ago, but its learner was never added`
+      : `the join was accepted ${seconds(ageMs)} ago, and its learner ${orphan.memberId} is no longer a member`;
   return { ok: true, change: { kind: 'undo-join', joinId: orphan.joinId, reason } };
 };
 

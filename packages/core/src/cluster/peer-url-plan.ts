@@ -24,13 +24,14 @@ export const planPeerUrl = (
 ): PeerUrlChange => {
   const own = members.find(({ id }) => id === wish.id);
   const others = members.filter(({ id }) => id !== wish.id);
-  if (own === undefined) return { kind: 'refused', why: `there is no member ${wish.id}` };
+  if (own === undefined) return { kind: 'refused', why: `member ${wish.id} does not exist` };
   if (own.peerUrls.length === 1 && own.peerUrls.every((url) => isSame(url, wish.peerUrl))) return { kind: 'none' };
   if (isOnLoopback(wish.peerUrl) && others.some(({ peerUrls }) => !peerUrls.every(isOnLoopback)))
-    return { kind: 'refused', why: `${wish.peerUrl} is reached from its own host alone` };
+    return { kind: 'refused', why: `${wish.peerUrl} is a loopback URL that other hosts cannot reach` };
   const holder = others.find(({ peerUrls }) => peerUrls.some((url) => isSame(url, wish.peerUrl)));
   if (holder === undefined) return { kind: 'update', ...wish };
-  if (isThere(holder.id)) return { kind: 'refused', why: `${wish.peerUrl} is the peer URL of ${holder.name || holder.id}, which answers there` };
+  if (isThere(holder.id))
+    return { kind: 'refused', why: `${wish.peerUrl} is already the peer URL of ${holder.name || holder.id}, which is running at that address` };
   return { kind: 'update', id: holder.id, peerUrl: placeholderFor(holder.id) };
 };
 

@@ -20,7 +20,7 @@ export type RemovalVerdict = Pick<RemovalPreview, 'before' | 'after' | 'verdict'
  */
 export const previewRemoval = (members: readonly QuorumMember[], id: string): RemovalVerdict => {
   const member = members.find((candidate) => candidate.id === id);
-  if (!member) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the id ${id}`, data: { id } });
+  if (!member) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${id}`, data: { id } });
   const before = reportQuorum(members);
   const after = reportQuorum(members.filter((candidate) => candidate.id !== id));
   const { verdict, why } = allowForSlowVoters(judgeRemoval(member, before, after), members, member);
@@ -33,7 +33,7 @@ export const previewRemoval = (members: readonly QuorumMember[], id: string): Re
  * @throws AppError MEMBER_NOT_FOUND when no member has this id.
  */
 export const previewPromotion = (members: readonly QuorumMember[], id: string): { before: QuorumReport; after: QuorumReport } => {
-  if (!members.some((member) => member.id === id)) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the id ${id}`, data: { id } });
+  if (!members.some((member) => member.id === id)) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${id}`, data: { id } });
   const voting = members.map((member) => (member.id === id ? { ...member, role: 'voter' as const } : member));
   return { before: reportQuorum(members), after: reportQuorum(voting) };
 };
@@ -53,20 +53,21 @@ const allowForSlowVoters = (judgement: Judgement, members: readonly QuorumMember
 };
 
 const judgeRemoval = (member: QuorumMember, before: QuorumReport, after: QuorumReport): Judgement => {
-  if (member.role === 'voter' && before.voters === 1) return { verdict: 'refused', why: ['It is the last voter: without it there is no cluster.'] };
+  if (member.role === 'voter' && before.voters === 1) return { verdict: 'refused', why: ['This member is the last voter, and a cluster needs at least one.'] };
   if (!before.hasQuorum) {
-    const why = `etcd cannot commit any change of membership now: it ${before.words.replace('cannot write: ', 'has no quorum, ')}. Bring voters back first.`;
+    const why = `Membership cannot be changed without quorum (${before.words.replace('cannot write: ', '')}). Restore quorum first.`;
     return { verdict: 'refused', why: [why] };
   }
-  if (member.role !== 'voter') return { verdict: 'safe', why: [`It is a ${member.role} and has no vote: quorum and tolerance stay as they are.`] };
+  if (member.role !== 'voter')
+    return { verdict: 'safe', why: [`This member is a ${member.role} and does not vote, so quorum and fault tolerance do not change.`] };
   const why: string[] = [];
   if (!after.hasQuorum)
     why.push(
-      `Quorum would be lost: ${after.voters} voters would need ${after.needed}, and only ${after.reachable} ${areUp(after.reachable)}. etcd itself is expected to refuse this, even with --force.`,
+      `Quorum would be lost: ${after.needed} of the remaining ${after.voters} voters would be required, and only ${after.reachable} ${areUp(after.reachable)}. etcd is expected to reject the removal, even with --force.`,
     );
-  if (after.voters === 1) why.push('All data would be on one voter: losing its disk would lose everything.');
+  if (after.voters === 1) why.push('Only one voter would remain. If its disk fails, all cluster data is lost.');
   if (after.hasQuorum && before.toleranceNow > 0 && after.toleranceNow === 0)
-    why.push(`The cluster survives ${failures(before.toleranceNow)} now and would survive none afterwards.`);
+    why.push(`The cluster currently tolerates ${failures(before.toleranceNow)}, and would tolerate none afterward.`);
   return { verdict: why.length > 0 ? 'unsafe' : 'safe', why };
 };
 
@@ -75,34 +76,34 @@ type Aftermath = { readonly before: QuorumReport; readonly after: QuorumReport; 
 const describeAftermath = (member: QuorumMember, { before, after, verdict }: Aftermath): string[] => {
   if (verdict === 'refused') return [];
   const lines: string[] = [];
-  if (member.isLeader) lines.push(`${labelOf(member)} is the leader: leadership moves to another voter first.`);
+  if (member.isLeader) lines.push(`${labelOf(member)} is the leader, so leadership is first transferred to another voter.`);
   if (member.role === 'voter' && !member.up) lines.push(...describeDeadVoter(member, before, after));
   if (member.role === 'voter') {
-    lines.push(`Voters: ${before.voters} now, ${after.voters} afterwards. Now: ${before.words}. Afterwards: ${after.words}.`);
+    lines.push(`The number of voters changes from ${before.voters} to ${after.voters}. Before: ${before.words}. After: ${after.words}.`);
     if (after.voters > 1 && after.voters % 2 === 0)
-      lines.push(`${after.voters} voters survive no more failures than ${after.voters - 1}: add a replica to have an odd number again.`);
+      lines.push(`${after.voters} voters tolerate no more failures than ${after.voters - 1}. Add a replica to return to an odd number of voters.`);
   }
   lines.push(
     member.role === 'learner'
-      ? 'Its certificates end at once.'
-      : 'Its certificates end at once. It held the keys of the cluster, as every voter does: if somebody else may read its disk, replace them afterwards ("quorate ca rotate", "quorate cluster-key rotate").',
+      ? "The replica's certificates are revoked immediately."
+      : 'The replica\'s certificates are revoked immediately. Like every voter, it stores the CA key and the cluster key. If untrusted people could read its disk, run "quorate ca rotate" and "quorate cluster-key rotate" afterward.',
   );
-  lines.push(`${labelOf(member)} must join anew to come back; the data on its disk stay where they are.`);
+  lines.push(`To return to the cluster, ${labelOf(member)} must join again. The data on its disk is not deleted.`);
   return lines;
 };
 
 /** A voter that is down counts in what is needed and not in what is there: removing it never costs present tolerance. */
 const describeDeadVoter = (member: QuorumMember, before: QuorumReport, after: QuorumReport): string[] => {
-  const lines = [`${labelOf(member)} is down: removing it takes no working replica away.`];
+  const lines = [`${labelOf(member)} is down, so removing it does not reduce the number of working replicas.`];
   if (after.toleranceNow > before.toleranceNow)
-    lines.push(`Tolerance rises from ${before.toleranceNow} to ${after.toleranceNow}, because fewer votes are needed.`);
+    lines.push(`Fault tolerance increases from ${before.toleranceNow} to ${after.toleranceNow}, because quorum requires fewer votes.`);
   if (after.toleranceNominal < before.toleranceNominal)
     lines.push(
-      `If it came back instead, the cluster would survive ${failures(before.toleranceNominal)}; without it, ${failures(after.toleranceNominal)} until a replacement has joined.`,
+      `If this replica were repaired instead, the cluster would tolerate ${failures(before.toleranceNominal)}. Without it, the cluster tolerates ${failures(after.toleranceNominal)} until a replacement joins.`,
     );
   return lines;
 };
 
-const failures = (count: number): string => (count === 0 ? 'no failure' : count === 1 ? '1 failure' : `${count} failures`);
+const failures = (count: number): string => (count === 0 ? 'no failures' : count === 1 ? '1 failure' : `${count} failures`);
 const areUp = (count: number): string => (count === 1 ? 'is up' : 'are up');
 const labelOf = (member: QuorumMember): string => (member.name === '' ? member.id : member.name);

@@ -28,7 +28,7 @@ export const EtcdFilesSchema = z
       .string()
       .min(2)
       .max(1_024)
-      .regex(/^\/[^\0]*$/, 'the path of an executable begins with "/"'),
+      .regex(/^\/[^\0]*$/, 'the path of an executable must be absolute'),
   )
   .max(16);
 

@@ -74,14 +74,14 @@ describe('describeStall', () => {
     [null, { idleMs: 9999 }],
     [null, { phase: 'promoted' }],
     [null, { phase: 'undone', isUp: false }],
-    ['in contact, but 5000 entries behind and not moving for 12 s; it is removed after 5m without progress', {}],
-    ['in contact, but its index is not known for 12 s; it is removed after 5m without progress', { lagEntries: null }],
-    ['no contact for 12 s; it is removed after 5m without progress', { isUp: false }],
-    ['its etcd has not been seen yet for 12 s; it is removed after 5m without progress', { phase: 'learner-added', isUp: false }],
-    ['has caught up; etcd has not agreed to promote it yet', { lagEntries: 1000n }],
-    ['waits until the replica before it has joined', { phase: 'reserved', queuePosition: 1, idleMs: 0 }],
-    ['waits for its turn: number 3 in the queue', { phase: 'reserved', queuePosition: 3 }],
-    ['the joiner has not gone on for 12 s', { phase: 'checked' }],
+    ['in contact, but 5000 entries behind and not moving for 12 s; the learner is evicted after 5m without progress', {}],
+    ['in contact, but its index is not known for 12 s; the learner is evicted after 5m without progress', { lagEntries: null }],
+    ['no contact for 12 s; the learner is evicted after 5m without progress', { isUp: false }],
+    ['its etcd has not been seen yet for 12 s; the learner is evicted after 5m without progress', { phase: 'learner-added', isUp: false }],
+    ['caught up and waiting for etcd to allow the promotion', { lagEntries: 1000n }],
+    ['waiting for another replica to finish joining', { phase: 'reserved', queuePosition: 1, idleMs: 0 }],
+    ['waiting at position 3 in the join queue', { phase: 'reserved', queuePosition: 3 }],
+    ['the joining replica has made no progress for 12 s', { phase: 'checked' }],
   ])('says %s', (text, over) => {
     expect(describeStall({ ...facts, ...over })).toBe(text);
   });

@@ -55,14 +55,14 @@ export const describeStall = (facts: StallFacts): string | null => {
   const { phase, queuePosition, idleMs, lagEntries } = facts;
   if (phase === 'promoted' || phase === 'undone') return null;
   if (queuePosition !== null)
-    return queuePosition === 1 ? 'waits until the replica before it has joined' : `waits for its turn: number ${queuePosition} in the queue`;
+    return queuePosition === 1 ? 'waiting for another replica to finish joining' : `waiting at position ${queuePosition} in the join queue`;
   if (idleMs < STALLED_AFTER_MS) return null;
   const idle = seconds(idleMs);
-  if (phase === 'reserved' || phase === 'checked') return `the joiner has not gone on for ${idle}`;
-  const removal = `it is removed after ${formatDuration(facts.evictAfterMs)} without progress`;
-  if (!facts.isUp) return `${phase === 'learner-added' ? 'its etcd has not been seen yet' : 'no contact'} for ${idle}; ${removal}`;
-  if (lagEntries !== null && lagEntries <= BigInt(facts.maxLagEntries)) return 'has caught up; etcd has not agreed to promote it yet';
-  return `in contact, but ${lagEntries === null ? 'its index is not known' : `${lagEntries} entries behind and not moving`} for ${idle}; ${removal}`;
+  if (phase === 'reserved' || phase === 'checked') return `the joining replica has made no progress for ${idle}`;
+  const removal = `the learner is evicted after ${formatDuration(facts.evictAfterMs)} without progress`;
+  if (!facts.isUp) return `${phase === 'learner-added' ? 'waiting for etcd to start' : 'unreachable'} for ${idle}; ${removal}`;
+  if (lagEntries !== null && lagEntries <= BigInt(facts.maxLagEntries)) return 'caught up and waiting for etcd to allow the promotion';
+  return `reachable, but no progress for ${idle} (${lagEntries === null ? 'applied index unknown' : `${lagEntries} log entries behind`}); ${removal}`;
 };
 
 const seconds = (ms: number): string => `${Math.floor(ms / 1000)} s`;

@@ -28,8 +28,8 @@ const arbitraryVoters = fc
 
 describe('reportQuorum', () => {
   it.each([
-    ['', 'cannot write: no voter is known'],
-    ['L', 'cannot write: no voter is known'],
+    ['', 'cannot write: the list of voters is unknown'],
+    ['L', 'cannot write: the list of voters is unknown'],
     ['*V', 'one replica: no redundancy, does not survive a failure'],
     ['v', 'cannot write: 1 of 1 voters are down'],
     ['*VV', 'does not survive another failure'],

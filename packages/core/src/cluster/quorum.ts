@@ -68,7 +68,7 @@ export const reportLiveQuorum = (members: readonly Member[], etcd: { readonly ha
   const { voters, needed, reachable } = counted;
   if (voters === 0) return counted;
   if (etcd.hasLeader && !counted.hasQuorum) {
-    const words = `etcd has quorum, but ${voters - reachable} of ${voters} voters do not answer status requests`;
+    const words = `etcd has quorum, but ${voters - reachable} of ${voters} voters do not respond to status requests`;
     return { ...counted, reachable: needed, hasQuorum: true, words };
   }
   if (!etcd.hasLeader && etcd.isLeaderOverdue && counted.hasQuorum)
@@ -80,7 +80,7 @@ export const reportLiveQuorum = (members: readonly Member[], etcd: { readonly ha
 
 /** What a cluster with these figures survives, in words. */
 export const describeQuorum = (report: Omit<QuorumReport, 'words'>): string => {
-  if (report.voters === 0) return 'cannot write: no voter is known';
+  if (report.voters === 0) return 'cannot write: the list of voters is unknown';
   if (!report.hasQuorum) return `cannot write: ${report.voters - report.reachable} of ${report.voters} voters are down`;
   if (report.voters === 1) return 'one replica: no redundancy, does not survive a failure';
   if (report.toleranceNow === 0) return 'does not survive another failure';

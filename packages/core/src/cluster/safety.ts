@@ -1,4 +1,5 @@
 /** Whether the cluster would go on without one member, judged by what every voter says at this moment and not by the picture of a second ago. Pure. */
+import { pluralize } from '../text/format';
 import { z } from 'zod';
 import type { Safety } from '../api/duties';
 import type { Condition, ConditionCode } from '../health/condition';
@@ -41,15 +42,11 @@ export const judgeSafety = (view: SafetyView, going: Member | null): Safety => {
   const reasons = (): string[] => {
     if (going !== null && going.role !== 'voter') return [];
     if (going === null || view.committedIndex === null)
-      return ['The cluster confirms nothing at the moment: it has no leader, or this replica does not reach it.'];
+      return ['The cluster state cannot be confirmed, because there is no leader or this replica cannot reach the leader.'];
     const busy = restartingNow(view.conditions).map(({ title }) => title);
     if (after.hasQuorum) return busy;
     const unfit = view.members.flatMap(({ id, name, role }) => (role === 'voter' && id !== going.id && flaws.get(id) ? [`${name} ${flaws.get(id)}.`] : []));
-    return [
-      `Without ${going.name}, ${after.reachable} of ${after.voters} voters would be left, and ${after.needed} ${after.needed === 1 ? 'is' : 'are'} needed.`,
-      ...unfit,
-      ...busy,
-    ];
+    return [`Without ${going.name}, ${after.reachable} of ${after.voters} voters would be available, but quorum requires ${after.needed}.`, ...unfit, ...busy];
   };
   const found = reasons();
   return { isSafe: found.length === 0, member: going && { id: going.id, name: going.name }, reasons: found, before, after };
@@ -57,8 +54,8 @@ export const judgeSafety = (view: SafetyView, going: Member | null): Safety => {
 
 const flawOf = ({ fitness, committedIndex }: SafetyView, { id }: Member): string | null => {
   const told = fitness.get(id);
-  if (told === undefined) return 'does not answer';
+  if (told === undefined) return 'is unreachable';
   if (!told.isServing) return 'is starting or stopping';
   const behind = (committedIndex ?? 0n) - BigInt(told.raftAppliedIndex);
-  return behind > 0n ? `is ${behind} ${behind === 1n ? 'entry' : 'entries'} behind` : null;
+  return behind > 0n ? `is ${pluralize(behind, 'log entry', 'log entries')} behind the leader` : null;
 };

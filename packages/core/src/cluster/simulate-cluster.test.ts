@@ -27,7 +27,7 @@ const codeOf = (run: () => unknown): string => {
 describe('simulateCluster', () => {
   it('takes ids and names, and tells each member that was named once', () => {
     expect(simulate({ down: ['q-b', 'b'] })).toMatchObject({ down: [{ id: 'b', name: 'q-b' }], then: { reachable: 2, toleranceNow: 0 } });
-    expect(codeOf(() => simulate({ down: ['q-z'] }))).toBe('MEMBER_NOT_FOUND: no member has the id or name "q-z"; members are q-a, q-b, q-c');
+    expect(codeOf(() => simulate({ down: ['q-z'] }))).toBe('MEMBER_NOT_FOUND: no member has the ID or name "q-z"; the members are q-a, q-b, q-c');
   });
 
   it('reads links whose ends have dashes in their names', () => {
@@ -51,14 +51,14 @@ describe('simulateCluster', () => {
 
   it('says who is elected, which parts there are and what each replica can do', () => {
     const { consequences } = simulate({ links: ['a-b', 'a-c'] });
-    expect(consequences[0]).toBe('The others elect a new leader: q-b or q-c; writes wait for that, about one to two election time-outs.');
-    expect(consequences[1]).toBe('The cluster is in 2 parts that do not hear each other: q-b + q-c (goes on) | q-a.');
-    expect(consequences).toContain('q-a: Hears of no leader: refuses writes and confirmed reads, and shows what it knew last.');
+    expect(consequences[0]).toBe('The remaining voters elect q-b or q-c as the new leader. Writes pause for about one or two election timeouts.');
+    expect(consequences[1]).toBe('The cluster is split into 2 network partitions: q-b + q-c (goes on) | q-a.');
+    expect(consequences).toContain('q-a: Cannot reach a leader. Rejects writes and linearizable reads, and serves its last known data.');
   });
 
   it('says when writes come back, or that nobody is left', () => {
     expect(simulate({ down: ['a', 'b'] }).consequences.at(-1)).toMatch(/as soon as one voter reaches 2 of the 3 voters/);
-    expect(simulate({ down: ['a', 'b', 'c'] }).consequences).toContain('No replica is left: nothing answers until one is started.');
+    expect(simulate({ down: ['a', 'b', 'c'] }).consequences).toContain('All replicas are down. The cluster is unavailable until a replica is started.');
   });
 });
 

@@ -47,7 +47,7 @@ const parseLink = (members: readonly QuorumMember[], link: string): LinkPair => 
   );
   const [pair] = pairs;
   if (pair === undefined || pairs.length > 1) {
-    const message = `"${link}" ${pair === undefined ? 'does not name two members of the cluster with a dash between them' : 'can be read in several ways: use ids'}`;
+    const message = `"${link}" ${pair === undefined ? 'must be two member names or IDs separated by a dash' : 'is ambiguous; use member IDs instead of names'}`;
     throw new AppError('INVALID_INPUT', { message, data: { link, members: members.map(({ name, id }) => (name === '' ? id : name)).join(', ') } });
   }
   return pair;
@@ -57,7 +57,7 @@ const findMember = (members: readonly QuorumMember[], idOrName: string): QuorumM
   const found = memberOf(members, idOrName);
   if (!found) {
     const known = members.map(({ id, name }) => (name === '' ? id : name)).join(', ');
-    throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the id or name "${idOrName}"; members are ${known}`, data: { idOrName } });
+    throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID or name "${idOrName}"; the members are ${known}`, data: { idOrName } });
   }
   return found;
 };

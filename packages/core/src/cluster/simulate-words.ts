@@ -13,19 +13,19 @@ type Facts = {
 export const describeAbility = ({ member, outlook, near }: Facts): string => {
   switch (outlook) {
     case 'leads':
-      return 'Leads: reads, writes, and tells the others.';
+      return 'Is the leader. Serves reads and writes, and replicates them to the other members.';
     case 'follows':
-      return near.includes(member) ? 'Goes on reading and writing, and may lead.' : 'Goes on reading and writing.';
+      return near.includes(member) ? 'Keeps serving reads and writes, and can become the leader.' : 'Keeps serving reads and writes.';
     case 'undecided':
-      return `It depends on the election: works if ${listOr(near.map(labelOf))} leads, and not otherwise.`;
+      return `Stays available only if ${listOr(near.map(labelOf))} wins the election.`;
     case 'copies':
-      return 'Goes on copying the data; it has no vote.';
+      return 'Keeps replicating data, but does not vote.';
     case 'alone':
       return member.role !== 'voter'
-        ? 'Keeps its copy, which grows old; it hears of no leader.'
-        : 'Hears of no leader: refuses writes and confirmed reads, and shows what it knew last.';
+        ? 'Cannot reach a leader, so its data becomes stale.'
+        : 'Cannot reach a leader. Rejects writes and linearizable reads, and serves its last known data.';
     case 'down':
-      return 'Is down: answers nothing.';
+      return 'Is down and does not respond.';
   }
 };
 
@@ -34,19 +34,19 @@ export const describeClient = ({ member, outlook }: Facts): string => {
   switch (outlook) {
     case 'leads':
     case 'follows':
-      return 'Everything works.';
+      return 'All requests succeed.';
     case 'undecided':
-      return 'Everything works, or writes are refused: the election decides.';
+      return 'Writes succeed or fail, depending on which voter wins the election.';
     case 'copies':
       return member.role === 'standby'
-        ? 'Everything works: it passes writes on to the leader.'
-        : 'It can look; writes are refused, because a learner passes none on.';
+        ? 'All requests succeed. The standby forwards writes to the leader.'
+        : 'Reads succeed. Writes fail, because a learner does not forward them to the leader.';
     case 'alone':
       return member.role === 'learner'
-        ? 'It can look at what the replica knew last; nothing can be changed.'
-        : 'It can look at what the replica knew last; every change is refused, and the client tries another replica.';
+        ? 'Reads return the last known data of the replica. Writes fail.'
+        : 'Reads return the last known data of the replica. Writes fail, and the client retries on another replica.';
     case 'down':
-      return 'No answer: the client goes to another replica.';
+      return 'Requests get no response, and the client fails over to another replica.';
   }
 };
 
@@ -67,17 +67,17 @@ export const describeSimulation = (simulation: Simulated): string[] => {
   if (needsElection)
     lines.push(
       leaderId === null
-        ? `The others elect a new leader: ${listOr(candidateIds.map(nameOf))}; writes wait for that, about one to two election time-outs.`
-        : `${nameOf(leaderId)} is the only one that can lead; writes wait for its election, about one to two election time-outs.`,
+        ? `The remaining voters elect ${listOr(candidateIds.map(nameOf))} as the new leader. Writes pause for about one or two election timeouts.`
+        : `${nameOf(leaderId)} is the only voter that can become the leader. Writes pause for about one or two election timeouts.`,
     );
   if (groups.length > 1) {
-    const parts = groups.map((group) => `${group.memberIds.map(nameOf).join(' + ')}${group.hasQuorum ? ' (goes on)' : ''}`);
-    lines.push(`The cluster is in ${groups.length} parts that do not hear each other: ${parts.join(' | ')}.`);
+    const parts = groups.map((group) => `${group.memberIds.map(nameOf).join(' + ')}${group.hasQuorum ? ' (has quorum)' : ''}`);
+    lines.push(`The cluster is split into ${groups.length} network partitions: ${parts.join(' | ')}.`);
   }
   for (const replica of replicas) if (replica.outlook !== 'down') lines.push(`${labelOf(replica)}: ${replica.ability}`);
-  if (groups.length === 0) lines.push('No replica is left: nothing answers until one is started.');
+  if (groups.length === 0) lines.push('All replicas are down. The cluster is unavailable until a replica is started.');
   if (!report.hasQuorum && report.voters > 0)
-    lines.push(`Writes return as soon as one voter reaches ${report.needed} of the ${report.voters} voters, itself included. No data is lost.`);
+    lines.push(`Writes resume as soon as one voter can reach ${report.needed} of the ${report.voters} voters, including itself. No data is lost.`);
   return lines;
 };
 

@@ -24,15 +24,17 @@ type Versions = Pick<Member, 'name' | 'etcdVersion' | 'quorateVersion'>;
 export const whyNoStandbyWith = (replicas: readonly Versions[]): string | null => {
   const oneLearner = replicas.find(({ etcdVersion }) => etcdVersion !== null && inNaturalOrder(etcdVersion, '3.6') < 0);
   if (oneLearner !== undefined)
-    return `Standbys need etcd 3.6 or newer: ${oneLearner.name} runs ${oneLearner.etcdVersion}, which takes one learner only, so that nobody else could join.`;
+    return `Standby replicas require etcd 3.6 or newer, but ${oneLearner.name} runs ${oneLearner.etcdVersion}. That version allows only one learner, so a standby would block all other joins.`;
   const known = replicas.flatMap(({ name, quorateVersion: version }) => (version === null ? [] : [{ name, version }]));
   const [old] = without('standbys', known);
-  return old === undefined ? null : `Standbys need Quorate ${features.standbys} on every replica: ${old.name} runs ${old.version}.`;
+  return old === undefined ? null : `Standby replicas require Quorate ${features.standbys} on every replica, but ${old.name} runs ${old.version}.`;
 };
 
 /** Why this cluster cannot have one more standby; null: it can. */
 export const whyNoStandby = (members: readonly Member[]): string | null =>
-  members.filter(({ role }) => role === 'standby').length >= MAX_STANDBYS ? `A cluster has ${MAX_STANDBYS} standbys at most.` : whyNoStandbyWith(members);
+  members.filter(({ role }) => role === 'standby').length >= MAX_STANDBYS
+    ? `A cluster can have at most ${MAX_STANDBYS} standby replicas.`
+    : whyNoStandbyWith(members);
 
 /**
  * What taking the vote of this member would leave; the verdict is that of its removal.
@@ -42,9 +44,9 @@ export const whyNoStandby = (members: readonly Member[]): string | null =>
 export const previewDemotion = (members: readonly Member[], member: Member): RemovalVerdict => {
   const { before, after, verdict, reasons } = previewRemoval(members.map(toQuorumMember), member.id);
   const what = [
-    ...(member.isLeader ? ['It hands leadership over first.'] : []),
-    `Its member is removed, and it joins again by itself as a standby${isUp(member) ? ', within a minute' : ', when it is back within a day'}: it copies all data anew.`,
-    ...(after.voters % 2 === 0 ? [`${after.voters} voters survive no more failures than ${after.voters - 1}.`] : []),
+    ...(member.isLeader ? ['Leadership is first transferred to another voter.'] : []),
+    `The etcd member is removed, and the replica automatically rejoins as a standby ${isUp(member) ? 'within a minute' : 'if it comes back online within a day'}. It then copies all data again.`,
+    ...(after.voters % 2 === 0 ? [`${after.voters} voters tolerate no more failures than ${after.voters - 1}.`] : []),
   ];
   return { before, after, verdict, reasons, consequences: verdict === 'refused' ? reasons : [...reasons, ...what] };
 };
@@ -64,7 +66,7 @@ export const withStandby = (duties: Duties, name: string, change: Partial<Omit<S
 
 /** What a standby does about dead voters, to follow "it". */
 export const describeReplacing = (afterMs: number | null): string =>
-  afterMs === null ? 'takes the place of no voter' : `takes the place of a voter that has been away for ${formatDuration(afterMs)}`;
+  afterMs === null ? 'does not replace failed voters automatically' : `automatically replaces a voter that has been unreachable for ${formatDuration(afterMs)}`;
 
 export type StandbyView = {
   /** With the roles that the cluster has just confirmed. */
@@ -113,9 +115,9 @@ export const planStandbys = (view: StandbyView): StandbyStep | null => {
 
 /** Why this standby cannot have a vote now; null: it can. */
 export const whyNoVote = ({ phase, lagEntries }: Member, maxLagEntries: number): string | null => {
-  if (phase === 'slow') return 'it responds slowly, and as a voter it would be needed for quorum';
-  if (phase !== 'ready' || lagEntries === null) return 'it is not in contact: as a voter it would be needed for quorum and could not answer';
-  return lagEntries > maxLagEntries ? `it is ${lagEntries} entries behind; at most ${maxLagEntries} are allowed` : null;
+  if (phase === 'slow') return 'the replica is responding slowly, and promoting it would put quorum at risk';
+  if (phase !== 'ready' || lagEntries === null) return 'the replica is unreachable, and promoting it would put quorum at risk';
+  return lagEntries > maxLagEntries ? `the replica is ${lagEntries} log entries behind the leader (the limit is ${maxLagEntries})` : null;
 };
 
 const isGone = ({ phase, lastContactAt }: Member, nowMs: number): boolean =>

@@ -47,7 +47,7 @@ export const planHandOver = (view: LeaderView): HandOver | null => leaveByDuty(v
 const leaveByDuty = ({ self, members }: LeaderView): HandOver | null => {
   const successor = chooseSuccessor(members);
   if (successor === null || reluctanceOf(self) <= Math.max(0, reluctanceOf(successor))) return null;
-  return { to: null, reason: self.leadership === 'never' ? `${self.name} is a witness` : `${self.name} is under maintenance`, wasSlow: false };
+  return { to: null, reason: self.leadership === 'never' ? `${self.name} is a witness` : `${self.name} is in maintenance mode`, wasSlow: false };
 };
 
 const leaveAsSlow = (view: LeaderView): HandOver | null => {
@@ -61,8 +61,12 @@ const leaveAsSlow = (view: LeaderView): HandOver | null => {
   const successor = chooseSuccessor(quick);
   const [own, other] = [ownPaces.at(-1), paces.get(successor?.id ?? '')];
   if (successor === null || own === undefined || other === undefined) return null;
-  const times = `a write to its disk takes ${ms(own.fsyncMs)} and an answer of its etcd ${ms(own.answerMs)}`;
-  return { to: successor.id, reason: `${self.name} is slow: ${times}; on ${successor.name} ${ms(other.fsyncMs)} and ${ms(other.answerMs)}`, wasSlow: true };
+  const times = `fsync latency ${ms(own.fsyncMs)} and etcd latency ${ms(own.answerMs)}`;
+  return {
+    to: successor.id,
+    reason: `${self.name} is slow: ${times}, compared with ${ms(other.fsyncMs)} and ${ms(other.answerMs)} on ${successor.name}`,
+    wasSlow: true,
+  };
 };
 
 const leaveToPreferred = (view: LeaderView): HandOver | null => {

@@ -44,9 +44,10 @@ export type TimerChoice =
 export const chooseTimers = (request: TimerRequest): TimerChoice => {
   const { profile, heartbeatMs, electionMs } = request;
   if (heartbeatMs !== undefined && electionMs !== undefined) return chooseCustom({ heartbeatMs, electionMs }, request);
-  if (heartbeatMs !== undefined || electionMs !== undefined) return { ok: false, reason: 'heartbeat interval and election time-out must be given together' };
+  if (heartbeatMs !== undefined || electionMs !== undefined)
+    return { ok: false, reason: 'the heartbeat interval and the election timeout must be set together' };
   if (profile === 'auto') return chooseFastest(request);
-  if (profile === 'default') return { ok: true, timers: TIMER_PROFILES.default, profile, why: "etcd's own values" };
+  if (profile === 'default') return { ok: true, timers: TIMER_PROFILES.default, profile, why: 'the etcd defaults' };
   const reason = findUnsafe(TIMER_PROFILES[profile], request);
   if (reason !== null) return { ok: false, reason: `profile ${profile}: ${reason}` };
   return { ok: true, timers: TIMER_PROFILES[profile], profile, why: `safe with ${describeMeasured(request)}` };
@@ -60,30 +61,31 @@ const chooseCustom = (timers: Timers, measured: Measured): TimerChoice => {
 /** What was not measured cannot make a faster profile safe: then it is `default`. */
 const chooseFastest = (measured: Measured): TimerChoice => {
   const { rttMs, fsyncP99Ms } = measured;
-  if (rttMs === null || fsyncP99Ms === null) return { ok: true, timers: TIMER_PROFILES.default, profile: 'default', why: 'round trip or fsync is not known' };
+  if (rttMs === null || fsyncP99Ms === null)
+    return { ok: true, timers: TIMER_PROFILES.default, profile: 'default', why: 'the round-trip time or the fsync latency is unknown' };
   for (const profile of ['fast', 'lan'] as const)
     if (findUnsafe(TIMER_PROFILES[profile], measured) === null)
-      return { ok: true, timers: TIMER_PROFILES[profile], profile, why: `the fastest that is safe with ${describeMeasured(measured)}` };
-  return { ok: true, timers: TIMER_PROFILES.default, profile: 'default', why: `nothing faster is safe with ${describeMeasured(measured)}` };
+      return { ok: true, timers: TIMER_PROFILES[profile], profile, why: `the fastest profile that is safe with ${describeMeasured(measured)}` };
+  return { ok: true, timers: TIMER_PROFILES.default, profile: 'default', why: `no faster profile is safe with ${describeMeasured(measured)}` };
 };
 
 type Measured = Pick<TimerRequest, 'rttMs' | 'fsyncP99Ms'>;
 
 const findUnsafeRatio = ({ heartbeatMs, electionMs }: Timers): string | null => {
   if (electionMs <= ELECTION_PER_HEARTBEAT * heartbeatMs)
-    return `the election time-out (${electionMs} ms) must be more than ${ELECTION_PER_HEARTBEAT} × the heartbeat interval (${heartbeatMs} ms)`;
-  if (electionMs > ELECTION_MAX_MS) return `the election time-out (${electionMs} ms) must be at most ${ELECTION_MAX_MS} ms`;
+    return `the election timeout (${electionMs} ms) must be more than ${ELECTION_PER_HEARTBEAT} times the heartbeat interval (${heartbeatMs} ms)`;
+  if (electionMs > ELECTION_MAX_MS) return `the election timeout (${electionMs} ms) must be at most ${ELECTION_MAX_MS} ms`;
   return null;
 };
 
 const findUnsafe = ({ heartbeatMs, electionMs }: Timers, { rttMs, fsyncP99Ms }: Measured): string | null => {
   if (rttMs !== null && rttMs > heartbeatMs)
-    return `the round trip between members (${figure(rttMs)}) is longer than the heartbeat interval (${heartbeatMs} ms)`;
+    return `the round-trip time between members (${figure(rttMs)}) is longer than the heartbeat interval (${heartbeatMs} ms)`;
   if (rttMs !== null && electionMs < ELECTION_PER_ROUND_TRIP * rttMs)
-    return `the election time-out (${electionMs} ms) is less than ${ELECTION_PER_ROUND_TRIP} round trips (${figure(rttMs)} each)`;
+    return `the election timeout (${electionMs} ms) is less than ${ELECTION_PER_ROUND_TRIP} times the round-trip time (${figure(rttMs)})`;
   const fsyncLimitMs = FSYNC_PER_HEARTBEAT * heartbeatMs;
   if (fsyncP99Ms !== null && fsyncP99Ms > fsyncLimitMs)
-    return `writing to the disk takes ${figure(fsyncP99Ms)} (p99); with a heartbeat of ${heartbeatMs} ms it may take ${figure(fsyncLimitMs)}`;
+    return `the p99 fsync latency is ${figure(fsyncP99Ms)}, but a heartbeat interval of ${heartbeatMs} ms allows at most ${figure(fsyncLimitMs)}`;
   return null;
 };
 

@@ -38,11 +38,13 @@ const quorateRound = (offers: readonly Offer[], isDowngrade: boolean): Rounds =>
   if (others.length > 0)
     return {
       rounds: [],
-      missing: [`Quorate is not the same on all hosts: ${whereIs(offers, ({ quorate }) => quorate.onDisk)}. Put ${versions.at(-1)} on each.`],
+      missing: [
+        `The installed Quorate version differs between hosts: ${whereIs(offers, ({ quorate }) => quorate.onDisk)}. Install ${versions.at(-1)} on every host.`,
+      ],
     };
   const isLower = changed.some(({ quorate }) => inNaturalOrder(version, quorate.running) < 0);
   if (isLower !== isDowngrade && isLower)
-    return { rounds: [], missing: [`Quorate ${version} on the hosts is older than the one that runs. Going down has to be asked for (--downgrade).`] };
+    return { rounds: [], missing: [`The installed Quorate ${version} is older than the running version. To downgrade, use --downgrade.`] };
   const hasFenceOffset =
     without(
       'fence-offset',
@@ -64,7 +66,7 @@ const roundsUp = (offers: readonly Offer[]): Rounds => {
   const target = everywhere.at(-1) ?? lowest;
   const missing =
     inNaturalOrder(highest, target) > 0
-      ? [`etcd ${highest} is not on every host: ${whereIs(offers, ({ etcd }) => (etcd.found.includes(highest) ? highest : null))}.`]
+      ? [`etcd ${highest} is not installed on every host: ${whereIs(offers, ({ etcd }) => (etcd.found.includes(highest) ? highest : null))}.`]
       : [];
   if (inNaturalOrder(target, lowest) <= 0) return { rounds: [], missing };
   const rounds: UpgradeRound[] = [];
@@ -76,12 +78,12 @@ const roundsUp = (offers: readonly Offer[]): Rounds => {
     const best = everywhere.filter((version) => minorOf(version) === series).at(-1);
     const isSound = series !== SOUND_SERIES || needs.length === 0 || (best !== undefined && isSoundEtcd(best));
     if (best === undefined || !isSound) {
-      const wanted = series === SOUND_SERIES ? `${soundEtcd.version} or newer of ${series}` : `${series}, any release`;
+      const wanted = series === SOUND_SERIES ? `${soundEtcd.version} or a newer ${series} release` : `${series} (any release)`;
       return {
         rounds,
         missing: [
           ...missing,
-          `From ${lowest} to ${target} the way leads over etcd ${wanted}, which is not on every host: put it there and name it with --etcd.`,
+          `Upgrading from ${lowest} to ${target} requires an intermediate upgrade to etcd ${wanted}. Install that version on every host, and pass its path with --etcd.`,
         ],
       };
     }
@@ -96,11 +98,12 @@ const roundDown = (offers: readonly Offer[]): Rounds => {
   if (highest === undefined) return NOTHING;
   const lower = offeredByAll(offers).filter((version) => inNaturalOrder(version, highest) < 0);
   const version = lower.at(-1);
-  if (version === undefined) return { rounds: [], missing: [`No etcd older than ${highest} is on every host: put one there and name it with --etcd.`] };
+  if (version === undefined)
+    return { rounds: [], missing: [`No etcd version older than ${highest} is installed on every host. Install one, and pass its path with --etcd.`] };
   if (numberOf(highest) - numberOf(version) > 1)
     return {
       rounds: [],
-      missing: [`etcd goes down one minor version at a time: from ${highest} to ${version} the way leads over 3.${numberOf(highest) - 1}.`],
+      missing: [`etcd can be downgraded only one minor version at a time. To go from ${highest} to ${version}, downgrade to 3.${numberOf(highest) - 1} first.`],
     };
   return { rounds: [{ program: 'etcd', version, isDowngrade: true }], missing: [] };
 };

@@ -49,7 +49,7 @@ describe('the next step of an upgrade', () => {
 
   it('waits while somebody restarts, and until that one is back', () => {
     const away = [member('n1', '3.5.36'), member('n2', '3.5.36', { isReady: false, programs: null }), member('n3', '3.5.36')];
-    expect(plan(away, { turn: '6e32' })).toEqual({ kind: 'wait', why: 'n2 restarts with etcd 3.6.17' });
+    expect(plan(away, { turn: '6e32' })).toEqual({ kind: 'wait', why: 'n2 is restarting with etcd 3.6.17' });
     const starting = [member('n1', '3.5.36'), member('n2', '3.6.17', { isReady: false }), member('n3', '3.5.36')];
     expect(plan(starting, { turn: '6e32' })).toMatchObject({ kind: 'wait' });
   });
@@ -61,7 +61,7 @@ describe('the next step of an upgrade', () => {
       member('n2', '3.5.36', { programs: { etcd: '3.5.36', etcdData: null, quorate: '0.1.1', isQuorateNew: false, restarts: 'itself', failed } }),
       member('n3', '3.5.36'),
     ];
-    expect(plan(back, { turn: '6e32' })).toEqual({ kind: 'hold', why: 'n2: etcd 3.6.17 did not come up (too many learners); it runs 3.5.36 again' });
+    expect(plan(back, { turn: '6e32' })).toEqual({ kind: 'hold', why: 'etcd 3.6.17 failed to start on n2 (too many learners), so the replica was rolled back to 3.5.36' });
     expect(plan(back, { attempt: 2 })).toMatchObject({ kind: 'turn', to: '6e32' });
   });
 
@@ -109,7 +109,7 @@ describe('gates', () => {
     expect(judgeGates({ members: old.slice(0, 2), alarms: [], operations: [] })).toContainEqual({
       gate: 'tolerance',
       outcome: 'warning',
-      detail: 'with two replicas all writes stop for some seconds at each restart',
+      detail: 'with two replicas, writes stop for a few seconds during each restart',
     });
   });
 });

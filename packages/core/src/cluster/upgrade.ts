@@ -99,25 +99,41 @@ export const judgeGates = ({ members, alarms, operations }: GateView): readonly 
   const tolerance = voters.filter(({ isReady }) => isReady).length - (Math.floor(voters.length / 2) + 1);
   const gate = (name: Gate['gate'], red: string | null, ok: string): Gate => ({ gate: name, outcome: red === null ? 'ok' : 'red', detail: red ?? ok });
   return [
-    gate('members', whoIsMissing(members), voters.length === members.length ? `all ${voters.length} are voters that answer` : `all ${members.length} answer`),
+    gate(
+      'members',
+      whoIsMissing(members),
+      voters.length === members.length
+        ? voters.length === 1
+          ? 'the only voter is reachable'
+          : `all ${voters.length} voters are reachable`
+        : `all ${members.length} replicas are reachable`,
+    ),
     voters.length < 3
       ? {
           gate: 'tolerance',
           outcome: 'warning',
-          detail: `with ${voters.length === 1 ? 'one replica' : 'two replicas'} all writes stop for some seconds at each restart`,
+          detail: `with ${voters.length === 1 ? 'one replica' : 'two replicas'}, writes stop for a few seconds during each restart`,
         }
-      : gate('tolerance', tolerance < 1 ? 'the cluster would not survive a restart' : null, `survives ${tolerance} more failure${tolerance === 1 ? '' : 's'}`),
-    gate('lag', behind.length > 0 ? `${namesOf(behind)} ${behind.length === 1 ? 'is' : 'are'} behind the leader` : null, 'nobody is behind'),
-    gate('alarms', alarms.length > 0 ? alarms.join(' ') : null, 'there is no alarm'),
-    gate('operations', operations.length > 0 ? operations.join('; ') : null, 'nothing else is under way'),
+      : gate(
+          'tolerance',
+          tolerance < 1 ? 'restarting a replica would cause a loss of quorum' : null,
+          `survives ${tolerance} more failure${tolerance === 1 ? '' : 's'}`,
+        ),
+    gate(
+      'lag',
+      behind.length > 0 ? `${namesOf(behind)} ${behind.length === 1 ? 'is' : 'are'} behind the leader` : null,
+      'all replicas are up to date with the leader',
+    ),
+    gate('alarms', alarms.length > 0 ? alarms.join(' ') : null, 'no etcd alarm is active'),
+    gate('operations', operations.length > 0 ? operations.join('; ') : null, 'no other operation is in progress'),
   ];
 };
 
 const whoIsMissing = (members: readonly UpgradingMember[]): string | null => {
   const learners = members.filter(({ isVoter, isStandby }) => !isVoter && !isStandby);
   const silent = members.filter(({ isReady }) => !isReady);
-  if (members.length === 0) return 'the members are not known yet';
-  if (silent.length > 0) return `${namesOf(silent)} ${silent.length === 1 ? 'does' : 'do'} not answer`;
+  if (members.length === 0) return 'the member list is not available yet';
+  if (silent.length > 0) return `${namesOf(silent)} ${silent.length === 1 ? 'is' : 'are'} unreachable`;
   return learners.length > 0 ? `${namesOf(learners)} ${learners.length === 1 ? 'is' : 'are'} joining` : null;
 };
 
@@ -147,7 +163,7 @@ export const planUpgrade = (view: UpgradeView): UpgradeStep => {
   if (failed !== undefined)
     return {
       kind: 'hold',
-      why: `${labelOf(failed)}: ${wordsOf(round)} did not come up (${failed.programs?.failed?.why}); it runs ${runningOf(failed, round)} again`,
+      why: `${wordsOf(round)} failed to start on ${labelOf(failed)} (${failed.programs?.failed?.why}), so the replica was rolled back to ${runningOf(failed, round)}`,
     };
   const open = members.filter((member) => !isThere(member, round));
   const holder = open.find(({ id }) => id === upgrade.turn);
@@ -155,15 +171,15 @@ export const planUpgrade = (view: UpgradeView): UpgradeStep => {
     const byHand = round.program === 'quorate' && holder.programs?.restarts === 'person';
     return {
       kind: 'wait',
-      why: byHand ? `${labelOf(holder)} waits for somebody to restart quorated there` : `${labelOf(holder)} restarts with ${wordsOf(round)}`,
+      why: byHand ? `quorated on ${labelOf(holder)} must be restarted manually` : `${labelOf(holder)} is restarting with ${wordsOf(round)}`,
     };
   }
   const red = redOf(judgeGates(view));
-  if (red !== null) return { kind: 'wait', why: `${red}; nobody restarts meanwhile` };
+  if (red !== null) return { kind: 'wait', why: `${red}; restarts are paused` };
   const obstacle = open.flatMap((member) => obstacleOf(member, round) ?? [])[0];
   if (obstacle !== undefined) return obstacle;
   const [next] = inOrder(open);
-  return next === undefined ? { kind: 'next-round' } : { kind: 'turn', to: next.id, why: `${labelOf(next)} may restart with ${wordsOf(round)}` };
+  return next === undefined ? { kind: 'next-round' } : { kind: 'turn', to: next.id, why: `${labelOf(next)} restarts next with ${wordsOf(round)}` };
 };
 
 /** What has to come before the etcd of this member can be exchanged; null: nothing. */
@@ -175,7 +191,7 @@ const obstacleOf = ({ programs }: UpgradingMember, { program, version, isDowngra
   if (verdict.reason === 'records') return { kind: 'wait', why: verdict.why };
   if (!isDowngrade) return { kind: 'hold', why: `${verdict.why}. ${verdict.fix}` };
   if (programs.etcdData.downgradeTo !== minorOf(version)) return { kind: 'lead-back', to: minorOf(version) };
-  return { kind: 'wait', why: `the databases take the form of etcd ${minorOf(version)}` };
+  return { kind: 'wait', why: `the databases are being converted to the format of etcd ${minorOf(version)}` };
 };
 
 /** Followers first, by name; the leader last. */
@@ -191,6 +207,6 @@ export const goalOf = (rounds: readonly UpgradeRound[]): string =>
 export const wordsOf = ({ program, version }: Pick<UpgradeRound, 'program' | 'version'>): string => `${program === 'etcd' ? 'etcd' : 'Quorate'} ${version}`;
 
 const runningOf = ({ programs }: UpgradingMember, { program }: UpgradeRound): string =>
-  (program === 'etcd' ? programs?.etcd : programs?.quorate) ?? 'what it ran before';
+  (program === 'etcd' ? programs?.etcd : programs?.quorate) ?? 'its previous version';
 const labelOf = ({ id, name }: Pick<UpgradingMember, 'id' | 'name'>): string => name || id;
 const namesOf = (members: readonly Pick<UpgradingMember, 'id' | 'name'>[]): string => members.map(labelOf).join(', ');

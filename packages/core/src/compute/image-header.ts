@@ -1,4 +1,5 @@
 /** What the first bytes of a file say of it. An image is judged by them before QEMU sees it: merely opening one can make QEMU open the files that it names. */
+import { formatBytes } from '../text/format';
 import type { ImageFormat } from '../api/images';
 import { AppError } from '../errors/app-error';
 
@@ -68,22 +69,22 @@ export const judgeImage = (head: Uint8Array, { name, sizeBytes, stated }: Offere
   const format = qcow2 !== null ? 'qcow2' : stated === 'raw' ? 'raw' : isIso ? 'iso' : boots ? 'raw' : null;
   if (format === null)
     throw invalid(
-      'is no qcow2 file, no ISO and no disk with a boot sector',
-      'Unpack it if it is packed; convert other formats with "qemu-img convert -O qcow2". For a raw disk that does not boot, state the format raw.',
+      'is not a qcow2 image, an ISO image or a raw disk with a boot sector',
+      'Decompress the file if it is compressed, or convert it with "qemu-img convert -O qcow2". For a non-bootable raw disk, set the format to raw.',
     );
-  if (stated !== null && stated !== format) throw invalid(`is ${format}, and was stated to be ${stated}`);
+  if (stated !== null && stated !== format) throw invalid(`has the format ${format}, but the format ${stated} was specified`);
   if (qcow2 === null) return { format, virtualBytes: format === 'iso' ? null : sizeBytes };
   const flaw = flawOfHeader(qcow2);
-  if (flaw !== null) throw invalid(flaw, 'Make one that stands alone: "qemu-img convert -O qcow2".');
+  if (flaw !== null) throw invalid(flaw, 'Convert the file to a standalone image with "qemu-img convert -O qcow2".');
   return { format, virtualBytes: qcow2.virtualBytes };
 };
 
 /** Why it cannot be used by itself; null: nothing in its header says so. */
 export const flawOfHeader = ({ version, backing, hasDataFile, isEncrypted, isCorrupt, virtualBytes }: Qcow2Header): string | null => {
-  if (version !== 2 && version !== 3) return `is of version ${version} of qcow, not 2 or 3`;
-  if (backing !== null) return 'names a backing file';
-  if (hasDataFile) return 'names a data file';
+  if (version !== 2 && version !== 3) return `uses qcow version ${version}, but only versions 2 and 3 are supported`;
+  if (backing !== null) return 'has a backing file';
+  if (hasDataFile) return 'has an external data file';
   if (isEncrypted) return 'is encrypted';
   if (isCorrupt) return 'is marked as corrupt';
-  return virtualBytes === 0 || virtualBytes > DISK_MAX_BYTES ? `is a disk of ${virtualBytes} bytes` : null;
+  return virtualBytes === 0 || virtualBytes > DISK_MAX_BYTES ? `has an unsupported virtual size of ${formatBytes(virtualBytes)}` : null;
 };

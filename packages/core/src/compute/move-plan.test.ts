@@ -10,11 +10,11 @@ describe('a move while it runs', () => {
     [{}, {}, null],
     [{}, { version: '10.0.0' }, null],
     [{}, { version: '9.2.0' }, null],
-    [{}, { version: '9.1.5' }, 'QEMU 9.1.5 cannot take over from 9.2.1'],
-    [{}, { processor: 'other' }, 'the two nodes have different processors'],
+    [{}, { version: '9.1.5' }, 'live migration from QEMU 9.2.1 to QEMU 9.1.5 is not supported'],
+    [{}, { processor: 'other' }, 'the two nodes have different CPU models'],
     [{}, { accel: 'tcg' }, 'only one of the two nodes has KVM'],
     [{ accel: 'tcg' }, { accel: 'tcg', processor: 'other' }, null],
-    [{ accel: 'tcg' }, { accel: 'tcg', version: '10.0.0' }, 'QEMU 10.0.0 cannot take over from 9.2.1'],
+    [{ accel: 'tcg' }, { accel: 'tcg', version: '10.0.0' }, 'live migration from QEMU 9.2.1 to QEMU 10.0.0 is not supported'],
   ] as const)('from %j to %j: %s', (from, to, why) => {
     expect(
       whyNotLive({
@@ -28,6 +28,6 @@ describe('a move while it runs', () => {
   });
 
   it('is none for a machine whose process is not what its spec says', () => {
-    expect(whyNotLive({ ...plan, hosts: [KVM, KVM], isRestartNeeded: true })).toBe('it was edited since it started');
+    expect(whyNotLive({ ...plan, hosts: [KVM, KVM], isRestartNeeded: true })).toBe('the VM has configuration changes that require a restart');
   });
 });

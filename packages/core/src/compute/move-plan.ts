@@ -35,17 +35,17 @@ type Circumstances = MovePlan & { readonly hosts: readonly [Host, Host]; readonl
 
 /** In words; null: it can be moved while it runs. */
 export const whyNotLive = ({ spec, copies, hosts, isSameNode, isRestartNeeded }: Circumstances): string | null => {
-  if (isSameNode) return 'it stays on its node';
-  if (spec.snapshots.length > 0 && copies.length > 0) return 'a copy of disks that are in use would lack their snapshots';
+  if (isSameNode) return 'live migration between storage pools on the same node is not supported';
+  if (spec.snapshots.length > 0 && copies.length > 0) return 'live migration cannot copy disks that have snapshots';
   return whyMemoryCannotMigrate({ hosts, isRestartNeeded });
 };
 
 /** Why a new process on the target cannot load the memory of the source's process, or null if it can. */
 export const whyMemoryCannotMigrate = ({ hosts: [from, to], isRestartNeeded }: Pick<Circumstances, 'hosts' | 'isRestartNeeded'>): string | null => {
-  if (isRestartNeeded) return 'it was edited since it started';
+  if (isRestartNeeded) return 'the VM has configuration changes that require a restart';
   if (from.accel !== to.accel) return 'only one of the two nodes has KVM';
-  if (from.accel === 'kvm' && from.processor !== to.processor) return 'the two nodes have different processors';
+  if (from.accel === 'kvm' && from.processor !== to.processor) return 'the two nodes have different CPU models';
   // What an emulated processor can do changes with the version.
   const order = inNaturalOrder(...([from, to].map(({ version }) => version.replace(/\.\d+$/, '')) as [string, string]));
-  return order > 0 || (order < 0 && from.accel === 'tcg') ? `QEMU ${to.version} cannot take over from ${from.version}` : null;
+  return order > 0 || (order < 0 && from.accel === 'tcg') ? `live migration from QEMU ${from.version} to QEMU ${to.version} is not supported` : null;
 };

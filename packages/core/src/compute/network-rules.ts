@@ -7,7 +7,7 @@ const NAMED_SERVICES: readonly string[] = ['api', 'object-store'];
 const MAX_RULES = 64;
 const ALL_PORTS = { firstPort: 0, lastPort: 65_535 };
 const DESTINATION = /^([\d.]+)(?:\/(\d{1,2}))?(?::(\d{1,5})(?:-(\d{1,5}))?)?$/;
-const FORM = 'a destination is an IPv4 address or a network address with its prefix, optionally with ports: 10.0.0.5, 10.0.0.0/24:443 or 10.0.0.5:8000-8099';
+const FORM = 'a destination must be an IPv4 address or CIDR block with optional ports, such as 10.0.0.5, 10.0.0.0/24:443 or 10.0.0.5:8000-8099';
 
 /** IPv4 addresses as numbers. Both ends are included. */
 export type AddressRange = { readonly first: number; readonly last: number };
@@ -36,13 +36,17 @@ const isDestination = (text: string): boolean => parseDestination(text) !== null
 
 export const NetworkRulesSchema = z.object({
   allow: z
-    .array(z.string().refine((text) => NAMED_SERVICES.includes(text) || isDestination(text), `${FORM}; or "api" or "object-store"`))
+    .array(z.string().refine((text) => NAMED_SERVICES.includes(text) || isDestination(text), `${FORM}, or one of "api" and "object-store"`))
     .max(MAX_RULES)
-    .describe('Destinations that guests may reach: "api", "object-store" or ADDRESS[/PREFIX][:PORT[-PORT]]. A protected port opens only if a rule names it.'),
+    .describe(
+      'Destinations that VMs are allowed to reach: "api", "object-store" or ADDRESS[/PREFIX][:PORT[-PORT]]. A protected port is allowed only if a rule lists it explicitly.',
+    ),
   deny: z
     .array(z.string().refine(isDestination, FORM))
     .max(MAX_RULES)
-    .describe('Destinations that guests may not reach: ADDRESS[/PREFIX][:PORT[-PORT]]. The most specific rule of both lists decides.'),
+    .describe(
+      'Destinations that VMs are not allowed to reach: ADDRESS[/PREFIX][:PORT[-PORT]]. If allow and deny rules overlap, the most specific rule applies.',
+    ),
 });
 export type NetworkRules = z.infer<typeof NetworkRulesSchema>;
 export const NO_RULES: NetworkRules = { allow: [], deny: [] };

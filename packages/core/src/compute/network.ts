@@ -42,7 +42,7 @@ type Asked = {
 /** Throws INVALID_INPUT, IN_USE, QUOTA_EXCEEDED. */
 export const planNics = ({ wishes, had, node, others, newMac }: Asked): VmNic[] => {
   const clash = clashOfForwards({ node, nics: wishes }, others);
-  if (clash !== null) throw new AppError('IN_USE', { message: clash, hint: 'Choose another port of the node.' });
+  if (clash !== null) throw new AppError('IN_USE', { message: clash, hint: 'Choose a different node port.' });
   const left = [...had];
   const matched = wishes.map((wish) => {
     const at = left.findIndex(({ network }) => network.name === wish.network.name);
@@ -56,7 +56,9 @@ export const planNics = ({ wishes, had, node, others, newMac }: Asked): VmNic[] 
   return matched.map(({ network, address, forwards, mac }) => {
     const { range: _, ...place } = network;
     if (forwards.length > 0 && network.type !== 'nat')
-      throw new AppError('INVALID_INPUT', { message: `${network.name} is a bridge: its machines are reached directly, ports are forwarded only into nat` });
+      throw new AppError('INVALID_INPUT', {
+        message: `port forwarding requires a NAT network, but ${network.name} is a bridge network whose VMs are directly reachable`,
+      });
     while (mac === undefined) {
       const made = newMac();
       if (!macs.has(made)) mac = made;
@@ -77,7 +79,7 @@ export const clashOfForwards = (
   if (twice !== undefined) return `port ${twice} is forwarded twice`;
   for (const other of others) {
     const taken = other.node === node ? portsOf(other.nics).find((port) => ports.includes(port)) : undefined;
-    if (taken !== undefined) return `port ${taken} of ${node} leads to the machine ${other.name}`;
+    if (taken !== undefined) return `port ${taken} on node ${node} is already forwarded to VM ${other.name}`;
   }
   return null;
 };
@@ -87,12 +89,17 @@ const keptOf = ({ type, cidr, gateway, dns = [] }: NetworkPlan): readonly (strin
 
 const take = (holders: Map<string, string>, network: NetworkPlan, address: string): void => {
   const { name, cidr } = network;
-  if (cidr === null) throw new AppError('INVALID_INPUT', { message: `somebody else gives out the addresses of ${name}: name none` });
+  if (cidr === null)
+    throw new AppError('INVALID_INPUT', { message: `cannot assign a static IP address, because Quorate does not manage the addresses of network ${name}` });
   if (!isHostOf(cidr, address) || keptOf(network).includes(address))
-    throw new AppError('INVALID_INPUT', { message: `${address} is no address for a machine in ${name} (${cidr})` });
+    throw new AppError('INVALID_INPUT', { message: `${address} is not a valid VM address in network ${name} (${cidr})` });
   const holder = holders.get(`${name} ${address}`);
-  if (holder !== undefined) throw new AppError('IN_USE', { message: `${address} in ${name} is the address of ${holder}`, hint: 'Name another, or none.' });
-  holders.set(`${name} ${address}`, 'this machine');
+  if (holder !== undefined)
+    throw new AppError('IN_USE', {
+      message: `address ${address} in network ${name} is already assigned to ${holder}`,
+      hint: 'Choose a different address, or omit the address to have one assigned automatically.',
+    });
+  holders.set(`${name} ${address}`, 'this VM');
 };
 
 const takeNext = (holders: Map<string, string>, network: NetworkPlan): string | null => {
@@ -106,5 +113,8 @@ const takeNext = (holders: Map<string, string>, network: NetworkPlan): string | 
     take(holders, network, address);
     return address;
   }
-  throw new AppError('QUOTA_EXCEEDED', { message: `the network ${name} has no free address`, hint: 'Take a machine out of it, or make a larger network.' });
+  throw new AppError('QUOTA_EXCEEDED', {
+    message: `network ${name} has no free IP addresses`,
+    hint: 'Detach a VM from the network, or create a larger network.',
+  });
 };

@@ -40,7 +40,7 @@ describe('placing a machine', () => {
     const pools = [{ pool, bytes: 0 }];
     expect(() => placeVm(wish(), { nodes: [node('n1', { qemuVersion: null })], vms: [] })).toThrow(refusal('QEMU_MISSING', 'n1 has no QEMU'));
     expect(() => placeVm(wish({ pools, node: 'n1' }), { nodes: three, vms: [] })).toThrow(refusal('POOL_FULL', '1 MiB free in the pool fast'));
-    expect(() => placeVm(wish({ pools }), { nodes: three, vms: [] })).toThrow(refusal('NODE_UNFIT', 'n2 does not have the pool fast'));
+    expect(() => placeVm(wish({ pools }), { nodes: three, vms: [] })).toThrow(refusal('NODE_UNFIT', 'n2 does not have storage pool fast'));
     expect(placeVm(wish({ pools: [{ pool, bytes: null }] }), { nodes: three, vms: [] })).toBe('n1');
     expect(() => placeVm(wish({ node: 'n9' }), { nodes: three, vms: [] })).toThrow(refusal('NOT_FOUND', 'no node n9'));
     expect(() => placeVm(wish({ notOn: ['n1'] }), { nodes: [node('n1')], vms: [] })).toThrow(refusal('NODE_UNFIT', 'no other node'));

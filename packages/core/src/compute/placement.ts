@@ -65,23 +65,25 @@ export const placeVm = (wish: PlacementWish, { nodes, vms }: Cluster): string =>
   if (best !== undefined) return best.name;
   const [code = 'NODE_UNFIT', ...otherCodes] = new Set(judged.map(({ unfit }) => unfit?.code));
   const reasons = judged.slice(0, 8).map(({ name, unfit }) => (unfit?.isSentence ? unfit.words : `${name} ${unfit?.words}`));
-  throw new AppError(otherCodes.length === 0 ? code : 'NODE_UNFIT', { message: `no node can take ${wish.name}: ${reasons.join('; ')}` });
+  throw new AppError(otherCodes.length === 0 ? code : 'NODE_UNFIT', { message: `no node can run VM ${wish.name}: ${reasons.join('; ')}` });
 };
 
 const unfitOf = (node: PlacedNode, wish: PlacementWish, takenBytes: number): Unfit | null => {
   if (node.state === 'not-ready') return { code: 'NODE_UNREACHABLE', words: 'is not ready' };
-  if (node.state === 'maintenance') return { code: 'NODE_UNFIT', words: 'is under maintenance' };
-  if (node.qemuVersion === null) return { code: 'QEMU_MISSING', words: 'has no QEMU' };
+  if (node.state === 'maintenance') return { code: 'NODE_UNFIT', words: 'is cordoned' };
+  if (node.qemuVersion === null) return { code: 'QEMU_MISSING', words: 'does not have QEMU installed' };
   for (const { pool, bytes } of wish.pools) {
     const freeBytes = pool.nodes.find((one) => one.node === node.name)?.freeBytes;
-    if (freeBytes === undefined) return { code: 'NODE_UNFIT', words: `does not have the pool ${pool.name}` };
+    if (freeBytes === undefined) return { code: 'NODE_UNFIT', words: `does not have storage pool ${pool.name}` };
     if (bytes !== null && freeBytes !== null && freeBytes < bytes + LEAST_FREE_BYTES)
-      return { code: 'POOL_FULL', words: `has ${mib(freeBytes)} free in the pool ${pool.name}, where ${mib(bytes + LEAST_FREE_BYTES)} are needed` };
+      return { code: 'POOL_FULL', words: `has ${mib(freeBytes)} free in storage pool ${pool.name}, but ${mib(bytes + LEAST_FREE_BYTES)} is required` };
   }
   const lacking = wish.lacks?.(node.name) ?? null;
   if (lacking !== null) return { code: 'NODE_UNFIT', words: lacking, isSentence: true };
   const leftBytes = Math.max(0, node.memoryBytes - Math.min(HOST_BYTES, node.memoryBytes / 4) - takenBytes);
-  return wish.memoryBytes > leftBytes ? { code: 'NODE_UNFIT', words: `has ${mib(leftBytes)} of memory left, where ${mib(wish.memoryBytes)} are needed` } : null;
+  return wish.memoryBytes > leftBytes
+    ? { code: 'NODE_UNFIT', words: `has ${mib(leftBytes)} of unallocated memory, but ${mib(wish.memoryBytes)} is required` }
+    : null;
 };
 
 const NO_NODES_HINT =
@@ -89,9 +91,9 @@ const NO_NODES_HINT =
 
 const noNode = ({ name, node }: PlacementWish, nodes: readonly PlacedNode[]): AppError => {
   const names = nodes.map((one) => one.name).join(', ');
-  const hint = nodes.length === 0 ? NO_NODES_HINT : `Nodes: ${names}.`;
-  if (node !== undefined) return new AppError('NOT_FOUND', { message: `there is no node ${node}`, hint });
-  return new AppError('NODE_UNFIT', { message: `there is no ${nodes.length === 0 ? '' : 'other '}node that could run ${name}`, hint });
+  const hint = nodes.length === 0 ? NO_NODES_HINT : `Existing nodes: ${names}.`;
+  if (node !== undefined) return new AppError('NOT_FOUND', { message: `node ${node} does not exist`, hint });
+  return new AppError('NODE_UNFIT', { message: `no ${nodes.length === 0 ? '' : 'other '}node is available to run VM ${name}`, hint });
 };
 
 const mib = (bytes: number): string => `${Math.floor(bytes / MIB)} MiB`;
@@ -110,10 +112,11 @@ export const whyPinned = ({ spec, node }: { readonly spec: VmSpec; readonly node
   const isKnown = ({ name, path }: PoolPlace) =>
     pools.some(({ place, nodes }) => place.name === name && place.path === path && (path === null || nodes.some((one) => one.node === node)));
   const volume = [...ownVolumesOf(spec), ...(spec.iso === null ? [] : [spec.iso.volume])].find(({ pool }) => !isKnown(pool));
-  if (volume !== undefined) return `${spec.name} stays on ${node}: the cluster does not know its pool ${volume.pool.name} there`;
+  if (volume !== undefined) return `VM ${spec.name} must stay on node ${node}, because its storage pool ${volume.pool.name} is not registered for that node`;
   // The own pool of another node holds other machines' disks.
-  if (spec.ha && ownVolumesOf(spec).some(({ pool }) => pool.path === null)) return `${spec.name} stays on ${node}: it has ha without a shared pool`;
+  if (spec.ha && ownVolumesOf(spec).some(({ pool }) => pool.path === null))
+    return `VM ${spec.name} must stay on node ${node}, because it has HA enabled but does not use a shared storage pool`;
   const isSame = (one: NetworkPlace, other: NetworkPlace) => (['name', 'type', 'bridge', 'cidr'] as const).every((field) => one[field] === other[field]);
   const nic = spec.nics.find(({ network }) => !networks.some((known) => isSame(known, network)));
-  return nic === undefined ? null : `${spec.name} stays on ${node}: the cluster does not know its network ${nic.network.name}`;
+  return nic === undefined ? null : `VM ${spec.name} must stay on node ${node}, because its network ${nic.network.name} is not registered in the cluster`;
 };

@@ -4,10 +4,10 @@ import { z } from 'zod';
 /** Of machines, pools, networks and snapshots: good as a host name, and in the name of a file. */
 export const ComputeNameSchema = z
   .string()
-  .regex(/^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$/, 'a name is 1 to 40 lower-case letters, digits or "-", begins with a letter and does not end with "-"');
+  .regex(/^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$/, 'the name must be 1 to 40 lowercase letters, digits or "-", must start with a letter and must not end with "-"');
 /** Never used twice; nodes know a machine by it, and it is the UUID that the guest sees. */
 export const VmIdSchema = z.string().regex(/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/);
-export const VolumeNameSchema = z.string().regex(/^\w[\w.+@-]{0,127}$/, 'must be the name of a volume');
+export const VolumeNameSchema = z.string().regex(/^\w[\w.+@-]{0,127}$/, 'must be a valid volume name');
 
 /** A node tells its specs, and one may be recorded as it is told: so all of it is bounded. */
 const Words = z.string().max(256);

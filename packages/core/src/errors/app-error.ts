@@ -32,15 +32,15 @@ export const isAppError = (error: unknown, code?: ErrorCode): error is AppError 
 /** Turns anything thrown into an AppError: once, at an edge. Unknown things become INTERNAL with the original as cause. */
 export const toAppError = (error: unknown): AppError => {
   if (error instanceof AppError) return error;
-  if (error instanceof Error && error.name === 'AbortError') return new AppError('CANCELLED', { message: 'the work was cancelled', cause: error });
-  if (error instanceof Error && error.name === 'TimeoutError') return new AppError('TIMEOUT', { message: 'the work took too long', cause: error });
-  return diskFailure(error) ?? new AppError('INTERNAL', { message: 'something unexpected went wrong', cause: error });
+  if (error instanceof Error && error.name === 'AbortError') return new AppError('CANCELLED', { message: 'the operation was canceled', cause: error });
+  if (error instanceof Error && error.name === 'TimeoutError') return new AppError('TIMEOUT', { message: 'the operation timed out', cause: error });
+  return diskFailure(error) ?? new AppError('INTERNAL', { message: 'an unexpected internal error occurred', cause: error });
 };
 
 /** What a system refuses to write with, whoever writes: a matter of that disk, and no defect of ours. */
 const diskFailure = (error: unknown): AppError | null => {
   if (!(error instanceof Error) || !('code' in error) || ('syscall' in error && error.syscall === 'watch')) return null;
-  const where = 'path' in error && typeof error.path === 'string' ? ` of ${error.path}` : '';
+  const where = 'path' in error && typeof error.path === 'string' ? ` containing ${error.path}` : '';
   if (error.code === 'ENOSPC' || error.code === 'EDQUOT') return new AppError('DISK_FULL', { message: `the disk${where} is full`, cause: error });
   if (error.code === 'EROFS') return new AppError('DISK_READ_ONLY', { message: `the file system${where} is read-only`, cause: error });
   return null;

@@ -5,7 +5,7 @@
 import type { ErrorCode } from './codes';
 
 const remedies: Readonly<Record<ErrorCode, string>> = {
-  INVALID_INPUT: 'Correct what is named and send the request again.',
+  INVALID_INPUT: 'Correct the invalid value and retry.',
   INPUT_TOO_DEEP: '',
   UNAUTHENTICATED: '',
   FORBIDDEN: '',
@@ -100,7 +100,7 @@ const remedies: Readonly<Record<ErrorCode, string>> = {
   HOST_FINGERPRINT_MISMATCH: '',
   HOST_CREDENTIAL_REFUSED: '',
   HOST_REFUSED: '',
-  MEMBER_NOT_FOUND: 'List the members: "quorate cluster member list".',
+  MEMBER_NOT_FOUND: 'Run "quorate cluster member list" to see the members.',
   MEMBER_REMOVED: '',
   CERTIFICATE_ENDED: '',
   MEMBER_REMOVE_UNSAFE: '',
@@ -137,14 +137,14 @@ const remedies: Readonly<Record<ErrorCode, string>> = {
   POOL_UNUSABLE: '',
   IMAGE_INVALID: '',
   IN_USE: '',
-  DAEMON_UNREACHABLE: 'Is quorated running? Name another replica with --endpoint.',
+  DAEMON_UNREACHABLE: 'Check that quorated is running, or connect to another replica with --endpoint.',
   STARTING: '',
   STOPPING: '',
-  TIMEOUT: 'Repeat; if it stays so, look at "quorate cluster status".',
+  TIMEOUT: 'Retry the request. If the problem persists, run "quorate cluster status".',
   OUTCOME_UNKNOWN: '',
-  CANCELLED: 'It was cancelled. Repeat when you are ready.',
+  CANCELLED: 'The operation was canceled. Run it again if needed.',
   UNSUPPORTED: '',
-  INTERNAL: "This is a defect of Quorate. Report it with the request id and the daemon's log.",
+  INTERNAL: "This is a bug in Quorate. Report it with the request ID and the daemon's log.",
 };
 
 /** The row of a code, as far as a page knows it: an empty remedy is one that only a daemon tells. */

@@ -13,36 +13,36 @@ export type AddressFacts = {
 export const aboutAddresses = {
   VIRTUAL_ADDRESS_FAILING: ({ name, why }) => ({
     severity: 'warning',
-    title: `${name} cannot hold the address of the cluster as it should.`,
-    why: 'Clients of that address are left without an answer when no other replica can.',
+    title: `${name} cannot manage the virtual IP.`,
+    why: 'If no other replica can take over the virtual IP, clients that use it cannot reach the cluster.',
     evidence: why,
     remedy: `Compare virtual.address, virtual.interface and virtual.script in the configuration of ${name} with the output of "ip address" on that host. The replica retries automatically.`,
     subject: name,
   }),
   ADDRESS_MOVED: ({ name, from, to, others }) => ({
     severity: 'critical',
-    title: `${name} has another address than before, and does not find the others.`,
-    why: 'They look for it where it was. They may have moved as well: then nobody finds anybody, although all data are there. Do not recover from a lost quorum.',
-    evidence: `${name} was at ${from} and is at ${to}; it asks ${list(others)} at their old addresses, and in its own network`,
-    remedy: `Say where they are, as root on this host: "quorated address set ${others.map((other) => `${other}=ADDRESS`).join(' ')}". One host is enough: they tell each other. Their old addresses work as well, if the hosts can have them again.`,
+    title: `The IP address of ${name} has changed, and it cannot find the other replicas.`,
+    why: 'The other replicas still use its old address, and their addresses may have changed too. No data is lost, so do not start a quorum recovery.',
+    evidence: `${name} moved from ${from} to ${to}; it is searching for ${list(others)} at the old addresses and in its own subnet`,
+    remedy: `Run "quorated address set ${others.map((other) => `${other}=ADDRESS`).join(' ')}" as root on this host. The replicas share the new addresses, so one host is enough. Alternatively, give the hosts their old addresses again.`,
     subject: name,
   }),
   ADDRESS_MISSING: ({ name, formerUrl, isAlone }) => ({
     severity: isAlone ? 'info' : 'critical',
-    title: `${name} waits for an address.`,
+    title: `${name} is waiting for an IP address.`,
     why: isAlone
-      ? 'It serves its own host. No other one can join it.'
-      : 'Its data are there, and no other replica can reach it. It goes on by itself as soon as it has one.',
-    evidence: `${formerUrl === null ? 'it never had one that others can reach' : `it was at ${formerUrl}`}; etcd.peer_url is auto`,
-    remedy: 'Look at the network of its host: "ip address" lists what it has.',
+      ? 'The replica is reachable only from its own host, so no other replica can join.'
+      : 'The other replicas cannot reach this replica. Its data is intact, and it reconnects automatically when the host gets an address.',
+    evidence: `${formerUrl === null ? 'the replica has never had a routable address' : `the previous peer URL was ${formerUrl}`}; etcd.peer_url is auto`,
+    remedy: 'Check the network configuration of the host with "ip address".',
     subject: name,
   }),
   ADDRESS_REFUSED: ({ name, url, why }) => ({
     severity: 'warning',
-    title: `The cluster does not take the address of ${name}.`,
-    why: 'The other replicas go on looking for it where it was. It is tried again by itself.',
+    title: `The cluster rejected the new address of ${name}.`,
+    why: 'The other replicas still use its old address. The update is retried automatically.',
     evidence: `${url}: ${why}`,
-    remedy: 'If two hosts have the same address or the same etcd.peer_url, correct one of them. Otherwise wait.',
+    remedy: 'If two hosts have the same IP address or the same etcd.peer_url, change one of them. Otherwise, wait for the next retry.',
     subject: name,
   }),
 } satisfies { [Code in keyof AddressFacts]: (facts: AddressFacts[Code]) => Omit<Condition, 'code'> };

@@ -27,84 +27,84 @@ export type BackupFacts = {
 export const aboutBackups = {
   BACKUP_FAILING: ({ name, message, hint, failuresInRow, agoMs }) => ({
     severity: 'warning',
-    title: `Backups on ${name} fail.`,
-    why: 'What changes from now on is in no backup, until one succeeds. It is tried again by itself, ever more seldom.',
-    evidence: `${message}; ${timesFailed(failuresInRow)}, last ${ago(agoMs)}`,
-    remedy: `${hint ?? 'Run "quorate backup status" to see the cause and its fix.'} Afterwards, run "quorate backup create --replica ${name}" to test the fix.`,
+    title: `Cluster backups are failing on ${name}.`,
+    why: 'New changes are not backed up until a backup succeeds. Quorate retries automatically, with increasing delays.',
+    evidence: `${message}; ${timesFailed(failuresInRow)}, most recently ${ago(agoMs)}`,
+    remedy: `${hint ?? 'Run "quorate backup status" to see the cause and its fix.'} Afterward, run "quorate backup create --replica ${name}" to test the fix.`,
     subject: name,
   }),
   BACKUP_STALE: ({ ageMs, targetAgeMs }) => ({
     severity: 'warning',
-    title: ageMs === null ? 'There is no verified backup.' : 'The newest verified backup is older than it should be.',
-    why: 'After the loss of the cluster everything since then would be lost.',
-    evidence: `${ageMs === null ? 'none was verified' : `the newest is ${formatDuration(roughly(ageMs))} old`}; one should be at most ${formatDuration(targetAgeMs)} old`,
+    title: ageMs === null ? 'There is no verified cluster backup.' : 'The latest verified cluster backup is too old.',
+    why: 'If all replicas fail, any change that is not in a verified backup may be lost.',
+    evidence: `${ageMs === null ? 'no backup has been verified' : `the latest verified backup is ${formatDuration(roughly(ageMs))} old`}; the target age is ${formatDuration(targetAgeMs)}`,
     remedy:
-      'See "quorate backup status": whether they are taken, whether their verification fails; and "quorate backup policy show": whether the interval is shorter than the target age.',
+      'Run "quorate backup status" to check that backups are created and pass verification. Run "quorate backup policy show" to check that the interval is shorter than the target age.',
     subject: null,
   }),
   BACKUP_ON_ONE_DISK: ({ name, isAlone }) => ({
     severity: isAlone ? 'info' : 'warning',
-    title: `The newest backups lie only on the disk of ${name} that they protect.`,
-    why: 'When that disk is lost, the data and their backups are lost together.',
-    evidence: `no other replica, other disk or object store has had a verified copy for a while`,
+    title: `The latest cluster backups are stored only on the data disk of ${name}.`,
+    why: 'If that disk fails, both the data and its backups are lost.',
+    evidence: `no recent verified copy exists on another replica, on another disk or in an object store`,
     remedy: isAlone
-      ? 'Name an object store or a directory on another disk: page Backups, "Edit policy", or "quorate backup policy set --dir /mnt/backups"; or add a replica, which then keeps copies.'
-      : 'Have the others pull copies: "quorate backup policy set --copies yes". If they do already, "quorate backup status" says why none arrives.',
+      ? 'Configure an object store or a directory on another disk, with "Edit policy" on the Cluster backups page or with "quorate backup policy set --dir /mnt/backups". Alternatively, add a replica to store copies.'
+      : 'Enable copies on the other replicas with "quorate backup policy set --copies yes". If copies are already enabled, run "quorate backup status" to see why they fail.',
     subject: name,
   }),
   BACKUP_ON_GONE_HOSTS: ({ names }) => ({
     severity: 'warning',
-    title: 'The newest verified backups are on hosts that are gone.',
-    why: `${list(names)} ${names.length === 1 ? 'is a member' : 'are members'} no more: what lies on their disks helps nobody here.`,
-    evidence: `no replica of the cluster has a verified backup as new as theirs`,
-    remedy: 'Take one now: "quorate backup create". Once it is verified, theirs are forgotten.',
+    title: 'The latest verified cluster backups are stored only on removed replicas.',
+    why: `${list(names)} ${names.length === 1 ? 'is' : 'are'} no longer in the cluster, so the backups stored there are not available for a restore.`,
+    evidence: `no current replica has an equally recent verified backup`,
+    remedy: 'Run "quorate backup create". After the new backup is verified, the unavailable backups are removed from the list.',
     subject: null,
   }),
   BACKUP_RETENTION_HELD: ({ kept, wanted }) => ({
     severity: 'warning',
-    title: 'More backups are kept than the policy says, until you decide.',
-    why: 'The policy came back with the restored data, and keeps less than what was in force before. Going by it would delete backups that may be needed now.',
-    evidence: `in force before the restore: ${retentionWords(kept)}; the policy now: ${retentionWords(wanted)}`,
-    remedy: `Keep as many: "quorate backup policy set ${retentionFlags(kept)}". Or go back to fewer, which deletes the others: "quorate backup policy set ${retentionFlags(wanted)}".`,
+    title: 'Backup pruning is paused until you confirm the retention policy.',
+    why: 'A restore brought back an older policy that keeps fewer backups. Applying that policy would delete backups that you may still need.',
+    evidence: `retention before the restore: ${retentionWords(kept)}; restored retention: ${retentionWords(wanted)}`,
+    remedy: `To keep the previous retention, run "quorate backup policy set ${retentionFlags(kept)}". To accept the restored retention and delete the extra backups, run "quorate backup policy set ${retentionFlags(wanted)}".`,
     subject: null,
   }),
   RECOVERY_KIT_MISSING: () => ({
     severity: 'warning',
     title: 'There is no recovery kit.',
-    why: 'If every host is lost, no backup can be restored without the CA and the cluster key, and no backup holds them.',
-    evidence: 'none was ever made',
-    remedy: 'Make one and keep it apart from the backups: page Certificates, or "quorate recovery-kit create".',
+    why: 'If all hosts are lost, restoring a backup requires the CA and the cluster key. Backups do not contain these keys.',
+    evidence: 'no recovery kit has been created',
+    remedy: 'Create a recovery kit on the Certificates page or with "quorate recovery-kit create". Store it separately from the backups.',
     subject: null,
   }),
   RECOVERY_KIT_OUTDATED: ({ problem }) => ({
     severity: 'warning',
-    title: 'The newest recovery kit is too old.',
-    why: 'If every host is lost, it does not open the backups that are taken now.',
-    evidence: problem === 'older-ca' ? 'the CA of the cluster was replaced after it was made' : 'the cluster key was replaced after it was made',
-    remedy: 'Make another one and keep it apart from the backups: page Certificates, or "quorate recovery-kit create".',
+    title: 'The latest recovery kit is out of date.',
+    why: 'If all hosts are lost, the kit cannot be used to restore new backups.',
+    evidence: problem === 'older-ca' ? 'the cluster CA was rotated after the kit was created' : 'the cluster key was rotated after the kit was created',
+    remedy: 'Create a new recovery kit on the Certificates page or with "quorate recovery-kit create". Store it separately from the backups.',
     subject: null,
   }),
   BACKUP_OFF_SITE_FAILING: ({ name, place, message, hint, failuresInRow, agoMs }) => ({
     severity: 'warning',
-    title: `Copies of backups do not get from ${name} to ${place}.`,
-    why: 'Backups themselves go on. What is taken from now on lies on the hosts of the cluster alone, until this works again; it is tried again by itself.',
-    evidence: `${message}; ${timesFailed(failuresInRow)}, last ${ago(agoMs)}`,
+    title: `${name} cannot upload cluster backups to ${place}.`,
+    why: 'Backups are still created, but they are stored only on the replicas until uploads work again. Uploads are retried automatically.',
+    evidence: `${message}; ${timesFailed(failuresInRow)}, most recently ${ago(agoMs)}`,
     remedy: `${hint ?? 'Check the object store and the workers.backup.s3 settings.'} "quorate backup policy show" shows where each setting is defined.`,
     subject: name,
   }),
   BACKUP_PING_FAILING: ({ name, message, failuresInRow, agoMs }) => ({
     severity: 'warning',
-    title: `Nobody hears from ${name} that backups succeed.`,
-    why: 'Backups themselves go on. Whoever waits for a sign of life at ping_url will soon believe that they do not.',
-    evidence: `${message}; ${timesFailed(failuresInRow)}, last ${ago(agoMs)}`,
-    remedy: `See that ping_url is right ("quorate backup policy show" says where it is from), and that its host can be reached from ${name}. It is tried again by itself.`,
+    title: `${name} cannot send the backup success ping.`,
+    why: 'Backups are still created, but the monitoring service at ping_url may report them as missing.',
+    evidence: `${message}; ${timesFailed(failuresInRow)}, most recently ${ago(agoMs)}`,
+    remedy: `Check ping_url with "quorate backup policy show", and make sure that ${name} can reach that URL. The ping is retried automatically.`,
     subject: name,
   }),
   BACKUP_COPY_BEHIND: ({ place, lagMs, problem }) => ({
     severity: 'warning',
-    title: `The continuous copy in ${place} is behind.`,
-    why: 'If all replicas were lost now, more than the last seconds would be lost with them. It catches up by itself as soon as it can.',
-    evidence: `it lacks the last ${formatDuration(Math.round(lagMs / 1_000) * 1_000)}: ${problem ?? 'the changes get there more slowly than they are made'}`,
+    title: `Continuous backup to ${place} is lagging.`,
+    why: 'If all replicas fail now, the changes that have not been uploaded are lost. Continuous backup catches up automatically when it can.',
+    evidence: `the last ${formatDuration(Math.round(lagMs / 1_000) * 1_000)} of changes are not uploaded: ${problem ?? 'changes are written faster than they can be uploaded'}`,
     remedy:
       problem === null
         ? `Check the network bandwidth to ${place}. The upload is slower than the rate of changes.`
@@ -119,10 +119,10 @@ const FLAGS = { newest: 'retention', hourly: 'keep-hourly', daily: 'keep-daily',
 >;
 const TIERS = Object.keys(FLAGS) as (keyof Retention)[];
 
-/** "60 newest, 14 daily". */
+/** "60 latest, 14 daily". */
 const retentionWords = (retention: Retention): string =>
   TIERS.filter((tier) => tier === 'newest' || retention[tier] > 0)
-    .map((tier) => `${retention[tier]} ${tier}`)
+    .map((tier) => `${retention[tier]} ${tier === 'newest' ? 'latest' : tier}`)
     .join(', ');
 const retentionFlags = (retention: Retention): string => TIERS.map((tier) => `--${FLAGS[tier]} ${retention[tier]}`).join(' ');
 

@@ -4,6 +4,7 @@
  * A code without an entry does not compile, and neither does an entry whose facts are not declared. Deciding whether a condition holds
  * is `evaluate.ts`; a condition never decides anything itself.
  */
+import { formatBytes, formatTime } from '../text/format';
 import type { Maintenance } from '../cluster/member';
 import type { RestorePhase } from '../restore/operation';
 import { type AddressFacts, aboutAddresses } from './address-conditions';
@@ -87,57 +88,57 @@ const aboutQuorum = {
   NO_QUORUM: describeNoQuorum,
   NO_LEADER: ({ reachable, voters }) => ({
     severity: 'critical',
-    title: 'There is no leader: writes wait.',
-    why: 'An election is in progress or cannot be won. It usually takes one or two election time-outs.',
-    evidence: `${reachable} of ${voters} voters are up, none leads`,
-    remedy: 'Wait a few seconds. If it lasts, look at the network between the replicas and at their clocks and disks.',
+    title: 'The cluster has no leader, so writes are blocked.',
+    why: 'A leader election is in progress or is failing. An election usually takes one or two election timeouts.',
+    evidence: `${reachable} of ${voters} voters are up, but none is the leader`,
+    remedy: 'Wait a few seconds. If the problem persists, check the network between the replicas, and their clocks and disks.',
     subject: null,
   }),
   TOLERANCE_ZERO: ({ voters, reachable, down }) =>
     voters === 1
       ? {
           severity: 'info',
-          title: 'There is one replica: its loss is the loss of the service and its data.',
-          why: 'A cluster of one has no redundancy.',
+          title: 'The cluster has only one replica and is not highly available.',
+          why: 'If this replica fails, the cluster is unavailable. If its disk fails, the cluster data is lost.',
           evidence: '1 voter',
-          remedy: 'Add two replicas: "quorate cluster join-token create --max-uses 2", then "quorated join" on each.',
+          remedy: 'Add two replicas. Run "quorate cluster join-token create --max-uses 2", then run "quorated join" on each new host.',
           subject: null,
         }
       : {
           severity: 'warning',
-          title: 'The next failure stops all writes.',
-          why: 'Exactly as many voters are up as a majority needs.',
+          title: 'One more voter failure will cause a loss of quorum.',
+          why: 'Only the minimum number of voters is up. Without quorum, the cluster cannot accept writes.',
           evidence: `${reachable} of ${voters} voters are up${down.length > 0 ? `; down: ${list(down)}` : ''}`,
           remedy:
             down.length > 0
-              ? `Bring ${list(down)} back, or replace it.`
-              : 'Add a replica: "quorate cluster join-token create", then "quorated join" on a new host.',
+              ? `Restart or replace ${list(down)}.`
+              : 'Add a replica. Run "quorate cluster join-token create", then run "quorated join" on the new host.',
           subject: null,
         },
   EVEN_VOTERS: ({ voters, toleranceNominal }) => ({
     severity: 'info',
-    title: 'The number of voters is even.',
-    why: `${voters} voters survive no more failures than ${voters - 1}, and need one more vote for every write.`,
-    evidence: `${voters} voters, tolerance ${toleranceNominal}`,
-    remedy: 'Add one replica, or remove one.',
+    title: 'The cluster has an even number of voters.',
+    why: `${voters} voters tolerate no more failures than ${voters - 1}, but every write needs one more acknowledgment.`,
+    evidence: `${voters} voters, fault tolerance ${toleranceNominal}`,
+    remedy: 'Add or remove one replica.',
     subject: null,
   }),
   GENERATIONS_DIVERGED: ({ generation, other, otherGeneration }) => ({
     severity: 'critical',
-    title: 'Two clusters with the same identity run side by side.',
-    why: 'One was recovered or restored while the other still had a quorum. Each takes writes that the other never sees.',
-    evidence: `this cluster is of generation ${generation}, ${other} runs as generation ${otherGeneration}`,
+    title: 'Split brain: two clusters with the same identity are running.',
+    why: 'One cluster was recovered or restored while the other still had quorum. Both accept writes, so their data is diverging.',
+    evidence: `this cluster is at generation ${generation}, but ${other} is at generation ${otherGeneration}`,
     remedy:
-      'Choose which one is to stay. On each host of the other: "quorated join --invite qri_… --force" makes it a replica of the one that stays and sets its data aside; or stop quorated there.',
+      'Decide which cluster to keep. On each host of the other cluster, stop quorated or run "quorated join --invite qri_… --force". The join moves the old data to a backup directory.',
     subject: null,
   }),
   RECOVERED_ALONE: ({ name, at, fromGeneration }) => ({
     severity: 'warning',
-    title: `${name} goes on alone since the quorum was lost.`,
-    why: 'It is all that is left of the cluster: losing its disk now would lose everything.',
-    evidence: `recovered from generation ${fromGeneration} at ${at}; 1 voter`,
+    title: `${name} is the only replica after a quorum recovery.`,
+    why: 'The cluster has no redundancy. If the disk of this replica fails, the cluster data is lost.',
+    evidence: `recovered from generation ${fromGeneration} at ${formatTime(at)}; 1 voter`,
     remedy:
-      'Grow again now: "quorate cluster join-token create", then "quorated join --invite qri_… --force" on each new, wiped or old host. If the lost hosts turn out to be whole, it can be taken back until then: "quorate recover undo".',
+      'Add replicas now. Run "quorate cluster join-token create", then run "quorated join --invite qri_… --force" on each new or old host. Until you do, you can roll back the recovery with "quorate recover undo" if the failed hosts return with their data.',
     subject: name,
   }),
 } satisfies Partial<{ [Code in ConditionCode]: Entry<Code> }>;
@@ -148,74 +149,74 @@ const aboutMembers = {
       ? describeOwnEtcdDown(name)
       : {
           severity: 'warning',
-          title: told === null ? `${name} does not answer.` : `etcd on ${name} does not serve.`,
-          why: `${told === null ? 'It may be down, or the network in between' : 'Its quorated runs, and says why'}. ${isStandby ? 'It is a standby: the quorum does not need it' : 'Until it is back the cluster survives one failure less'}.`,
-          evidence: told?.reason ?? (lastContactAt === null ? 'never heard of since this replica started' : `last heard of at ${lastContactAt}`),
+          title: told === null ? `${name} is unreachable.` : `etcd on ${name} is unavailable.`,
+          why: `${told === null ? 'The replica or its network connection may be down' : 'quorated is running on that host and has reported the cause'}. ${isStandby ? 'The replica is a standby, so quorum is not affected' : 'Fault tolerance is reduced by one until the replica recovers'}.`,
+          evidence: told?.reason ?? (lastContactAt === null ? 'no contact since this replica started' : `last seen at ${formatTime(lastContactAt)}`),
           remedy:
             told?.remedy ??
-            `Look at the host of ${name}: is quorated running, is its replica port open? With its data whole it goes on by itself, after any absence; where they are damaged it asks to be let in again, and that is told here.`,
+            `Check that quorated is running on ${name} and that its replica port is open. If its data is intact, the replica reconnects automatically, even after a long outage. If its data is corrupt, it requests to rejoin, and a health check reports the request.`,
           subject: name,
         },
   REPLICAS_SLOW: describeSlowReplicas,
   MEMBER_IN_MAINTENANCE: ({ name, until, reason, by, isUp }) => ({
     severity: 'info',
-    title: `${name} is under maintenance${isUp ? '' : ', and down'}.`,
-    why: 'It does not lead and takes no jobs, and nobody is warned about it.',
-    evidence: `${reason === '' ? '' : `${reason}; `}by ${by}, until ${until}`,
-    remedy: `Nothing: that ends by itself. To end it now: "quorate cluster member resume ${name}".`,
+    title: `${name} is in maintenance mode${isUp ? '' : ' and is down'}.`,
+    why: 'The replica does not become the leader or run jobs, and warnings about it are suppressed.',
+    evidence: `${reason === '' ? '' : `${reason}; `}set by ${by} until ${formatTime(until)}`,
+    remedy: `Maintenance mode expires automatically. To end it now, run "quorate cluster member uncordon ${name}".`,
     subject: name,
   }),
   LEARNER_STALLED: ({ name, reason }) => ({
     severity: 'warning',
-    title: `${name} is joining and does not get on.`,
-    why: 'One replica joins at a time: others wait for it. It is removed when this lasts.',
+    title: `The join of ${name} has stalled.`,
+    why: 'Replicas join one at a time, so other joins are blocked. The learner is evicted if it still makes no progress.',
     evidence: reason,
-    remedy: `Look at the log of quorated on ${name}. The same "quorated join" command continues, or starts again once it was removed.`,
+    remedy: `Check the quorated log on ${name}. Run the same "quorated join" command to resume the join, or to start over after an eviction.`,
     subject: name,
   }),
   LEARNER_DANGLING: ({ id, name, peerUrl }) => ({
     severity: 'warning',
-    title: `Learner ${name || id} belongs to no join.`,
-    why: 'It has no vote and does no harm, but nobody else can join before it is gone or promoted.',
-    evidence: `member ${id}, ${peerUrl}, and no record of a join`,
-    remedy: `Remove it: "quorate cluster member remove ${id}". Otherwise it is removed by itself when it makes no progress.`,
+    title: `Learner ${name || id} is not part of any active join.`,
+    why: 'A dangling learner does not affect quorum, but it blocks other joins until it is removed or promoted.',
+    evidence: `member ${id} at ${peerUrl} has no join record`,
+    remedy: `Run "quorate cluster member remove ${id}". Otherwise, the learner is evicted automatically if it makes no progress.`,
     subject: name || id,
   }),
   JOIN_UNDONE: ({ name, reason, agoMs }) => ({
     severity: 'warning',
-    title: `The join of ${name} was undone.`,
-    why: 'The cluster is as it was before, and the use of the token was given back.',
+    title: `The join of ${name} was rolled back.`,
+    why: 'The cluster membership is unchanged, and the attempt does not count toward the usage limit of the join token.',
     evidence: `${reason || 'no reason was recorded'}; ${ago(agoMs)}`,
     remedy: `Run the same "quorated join" command on ${name} again. The command repeats every check and prints the fix for each one that fails.`,
     subject: name,
   }),
   MEMBER_CORRUPT: ({ name, revision, hash, majorityHash, majority }) => ({
     severity: 'critical',
-    title: `${name} holds other data than the majority; its etcd is stopped.`,
-    why: 'A value in its database file changed on disk. etcd would have served it without a word. The other replicas go on; one failure less is survived.',
-    evidence: `at revision ${revision} the hash of ${name} is ${hash}, that of ${list(majority)} is ${majorityHash}`,
-    remedy: `Check disk and memory of its host. Then "quorate cluster member rebuild ${name}", asked of another replica: it is removed, sets its data aside and joins again.`,
+    title: `The data on ${name} is corrupt, and its etcd was stopped.`,
+    why: 'The database of this replica differs from the majority, so etcd would have returned wrong values. The other replicas keep running, with fault tolerance reduced by one.',
+    evidence: `at revision ${revision}, the hash is ${hash} on ${name} but ${majorityHash} on ${list(majority)}`,
+    remedy: `Check the disk and memory of the host. Then run "quorate cluster member rebuild ${name}" on another replica. The command removes the member, moves its data to a backup directory and joins it again.`,
     subject: name,
   }),
   ETCD_RESTARTING: ({ name, restarts, reason, remedy }) => ({
     severity: 'critical',
-    title: `etcd on ${name} keeps stopping.`,
-    why: 'This replica counts as down while its etcd is.',
+    title: `etcd on ${name} is crashing repeatedly.`,
+    why: 'The replica is unavailable while its etcd is not running.',
     evidence: `${restarts === 1 ? '1 restart' : `${restarts} restarts`}; last reason: ${reason}`,
-    remedy: remedy ?? 'Read the last lines of its log: "journalctl -u quorated" on that host.',
+    remedy: remedy ?? 'Run "journalctl -u quorated" on that host and check the last lines of the etcd log.',
     subject: name,
   }),
   NODE_NOT_READY: ({ name, since }) => ({
     severity: 'warning',
-    title: `The node ${name} is not ready.`,
-    why: 'Nobody knows what its machines do, and none of them can be changed. Those with ha start elsewhere.',
-    evidence: `no heartbeat since ${since}`,
-    remedy: `See that the host runs and reaches port 8443 of the replicas. Off on purpose: "quorate node drain ${name}"; gone for good: "quorate node remove ${name}".`,
+    title: `Node ${name} is not ready.`,
+    why: 'The state of its VMs is unknown, and they cannot be managed. HA VMs are restarted on other nodes.',
+    evidence: `no heartbeat since ${formatTime(since)}`,
+    remedy: `Check that the node is running and can reach port 8443 on the replicas. If it was shut down on purpose, run "quorate node drain ${name}". If it is permanently gone, run "quorate node delete ${name}".`,
     subject: name,
   }),
   NODE_SHARED_USER: ({ name }) => ({
     severity: 'warning',
-    title: `VMs on the node ${name} run as the daemon's user.`,
+    title: `VMs on node ${name} run as the same user as the daemon.`,
     why: "A guest that exploits a flaw in QEMU or in the network switch could read the daemon's keys and use its admin socket.",
     evidence: 'the daemon is not root, or is not allowed to start processes as another user',
     remedy: 'Run the daemon as root, as the packages do, and restart the VMs. If you trust all guests, set "node.allow_shared_user: true" on that host.',
@@ -223,40 +224,42 @@ const aboutMembers = {
   }),
   FILES_LACKING: ({ name, files }) => ({
     severity: 'warning',
-    title: `${name} cannot get its copy of ${files.length === 1 ? 'a file' : `${files.length} files`}.`,
-    why: 'There are fewer copies than replicas, and no backup holds the bytes of files.',
+    title: `${name} cannot replicate ${files.length === 1 ? 'a file' : `${files.length} files`}.`,
+    why: 'The affected files have fewer copies than intended, and backups do not include file contents.',
     evidence: files
       .slice(0, 3)
       .map(({ file, why }) => `${file}: ${why}`)
       .join('; '),
-    remedy: 'See who has them: "quorate file list". Make room on that disk, start a replica that has them, or put them again. Remove no replica meanwhile.',
+    remedy:
+      'Run "quorate file list" to see which replicas store the files. Free up disk space, start a replica that has a copy, or upload the files again. Do not remove any replica until this is resolved.',
     subject: name,
   }),
   CA_KEY_MISSING: ({ name }) => ({
     severity: 'warning',
-    title: `${name} is a voter without the CA key.`,
-    why: 'It cannot admit joiners or renew its own certificates.',
-    evidence: 'the file is missing; a new voter fetches it from another one',
-    remedy: 'Nothing while other voters are up: it tries again by itself. If it lasts, look at the replica port (8443) of the other voters.',
+    title: `Voter ${name} does not have the CA key.`,
+    why: 'The replica cannot accept joins or renew its own certificates.',
+    evidence: 'the CA key file is missing; a new voter downloads it from another voter',
+    remedy:
+      'The replica retries the download automatically while other voters are up. If the problem persists, check that it can reach their replica port (8443).',
     subject: name,
   }),
   CLUSTER_KEY_MISSING: ({ name }) => ({
     severity: 'warning',
-    title: `${name} is a voter without the cluster key.`,
-    why: 'It can neither open nor seal the secrets that the cluster keeps: sign-in through it may fail, and it cannot pass the key on.',
-    evidence: 'the file cluster.key is missing, and no other voter has given it yet',
+    title: `Voter ${name} does not have the cluster key.`,
+    why: 'The replica cannot encrypt or decrypt stored secrets. Signing in through this replica may fail, and it cannot provide the key to other replicas.',
+    evidence: 'the file cluster.key is missing and has not been downloaded from another voter yet',
     remedy:
-      'Nothing while other voters are up: it tries again by itself. If it lasts, look at the replica port (8443) of the other voters, or copy cluster.key from the recovery kit to where its CA key lies and restart it.',
+      'The replica retries the download automatically while other voters are up. If the problem persists, check that it can reach their replica port (8443). Alternatively, copy cluster.key from the recovery kit to the directory of the CA key and restart the replica.',
     subject: name,
   }),
   UPGRADE_RUNNING: ({ to, now, stoppedWhy, sinceMs }) => ({
     severity: stoppedWhy !== null || sinceMs > ROTATION_SLOW_MS ? 'warning' : 'info',
-    title: stoppedWhy === null ? `Replicas go over to ${to}, one after the other.` : `The upgrade to ${to} has stopped.`,
-    why: 'Replicas of two versions work side by side; it is not meant to stay.',
-    evidence: `${stoppedWhy ?? now ?? 'it goes on'}; in this round for ${duration(sinceMs)}`,
+    title: stoppedWhy === null ? `A rolling upgrade to ${to} is in progress.` : `The upgrade to ${to} has stopped.`,
+    why: 'The replicas run different versions until the upgrade finishes.',
+    evidence: `${stoppedWhy ?? now ?? 'in progress'}; the current round has been running for ${duration(sinceMs)}`,
     remedy:
       stoppedWhy === null
-        ? 'Nothing: it goes on by itself. "quorate upgrade status" says whom it waits for.'
+        ? 'No action is needed. Run "quorate upgrade status" to see the progress.'
         : 'Run "quorate upgrade plan" to see which check fails and on which replica. After you fix the cause, run "quorate upgrade resume".',
     subject: null,
   }),
@@ -265,63 +268,64 @@ const aboutMembers = {
 const aboutThisReplica = {
   DATABASE_NEARLY_FULL: ({ name, sizeBytes, quotaBytes, fullInMs }) => ({
     severity: sizeBytes >= DATABASE_CRITICAL_PART * quotaBytes ? 'critical' : 'warning',
-    title: fullInMs === null ? `The database on ${name} is nearly full.` : `The database on ${name} is full in ${duration(fullInMs)}.`,
-    why: 'At its quota the cluster refuses every write.',
-    evidence: `${mebibytes(sizeBytes)} of ${mebibytes(quotaBytes)} (${Math.floor((100 * sizeBytes) / quotaBytes)} %)${fullInMs === null ? '' : `, growing: full in ${duration(fullInMs)} at this pace`}`,
+    title: fullInMs === null ? `The database on ${name} is nearly full.` : `The database on ${name} is expected to be full in ${duration(fullInMs)}.`,
+    why: 'When the database reaches its quota, the cluster rejects all writes.',
+    evidence: `${formatBytes(sizeBytes)} of ${formatBytes(quotaBytes)} used (${Math.floor((100 * sizeBytes) / quotaBytes)}%)${fullInMs === null ? '' : `; full in ${duration(fullInMs)} at the current growth rate`}`,
     remedy:
-      'Run "quorate cluster reclaim": it shows what fills the database and gives free space back. If that is not enough, delete what is not needed, or raise etcd.quota_backend_bytes on every replica and restart them one after the other.',
+      'Run "quorate cluster defrag" to see what uses the space and to reclaim unused space. If that is not enough, delete unneeded data, or raise etcd.quota_backend_bytes on every replica and restart the replicas one at a time.',
     subject: name,
   }),
   ALARM_NOSPACE: ({ message }) => ({
     severity: 'critical',
-    title: 'The database is full: only reads and deletes are accepted.',
-    why: 'A member reached its quota and raised the NOSPACE alarm, which holds for the whole cluster until it is disarmed.',
+    title: 'The database is full, so only reads and deletes are accepted.',
+    why: 'An etcd member reached its quota and raised the NOSPACE alarm. The alarm blocks writes on the whole cluster until it is disarmed.',
     evidence: message,
     remedy:
-      'Run "quorate cluster reclaim": it compacts, defragments every member and disarms the alarm. If too much is in use, there is some room afterwards: delete what it shows as largest, or raise etcd.quota_backend_bytes.',
+      'Run "quorate cluster defrag" to compact and defragment every member and disarm the alarm. If the database is still too large, the command temporarily adds some space. Then delete the largest data that it lists, or raise etcd.quota_backend_bytes.',
     subject: null,
   }),
   ALARM_CORRUPT: ({ message }) => ({
     severity: 'critical',
-    title: 'A member holds other data than the rest.',
-    why: 'etcd found it by comparing hashes and refuses every write, so that nothing is built on wrong data. Reads go on, and may show them.',
+    title: 'etcd detected data corruption on a member.',
+    why: 'The data hashes of the members differ, so etcd raised the CORRUPT alarm and rejects all writes. Reads still work, but may return corrupt data.',
     evidence: message,
-    remedy: 'Find the member that differs, remove it, set its data aside and join it again.',
+    remedy: 'Identify the corrupt member, remove it from the cluster, move its data directory to a backup location, and join it again.',
     subject: null,
   }),
   TLS_FILES_BROKEN: ({ name, reason }) => ({
     severity: 'warning',
-    title: `The TLS files of ${name} cannot be used.`,
-    why: 'Its public listener goes on with the pair it had, or with a certificate of the cluster CA when it had none; that one may expire, or be unknown to browsers.',
+    title: `${name} cannot load its TLS certificate or key.`,
+    why: 'The public listener keeps using the previous certificate, or a certificate from the cluster CA if there was none. That certificate may expire, or browsers may not trust it.',
     evidence: reason,
-    remedy: 'Correct listeners.public.cert_file and key_file: they are taken up within a minute, without a restart.',
+    remedy: 'Fix the files set in listeners.public.cert_file and key_file. They are reloaded within a minute, without a restart.',
     subject: name,
   }),
   MODE_IGNORED: ({ name }) => ({
     severity: 'info',
-    title: `etcd.mode on ${name} has no effect.`,
-    why: 'A replica with data always resumes with it. Its configuration asks for a join, and it belongs to its own cluster.',
-    evidence: 'etcd.mode is join, and the data were not made by a join',
-    remedy: 'To join the other cluster run "quorated join" there: it sets these data aside. To stay, set etcd.mode: single.',
+    title: `The etcd.mode setting on ${name} is ignored.`,
+    why: 'The configuration requests a join, but the replica already has data from its own cluster. A replica always starts with its existing data.',
+    evidence: 'etcd.mode is "join", but the data directory was not created by a join',
+    remedy:
+      'To join the other cluster, run "quorated join" on that host. The command moves the existing data to a backup directory. To keep the current cluster, set etcd.mode to "single".',
     subject: name,
   }),
   SNAPSHOT_BROKEN_FOUND: ({ replica, name, check, detail, hasOther }) => ({
     severity: 'warning',
-    title: `The snapshot ${name} on ${replica} is broken.`,
+    title: `Cluster backup ${name} on ${replica} is corrupt.`,
     why: hasOther
-      ? 'It was restored on trial and does not hold what it should. Another replica has a copy that does.'
-      : 'It was restored on trial and does not hold what it should. No other copy of it is known to be good.',
+      ? 'This copy failed a test restore. Another replica has a verified copy.'
+      : 'This copy failed a test restore, and no other copy has been verified.',
     evidence: `the check "${check}" failed: ${detail}`,
     remedy:
-      `Check the disk of ${replica}, then delete this copy ("quorate backup delete ${name}"; the page Backups). ${hasOther ? '' : 'Take a new snapshot: "quorate backup create".'}`.trim(),
+      `Check the disk of ${replica}, then delete this copy on the Cluster backups page or with "quorate backup delete ${name}". ${hasOther ? '' : 'Create a new backup with "quorate backup create".'}`.trim(),
     subject: replica,
   }),
   RECORD_UNREADABLE: ({ keys }) => ({
     severity: 'warning',
-    title: 'Stored records do not have the expected form.',
-    why: 'They are skipped. They were written by another version or by hand.',
+    title: 'Some stored records have an invalid format.',
+    why: 'Quorate ignores these records. They were written by a different version or edited manually.',
     evidence: list(keys),
-    remedy: 'Bring all replicas to the same version. If it stays, report it with the named keys.',
+    remedy: 'Upgrade all replicas to the same version. If the problem persists, report it as a bug and include the listed keys.',
     subject: null,
   }),
 } satisfies Partial<{ [Code in ConditionCode]: Entry<Code> }>;
@@ -329,18 +333,18 @@ const aboutThisReplica = {
 const aboutRestore = {
   RESTORE_RUNNING: ({ id, name, phase, coordinator, agoMs }) => {
     const isLeft = agoMs >= RESTORE_LEFT_MS;
-    const words = name === null ? 'A restore of the whole cluster is being taken back' : 'The whole cluster is being restored';
+    const words = name === null ? 'The rollback of a cluster restore' : 'A cluster restore';
     const isDecided = phase !== 'preparing' && phase !== 'prepared';
     return {
       severity: isLeft ? 'warning' : 'info',
-      title: isLeft ? `${words}, and that does not come to its end.` : `${words}.`,
+      title: isLeft ? `${words} is taking longer than expected.` : `${words} is in progress.`,
       why: isDecided
-        ? 'It is decided: every replica goes forward, also one that comes back later. What is written now on a replica that has not changed over yet is set aside.'
-        : 'Nothing has changed yet. What is written from now on is set aside with the present data when it is decided. No other restore can begin meanwhile.',
-      evidence: `${name ?? 'undo'}, ${id}, asked for at ${coordinator} ${ago(agoMs)}; this replica: ${phase}`,
+        ? 'The operation is committed, and every replica applies it, including replicas that come online later. Writes to a replica that has not switched yet end up only in its archived data.'
+        : 'No data has been replaced yet. When the operation is committed, the current data is archived, including any writes from now on. No other restore can start until this one finishes.',
+      evidence: `${name ?? 'undo'} (ID ${id}), requested on ${coordinator} ${ago(agoMs)}; phase on this replica: ${phase}`,
       remedy: isDecided
-        ? 'See "quorate restore status", or the page Backups: start the replicas that do not answer.'
-        : `See "quorate restore status", or the page Backups. It goes on by itself as soon as a majority of voters is up; to give it up: "quorate restore abort ${id}".`,
+        ? 'Check "quorate restore status" or the Cluster backups page, and start any replicas that are down.'
+        : `Check "quorate restore status" or the Cluster backups page. The operation continues automatically when a majority of voters is up. To abort it, run "quorate restore abort ${id}".`,
       subject: null,
     };
   },
@@ -362,5 +366,3 @@ const catalogue: { readonly [Code in ConditionCode]: Entry<Code> } = {
 
 /** The condition of this code with its words filled in. */
 export const buildCondition = <Code extends ConditionCode>(code: Code, facts: ConditionFacts[Code]): Condition => ({ code, ...catalogue[code](facts) });
-
-const mebibytes = (bytes: number): string => `${Math.round(bytes / 1_048_576)} MiB`;

@@ -1,4 +1,5 @@
 /** The words of the conditions about disks. Part of the catalogue. */
+import { formatBytes, pluralize } from '../text/format';
 import type { Condition } from './condition';
 import { type Disk, judgeDisk } from './disk';
 
@@ -15,7 +16,6 @@ export type DiskFacts = {
 /** So few are a finding of their own. */
 const FEW_FILES = 10_000;
 
-const mebibytes = (bytes: number): string => `${Math.round(bytes / 1_048_576)} MiB`;
 const hours = (ms: number): string => `${Math.max(1, Math.round(ms / 3_600_000))} h`;
 
 /** How many files one health check names. */
@@ -37,22 +37,22 @@ export const aboutDisks = {
   DISK_NEARLY_FULL: ({ name, disk }) => {
     const { use, path, freeBytes, totalBytes, freeFiles, fullInMs } = disk;
     const isFull = judgeDisk(disk) === 'full';
-    const soon = fullInMs === null ? '' : `; full in ${hours(fullInMs)} at this pace`;
+    const soon = fullInMs === null ? '' : `; full in ${hours(fullInMs)} at the current growth rate`;
     return {
       severity: isFull && use === 'data' ? 'critical' : 'warning',
-      title: `The disk of ${use === 'data' ? 'the data' : 'the backups'} on ${name} is ${isFull ? 'full' : 'nearly full'}.`,
-      why: use === 'data' ? 'etcd stops when it cannot write, and the cluster then survives one failure less.' : 'Backups fail when there is no room for them.',
-      evidence: `${path}: ${mebibytes(freeBytes)} of ${mebibytes(totalBytes)} free${freeFiles !== null && freeFiles < FEW_FILES ? `, room for ${freeFiles} more files` : ''}${soon}`,
-      remedy: `Make room on ${name}, or give the disk more of it. ${use === 'data' ? 'Its etcd starts again by itself.' : 'To keep fewer backups, run "quorate backup policy set --retention N". If workers.backup.retention is set in the configuration file, change it there.'}`,
+      title: `The ${use === 'data' ? 'data' : 'backup'} disk on ${name} is ${isFull ? 'full' : 'nearly full'}.`,
+      why: use === 'data' ? 'etcd stops when it cannot write to disk, which reduces fault tolerance by one.' : 'Backups fail when the disk is full.',
+      evidence: `${path}: ${formatBytes(freeBytes)} of ${formatBytes(totalBytes)} free${freeFiles !== null && freeFiles < FEW_FILES ? `, ${pluralize(freeFiles, 'inode')} free` : ''}${soon}`,
+      remedy: `Free up disk space on ${name}, or enlarge the disk. ${use === 'data' ? 'etcd restarts automatically.' : 'To keep fewer backups, run "quorate backup policy set --retention N". If workers.backup.retention is set in the configuration file, change it there.'}`,
       subject: name,
     };
   },
   DISK_READ_ONLY: ({ name, disk: { use, path } }) => ({
     severity: use === 'data' ? 'critical' : 'warning',
-    title: `The disk of ${use === 'data' ? 'the data' : 'the backups'} on ${name} is read-only.`,
-    why: use === 'data' ? 'Nothing can be written there: its etcd stops, and the cluster survives one failure less.' : 'No backup can be written there.',
-    evidence: `${path} lies on a file system that takes no writes`,
-    remedy: `See why on ${name} ("dmesg": often the disk fails), and mount it writable again. This replica goes on by itself then.`,
+    title: `The ${use === 'data' ? 'data' : 'backup'} disk on ${name} is read-only.`,
+    why: use === 'data' ? 'etcd stops when it cannot write to disk, which reduces fault tolerance by one.' : 'Backups cannot be written to this disk.',
+    evidence: `${path} is on a read-only file system`,
+    remedy: `Run "dmesg" on ${name} to check for disk errors, then remount the file system read-write. The replica recovers automatically.`,
     subject: name,
   }),
 } satisfies { [Code in keyof DiskFacts]: (facts: DiskFacts[Code]) => Omit<Condition, 'code'> };

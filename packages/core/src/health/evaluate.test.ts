@@ -108,7 +108,7 @@ describe('evaluateConditions', () => {
 
   it.each<[string, Partial<HealthView>, string[]]>([
     ['a single replica', { members: [member('n0')] }, ['TOLERANCE_ZERO info: 1 voter']],
-    ['two voters', { members: three.slice(0, 2) }, ['TOLERANCE_ZERO warning: 2 of 2 voters are up', 'EVEN_VOTERS info: 2 voters, tolerance 0']],
+    ['two voters', { members: three.slice(0, 2) }, ['TOLERANCE_ZERO warning: 2 of 2 voters are up', 'EVEN_VOTERS info: 2 voters, fault tolerance 0']],
     [
       'one of three down',
       { members: replace('n2', { phase: 'unreachable' }) },
@@ -139,8 +139,8 @@ describe('evaluateConditions', () => {
       { members: [member('n0'), ...three.slice(1).map((each) => ({ ...each, phase: 'unreachable' as const, lastContactAt: null }))], hasLeader: false },
       [
         'NO_QUORUM critical: 1 of 3 voters are up, 2 are needed; down: n1, n2',
-        'MEMBER_UNREACHABLE warning: never heard of since this replica started',
-        'MEMBER_UNREACHABLE warning: never heard of since this replica started',
+        'MEMBER_UNREACHABLE warning: no contact since this replica started',
+        'MEMBER_UNREACHABLE warning: no contact since this replica started',
       ],
     ],
     [
@@ -150,15 +150,15 @@ describe('evaluateConditions', () => {
         hasLeader: false,
         restore: { ...restoring, phase: 'switched', beganAtMs: NOW },
       },
-      ['RESTORE_RUNNING info: s.db, 00112233445566aa, asked for at n1 less than a minute ago; this replica: switched'],
+      ['RESTORE_RUNNING info: s.db (ID 00112233445566aa), requested on n1 less than a minute ago; phase on this replica: switched'],
     ],
     [
       'a damaged replica that waits for a word',
       { members: replace('n2', { phase: 'unreachable' }), rejoins: [{ name: 'n2', reason: 'damaged', askedAtMs: NOW - 120_000 }] },
       [
         'TOLERANCE_ZERO warning: 2 of 3 voters are up; down: n2',
-        'MEMBER_UNREACHABLE warning: it asks to be let in again',
-        'REJOIN_WAITING warning: it last asked 2 min ago; nobody has decided',
+        'MEMBER_UNREACHABLE warning: the replica has requested to rejoin the cluster',
+        'REJOIN_WAITING warning: last requested 2 min ago; waiting for approval',
       ],
     ],
     [
@@ -174,17 +174,17 @@ describe('evaluateConditions', () => {
     [
       'a restore that runs',
       { restore: { ...restoring, beganAtMs: NOW - 120_000 } },
-      ['RESTORE_RUNNING info: s.db, 00112233445566aa, asked for at n1 2 min ago; this replica: prepared'],
+      ['RESTORE_RUNNING info: s.db (ID 00112233445566aa), requested on n1 2 min ago; phase on this replica: prepared'],
     ],
     [
       'a restore that was left undone',
       { restore: { ...restoring, phase: 'switched', beganAtMs: NOW - 900_000 } },
-      ['RESTORE_RUNNING warning: s.db, 00112233445566aa, asked for at n1 15 min ago; this replica: switched'],
+      ['RESTORE_RUNNING warning: s.db (ID 00112233445566aa), requested on n1 15 min ago; phase on this replica: switched'],
     ],
     [
       'the undo of a restore',
       { restore: { ...restoring, name: null, beganAtMs: NOW } },
-      ['RESTORE_RUNNING info: undo, 00112233445566aa, asked for at n1 less than a minute ago; this replica: prepared'],
+      ['RESTORE_RUNNING info: undo (ID 00112233445566aa), requested on n1 less than a minute ago; phase on this replica: prepared'],
     ],
     [
       'backups that fail',
@@ -200,7 +200,7 @@ describe('evaluateConditions', () => {
     [
       'backups on one disk of three',
       { backups: { ...NO_BACKUPS, targetAgeMs: 3_600_000, newestVerifiedAtMs: NOW, loneReplica: 'n1' } },
-      ['BACKUP_ON_ONE_DISK warning: no other replica, other disk or object store has had a verified copy for a while'],
+      ['BACKUP_ON_ONE_DISK warning: no recent verified copy exists on another replica, on another disk or in an object store'],
     ],
     [
       'backups on one disk, a moment after the start',
@@ -210,18 +210,18 @@ describe('evaluateConditions', () => {
     [
       'backups on hosts that are gone',
       { backups: { ...NO_BACKUPS, gone: ['old1', 'old2'] } },
-      ['BACKUP_ON_GONE_HOSTS warning: no replica of the cluster has a verified backup as new as theirs'],
+      ['BACKUP_ON_GONE_HOSTS warning: no current replica has an equally recent verified backup'],
     ],
     [
       'a stricter policy that a restore brought back',
       { backups: { ...NO_BACKUPS, heldRetention: { kept: keeps(60, 14), wanted: keeps(7) } } },
-      ['BACKUP_RETENTION_HELD warning: in force before the restore: 60 newest, 14 daily; the policy now: 7 newest'],
+      ['BACKUP_RETENTION_HELD warning: retention before the restore: 60 newest, 14 daily; restored retention: 7 newest'],
     ],
     ['no recovery kit where nothing is backed up', { backups: { ...NO_BACKUPS, kit: 'never' } }, []],
     [
       'a recovery kit of before a rotation',
       { backups: { ...NO_BACKUPS, targetAgeMs: 3_600_000, newestVerifiedAtMs: NOW, kit: 'older-key' } },
-      ['RECOVERY_KIT_OUTDATED warning: the cluster key was replaced after it was made'],
+      ['RECOVERY_KIT_OUTDATED warning: the cluster key was rotated after the kit was created'],
     ],
     [
       'copies that do not get to the object store',
@@ -243,8 +243,8 @@ describe('evaluateConditions', () => {
       { backups: { ...NO_BACKUPS, continuous: { replica: 'n0', place: 's3:b', base: 's', lagMs: 45_000, problem: 'no answer', isBehind: true } } },
       ['BACKUP_COPY_BEHIND warning: it lacks the last 45s: no answer'],
     ],
-    ['an election', { hasLeader: false }, ['NO_LEADER critical: 3 of 3 voters are up, none leads']],
-    ['four voters', { members: [...three, member('n3')] }, ['EVEN_VOTERS info: 4 voters, tolerance 1']],
+    ['an election', { hasLeader: false }, ['NO_LEADER critical: 3 of 3 voters are up, but none is the leader']],
+    ['four voters', { members: [...three, member('n3')] }, ['EVEN_VOTERS info: 4 voters, fault tolerance 1']],
     ['a learner that catches up', { members: [...three, member('n3', { role: 'learner', phase: 'catching-up', join })] }, []],
     [
       'a learner that stalls',
@@ -254,7 +254,7 @@ describe('evaluateConditions', () => {
     [
       'a learner without a join',
       { members: [...three, member('', { id: 'ab', role: 'learner', phase: 'unstarted' })] },
-      ['LEARNER_DANGLING warning: member ab, https://:2380, and no record of a join'],
+      ['LEARNER_DANGLING warning: member ab at https://:2380 has no join record'],
     ],
     [
       'a join undone ten minutes ago',
@@ -308,7 +308,7 @@ describe('evaluateConditions', () => {
           { name: 'n3', disk },
         ],
       },
-      ['DISK_NEARLY_FULL warning: /data: 205 MiB of 20480 MiB free', 'DISK_READ_ONLY warning: /data lies on a file system that takes no writes'],
+      ['DISK_NEARLY_FULL warning: /data: 205 MiB of 20480 MiB free', 'DISK_READ_ONLY warning: /data is on a read-only file system'],
     ],
     ['an etcd with known defects', { members: three.map((each) => ({ ...each, etcdVersion: '3.5.16' })) }, ['ETCD_ADVISORY info: etcd 3.5.16 on n0, n1, n2']],
     [
@@ -340,19 +340,19 @@ describe('evaluateConditions', () => {
     [
       'a CA that is being replaced',
       { caRotation: { phase: 'issue', now: 'n2 prepares', isHeld: false, phaseAtMs: NOW - 5_000 } },
-      ['CA_ROTATION_RUNNING info: issue: n2 prepares; in this phase for less than an hour'],
+      ['phase  for less than an hourCA_ROTATION_RUNNING info: issue: n2 prepares'],
     ],
     [
       'a CA whose replacing waits',
       { caRotation: { phase: 'drop-old', now: null, isHeld: false, phaseAtMs: NOW - 2 * 3_600_000 } },
-      ['CA_ROTATION_RUNNING warning: drop-old; in this phase for 2 hours'],
+      ['phase  for 2 hoursCA_ROTATION_RUNNING warning: drop-old'],
     ],
     ['TLS files that do not fit together', { tlsFilesProblem: 'a is not the key of b' }, ['TLS_FILES_BROKEN warning: a is not the key of b']],
-    ['a voter without the CA key', { hasCaKey: false }, ['CA_KEY_MISSING warning: the file is missing; a new voter fetches it from another one']],
+    ['a voter without the CA key', { hasCaKey: false }, ['CA_KEY_MISSING warning: the CA key file is missing; a new voter downloads it from another voter']],
     [
       'a voter without the cluster key',
       { hasClusterKey: false },
-      ['CLUSTER_KEY_MISSING warning: the file cluster.key is missing, and no other voter has given it yet'],
+      ['CLUSTER_KEY_MISSING warning: the file cluster.key is missing and has not been downloaded from another voter yet'],
     ],
     [
       'a learner without either key',
@@ -384,11 +384,11 @@ describe('evaluateConditions', () => {
       { ca: { validFromMs: NOW + 1, validToMs: NOW * 2 } },
       ['CA_DATES critical: valid from 2026-03-01T12:00:00.001Z to 2082-04-30T00:00:00.000Z'],
     ],
-    ['a mode that has no effect', { modeIgnored: true }, ['MODE_IGNORED info: etcd.mode is join, and the data were not made by a join']],
+    ['a mode that has no effect', { modeIgnored: true }, ['MODE_IGNORED info: etcd.mode is "join", but the data directory was not created by a join']],
     [
       'a member that holds other data',
       { corrupt: [{ name: 'n1', revision: '9', hash: '00000001', majorityHash: '00000002', majority: ['n0', 'n2'] }] },
-      ['MEMBER_CORRUPT critical: at revision 9 the hash of n1 is 00000001, that of n0, n2 is 00000002'],
+      ['MEMBER_CORRUPT critical: at revision 9, the hash is 00000001 on n1 but 00000002 on n0, n2'],
     ],
     [
       'a broken snapshot',

@@ -183,7 +183,7 @@ const evaluateQuorum = (view: HealthView): Condition[] => {
 /** Its quorated runs, and waits for a word. */
 const asksBack = (rejoins: HealthView['rejoins'], name: string) =>
   rejoins.some((one) => one.name === name)
-    ? { reason: 'it asks to be let in again', remedy: `It waits for you: "quorate cluster rejoin approve ${name}".` }
+    ? { reason: 'the replica has requested to rejoin the cluster', remedy: `Approve the request with "quorate cluster rejoin approve ${name}".` }
     : null;
 
 const evaluateMembers = ({ members, troubles, rejoins }: HealthView): Condition[] =>

@@ -23,27 +23,28 @@ export type OutwardFacts = {
 type Entry<Code extends keyof OutwardFacts> = (facts: OutwardFacts[Code]) => Omit<Condition, 'code'>;
 
 const WHY = {
-  restored: 'Its data came out of a snapshot, and the cluster that this is from may still run',
-  cloned: 'Another cluster with its identity runs, and has for longer',
-  moved: 'Its data are on another machine than before, and the machine that they are from may still run',
+  restored: 'This cluster was restored from a backup, and the original cluster may still be running',
+  cloned: 'An older cluster with the same identity is running',
+  moved: 'The cluster data was moved or copied to a different host, and the original host may still be running',
 } as const satisfies Record<Reason, string>;
 
 export const aboutOutward: { readonly [Code in keyof OutwardFacts]: Entry<Code> } = {
   OUTWARD_HELD: ({ why, what, agoMs, schedules, jobs }) => ({
     severity: 'warning',
-    title: 'This cluster is held as a copy: it does nothing outwards.',
-    why: `${WHY[why]}: both would run the same jobs, send the same requests and delete each other's backups.`,
-    evidence: `${what}, ${ago(agoMs)}; waiting: ${counted(jobs, 'job')}, ${counted(schedules, 'schedule')}, signs of life, copies in the object store`,
+    title: 'This cluster may be a clone, so jobs, schedules, alerts and S3 uploads are suspended.',
+    why: `${WHY[why]}. If both were active, they would run the same jobs, send the same requests and delete each other's backups.`,
+    evidence: `${what}, ${ago(agoMs)}; suspended: ${counted(jobs, 'job')}, ${counted(schedules, 'schedule')}, monitoring pings and object store uploads`,
     remedy:
-      'If it takes the place of the other one: see that that one is off for good, then "quorate cluster take-over", or the button above each page. A copy to look at can stay as it is.',
+      'If this cluster replaces the original, make sure that the original is permanently shut down. Then run "quorate cluster take-over", or use the banner in the dashboard. If this cluster is only a test copy, no action is needed.',
     subject: null,
   }),
   BACKUP_PLACE_CONTESTED: ({ what, agoMs }) => ({
     severity: 'critical',
-    title: 'Another cluster with the identity of this one runs.',
-    why: 'It is a clone. Both run the same jobs and write their backups in one place; this cluster brings and deletes nothing there any more.',
-    evidence: `${what}; noticed ${ago(agoMs)}`,
-    remedy: 'Stop the clone, or join its hosts anew. Then "quorate cluster take-over" here: copies go on in a new folder, and the ones in the old one stay.',
+    title: 'A clone of this cluster is running.',
+    why: 'Both clusters run the same jobs and use the same backup location. This cluster has stopped uploading and deleting backups in that location.',
+    evidence: `${what}; detected ${ago(agoMs)}`,
+    remedy:
+      'Shut down the clone, or join its hosts to this cluster. Then run "quorate cluster take-over" on this cluster. Uploads resume in a new folder, and the backups in the old folder are kept.',
     subject: null,
   }),
 };

@@ -14,14 +14,14 @@ export type NoQuorumFacts = {
 };
 
 const OWN_ETCD_REMEDY =
-  'quorated restarts etcd automatically if it exits. If this lasts, run "journalctl -u quorated" on that host, and check its disk and CPU load.';
+  'quorated restarts etcd automatically if it exits. If the problem persists, run "journalctl -u quorated" on that host, and check its disk and CPU load.';
 
 export const describeNoQuorum = ({ voters, needed, reachable, down, isOwnEtcd }: NoQuorumFacts): Text => {
   const common = { severity: 'critical', subject: null } as const;
   if (isOwnEtcd)
     return {
       ...common,
-      title: 'Nothing can be written: etcd does not respond.',
+      title: 'The cluster cannot accept writes because etcd does not respond.',
       why: 'This replica is the only voter, so every write needs its etcd process.',
       evidence: `quorated is running on ${list(down)}, but its etcd does not respond`,
       remedy: OWN_ETCD_REMEDY,
@@ -29,18 +29,18 @@ export const describeNoQuorum = ({ voters, needed, reachable, down, isOwnEtcd }:
   if (reachable >= needed)
     return {
       ...common,
-      title: 'Nothing can be written: etcd has no leader.',
+      title: 'The cluster cannot accept writes because etcd has no leader.',
       why: 'Enough voters are running, but the etcd member of this replica has been without a leader for more than ten seconds.',
-      evidence: `${reachable} of ${voters} voters answer status requests`,
+      evidence: `${reachable} of ${voters} voters respond to status requests`,
       remedy:
         'Check that the replicas can reach each other on the etcd peer port (2380 by default). If the hosts are overloaded, reduce their load or raise etcd.election_timeout.',
     };
   return {
     ...common,
-    title: 'Nothing can be written: a majority of voters is down.',
-    why: 'Every write needs the consent of a majority, so that no replica can go its own way.',
-    evidence: `${reachable} of ${voters} voters are up, ${needed} are needed; down: ${list(down)}`,
-    remedy: `Start ${needed - reachable} of the replicas that are down. They rejoin by themselves with the data they have. Do not remove members and do not delete data directories.`,
+    title: 'Quorum is lost, so the cluster cannot accept writes.',
+    why: 'Every write must be acknowledged by a majority of voters, and too few voters are up.',
+    evidence: `${reachable} of ${voters} voters ${reachable === 1 ? 'is' : 'are'} up, but quorum requires ${needed}; down: ${list(down)}`,
+    remedy: `Start at least ${needed - reachable} of the replicas that are down. They reconnect automatically with their existing data. Do not remove members or delete data directories.`,
   };
 };
 
@@ -56,7 +56,7 @@ export const describeOwnEtcdDown = (name: string): Text => ({
 
 export const describeSlowReplicas = ({ names }: { readonly names: readonly string[] }): Text => ({
   severity: 'warning',
-  title: names.length === 1 ? `${list(names)} responds slowly.` : `Replicas respond slowly: ${list(names)}.`,
+  title: names.length === 1 ? `${list(names)} is responding slowly.` : `Several replicas are responding slowly: ${list(names)}.`,
   why: 'The cluster has quorum, but requests take longer than usual and some may time out.',
   evidence: 'status requests took longer than 0.9 s for at least three seconds',
   remedy: 'Check the CPU load, disk latency and network of these hosts. Do not restart or remove a replica because it is slow.',

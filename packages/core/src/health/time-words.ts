@@ -1,4 +1,5 @@
 /** The words of the conditions about clocks, and about certificates, whose dates are judged by them. Part of the catalogue. */
+import { formatTime, pluralize } from '../text/format';
 import type { Condition } from './condition';
 import { list } from './list';
 
@@ -28,31 +29,31 @@ export const aboutTime = {
     severity: 'warning',
     title: `The clock of ${name} is ${roughTime(offsetMs)} ${offsetMs > 0 ? 'ahead' : 'behind'}.`,
     why: isOutvoted
-      ? 'The cluster goes by the clocks of the majority, so schedules, sessions and tokens are not affected. But certificates are judged by the clock of each host: one that is far off is refused, and refuses the others.'
-      : 'Two clocks cannot outvote each other: schedules, sessions and tokens go by the other one, which may be the wrong one.',
+      ? 'Schedules, sessions and tokens use the time of the majority and are not affected. However, each host validates certificates with its own clock, so a large clock skew breaks TLS connections between replicas.'
+      : 'With only two clocks, Quorate cannot determine which one is correct. Schedules, sessions and tokens use the clock of the other replica, which may be the wrong one.',
     evidence: `compared with ${others.length === 1 ? 'the clock' : 'the clocks'} of ${list(others)}`,
-    remedy: `${isOutvoted ? '' : `See which is right: "date" on ${name} and on ${list(others)}. `}Set the clock ${isOutvoted ? `of ${name}` : 'that is wrong'} and keep it set: "timedatectl set-ntp true" on that host, or "chronyc makestep" where chrony runs. Nothing needs a restart.`,
+    remedy: `${isOutvoted ? '' : `Run "date" on ${name} and on ${list(others)} to find the wrong clock. `}Enable time synchronization on ${isOutvoted ? name : 'that host'} with "timedatectl set-ntp true", or run "chronyc makestep" if it uses chrony. No restart is needed.`,
     subject: name,
   }),
   CLOCK_BEHIND_DATA: ({ name, behindMs, latestAt }) => ({
     severity: 'warning',
-    title: `The clock of ${name} is ${roughTime(behindMs)} behind its own data.`,
-    why: 'Either the clock is behind now, or it was ahead when the data were written. Schedules, expiry and backup retention depend on this clock.',
-    evidence: `the newest event is dated ${latestAt}`,
+    title: `The clock of ${name} is ${roughTime(behindMs)} behind the latest timestamp in its data.`,
+    why: 'Either the clock is behind now, or it was ahead when the data was written. Schedules, expiration times and backup retention depend on this clock.',
+    evidence: `the latest event is dated ${formatTime(latestAt)}`,
     remedy: `Run "date -u" on ${name}. If the clock is wrong, run "timedatectl set-ntp true". If it is right, no action is needed.`,
     subject: name,
   }),
   CA_DATES: ({ untilValidMs, leftMs, notBefore, notAfter }) => {
     const isValid = untilValidMs <= 0 && leftMs > 0;
-    const title = leftMs <= 0 ? 'The CA of the cluster has expired.' : `The CA of the cluster is ${isValid ? 'about to expire' : 'not valid yet'}.`;
+    const title = leftMs <= 0 ? 'The cluster CA has expired.' : `The cluster CA is ${isValid ? 'about to expire' : 'not valid yet'}.`;
     return {
       severity: isValid && leftMs > 30 * DAY_MS ? 'warning' : 'critical',
       title,
       why: isValid
-        ? 'Every certificate of the cluster ends with it: then replicas refuse each other.'
-        : 'Replicas refuse each other and nobody can join, whatever their own certificates say. Connections that exist live on.',
-      evidence: `valid from ${notBefore} to ${notAfter}`,
-      remedy: `${isValid ? 'Replace it' : 'See that the clocks are right: "date -u" on each host. If they are, replace the CA'}: "quorate ca rotate start". It takes minutes, and nothing stops.`,
+        ? 'When the CA expires, all cluster certificates become invalid, and the replicas can no longer connect to each other.'
+        : 'Replicas cannot open new connections to each other, and no replica can join. Existing connections keep working.',
+      evidence: `valid from ${formatTime(notBefore)} to ${formatTime(notAfter)}`,
+      remedy: `${isValid ? 'Rotate' : 'Check the clock of each host with "date -u". If the clocks are correct, rotate'} the CA with "quorate ca rotate start". The rotation takes a few minutes and causes no downtime.`,
       subject: null,
     };
   },
@@ -60,12 +61,12 @@ export const aboutTime = {
     severity: leftMs < CERTIFICATE_CRITICAL_MS ? 'critical' : 'warning',
     title: leftMs <= 0 ? `A certificate of ${name} has expired.` : `A certificate of ${name} expires soon.`,
     why: isRenewed
-      ? 'Once it has expired the other replicas refuse new connections with it; those that exist live on.'
-      : 'Browsers and programs refuse to talk to the public listener of this replica once it has expired.',
-    evidence: `${file}, valid until ${notAfter}${leftMs > 0 ? ` (${Math.floor(leftMs / DAY_MS)} days)` : ''}`,
+      ? 'The other replicas reject new connections that use an expired certificate. Existing connections keep working.'
+      : 'Browsers and API clients cannot connect to the public listener of this replica while its certificate is expired.',
+    evidence: `${file} is valid until ${formatTime(notAfter)}${leftMs > 0 ? ` (${pluralize(Math.floor(leftMs / DAY_MS), 'day')} left)` : ''}`,
     remedy: isRenewed
-      ? 'It is renewed by itself, without a restart: every hour it is tried again, and whenever the clock of this host is set. If this stays, see whether this replica holds the CA key, and why its log says that certificates could not be renewed.'
-      : 'Put a new certificate and its key in place of listeners.public.cert_file and key_file: they are taken up within a minute, without a restart.',
+      ? 'Quorate retries the renewal every hour and whenever the system clock changes. No restart is needed. If the problem persists, check that this replica has the CA key, and search its log for certificate renewal errors.'
+      : 'Replace the files set in listeners.public.cert_file and key_file with a new certificate and key. They are reloaded within a minute, without a restart.',
     subject: name,
   }),
 } satisfies { [Code in keyof TimeFacts]: (facts: TimeFacts[Code]) => Omit<Condition, 'code'> };

@@ -20,8 +20,8 @@ export type VersionFacts = {
 export const aboutVersions: { readonly [Code in keyof VersionFacts]: (facts: VersionFacts[Code]) => Omit<Condition, 'code'> } = {
   ETCD_UNFIT: ({ name, version, why, fix }) => ({
     severity: 'warning',
-    title: `etcd ${version} is installed on ${name}, and would not start there.`,
-    why: 'The etcd from before still runs. Once it ends, this replica waits until one is installed that can serve its data.',
+    title: `etcd ${version} is installed on ${name}, but is incompatible with the existing data.`,
+    why: 'The previous etcd version is still running. After that process exits, the replica stays down until a compatible version is installed.',
     evidence: why,
     remedy: fix,
     subject: name,
@@ -30,24 +30,28 @@ export const aboutVersions: { readonly [Code in keyof VersionFacts]: (facts: Ver
     names.length === 0
       ? {
           severity: 'info',
-          title: 'An earlier etcd left records of members that are out of date.',
-          why: 'etcd 3.6 and newer go by them, and would not start. They are corrected by themselves.',
-          evidence: `in the database of ${list(stale)}`,
-          remedy: 'Wait until this is gone, a minute at most, before any upgrade to 3.6. If it stays, look whether a majority of the voters is up.',
+          title: 'An older etcd version left outdated membership records.',
+          why: 'etcd 3.6 and newer would fail to start with these records. The records are corrected automatically.',
+          evidence: `outdated records found in the database of ${list(stale)}`,
+          remedy:
+            'Do not upgrade to etcd 3.6 until this health check clears, which takes at most a minute. If it does not clear, check that a majority of voters is up.',
           subject: null,
         }
       : {
           severity: 'info',
-          title: 'This etcd version has known defects in membership.',
-          why: `Before ${soundEtcd.version} etcd does not record who was promoted, and may not forget who was removed: 3.6 and newer go by these records, and would not start.`,
+          title: 'This etcd version has known membership bugs.',
+          why: `Before ${soundEtcd.version}, etcd does not record promotions in its database and may keep removed members. etcd 3.6 and newer fail to start with such records.`,
           evidence: `etcd ${list(versions)} on ${list(names)}`,
-          remedy: `Upgrade etcd to ${soundEtcd.version} or a newer 3.5 on each replica, one after the other. The records are corrected then; once this is gone, 3.6 can follow.`,
+          remedy: `Upgrade etcd to ${soundEtcd.version} or a newer 3.5 release, one replica at a time. The new version corrects the records. After this health check clears, you can upgrade to 3.6.`,
           subject: null,
         },
   VERSION_SKEW: ({ what, versions, downgradeTo, defects }) => ({
     severity: 'info',
-    title: `Replicas run different versions of ${what}.`,
-    why: downgradeTo === null ? 'That is how an upgrade goes; it is not meant to stay.' : `The cluster is on its way back to ${what} ${downgradeTo}.`,
+    title: `The replicas run different versions of ${what}.`,
+    why:
+      downgradeTo === null
+        ? 'Mixed versions are expected during an upgrade, but should be temporary.'
+        : `The cluster is being downgraded to ${what} ${downgradeTo}.`,
     evidence: `${what} ${list(versions)}`,
     remedy: remedyOfSkew({ versions, downgradeTo, defects }),
     subject: null,
@@ -56,7 +60,7 @@ export const aboutVersions: { readonly [Code in keyof VersionFacts]: (facts: Ver
 
 /** Where to: the newest, unless the cluster goes the other way, or some have to take a step before. */
 const remedyOfSkew = ({ versions, downgradeTo, defects }: Omit<VersionFacts['VERSION_SKEW'], 'what'>): string => {
-  if (downgradeTo !== null) return `Bring all replicas to ${versions.findLast((version) => version.startsWith(`${downgradeTo}.`)) ?? downgradeTo}.`;
-  if (defects.length === 0) return `Bring all replicas to ${versions.at(-1)}.`;
-  return `Bring those of ${list(defects)} to ${soundEtcd.version} or a newer 3.5 first, then all to ${versions.at(-1)}.`;
+  if (downgradeTo !== null) return `Downgrade all replicas to ${versions.findLast((version) => version.startsWith(`${downgradeTo}.`)) ?? downgradeTo}.`;
+  if (defects.length === 0) return `Upgrade all replicas to ${versions.at(-1)}.`;
+  return `First upgrade the replicas that run ${list(defects)} to ${soundEtcd.version} or a newer 3.5 release. Then upgrade all replicas to ${versions.at(-1)}.`;
 };

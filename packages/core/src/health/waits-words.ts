@@ -20,14 +20,14 @@ const ROTATION_HELD_MS = 7 * 86_400_000;
 export const aboutWaits = {
   REJOIN_WAITING: ({ name, reason, agoMs }) => ({
     severity: 'warning',
-    title: `${name} asks to be let in again.`,
+    title: `${name} is requesting to rejoin the cluster.`,
     why: {
-      removed: 'Its member was removed while it was away, or by mistake.',
-      fenced: 'The cluster went on without it, as a later generation.',
-      damaged: 'Its data cannot be used any more: it goes on only as a new member, which copies them from the others.',
+      removed: 'Its etcd member was removed while the replica was offline, or by mistake.',
+      fenced: 'The cluster was recovered or restored without this replica.',
+      damaged: 'The data of this replica is corrupt. The replica must rejoin as a new member and copy the data from the leader.',
     }[reason],
-    evidence: `it last asked ${ago(agoMs)}; nobody has decided`,
-    remedy: `If it belongs here: "quorate cluster rejoin approve ${name}"; it joins as a learner, with its old data set aside. If not: "quorate cluster rejoin refuse ${name}".`,
+    evidence: `last requested ${ago(agoMs)}; waiting for approval`,
+    remedy: `To approve the request, run "quorate cluster rejoin approve ${name}". The replica moves its old data to a backup directory and joins as a learner. To deny the request, run "quorate cluster rejoin deny ${name}".`,
     subject: name,
   }),
   WORK_FOR_NOBODY: ({ replica, kind, schedules, waitingJobs }) => ({
@@ -35,36 +35,36 @@ export const aboutWaits = {
     evidence: describeBoundWork({ schedules, waitingJobs }),
     ...(kind === undefined
       ? {
-          title: `Nobody can do what only ${replica} may do.`,
-          why: 'Schedules and jobs may name the one replica that runs them, and no member has this name.',
-          remedy: `Name another replica ("quorate schedule set NAME --replica …"), cancel the jobs ("quorate job list --phase queued"), or let a host join as ${replica}.`,
+          title: `Jobs or schedules are pinned to ${replica}, which is not in the cluster.`,
+          why: 'A job or schedule that is pinned to a replica cannot run on any other replica.',
+          remedy: `Assign the schedules to another replica with "quorate schedule set NAME --replica …", and cancel the jobs (see "quorate job list --phase queued"). Alternatively, add a replica named ${replica}.`,
           subject: replica,
         }
       : {
-          title: `No worker takes ${kind}.`,
-          why: 'Quorate does not run this kind itself: jobs of it wait until a worker from outside asks for them.',
-          remedy: `Start the program that runs ${kind}; or cancel the jobs ("quorate job list --phase queued --kind ${kind}").`,
+          title: `No worker is available for ${kind} jobs.`,
+          why: 'Jobs of this kind are run by external workers. They stay queued until a worker claims them.',
+          remedy: `Start a worker for ${kind} jobs, or cancel the jobs (see "quorate job list --phase queued --kind ${kind}").`,
           subject: kind,
         }),
   }),
   ALERTS_FAILING: ({ channel, failure }) => ({
     severity: 'warning',
-    title: `Alerts do not reach ${channel}.`,
-    why: 'Whoever relies on that channel hears nothing. What stands is sent again and again until it arrives.',
+    title: `Alerts cannot be delivered to channel ${channel}.`,
+    why: 'The recipients of this channel are not being notified. Delivery of firing alerts is retried until it succeeds.',
     evidence: failure,
     remedy: `Fix the receiver, or change the channel with "quorate alert channel set ${channel}". Then test the channel: "quorate alert channel test ${channel}".`,
     subject: channel,
   }),
   CA_ROTATION_RUNNING: ({ phase, now, isHeld, sinceMs }) => ({
     severity: sinceMs > (isHeld ? ROTATION_HELD_MS : ROTATION_SLOW_MS) ? 'warning' : 'info',
-    title: isHeld ? 'The CA of the cluster is being replaced, and is held where all trust both.' : 'The CA of the cluster is being replaced.',
+    title: isHeld ? 'The CA rotation is paused while the replicas trust both CAs.' : 'A CA rotation is in progress.',
     why: isHeld
-      ? 'Clients take the new CA meanwhile. Nobody can join until it is done, and it does not go on by itself.'
-      : 'Replicas restart one after the other, and nobody can join until it is done. It goes on by itself, also after replicas were away.',
-    evidence: `${phase}${now === null ? '' : `: ${now}`}; in this phase for ${duration(sinceMs)}`,
+      ? 'The pause gives you time to install the new CA on clients. The rotation must be resumed manually, and no replica can join until it finishes.'
+      : 'The replicas restart one at a time, and no replica can join until the rotation finishes. The rotation continues automatically after an outage.',
+    evidence: `phase ${phase} for ${duration(sinceMs)}${now === null ? '' : `: ${now}`}`,
     remedy: isHeld
-      ? 'Give clients both CAs ("quorate ca bundle"), then "quorate ca rotate resume".'
-      : 'See "quorate ca rotate status". If it waits for a replica, bring that one up; if it is gone for good, remove it: "quorate cluster member remove".',
+      ? 'Install both CAs on your clients (see "quorate ca bundle"), then run "quorate ca rotate resume".'
+      : 'Run "quorate ca rotate status". If the rotation is waiting for a replica, start that replica. If the replica is permanently gone, remove it with "quorate cluster member remove".',
     subject: null,
   }),
 } satisfies { [Code in keyof WaitsFacts]: (facts: WaitsFacts[Code]) => Omit<Condition, 'code'> };

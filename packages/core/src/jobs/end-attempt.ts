@@ -96,7 +96,10 @@ const withAttempt = (job: JobRecord, { attempt, end, nowMs }: Ending): JobRecord
 
 const errorOf = (end: AttemptEnd): Failure | null => {
   if (end.kind === 'worker-lost')
-    return { code: 'WORKER_LOST', message: `the lease of the worker ended while ${end.wasClusterAway ? 'the cluster was away' : 'it ran this job'}` };
+    return {
+      code: 'WORKER_LOST',
+      message: `the worker's lease expired while ${end.wasClusterAway ? 'the cluster was unavailable' : 'it was running this job'}`,
+    };
   if (end.kind !== 'failed' && end.kind !== 'cancelled') return null;
   const { code, message, hint } = end.error;
   return { code, message: message.slice(0, MESSAGE_LIMIT), ...(hint ? { hint: hint.slice(0, HINT_LIMIT) } : {}) };

@@ -71,7 +71,7 @@ export const requireCreateJob = (caller: JobCaller, job: { readonly kind: string
   const rule = builtInRule(kind);
   if (rule === null && isBuiltInKind(kind)) {
     const available = Object.keys(BUILT_IN_KINDS).filter((name) => builtInRule(name)?.command === undefined);
-    throw new AppError('INVALID_INPUT', { message: `there is no kind of job ${kind}`, hint: `Known kinds: ${available.join(', ')}.` });
+    throw new AppError('INVALID_INPUT', { message: `unknown job kind ${kind}`, hint: `Known kinds: ${available.join(', ')}.` });
   }
   requireChangeKind(caller, kind);
   if (rule?.command !== undefined)

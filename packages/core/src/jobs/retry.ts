@@ -5,10 +5,10 @@ import { DurationSchema } from '../config/duration';
 export const RETRY_DEFAULTS = { attempts: 25, firstMs: 1_000, factor: 2, capMs: 300_000, jitter: 0.2 } as const;
 
 export const RetryPolicySchema = z.object({
-  attempts: z.number().int().min(1).max(1_000).default(RETRY_DEFAULTS.attempts).describe('How often it is tried, the first time included.'),
-  first: DurationSchema.prefault('1s').describe('Pause before the second attempt.'),
-  factor: z.number().min(1).max(10).default(RETRY_DEFAULTS.factor).describe('What each pause is multiplied by for the next one.'),
-  cap: DurationSchema.prefault('5m').describe('Longest pause.'),
+  attempts: z.number().int().min(1).max(1_000).default(RETRY_DEFAULTS.attempts).describe('Maximum number of attempts, including the first.'),
+  first: DurationSchema.prefault('1s').describe('Delay before the first retry.'),
+  factor: z.number().min(1).max(10).default(RETRY_DEFAULTS.factor).describe('Factor by which the delay grows after each retry (exponential backoff).'),
+  cap: DurationSchema.prefault('5m').describe('Maximum delay between attempts.'),
 });
 export type RetryPolicy = z.output<typeof RetryPolicySchema>;
 

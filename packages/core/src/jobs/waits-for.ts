@@ -10,11 +10,11 @@ export const waitsFor = (
   isTaken: (kind: string) => boolean = () => true,
 ): string | null => {
   if (phase !== 'queued') return null;
-  if (!isBuiltInKind(kind)) return `a worker from outside that runs ${kind}${isTaken(kind) ? '' : ': there is none'}`;
+  if (!isBuiltInKind(kind)) return `an external worker for ${kind} jobs${isTaken(kind) ? '' : ' (none is connected)'}`;
   if (replica === null) return null;
   const member = members.find(({ name }) => name === replica);
-  if (member === undefined) return `${replica}, which is no member of this cluster`;
-  return isUp(member) ? null : `${replica}, which does not answer`;
+  if (member === undefined) return `${replica}, which is not a member of this cluster`;
+  return isUp(member) ? null : `${replica}, which is unreachable`;
 };
 
 /** Work that only the replica of this name may do; with a kind, that only workers from outside may do who take that, and none does. */

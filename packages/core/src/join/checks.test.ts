@@ -193,7 +193,7 @@ describe('firstFailure', () => {
 
 describe('evaluateVoters', () => {
   it('passes while every voter is in contact', () => {
-    expect(evaluateVoters({ voters: 3, down: [] })).toMatchObject({ verdict: 'pass', detail: 'all 3 voters are in contact' });
+    expect(evaluateVoters({ voters: 3, down: [] })).toMatchObject({ verdict: 'pass', detail: 'all 3 voters are reachable' });
   });
 
   it('fails with the names of those that are not, before anything is spent', () => {

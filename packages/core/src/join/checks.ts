@@ -29,10 +29,10 @@ export type TakenMember = { readonly id: string; readonly name: string; readonly
 
 export const evaluateClusterToken = ({ joiner, cluster }: { readonly joiner: string; readonly cluster: string }): JoinCheck => {
   const common = { id: 'cluster-token', side: 'cluster' } as const;
-  if (joiner === cluster) return passCheck({ ...common, detail: `both sides use "${cluster}"` });
+  if (joiner === cluster) return passCheck({ ...common, detail: `this host and the cluster both use "${cluster}"` });
   return failCheck({
     ...common,
-    detail: `this host has "${joiner}", the cluster "${cluster}"`,
+    detail: `this host uses "${joiner}", but the cluster uses "${cluster}"`,
     fix: `Set etcd.cluster_token: ${cluster} on this host.`,
     code: 'JOIN_CLUSTER_TOKEN_MISMATCH',
   });
@@ -41,11 +41,11 @@ export const evaluateClusterToken = ({ joiner, cluster }: { readonly joiner: str
 export const evaluateName = ({ name, members }: { readonly name: string; readonly members: readonly TakenMember[] }): JoinCheck => {
   const common = { id: 'name', side: 'cluster' } as const;
   const taken = members.find((member) => member.name.toLowerCase() === name.toLowerCase());
-  if (!taken) return passCheck({ ...common, detail: `no member is called ${name}` });
+  if (!taken) return passCheck({ ...common, detail: `the name ${name} is available` });
   return failCheck({
     ...common,
-    detail: `${taken.name} is the name of ${taken.role} ${taken.id}${taken.name === name ? '' : ': names that differ in capitals alone are one name'}`,
-    fix: `Choose another --name, or remove the old one: "quorate cluster member remove ${taken.id}".`,
+    detail: `the name ${taken.name} is already used by ${taken.role} ${taken.id}${taken.name === name ? '' : ' (names are case-insensitive)'}`,
+    fix: `Choose a different --name, or remove the old member with "quorate cluster member remove ${taken.id}".`,
     code: 'JOIN_NAME_TAKEN',
   });
 };
@@ -53,11 +53,11 @@ export const evaluateName = ({ name, members }: { readonly name: string; readonl
 export const evaluatePeerUrl = ({ peerUrl, members }: { readonly peerUrl: string; readonly members: readonly TakenMember[] }): JoinCheck => {
   const common = { id: 'peer-url', side: 'cluster' } as const;
   const taken = members.find((member) => member.peerUrls.some((url) => normalizeUrl(url) === normalizeUrl(peerUrl)));
-  if (!taken) return passCheck({ ...common, detail: `no member has ${peerUrl}` });
+  if (!taken) return passCheck({ ...common, detail: `no other member uses ${peerUrl}` });
   return failCheck({
     ...common,
-    detail: `${peerUrl} is the peer URL of ${taken.role} ${taken.name || taken.id}`,
-    fix: `Set another etcd.peer_url, or remove the old member: "quorate cluster member remove ${taken.id}".`,
+    detail: `${peerUrl} is already the peer URL of ${taken.role} ${taken.name || taken.id}`,
+    fix: `Set a different etcd.peer_url, or remove the old member with "quorate cluster member remove ${taken.id}".`,
     code: 'JOIN_PEER_URL_TAKEN',
   });
 };
@@ -65,12 +65,12 @@ export const evaluatePeerUrl = ({ peerUrl, members }: { readonly peerUrl: string
 /** etcd refuses to add a member, also a learner, unless every voter is connected: said before the token is spent. `down` holds names. */
 export const evaluateVoters = ({ voters, down }: { readonly voters: number; readonly down: readonly string[] }): JoinCheck => {
   const common = { id: 'voters', side: 'cluster' } as const;
-  if (down.length === 0) return passCheck({ ...common, detail: voters === 1 ? 'the one voter is in contact' : `all ${voters} voters are in contact` });
+  if (down.length === 0) return passCheck({ ...common, detail: voters === 1 ? 'the only voter is reachable' : `all ${voters} voters are reachable` });
   const names = down.join(' and ');
   return failCheck({
     ...common,
-    detail: `${names} of ${voters} voters ${down.length === 1 ? 'is' : 'are'} not in contact; etcd adds nobody until all are`,
-    fix: `Start ${names} again. If ${down.length === 1 ? 'it is' : 'they are'} gone for good, remove ${down.length === 1 ? 'it' : 'them'} first: "quorate cluster member remove ${down[0]}".`,
+    detail: `${names} ${down.length === 1 ? 'is' : 'are'} unreachable, and etcd adds a member only when all ${voters} voters are reachable`,
+    fix: `Start ${names}. If a replica is permanently gone, remove it first with "quorate cluster member remove ${down[0]}".`,
     code: 'CLUSTER_UNSETTLED',
   });
 };
@@ -82,23 +82,26 @@ export const evaluateVersions = ({ joiner, cluster }: { readonly joiner: Version
   const etcd = { joiner: parseVersion(joiner.etcd), cluster: parseVersion(cluster.etcd) };
   const quorate = { joiner: parseVersion(joiner.quorate), cluster: parseVersion(cluster.quorate) };
   if (!etcd.joiner || !etcd.cluster || etcd.joiner.major !== etcd.cluster.major || ![0, 1].includes(etcd.joiner.minor - etcd.cluster.minor))
-    return fail(`etcd ${joiner.etcd} cannot join a cluster of etcd ${cluster.etcd}`, `Install etcd ${minorOf(cluster.etcd)} on this host.`);
+    return fail(`etcd ${joiner.etcd} cannot join a cluster that runs etcd ${cluster.etcd}`, `Install etcd ${minorOf(cluster.etcd)} on this host.`);
   if (!quorate.joiner || !quorate.cluster || quorate.joiner.major !== quorate.cluster.major || quorate.joiner.minor !== quorate.cluster.minor)
-    return fail(`Quorate ${joiner.quorate} cannot join a cluster of Quorate ${cluster.quorate}`, `Install Quorate ${minorOf(cluster.quorate)} on this host.`);
-  const detail = `etcd ${joiner.etcd} with ${cluster.etcd}, Quorate ${joiner.quorate} with ${cluster.quorate}`;
+    return fail(
+      `Quorate ${joiner.quorate} cannot join a cluster that runs Quorate ${cluster.quorate}`,
+      `Install Quorate ${minorOf(cluster.quorate)} on this host.`,
+    );
+  const detail = `etcd ${joiner.etcd} (cluster: ${cluster.etcd}), Quorate ${joiner.quorate} (cluster: ${cluster.quorate})`;
   if (etcd.joiner.minor === etcd.cluster.minor) return passCheck({ ...common, detail });
-  return warnCheck({ ...common, detail, fix: `Upgrade etcd on the other replicas to ${minorOf(joiner.etcd)} soon: mixed versions are for upgrades.` });
+  return warnCheck({ ...common, detail, fix: `Upgrade etcd on the other replicas to ${minorOf(joiner.etcd)} soon. Mixed versions should be temporary.` });
 };
 
 export const evaluateTimers = ({ joiner, cluster }: { readonly joiner: Timers; readonly cluster: Timers }): JoinCheck => {
   const common = { id: 'timers', side: 'cluster' } as const;
   const show = ({ heartbeatMs, electionMs }: Timers): string => `${heartbeatMs}/${electionMs} ms`;
   if (joiner.heartbeatMs === cluster.heartbeatMs && joiner.electionMs === cluster.electionMs)
-    return passCheck({ ...common, detail: `heartbeat / election ${show(cluster)} on both sides` });
+    return passCheck({ ...common, detail: `the heartbeat interval and election timeout match the cluster (${show(cluster)})` });
   return failCheck({
     ...common,
-    detail: `heartbeat / election is ${show(joiner)} here and ${show(cluster)} in the cluster: the side with the shorter one would call elections`,
-    fix: 'Set etcd.timer_profile (or heartbeat_interval and election_timeout) to that of the cluster.',
+    detail: `the heartbeat interval and election timeout are ${show(joiner)} on this host but ${show(cluster)} in the cluster, which would cause unnecessary elections`,
+    fix: 'Set etcd.timer_profile (or heartbeat_interval and election_timeout) to the values that the cluster uses.',
     code: 'JOIN_CHECK_FAILED',
   });
 };
@@ -113,9 +116,9 @@ export const evaluateClock = (facts: {
   const common = { id: 'clock', side: facts.side } as const;
   const offsetMs = facts.joinerMs - facts.clusterMs;
   const sureMs = Math.max(0, Math.abs(offsetMs) - facts.roundTripMs / 2);
-  if (sureMs <= CLOCK_WARN_MS) return passCheck({ ...common, detail: `clocks agree within ${Math.max(1, Math.round(Math.abs(offsetMs)))} ms` });
+  if (sureMs <= CLOCK_WARN_MS) return passCheck({ ...common, detail: `the clocks differ by at most ${Math.max(1, Math.round(Math.abs(offsetMs)))} ms` });
   const detail = `the clock of this host is ${Math.round(Math.abs(offsetMs) / 100) / 10} s ${offsetMs > 0 ? 'ahead of' : 'behind'} the cluster's`;
-  const fix = 'Set the clock of this host and keep it set (chrony or systemd-timesyncd).';
+  const fix = 'Synchronize the clock of this host with chrony or systemd-timesyncd.';
   return sureMs > CLOCK_FAIL_MS ? failCheck({ ...common, detail, fix, code: 'JOIN_CLOCK_OFF' }) : warnCheck({ ...common, detail, fix });
 };
 
@@ -132,10 +135,10 @@ export const evaluateClockOfRequest = ({ sentMs, nowMs }: { readonly sentMs: num
 export const evaluateRoundTrip = ({ rttMs, timers }: { readonly rttMs: number; readonly timers: Timers }): JoinCheck => {
   const common = { id: 'round-trip', side: 'joiner' } as const;
   const limitMs = timers.electionMs / ELECTION_PER_ROUND_TRIP;
-  const detail = `${figure(rttMs)} to the cluster; heartbeat ${timers.heartbeatMs} ms, election ${timers.electionMs} ms`;
+  const detail = `the round-trip time to the cluster is ${figure(rttMs)} (heartbeat interval ${timers.heartbeatMs} ms, election timeout ${timers.electionMs} ms)`;
   if (rttMs <= timers.heartbeatMs * ROUND_TRIP_PER_HEARTBEAT) return passCheck({ ...common, detail });
-  if (rttMs <= limitMs) return warnCheck({ ...common, detail, fix: 'Use a slower etcd.timer_profile in the whole cluster, or a shorter line.' });
-  const fix = `At most ${figure(limitMs)} is safe with these timers: use slower ones in the whole cluster (etcd.heartbeat_interval, etcd.election_timeout), or a shorter line.`;
+  if (rttMs <= limitMs) return warnCheck({ ...common, detail, fix: 'Use a slower etcd.timer_profile on all replicas, or reduce the network latency.' });
+  const fix = `These timers allow a round-trip time of at most ${figure(limitMs)}. Increase etcd.heartbeat_interval and etcd.election_timeout on all replicas, or reduce the network latency.`;
   return failCheck({ ...common, detail, fix, code: 'JOIN_CHECK_FAILED' });
 };
 
@@ -153,9 +156,9 @@ export const evaluateFsync = ({
   readonly place?: string;
 }): JoinCheck => {
   const common = { id: 'fsync', side: 'joiner' } as const;
-  const detail = `writing to ${place} takes ${figure(p99Ms)} (p99); heartbeat ${timers.heartbeatMs} ms`;
+  const detail = `the p99 fsync latency of ${place} is ${figure(p99Ms)} (heartbeat interval ${timers.heartbeatMs} ms)`;
   if (p99Ms <= timers.heartbeatMs * FSYNC_COMFORT_PER_HEARTBEAT) return passCheck({ ...common, detail });
-  const fix = `Put ${place} on a faster disk (SSD), or give it one of its own.`;
+  const fix = `Move ${place} to a faster disk (SSD) or to a dedicated disk.`;
   const isFast = timers.heartbeatMs < TIMER_PROFILES.default.heartbeatMs;
   if (isFast && p99Ms > timers.heartbeatMs * FSYNC_PER_HEARTBEAT) return failCheck({ ...common, detail, fix, code: 'TIMER_PROFILE_UNSAFE' });
   return warnCheck({ ...common, detail, fix });
@@ -166,10 +169,10 @@ export const evaluateFreeSpace = ({ places, dbSizeBytes }: { readonly places: re
   const common = { id: 'free-space', side: 'joiner' } as const;
   const neededBytes = FREE_SPACE_PER_DB * dbSizeBytes + FREE_SPACE_EXTRA_BYTES;
   const free = places.map(({ place, freeBytes }) => `${mebibytes(freeBytes)} free${places.length > 1 ? ` in ${place}` : ''}`).join(', ');
-  const detail = `${free}; ${mebibytes(neededBytes)} needed for a database of ${mebibytes(dbSizeBytes)}`;
+  const detail = `${free}; a ${mebibytes(dbSizeBytes)} database requires ${mebibytes(neededBytes)}`;
   const short = places.filter(({ freeBytes }) => freeBytes < neededBytes);
   if (short.length === 0) return passCheck({ ...common, detail });
-  const fix = `Free space on the file system of ${short.map(({ place }) => place).join(' and of ')}, or use another directory.`;
+  const fix = `Free up disk space for ${short.map(({ place }) => place).join(' and ')}, or use a different directory.`;
   return failCheck({ ...common, detail, fix, code: 'JOIN_CHECK_FAILED' });
 };
 
@@ -201,18 +204,18 @@ export const evaluateDial = ({
   const common = { id, side };
   const good = dials.flatMap(({ result }) => (result.kind === 'ok' ? [result.rttMs] : []));
   const reached = dials.map(({ target, result }) =>
-    result.kind === 'ok' ? `${target} answers in ${figure(result.rttMs)}` : `${target} ${describeDial(result)}`,
+    result.kind === 'ok' ? `${target} responded in ${figure(result.rttMs)}` : `${target} ${describeDial(result)}`,
   );
-  const detail = reached.join('; ') || 'there is no address to reach';
+  const detail = reached.join('; ') || 'there is no address to test';
   if (dials.length > 0 && good.length === dials.length) return passCheck({ ...common, detail });
-  if (good.length > dials.length / 2) return warnCheck({ ...common, detail, fix: 'Start that replica, or open its port to this host.' });
+  if (good.length > dials.length / 2) return warnCheck({ ...common, detail, fix: 'Start the unreachable replica, or allow this host to connect to its port.' });
   const isWrongHost = dials.some(({ result }) => result.kind === 'wrong-host');
   const unknown = dials.find(({ result }) => result.kind === 'failed' && result.reason === 'dns')?.target;
   const fix = isWrongHost
-    ? 'Another host has this address: correct etcd.peer_url or listeners.replica.advertise_url.'
+    ? 'A different host uses this address. Correct etcd.peer_url or listeners.replica.advertise_url.'
     : unknown !== undefined
-      ? `${side === 'joiner' ? 'This host does' : 'The replica that was asked does'} not know the name in ${unknown}: make it known there (DNS, /etc/hosts), or use an address.`
-      : `Open the port in both directions (${side === 'joiner' ? 'from this host to the cluster' : 'from the cluster to this host'} it is closed), and check the address.`;
+      ? `${side === 'joiner' ? 'This host' : 'The replica that handles the join'} cannot resolve the host name in ${unknown}. Add the name to DNS or /etc/hosts, or use an IP address.`
+      : `Connections ${side === 'joiner' ? 'from this host to the cluster' : 'from the cluster to this host'} fail. Check the address, and open the port in both directions.`;
   return failCheck({ ...common, detail, fix, code: 'JOIN_CHECK_FAILED' });
 };
 
@@ -220,8 +223,8 @@ export const evaluateDial = ({
 export const evaluateQueue = ({ position, joining }: { readonly position: number | null; readonly joining: string | null }): JoinCheck => {
   const common = { id: 'queue', side: 'cluster' } as const;
   if (position === null) return passCheck({ ...common, detail: 'no other replica is joining' });
-  const detail = `${joining ?? 'another replica'} is joining; this one is number ${position} in the queue`;
-  return warnCheck({ ...common, detail, fix: 'Nothing: it goes on by itself when its turn comes.' });
+  const detail = `${joining ?? 'another replica'} is joining, and this host is at position ${position} in the join queue`;
+  return warnCheck({ ...common, detail, fix: 'No action is needed. The join continues automatically.' });
 };
 
 /** The failure that a join ends with: the first in the order of `CHECK_IDS`, on whichever side. Null when none failed. */
@@ -236,13 +239,13 @@ export const firstFailure = (checks: readonly JoinCheck[]): JoinCheck | null => 
 const describeDial = (result: Exclude<DialResult, { kind: 'ok' }>): string => {
   switch (result.kind) {
     case 'refused':
-      return 'refuses the connection';
+      return 'refused the connection';
     case 'timeout':
-      return `does not answer within ${figure(result.afterMs)}`;
+      return `did not respond within ${figure(result.afterMs)}`;
     case 'wrong-host':
-      return 'is answered by another host';
+      return 'belongs to a different host';
     case 'failed':
-      return result.reason === 'dns' ? 'has a name that is not known there' : `cannot be reached: ${result.reason}`;
+      return result.reason === 'dns' ? 'cannot be resolved' : `is unreachable: ${result.reason}`;
   }
 };
 

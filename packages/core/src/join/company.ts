@@ -62,9 +62,11 @@ export const whyNotYet = (scene: JoinScene, join: JoinRecord, servedAtMs: number
   const next = company.find(
     ({ phase, updatedAtMs, joiner }) => phase === 'checked' && nowMs - updatedAtMs <= AT_THE_DOOR_MS && takesSeveralLearners(scene, joiner),
   );
-  if (next !== undefined && ageMs < TOGETHER_MS) return `${next.joiner.name} is let in first: after a promotion etcd adds nobody for five seconds`;
+  if (next !== undefined && ageMs < TOGETHER_MS) return `${next.joiner.name} is added first, because etcd rejects new members for 5 seconds after a promotion`;
   const sinceMs = Math.max(nowMs - REPORT_HOLDS_MS, ...company.map(({ updatedAtMs }) => updatedAtMs));
-  return servedAtMs !== null && servedAtMs >= sinceMs ? null : 'it came together with others, and has not just now told this replica that its etcd answers';
+  return servedAtMs !== null && servedAtMs >= sinceMs
+    ? null
+    : 'the learner joined together with other replicas and has not recently confirmed that its etcd is responding';
 };
 
 const ageOf = ({ admittedAtMs }: JoinRecord, nowMs: number): number => (admittedAtMs === null ? Number.POSITIVE_INFINITY : nowMs - admittedAtMs);

@@ -19,9 +19,9 @@ const SHAPE = new RegExp(`^${PREFIX}[A-Za-z0-9_-]+$`);
 const ReplicaUrlSchema = z.string().max(256).refine(isReplicaUrl, 'an address must be https://host:port without a path');
 const InvitationSchema = z.object({
   v: z.literal(1),
-  token: z.string().refine((text) => parseJoinToken(text).ok, 'the token in it is not a join token'),
+  token: z.string().refine((text) => parseJoinToken(text).ok, 'it does not contain a valid join token'),
   /** Replica listeners of the cluster, at least one. */
-  urls: z.array(ReplicaUrlSchema).min(1, 'it names no address').max(16, 'it names more than 16 addresses'),
+  urls: z.array(ReplicaUrlSchema).min(1, 'it contains no replica address').max(16, 'it contains more than 16 replica addresses'),
   caFingerprint: z.string().refine(isFingerprint, `the CA fingerprint ${FINGERPRINT_RULE}`),
   /** etcd.cluster_token of the cluster; absent when it is the default. */
   clusterToken: z.string().min(1).max(128).optional(),
@@ -35,10 +35,10 @@ export type Invitation = Omit<z.infer<typeof InvitationSchema>, 'v'>;
  */
 export const formatInvitation = (invitation: Invitation): string => {
   const parsed = InvitationSchema.safeParse({ v: 1, ...invitation });
-  if (!parsed.success) throw refuse(`the invitation cannot be made: ${messageOf(parsed.error)}`);
+  if (!parsed.success) throw refuse(`cannot create the invitation: ${messageOf(parsed.error)}`);
   const body = PREFIX + encodeBase64Url(JSON.stringify(parsed.data));
   const text = body + checksumOf(body);
-  if (text.length > INVITATION_MAX_LENGTH) throw refuse(`the invitation would be ${text.length} characters long; ${INVITATION_MAX_LENGTH} is the limit`);
+  if (text.length > INVITATION_MAX_LENGTH) throw refuse(`the invitation would be ${text.length} characters long, but the limit is ${INVITATION_MAX_LENGTH}`);
   return text;
 };
 
@@ -51,10 +51,10 @@ export const parseInvitation = (text: string): Invitation => {
   if (text.length > 2 * INVITATION_MAX_LENGTH) throw refuse(`the invitation is longer than ${INVITATION_MAX_LENGTH} characters`);
   const compact = text.replace(/\s+/g, '');
   if (compact === '') throw refuse('the invitation is empty');
-  if (parseJoinToken(compact).ok) throw refuse('this is a join token, not an invitation: pass it with --token-path, with --cp-url and --ca-fingerprint');
-  if (!compact.startsWith(PREFIX)) throw refuse(`an invitation starts with "${PREFIX}"`);
+  if (parseJoinToken(compact).ok) throw refuse('this is a join token, not an invitation; use it with --token-path, --cp-url and --ca-fingerprint');
+  if (!compact.startsWith(PREFIX)) throw refuse(`an invitation must start with "${PREFIX}"`);
   if (compact.length > INVITATION_MAX_LENGTH) throw refuse(`the invitation is longer than ${INVITATION_MAX_LENGTH} characters`);
-  if (!SHAPE.test(compact)) throw refuse('the invitation contains a character that cannot be part of it');
+  if (!SHAPE.test(compact)) throw refuse('the invitation contains an invalid character');
   if (!hasValidChecksum(compact)) throw refuse('the invitation is incomplete or mistyped: its checksum does not match');
   return decodeBody(compact.slice(PREFIX.length, -CHECKSUM_LENGTH));
 };
@@ -68,14 +68,14 @@ const decodeBody = (body: string): Invitation => {
   }
   const version = z.object({ v: z.number() }).safeParse(decoded);
   if (version.success && version.data.v !== 1)
-    throw refuse(`the invitation has version ${version.data.v}, and this program reads version 1: install the version of the cluster`);
+    throw refuse(`the invitation uses format version ${version.data.v}, but this release supports only version 1; install the release that the cluster runs`);
   const parsed = InvitationSchema.safeParse(decoded);
-  if (!parsed.success) throw refuse(`the invitation is not complete: ${messageOf(parsed.error)}`);
+  if (!parsed.success) throw refuse(`the invitation is invalid: ${messageOf(parsed.error)}`);
   const { v: _, ...invitation } = parsed.data;
   return invitation;
 };
 
-const HINT = 'Copy it again from where it was shown, or make a new one: "quorate cluster join-token create".';
+const HINT = 'Copy the invitation again, or create a new one with "quorate cluster join-token create".';
 const refuse = (message: string): AppError => new AppError('INVALID_INPUT', { message, hint: HINT });
 
 /** Key and rule of each problem; values stay out, one of them is the token. */

@@ -76,12 +76,12 @@ export type RejoinDecision = { readonly kind: 'admit' } | { readonly kind: 'wait
 export const decideRejoin = ({ policy, reason, nowMs, leftAtMs, demotedAtMs = null, member, row, publicKeySha256 }: RejoinFacts): RejoinDecision => {
   // One with damaged data gives its place up for a new one.
   if ((member === 'away' || member === 'in-contact') && reason !== 'damaged')
-    return { kind: 'refuse', why: 'a member of this name is in the cluster: remove it first' };
-  if (policy === 'never') return { kind: 'refuse', why: 'membership.rejoin of the cluster is "never"' };
+    return { kind: 'refuse', why: 'a member with this name is still in the cluster and must be removed first' };
+  if (policy === 'never') return { kind: 'refuse', why: 'rejoining is disabled (membership.rejoin is "never")' };
   // Heard of a moment ago, or there are two hosts with one certificate: nobody takes away the member of one that runs.
   if (member === 'in-contact') return { kind: 'wait' };
   const decided = row?.publicKeySha256 === publicKeySha256 ? row : null;
-  if (decided?.state === 'refused') return { kind: 'refuse', why: `refused by ${decided.by ?? 'somebody'}` };
+  if (decided?.state === 'refused') return { kind: 'refuse', why: `denied by ${decided.by ?? 'an administrator'}` };
   if (decided?.state === 'approved') return { kind: 'admit' };
   const isRecent = (atMs: number | null): boolean => atMs !== null && nowMs - atMs <= AUTOMATIC_WITHIN_MS;
   return isRecent(demotedAtMs) || (policy === 'automatic' && isRecent(leftAtMs)) ? { kind: 'admit' } : { kind: 'wait' };

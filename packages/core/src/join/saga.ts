@@ -37,7 +37,7 @@ export const phasesPassed = (from: JoinPhase, to: JoinPhase): readonly JoinPhase
 export const isJoinLive = (phase: JoinPhase): boolean => phase !== 'promoted' && phase !== 'undone';
 
 /** A 128-bit random id that the joiner makes once, as 32 hex digits; the same id makes every step repeatable. */
-export const JoinIdSchema = z.string().regex(/^[0-9a-f]{32}$/, 'a join id is 32 hex digits');
+export const JoinIdSchema = z.string().regex(/^[0-9a-f]{32}$/, 'a join ID must be 32 hex digits');
 
 /** The checks of the preflight; each side reports its own. */
 export const CHECK_IDS = [

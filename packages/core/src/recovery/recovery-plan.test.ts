@@ -53,14 +53,14 @@ describe('a plan to go on alone', () => {
     expect(plan(own, [report('n2')])).toMatchObject({ missing: ['n3', 'n4', 'n5'], blockers: [] });
     const three = plan(own, [report('n2'), report('n3')]);
     expect(three.losses).toEqual([]);
-    expect(three.blockers).toEqual([expect.objectContaining({ text: 'n1, n2, n3 still have their data: that is a quorum of 5', canAccept: true })]);
+    expect(three.blockers).toEqual([expect.objectContaining({ text: 'n1, n2, n3 still have their data, which is enough for a quorum of the 5 voters', canAccept: true })]);
   });
 
   it('of one that others are ahead of names who is, and by how much', () => {
     const { blockers, losses, freshest, survivors } = plan(report('n1'), [report('n2', { lastIndex: '140' })]);
     expect(freshest).toBe('n2');
     expect(losses[0]).toBe('up to 40 entries that n2 has and n1 has not');
-    expect(blockers.map(({ fix }) => fix)).toContain('Recover on n2 instead.');
+    expect(blockers.map(({ fix }) => fix)).toContain('Run the recovery on n2 instead.');
     expect(survivors.map(({ memberName, entriesBehind }) => [memberName, entriesBehind])).toEqual([
       ['n2', '0'],
       ['n1', '40'],

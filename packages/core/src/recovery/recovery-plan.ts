@@ -4,6 +4,7 @@
  * The rules are those of raft: every write that was acknowledged lies in the logs of a majority. As long as a majority of the voters still has its data,
  * nothing is lost and nothing has to be recovered: these are started instead.
  */
+import { formatTime, pluralize } from '../text/format';
 import { votesNeeded } from '../cluster/quorum';
 import { compareLogs, type SurvivorReport } from './survivor-report';
 
@@ -83,12 +84,14 @@ const rank = ({ own, reports }: RecoveryFacts): SurvivorReport[] => {
 const lossesOf = (own: SurvivorReport, { freshest, missing }: { freshest: SurvivorReport; missing: readonly string[] }): string[] => {
   const losses: string[] = [];
   if (compareLogs(freshest, own) > 0)
-    losses.push(`up to ${BigInt(freshest.lastIndex) - BigInt(own.lastIndex)} entries that ${freshest.memberName} has and ${own.memberName} has not`);
+    losses.push(
+      `up to ${pluralize(BigInt(freshest.lastIndex) - BigInt(own.lastIndex), 'log entry', 'log entries')} stored on ${freshest.memberName} but not on ${own.memberName}`,
+    );
   const voters = own.members.filter(({ role }) => role === 'voter').length;
   // A write needs a majority: where those who are missing cannot be one together, whatever was acknowledged lies in a log that is here.
   if (missing.length >= votesNeeded(voters))
     losses.push(
-      `writes that only ${missing.join(' and ')} acknowledged after ${new Date(own.lastWriteAtMs).toISOString()}, when ${own.memberName} last wrote its log`,
+      `writes acknowledged only by ${missing.join(' and ')} after ${formatTime(own.lastWriteAtMs)}, the time of the last log write on ${own.memberName}`,
     );
   return losses;
 };
@@ -101,10 +104,10 @@ const blockersOf = (facts: RecoveryFacts, { survivors, freshest }: { survivors: 
   ...(compareLogs(freshest, facts.own) > 0
     ? [
         {
-          text: `${freshest.memberName} has the newer log (term ${freshest.lastTerm}, index ${freshest.lastIndex}; here ${facts.own.lastTerm}, ${facts.own.lastIndex})`,
+          text: `${freshest.memberName} has a more recent Raft log (term ${freshest.lastTerm}, index ${freshest.lastIndex}) than this replica (term ${facts.own.lastTerm}, index ${facts.own.lastIndex})`,
           fix: facts.own.members.some(({ name, role }) => name === freshest.memberName && role !== 'voter')
-            ? `It has no vote, and nothing can be recovered on it: what only it has is lost with this recovery.`
-            : `Recover on ${freshest.memberName} instead.`,
+            ? `That replica is not a voter, so the cluster cannot be recovered from it. Writes that exist only on that replica will be lost.`
+            : `Run the recovery on ${freshest.memberName} instead.`,
           canAccept: true,
         },
       ]
@@ -115,29 +118,35 @@ const ownBlockers = (own: SurvivorReport): RecoveryBlocker[] => {
   const blockers: RecoveryBlocker[] = [];
   if (!own.hasCaKey)
     blockers.push({
-      text: 'this host does not hold the key of the cluster CA, so nothing can be signed for the new generation',
-      fix: 'Put cluster-ca.key back from another voter or from the recovery kit.',
+      text: 'this host does not have the cluster CA key, which is required to sign the new cluster generation',
+      fix: 'Copy cluster-ca.key from another voter or from the recovery kit.',
       canAccept: false,
     });
   if (own.members.length === 0)
     blockers.push({
-      text: 'members.json is gone: this host does not know who else belongs to the cluster, so nobody can be checked',
-      fix: 'Make sure that no other member runs, then repeat with --accept-loss.',
+      text: 'members.json is missing, so this host cannot check whether other members are still running',
+      fix: 'Make sure that no other member is running, then retry with --accept-loss.',
       canAccept: true,
     });
   const self = own.members.find(({ id, name }) => id === own.memberId || name === own.memberName);
   if (self !== undefined && self.role !== 'voter')
-    blockers.push({ text: `${own.memberName} is a ${self.role}`, fix: 'Recover on a voter; this host joins again afterwards.', canAccept: false });
+    blockers.push({
+      text: `${own.memberName} is a ${self.role}, not a voter`,
+      fix: 'Run the recovery on a voter. This host can rejoin afterward.',
+      canAccept: false,
+    });
   return blockers;
 };
 
 const strangerBlocker = (report: SurvivorReport, own: SurvivorReport): RecoveryBlocker => {
   if (report.clusterId !== own.clusterId)
-    return { text: `the report of ${report.memberName} is of another cluster (${report.clusterId})`, fix: 'Leave it out.', canAccept: false };
+    return { text: `the report from ${report.memberName} belongs to a different cluster (${report.clusterId})`, fix: 'Omit this report.', canAccept: false };
   const isNewer = report.generation > own.generation;
   return {
-    text: `the report of ${report.memberName} is of generation ${report.generation}, this host of ${own.generation}`,
-    fix: isNewer ? 'The cluster was recovered already: join this host to it again.' : 'Leave it out: it belongs to the time before an earlier recovery.',
+    text: `the report from ${report.memberName} is for generation ${report.generation}, but this host is at generation ${own.generation}`,
+    fix: isNewer
+      ? 'The cluster has already been recovered. Join this host to the recovered cluster.'
+      : 'Omit this report, because it predates an earlier recovery.',
     canAccept: false,
   };
 };
@@ -147,15 +156,13 @@ const otherBlockers = ({ name, id, answersAt, generation }: OtherMember, own: Su
   if (generation !== null && generation > own.generation)
     return [
       {
-        text: `${who} runs as generation ${generation}: the cluster was recovered or restored without this host`,
-        fix: 'Join this host to it again: "quorated join … --force" sets its data aside.',
+        text: `${who} is at generation ${generation}, so the cluster was recovered or restored without this host`,
+        fix: 'Rejoin the cluster with "quorated join … --force", which moves the data of this host to a backup directory.',
         canAccept: false,
       },
     ];
   if (answersAt.length === 0) return [];
-  return [
-    { text: `${who} answers at ${answersAt.join(' and ')}`, fix: `Stop quorated on ${who}: two clusters must not serve side by side.`, canAccept: false },
-  ];
+  return [{ text: `${who} is still responding at ${answersAt.join(' and ')}`, fix: `Stop quorated on ${who} to prevent split brain.`, canAccept: false }];
 };
 
 const quorumBlockers = (own: SurvivorReport, survivors: readonly SurvivorReport[]): RecoveryBlocker[] => {
@@ -164,8 +171,8 @@ const quorumBlockers = (own: SurvivorReport, survivors: readonly SurvivorReport[
   if (voters.length < 2 || here.length < votesNeeded(voters.length)) return [];
   return [
     {
-      text: `${here.map(({ name }) => name).join(', ')} still have their data: that is a quorum of ${voters.length}`,
-      fix: 'Start quorated on them; nothing has to be recovered and nothing is lost.',
+      text: `${here.map(({ name }) => name).join(', ')} still have their data, which is enough for a quorum of the ${voters.length} voters`,
+      fix: 'Start quorated on those hosts. No recovery is needed, and no data is lost.',
       canAccept: true,
     },
   ];

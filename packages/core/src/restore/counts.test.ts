@@ -16,7 +16,7 @@ describe('what was restored beside the snapshot', () => {
       { kind: 'other', inSnapshot: 0, restored: 7 },
     ]);
     expect(counts && describeCounts(counts)).toBe(
-      '13 records; not as in the snapshot: ca: 0, 1 in the snapshot; jobs: 4, 3 in the snapshot; other: 7, 0 in the snapshot',
+      '13 records; not as in the snapshot: ca: 0 restored, 1 in the snapshot; jobs: 4, 3 in the snapshot; other: 7, 0 in the backup',
     );
   });
 

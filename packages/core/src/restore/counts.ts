@@ -1,4 +1,5 @@
 /** What a restore brought back, counted by kind, beside what the snapshot held. Pure. */
+import { pluralize } from '../text/format';
 import { z } from 'zod';
 
 export const RestoreCountsSchema = z.object({
@@ -26,7 +27,7 @@ export const compareCounts = (snapshot: Counted | null, restored: Counted): Rest
 
 /** In a sentence without its end. */
 export const describeCounts = ({ kinds, records, differences }: RestoreCounts): string => {
-  if (differences.length === 0) return `${records} records of ${kinds} kinds, as many of each as in the snapshot`;
-  const told = differences.map(({ kind, inSnapshot, restored }) => `${kind}: ${restored}, ${inSnapshot} in the snapshot`);
-  return `${records} records; not as in the snapshot: ${told.join('; ')}`;
+  if (differences.length === 0) return `${pluralize(records, 'record')} of ${pluralize(kinds, 'kind')}; all counts match the backup`;
+  const told = differences.map(({ kind, inSnapshot, restored }) => `${kind}: ${restored} restored, ${inSnapshot} in the backup`);
+  return `${pluralize(records, 'record')}; some counts differ from the backup: ${told.join('; ')}`;
 };

@@ -7,7 +7,7 @@ import { AuditEntrySchema } from '../api/audit';
 import { MemberNameSchema } from '../cluster/member';
 import { RestoreCountsSchema } from './counts';
 
-export const OperationIdSchema = z.string().regex(/^[0-9a-f]{16}$/, 'the id of a restore is 16 hex digits, as "quorate restore status" shows it');
+export const OperationIdSchema = z.string().regex(/^[0-9a-f]{16}$/, 'a restore ID must be 16 hex digits, as shown by "quorate restore status"');
 
 export const RestoreVoterSchema = z.object({ name: MemberNameSchema, peerUrl: z.string().max(255), replicaUrl: z.string().max(255) });
 export type RestoreVoter = z.output<typeof RestoreVoterSchema>;

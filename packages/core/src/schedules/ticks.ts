@@ -39,7 +39,7 @@ export const nextTicks = (ticks: Ticks, afterMs: number, count: number): readonl
 
 const intervalTicks = (everyMs: number, anchorMs: number): Ticks => {
   if (!Number.isSafeInteger(everyMs) || everyMs < INTERVAL_MIN_MS)
-    throw new AppError('INVALID_INPUT', { message: `an interval of ${everyMs} ms: it must be at least ${INTERVAL_MIN_MS} ms` });
+    throw new AppError('INVALID_INPUT', { message: `the interval must be at least ${INTERVAL_MIN_MS} ms, but is ${everyMs} ms` });
   /** Number of the last tick up to and including this time. */
   const numberAt = (ms: number): number => Math.max(0, Math.floor((ms - anchorMs) / everyMs));
   return {
@@ -74,7 +74,7 @@ const cronTicks = ({ cron, zone }: { readonly cron: string; readonly zone: strin
 
 const parseCron = (cron: string, zone: string): Cron => {
   // Nicknames such as "@daily" would be one more way to write the same.
-  if (cron.trim().startsWith('@')) throw refused(cron, 'nicknames are not taken');
+  if (cron.trim().startsWith('@')) throw refused(cron, 'macros such as @daily are not supported');
   try {
     return new Cron(cron, { paused: true, timezone: zone, mode: '5-or-6-parts', fixedTimeRule: 'no-wildcard' });
   } catch (error) {
@@ -84,8 +84,8 @@ const parseCron = (cron: string, zone: string): Cron => {
 
 const refused = (cron: string, why: string): AppError =>
   new AppError('INVALID_INPUT', {
-    message: `the cron expression "${cron}" cannot be read: ${why}`,
-    hint: 'Write five fields (minute hour day month weekday), or six with the second first: "0 3 * * *".',
+    message: `invalid cron expression "${cron}": ${why}`,
+    hint: 'Use five fields (minute, hour, day, month, weekday), such as "0 3 * * *". An optional sixth field at the start sets the second.',
   });
 
 const checkZone = (zone: string): void => {
@@ -94,6 +94,6 @@ const checkZone = (zone: string): void => {
   try {
     new Intl.DateTimeFormat('en', { timeZone: zone });
   } catch (error) {
-    throw new AppError('INVALID_INPUT', { message: `there is no time zone "${zone}"`, cause: error, hint: 'Use a name such as "Europe/Berlin" or "UTC".' });
+    throw new AppError('INVALID_INPUT', { message: `unknown time zone "${zone}"`, cause: error, hint: 'Use a name such as "Europe/Berlin" or "UTC".' });
   }
 };

@@ -65,7 +65,7 @@ export const requireFeature = (feature: Feature, members: readonly Pick<Member, 
   const old = without(feature, known).map(({ name, version }) => `${name} runs ${version}`);
   if (old.length === 0) return;
   throw new AppError('CONFLICT', {
-    message: `this needs Quorate ${features[feature]} on every replica: ${old.join(', ')}`,
-    hint: 'Upgrade first: "quorate upgrade plan".',
+    message: `this feature requires Quorate ${features[feature]} on every replica, but ${old.join(', ')}`,
+    hint: 'Upgrade the cluster first. Start with "quorate upgrade plan".',
   });
 };

@@ -194,7 +194,7 @@ export const fakeServices = (part: Partial<ApiServices> = {}): FakeServices => {
       members: () => ({ members: clusterStatus().members, quorum }),
       previewRemoval: (id) => {
         const found = clusterStatus().members.find((one) => one.id === id);
-        if (found === undefined) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the id ${id}`, data: { id } });
+        if (found === undefined) throw new AppError('MEMBER_NOT_FOUND', { message: `no other member uses the id ${id}`, data: { id } });
         return { member: found, before: quorum, after: { ...quorum, voters: 2, toleranceNow: 0 }, verdict: 'unsafe', consequences: ['One voter fewer.'] };
       },
       removeMember: async (input, actor) => record('removeMember', [input, actor], { removedId: input.id, ...REMOVED }),

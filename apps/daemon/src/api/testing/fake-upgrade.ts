@@ -30,7 +30,7 @@ export const upgradeStatus = (part: Partial<UpgradeStatus> = {}): UpgradeStatus 
   id: '00112233445566cc',
   state: 'running',
   rounds: [{ ...ROUND, state: 'now' }],
-  now: 'n3 restarts with etcd 3.6.17',
+  now: 'n3 is restarting with etcd 3.6.17',
   startedAt: '2026-06-06T04:00:00.000Z',
   startedBy: 'ada',
   endedAt: null,

@@ -238,7 +238,7 @@ removed n2 (6e32): survives 1 more failure
   it('knows members by id and by name, and refuses what fits none or several', async () => {
     await serve(withCluster({ members: () => ({ quorum, members: [member('n1'), member('6e31', { id: 'ff' })] }) }));
     const nobody = await quorate(['cluster', 'member', 'remove', 'n9', '--yes']);
-    expect([nobody.status, nobody.err]).toEqual([65, expect.stringContaining('no member has the id or name "n9"')]);
+    expect([nobody.status, nobody.err]).toEqual([65, expect.stringContaining('no other member uses the id or name "n9"')]);
     const several = await quorate(['cluster', 'member', 'remove', '6e31', '--yes']);
     expect([several.status, several.err]).toEqual([64, expect.stringContaining('fits several members: n1 (6e31), 6e31 (ff)')]);
     expect((await quorate(['cluster', 'member', 'remove', '', '--yes'])).status).toBe(65);
@@ -298,7 +298,7 @@ quorum: 3 of 3 voters reachable, 2 needed; survives 1 more failure
     await open.pop()?.close({ graceMs: 100 });
     await serve(withCluster({ previewLeadership: (to) => previewLeadership(alone, to) }));
     const refused = await quorate(['cluster', 'leader', 'transfer', '--yes']);
-    expect([refused.status, refused.err]).toEqual([75, expect.stringContaining('There is no other voter that could lead.')]);
+    expect([refused.status, refused.err]).toEqual([75, expect.stringContaining('There is no other voter that could become the leader.')]);
     expect(moved()).toEqual([]);
   });
 });
@@ -469,7 +469,7 @@ describe('quorate', () => {
     const text = await quorate(['cluster', 'member', 'list']);
     expect([text.status, text.out]).toEqual([75, '']);
     expect(text.err).toBe(
-      'error NO_QUORUM: 1 of 3 voters answers\n  to fix: Start the replicas that are down. Until a majority of voters is back nothing can be written.\n',
+      'error NO_QUORUM: 1 of 3 voters answers\n  to fix: Start the replicas that are down. The cluster cannot accept writes until a majority of voters is available.\n',
     );
     const json = await quorate(['cluster', 'member', 'list', '--json']);
     expect(JSON.parse(json.err)).toMatchObject({ code: 'NO_QUORUM', status: 503, requestId: expect.stringMatching(/^[0-9a-f]{16}$/), data: {} });

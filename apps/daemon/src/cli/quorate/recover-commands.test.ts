@@ -115,9 +115,9 @@ describe('quorate recover apply', () => {
   });
 
   it('stops at what is in the way; what can be accepted is accepted by --accept-loss', async () => {
-    plan = recoveryPlan({ blockers: [{ text: 'n2 has the newer log', fix: 'Recover on n2 instead.', canAccept: true }] });
+    plan = recoveryPlan({ blockers: [{ text: 'n2 has the newer log', fix: 'Run the recovery on n2 instead.', canAccept: true }] });
     const refused = await recover(['apply', '--confirm', 'n1-g2']);
-    expect([refused.status, refused.err]).toEqual([errorRow('RECOVERY_REFUSED').exit, expect.stringContaining('Recover on n2 instead.')]);
+    expect([refused.status, refused.err]).toEqual([errorRow('RECOVERY_REFUSED').exit, expect.stringContaining('Run the recovery on n2 instead.')]);
     statuses = [done];
     expect((await recover(['apply', '--confirm', 'n1-g2', '--accept-loss', '--json'])).status).toBe(0);
     expect(asked).toEqual([['apply', { confirm: 'n1-g2', acceptLoss: true }, 'admin-socket', 'admin']]);

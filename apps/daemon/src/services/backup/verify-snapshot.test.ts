@@ -26,7 +26,7 @@ describe('a file that is compressed or encrypted', () => {
   const stored = { sha256: manifest.sha256, sizeBytes: 100, problem: null, encoding, undecodable: null };
 
   it('tells how, and what it holds; one that is neither has nothing to decode', () => {
-    expect(decodeFinding(stored)).toEqual({ outcome: 'passed', detail: 'gzip, AES-256-GCM under cluster key 0123456789abcdef: 100 bytes hold 400' });
+    expect(decodeFinding(stored)).toEqual({ outcome: 'passed', detail: 'gzip, AES-256-GCM with cluster key 0123456789abcdef: 100 bytes hold 400' });
     expect(decodeFinding({ ...stored, encoding: null })).toBeNull();
     expect(footerFinding(stored).detail).toContain('400 bytes');
   });

@@ -91,12 +91,12 @@ describe('the quorum', () => {
     const status = draw({ heard: bothSilent, slow: new Set(['b', 'c']), recentlySlow: new Set(['b', 'c']) });
     expect(status.quorum).toMatchObject({ hasQuorum: true, reachable: 3, words: 'survives 1 more failure' });
     expect(status.members.map(({ phase }) => phase)).toEqual(['ready', 'slow', 'slow']);
-    expect(status.conditions).toMatchObject([{ code: 'REPLICAS_SLOW', title: 'Replicas respond slowly: n-b, n-c.' }]);
+    expect(status.conditions).toMatchObject([{ code: 'REPLICAS_SLOW', title: 'Several replicas are responding slowly: n-b, n-c.' }]);
   });
 
   it('exists while the local etcd has a leader, even if no other replica answers polls', () => {
     const status = draw({ heard: bothSilent });
-    expect(status.quorum).toMatchObject({ hasQuorum: true, toleranceNow: 0, words: 'etcd has quorum, but 2 of 3 voters do not answer status requests' });
+    expect(status.quorum).toMatchObject({ hasQuorum: true, toleranceNow: 0, words: 'etcd has quorum, but 2 of 3 voters do not respond to status requests' });
     expect(codes(status)).not.toContain('NO_QUORUM');
   });
 
@@ -116,14 +116,14 @@ describe('the quorum', () => {
     expect(draw({ ...alone, slow: new Set(['a']) }).quorum.hasQuorum).toBe(true);
     const status = draw({ ...alone, etcd: null });
     expect(status.quorum.words).toBe('cannot write: the etcd process of this replica does not respond');
-    expect(status.conditions.map(({ title }) => title)).toEqual(['Nothing can be written: etcd does not respond.', 'etcd on n-a does not respond.']);
+    expect(status.conditions.map(({ title }) => title)).toEqual(['The cluster cannot accept writes because etcd does not respond.', 'etcd on n-a does not respond.']);
   });
 });
 
 describe('the clock of a single replica', () => {
   it('is reported when it is far behind the newest event', () => {
     const at = (latestEventAtMs: number) => draw({ members: [makeMember('a')], heard: new Map(), latestEventAtMs }).conditions.map(({ title }) => title);
-    expect(at(NOON_MS + 40 * 86_400_000)).toContain('The clock of n-a is 40 days behind its own data.');
+    expect(at(NOON_MS + 40 * 86_400_000)).toContain('The clock of n-a is 40 days behind the latest timestamp in its data.');
     expect(at(NOON_MS + 60_000)).toEqual(at(NOON_MS));
   });
 });

@@ -26,7 +26,7 @@ it('a kind that no worker takes is known at once, and worth a word when it stays
   const [work] = waits.boundWork();
   expect(work).toEqual({ replica: '', kind: 'report.make', schedules: [], waitingJobs: 5 });
   expect(work && buildCondition('WORK_FOR_NOBODY', work)).toMatchObject({
-    title: 'No worker takes report.make.',
+    title: 'No worker is available for report.make jobs.',
     subject: 'report.make',
     evidence: '5 waiting jobs',
   });

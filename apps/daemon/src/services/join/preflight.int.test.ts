@@ -299,6 +299,6 @@ describe("the cluster's part of the preflight", () => {
   it('warns of the queue without keeping anybody from it', async () => {
     const rival = makeJoin(2);
     const checks = await listening(() => check({ queuePosition: 3, deps: { liveJoins: async () => [rival] } }));
-    expect(verdict(checks, 'queue', 'cluster')).toMatchObject({ verdict: 'warn', detail: 'n2 is joining; this one is number 2 in the queue' });
+    expect(verdict(checks, 'queue', 'cluster')).toMatchObject({ verdict: 'warn', detail: 'n2 is joining, and this host is at position 2 in the join queue' });
   });
 });

@@ -31,7 +31,7 @@ describe('offersOf', () => {
 
   it('gives what the reader lacks as the reason, but the reason of the cluster first', () => {
     const offers = offersOf(members, leader, 'Your role is viewer.');
-    expect(offers[0]?.disabledReason).toBe('It leads already.');
+    expect(offers[0]?.disabledReason).toBe('This member is already the leader.');
     expect(offers[1]?.disabledReason).toBe('Your role is viewer.');
   });
 });

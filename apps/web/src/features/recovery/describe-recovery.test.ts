@@ -110,7 +110,7 @@ describe('what is said of a member', () => {
 });
 
 describe('the button', () => {
-  const blocker = { text: 'n2 has the newer log', fix: 'Recover on n2 instead.', canAccept: true };
+  const blocker = { text: 'n2 has the newer log', fix: 'Run the recovery on n2 instead.', canAccept: true };
   it.each([
     ['waits for the quorum', status({ lostForMs: 19_500 }), {}, /another 1 s/],
     ['says what else is under way', status({ refusal: 'a restore is under way' }), {}, /Not now: a restore/],

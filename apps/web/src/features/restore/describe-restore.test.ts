@@ -35,7 +35,7 @@ describe('describeReplica', () => {
 
 describe('titleOf', () => {
   it('tells a restore at each stage', () => {
-    expect(titleOf(restoreOf('preparing', []))).toBe(`The whole cluster is being restored from ${SNAPSHOT}`);
+    expect(titleOf(restoreOf('preparing', []))).toBe(`A cluster restore from ${SNAPSHOT}`);
     expect(titleOf(restoreOf('done', []))).toBe(`The whole cluster was restored from ${SNAPSHOT}`);
     expect(titleOf(restoreOf('aborted', []))).toBe('The restore was given up: nothing has changed');
   });

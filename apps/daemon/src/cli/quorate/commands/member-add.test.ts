@@ -10,7 +10,7 @@ import { type FakeServices, fakeServices } from '../../../api/testing/fake-servi
 import { silentLogger } from '../../../kit/logger';
 import { type CommandOptions, runCommand } from '../testing/run-command';
 
-const PASSED: JoinCheck = { id: 'name', side: 'cluster', verdict: 'pass', detail: 'no member is called n4', fix: null, code: null };
+const PASSED: JoinCheck = { id: 'name', side: 'cluster', verdict: 'pass', detail: 'the name n4 is available', fix: null, code: null };
 const FAILED: JoinCheck = { id: 'clock', side: 'joiner', verdict: 'fail', detail: 'two hours off', fix: 'Set the clock.', code: 'JOIN_CLOCK_OFF' };
 const STATE: PullInState = {
   tokenId: 'aaaabbbbcc',
