@@ -132,7 +132,7 @@ describe('alerts', () => {
     await expect.poll(async () => (await listed()).alerts[0]).toMatchObject({ subject: one.name, until: null, isMuted: true, told: [] });
     isBroken = true;
     expectSuccess('unmute', await alert(`unmute MEMBER_UNREACHABLE ${one.name}`));
-    await expect.poll(() => mails.at(-1)).toContain('Alerts do not reach hook');
+    await expect.poll(() => mails.at(-1)).toContain('Alerts cannot be delivered to channel hook');
     expect(heard).toEqual([]);
     isBroken = false;
     await untilSaid(`raised MEMBER_UNREACHABLE ${one.name}`);

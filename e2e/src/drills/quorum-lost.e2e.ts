@@ -94,7 +94,7 @@ describe('a cluster that lost its quorum for good', () => {
     writeFileSync(file, report.stdout);
     const plan = await recover(cluster, ['plan', '--report', file]);
     expect(plan.code).toBe(errorRow('RECOVERY_REFUSED').exit);
-    expect(plan.stderr).toContain('that is a quorum of 3');
+    expect(plan.stderr).toContain('enough for a quorum of the 3 voters');
     expect(plan.stdout).toContain('nothing that was acknowledged');
   });
 

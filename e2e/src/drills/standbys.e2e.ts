@@ -77,7 +77,7 @@ describe('a standby', () => {
     await page.goto(`${standby.publicUrl}/replicas`);
     await press('quorate-1');
     await press('Demote quorate-1: details');
-    await expectPage(page.getByRole('list', { name: 'Consequences' })).toContainText('would survive none afterwards');
+    await expectPage(page.getByRole('list', { name: 'Consequences' })).toContainText('would tolerate none afterward');
     await expectPage(page.getByRole('button', { name: 'Demote quorate-1', exact: true })).toBeDisabled();
     await takePicture(page, 'standby-demote');
     await page.goto(`${standby.publicUrl}/certificates`);

@@ -23,8 +23,8 @@ const MOST_STREAMS = 5;
 
 const ROWS: readonly Row[] = [
   { name: 'token-new', path: '/', button: /^Add a replica/, shows: 'Create token' },
-  { name: 'member', path: '/replicas', button: 'quorate-2', shows: 'Standbys need etcd 3.6 or newer' },
-  { name: 'member-transfer', path: '/replicas', button: /^Make leader quorate-1/, shows: 'hands leadership to quorate-1' },
+  { name: 'member', path: '/replicas', button: 'quorate-2', shows: 'Standby replicas require etcd 3.6 or newer' },
+  { name: 'member-transfer', path: '/replicas', button: /^Make leader quorate-1/, shows: 'Leadership is transferred from quorate-0 to quorate-1' },
   { name: 'member-remove', path: '/replicas', button: /^Remove quorate-2/, shows: '2 of 2 voters up' },
   { name: 'member-evict', path: '/replicas', button: /^Evict quorate-3/, shows: 'quorate-3' },
   { name: 'member-drain', path: '/replicas', button: /^Drain quorate-0/, shows: 'Leadership is transferred to another voter.' },

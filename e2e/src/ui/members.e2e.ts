@@ -41,7 +41,7 @@ describe.runIf(executablePath !== null)('the members page', () => {
     await expectPage(leads).toBeDisabled();
     await expectPage(leads).toHaveAccessibleDescription('This member is already the leader.');
     await page.getByRole('button', { name: `Make leader ${next}…` }).click();
-    await expectPage(dashboard.dialog.getByRole('list', { name: 'Consequences' })).toContainText(`${leader} hands leadership to ${next}`);
+    await expectPage(dashboard.dialog.getByRole('list', { name: 'Consequences' })).toContainText(`Leadership is transferred from ${leader} to ${next}`);
     await dashboard.dialog.getByRole('button', { name: `Make ${next} the leader` }).click();
     await expectPage(page.getByRole('status').filter({ hasText: `${next} leads now` })).toBeVisible(shown);
     await expectPage(dashboard.member(next)).toContainText('Leader', shown);
@@ -52,7 +52,7 @@ describe.runIf(executablePath !== null)('the members page', () => {
     await expectPage(page).toHaveURL(/\?id=[0-9a-f]+$/);
     await page.reload();
     await expectPage(dashboard.dialog.getByRole('region', { name: 'Links' })).toContainText('quorate-0');
-    await expectPage(dashboard.dialog.getByRole('region', { name: 'Actions' })).toContainText('Standbys need etcd 3.6 or newer');
+    await expectPage(dashboard.dialog.getByRole('region', { name: 'Actions' })).toContainText('Standby replicas require etcd 3.6 or newer');
     await expectPage(dashboard.dialog.getByRole('list', { name: 'Events of quorate-2' })).toContainText('quorate-2 started');
     await page.keyboard.press('Escape');
     await expectPage(page).toHaveURL(/\/replicas$/);
@@ -67,7 +67,7 @@ describe.runIf(executablePath !== null)('the members page', () => {
     await expectPage(dashboard.member('quorate-3')).toContainText('Not started', shown);
     const promote = page.getByRole('button', { name: 'Promote quorate-3…' });
     await expectPage(promote).toBeDisabled();
-    await expectPage(promote).toHaveAccessibleDescription(/not in contact/);
+    await expectPage(promote).toHaveAccessibleDescription(/unreachable/);
     await page.getByRole('button', { name: 'Evict quorate-3…' }).click();
     await dashboard.dialog.getByRole('textbox').fill('quorate-3');
     await dashboard.dialog.getByRole('button', { name: 'Evict quorate-3' }).click();

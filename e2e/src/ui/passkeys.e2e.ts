@@ -56,7 +56,7 @@ describe.runIf(executablePath !== null)('passkeys', () => {
     await devtools.send('WebAuthn.addVirtualAuthenticator', { options: AUTHENTICATOR });
 
     await createSignInPage(page).signIn(`${first.publicUrl}/account`, person());
-    await expectPage(page.getByRole('region', { name: 'Passkeys' })).toContainText('Browsers refuse passkeys at an IP address', within);
+    await expectPage(page.getByRole('region', { name: 'Passkeys' })).toContainText('Browsers do not allow passkeys on an IP address', within);
     await takePicture(page, 'passkeys-at-an-address');
 
     await createSignInPage(page).signIn(`${urlOf(first)}/account`, person());

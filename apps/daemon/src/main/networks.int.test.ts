@@ -41,7 +41,7 @@ describe('networks', () => {
     await Promise.all([create({ name: 'ci' }), create({ name: 'lan', type: 'bridge', bridge: 'br0' })]);
     expect(await setRules('ci', rules)).toMatchObject({ rules });
     for (const bad of ['api', 'example.com', '192.0.2.5/24', '192.0.2.0/33', '192.0.2.5:0', '192.0.2.5:9-8', '192.0.2.5:65536', '192.0.02.5', '::1'])
-      await expect(setRules('ci', { deny: [bad] })).rejects.toThrow('a destination is');
+      await expect(setRules('ci', { deny: [bad] })).rejects.toThrow('a destination must be');
     await expect(setRules('lan', rules)).rejects.toThrow('does not filter traffic on a bridge');
     await expect(setRules('missing', rules)).rejects.toThrow('there is no network');
     expect((await list()).map((network) => network.rules.deny)).toEqual([[], rules.deny, []]);

@@ -108,7 +108,7 @@ describe.skipIf(qemuHere === null)('pools and images of a replica that is a node
   ])('refuses an image that %s, and keeps neither it nor its file', async (why, bytes) => {
     const { error } = await job('images.add', { name: 'bad', file: await upload('bad.image', bytes()) });
     expect(error).toMatchObject({ code: 'IMAGE_INVALID', message: expect.stringContaining(`bad ${why}`) });
-    if (why === 'is no qcow2 file') expect(error?.hint).toContain('Unpack it');
+    if (why === 'is no qcow2 file') expect(error?.hint).toContain('Decompress the file');
     expect([await images(), await files()]).toEqual([['tiny ready'], []]);
   });
 

@@ -6,9 +6,9 @@ describe('where passkeys work', () => {
     ['https://10.0.0.10:8080', /IP address/],
     ['https://[fd00::1]:8080', /IP address/],
     ['http://127.0.0.1:8080', /IP address/],
-    ['http://q0.example.net', /without TLS/],
-    ['http://notlocalhost', /without TLS/],
-    ['null', /browser only/],
+    ['http://q0.example.net', /only over HTTPS/],
+    ['http://notlocalhost', /only over HTTPS/],
+    ['null', /only in a browser/],
   ])('is not at %s', (origin, why) => expect(whyNoPasskeys(origin)).toMatch(why));
 
   it.each(['https://q0.example.net:8080', 'https://10.example', 'http://localhost:8080'])('is at %s', (origin) => expect(whyNoPasskeys(origin)).toBeNull());

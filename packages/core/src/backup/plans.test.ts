@@ -84,20 +84,20 @@ describe('a deletion', () => {
 
   it('guards the newest verified one of those that are not from the future', () => {
     const ahead = snapshot(9, { n1: { state: 'verified' } }, { takenAt: new Date(nowMs + 86_400_000).toISOString() });
-    expect(planDeletion([ahead, ...all], { name: name(2), replica: null, nowMs }).refusal).toContain('newest verified');
+    expect(planDeletion([ahead, ...all], { name: name(2), replica: null, nowMs }).refusal).toContain('latest verified');
     expect(planDeletion([ahead, ...all], { name: name(9), replica: null, nowMs }).refusal).toBeNull();
   });
 
   it('of the last verified copy of the newest verified snapshot is refused', () => {
-    expect(planDeletion(all, { name: name(2), replica: null, nowMs }).refusal).toContain('newest verified');
+    expect(planDeletion(all, { name: name(2), replica: null, nowMs }).refusal).toContain('latest verified');
     const alone = [snapshot(2, { n1: { state: 'verified' }, n2: {} })];
-    expect(planDeletion(alone, { name: name(2), replica: 'n1', nowMs }).refusal).toContain('newest verified');
+    expect(planDeletion(alone, { name: name(2), replica: 'n1', nowMs }).refusal).toContain('latest verified');
     expect(planDeletion(alone, { name: name(2), replica: 'n2', nowMs }).refusal).toBeNull();
     const brought = [snapshot(2, { n1: { state: 'verified' }, 's3:b': { state: 'verified' } })];
     expect(planDeletion(brought, { name: name(2), replica: 'n1', nowMs }).refusal).toBeNull();
     expect(planDeletion(brought, { name: name(2), replica: null, nowMs })).toMatchObject({
       from: ['n1', 's3:b'],
-      refusal: expect.stringContaining('newest verified'),
+      refusal: expect.stringContaining('latest verified'),
     });
   });
 });

@@ -34,7 +34,7 @@ const members = (part: { leader?: string; away?: readonly string[] } = {}) =>
 describe('planCaRotation', () => {
   it('waits for replicas that have said nothing, and names them', () => {
     const step = planCaRotation({ rotation: rotationAt('trust-both'), members: members(), reports: [report('1')] });
-    expect(step).toEqual({ kind: 'wait', why: 'n2, n3 prepare' });
+    expect(step).toEqual({ kind: 'wait', why: 'n2, n3 are preparing certificates' });
   });
 
   it('gives the turn to one member that only has to restart, the leader last', () => {
@@ -49,7 +49,7 @@ describe('planCaRotation', () => {
     const reports = [report('1'), report('2'), report('3')];
     expect(planCaRotation({ rotation: rotationAt('trust-both', '2'), members: members({ away: ['2'] }), reports })).toEqual({
       kind: 'wait',
-      why: 'n2 restarts',
+      why: 'n2 is restarting',
     });
     const done = [report('1'), report('2', { trusts: [OLD, NEW] }), report('3')];
     expect(planCaRotation({ rotation: rotationAt('trust-both', '2'), members: members(), reports: done })).toMatchObject({ kind: 'turn', to: '3' });
@@ -60,13 +60,13 @@ describe('planCaRotation', () => {
     const reports = [report('1'), report('2'), report('3', { trusts: [OLD, NEW] })];
     expect(planCaRotation({ rotation: rotationAt('trust-both'), members: members({ away: ['3'] }), reports })).toEqual({
       kind: 'wait',
-      why: 'n3 does not answer, so restarts are paused',
+      why: 'n3 is unreachable, so restarts are paused',
     });
   });
 
   it('does not go on while a member that is there already is down', () => {
     const reports = ['1', '2', '3'].map((id) => report(id, { trusts: [OLD, NEW], issuer: NEW }));
-    expect(planCaRotation({ rotation: rotationAt('issue'), members: members({ away: ['2'] }), reports })).toEqual({ kind: 'wait', why: 'n2 does not answer' });
+    expect(planCaRotation({ rotation: rotationAt('issue'), members: members({ away: ['2'] }), reports })).toEqual({ kind: 'wait', why: 'n2 is unreachable' });
   });
 
   it('is held where all trust both CAs when that was wished, and only there', () => {
@@ -89,7 +89,7 @@ describe('planCaRotation', () => {
       const { trusts, issuer } = caTarget(rotation);
       const there = { trusts: [...trusts], willTrust: [...trusts], issuer };
       const step = planCaRotation({ rotation, members: members({ away: ['3'] }), reports: [report('1', there), report('2', there)] });
-      expect(step).toEqual({ kind: 'wait', why: 'n3 does not answer' });
+      expect(step).toEqual({ kind: 'wait', why: 'n3 is unreachable' });
     }
   });
 

@@ -140,7 +140,7 @@ describe('going down', () => {
 
   it.each<[string, Partial<Fitness> | null]>([
     ['n2 is unreachable.', null],
-    ['n2 is 1 entry behind.', { raftAppliedIndex: '9' }],
+    ['n2 is 1 log entry behind the leader.', { raftAppliedIndex: '9' }],
     ['n2 is starting or stopping.', { isServing: false }],
   ])('is not safe while %s', (reason, third) => {
     expect(judge([{}, {}, third])).toMatchObject({ isSafe: false, reasons: [LEFT, reason] });

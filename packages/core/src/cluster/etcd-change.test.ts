@@ -29,10 +29,10 @@ describe('another etcd on the data of the one before', () => {
 
   it('is refused with the way that works', () => {
     expect(judgeEtcdChange({ servedBy: '3.5.16', next: '3.7.4', data: data({ flaws: [...learners, ...removed] }) })).toMatchObject({
-      why: 'the database of this replica, written by etcd 3.5.16, still lists voters 1a, 1b as learners and 1c, which was removed, and etcd 3.7.4 would use these outdated records',
-      fix: expect.stringContaining('Install etcd 3.5.26 or a newer 3.5 on every replica first'),
+      why: 'the database of this replica, written by etcd 3.5.16, still lists voters 1a, 1b as learners and the removed member 1c, and etcd 3.7.4 would use these outdated records',
+      fix: expect.stringContaining('Install etcd 3.5.26 or a newer 3.5 release on every replica first'),
     });
     const tooSoon = judgeEtcdChange({ servedBy: '3.7.4', next: '3.6.17', data: data({ ...newer('3.7'), downgradeTo: '3.6' }) });
-    expect(tooSoon).toMatchObject({ fix: expect.stringContaining('start it with etcd 3.7 once more') });
+    expect(tooSoon).toMatchObject({ fix: expect.stringContaining('Start the replica with etcd 3.7 again') });
   });
 });

@@ -58,14 +58,18 @@ describe('what may be done with a member', () => {
   });
 
   it('says with every refusal why, and where something else leads to the same end, what', () => {
-    expect(memberActions(healthy, follower).evict).toEqual({ allowed: false, reason: 'Only learners can be evicted, and this member is a voter.', instead: 'Remove the member instead.' });
+    expect(memberActions(healthy, follower).evict).toEqual({
+      allowed: false,
+      reason: 'Only learners can be evicted, and this member is a voter.',
+      instead: 'Remove the member instead.',
+    });
     expect(reasonOf([{ ...leader, etcdVersion: '3.5.30' }, follower], follower, 'demote')).toContain('etcd 3.6 or newer');
-    expect(reasonOf([...healthy, learner], learner, 'demote')).toContain('learner already');
+    expect(reasonOf([...healthy, learner], learner, 'demote')).toContain('learner, so it is already non-voting');
     expect(reasonOf(healthy, leader, 'transfer')).toBe('This member is already the leader.');
-    expect(reasonOf([leader, follower, down], down, 'transfer')).toContain('not in contact');
-    expect(reasonOf([...healthy, learner], learner, 'transfer')).toContain('only a voter');
-    expect(reasonOf([...healthy, dead], dead, 'promote')).toContain('could not answer');
-    expect(reasonOf(healthy, follower, 'promote')).toContain('vote already');
+    expect(reasonOf([leader, follower, down], down, 'transfer')).toContain('unreachable');
+    expect(reasonOf([...healthy, learner], learner, 'transfer')).toContain('Only a voter');
+    expect(reasonOf([...healthy, dead], dead, 'promote')).toContain('put quorum at risk');
+    expect(reasonOf(healthy, follower, 'promote')).toContain('already a voter');
     expect(reasonOf(lost, learner, 'promote')).toContain('cannot write: 2 of 3 voters are down');
     expect(reasonOf(without(healthy), follower, 'transfer')).toContain('election');
     expect(reasonOf([...healthy, learner], learner, 'remove')).toContain('learner');
@@ -73,7 +77,7 @@ describe('what may be done with a member', () => {
   });
 
   it('asks for force where a removal costs the tolerance, and says what it costs', () => {
-    expect(memberActions(healthy, follower).remove).toMatchObject({ allowed: true, needsForce: true, reason: expect.stringContaining('would survive none') });
+    expect(memberActions(healthy, follower).remove).toMatchObject({ allowed: true, needsForce: true, reason: expect.stringContaining('would tolerate none') });
     expect(memberActions([...healthy, shown('f'), shown('g')], follower).remove).toEqual({ allowed: true, needsForce: false, reason: null });
   });
 });
@@ -96,17 +100,17 @@ describe('a preview of a hand-over', () => {
     expect(preview).toMatchObject({ leader: { id: 'a' }, successor: { id: 'b', name: 'n-b' }, reason: null, quorum: { voters: 3, toleranceNow: 0 } });
     expect(preview.candidates).toEqual([
       { id: 'b', name: 'n-b', lagEntries: 3, reason: null },
-      { id: 'c', name: 'n-c', lagEntries: 0, reason: expect.stringContaining('not in contact') },
+      { id: 'c', name: 'n-c', lagEntries: 0, reason: expect.stringContaining('unreachable') },
     ]);
     expect(preview.consequences.join(' ')).toMatch(/n-a hands leadership to n-b.*3 entries behind.*does not survive another failure/);
   });
 
   it.each([
     ['to the leader itself', healthy, 'a', 'This member is already the leader.'],
-    ['to a learner', [...healthy, learner], 'd', 'only a voter'],
+    ['to a learner', [...healthy, learner], 'd', 'Only a voter'],
     ['without a second voter', [leader], null, 'no other voter'],
     ['while the other voters are down', [leader, down], null, 'No other voter is reachable.'],
-    ['without quorum', lost, 'b', 'not in contact'],
+    ['without quorum', lost, 'b', 'unreachable'],
   ] as const)('%s says why not, and promises nothing', (_title, members, to, why) => {
     expect(previewLeadership(members, to)).toMatchObject({ successor: null, reason: expect.stringContaining(why), consequences: [] });
   });
@@ -131,7 +135,7 @@ describe('while voters are slow', () => {
   });
 
   it('is as careful with removals and restarts as if they were down, without calling them down', () => {
-    const reason = expect.stringContaining('respond slowly');
+    const reason = expect.stringContaining('responding slowly');
     expect(memberActions([leader, slow('b'), slow('c')], leader).remove).toMatchObject({ allowed: false, reason });
     expect(memberActions([leader, follower, slow('c')], follower).restart).toMatchObject({ needsForce: true, reason });
     expect(memberActions([leader, follower, shown('c'), shown('d'), slow('e')], follower).remove).toMatchObject({ needsForce: true, reason });

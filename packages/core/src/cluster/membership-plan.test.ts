@@ -35,7 +35,7 @@ const cases: readonly { name: string; view: MembershipView; change: unknown; rea
     name: 'a learner within the lag gate',
     view: view({ learners: [learner()] }),
     change: { kind: 'promote', memberId: 'b', joinId: JOIN, lag: 10n },
-    reasons: [['evict', /progressed 1 s ago; it is evicted after 300 s/]],
+    reasons: [['evict', /progress 1 s ago, and is evicted only after 300 s/]],
   },
   {
     name: 'a learner exactly at the gate',
@@ -46,7 +46,7 @@ const cases: readonly { name: string; view: MembershipView; change: unknown; rea
     name: 'a learner one entry beyond the gate, which etcd would let through',
     view: view({ learners: [learner({ appliedIndex: 98_999n })] }),
     change: null,
-    reasons: [['promote', /1001 entries behind; at most 1000/]],
+    reasons: [['promote', /1001 log entries behind the leader \(the limit is 1000\)/]],
   },
   {
     name: 'a learner read after the leader was',
@@ -62,7 +62,7 @@ const cases: readonly { name: string; view: MembershipView; change: unknown; rea
     name: 'an unknown index on a long log',
     view: view({ leaderAppliedIndex: 10_010n, learners: [learner({ appliedIndex: null })] }),
     change: null,
-    reasons: [['promote', /not known, and etcd's own check would let it be 1001 entries behind/]],
+    reasons: [['promote', /unknown, and etcd's own check would allow a lag of 1001 log entries/]],
   },
   {
     name: 'a lower bound that already proves the gate',
@@ -78,7 +78,7 @@ const cases: readonly { name: string; view: MembershipView; change: unknown; rea
     name: 'a learner that had caught up and died',
     view: view({ members: [voter('a'), learnerMember('b', false)], learners: [learner({ progressedAtMs: NOW - 20_000 })] }),
     change: null,
-    reasons: [['promote', /not in contact/]],
+    reasons: [['promote', /unreachable/]],
   },
   {
     name: 'a learner that progressed just now and whose status nobody has read',
@@ -92,24 +92,24 @@ const cases: readonly { name: string; view: MembershipView; change: unknown; rea
     reasons: [
       ['promote', /no leader/],
       ['undo-join', /no leader/],
-      ['evict', /progressed/],
+      ['evict', /last made progress/],
     ],
   },
   {
     name: 'a leader whose index is unknown',
     view: view({ leaderAppliedIndex: null, learners: [learner()] }),
     change: null,
-    reasons: [['promote', /leader's index is not known/]],
+    reasons: [['promote', /leader's applied index is unknown/]],
   },
   {
     name: 'a learner without progress for five minutes',
     view: view({ members: [voter('a'), learnerMember('b', false)], learners: [learner({ appliedIndex: 5n, addedAtMs: 0, progressedAtMs: NOW - 300_000 })] }),
-    change: { kind: 'evict', memberId: 'b', joinId: JOIN, reason: 'no progress for 300 s (limit 300 s), and no contact' },
+    change: { kind: 'evict', memberId: 'b', joinId: JOIN, reason: 'no progress for 300 s (limit 300 s), and the learner is unreachable' },
   },
   {
     name: 'a learner that is in contact but does not move',
     view: view({ learners: [learner({ appliedIndex: 5n, addedAtMs: 0, progressedAtMs: NOW - 301_000 })] }),
-    change: { kind: 'evict', memberId: 'b', joinId: JOIN, reason: 'no progress for 301 s (limit 300 s), although it is in contact' },
+    change: { kind: 'evict', memberId: 'b', joinId: JOIN, reason: 'no progress for 301 s (limit 300 s), although the learner is reachable' },
   },
   {
     name: 'a learner that never started',
@@ -119,32 +119,32 @@ const cases: readonly { name: string; view: MembershipView; change: unknown; rea
     }),
     change: null,
     reasons: [
-      ['promote', /not in contact/],
-      ['evict', /evicted after 300 s/],
+      ['promote', /unreachable/],
+      ['evict', /evicted only after 300 s/],
     ],
   },
   {
     name: 'a caught-up learner of an idle cluster that etcd does not promote yet',
     view: view({ learners: [learner({ addedAtMs: 0, progressedAtMs: NOW - 900_000 })] }),
     change: { kind: 'promote', memberId: 'b', joinId: JOIN, lag: 10n },
-    reasons: [['evict', /waits to be promoted/]],
+    reasons: [['evict', /waiting for promotion/]],
   },
   {
     name: 'a caught-up learner that died and stayed dead',
     view: view({ members: [voter('a'), learnerMember('b', false)], learners: [learner({ addedAtMs: 0, progressedAtMs: NOW - 900_000 })] }),
-    change: { kind: 'evict', memberId: 'b', joinId: JOIN, reason: 'no progress for 900 s (limit 300 s), and no contact' },
+    change: { kind: 'evict', memberId: 'b', joinId: JOIN, reason: 'no progress for 900 s (limit 300 s), and the learner is unreachable' },
   },
   {
     name: 'a learner in contact whose index stayed unknown for five minutes, on a short log',
     view: view({ leaderAppliedIndex: 100n, learners: [learner({ appliedIndex: null, addedAtMs: 0, progressedAtMs: NOW - 300_000 })] }),
-    change: { kind: 'evict', memberId: 'b', joinId: JOIN, reason: 'no progress for 300 s (limit 300 s), although it is in contact' },
-    reasons: [['promote', /index is not known, and it has not progressed for 300 s/]],
+    change: { kind: 'evict', memberId: 'b', joinId: JOIN, reason: 'no progress for 300 s (limit 300 s), although the learner is reachable' },
+    reasons: [['promote', /index is unknown, and it has made no progress for 300 s/]],
   },
   {
     name: 'a learner whose join was undone, although it has caught up',
     view: view({ learners: [learner({ phase: 'undone' })] }),
     change: { kind: 'evict', memberId: 'b', joinId: JOIN, reason: 'the join was rolled back, but the learner was not removed' },
-    reasons: [['promote', /undone/]],
+    reasons: [['promote', /rolled back/]],
   },
   {
     name: 'a learner that no join names',
@@ -158,7 +158,7 @@ const cases: readonly { name: string; view: MembershipView; change: unknown; rea
       learners: [learner({ appliedIndex: 99_100n }), learner({ memberId: 'c', joinId: null, appliedIndex: 99_900n })],
     }),
     change: { kind: 'promote', memberId: 'c', joinId: null, lag: 100n },
-    reasons: [['promote', /one change per round/]],
+    reasons: [['promote', /applied one at a time/]],
   },
   {
     name: 'one to promote, one to evict, one join to undo',
@@ -169,8 +169,8 @@ const cases: readonly { name: string; view: MembershipView; change: unknown; rea
     }),
     change: { kind: 'promote', memberId: 'b', joinId: JOIN, lag: 10n },
     reasons: [
-      ['evict', /one change per round/],
-      ['undo-join', /one change per round/],
+      ['evict', /applied one at a time/],
+      ['undo-join', /applied one at a time/],
     ],
   },
   {
@@ -182,7 +182,7 @@ const cases: readonly { name: string; view: MembershipView; change: unknown; rea
     name: 'an admitted join whose learner is on the way',
     view: view({ orphanedJoins: [{ joinId: JOIN, admittedAtMs: NOW - 60_000, memberId: null }] }),
     change: null,
-    reasons: [['undo-join', /admitted 60 s ago; its learner may still be on the way/]],
+    reasons: [['undo-join', /accepted 60 s ago, so its learner may still be added/]],
   },
   {
     name: 'an admitted join whose learner somebody removed',
@@ -199,7 +199,7 @@ const cases: readonly { name: string; view: MembershipView; change: unknown; rea
     name: 'a learner whose times lie in the future of this clock',
     view: view({ members: [voter('a'), learnerMember('b', false)], learners: [learner({ appliedIndex: 1n, progressedAtMs: NOW + 999_000 })] }),
     change: null,
-    reasons: [['evict', /progressed 0 s ago/]],
+    reasons: [['evict', /progress 0 s ago/]],
   },
 ];
 
@@ -288,8 +288,8 @@ describe('planPromotion', () => {
   });
 
   it.each([
-    ['it is too far behind', view({ learners: [learner({ appliedIndex: 5n })] }), 'b', /99995 entries behind/],
-    ['it is not in contact', view({ members: [voter('a'), learnerMember('b', false)], learners: [learner({ progressedAtMs: 0 })] }), 'b', /not in contact/],
+    ['it is too far behind', view({ learners: [learner({ appliedIndex: 5n })] }), 'b', /99995 log entries behind/],
+    ['it is not in contact', view({ members: [voter('a'), learnerMember('b', false)], learners: [learner({ progressedAtMs: 0 })] }), 'b', /unreachable/],
     ['there is no leader', view({ hasLeader: false, learners: [learner()] }), 'b', /no leader/],
     ['it is no learner', view(), 'a', /not a learner/],
   ] as const)('says why not when %s', (_when, at, id, reason) => {

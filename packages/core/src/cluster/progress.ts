@@ -60,7 +60,7 @@ export const describeStall = (facts: StallFacts): string | null => {
   const idle = seconds(idleMs);
   if (phase === 'reserved' || phase === 'checked') return `the joining replica has made no progress for ${idle}`;
   const removal = `the learner is evicted after ${formatDuration(facts.evictAfterMs)} without progress`;
-  if (!facts.isUp) return `${phase === 'learner-added' ? 'waiting for etcd to start' : 'unreachable'} for ${idle}; ${removal}`;
+  if (!facts.isUp) return `${phase === 'learner-added' ? 'no response from etcd' : 'unreachable'} for ${idle}; ${removal}`;
   if (lagEntries !== null && lagEntries <= BigInt(facts.maxLagEntries)) return 'caught up and waiting for etcd to allow the promotion';
   return `reachable, but no progress for ${idle} (${lagEntries === null ? 'applied index unknown' : `${lagEntries} log entries behind`}); ${removal}`;
 };

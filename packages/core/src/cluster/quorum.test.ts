@@ -102,21 +102,21 @@ const toleranceByTrying = (members: readonly QuorumMember[]): number => {
 
 describe('previewRemoval', () => {
   it.each([
-    ['a learner of a healthy cluster', '*VL', 'a1', 'safe', /learner and has no vote/],
+    ['a learner of a healthy cluster', '*VL', 'a1', 'safe', /learner and does not vote/],
     ['a dangling learner that is down', '*VVVl', 'a3', 'safe', /learner/],
-    ['a learner while there is no quorum', 'VvL', 'a2', 'refused', /cannot commit any change/],
+    ['a learner while there is no quorum', 'VvL', 'a2', 'refused', /cannot be changed without quorum/],
     ['the last voter', '*VL', 'a0', 'refused', /last voter/],
-    ['one of two voters', '*VV', 'a1', 'unsafe', /on one voter/],
-    ['one of three healthy voters', '*VVV', 'a2', 'unsafe', /survives 1 failure now and would survive none/],
-    ['the dead one of three', '*VVv', 'a2', 'safe', /is down: removing it takes no working replica away/],
-    ['a living one of three with one down', '*VVv', 'a1', 'unsafe', /Quorum would be lost: 2 voters would need 2, and only 1 is up/],
-    ['the dead one of two', '*Vv', 'a1', 'refused', /no quorum, 1 of 2 voters are down/],
-    ['one of four healthy voters', '*VVVV', 'a3', 'safe', /Voters: 4 now, 3 afterwards/],
-    ['the dead one of four', '*VVVv', 'a3', 'safe', /Tolerance rises from 0 to 1/],
-    ['one of five healthy voters', '*VVVVV', 'a4', 'safe', /4 voters survive no more failures than 3/],
-    ['a living one of five with one down', '*VVVVv', 'a1', 'unsafe', /survives 1 failure now and would survive none/],
-    ['the leader of five', '*VVVVV', 'a0', 'safe', /leadership moves to another voter first/],
-    ['any voter without quorum', 'Vvv', 'a0', 'refused', /Bring voters back first/],
+    ['one of two voters', '*VV', 'a1', 'unsafe', /Only one voter would remain/],
+    ['one of three healthy voters', '*VVV', 'a2', 'unsafe', /tolerates 1 failure, and would tolerate none/],
+    ['the dead one of three', '*VVv', 'a2', 'safe', /is down, so removing it does not reduce the number of working replicas/],
+    ['a living one of three with one down', '*VVv', 'a1', 'unsafe', /Quorum would be lost: 2 of the remaining 2 voters would be required, and only 1 is up/],
+    ['the dead one of two', '*Vv', 'a1', 'refused', /without quorum \(1 of 2 voters are down\)/],
+    ['one of four healthy voters', '*VVVV', 'a3', 'safe', /voters changes from 4 to 3/],
+    ['the dead one of four', '*VVVv', 'a3', 'safe', /Fault tolerance increases from 0 to 1/],
+    ['one of five healthy voters', '*VVVVV', 'a4', 'safe', /4 voters tolerate no more failures than 3/],
+    ['a living one of five with one down', '*VVVVv', 'a1', 'unsafe', /tolerates 1 failure, and would tolerate none/],
+    ['the leader of five', '*VVVVV', 'a0', 'safe', /leadership is first transferred to another voter/],
+    ['any voter without quorum', 'Vvv', 'a0', 'refused', /Restore quorum first/],
   ] as const)('judges %s', (_title, picture, id, verdict, text) => {
     const preview = previewRemoval(cluster(picture), id);
     expect(preview.verdict).toBe(verdict);

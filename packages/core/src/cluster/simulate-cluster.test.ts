@@ -36,12 +36,12 @@ describe('simulateCluster', () => {
   });
 
   it.each(['q-a', 'q-a-q-a', 'q-a-nobody', '', '-'])('refuses "%s" as a link', (link) => {
-    expect(codeOf(() => simulate({ links: [link] }))).toMatch(/^INVALID_INPUT: ".*" does not name two members/);
+    expect(codeOf(() => simulate({ links: [link] }))).toMatch(/^INVALID_INPUT: ".*" must be two member names/);
   });
 
   it('asks for ids where names can be read in several ways', () => {
     const ambiguous = ['x', 'x-y', 'y-z', 'z'].map((name, index) => member(`${index}`, { name }));
-    expect(codeOf(() => simulateCluster({ members: ambiguous, cut: [] }, { down: [], links: ['x-y-z'] }))).toMatch(/several ways/);
+    expect(codeOf(() => simulateCluster({ members: ambiguous, cut: [] }, { down: [], links: ['x-y-z'] }))).toMatch(/is ambiguous/);
   });
 
   it('starts from what is cut already', () => {
@@ -52,12 +52,12 @@ describe('simulateCluster', () => {
   it('says who is elected, which parts there are and what each replica can do', () => {
     const { consequences } = simulate({ links: ['a-b', 'a-c'] });
     expect(consequences[0]).toBe('The remaining voters elect q-b or q-c as the new leader. Writes pause for about one or two election timeouts.');
-    expect(consequences[1]).toBe('The cluster is split into 2 network partitions: q-b + q-c (goes on) | q-a.');
+    expect(consequences[1]).toBe('The cluster is split into 2 network partitions: q-b + q-c (has quorum) | q-a.');
     expect(consequences).toContain('q-a: Cannot reach a leader. Rejects writes and linearizable reads, and serves its last known data.');
   });
 
   it('says when writes come back, or that nobody is left', () => {
-    expect(simulate({ down: ['a', 'b'] }).consequences.at(-1)).toMatch(/as soon as one voter reaches 2 of the 3 voters/);
+    expect(simulate({ down: ['a', 'b'] }).consequences.at(-1)).toMatch(/as soon as one voter can reach 2 of the 3 voters/);
     expect(simulate({ down: ['a', 'b', 'c'] }).consequences).toContain('All replicas are down. The cluster is unavailable until a replica is started.');
   });
 });

@@ -62,9 +62,9 @@ describe('a standby', () => {
 
   it('cannot be where an etcd or a Quorate would not put up with it', () => {
     expect(whyNoStandby([member('a'), member('b', { etcdVersion: null })])).toBeNull();
-    expect(whyNoStandby([member('a'), member('b', { etcdVersion: '3.5.30' })])).toContain('b runs 3.5.30, which takes one learner only');
+    expect(whyNoStandby([member('a'), member('b', { etcdVersion: '3.5.30' })])).toContain('b runs 3.5.30. That version allows only one learner');
     expect(whyNoStandby([member('a', { quorateVersion: '0.2.4' })])).toContain('a runs 0.2.4');
-    expect(whyNoStandby(Array.from({ length: 8 }, () => standby))).toContain('8 standbys at most');
+    expect(whyNoStandby(Array.from({ length: 8 }, () => standby))).toContain('at most 8 standby replicas');
   });
 });
 
@@ -72,5 +72,5 @@ it('a demotion is as safe as a removal, and says that the replica comes back', (
   const three = ['a', 'b', 'c'].map((name) => member(name));
   expect(previewDemotion(three, member('c')).verdict).toBe('unsafe');
   const { verdict, consequences } = previewDemotion([...three, member('d')], member('d'));
-  expect([verdict, consequences]).toEqual(['safe', [expect.stringContaining('joins again by itself as a standby')]]);
+  expect([verdict, consequences]).toEqual(['safe', [expect.stringContaining('automatically rejoins as a standby')]]);
 });

@@ -25,15 +25,19 @@ describe('chooseTimers', () => {
     [
       'fast on a slow disk',
       { profile: 'fast', fsyncP99Ms: 11 },
-      /profile fast: writing to the disk takes 11 ms \(p99\); with a heartbeat of 20 ms it may take 10 ms/,
+      /profile fast: the p99 fsync latency is 11 ms, but a heartbeat interval of 20 ms allows at most 10 ms/,
     ],
-    ['fast over a long line', { profile: 'fast', rttMs: 24 }, /round trip between members \(24 ms\) is longer than the heartbeat interval \(20 ms\)/],
+    ['fast over a long line', { profile: 'fast', rttMs: 24 }, /round-trip time between members \(24 ms\) is longer than the heartbeat interval \(20 ms\)/],
     ['lan over a longer line', { profile: 'lan', rttMs: 50.5 }, /50\.5 ms/],
-    ['an election time-out of ten round trips less a little', { heartbeatMs: 100, electionMs: 600, rttMs: 61 }, /less than 10 round trips \(61 ms each\)/],
-    ['an election time-out of five heartbeats', { heartbeatMs: 100, electionMs: 500 }, /must be more than 5 × the heartbeat/],
+    [
+      'an election time-out of ten round trips less a little',
+      { heartbeatMs: 100, electionMs: 600, rttMs: 61 },
+      /less than 10 times the round-trip time \(61 ms\)/,
+    ],
+    ['an election time-out of five heartbeats', { heartbeatMs: 100, electionMs: 500 }, /must be more than 5 times the heartbeat/],
     ['an election time-out that etcd refuses', { heartbeatMs: 100, electionMs: 50_001 }, /at most 50000 ms/],
-    ['a heartbeat alone', { heartbeatMs: 100 }, /must be given together/],
-    ['an election time-out alone', { electionMs: 1000 }, /must be given together/],
+    ['a heartbeat alone', { heartbeatMs: 100 }, /must be set together/],
+    ['an election time-out alone', { electionMs: 1000 }, /must be set together/],
   ])('refuses %s', (_title, over, reason) => {
     expect(ask(over)).toEqual({ ok: false, reason: expect.stringMatching(reason) });
   });

@@ -28,10 +28,10 @@ describe('the way from one etcd to another', () => {
 
   it('says what is missing on the way', () => {
     expect(way(everywhere('3.5.16', '3.6.17'))).toEqual([]);
-    expect(missing(everywhere('3.5.16', '3.6.17'))).toContain('3.5.26 or newer of 3.5');
+    expect(missing(everywhere('3.5.16', '3.6.17'))).toContain('3.5.26 or a newer 3.5 release');
     expect(way(everywhere('3.5.36', '3.7.4'))).toEqual([]);
     expect(missing(everywhere('3.5.36', '3.7.4'))).toContain('etcd 3.6, any release');
-    expect(missing(everywhere('3.5.16', '3.5.20', '3.6.17'))).toContain('3.5.26 or newer of 3.5');
+    expect(missing(everywhere('3.5.16', '3.5.20', '3.6.17'))).toContain('3.5.26 or a newer 3.5 release');
   });
 
   it('waits until every host has it, and says which has not', () => {
@@ -49,8 +49,8 @@ describe('the way from one etcd to another', () => {
     expect(planRounds(everywhere('3.6.17', '3.6.17', '3.5.36'), { isDowngrade: true }).rounds).toEqual([
       { program: 'etcd', version: '3.5.36', isDowngrade: true },
     ]);
-    expect(missing(everywhere('3.7.4', '3.5.36'), true)).toContain('over 3.6');
-    expect(missing(everywhere('3.7.4', '3.7.4'), true)).toContain('No etcd older than 3.7.4');
+    expect(missing(everywhere('3.7.4', '3.5.36'), true)).toContain('to 3.6 first');
+    expect(missing(everywhere('3.7.4', '3.7.4'), true)).toContain('No etcd version older than 3.7.4');
   });
 });
 
@@ -65,7 +65,7 @@ describe('the round of Quorate', () => {
   it('wants the same version on every host', () => {
     const offers = [offer('n1', '3.6.17', ['3.6.17'], changed), offer('n2', '3.6.17', ['3.6.17'])];
     expect(way(offers)).toEqual([]);
-    expect(missing(offers)).toContain('Put 0.2.0 on each');
+    expect(missing(offers)).toContain('Install 0.2.0 on every host');
   });
 });
 

@@ -61,7 +61,10 @@ describe('the next step of an upgrade', () => {
       member('n2', '3.5.36', { programs: { etcd: '3.5.36', etcdData: null, quorate: '0.1.1', isQuorateNew: false, restarts: 'itself', failed } }),
       member('n3', '3.5.36'),
     ];
-    expect(plan(back, { turn: '6e32' })).toEqual({ kind: 'hold', why: 'etcd 3.6.17 failed to start on n2 (too many learners), so the replica was rolled back to 3.5.36' });
+    expect(plan(back, { turn: '6e32' })).toEqual({
+      kind: 'hold',
+      why: 'etcd 3.6.17 failed to start on n2 (too many learners), so the replica was rolled back to 3.5.36',
+    });
     expect(plan(back, { attempt: 2 })).toMatchObject({ kind: 'turn', to: '6e32' });
   });
 
@@ -71,7 +74,7 @@ describe('the next step of an upgrade', () => {
     const flawed = old.map(
       (one): UpgradingMember => ({ ...one, programs: { etcd: '3.5.36', etcdData, quorate: '0.1.1', isQuorateNew: false, restarts: 'itself', failed: null } }),
     );
-    expect(plan(flawed)).toMatchObject({ kind: 'wait', why: expect.stringContaining('6e39, which was removed') });
+    expect(plan(flawed)).toMatchObject({ kind: 'wait', why: expect.stringContaining('the removed member 6e39') });
   });
 
   it('leads the cluster back before anybody runs an older etcd', () => {
@@ -97,7 +100,7 @@ describe('gates', () => {
 
   it('let nobody restart while anything is wrong', () => {
     expect(red(old)).toBeNull();
-    expect(red([...old.slice(1), member('n1', '3.5.36', { isReady: false })])).toBe('n1 does not answer');
+    expect(red([...old.slice(1), member('n1', '3.5.36', { isReady: false })])).toBe('n1 is unreachable');
     expect(red([...old, member('n4', '3.5.36', { isVoter: false })])).toBe('n4 is joining');
     expect(red([...old.slice(1), member('n1', '3.5.36', { lagEntries: 50_000 })])).toBe('n1 is behind the leader');
     expect(red(old, { alarms: ['The database is full.'] })).toBe('The database is full.');

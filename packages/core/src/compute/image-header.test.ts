@@ -25,15 +25,15 @@ describe('an image', () => {
   });
 
   it.each([
-    [/is no qcow2 file/, headWith(), null],
-    [/is no qcow2 file/, new Uint8Array(3), 'iso'],
-    [/is qcow2, and was stated to be raw/, qcow2(), 'raw'],
+    [/is not a qcow2 image/, headWith(), null],
+    [/is not a qcow2 image/, new Uint8Array(3), 'iso'],
+    [/has the format qcow2, but the format raw was specified/, qcow2(), 'raw'],
     [/backing file/, qcow2([15, [200]]), null],
     [/data file/, qcow2([79, [4]]), null],
     [/corrupt/, qcow2([79, [2]]), null],
     [/encrypted/, qcow2([35, [2]]), null],
     [/version 1/, qcow2([7, [1]]), null],
-    [/a disk of \d{19} bytes/, qcow2([24, [0x40]]), null],
+    [/unsupported virtual size of \d+ TiB/, qcow2([24, [0x40]]), null],
   ] as const)('is refused: %s', (why, head, stated) => {
     expect(() => judged(head, stated)).toThrow(why);
   });

@@ -28,7 +28,7 @@ describe('the cards of a machine', () => {
 
   it('get what is in the range, but not the gateway, until nothing is left', () => {
     expect(plan([{ network: OFFICE }, { network: OFFICE }]).map(({ address }) => address)).toEqual(['192.168.7.2', '192.168.7.3']);
-    expect(() => plan([{ network: OFFICE }, { network: OFFICE }, { network: OFFICE }])).toThrow('no free address');
+    expect(() => plan([{ network: OFFICE }, { network: OFFICE }, { network: OFFICE }])).toThrow('no free IP addresses');
   });
 
   it('may have the forward of a machine on another node', () => {
@@ -36,11 +36,11 @@ describe('the cards of a machine', () => {
   });
 
   it.each([
-    [[{ address: '10.92.0.3' }], 'is the address of web'],
-    [[{ address: '10.92.0.2' }], 'is no address for a machine'],
-    [[{ address: '10.92.255.255' }], 'is no address for a machine'],
-    [[{ network: { ...OFFICE, cidr: null }, address: '192.168.7.9' }], 'somebody else gives out'],
-    [[{ forwards: WEB }], 'leads to the machine web'],
+    [[{ address: '10.92.0.3' }], 'is already assigned to web'],
+    [[{ address: '10.92.0.2' }], 'is not a valid VM address'],
+    [[{ address: '10.92.255.255' }], 'is not a valid VM address'],
+    [[{ network: { ...OFFICE, cidr: null }, address: '192.168.7.9' }], 'does not manage the addresses'],
+    [[{ forwards: WEB }], 'is already forwarded to VM web'],
     [[{ forwards: [...WEB, ...WEB] }], 'forwarded twice'],
     [[{ network: OFFICE, forwards: [{ protocol: 'udp', hostPort: 8_081, guestPort: 1 } as const] }], 'is a bridge'],
   ])('are refused: %j', (wishes, words) => expect(() => plan(wishes, { others })).toThrow(words));

@@ -24,7 +24,7 @@ describe('placing a machine', () => {
 
   it('promises no memory twice, and does not count the machine against itself', () => {
     const nodes = [node('n1')];
-    expect(() => placeVm(wish(), { nodes, vms: [vm('a', 'n1', 7)] })).toThrow(refusal('NODE_UNFIT', 'n1 has 512 MiB of memory left'));
+    expect(() => placeVm(wish(), { nodes, vms: [vm('a', 'n1', 7)] })).toThrow(refusal('NODE_UNFIT', 'n1 has 512 MiB of unallocated memory'));
     expect(placeVm(wish({ memoryBytes: 7 * GIB }), { nodes, vms: [vm('web', 'n1', 7)] })).toBe('n1');
   });
 
@@ -38,8 +38,8 @@ describe('placing a machine', () => {
   it('refuses with the code that all nodes share, and names the reason of each', () => {
     const pool = { name: 'fast', nodes: [{ node: 'n1', freeBytes: 2 ** 20 }] };
     const pools = [{ pool, bytes: 0 }];
-    expect(() => placeVm(wish(), { nodes: [node('n1', { qemuVersion: null })], vms: [] })).toThrow(refusal('QEMU_MISSING', 'n1 has no QEMU'));
-    expect(() => placeVm(wish({ pools, node: 'n1' }), { nodes: three, vms: [] })).toThrow(refusal('POOL_FULL', '1 MiB free in the pool fast'));
+    expect(() => placeVm(wish(), { nodes: [node('n1', { qemuVersion: null })], vms: [] })).toThrow(refusal('QEMU_MISSING', 'n1 does not have QEMU installed'));
+    expect(() => placeVm(wish({ pools, node: 'n1' }), { nodes: three, vms: [] })).toThrow(refusal('POOL_FULL', '1 MiB free in storage pool fast'));
     expect(() => placeVm(wish({ pools }), { nodes: three, vms: [] })).toThrow(refusal('NODE_UNFIT', 'n2 does not have storage pool fast'));
     expect(placeVm(wish({ pools: [{ pool, bytes: null }] }), { nodes: three, vms: [] })).toBe('n1');
     expect(() => placeVm(wish({ node: 'n9' }), { nodes: three, vms: [] })).toThrow(refusal('NOT_FOUND', 'no node n9'));
@@ -63,8 +63,8 @@ describe('a machine whose spec its node has told', () => {
 
   it('may leave it only with pools and networks that the cluster knows, and that this node has', () => {
     expect(whyPinned({ spec: specWith({}, {}), node: 'n1' }, known)).toBeNull();
-    expect(whyPinned({ spec: specWith({ path: '/srv/other' }, {}), node: 'n1' }, known)).toContain('its pool shared');
-    expect(whyPinned({ spec: specWith({}, {}), node: 'n2' }, known)).toContain('its pool shared');
+    expect(whyPinned({ spec: specWith({ path: '/srv/other' }, {}), node: 'n1' }, known)).toContain('its storage pool shared');
+    expect(whyPinned({ spec: specWith({}, {}), node: 'n2' }, known)).toContain('its storage pool shared');
     expect(whyPinned({ spec: specWith({}, { bridge: 'br1' }), node: 'n1' }, known)).toContain('its network lan');
   });
 

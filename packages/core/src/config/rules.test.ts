@@ -58,7 +58,7 @@ describe('checkRules refuses', () => {
     [
       'a pin of the wrong form',
       { etcd: { mode: 'join' }, cluster_join: { ...join, ca_fingerprint: 'AB:CD' } },
-      /ca_fingerprint = "AB:CD": must be "sha256:" and 64/,
+      /ca_fingerprint = "AB:CD": must be "sha256:" followed by 64/,
     ],
     [
       'both token and token_path',

@@ -206,7 +206,7 @@ export const endings = {
   'database-full': {
     ends: 'etcd',
     when: 'The database is still at its quota after defragmentation. etcd restarts with a temporarily higher quota so that data can be deleted',
-    decidedBy: 'The leader (maintenance.auto_reclaim) or an operator, one member at a time',
+    decidedBy: 'The leader (maintenance.auto_defragment) or an operator, one member at a time',
     lasts: 'About a second',
     backBy: 'Automatic: the supervisor restarts etcd immediately',
   },

@@ -16,7 +16,7 @@ export const aboutAddresses = {
     title: `${name} cannot manage the virtual IP.`,
     why: 'If no other replica can take over the virtual IP, clients that use it cannot reach the cluster.',
     evidence: why,
-    remedy: `Compare virtual.address, virtual.interface and virtual.script in the configuration of ${name} with the output of "ip address" on that host. The replica retries automatically.`,
+    remedy: `Compare virtual_ip.address, virtual_ip.interface and virtual_ip.script in the configuration of ${name} with the output of "ip address" on that host. The replica retries automatically.`,
     subject: name,
   }),
   ADDRESS_MOVED: ({ name, from, to, others }) => ({

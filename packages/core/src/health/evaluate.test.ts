@@ -112,12 +112,12 @@ describe('evaluateConditions', () => {
     [
       'one of three down',
       { members: replace('n2', { phase: 'unreachable' }) },
-      ['TOLERANCE_ZERO warning: 2 of 3 voters are up; down: n2', 'MEMBER_UNREACHABLE warning: last heard of at 2026-03-01T11:59:59Z'],
+      ['TOLERANCE_ZERO warning: 2 of 3 voters are up; down: n2', 'MEMBER_UNREACHABLE warning: last seen at 2026-03-01 11:59:59 UTC'],
     ],
     [
       'one of three down under maintenance',
       { members: replace('n2', { phase: 'unreachable', maintenance: { until: '2026-03-01T13:00:00.000Z', reason: 'new disk', by: 'ada' } }) },
-      ['TOLERANCE_ZERO info: 2 of 3 voters are up; down: n2', 'MEMBER_IN_MAINTENANCE info: new disk; by ada, until 2026-03-01T13:00:00.000Z'],
+      ['TOLERANCE_ZERO info: 2 of 3 voters are up; down: n2', 'MEMBER_IN_MAINTENANCE info: new disk; set by ada until 2026-03-01 13:00:00 UTC'],
     ],
     [
       'one down beside one under maintenance that is up',
@@ -130,15 +130,15 @@ describe('evaluateConditions', () => {
       },
       [
         'TOLERANCE_ZERO warning: 2 of 3 voters are up; down: n2',
-        'MEMBER_UNREACHABLE warning: last heard of at ten',
-        'MEMBER_IN_MAINTENANCE info: by ada, until noon',
+        'MEMBER_UNREACHABLE warning: last seen at ten',
+        'MEMBER_IN_MAINTENANCE info: set by ada until noon',
       ],
     ],
     [
       'two of three down',
       { members: [member('n0'), ...three.slice(1).map((each) => ({ ...each, phase: 'unreachable' as const, lastContactAt: null }))], hasLeader: false },
       [
-        'NO_QUORUM critical: 1 of 3 voters are up, 2 are needed; down: n1, n2',
+        'NO_QUORUM critical: 1 of 3 voters is up, but quorum requires 2; down: n1, n2',
         'MEMBER_UNREACHABLE warning: no contact since this replica started',
         'MEMBER_UNREACHABLE warning: no contact since this replica started',
       ],
@@ -189,14 +189,14 @@ describe('evaluateConditions', () => {
     [
       'backups that fail',
       { backups: { ...NO_BACKUPS, failing: [{ name: 'n1', code: 'DISK_FULL', message: 'the disk of /b is full', failuresInRow: 3, atMs: NOW - 120_000 }] } },
-      ['BACKUP_FAILING warning: the disk of /b is full; failed 3 times in a row, last 2 min ago'],
+      ['BACKUP_FAILING warning: the disk of /b is full; failed 3 times in a row, most recently 2 min ago'],
     ],
     [
       'backups that are too old',
       { backups: { ...NO_BACKUPS, targetAgeMs: 3_600_000, newestVerifiedAtMs: NOW - 5_400_000 } },
-      ['BACKUP_STALE warning: the newest is 90m old; one should be at most 1h old'],
+      ['BACKUP_STALE warning: the latest verified backup is 90m old; the target age is 1h'],
     ],
-    ['no verified backup', { backups: { ...NO_BACKUPS, targetAgeMs: 3_600_000 } }, ['BACKUP_STALE warning: none was verified; one should be at most 1h old']],
+    ['no verified backup', { backups: { ...NO_BACKUPS, targetAgeMs: 3_600_000 } }, ['BACKUP_STALE warning: no backup has been verified; the target age is 1h']],
     [
       'backups on one disk of three',
       { backups: { ...NO_BACKUPS, targetAgeMs: 3_600_000, newestVerifiedAtMs: NOW, loneReplica: 'n1' } },
@@ -215,7 +215,7 @@ describe('evaluateConditions', () => {
     [
       'a stricter policy that a restore brought back',
       { backups: { ...NO_BACKUPS, heldRetention: { kept: keeps(60, 14), wanted: keeps(7) } } },
-      ['BACKUP_RETENTION_HELD warning: retention before the restore: 60 newest, 14 daily; restored retention: 7 newest'],
+      ['BACKUP_RETENTION_HELD warning: retention before the restore: 60 latest, 14 daily; restored retention: 7 latest'],
     ],
     ['no recovery kit where nothing is backed up', { backups: { ...NO_BACKUPS, kit: 'never' } }, []],
     [
@@ -226,12 +226,12 @@ describe('evaluateConditions', () => {
     [
       'copies that do not get to the object store',
       { backups: { ...NO_BACKUPS, following: [following('off-site', 's3:b')] } },
-      ['BACKUP_OFF_SITE_FAILING warning: no answer; failed once, last less than a minute ago'],
+      ['BACKUP_OFF_SITE_FAILING warning: no answer; failed once, most recently less than a minute ago'],
     ],
     [
       'signs of life that do not get through',
       { backups: { ...NO_BACKUPS, following: [{ ...following('ping', ''), failuresInRow: 4 }] } },
-      ['BACKUP_PING_FAILING warning: no answer; failed 4 times in a row, last less than a minute ago'],
+      ['BACKUP_PING_FAILING warning: no answer; failed 4 times in a row, most recently less than a minute ago'],
     ],
     [
       'a continuous copy that keeps up',
@@ -241,7 +241,7 @@ describe('evaluateConditions', () => {
     [
       'a continuous copy that is behind',
       { backups: { ...NO_BACKUPS, continuous: { replica: 'n0', place: 's3:b', base: 's', lagMs: 45_000, problem: 'no answer', isBehind: true } } },
-      ['BACKUP_COPY_BEHIND warning: it lacks the last 45s: no answer'],
+      ['BACKUP_COPY_BEHIND warning: the last 45s of changes are not uploaded: no answer'],
     ],
     ['an election', { hasLeader: false }, ['NO_LEADER critical: 3 of 3 voters are up, but none is the leader']],
     ['four voters', { members: [...three, member('n3')] }, ['EVEN_VOTERS info: 4 voters, fault tolerance 1']],
@@ -262,12 +262,12 @@ describe('evaluateConditions', () => {
       ['JOIN_UNDONE warning: no progress; 10 min ago'],
     ],
     ['a join undone yesterday', { undoneJoins: [{ name: 'n3', reason: 'no progress', atMs: NOW - DAY }] }, []],
-    ['a database at 80 %', { members: replace('n1', { dbSizeBytes: 1.6 * GiB }) }, ['DATABASE_NEARLY_FULL warning: 1638 MiB of 2048 MiB (80 %)']],
-    ['a database at 96 %', { members: replace('n1', { dbSizeBytes: 1.92 * GiB }) }, ['DATABASE_NEARLY_FULL critical: 1966 MiB of 2048 MiB (96 %)']],
+    ['a database at 80 %', { members: replace('n1', { dbSizeBytes: 1.6 * GiB }) }, ['DATABASE_NEARLY_FULL warning: 1.6 GiB of 2 GiB used (80%)']],
+    ['a database at 96 %', { members: replace('n1', { dbSizeBytes: 1.92 * GiB }) }, ['DATABASE_NEARLY_FULL critical: 1.92 GiB of 2 GiB used (96%)']],
     [
       'a database that is full the day after tomorrow',
       { members: replace('n0', { dbSizeBytes: 0.7 * GiB }), fullInMs: 2.5 * DAY },
-      ['DATABASE_NEARLY_FULL warning: 717 MiB of 2048 MiB (35 %), growing: full in 2 days at this pace'],
+      ['DATABASE_NEARLY_FULL warning: 717 MiB of 2 GiB used (35%); full in 2 days at the current growth rate'],
     ],
     ['a fast growth at the very beginning, by nothing', { members: replace('n0', { dbSizeBytes: 0.2 * GiB }), fullInMs: 1 * DAY }, []],
     ['a slow growth, by nothing', { members: replace('n0', { dbSizeBytes: 0.7 * GiB }), fullInMs: 20 * DAY }, []],
@@ -275,8 +275,8 @@ describe('evaluateConditions', () => {
       'the growth of this replica at that of this replica alone',
       { members: [member('n0', { dbSizeBytes: 1.7 * GiB }), member('n1', { dbSizeBytes: 1.7 * GiB }), member('n2')], fullInMs: 1.5 * 3_600_000 },
       [
-        'DATABASE_NEARLY_FULL warning: 1741 MiB of 2048 MiB (85 %), growing: full in 1 hour at this pace',
-        'DATABASE_NEARLY_FULL warning: 1741 MiB of 2048 MiB (85 %)',
+        'DATABASE_NEARLY_FULL warning: 1.7 GiB of 2 GiB used (85%); full in 1 hour at the current growth rate',
+        'DATABASE_NEARLY_FULL warning: 1.7 GiB of 2 GiB used (85%)',
       ],
     ],
     [
@@ -297,7 +297,7 @@ describe('evaluateConditions', () => {
     [
       'records that an earlier etcd left',
       { etcdData: [{ name: 'n1', data: { clusterVersion: '3.5', storageVersion: null, downgradeTo: null, flaws: [{ id: '1a', flaw: 'learner' }] } }] },
-      ['ETCD_ADVISORY info: in the database of n1'],
+      ['ETCD_ADVISORY info: outdated records found in the database of n1'],
     ],
     [
       'a disk that fills up, and one that takes no writes',
@@ -308,7 +308,7 @@ describe('evaluateConditions', () => {
           { name: 'n3', disk },
         ],
       },
-      ['DISK_NEARLY_FULL warning: /data: 205 MiB of 20480 MiB free', 'DISK_READ_ONLY warning: /data is on a read-only file system'],
+      ['DISK_NEARLY_FULL warning: /data: 205 MiB of 20 GiB free', 'DISK_READ_ONLY warning: /data is on a read-only file system'],
     ],
     ['an etcd with known defects', { members: three.map((each) => ({ ...each, etcdVersion: '3.5.16' })) }, ['ETCD_ADVISORY info: etcd 3.5.16 on n0, n1, n2']],
     [
@@ -320,12 +320,12 @@ describe('evaluateConditions', () => {
     [
       'a certificate with 29 days left',
       { certificates: [{ file: 'pki/peer.crt', notAfterMs: NOW + 29 * DAY, isRenewed: true }] },
-      ['CERTIFICATE_EXPIRING warning: pki/peer.crt, valid until 2026-03-30T12:00:00.000Z (29 days)'],
+      ['CERTIFICATE_EXPIRING warning: pki/peer.crt is valid until 2026-03-30 12:00:00 UTC (29 days left)'],
     ],
     [
       'an expired certificate',
       { certificates: [{ file: 'pki/peer.crt', notAfterMs: NOW - 1, isRenewed: true }] },
-      ['CERTIFICATE_EXPIRING critical: pki/peer.crt, valid until 2026-03-01T11:59:59.999Z'],
+      ['CERTIFICATE_EXPIRING critical: pki/peer.crt is valid until 2026-03-01 11:59:59 UTC'],
     ],
     [
       "an operator's own certificate, which others renew, with 29 days left",
@@ -335,17 +335,17 @@ describe('evaluateConditions', () => {
     [
       "an operator's own certificate with 13 days left",
       { certificates: [{ file: 'own.pem', notAfterMs: NOW + 13 * DAY, isRenewed: false }] },
-      ['CERTIFICATE_EXPIRING warning: own.pem, valid until 2026-03-14T12:00:00.000Z (13 days)'],
+      ['CERTIFICATE_EXPIRING warning: own.pem is valid until 2026-03-14 12:00:00 UTC (13 days left)'],
     ],
     [
       'a CA that is being replaced',
       { caRotation: { phase: 'issue', now: 'n2 prepares', isHeld: false, phaseAtMs: NOW - 5_000 } },
-      ['phase  for less than an hourCA_ROTATION_RUNNING info: issue: n2 prepares'],
+      ['CA_ROTATION_RUNNING info: phase issue for less than an hour: n2 prepares'],
     ],
     [
       'a CA whose replacing waits',
       { caRotation: { phase: 'drop-old', now: null, isHeld: false, phaseAtMs: NOW - 2 * 3_600_000 } },
-      ['phase  for 2 hoursCA_ROTATION_RUNNING warning: drop-old'],
+      ['CA_ROTATION_RUNNING warning: phase drop-old for 2 hours'],
     ],
     ['TLS files that do not fit together', { tlsFilesProblem: 'a is not the key of b' }, ['TLS_FILES_BROKEN warning: a is not the key of b']],
     ['a voter without the CA key', { hasCaKey: false }, ['CA_KEY_MISSING warning: the CA key file is missing; a new voter downloads it from another voter']],
@@ -377,12 +377,12 @@ describe('evaluateConditions', () => {
     [
       'a CA that has expired, and not of the certificates that ended with it',
       { ca: { validFromMs: 0, validToMs: NOW - 1 }, certificates: [{ file: 'peer.crt', notAfterMs: NOW - 1, isRenewed: true }] },
-      ['CA_DATES critical: valid from 1970-01-01T00:00:00.000Z to 2026-03-01T11:59:59.999Z'],
+      ['CA_DATES critical: valid from 1970-01-01 00:00:00 UTC to 2026-03-01 11:59:59 UTC'],
     ],
     [
       'a CA that is not valid yet',
       { ca: { validFromMs: NOW + 1, validToMs: NOW * 2 } },
-      ['CA_DATES critical: valid from 2026-03-01T12:00:00.001Z to 2082-04-30T00:00:00.000Z'],
+      ['CA_DATES critical: valid from 2026-03-01 12:00:00 UTC to 2082-04-30 00:00:00 UTC'],
     ],
     ['a mode that has no effect', { modeIgnored: true }, ['MODE_IGNORED info: etcd.mode is "join", but the data directory was not created by a join']],
     [
@@ -398,7 +398,7 @@ describe('evaluateConditions', () => {
     [
       'a replica that goes on alone since a recovery',
       { recovered: { atMs: NOW, fromGeneration: 1 }, members: [member('n0')] },
-      ['RECOVERED_ALONE warning: recovered from generation 1 at 2026-03-01T12:00:00.000Z; 1 voter', 'TOLERANCE_ZERO info: 1 voter'],
+      ['RECOVERED_ALONE warning: recovered from generation 1 at 2026-03-01 12:00:00 UTC; 1 voter', 'TOLERANCE_ZERO info: 1 voter'],
     ],
     ['nothing of a recovery once the cluster has grown again', { recovered: { atMs: NOW, fromGeneration: 1 } }, []],
     ['records that cannot be read', { unreadableKeys: ['a', 'b'] }, ['RECORD_UNREADABLE warning: a, b']],

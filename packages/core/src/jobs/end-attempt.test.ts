@@ -48,7 +48,10 @@ describe('the end of an attempt', () => {
   it('with a worker that was lost because the cluster was away counts neither for the job nor against it', () => {
     const once = ended(job, LOST);
     const away = ended(once.record, { ...LOST, wasClusterAway: true });
-    expect(away).toMatchObject({ phase: 'queued', record: { attempts: once.record.attempts, lost: 1, error: { message: expect.stringContaining('away') } } });
+    expect(away).toMatchObject({
+      phase: 'queued',
+      record: { attempts: once.record.attempts, lost: 1, error: { message: expect.stringContaining('cluster was unavailable') } },
+    });
   });
 
   it('keeps the last ten in the history', () => {

@@ -21,7 +21,7 @@ describe('the permissions of job kinds', () => {
     expect(() => requireChangeKind({ ...admin, scopes: SCOPES }, kind)).toThrow('requires all scopes');
     expect(() => requireChangeKind({ ...admin, role: 'operator' }, kind)).toThrow('requires the role admin');
     expect(() => requireChangeKind(admin, kind)).not.toThrow();
-    expect(() => requireCreateJob(admin, { kind, queue: 'default' })).toThrow('there is no kind of job');
+    expect(() => requireCreateJob(admin, { kind, queue: 'default' })).toThrow('unknown job kind');
   });
 
   it('treat the name of an object property as an external kind', () => {

@@ -13,7 +13,7 @@ describe('what a job waits for', () => {
     ['nobody when its replica is there', { ...job, replica: 'n1' }, null],
     ['its replica while that is away', { ...job, replica: 'n2' }, 'n2, which is unreachable'],
     ['its replica also when that is gone', { ...job, replica: 'n9' }, 'n9, which is not a member of this cluster'],
-    ['a worker from outside', { ...job, kind: 'report.make' }, 'a worker from outside that runs report.make'],
+    ['a worker from outside', { ...job, kind: 'report.make' }, 'an external worker for report.make jobs'],
     ['nobody once it runs', { ...job, phase: 'running', replica: 'n9' }, null],
   ] as const)('is %s', (_title, one, expected) => expect(waitsFor(one, members)).toBe(expected));
 });

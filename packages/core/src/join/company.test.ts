@@ -41,8 +41,8 @@ describe('the vote of a learner', () => {
   const why = (own: JoinRecord, other: Partial<JoinRecord>, servedAtMs: number | null) => whyNotYet(scene([own, join('b', other)]), own, servedAtMs);
 
   it('waits until the host at the door is a learner too', () => {
-    expect(why(running(), {}, NOW)).toContain('b is let in first');
-    expect(why(running(), { admittedAtMs: NOW }, NOW)).toContain('b is let in first');
+    expect(why(running(), {}, NOW)).toContain('b is added first');
+    expect(why(running(), { admittedAtMs: NOW }, NOW)).toContain('b is added first');
     expect(why(running(), { admittedAtMs: NOW, phase: 'learner-added' }, NOW)).toBeNull();
   });
 
@@ -53,15 +53,15 @@ describe('the vote of a learner', () => {
   });
 
   it('is not given to one that may have died while it waited', () => {
-    expect(why(running(), { phase: 'learner-added', updatedAtMs: NOW - 50 }, NOW - 100)).toContain('has not just now told');
-    expect(why(running(9_000), { updatedAtMs: NOW - 8_000 }, NOW - 7_000)).toContain('has not just now told');
-    expect(why(running(19_000), { phase: 'undone', updatedAtMs: NOW - 15_000 }, null)).toContain('has not just now told');
+    expect(why(running(), { phase: 'learner-added', updatedAtMs: NOW - 50 }, NOW - 100)).toContain('has not recently confirmed');
+    expect(why(running(9_000), { updatedAtMs: NOW - 8_000 }, NOW - 7_000)).toContain('has not recently confirmed');
+    expect(why(running(19_000), { phase: 'undone', updatedAtMs: NOW - 15_000 }, null)).toContain('has not recently confirmed');
   });
 
   it.each(['checked', 'promoted'] as const)('is not given to it either while the one beside it, %s, is a member that nobody knows yet', (phase) => {
     const own = running(5_000);
     const unknown = { ...scene([own, join('b', { phase, admittedAtMs: NOW - 100 })]), memberIds: ['f', 'a', 'b'] };
-    expect(whyNotYet(unknown, own, NOW - 2_000)).toContain('has not just now told');
+    expect(whyNotYet(unknown, own, NOW - 2_000)).toContain('has not recently confirmed');
   });
 
   it('has nothing to do with joins that were over before it came', () => {

@@ -63,18 +63,18 @@ describe('invitation', () => {
 
   it.each([
     ['', /is empty/],
-    ['hello', /starts with "qri_"/],
+    ['hello', /must start with "qri_"/],
     [token, /is a join token, not an invitation/],
-    ['qri_a b%c', /a character that cannot be part/],
+    ['qri_a b%c', /an invalid character/],
     [formatInvitation(invitation).slice(0, -9), /incomplete or mistyped/],
     [`qri_${'a'.repeat(5000)}`, /longer than 4096/],
     ['x'.repeat(100_000), /longer than 4096/],
-    [encode({ v: 2 }), /has version 2, and this program reads version 1/],
-    [encode('text'), /not complete/],
-    [encode({ ...invitation, v: 1, urls: [] }), /urls: it names no address/],
+    [encode({ v: 2 }), /version 2, but this release supports only version 1/],
+    [encode('text'), /is invalid/],
+    [encode({ ...invitation, v: 1, urls: [] }), /urls: it contains no replica address/],
     [encode({ ...invitation, v: 1, urls: ['http://h:8443'] }), /urls\.0: an address must be https/],
     [encode({ ...invitation, v: 1, caFingerprint: 'md5:1' }), /caFingerprint: the CA fingerprint must be "sha256:"/],
-    [encode({ ...invitation, v: 1, token: 'qrt_join_x' }), /token: the token in it is not a join token/],
+    [encode({ ...invitation, v: 1, token: 'qrt_join_x' }), /token: it does not contain a valid join token/],
   ])('refuses %j by name', (text, message) => {
     const error = refusal(() => parseInvitation(text));
     expect(error.code).toBe('INVALID_INPUT');
@@ -89,6 +89,6 @@ describe('invitation', () => {
   it('is not made from wrong parts or beyond its size', () => {
     expect(refusal(() => formatInvitation({ ...invitation, urls: ['https://h:8443/path'] })).message).toMatch(/urls\.0/);
     const urls = Array.from({ length: 16 }, (_, n) => `https://${'h'.repeat(240)}${n}:8443`);
-    expect(refusal(() => formatInvitation({ ...invitation, urls })).message).toMatch(/4096 is the limit/);
+    expect(refusal(() => formatInvitation({ ...invitation, urls })).message).toMatch(/the limit is 4096/);
   });
 });

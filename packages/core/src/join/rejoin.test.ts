@@ -28,7 +28,7 @@ describe('a replica that wants to come back', () => {
   it('is let in or refused by what somebody decided, whatever the policy', () => {
     expect(decideRejoin(facts({ row: row('approved') }))).toEqual({ kind: 'admit' });
     expect(decideRejoin(facts({ row: row('waiting') }))).toEqual({ kind: 'wait' });
-    expect(decideRejoin(facts({ policy: 'automatic', row: row('refused') }))).toEqual({ kind: 'refuse', why: 'refused by ada' });
+    expect(decideRejoin(facts({ policy: 'automatic', row: row('refused') }))).toEqual({ kind: 'refuse', why: 'denied by ada' });
     expect(decideRejoin(facts({ policy: 'never', row: row('approved') })).kind).toBe('refuse');
   });
 

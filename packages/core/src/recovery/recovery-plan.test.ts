@@ -41,7 +41,7 @@ describe('a plan to go on alone', () => {
       toGeneration: 2,
       freshest: 'n1',
       missing: ['n2', 'n3'],
-      losses: [expect.stringContaining('only n2 and n3 acknowledged after 2026-11-21T03:00:00.000Z')],
+      losses: [expect.stringContaining('acknowledged only by n2 and n3 after 2026-11-21 03:00:00 UTC')],
       blockers: [],
       confirmation: 'n1-g2',
     });
@@ -53,13 +53,15 @@ describe('a plan to go on alone', () => {
     expect(plan(own, [report('n2')])).toMatchObject({ missing: ['n3', 'n4', 'n5'], blockers: [] });
     const three = plan(own, [report('n2'), report('n3')]);
     expect(three.losses).toEqual([]);
-    expect(three.blockers).toEqual([expect.objectContaining({ text: 'n1, n2, n3 still have their data, which is enough for a quorum of the 5 voters', canAccept: true })]);
+    expect(three.blockers).toEqual([
+      expect.objectContaining({ text: 'n1, n2, n3 still have their data, which is enough for a quorum of the 5 voters', canAccept: true }),
+    ]);
   });
 
   it('of one that others are ahead of names who is, and by how much', () => {
     const { blockers, losses, freshest, survivors } = plan(report('n1'), [report('n2', { lastIndex: '140' })]);
     expect(freshest).toBe('n2');
-    expect(losses[0]).toBe('up to 40 entries that n2 has and n1 has not');
+    expect(losses[0]).toBe('up to 40 log entries stored on n2 but not on n1');
     expect(blockers.map(({ fix }) => fix)).toContain('Run the recovery on n2 instead.');
     expect(survivors.map(({ memberName, entriesBehind }) => [memberName, entriesBehind])).toEqual([
       ['n2', '0'],
@@ -80,12 +82,18 @@ describe('a plan to go on alone', () => {
   });
 
   it.each([
-    ['somebody who still answers', report('n1'), [], { ...silent(2), answersAt: ['https://n2:2380'] }, /n2 answers at/],
-    ['a cluster that went on without this host', report('n1'), [], { ...silent(2), generation: 2, answersAt: ['https://n2:8443'] }, /runs as generation 2/],
-    ['a report of another cluster', report('n1'), [report('n9', { clusterId: 'f'.repeat(16) })], silent(2), /of another cluster/],
-    ['a report of a later generation', report('n1'), [report('n2', { generation: 2 })], silent(2), /of generation 2/],
-    ['a report of an earlier generation', report('n1', { generation: 3 }), [report('n2', { generation: 2 })], silent(2), /of generation 2, this host of 3/],
-    ['a host without the CA key', report('n1', { hasCaKey: false }), [], silent(2), /key of the cluster CA/],
+    ['somebody who still answers', report('n1'), [], { ...silent(2), answersAt: ['https://n2:2380'] }, /n2 is still responding at/],
+    ['a cluster that went on without this host', report('n1'), [], { ...silent(2), generation: 2, answersAt: ['https://n2:8443'] }, /is at generation 2/],
+    ['a report of another cluster', report('n1'), [report('n9', { clusterId: 'f'.repeat(16) })], silent(2), /belongs to a different cluster/],
+    ['a report of a later generation', report('n1'), [report('n2', { generation: 2 })], silent(2), /for generation 2/],
+    [
+      'a report of an earlier generation',
+      report('n1', { generation: 3 }),
+      [report('n2', { generation: 2 })],
+      silent(2),
+      /for generation 2, but this host is at generation 3/,
+    ],
+    ['a host without the CA key', report('n1', { hasCaKey: false }), [], silent(2), /cluster CA key/],
     ['a learner', report('n1', { members: MEMBERS.map((one) => ({ ...one, role: one.name === 'n1' ? 'learner' : 'voter' })) }), [], silent(2), /is a learner/],
   ] as const)('is held back by %s, whatever is accepted', (_title, own, reports, other, text) => {
     const { blockers } = plan(own, reports, [other, silent(3)]);

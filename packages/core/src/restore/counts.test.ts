@@ -5,7 +5,7 @@ describe('what was restored beside the snapshot', () => {
   it('is the same when each kind has as many records', () => {
     const counts = compareCounts({ jobs: 3, access: 2 }, { access: 2, jobs: 3 });
     expect(counts).toEqual({ kinds: 2, records: 5, differences: [] });
-    expect(counts && describeCounts(counts)).toBe('5 records of 2 kinds, as many of each as in the snapshot');
+    expect(counts && describeCounts(counts)).toBe('5 records of 2 kinds; all counts match the backup');
   });
 
   it('names every kind of which there are more or fewer, also those that only one side has', () => {
@@ -16,7 +16,7 @@ describe('what was restored beside the snapshot', () => {
       { kind: 'other', inSnapshot: 0, restored: 7 },
     ]);
     expect(counts && describeCounts(counts)).toBe(
-      '13 records; not as in the snapshot: ca: 0 restored, 1 in the snapshot; jobs: 4, 3 in the snapshot; other: 7, 0 in the backup',
+      '13 records; some counts differ from the backup: ca: 0 restored, 1 in the backup; jobs: 4 restored, 3 in the backup; other: 7 restored, 0 in the backup',
     );
   });
 

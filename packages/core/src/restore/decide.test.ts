@@ -55,7 +55,10 @@ describe('the coordinator', () => {
 
 describe('what was decided and cannot be served', () => {
   it('is taken back by all once no majority is left for it', () => {
-    expect(decideRestore(as('failed'), others('failed', 'switched'))).toEqual({ act: 'abort', reason: 'n2 cannot serve it, n0 failed to start with the restored data' });
+    expect(decideRestore(as('failed'), others('failed', 'switched'))).toEqual({
+      act: 'abort',
+      reason: 'n2 failed to start with the restored data, n0 failed to start with the restored data',
+    });
     expect(act(as('switched'), others('failed', 'failed'))).toBe('abort');
     expect(act(as('switched'), others('failed', 'returning'))).toBe('abort');
     expect(act(as('prepared'), others('failed', 'aborted'))).toBe('abort');

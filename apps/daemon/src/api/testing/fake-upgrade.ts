@@ -18,7 +18,7 @@ export const upgradePlan = (part: Partial<UpgradePlan> = {}): UpgradePlan => ({
   rounds: [ROUND],
   missing: [],
   gates: [
-    { gate: 'members', outcome: 'ok', detail: 'all 3 are voters that answer' },
+    { gate: 'members', outcome: 'ok', detail: 'all 3 voters are reachable' },
     { gate: 'snapshot', outcome: 'ok', detail: 'a snapshot is taken and verified first' },
   ],
   notes: [],

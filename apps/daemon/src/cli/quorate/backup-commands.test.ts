@@ -157,7 +157,7 @@ describe('quorate backup', () => {
       plainSha256: 'ab'.repeat(32),
     } as const;
     port = portOf(snapshot({ encoding }));
-    expect((await quorate(['show', NAME])).out).toMatch(/stored +gzip, AES-256-GCM under cluster key 0123456789abcdef; 4\.0 MiB when decoded/);
+    expect((await quorate(['show', NAME])).out).toMatch(/stored +gzip, AES-256-GCM with cluster key 0123456789abcdef; 4\.0 MiB when decoded/);
     expect(await quorate(['show', 'quorate-20260102T030401Z.db'])).toMatchObject({ status: 65, err: expect.stringContaining('no replica has a snapshot') });
     expect((await quorate(['show', 'other.db'])).status).toBe(64);
   });

@@ -269,7 +269,7 @@ quorum: 3 of 3 voters reachable, 2 needed; survives 1 more failure
     await serve();
     const { status, out, questions } = await quorate(['cluster', 'leader', 'transfer'], { answer: 'n2' });
     expect(status).toBe(0);
-    expect(out).toMatch(/^hand leadership from n1 to n2\n\n- n1 hands leadership to n2; [\s\S]*n2 \(6e32\) leads, after 12 ms\n$/);
+    expect(out).toMatch(/^hand leadership from n1 to n2\n\n- Leadership is transferred from n1 to n2\. [\s\S]*n2 \(6e32\) leads, after 12 ms\n$/);
     expect(questions).toEqual(['\nType n2 to make it the leader: ']);
     expect(moved()).toEqual([{ to: n2 }]);
   });
@@ -382,9 +382,9 @@ describe('quorate cluster member actions', () => {
     const { status, out } = await quorate(['cluster', 'member', 'actions', 'n1']);
     expect(status).toBe(0);
     expect(out).toMatch(/^n1 \(6e31\): voter, leader, ready\n/);
-    expect(out).toMatch(/transfer +no +It leads already\. Name another voter\./);
-    expect(out).toMatch(/remove +with --force +The cluster survives 1 failure now and would survive none afterwards\./);
-    expect(out).toMatch(/demote +no +Standbys need etcd 3.6 or newer/);
+    expect(out).toMatch(/transfer +no +This member is already the leader\. Choose another voter\./);
+    expect(out).toMatch(/remove +with --force +The cluster currently tolerates 1 failure, and would tolerate none afterward\./);
+    expect(out).toMatch(/demote +no +Standby replicas require etcd 3.6 or newer/);
     const json = await quorate(['cluster', 'member', 'actions', 'n2', '--json']);
     expect(JSON.parse(json.out)).toMatchObject({ id: n2, actions: { transfer: { allowed: true }, promote: { allowed: false } } });
   });

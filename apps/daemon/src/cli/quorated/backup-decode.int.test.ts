@@ -89,7 +89,7 @@ describe('a snapshot that a replica has compressed and encrypted', () => {
   it('is verified, and decoded for etcdutl, with the key of the configuration or another file', async () => {
     const file = join(backups, name);
     const verified = await runInside('backup', 'verify', file, '--config', host.configFile);
-    expect([verified.code, verified.stdout]).toEqual([0, expect.stringMatching(/^decode +passed .*gzip, AES-256-GCM under cluster key [0-9a-f]{16}/)]);
+    expect([verified.code, verified.stdout]).toEqual([0, expect.stringMatching(/^decode +passed .*gzip, AES-256-GCM with cluster key [0-9a-f]{16}/)]);
     const to = join(quorated.directory, 'plain.db');
     const decoded = await runInside('backup', 'decode', file, '--to', to, '--config', host.configFile);
     expect([decoded.code, decoded.stderr, decoded.stdout]).toEqual([0, '', expect.stringContaining(`Written to ${to}`)]);

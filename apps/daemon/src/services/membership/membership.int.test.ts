@@ -120,7 +120,7 @@ describe('a learner that does not come', () => {
     await cluster.admitLearner(number + 1, url(number + 1));
     await cluster.clock.advance(EVICT_AFTER_MS);
     const rejected = await round();
-    expect(rejected).toContainEqual(expect.objectContaining({ kind: 'undo-join', reason: expect.stringContaining('one change per round') }));
+    expect(rejected).toContainEqual(expect.objectContaining({ kind: 'undo-join', reason: expect.stringContaining('applied one at a time') }));
     expect(await cluster.learners()).toEqual([]);
     expect((await cluster.record(number)).phase).toBe('checked');
     await round();
@@ -151,7 +151,7 @@ describe.each([
     await newcomer.start();
     // Heard of, it is promoted; not heard of for long, it would never be: a dead voter costs quorum.
     await cluster.clock.advance(11_000);
-    expect(await round()).toContainEqual({ kind: 'promote', subject: member.id.toString(16), reason: expect.stringContaining('not in contact') });
+    expect(await round()).toContainEqual({ kind: 'promote', subject: member.id.toString(16), reason: expect.stringContaining('unreachable') });
     await cluster.hear(newcomer);
 
     if (octet === 91) {

@@ -17,7 +17,7 @@ describe('a promotion that somebody asks for', () => {
     const refused = { code: 'MEMBER_NOT_READY', data: { id } };
     await expect(promote(id)).rejects.toMatchObject({ ...refused, message: expect.stringContaining('etcd says it is not in sync') });
     await cluster.clock.advance(60_000);
-    await expect(promote(id)).rejects.toMatchObject({ ...refused, message: expect.stringContaining('not in contact') });
+    await expect(promote(id)).rejects.toMatchObject({ ...refused, message: expect.stringContaining('unreachable') });
     expect(await cluster.learners()).toHaveLength(1);
     expect(cluster.events).toEqual([]);
     await cluster.deps().undoJoin({ joinId: (await cluster.record(1)).id, reason: 'enough' }, NEVER);

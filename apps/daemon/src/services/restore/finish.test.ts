@@ -61,7 +61,7 @@ describe('the first start with restored data', () => {
     const counts = { kinds: 2, records: 5, differences: [] };
     expect(ends.map(({ row }) => [row.outcome, row.counts])).toEqual([['restored', counts]]);
     expect(journal.current()).toMatchObject({ isTold: true, counts, phase: 'switched' });
-    expect(journal.current()?.steps.at(-1)?.text).toBe('5 records of 2 kinds, as many of each as in the snapshot');
+    expect(journal.current()?.steps.at(-1)?.text).toBe('5 records of 2 kinds; all counts match the backup');
   });
 
   it('leaves out what was written since, where there is more than the snapshot held', async () => {

@@ -17,7 +17,7 @@ describe('offersOf', () => {
       ['remove', true],
       ['demote', true],
     ]);
-    expect(offers[5]?.warning).toMatch(/survive none/);
+    expect(offers[5]?.warning).toMatch(/tolerate none/);
     expect(offers[4]?.warning).toMatch(/survives 1 failure now/);
   });
 
@@ -26,7 +26,7 @@ describe('offersOf', () => {
       ['promote', null],
       ['evict', null],
     ]);
-    expect(offersOf(members, { ...learner, phase: 'stalled' }, null)[0]?.disabledReason).toMatch(/not in contact/);
+    expect(offersOf(members, { ...learner, phase: 'stalled' }, null)[0]?.disabledReason).toMatch(/unreachable/);
   });
 
   it('gives what the reader lacks as the reason, but the reason of the cluster first', () => {

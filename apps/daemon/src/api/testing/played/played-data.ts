@@ -2,6 +2,7 @@
  * Snapshots with copies and verifications, and the policy they are taken by. Nothing is being restored or replaced, and what could be recovered without a
  * quorum is known.
  */
+import { formatTime } from '@quorate/core/text/format';
 import type { BackupStatus, Snapshot } from '@quorate/core/api/backups';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { RecoveryPlanOutput } from '@quorate/core/api/recovery';
@@ -112,7 +113,7 @@ const planOf = ({ members, clusterId }: ClusterStatus): RecoveryPlanOutput => {
     survivors: [{ ...report, entriesBehind: '0' }],
     freshest: self.name,
     missing: names,
-    losses: [`writes that only ${names.join(' and ')} acknowledged after ${new Date(nowMs - HOUR_MS).toISOString()}, when ${self.name} last wrote its log`],
+    losses: [`writes acknowledged only by ${names.join(' and ')} after ${formatTime(nowMs - HOUR_MS)}, the time of the last log write on ${self.name}`],
     confirmation: `${self.name}-g2`,
   });
 };
