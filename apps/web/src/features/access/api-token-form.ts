@@ -3,14 +3,14 @@ import { type Role, type Scope, scopesLikeAll } from '@quorate/core/access/role'
 
 /** The nouns of the API, in the words of an operator. */
 export const scopeWords = {
-  cluster: 'Cluster and members',
+  cluster: 'Cluster and replicas',
   'join-tokens': 'Join tokens',
   events: 'Events',
   jobs: 'Jobs',
-  backups: 'Backups',
-  kv: 'Keys and values',
+  backups: 'Cluster backups',
+  kv: 'Key-value store',
   files: 'Files',
-  machines: 'Machines, hosts, pools, images, networks',
+  machines: 'VMs, nodes, storage, images, networks',
   certificates: 'Certificates',
   settings: 'Settings',
   access: 'Users, API tokens, sessions',
@@ -52,4 +52,4 @@ export const widenings = (role: Role, scopes: readonly Scope[]): readonly string
 
 /** "all that an operator may", "Events, Jobs". */
 export const describeScopes = (scopes: readonly Scope[] | null): string =>
-  scopes === null ? 'everything of the role' : scopes.map((scope) => scopeWords[scope]).join(', ');
+  scopes === null ? 'All scopes' : scopes.map((scope) => scopeWords[scope]).join(', ');

@@ -25,7 +25,7 @@ export const ApiTokenRow = ({ token, refusal, onRevoke }: ApiTokenRowProps) => {
           <span className="font-mono">{token.id}</span> by {token.createdBy}
           {token.parentId !== null && (
             <>
-              , ends with <span className="font-mono">{token.parentId}</span>
+              , parent token <span className="font-mono">{token.parentId}</span>
             </>
           )}
           , <RelativeTime at={token.createdAt} />
@@ -36,10 +36,10 @@ export const ApiTokenRow = ({ token, refusal, onRevoke }: ApiTokenRowProps) => {
         <span className="text-xs text-soft">{describeScopes(token.scopes)}</span>
       </div>
       <div className="flex min-w-0 flex-col">
-        <span>{token.lastUsedAt === null ? 'Never used' : <>Used {<RelativeTime at={token.lastUsedAt} />}</>}</span>
+        <span>{token.lastUsedAt === null ? 'Never used' : <>Last used {<RelativeTime at={token.lastUsedAt} />}</>}</span>
         <span className="text-xs text-soft">
           {token.lastUsedFrom !== null && <>from {token.lastUsedFrom}, </>}
-          {token.expiresAt === null ? 'does not expire' : <>expires {<RelativeTime at={token.expiresAt} />}</>}
+          {token.expiresAt === null ? 'never expires' : <>expires {<RelativeTime at={token.expiresAt} />}</>}
         </span>
       </div>
       <ToneMark tone={look.tone} icon={look.icon}>

@@ -42,12 +42,12 @@ export const ApiTokensPanel = ({ refusal, reader }: ApiTokensPanelProps) => {
       note={countWords(query.data, { read: tokens.length, search })}
       actions={
         <Button size="small" look="primary" icon={KeyRound} disabledReason={refusal} onClick={() => setIsCreating(true)}>
-          Create an API token
+          Create API token
         </Button>
       }
       flush
     >
-      <ListSearch what="API tokens" placeholder="Name, id, maker, role or state" />
+      <ListSearch what="API tokens" placeholder="Name, ID, creator, role or status" />
       <BulkBar
         selection={selection}
         noun="token"
@@ -58,7 +58,7 @@ export const ApiTokensPanel = ({ refusal, reader }: ApiTokensPanelProps) => {
             done: 'revoked',
             icon: Ban,
             word: 'revoke',
-            consequence: 'Whatever uses one of them, or a token that it made, is refused from now on, on every replica.',
+            consequence: 'All replicas immediately reject these tokens and any tokens that were created with them.',
             run: ({ id }, once) => api.access.tokens.revoke.mutate({ id }, once),
           },
         ]}
@@ -76,8 +76,8 @@ export const ApiTokensPanel = ({ refusal, reader }: ApiTokensPanelProps) => {
           ) : (
             <Empty icon={KeyRound} title="No API tokens">
               <p>
-                Programs sign in with one instead of a password: scripts, monitoring, automation. Give each its own, with no more than it needs, so that one can
-                be revoked without the others.
+                Scripts, monitoring and other API clients authenticate with an API token instead of a password. Create a separate token with minimal permissions
+                for each client, so that you can revoke the tokens individually.
               </p>
             </Empty>
           )
@@ -115,13 +115,13 @@ const RevokeApiTokenDialog = ({ token, refusal, onClose }: RevokeApiTokenDialogP
       refusal={refusal}
       busy={revocation.isPending}
       failure={revocation.failure}
-      what="The token was not revoked"
+      what="Failed to revoke the token"
       onConfirm={() => revocation.mutate({ id: token.id }, { onSuccess: onClose })}
       onClose={onClose}
     >
       <p>
-        Whatever uses it is refused from now on, on every replica.{' '}
-        {token.lastUsedAt === null ? 'It was never used.' : <>It was used {<RelativeTime at={token.lastUsedAt} />}.</>}
+        All replicas immediately reject requests that use this token.{' '}
+        {token.lastUsedAt === null ? 'The token has never been used.' : <>The token was last used {<RelativeTime at={token.lastUsedAt} />}.</>}
       </p>
     </ConfirmDialog>
   );

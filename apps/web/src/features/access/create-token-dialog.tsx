@@ -27,8 +27,8 @@ type CreateTokenDialogProps = {
 };
 
 const ranges = [
-  { value: 'all', label: 'Everything of the role' },
-  { value: 'some', label: 'Only…' },
+  { value: 'all', label: 'All scopes' },
+  { value: 'some', label: 'Selected scopes' },
 ] as const;
 
 /** Makes an API token and shows it once. */
@@ -51,7 +51,7 @@ export const CreateTokenDialog = ({ refusal, limit, onClose }: CreateTokenDialog
   if (creation.data) return <MadeToken plaintext={creation.data.plaintext} name={creation.data.token.name} onClose={onClose} />;
 
   const nameProblem = displayNameProblem(name);
-  const scopeProblem = range === 'some' && scopes.length === 0 ? 'Choose at least one.' : null;
+  const scopeProblem = range === 'some' && scopes.length === 0 ? 'Select at least one scope.' : null;
   const submit = (): void => {
     setIsTried(true);
     if (refusal !== null || creation.isPending || nameProblem !== null || scopeProblem !== null) return;
@@ -61,13 +61,13 @@ export const CreateTokenDialog = ({ refusal, limit, onClose }: CreateTokenDialog
     <Dialog
       open
       onClose={onClose}
-      title="Create an API token"
-      description="For programs. It works on every replica until it expires or is revoked, and ends with the user who made it."
+      title="Create API token"
+      description="The token is valid on every replica until it expires or is revoked. It stops working if the user who created it is disabled or deleted."
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
           <Button type="submit" form={formId} look="primary" icon={KeyRound} disabledReason={refusal} busy={creation.isPending}>
-            Create API token
+            Create
           </Button>
         </>
       }
@@ -83,7 +83,7 @@ export const CreateTokenDialog = ({ refusal, limit, onClose }: CreateTokenDialog
       >
         <TextField
           label="Name"
-          hint="What it is for."
+          hint="Describe what the token is used for."
           error={isTried ? nameProblem : null}
           autoComplete="off"
           required
@@ -95,9 +95,9 @@ export const CreateTokenDialog = ({ refusal, limit, onClose }: CreateTokenDialog
         <RoleField value={role} onValue={setRole} limit={limit} />
         <div className="flex flex-col items-start gap-2">
           <span aria-hidden className="text-sm font-medium">
-            May touch
+            Access
           </span>
-          <Segmented label="May touch" segments={ranges} value={range} onChange={setRange} />
+          <Segmented label="Access" segments={ranges} value={range} onChange={setRange} />
           {range === 'some' && (
             <fieldset className="grid w-full grid-cols-1 gap-1.5 sm:grid-cols-2">
               <legend className="sr-only">Scopes</legend>
@@ -113,7 +113,7 @@ export const CreateTokenDialog = ({ refusal, limit, onClose }: CreateTokenDialog
             </fieldset>
           )}
           {range === 'some' && widenings(role, scopes).length > 0 && (
-            <p className="text-xs text-warning">As good as everything: {widenings(role, scopes).join(' ')}</p>
+            <p className="text-xs text-warning">These scopes are equivalent to full administrator access. {widenings(role, scopes).join(' ')}</p>
           )}
           {isTried && scopeProblem !== null && (
             <p role="alert" className="text-xs text-critical">
@@ -126,22 +126,26 @@ export const CreateTokenDialog = ({ refusal, limit, onClose }: CreateTokenDialog
             Expires after
           </span>
           <Segmented label="Expires after" segments={lifetimes} value={lifetime} onChange={setLifetime} />
-          {lifetime === 'never' && <p className="text-xs text-warning">It is good until somebody revokes it. Prefer an end, and renew it in time.</p>}
+          {lifetime === 'never' && (
+            <p className="text-xs text-warning">
+              The token stays valid until it is revoked. It is safer to set an expiration date and rotate the token regularly.
+            </p>
+          )}
         </div>
         {lifetime === 'never' && session.phase === 'signed-in' && session.user?.hasPassword === true && (
           <TextField
-            label="Your password"
+            label="Current password"
             type="password"
             name="password"
             autoComplete="current-password"
             required
-            hint="Of your account here: what outlives your session is made by you alone."
+            hint="Confirm your password to create a token that never expires."
             value={password}
             onValue={setPassword}
           />
         )}
       </form>
-      {creation.failure && <FailureNotice failure={creation.failure} what="No API token was created" />}
+      {creation.failure && <FailureNotice failure={creation.failure} what="Failed to create the API token" />}
     </Dialog>
   );
 };
@@ -154,14 +158,14 @@ const MadeToken = ({ plaintext, name, onClose }: { readonly plaintext: string; r
     title={`API token “${name}”`}
     footer={
       <Button look="primary" onClick={onClose}>
-        I have kept it
+        Done
       </Button>
     }
   >
-    <Notice tone="warning" role="status" title="Shown once">
-      <p>Copy it before you close this: nobody can show it again. Keep it in a file with mode 0600, or where your secrets live.</p>
+    <Notice tone="warning" role="status" title="Shown only once">
+      <p>Copy the token now. It cannot be displayed again. Store it in a secret manager or in a file with mode 0600.</p>
     </Notice>
     <CopyBlock label="API token" text={plaintext} />
-    <CopyBlock label="Use it on the command line" hint="with the token in a file" text="quorate --token-file FILE cluster status" />
+    <CopyBlock label="Example command" hint="FILE contains the token" text="quorate --token-file FILE status" />
   </Dialog>
 );

@@ -30,7 +30,7 @@ export const CreateUserDialog = ({ refusal, onClose }: CreateUserDialogProps) =>
     gcTime: 0,
   });
   const made = creation.data;
-  if (made) return <MadePassword title={`${made.user.userName} was created`} userName={made.user.userName} password={made.password} onClose={onClose} />;
+  if (made) return <MadePassword title={`User ${made.user.userName} created`} userName={made.user.userName} password={made.password} onClose={onClose} />;
 
   const nameProblem = userNameProblem(userName.trim());
   const shownProblem = displayName.trim() === '' ? null : displayNameProblem(displayName);
@@ -44,13 +44,13 @@ export const CreateUserDialog = ({ refusal, onClose }: CreateUserDialogProps) =>
     <Dialog
       open
       onClose={onClose}
-      title="Create a user"
-      description="A password is made and shown once. It must be changed at the first sign-in."
+      title="Create user"
+      description="Quorate generates a temporary password and shows it once. The user must change it at the first sign-in."
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
           <Button type="submit" form={formId} look="primary" icon={UserPlus} disabledReason={refusal} busy={creation.isPending}>
-            Create user
+            Create
           </Button>
         </>
       }
@@ -65,8 +65,8 @@ export const CreateUserDialog = ({ refusal, onClose }: CreateUserDialogProps) =>
         }}
       >
         <TextField
-          label="User name"
-          hint="Typed at sign-in. It cannot be changed later."
+          label="Username"
+          hint="The name used to sign in. It cannot be changed later."
           error={isTried && nameProblem !== null ? nameProblem : isTaken ? creation.failure?.message : null}
           autoComplete="off"
           autoCapitalize="none"
@@ -80,8 +80,8 @@ export const CreateUserDialog = ({ refusal, onClose }: CreateUserDialogProps) =>
           }}
         />
         <TextField
-          label="Name"
-          hint="What people call them. Optional: the user name when empty."
+          label="Display name"
+          hint="Optional. Defaults to the username."
           error={isTried ? shownProblem : null}
           autoComplete="off"
           maxLength={80}
@@ -90,7 +90,7 @@ export const CreateUserDialog = ({ refusal, onClose }: CreateUserDialogProps) =>
         />
         <RoleField value={role} onValue={setRole} />
       </form>
-      {creation.failure && !isTaken && <FailureNotice failure={creation.failure} what="No user was created" />}
+      {creation.failure && !isTaken && <FailureNotice failure={creation.failure} what="Failed to create the user" />}
     </Dialog>
   );
 };

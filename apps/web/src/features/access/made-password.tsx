@@ -16,14 +16,14 @@ export const MadePassword = ({ title, userName, password, onClose }: MadePasswor
     title={title}
     footer={
       <Button look="primary" onClick={onClose}>
-        I have kept it
+        Done
       </Button>
     }
   >
-    <Notice tone="warning" role="status" title="Shown once">
-      <p>Give it to them in a way that nobody else can read. It must be changed at the next sign-in; a lost one can be reset again.</p>
+    <Notice tone="warning" role="status" title="Shown only once">
+      <p>Send the password to the user over a secure channel. The user must change it at the next sign-in. If the password is lost, reset it again.</p>
     </Notice>
-    <CopyBlock label="User name" text={userName} />
+    <CopyBlock label="Username" text={userName} />
     {password !== null && <CopyBlock label="Password" text={password} />}
   </Dialog>
 );

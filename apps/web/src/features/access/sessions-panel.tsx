@@ -24,15 +24,15 @@ import { EndSessionsDialog } from './user-dialogs';
 
 const methodWords = {
   password: 'password',
-  'password+second-factor': 'password and second factor',
+  'password+second-factor': 'password and 2FA',
   passkey: 'passkey',
-  oidc: 'identity provider',
-  setup: 'set-up',
+  oidc: 'single sign-on',
+  setup: 'setup secret',
 } as const satisfies Record<Session['method'], string>;
 
 const ranges = [
-  { value: 'all', label: 'Everybody' },
-  { value: 'own', label: 'You' },
+  { value: 'all', label: 'All users' },
+  { value: 'own', label: 'Only mine' },
 ] as const;
 
 type SessionsPanelProps = Pick<Frame, 'refusal' | 'reader'>;
@@ -55,10 +55,10 @@ export const SessionsPanel = ({ refusal, reader }: SessionsPanelProps) => {
     <Panel
       title={isAdmin ? 'Sessions' : 'Your sessions'}
       note={countWords(query.data, { read: sessions.length, search })}
-      actions={isAdmin ? <Segmented label="Whose sessions" segments={ranges} value={range} onChange={setRange} /> : undefined}
+      actions={isAdmin ? <Segmented label="Sessions to show" segments={ranges} value={range} onChange={setRange} /> : undefined}
       flush
     >
-      <ListSearch what="sessions" placeholder="User, address or browser" />
+      <ListSearch what="sessions" placeholder="User, IP address or browser" />
       <EndMany selection={selection} isNarrowed={search !== ''} refusal={refusal} />
       <ListState
         query={query}
@@ -68,8 +68,8 @@ export const SessionsPanel = ({ refusal, reader }: SessionsPanelProps) => {
           search !== '' ? (
             <NothingFound search={search} />
           ) : (
-            <Empty icon={MonitorSmartphone} title="Nobody is signed in">
-              <p>A session begins when somebody signs in with a password. Programs with an API token have none.</p>
+            <Empty icon={MonitorSmartphone} title="No active sessions">
+              <p>A session is created when a user signs in. API clients that use a token do not have sessions.</p>
             </Empty>
           )
         }
@@ -82,8 +82,14 @@ export const SessionsPanel = ({ refusal, reader }: SessionsPanelProps) => {
                 {group.userName}
                 {group.userId === selfId && <span className="ml-2 text-xs font-medium text-accent">you</span>}
               </h3>
-              <Button size="small" look="quiet-danger" aria-label={`End all of ${group.userName}…`} disabledReason={refusal} onClick={() => setEnding(group)}>
-                End all…
+              <Button
+                size="small"
+                look="quiet-danger"
+                aria-label={`Revoke all sessions of ${group.userName}…`}
+                disabledReason={refusal}
+                onClick={() => setEnding(group)}
+              >
+                Revoke all…
               </Button>
             </div>
             <ul aria-label={`Sessions of ${group.userName}`} className="divide-y divide-line">
@@ -115,13 +121,13 @@ const nameOf = ({ userName, agent, from }: Session): string => `${userName}: ${a
 
 const EndMany = (bar: { readonly selection: Selection<Session>; readonly isNarrowed: boolean; readonly refusal: string | null }) => {
   const { access } = useApi();
-  const consequence = 'Whoever uses one of them has to sign in again. The session of this page stays.';
+  const consequence = 'The users of these sessions must sign in again. Your current session is not affected.';
   return (
     <BulkBar
       {...bar}
       noun="session"
       nameOf={nameOf}
-      actions={[{ verb: 'End', done: 'ended', icon: LogOut, word: null, consequence, run: ({ id }, once) => access.sessions.revoke.mutate({ id }, once) }]}
+      actions={[{ verb: 'Revoke', done: 'revoked', icon: LogOut, word: null, consequence, run: ({ id }, once) => access.sessions.revoke.mutate({ id }, once) }]}
       onSettled={useInvalidateAccess()}
     />
   );
@@ -138,32 +144,32 @@ const SessionRow = ({ session, refusal }: { readonly session: Session; readonly 
           </span>
           <span className="flex flex-wrap gap-x-3 gap-y-2.5 text-xs text-soft">
             <span className="inline-flex gap-1">
-              signed in <RelativeTime at={session.createdAt} /> by {methodWords[session.method]}
+              Signed in <RelativeTime at={session.createdAt} /> with {methodWords[session.method]}
             </span>
             <span className="inline-flex gap-1">
-              used <RelativeTime at={session.lastUsedAt} />
+              Last active <RelativeTime at={session.lastUsedAt} />
             </span>
             <span className="inline-flex gap-1">
-              ends unused <RelativeTime at={session.idleExpiresAt} />
+              Times out <RelativeTime at={session.idleExpiresAt} />
             </span>
           </span>
         </div>
         {session.isCurrent ? (
-          <span className="text-xs font-medium text-accent">this one</span>
+          <span className="text-xs font-medium text-accent">Current session</span>
         ) : (
           <Button
             size="small"
             look="quiet-danger"
-            aria-label={`End the session of ${session.userName} from ${session.from}`}
+            aria-label={`Revoke the session of ${session.userName} from ${session.from}`}
             disabledReason={refusal}
             busy={ending.isPending}
             onClick={() => ending.mutate([session.id])}
           >
-            End
+            Revoke
           </Button>
         )}
       </div>
-      {ending.failure && <FailureNotice failure={ending.failure} what="The session was not ended" />}
+      {ending.failure && <FailureNotice failure={ending.failure} what="Failed to revoke the session" />}
     </div>
   );
 };

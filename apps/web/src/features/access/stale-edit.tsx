@@ -25,23 +25,24 @@ type StaleEditProps = {
 /** Somebody changed the user meanwhile: shows what is there now beside the edit, and lets the reader choose. */
 export const StaleEdit = ({ was, mine, onTake, onOverwrite }: StaleEditProps) => {
   const query = useQuery(userQuery(useApi(), was.id));
-  if (query.isError) return <FailureNotice failure={readFailure(query.error)} what="Somebody changed it meanwhile, and what is there now could not be read" />;
+  if (query.isError)
+    return <FailureNotice failure={readFailure(query.error)} what="This user was modified concurrently, and the current values could not be loaded" />;
   const now = query.data?.user;
   if (!now || query.isFetching) return <Skeleton className="h-40 w-full" />;
   return (
-    <Notice tone="warning" role="alert" title="Somebody changed it meanwhile">
-      <p>Nothing of yours was saved. Here is what is there now, beside what you wanted.</p>
+    <Notice tone="warning" role="alert" title="This user was modified while you were editing">
+      <p>Your changes were not saved. Compare them with the current values below.</p>
       <div className="my-2 rounded-lg border border-line bg-surface">
         <Table
-          label="What changed"
+          label="Changes"
           head={
             <>
               <Head>
-                <span className="sr-only">What</span>
+                <span className="sr-only">Field</span>
               </Head>
-              <Head>When you opened it</Head>
-              <Head>Now</Head>
-              <Head>Yours</Head>
+              <Head>Original</Head>
+              <Head>Current</Head>
+              <Head>Your changes</Head>
             </>
           }
         >
@@ -63,10 +64,10 @@ export const StaleEdit = ({ was, mine, onTake, onOverwrite }: StaleEditProps) =>
       </div>
       <div className="flex flex-wrap gap-2">
         <Button size="small" onClick={() => onTake(now)}>
-          Keep what is there
+          Discard my changes
         </Button>
         <Button size="small" look="primary" onClick={() => onOverwrite(now)}>
-          Save mine over it
+          Overwrite
         </Button>
       </div>
     </Notice>

@@ -22,7 +22,7 @@ export type UserDialogProps = {
 
 const SelfWarning = ({ isSelf, text }: { readonly isSelf: boolean; readonly text: string }) =>
   isSelf && (
-    <Notice tone="warning" title="This is you">
+    <Notice tone="warning" title="This is your own account">
       <p>{text}</p>
     </Notice>
   );
@@ -46,20 +46,23 @@ export const ResetPasswordDialog = ({ user, refusal, isSelf, onClose }: UserDial
       refusal={refusal}
       busy={reset.isPending}
       failure={reset.failure}
-      what="The password was not reset"
+      what="Failed to reset the password"
       onConfirm={() => reset.mutate({ id: user.id, removeSecondFactor })}
       onClose={onClose}
     >
       <p>
-        The present password and all their passkeys stop working, and all their sessions end at once. A new password is shown once; it must be changed at the
-        next sign-in.
+        The user's current password and passkeys stop working, and all of the user's sessions are revoked. A temporary password is shown once and must be
+        changed at the next sign-in.
       </p>
-      {user.oidcSubject !== null && <p>If they linked the account to the identity provider themselves, that link ends too; they can make it again.</p>}
-      <SelfWarning isSelf={isSelf} text="You will be signed out, and need the new password that is shown then. To change your own, use “Sign-in security”." />
+      {user.oidcSubject !== null && <p>If the user linked this account to the identity provider, the link is removed. The user can link the account again.</p>}
+      <SelfWarning
+        isSelf={isSelf}
+        text="You will be signed out and must sign in with the temporary password. To change your own password, go to the Account page instead."
+      />
       {user.hasSecondFactor && (
         <Checkbox checked={removeSecondFactor} onChange={setRemoveSecondFactor}>
-          <span className="font-medium">Also turn off the second factor</span>
-          <span className="block text-soft">For somebody who lost both the authenticator and the recovery codes.</span>
+          <span className="font-medium">Also disable two-factor authentication</span>
+          <span className="block text-soft">Select this option if the user has lost both the authenticator app and the recovery codes.</span>
         </Checkbox>
       )}
     </ConfirmDialog>
@@ -82,15 +85,15 @@ export const DisableUserDialog = ({ user, refusal, isSelf, onClose }: UserDialog
       refusal={refusal}
       busy={disabling.isPending}
       failure={disabling.failure}
-      what="The user was not disabled"
+      what="Failed to disable the user"
       onConfirm={() => disabling.mutate({ id: user.id, isDisabled: true, ifMatch: user.etag }, { onSuccess: onClose })}
       onClose={onClose}
     >
       <p>
-        All sessions of <span className="font-semibold wrap-anywhere">{user.displayName}</span> end at once on every replica, their API tokens stop working, and
-        they cannot sign in until they are enabled again.
+        All sessions of <span className="font-semibold wrap-anywhere">{user.displayName}</span> are revoked immediately, and the user's API tokens stop working.
+        The user cannot sign in until the account is enabled again.
       </p>
-      <SelfWarning isSelf={isSelf} text="You will be signed out at once, and only another administrator can let you in again." />
+      <SelfWarning isSelf={isSelf} text="You will be signed out immediately. Only another administrator can enable your account again." />
     </ConfirmDialog>
   );
 };
@@ -104,22 +107,22 @@ export const RemoveUserDialog = ({ user, refusal, isSelf, onClose, onRemoved }: 
   });
   return (
     <ConfirmDialog
-      title={`Remove ${user.userName}?`}
+      title={`Delete user ${user.userName}?`}
       name={user.userName}
-      verb="Remove user"
+      verb="Delete user"
       icon={Trash2}
       refusal={refusal}
       busy={removal.isPending}
       failure={removal.failure}
-      what="The user was not removed"
+      what="Failed to delete the user"
       onConfirm={() => removal.mutate({ id: user.id, ifMatch: user.etag }, { onSuccess: onRemoved })}
       onClose={onClose}
     >
       <p>
-        <span className="font-semibold wrap-anywhere">{user.displayName}</span> goes for good, with all sessions, the second factor and all API tokens. What
-        they did stays in the audit log. The name is free again.
+        <span className="font-semibold wrap-anywhere">{user.displayName}</span> will be permanently deleted, including all sessions, API tokens and two-factor
+        authentication settings. Audit log entries are kept. The username can be reused.
       </p>
-      <SelfWarning isSelf={isSelf} text="You will be signed out at once, and cannot sign in again." />
+      <SelfWarning isSelf={isSelf} text="You will be signed out immediately and will not be able to sign in again." />
     </ConfirmDialog>
   );
 };
@@ -131,22 +134,22 @@ export const EndSessionsDialog = ({ userName, sessionIds, refusal, isSelf, onClo
   const ending = useEndSessions();
   return (
     <ConfirmDialog
-      title={`End all sessions of ${userName}?`}
+      title={`Revoke all sessions of ${userName}?`}
       name={userName}
-      verb="End all sessions"
+      verb="Revoke all sessions"
       icon={LogOut}
       refusal={refusal}
       busy={ending.isPending}
       failure={ending.failure}
-      what="Not all sessions were ended"
+      what="Failed to revoke some sessions"
       onConfirm={() => ending.mutate(sessionIds, { onSuccess: onClose })}
       onClose={onClose}
     >
       <p>
-        {sessionIds.length === 1 ? 'The one session' : `All ${sessionIds.length} sessions`} of <span className="font-semibold wrap-anywhere">{userName}</span>{' '}
-        {sessionIds.length === 1 ? 'ends' : 'end'} at once, on every replica. They can sign in again; API tokens go on working.
+        {sessionIds.length === 1 ? 'The only session' : `All ${sessionIds.length} sessions`} of <span className="font-semibold wrap-anywhere">{userName}</span>{' '}
+        {sessionIds.length === 1 ? 'is' : 'are'} revoked immediately on every replica. The user can sign in again. API tokens are not affected.
       </p>
-      <SelfWarning isSelf={isSelf} text="You will be signed out here, too." />
+      <SelfWarning isSelf={isSelf} text="You will also be signed out of this browser." />
     </ConfirmDialog>
   );
 };

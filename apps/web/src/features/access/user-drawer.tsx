@@ -38,25 +38,25 @@ export const UserDrawer = ({ user, refusal, lastAdmin, isSelf, onClose }: UserDr
     description={<span className="font-mono text-xs wrap-anywhere">{user.userName}</span>}
   >
     <dl className="grid grid-cols-2 gap-x-4 gap-y-3">
-      <Fact name="State">
+      <Fact name="Status">
         <UserStateMark user={user} />
         {user.lockedUntil !== null && (
           <span className="block text-xs text-soft">
-            too many wrong passwords; opens <RelativeTime at={user.lockedUntil} />
+            Too many failed sign-in attempts. Unlocks <RelativeTime at={user.lockedUntil} />
           </span>
         )}
       </Fact>
       <Fact name="Last sign-in">
         <LastSignIn user={user} />
       </Fact>
-      <Fact name="Signs in with">
+      <Fact name="Authentication">
         <SignInWay user={user} />
       </Fact>
       <Fact name="Created">
         <RelativeTime at={user.createdAt} /> <span className="text-xs wrap-anywhere text-soft">by {user.createdBy}</span>
       </Fact>
       {user.oidcSubject !== null && (
-        <Fact name="Identity at the provider" wide>
+        <Fact name="OIDC subject" wide>
           <span className="font-mono text-xs wrap-anywhere">{user.oidcSubject}</span>
         </Fact>
       )}
@@ -82,10 +82,10 @@ const UserActions = ({ user, refusal, lastAdmin, isSelf, onRemoved }: UserAction
   const failure = unlock.failure ?? enable.failure;
   const close = (): void => setAsk(null);
   const shared = { user, refusal, isSelf, onClose: close };
-  const noSessions = own?.length === 0 ? `${user.userName} is signed in nowhere.` : null;
+  const noSessions = own?.length === 0 ? `${user.userName} has no active sessions.` : null;
   return (
-    <section aria-label="What can be done" className="flex flex-col gap-3 border-t border-line pt-5">
-      {failure && <FailureNotice failure={failure} what="Nothing was changed" />}
+    <section aria-label="Actions" className="flex flex-col gap-3 border-t border-line pt-5">
+      {failure && <FailureNotice failure={failure} what="Failed to update the user" />}
       <div className="flex flex-wrap gap-2">
         {user.state === 'locked' && (
           <Button icon={LockOpen} disabledReason={refusal} busy={unlock.isPending} onClick={() => unlock.mutate({ id: user.id })}>
@@ -98,7 +98,7 @@ const UserActions = ({ user, refusal, lastAdmin, isSelf, onRemoved }: UserAction
           </Button>
         )}
         <Button icon={LogOut} disabledReason={refusal ?? noSessions} onClick={() => setAsk('sessions')}>
-          End {own === undefined ? 'all sessions' : formatPlural(own.length, 'session')}…
+          Revoke {own === undefined ? 'all sessions' : formatPlural(own.length, 'session')}…
         </Button>
         {user.state === 'disabled' ? (
           <Button
@@ -115,7 +115,7 @@ const UserActions = ({ user, refusal, lastAdmin, isSelf, onRemoved }: UserAction
           </Button>
         )}
         <Button look="danger" icon={Trash2} disabledReason={refusal ?? lastAdmin} onClick={() => setAsk('remove')}>
-          Remove…
+          Delete…
         </Button>
       </div>
       {lastAdmin !== null && <p className="text-xs text-soft">{lastAdmin}</p>}

@@ -23,24 +23,24 @@ export type Divergence = { readonly what: string; readonly was: string; readonly
 /** What somebody else has changed since the form was opened, or what the form would change: as it was, as it is, as the form has it. */
 export const divergencesOf = (was: Facts, now: Facts, mine: UserEdit): Divergence[] =>
   [
-    { what: 'Name', was: was.displayName, now: now.displayName, mine: mine.displayName.trim() },
+    { what: 'Display name', was: was.displayName, now: now.displayName, mine: mine.displayName.trim() },
     { what: 'Role', was: was.role, now: now.role, mine: mine.role },
     { what: 'Sign-in', was: signInWord(was), now: signInWord(now), mine: signInWord(was) },
   ].filter((row) => row.was !== row.now || row.mine !== row.now);
 
-const signInWord = ({ state }: Facts): string => (state === 'disabled' ? 'disabled' : 'allowed');
+const signInWord = ({ state }: Facts): string => (state === 'disabled' ? 'Disabled' : 'Enabled');
 
 /** Why a name is none; null when it is one. */
 export const displayNameProblem = (text: string): string | null =>
-  DISPLAY_NAME.test(text.trim()) ? null : 'At least one character, at most 80, none of them invisible.';
+  DISPLAY_NAME.test(text.trim()) ? null : 'Enter 1 to 80 characters. Control characters are not allowed.';
 export const userNameProblem = (text: string): string | null =>
-  USER_NAME.test(text) ? null : 'Lower-case letters, digits, ".", "_", "-" or "@"; it starts with a letter or digit.';
+  USER_NAME.test(text) ? null : 'Use lowercase letters, digits, ".", "_", "-" or "@", and start with a letter or digit.';
 
 /** Why this user must stay an administrator who may sign in; null when somebody else would be left. `isComplete`: all users are known. */
 export const lastAdminReason = (user: User, users: readonly User[], isComplete: boolean): string | null => {
   const isActing = (one: User): boolean => one.role === 'admin' && one.state !== 'disabled';
   if (!isComplete || !isActing(user) || users.some((other) => other.id !== user.id && isActing(other))) return null;
-  return `${user.userName} is the last administrator who may sign in. Make somebody else an administrator first.`;
+  return `${user.userName} is the only enabled administrator. Give another user the admin role first.`;
 };
 
 /** The roles as a choice, with what each is for; those above `limit` are left out. */

@@ -42,16 +42,16 @@ export const UserStateMark = ({ user }: UserProps) => {
 export const SignInWay = ({ user }: UserProps) => (
   <span className="flex flex-col">
     <span>{signInWords(user)}</span>
-    {user.mustChangePassword && <span className="text-xs text-warning">must be changed at the next sign-in</span>}
-    {user.oidcSubject === null && !user.hasPassword && <span className="text-xs text-warning">none is set</span>}
+    {user.mustChangePassword && <span className="text-xs text-warning">Must change password at next sign-in</span>}
+    {user.oidcSubject === null && !user.hasPassword && <span className="text-xs text-warning">No password set</span>}
   </span>
 );
 
 const signInWords = ({ oidcSubject, hasPassword, hasSecondFactor }: User): string => {
-  if (oidcSubject !== null && !hasPassword) return 'Identity provider';
-  const password = hasSecondFactor ? 'Password and second factor' : 'Password';
-  return oidcSubject === null ? password : `${password}, or identity provider`;
+  if (oidcSubject !== null && !hasPassword) return 'Single sign-on';
+  const password = hasSecondFactor ? 'Password and 2FA' : 'Password';
+  return oidcSubject === null ? password : `${password}, or single sign-on`;
 };
 
 export const LastSignIn = ({ user }: UserProps) =>
-  user.lastSignInAt === null ? <span className="text-faint">never</span> : <RelativeTime at={user.lastSignInAt} />;
+  user.lastSignInAt === null ? <span className="text-faint">Never</span> : <RelativeTime at={user.lastSignInAt} />;

@@ -52,11 +52,11 @@ export const UserForm = ({ user, refusal, lastAdmin }: UserFormProps) => {
 
   const problem = displayNameProblem(edit.displayName);
   const demotion = edit.role === 'admin' ? null : lastAdmin;
-  const reason = refusal ?? (isDirty ? demotion : 'Nothing is changed.') ?? problem;
+  const reason = refusal ?? (isDirty ? demotion : 'There are no changes.') ?? problem;
   const isStale = update.failure?.code === 'STALE_EDIT';
   return (
     <form
-      aria-label="Name and role"
+      aria-label="Display name and role"
       noValidate
       className="flex flex-col gap-4"
       onSubmit={(event) => {
@@ -65,7 +65,7 @@ export const UserForm = ({ user, refusal, lastAdmin }: UserFormProps) => {
       }}
     >
       <TextField
-        label="Name"
+        label="Display name"
         error={isDirty ? problem : null}
         autoComplete="off"
         maxLength={80}
@@ -75,7 +75,7 @@ export const UserForm = ({ user, refusal, lastAdmin }: UserFormProps) => {
       <RoleField value={edit.role} onValue={(role) => change({ role })} />
       {demotion !== null && <p className="text-sm font-medium text-warning">{demotion}</p>}
       {isStale && <StaleEdit was={base} mine={edit} onTake={takeTheirs} onOverwrite={save} />}
-      {update.failure && !isStale && <FailureNotice failure={update.failure} what="The user was not changed" />}
+      {update.failure && !isStale && <FailureNotice failure={update.failure} what="Failed to update the user" />}
       {!isStale && (
         <div className="flex items-center gap-3">
           <Button type="submit" look="primary" icon={Save} disabledReason={reason} busy={update.isPending}>

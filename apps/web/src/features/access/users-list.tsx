@@ -15,8 +15,8 @@ export const UserTable = ({ users, selfId, onOpen }: UsersListProps) => (
       <>
         <Head>User</Head>
         <Head>Role</Head>
-        <Head>State</Head>
-        <Head>Signs in with</Head>
+        <Head>Status</Head>
+        <Head>Authentication</Head>
         <Head>Last sign-in</Head>
         <Head>
           <span className="sr-only">Actions</span>
@@ -63,7 +63,7 @@ export const UserCards = ({ users, selfId, onOpen }: UsersListProps) => (
           <Fact name="Last sign-in">
             <LastSignIn user={user} />
           </Fact>
-          <Fact name="Signs in with" wide>
+          <Fact name="Authentication" wide>
             <SignInWay user={user} />
           </Fact>
         </dl>

@@ -28,8 +28,8 @@ export const UsersPanel = (frame: UsersPanelProps) => {
   if (frame.reader.role === 'admin') return <AllUsers {...frame} />;
   return (
     <Panel title="Users">
-      <Notice tone="info" icon={Users} title="Only administrators see the users">
-        <p>Your role is {frame.reader.role}. You can see your own API tokens and sessions here, and change your password under “Sign-in security”.</p>
+      <Notice tone="info" icon={Users} title="Only administrators can view users">
+        <p>Your role is {frame.reader.role}. You can view your own API tokens and sessions here, and change your password on the Account page.</p>
       </Notice>
     </Panel>
   );
@@ -58,10 +58,10 @@ const AllUsers = ({ refusalFor }: UsersPanelProps) => {
       actions={
         <>
           <Button size="small" icon={ArchiveRestore} onClick={() => setQuery({ removed: '1', user: null })}>
-            Removed…
+            Restore deleted user…
           </Button>
           <Button size="small" look="primary" icon={UserPlus} disabledReason={refusal} onClick={() => setIsCreating(true)}>
-            Create a user
+            Create user
           </Button>
         </>
       }
@@ -73,7 +73,8 @@ const AllUsers = ({ refusalFor }: UsersPanelProps) => {
         <List users={users} selfId={selfId} onOpen={({ id }) => setQuery({ user: id })} />
         {users.length === 1 && search === '' && (
           <p className="border-t border-line px-4 py-3 text-soft">
-            You are alone here. A user of their own for each person keeps the audit log truthful; a second administrator helps when you are locked out.
+            This is the only user. Create a separate user for each person, so that the audit log shows who made each change. A second administrator can unlock
+            your account if you are locked out.
           </p>
         )}
       </ListState>
@@ -95,8 +96,8 @@ const AllUsers = ({ refusalFor }: UsersPanelProps) => {
 const NoSuchUser = ({ error }: { readonly error: unknown }) => (
   <div className="border-b border-line p-4">
     {readFailure(error).code === 'NOT_FOUND' ? (
-      <Notice tone="neutral" role="status" title="That user is not there any more">
-        <p className="text-soft">Whoever is in a snapshot can be brought back: see “Removed…”.</p>
+      <Notice tone="neutral" role="status" title="User not found">
+        <p className="text-soft">To restore a deleted user from a cluster backup, click “Restore deleted user”.</p>
       </Notice>
     ) : (
       <ReadFailure error={error} what="The user" />

@@ -25,10 +25,10 @@ const optionsOf = <Value extends string>(labels: Readonly<Record<Value, string>>
 
 /** `secret` null: this kind has none. */
 const kindFields = {
-  webhook: { example: 'https://hooks.example.net/quorate', secret: 'Secret that it is signed with', without: 'Left empty, one is made.' },
+  webhook: { example: 'https://hooks.example.net/quorate', secret: 'Signing secret', without: 'Leave empty to generate a secret.' },
   slack: { example: 'https://chat.example.net/hooks/…', secret: null, without: '' },
-  ntfy: { example: 'https://ntfy.example.net/topic', secret: 'Access token', without: 'Where the topic needs one.' },
-  mail: { example: 'smtp://user@mail.example.net:587', secret: 'Password', without: 'Where the URL names a user.' },
+  ntfy: { example: 'https://ntfy.example.net/topic', secret: 'Access token', without: 'Required only if the topic is protected.' },
+  mail: { example: 'smtp://user@mail.example.net:587', secret: 'Password', without: 'Required only if the URL contains a username.' },
 } as const satisfies Record<ChannelKind, object>;
 
 const draftOf = (channel: Channel | null) => ({
@@ -61,11 +61,11 @@ export const ChannelDialog = ({ edited, taken, onClose }: Closing & { readonly e
     onSettled: useReadAlertsAgain(),
   });
   const isTaken = edited === null && put.isIdle && taken.includes(draft.name.trim());
-  const refusal = useFrame().refusalFor('admin') ?? (isTaken ? 'There is a channel of this name.' : null);
+  const refusal = useFrame().refusalFor('admin') ?? (isTaken ? 'A channel with this name already exists.' : null);
   if (put.data?.secret)
     return (
-      <Dialog open onClose={onClose} title={`${put.data.channel.name} is saved`} footer={<Button onClick={onClose}>Done</Button>}>
-        <p>Its messages are signed with this secret, which is not shown again.</p>
+      <Dialog open onClose={onClose} title={`Channel ${put.data.channel.name} saved`} footer={<Button onClick={onClose}>Done</Button>}>
+        <p>Quorate signs the webhook requests with this secret. Copy it now, because it cannot be displayed again.</p>
         <CopyBlock label="Secret" text={put.data.secret} />
       </Dialog>
     );
@@ -73,13 +73,13 @@ export const ChannelDialog = ({ edited, taken, onClose }: Closing & { readonly e
     <Dialog
       open
       onClose={onClose}
-      title={edited === null ? 'New channel' : `Edit ${edited.name}`}
-      description="URL and secret are sealed, and never shown again."
+      title={edited === null ? 'Create notification channel' : `Edit ${edited.name}`}
+      description="The URL and the secret are stored encrypted and cannot be displayed again."
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
           <Button look="primary" type="submit" form={formId} disabledReason={refusal} busy={put.isPending}>
-            Save channel
+            Save
           </Button>
         </>
       }
@@ -96,8 +96,8 @@ export const ChannelDialog = ({ edited, taken, onClose }: Closing & { readonly e
           <TextField
             label="Name"
             required
-            error={isTaken ? 'There is a channel of this name.' : null}
-            hint="Lower-case, as on-call."
+            error={isTaken ? 'A channel with this name already exists.' : null}
+            hint="Use lowercase, for example on-call."
             value={draft.name}
             onValue={(name) => setDraft({ ...draft, name })}
           />
@@ -105,7 +105,7 @@ export const ChannelDialog = ({ edited, taken, onClose }: Closing & { readonly e
         <TargetFields draft={draft} kept={edited?.kind === draft.kind ? edited.origin : null} onDraft={setDraft} />
         <WhenFields draft={draft} onDraft={setDraft} />
       </form>
-      {put.failure && <FailureNotice failure={put.failure} what="The channel was not saved" />}
+      {put.failure && <FailureNotice failure={put.failure} what="Failed to save the channel" />}
     </Dialog>
   );
 };
@@ -122,27 +122,27 @@ const TargetFields = ({ draft, kept, onDraft }: FieldsProps & { readonly kept: s
   });
   return (
     <>
-      <SelectField label="Kind" size="normal" options={optionsOf(kindLabels)} value={draft.kind} onValue={(kind) => onDraft({ ...draft, kind })} />
+      <SelectField label="Type" size="normal" options={optionsOf(kindLabels)} value={draft.kind} onValue={(kind) => onDraft({ ...draft, kind })} />
       <TextField
         label="URL"
         mono
         required={kept === null}
         placeholder={fields.example}
-        {...(kept === null ? {} : { hint: `Left empty, it stays at ${kept}.` })}
+        {...(kept === null ? {} : { hint: `Leave empty to keep the current URL (${kept}).` })}
         {...text('url')}
       />
       {fields.secret !== null && (
         <TextField
           label={fields.secret}
           type="password"
-          hint={kept === null ? fields.without : 'Left empty, it stays, unless the host is another.'}
+          hint={kept === null ? fields.without : 'Leave empty to keep the current value. If you change the host in the URL, enter the value again.'}
           {...text('secret')}
         />
       )}
       {draft.kind === 'mail' && (
         <>
           <TextField label="Sender" required {...text('from')} />
-          <TextField label="Recipients" required hint="With commas between them." {...text('to')} />
+          <TextField label="Recipients" required hint="Separate multiple email addresses with commas." {...text('to')} />
         </>
       )}
     </>
@@ -155,15 +155,15 @@ const WhenFields = ({ draft, onDraft }: FieldsProps) => {
   return (
     <>
       <SelectField
-        label="Is told of"
+        label="Severity"
         size="normal"
         options={optionsOf(severityLabels)}
         value={draft.severity}
         onValue={(severity) => onDraft({ ...draft, severity })}
       />
       <Checkbox checked={quiet !== null} onChange={(isOn) => onDraft({ ...draft, quiet: isOn ? night() : null })}>
-        <span className="font-medium">Quiet times</span>
-        <span className="block text-soft">Only what is critical is sent then; the rest follows afterwards if it still stands.</span>
+        <span className="font-medium">Quiet hours</span>
+        <span className="block text-soft">During quiet hours, only critical alerts are sent. Other alerts are sent afterward if they are still firing.</span>
       </Checkbox>
       {quiet !== null && (
         <div className="grid grid-cols-2 gap-3 sm:grid-cols-3">
@@ -192,16 +192,16 @@ export const DeleteChannelDialog = ({ name, onClose }: Closing & { readonly name
       refusal={useFrame().refusalFor('admin')}
       busy={change.isPending}
       failure={change.failure}
-      what="The channel was not deleted"
+      what="Failed to delete the channel"
       onConfirm={() => change.mutate(undefined)}
       onClose={onClose}
     >
-      <p>It is told nothing any more, not even that what stands has passed. Its URL and its secret are gone.</p>
+      <p>The channel will receive no further notifications, even when a firing alert is resolved. Its URL and secret are deleted.</p>
     </ConfirmDialog>
   );
 };
 
-const SPANS = { '1h': 'An hour', '1d': 'A day', '7d': 'A week', '30d': 'A month' } as const;
+const SPANS = { '1h': '1 hour', '1d': '1 day', '7d': '7 days', '30d': '30 days' } as const;
 
 export const MuteDialog = ({ alert: { code, subject, title }, onClose }: Closing & { readonly alert: Alert }) => {
   const api = useApi();
@@ -211,7 +211,7 @@ export const MuteDialog = ({ alert: { code, subject, title }, onClose }: Closing
   const change = useChange({ run: (asked: typeof input, once) => api.alerts.mute.mutate(asked, once), onSuccess: onClose, onSettled: useReadAlertsAgain() });
   return (
     <ConfirmDialog
-      title="Mute this finding?"
+      title="Mute this alert?"
       name={null}
       verb="Mute"
       icon={BellOff}
@@ -219,14 +219,15 @@ export const MuteDialog = ({ alert: { code, subject, title }, onClose }: Closing
       refusal={useFrame().refusalFor('operator')}
       busy={change.isPending}
       failure={change.failure}
-      what="It was not muted"
+      what="Failed to mute the alert"
       onConfirm={() => change.mutate(input)}
       onClose={onClose}
     >
       <p>
-        <span className="font-medium">{title}</span> No channel is told of it meanwhile; the overview shows it as before.
+        <span className="font-medium">{title}</span> No notifications are sent for this alert while it is muted. The health check is still shown on the Overview
+        page.
       </p>
-      <SelectField label="For" size="normal" options={optionsOf(SPANS)} value={span} onValue={setSpan} />
+      <SelectField label="Duration" size="normal" options={optionsOf(SPANS)} value={span} onValue={setSpan} />
       <TextField label="Reason" maxLength={80} value={reason} onValue={setReason} />
     </ConfirmDialog>
   );

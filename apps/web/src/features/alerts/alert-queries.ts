@@ -20,5 +20,5 @@ export const useReadAlertsAgain = (): (() => Promise<void>) => {
   return () => queryClient.invalidateQueries({ queryKey: KEY });
 };
 
-export const kindLabels = { webhook: 'Webhook', slack: 'Slack or the like', ntfy: 'ntfy', mail: 'Mail' } as const satisfies Record<ChannelKind, string>;
-export const severityLabels = { critical: 'Only what is critical', warning: 'Warnings and what is critical', info: 'Everything' } as const;
+export const kindLabels = { webhook: 'Webhook', slack: 'Slack-compatible webhook', ntfy: 'ntfy', mail: 'Email' } as const satisfies Record<ChannelKind, string>;
+export const severityLabels = { critical: 'Critical only', warning: 'Warning and critical', info: 'All severities' } as const;

@@ -46,33 +46,34 @@ export const AlertsPage = () => {
   return (
     <>
       <Panel
-        title="Channels"
-        note={fitting.data && `${listed.length} ${search === '' ? 'in all' : 'found'}`}
+        title="Notification channels"
+        note={fitting.data && `${listed.length} ${search === '' ? 'total' : 'found'}`}
         actions={
           <Button size="small" look="primary" icon={BellPlus} disabledReason={refusalFor('admin')} onClick={() => setDoing({ action: 'set', channel: null })}>
-            New channel
+            Create channel
           </Button>
         }
         flush
       >
-        <ListSearch what="channels" placeholder="Name, kind or receiver" />
+        <ListSearch what="channels" placeholder="Name, type or recipient" />
         <ListState
           query={fitting}
-          what="The channels"
+          what="The notification channels"
           isEmpty={listed.length === 0}
           empty={
             search !== '' ? (
               <NothingFound search={search} />
             ) : (
-              <Empty icon={BellOff} title="Nobody is told">
+              <Empty icon={BellOff} title="No notification channels">
                 <p className="max-w-prose">
-                  Add a webhook, a chat, an ntfy topic or mail: it gets one message when a finding appears and one when it has passed, also without a quorum.
+                  Create a webhook, Slack, ntfy or email channel to be notified when an alert fires and when it is resolved. Notifications are sent even if the
+                  cluster has lost quorum.
                 </p>
               </Empty>
             )
           }
         >
-          <ul aria-label="Channels" className="divide-y divide-line">
+          <ul aria-label="Notification channels" className="divide-y divide-line">
             {listed.map((channel) => (
               <ChannelItem key={channel.name} channel={channel} onAct={(action) => setDoing({ action, channel })} />
             ))}
@@ -80,9 +81,9 @@ export const AlertsPage = () => {
         </ListState>
       </Panel>
       {query.data && (
-        <Panel title="Alerts" note={`${alerts.filter(({ until }) => until === null).length} standing`} flush={alerts.length > 0}>
+        <Panel title="Alerts" note={`${alerts.filter(({ until }) => until === null).length} firing`} flush={alerts.length > 0}>
           {alerts.length === 0 ? (
-            <Empty icon={CircleCheck} title="No alert has been raised" />
+            <Empty icon={CircleCheck} title="No alerts" />
           ) : (
             <ul aria-label="Alerts" className="divide-y divide-line">
               {alerts.map((alert) => (
@@ -93,8 +94,8 @@ export const AlertsPage = () => {
         </Panel>
       )}
       {mutes.length > 0 && (
-        <Panel title="Muted" flush>
-          <ul aria-label="Muted" className="divide-y divide-line">
+        <Panel title="Muted alerts" flush>
+          <ul aria-label="Muted alerts" className="divide-y divide-line">
             {mutes.map((mute) => (
               <MuteItem key={`${mute.finding} ${mute.subject}`} mute={mute} />
             ))}
@@ -134,19 +135,13 @@ const ChannelItem = ({ channel, onAct }: { readonly channel: Channel; readonly o
         <>
           {name}
           {failure !== null && <ToneMark tone="warning">Failing</ToneMark>}
-          <span role="status">{test.isSuccess && failure === null && <ToneMark tone="ok">The test has arrived</ToneMark>}</span>
+          <span role="status">{test.isSuccess && failure === null && <ToneMark tone="ok">Test notification sent</ToneMark>}</span>
         </>
       }
       buttons={
         <>
-          <Button
-            size="small"
-            aria-label={`Send a test to ${name}`}
-            disabledReason={refusalFor('operator')}
-            busy={test.isPending}
-            onClick={() => test.mutate(undefined)}
-          >
-            Send a test
+          <Button size="small" aria-label={`Test ${name}`} disabledReason={refusalFor('operator')} busy={test.isPending} onClick={() => test.mutate(undefined)}>
+            Test
           </Button>
           <Button size="small" look="quiet" aria-label={`Edit ${name}…`} disabledReason={refusalFor('admin')} onClick={() => onAct('set')}>
             Edit…
@@ -158,14 +153,14 @@ const ChannelItem = ({ channel, onAct }: { readonly channel: Channel; readonly o
       }
       below={
         test.failure ? (
-          <FailureNotice failure={test.failure} what="The test did not arrive" />
+          <FailureNotice failure={test.failure} what="Failed to send the test notification" />
         ) : (
           failure !== null && <p className="wrap-anywhere text-warning">{capitalise(failure)}</p>
         )
       }
     >
       {kindLabels[kind]} to {to.length === 0 ? origin : formatList(to)}. {severityLabels[severity]}
-      {quiet !== null && severity !== 'critical' && `; only what is critical from ${quiet.from} to ${quiet.to}, ${quiet.timeZone}`}.
+      {quiet !== null && severity !== 'critical' && `, with quiet hours from ${quiet.from} to ${quiet.to} (${quiet.timeZone})`}.
     </Item>
   );
 };
@@ -187,15 +182,15 @@ const AlertItem = ({ alert: { title, severity, since, until, told, isMuted }, on
         )
       }
     >
-      {until === null ? 'Since' : 'From'} <TimeText at={since} />
+      {until === null ? 'Firing since' : 'Fired from'} <TimeText at={since} />
       {until !== null && (
         <>
           {' '}
           to <TimeText at={until} />
         </>
       )}
-      . {told.length === 0 ? 'Nobody was told' : `Told to ${formatList(told)}`}
-      {isMuted && '; muted'}.
+      . {told.length === 0 ? 'No notifications sent' : `Sent to ${formatList(told)}`}
+      {isMuted && '. Muted'}.
     </Item>
   );
 };
@@ -203,7 +198,7 @@ const AlertItem = ({ alert: { title, severity, since, until, told, isMuted }, on
 const MuteItem = ({ mute: { finding, subject, until, reason, by } }: { readonly mute: Mute }) => {
   const api = useApi();
   const { refusalFor } = useFrame();
-  const label = subject === null ? finding : `${finding} of ${subject}`;
+  const label = subject === null ? finding : `${finding} (${subject})`;
   const unmute = useChange({
     run: (_input: undefined, once) => api.alerts.unmute.mutate({ finding: finding as ConditionCode, ...(subject === null ? {} : { subject }) }, once),
     onSettled: useReadAlertsAgain(),
@@ -223,9 +218,9 @@ const MuteItem = ({ mute: { finding, subject, until, reason, by } }: { readonly 
           Unmute
         </Button>
       }
-      below={unmute.failure && <FailureNotice failure={unmute.failure} what="It is still muted" />}
+      below={unmute.failure && <FailureNotice failure={unmute.failure} what="Failed to unmute the alert" />}
     >
-      Until <TimeText at={until} />, by {by}
+      Muted until <TimeText at={until} />, by {by}
       {reason !== '' && `: ${reason}`}.
     </Item>
   );

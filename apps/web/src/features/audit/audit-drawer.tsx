@@ -10,52 +10,52 @@ import { Fact } from '../../ui/fact';
 import { diffRecords, type FieldChange, prettyJson } from './diff-records';
 import { ResultMark } from './result-mark';
 
-const actorKinds = { session: 'signed in', 'api-token': 'API token', 'admin-socket': 'root on the host', anonymous: 'not signed in' } as const;
+const actorKinds = { session: 'user session', 'api-token': 'API token', 'admin-socket': 'admin socket (root)', anonymous: 'unauthenticated' } as const;
 
 /** Everything that an entry says. */
 export const AuditDrawer = ({ entry, onClose }: { readonly entry: AuditEntry; readonly onClose: () => void }) => (
   <Drawer open onClose={onClose} title={`Entry ${entry.seq}: ${entry.action}`} description={<ResultMark entry={entry} />}>
     <dl className="grid grid-cols-2 gap-x-6 gap-y-4">
-      <Fact name="Who">
+      <Fact name="User">
         <span className="font-medium wrap-anywhere">{entry.actor.name}</span>{' '}
         <span className="text-soft">
           {entry.actor.role ?? 'no role'}, {actorKinds[entry.actor.kind]}
         </span>
       </Fact>
-      <Fact name="When">
+      <Fact name="Time">
         <TimeText at={entry.at} />{' '}
         <span className="text-soft">
           (<RelativeTime at={entry.at} />)
         </span>
       </Fact>
-      <Fact name="From">
+      <Fact name="Source">
         <span className="font-mono text-xs wrap-anywhere">{entry.from}</span>
       </Fact>
-      <Fact name="Carried out by">{entry.replica}</Fact>
-      <Fact name="Done to" wide>
-        {entry.target === '' ? <span className="text-faint">nothing in particular</span> : <Copyable text={entry.target} what="target" />}
+      <Fact name="Replica">{entry.replica}</Fact>
+      <Fact name="Target" wide>
+        {entry.target === '' ? <span className="text-faint">None</span> : <Copyable text={entry.target} what="target" />}
       </Fact>
-      <Fact name="Request" wide>
-        <Copyable text={entry.requestId} what="request id" />
+      <Fact name="Request ID" wide>
+        <Copyable text={entry.requestId} what="request ID" />
       </Fact>
       {entry.actor.id !== null && (
-        <Fact name="Id of the actor" wide>
-          <Copyable text={entry.actor.id} what="id of the actor" />
+        <Fact name="User or token ID" wide>
+          <Copyable text={entry.actor.id} what="user or token ID" />
         </Fact>
       )}
     </dl>
-    <Part title="What changed">
+    <Part title="Changes">
       <Changes changes={diffRecords(entry.before, entry.after)} />
     </Part>
-    <Part title="What was asked for">
-      <CopyBlock label="Input" hint="secrets are never kept" text={prettyJson(entry.input)} />
+    <Part title="Request">
+      <CopyBlock label="Input" hint="secrets are never logged" text={prettyJson(entry.input)} />
     </Part>
-    <Part title="Its place in the chain">
+    <Part title="Hash chain">
       <p className="text-soft">
-        The hash covers the whole entry and the hash of the one before it: nothing can be altered or left out without breaking the chain.
+        Each hash covers the entry and the hash of the previous entry. Modifying or deleting an entry breaks the chain, which verification detects.
       </p>
       <CopyBlock label="Hash" text={entry.hash} />
-      <CopyBlock label="Hash of the entry before" text={entry.prevHash} />
+      <CopyBlock label="Previous hash" text={entry.prevHash} />
     </Part>
   </Drawer>
 );
@@ -78,7 +78,7 @@ const signs = { added: '+', removed: '−', changed: '±', same: '' } as const;
 const kindWords = { added: 'added', removed: 'removed', changed: 'changed', same: 'unchanged' } as const;
 
 const Changes = ({ changes }: { readonly changes: readonly FieldChange[] }) => {
-  if (changes.length === 0) return <p className="text-soft">The entry holds no record: the action has none, or it was not carried out.</p>;
+  if (changes.length === 0) return <p className="text-soft">No changes were recorded. The action does not modify a record, or it did not complete.</p>;
   return (
     <dl className="flex flex-col divide-y divide-line overflow-hidden rounded-lg border border-line">
       {changes.map((change) => (

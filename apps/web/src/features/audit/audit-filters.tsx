@@ -13,7 +13,7 @@ import { resultLabel } from './result-mark';
 
 type AuditFiltersProps = { readonly filter: AuditFilter; readonly onChange: (changes: QueryChanges) => void };
 
-const resultOptions = [{ value: '', label: 'Any result' }, ...AUDIT_RESULTS.map((result) => ({ value: result as string, label: resultLabel(result) }))];
+const resultOptions = [{ value: '', label: 'All results' }, ...AUDIT_RESULTS.map((result) => ({ value: result as string, label: resultLabel(result) }))];
 
 /** What narrows the audit log. It stands in the address. */
 export const AuditFilters = ({ filter, onChange }: AuditFiltersProps) => {
@@ -24,15 +24,15 @@ export const AuditFilters = ({ filter, onChange }: AuditFiltersProps) => {
       className="grid grid-cols-2 items-end gap-3 border-b border-line px-4 py-3 md:grid-cols-4 2xl:grid-cols-[2fr_1fr_1fr_1fr_1fr_1fr_1fr_auto]"
     >
       <div className="col-span-2 md:col-span-1">
-        <FilterField label="Contains" placeholder="Any text in an entry" maxLength={128} value={filter.text ?? ''} onValue={(q) => onChange({ q })} />
+        <FilterField label="Contains" placeholder="Text in any field" maxLength={128} value={filter.text ?? ''} onValue={(q) => onChange({ q })} />
       </div>
-      <FilterField label="Who" placeholder="Name of the actor" maxLength={80} value={filter.actor ?? ''} onValue={(actor) => onChange({ actor })} />
-      <FilterField label="Action begins with" placeholder="joinTokens" maxLength={80} value={filter.action ?? ''} onValue={(action) => onChange({ action })} />
-      <FilterField label="Done to" placeholder="Id or name" maxLength={128} value={filter.target ?? ''} onValue={(target) => onChange({ target })} />
+      <FilterField label="User" placeholder="User or token name" maxLength={80} value={filter.actor ?? ''} onValue={(actor) => onChange({ actor })} />
+      <FilterField label="Action prefix" placeholder="joinTokens" maxLength={80} value={filter.action ?? ''} onValue={(action) => onChange({ action })} />
+      <FilterField label="Target" placeholder="ID or name" maxLength={128} value={filter.target ?? ''} onValue={(target) => onChange({ target })} />
       <SelectField label="Result" options={resultOptions} value={filter.result ?? ''} onValue={(result) => onChange({ result })} />
-      <TimeField label={`Since (${zone === 'utc' ? 'UTC' : 'local'})`} zone={zone} value={filter.since} onValue={(since) => onChange({ since })} />
-      <TimeField label={`Until (${zone === 'utc' ? 'UTC' : 'local'})`} zone={zone} value={filter.until} onValue={(until) => onChange({ until })} />
-      <Button icon={FilterX} disabledReason={isWholeLog(filter) ? 'Nothing is filtered.' : null} onClick={() => onChange(NO_AUDIT_FILTER)}>
+      <TimeField label={`From (${zone === 'utc' ? 'UTC' : 'local'})`} zone={zone} value={filter.since} onValue={(since) => onChange({ since })} />
+      <TimeField label={`To (${zone === 'utc' ? 'UTC' : 'local'})`} zone={zone} value={filter.until} onValue={(until) => onChange({ until })} />
+      <Button icon={FilterX} disabledReason={isWholeLog(filter) ? 'No filters are set.' : null} onClick={() => onChange(NO_AUDIT_FILTER)}>
         Clear
       </Button>
     </search>

@@ -12,7 +12,7 @@ import { Empty } from '../../ui/empty';
 import { Skeleton } from '../../ui/skeleton';
 import { VirtualList } from '../../ui/virtual-list';
 import { NO_AUDIT_FILTER } from './audit-filter';
-import { ResultMark } from './result-mark';
+import { ResultMark, resultLabel } from './result-mark';
 
 const ROW_HEIGHT = 37;
 
@@ -33,18 +33,18 @@ export const AuditList = ({ query, isWhole, onChange }: AuditListProps) => {
   const readOn = useReadOn(query, { sizes: data?.pages.map((page) => page.entries.length) ?? [], listKey });
   const entries = data?.pages.flatMap((page) => page.entries) ?? [];
   const searched = data?.pages.reduce((sum, page) => sum + page.searched, 0) ?? 0;
-  const reach = `${formatCount(searched)} ${searched === 1 ? 'entry' : 'entries'} searched${hasNextPage ? ', searching further back…' : ': that is the whole log.'}`;
+  const reach = `Searched ${formatCount(searched)} ${searched === 1 ? 'entry' : 'entries'}. ${hasNextPage ? 'Searching older entries…' : 'End of the audit log.'}`;
   return (
     <>
       <ListFailure error={query.error} what="The audit log" onRetry={() => void (data ? fetchNextPage() : query.refetch())} />
       {query.isPending && <Skeleton className="m-4 h-40" />}
       {data && entries.length === 0 && !hasNextPage && (
         <div className="p-4">
-          <Empty icon={ClipboardList} title={isWhole ? 'Nobody has changed anything yet' : 'No entry fits'}>
-            <p>{isWhole ? 'Each change that somebody asks for is written down here, also one that is refused.' : reach}</p>
+          <Empty icon={ClipboardList} title={isWhole ? 'The audit log is empty' : 'No matching entries'}>
+            <p>{isWhole ? 'Every request to change something is recorded here, including requests that are denied.' : reach}</p>
             {!isWhole && (
               <div className="pt-2">
-                <Button onClick={() => onChange(NO_AUDIT_FILTER)}>Show the whole log</Button>
+                <Button onClick={() => onChange(NO_AUDIT_FILTER)}>Clear filters</Button>
               </div>
             )}
           </Empty>
@@ -58,7 +58,7 @@ export const AuditList = ({ query, isWhole, onChange }: AuditListProps) => {
           estimateHeight={ROW_HEIGHT}
           renderItem={(entry) => <AuditLine entry={entry} onOpen={(seq) => onChange({ entry: String(seq) })} />}
           onEndNear={readOn.readMore}
-          footer={readOn.isHalted ? <SearchHalted onGoOn={readOn.goOn}>{`The newest ${formatCount(searched)} entries were searched.`}</SearchHalted> : reach}
+          footer={readOn.isHalted ? <SearchHalted onGoOn={readOn.goOn}>{`Searched the latest ${formatCount(searched)} entries.`}</SearchHalted> : reach}
         />
       )}
     </>
@@ -72,7 +72,7 @@ const AuditLine = ({ entry, onOpen }: AuditLineProps) => (
   <button
     type="button"
     onClick={() => onOpen(entry.seq)}
-    aria-label={`Entry ${entry.seq}: ${entry.actor.name}, ${entry.action} ${entry.target}, ${entry.result}`}
+    aria-label={`Entry ${entry.seq}: ${entry.actor.name}, ${entry.action} ${entry.target}, ${resultLabel(entry.result)}`}
     className="grid w-full grid-cols-[minmax(0,1fr)_auto] gap-x-4 gap-y-0.5 px-4 py-2 text-left hover:bg-raised/50 focus-visible:-outline-offset-2 lg:grid-cols-[4rem_10rem_minmax(0,12rem)_minmax(0,1fr)_minmax(0,14rem)]"
   >
     <span className="hidden text-faint tabular-nums lg:block">{entry.seq}</span>

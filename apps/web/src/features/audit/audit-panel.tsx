@@ -37,11 +37,11 @@ export const AuditPanel = () => {
     <Panel
       title="Audit log"
       flush
-      note={query.data && !isWhole ? `${formatCount(entries.length)} of ${formatCount(searched)} searched fit` : undefined}
+      note={query.data && !isWhole ? `${formatCount(entries.length)} matching, ${formatCount(searched)} searched` : undefined}
       actions={
         <>
           <Button size="small" icon={RefreshCw} busy={query.isRefetching && !query.isFetchingNextPage} onClick={() => void query.refetch()}>
-            Read anew
+            Refresh
           </Button>
           <AuditExport filter={filter} isWhole={isWhole} onFailure={setExportFailure} />
           <Button size="small" icon={ShieldCheck} busy={verify.isPending} onClick={() => verify.mutate(undefined)}>
@@ -90,12 +90,12 @@ const AuditExport = ({ filter, isWhole, onFailure }: AuditExportProps) => {
   if (searched !== null)
     return (
       <Button size="small" icon={X} onClick={() => running.current?.abort()}>
-        Stop: {formatCount(searched)} entries read
+        Cancel export ({formatCount(searched)} entries read)
       </Button>
     );
   return (
     <Button size="small" icon={Download} onClick={() => void start()}>
-      {isWhole ? 'Export' : 'Export what fits'}
+      {isWhole ? 'Export' : 'Export results'}
     </Button>
   );
 };

@@ -18,11 +18,11 @@ export const AuditReports = ({ verify, exportFailure }: AuditReportsProps) => {
       {verdict && (
         <Notice tone={verdict.tone} role={verdict.tone === 'critical' ? 'alert' : 'status'} title={verdict.title}>
           <p>{verdict.text}</p>
-          {verify.data?.lastHash && <p className="font-mono text-xs wrap-anywhere text-soft">newest hash {verify.data.lastHash}</p>}
+          {verify.data?.lastHash && <p className="font-mono text-xs wrap-anywhere text-soft">Latest hash: {verify.data.lastHash}</p>}
         </Notice>
       )}
-      {verify.failure && <FailureNotice failure={verify.failure} hint={readObstacle} what="The log could not be verified" />}
-      {exportFailure && <FailureNotice failure={exportFailure} hint={readObstacle} what="The log could not be exported" />}
+      {verify.failure && <FailureNotice failure={verify.failure} hint={readObstacle} what="Failed to verify the audit log" />}
+      {exportFailure && <FailureNotice failure={exportFailure} hint={readObstacle} what="Failed to export the audit log" />}
     </div>
   );
 };

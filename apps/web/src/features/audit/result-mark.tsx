@@ -3,10 +3,10 @@ import type { Tone } from '../../ui/tone';
 import { ToneMark } from '../../ui/tone-mark';
 
 const looks = {
-  done: { tone: 'ok', label: 'Done' },
-  refused: { tone: 'warning', label: 'Refused' },
+  done: { tone: 'ok', label: 'Succeeded' },
+  refused: { tone: 'warning', label: 'Denied' },
   failed: { tone: 'critical', label: 'Failed' },
-  unknown: { tone: 'neutral', label: 'Outcome unknown' },
+  unknown: { tone: 'neutral', label: 'Unknown' },
 } as const satisfies Record<AuditEntry['result'], { tone: Tone; label: string }>;
 
 export const resultLabel = (result: AuditEntry['result']): string => looks[result].label;

@@ -9,14 +9,19 @@ export const verifyWords = ({ ok, entries, firstSeq, lastSeq, problem }: VerifyA
   if (problem !== null)
     return {
       tone: 'critical',
-      title: `The audit log is not intact: entry ${formatCount(problem.seq)}`,
-      text: `${problem.words}. Export the log now, and compare it with an earlier export: what stands before that entry can be trusted, what follows cannot.`,
+      title: `Audit log verification failed at entry ${formatCount(problem.seq)}`,
+      text: `${problem.words}. Export the log now and compare it with an earlier export. Entries before this entry can be trusted, but later entries cannot.`,
     };
-  if (!ok) return { tone: 'critical', title: 'The audit log is not intact', text: 'The check named no entry. Export the log and look at it.' };
-  if (entries === 0) return { tone: 'info', title: 'The audit log is empty', text: 'Nobody has changed anything yet.' };
+  if (!ok)
+    return {
+      tone: 'critical',
+      title: 'Audit log verification failed',
+      text: 'The verification did not identify the affected entry. Export the audit log and inspect it.',
+    };
+  if (entries === 0) return { tone: 'info', title: 'The audit log is empty', text: 'No changes have been recorded yet.' };
   return {
     tone: 'ok',
     title: 'The audit log is intact',
-    text: `${formatPlural(entries, 'entry').replace('entrys', 'entries')}, number ${formatCount(firstSeq ?? 0)} to ${formatCount(lastSeq ?? 0)}: each carries the hash of the one before it, none is missing and none was altered.`,
+    text: `Verified the hash chain of ${formatCount(entries)} ${entries === 1 ? 'entry' : 'entries'} (${formatCount(firstSeq ?? 0)} to ${formatCount(lastSeq ?? 0)}). No entries are missing or modified.`,
   };
 };

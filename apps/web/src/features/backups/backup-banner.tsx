@@ -48,9 +48,9 @@ const TurnOn = () => {
     <SetRules
       part={{ enabled: true }}
       icon={Power}
-      refusal={isUpToFiles ? `The configuration of each replica says so itself: ${formatList(places)}. Change it there.` : null}
+      refusal={isUpToFiles ? `Backups are disabled in the configuration of every replica (${formatList(places)}). Enable them there.` : null}
     >
-      Turn backups on
+      Enable backups
     </SetRules>
   );
 };
@@ -60,13 +60,13 @@ type SetRulesProps = { readonly part: Partial<Rules>; readonly icon?: typeof Pow
 const SetRules = ({ part, icon, refusal = null, children }: SetRulesProps) => {
   const { refusalFor } = useFrame();
   const { policy, change, set } = useSetPolicy();
-  const reason = refusalFor('admin') ?? refusal ?? (policy === null ? 'It is being looked up what holds now.' : null);
+  const reason = refusalFor('admin') ?? refusal ?? (policy === null ? 'The backup policy is still loading.' : null);
   return (
     <div className="flex flex-col items-start gap-1">
       <Button look="primary" {...(icon === undefined ? {} : { icon })} disabledReason={reason} busy={change.isPending} onClick={() => set(part)}>
         {children}
       </Button>
-      {change.failure && <FailureNotice failure={change.failure} what="The backup policy was not changed" />}
+      {change.failure && <FailureNotice failure={change.failure} what="Failed to update the backup policy" />}
     </div>
   );
 };
@@ -102,14 +102,18 @@ const mendOf = (code: Finding, replicas: BackupStatus['replicas']): ReactNode =>
     case 'BACKUP_RETENTION_HELD':
       return <DecideRetention kept={replicas.find(({ enabled }) => enabled)?.retention ?? replicas[0]?.retention} />;
     case 'BACKUP_ON_ONE_DISK':
-      return replicas.length > 1 ? <SetRules part={{ copies: true }}>Copy to the other replicas</SetRules> : <EditPolicy>Choose another place</EditPolicy>;
+      return replicas.length > 1 ? (
+        <SetRules part={{ copies: true }}>Copy backups to other replicas</SetRules>
+      ) : (
+        <EditPolicy>Change backup location</EditPolicy>
+      );
     case 'BACKUP_ON_GONE_HOSTS':
       return <TakeSnapshotButton replica={null} look="primary" />;
     case 'RECOVERY_KIT_MISSING':
     case 'RECOVERY_KIT_OUTDATED':
       return (
         <Button icon={LifeBuoy} look="primary" onClick={() => navigate('/certificates?kit=new')}>
-          Make a recovery kit
+          Create recovery kit
         </Button>
       );
   }

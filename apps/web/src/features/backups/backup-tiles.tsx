@@ -13,12 +13,12 @@ type BackupTilesProps = { /** Null while it is asked for. */ readonly status: Ba
 export const BackupTiles = ({ status, replicaCount }: BackupTilesProps) => {
   const nowMs = useNow();
   return (
-    <section aria-label="Backups at a glance" aria-busy={status === null}>
+    <section aria-label="Backup summary" aria-busy={status === null}>
       <dl className="grid grid-cols-2 gap-px overflow-hidden rounded-xl border border-line bg-line shadow-panel lg:grid-cols-4">
-        <Tile icon={ShieldCheck} name="Newest verified" figure={status && newestVerifiedFigure(status)} />
-        <Tile icon={Copy} name="On two hosts" figure={status && offHostFigure(status, { replicaCount })} />
-        <Tile icon={Timer} name="Time to restore" figure={status && restoreFigure(status)} />
-        <Tile icon={CalendarClock} name="Next snapshot" figure={status && nextRunFigure(status, nowMs)} />
+        <Tile icon={ShieldCheck} name="Latest verified" figure={status && newestVerifiedFigure(status)} />
+        <Tile icon={Copy} name="Latest off-host copy" figure={status && offHostFigure(status, { replicaCount })} />
+        <Tile icon={Timer} name="Restore time" figure={status && restoreFigure(status)} />
+        <Tile icon={CalendarClock} name="Next backup" figure={status && nextRunFigure(status, nowMs)} />
       </dl>
     </section>
   );
@@ -32,7 +32,7 @@ const Tile = ({ icon: Icon, name, figure }: { readonly icon: LucideIcon; readonl
     </dt>
     <dd className="flex min-w-0 flex-col">
       <FigureValue tone={figure?.tone}>{figure?.value ?? '–'}</FigureValue>
-      <span className="text-xs text-soft">{figure?.note ?? 'being asked for'}</span>
+      <span className="text-xs text-soft">{figure?.note ?? 'Loading…'}</span>
     </dd>
   </div>
 );

@@ -13,18 +13,18 @@ export const BackupsGlance = ({ replicaCount }: { readonly replicaCount: number 
   const nowMs = useNow();
   const status = useQuery(backupStatusQuery(useApi())).data?.status ?? null;
   return (
-    <section aria-label="Backups at a glance" className="flex flex-col rounded-xl border border-line bg-surface shadow-panel sm:flex-row sm:items-stretch">
+    <section aria-label="Backup summary" className="flex flex-col rounded-xl border border-line bg-surface shadow-panel sm:flex-row sm:items-stretch">
       <div className="flex items-center justify-between gap-4 px-4 py-3 sm:w-28 sm:shrink-0 sm:flex-col sm:items-start sm:justify-center sm:gap-0.5">
         <h2 className="text-sm font-semibold">Backups</h2>
         <PageLink href="/backups" className="text-xs text-soft underline decoration-field underline-offset-4 hover:text-ink">
-          All snapshots
+          View all
         </PageLink>
       </div>
       <dl className="grid grow grid-cols-2 gap-px overflow-hidden rounded-b-xl border-t border-line bg-line sm:grid-cols-4 sm:rounded-none sm:rounded-r-xl sm:border-t-0 sm:border-l">
-        <Item name="Newest verified" figure={status && newestVerifiedFigure(status)} />
-        <Item name="On two hosts" figure={status && offHostFigure(status, { replicaCount })} />
-        <Item name="Time to restore" figure={status && restoreFigure(status)} />
-        <Item name="Next snapshot" figure={status && nextRunFigure(status, nowMs)} />
+        <Item name="Latest verified" figure={status && newestVerifiedFigure(status)} />
+        <Item name="Latest off-host copy" figure={status && offHostFigure(status, { replicaCount })} />
+        <Item name="Restore time" figure={status && restoreFigure(status)} />
+        <Item name="Next backup" figure={status && nextRunFigure(status, nowMs)} />
       </dl>
     </section>
   );

@@ -76,7 +76,7 @@ const BackupsHead = ({ status, error }: BackupsHeadProps) => {
   const replicaCount = cluster.members.length;
   return (
     <>
-      <ReadFailure error={error} what="How backups stand" isShown={status !== null} />
+      <ReadFailure error={error} what="The backup status" isShown={status !== null} />
       {status && <BackupBanner verdict={judgeBackups(status)} />}
       {status && <BackupFindings replicas={status.replicas} />}
       <BackupTiles status={status} replicaCount={replicaCount} />
@@ -124,7 +124,7 @@ const BackupsDialogs = ({ snapshots, onNews }: BackupsDialogsProps) => {
         <importDialog.Part
           onClose={() => changeAddress({ import: null })}
           onDone={(made) => {
-            onNews(`${made} was imported; it is verified next.`);
+            onNews(`${made} was imported and will be verified next.`);
             changeAddress({ import: null, name: made });
           }}
         />

@@ -38,12 +38,12 @@ export const CoverageCalendar = ({ snapshots, chosen, onChoose }: CoverageCalend
   };
   const told = days[current];
   return (
-    <Panel title="Coverage" note="12 weeks, days in UTC">
+    <Panel title="Coverage" note="last 12 weeks (UTC)">
       <p id={summaryId} className="pb-3 text-soft">
         {describeCoverage(coverage)}
       </p>
       <div ref={showToday} className="-mx-2 overflow-x-auto px-2 py-1">
-        <table ref={grid} aria-label="Days with snapshots" aria-describedby={summaryId} className="border-separate border-spacing-0">
+        <table ref={grid} aria-label="Backups by day" aria-describedby={summaryId} className="border-separate border-spacing-0">
           <thead>
             <tr className="text-left text-xs text-faint">
               <td />
@@ -136,11 +136,11 @@ const legend = [
   { state: 'verified', words: 'verified' },
   { state: 'taken', words: 'not verified' },
   { state: 'failed', words: 'failed' },
-  { state: 'none', words: 'none kept' },
+  { state: 'none', words: 'no backup' },
 ] as const;
 
 const Legend = () => (
-  <ul aria-label="Signs" className="flex flex-wrap gap-x-4 gap-y-1 pt-2 text-xs text-faint">
+  <ul aria-label="Legend" className="flex flex-wrap gap-x-4 gap-y-1 pt-2 text-xs text-faint">
     {legend.map(({ state, words }) => (
       <li key={state} className="flex items-center gap-1.5">
         <DayMark state={state} />

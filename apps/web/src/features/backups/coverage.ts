@@ -55,27 +55,27 @@ export const coverDays = (snapshots: readonly Covering[], nowMs: number): Covera
 
 export const dayWords = {
   verified: 'verified',
-  taken: 'taken, not verified',
-  failed: 'failed its verification',
-  none: 'none kept',
-  future: 'still to come',
+  taken: 'not verified',
+  failed: 'verification failed',
+  none: 'no backup',
+  future: 'in the future',
 } as const satisfies Record<DayState, string>;
 
 /** "2026-11-21: verified, 4 snapshots". */
 export const describeDay = ({ day, state, taken }: CoverageDay): string =>
-  `${day}: ${dayWords[state]}${taken > 0 ? `, ${formatPlural(taken, 'snapshot')}` : state === 'none' || state === 'future' ? '' : ', nothing had changed'}`;
+  `${day}: ${dayWords[state]}${taken > 0 ? `, ${formatPlural(taken, 'backup')}` : state === 'none' || state === 'future' ? '' : ', no changes since the previous backup'}`;
 
 /** The whole calendar in a sentence. */
 export const describeCoverage = ({ weeks }: Coverage): string => {
   const days = weeks.flat().filter(({ state }) => state !== 'future');
   const count = (state: DayState): number => days.filter((one) => one.state === state).length;
   const parts = [
-    `${count('verified')} with a verified snapshot`,
-    ...(count('taken') > 0 ? [`${count('taken')} with one that is not verified`] : []),
-    ...(count('failed') > 0 ? [`${count('failed')} with one that failed`] : []),
-    `${count('none')} with none`,
+    `${count('verified')} with a verified backup`,
+    ...(count('taken') > 0 ? [`${count('taken')} with an unverified backup`] : []),
+    ...(count('failed') > 0 ? [`${count('failed')} with a backup that failed verification`] : []),
+    `${count('none')} without a backup`,
   ];
-  return `${days.length} days: ${parts.join(', ')}.`;
+  return `Last ${days.length} days: ${parts.join(', ')}.`;
 };
 
 /** Where an arrow key leads in the calendar: weeks are columns, days rows. Null: no key of ours. */

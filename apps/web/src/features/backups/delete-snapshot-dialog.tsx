@@ -32,22 +32,24 @@ export const DeleteSnapshotDialog = ({ snapshot, others, refusal, onClose, onDon
     onSuccess: () => readBackupsAgain(queryClient),
   });
   const tell = (waiting: readonly string[]): string =>
-    waiting.length === 0 ? `${snapshot.name} was deleted.` : `${snapshot.name} was deleted; ${formatList(waiting)} will when back.`;
+    waiting.length === 0
+      ? `${snapshot.name} was deleted.`
+      : `${snapshot.name} was deleted. The copies on offline replicas (${formatList(waiting)}) will be deleted when those replicas reconnect.`;
   return (
     <ConfirmDialog
-      title="Delete the snapshot?"
+      title="Delete this backup?"
       name={plan.word}
       verb="Delete"
       icon={Trash2}
       refusal={refusal}
       busy={change.isPending}
       failure={change.failure}
-      what="The snapshot was not deleted"
+      what="Failed to delete the backup"
       onConfirm={() => change.mutate({ name: snapshot.name, force: plan.force }, { onSuccess: ({ waiting }) => onDone(tell(waiting)) })}
       onClose={onClose}
     >
       <p className="font-mono text-xs wrap-anywhere">{snapshot.name}</p>
-      <ul aria-label="What will happen" className="flex list-disc flex-col gap-1 pl-5">
+      <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5">
         {plan.consequences.map((consequence) => (
           <li key={consequence}>{consequence}</li>
         ))}

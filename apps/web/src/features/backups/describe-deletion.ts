@@ -20,14 +20,16 @@ export const describeDeletion = (snapshot: Snapshot, known: readonly Snapshot[],
   const force = refusal !== null;
   return {
     consequences: [
-      `The file and its manifest go from ${formatList(from)}, for good.`,
+      `The backup file and its manifest will be permanently deleted from ${formatList(from)}.`,
       ...(away.length === 0
         ? []
-        : [`${formatList(away)} ${away.length === 1 ? 'is' : 'are'} away: there they go once ${away.length === 1 ? 'it is' : 'they are'} back.`]),
-      ...(force ? ['It is the newest verified snapshot.'] : []),
+        : [
+            `${formatList(away)} ${away.length === 1 ? 'is offline. Its copy will be deleted when it reconnects.' : 'are offline. Their copies will be deleted when they reconnect.'}`,
+          ]),
+      ...(force ? ['This is the latest verified backup.'] : []),
       left[0] === undefined
-        ? 'No verified snapshot will be left.'
-        : `${formatPlural(left.length, 'verified snapshot')} will be left, the newest is ${left[0].name}.`,
+        ? 'No verified backups will remain.'
+        : `${formatPlural(left.length, 'verified backup')} will remain. The latest is ${left[0].name}.`,
     ],
     word: force ? snapshot.name : 'delete',
     force,

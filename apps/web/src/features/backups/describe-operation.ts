@@ -8,7 +8,7 @@ export const isOver = (phase: JobPhase): boolean => phase === 'succeeded' || pha
 /** "Verification of quorate-….db": what the job is about. */
 export const nameOperation = ({ kind, payload }: Pick<Job, 'kind' | 'payload'>): string => {
   const name = typeof payload['name'] === 'string' ? payload['name'] : null;
-  if (kind === 'backup.snapshot') return 'Snapshot';
+  if (kind === 'backup.snapshot') return 'Backup';
   if (kind === 'backup.verify') return name === null ? 'Verification' : `Verification of ${name}`;
   return kind;
 };
@@ -20,18 +20,18 @@ export const describeOperation = (job: Pick<Job, 'kind' | 'phase' | 'history' | 
   switch (job.phase) {
     case 'queued':
     case 'scheduled':
-      return `Waits for a free worker${where}.`;
+      return `Waiting for an available worker${where}.`;
     case 'running':
-      return `Runs${where}.${job.progress === null || job.progress.words === '' ? '' : ` ${capitalise(job.progress.words)}.`}`;
+      return `Running${where}.${job.progress === null || job.progress.words === '' ? '' : ` ${capitalise(job.progress.words)}.`}`;
     case 'retrying':
-      return `Did not succeed${where}, and is tried again: ${job.error?.message ?? 'no reason is known'}`;
+      return `Failed${where} and will be retried: ${job.error?.message ?? 'unknown error'}`;
     case 'succeeded':
-      return findingOf(job) ?? `Done${where}.`;
+      return findingOf(job) ?? `Completed${where}.`;
     case 'cancelled':
-      return 'Cancelled.';
+      return 'Canceled.';
     case 'failed':
     case 'quarantined':
-      if (job.error === null) return `Did not succeed${where}.`;
+      if (job.error === null) return `Failed${where}.`;
       return job.error.hint ? `${job.error.message.replace(/\.$/, '')}. ${job.error.hint}` : job.error.message;
   }
 };
@@ -39,7 +39,7 @@ export const describeOperation = (job: Pick<Job, 'kind' | 'phase' | 'history' | 
 /** What a verification found wrong; null: nothing, or the job is no verification. A broken snapshot is a result of it, no failure of the job. */
 export const findingOf = ({ kind, result }: Pick<Job, 'kind' | 'result'>): string | null => {
   if (kind !== 'backup.verify' || typeof result !== 'object' || result === null || !('verified' in result) || result['verified'] !== false) return null;
-  return `Do not rely on it: ${typeof result['detail'] === 'string' ? result['detail'] : 'a check failed'}.`;
+  return `The backup failed verification: ${typeof result['detail'] === 'string' ? result['detail'] : 'a check failed'}.`;
 };
 
 /** The snapshot a finished job made or looked at, if its result names one. */

@@ -1,15 +1,15 @@
 import type { BackupStatus } from '@quorate/core/api/backups';
 import { formatList } from '../../lib/format';
 
-/** "the newest 7, and the newest of each of 7 days and 4 weeks". */
+/** "the last 7 backups, plus 7 daily and 4 weekly". */
 export const describeRetention = ({ newest, hourly, daily, weekly, monthly }: BackupStatus['replicas'][number]['retention']): string => {
   const tiers = [
-    { count: hourly, unit: 'hour' },
-    { count: daily, unit: 'day' },
-    { count: weekly, unit: 'week' },
-    { count: monthly, unit: 'month' },
+    { count: hourly, unit: 'hourly' },
+    { count: daily, unit: 'daily' },
+    { count: weekly, unit: 'weekly' },
+    { count: monthly, unit: 'monthly' },
   ].filter(({ count }) => count > 0);
-  const plain = newest === 1 ? 'the newest' : `the newest ${newest}`;
+  const plain = newest === 1 ? 'the latest backup' : `the last ${newest} backups`;
   if (tiers.length === 0) return plain;
-  return `${plain}, and the newest of each of ${formatList(tiers.map(({ count, unit }) => `${count} ${unit}${count === 1 ? '' : 's'}`))}`;
+  return `${plain}, plus ${formatList(tiers.map(({ count, unit }) => `${count} ${unit}`))}`;
 };

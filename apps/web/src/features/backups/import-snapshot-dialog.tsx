@@ -46,15 +46,15 @@ export const ImportSnapshotDialog = ({ onClose, onDone }: ImportSnapshotDialogPr
       open
       sticky
       onClose={close}
-      title="Import a snapshot"
-      description="A file that Quorate or “etcdctl snapshot save” wrote. It is checked when it has come, and verified by restoring it."
+      title="Import backup"
+      description="Upload an etcd snapshot created by Quorate or by “etcdctl snapshot save”. Quorate checks the file and then verifies it with a test restore."
       footer={
         <>
           <Button onClick={close}>Cancel</Button>
           <Button
             look="primary"
             icon={Upload}
-            disabledReason={refusalFor('admin') ?? (name === null ? 'Choose a file first.' : null)}
+            disabledReason={refusalFor('admin') ?? (name === null ? 'Select a file first.' : null)}
             busy={change.isPending}
             onClick={() => name !== null && change.mutate({ name }, { onSuccess: () => onDone(name) })}
           >
@@ -74,11 +74,11 @@ export const ImportSnapshotDialog = ({ onClose, onDone }: ImportSnapshotDialogPr
       />
       {file && (
         <p className="text-soft">
-          {formatBytes(file.size)}; in the cluster it is called <code className="font-mono text-xs wrap-anywhere">{name}</code>
+          {formatBytes(file.size)}. The backup will be named <code className="font-mono text-xs wrap-anywhere">{name}</code>
         </p>
       )}
-      {change.isPending && <ProgressBar label="Progress of the import" percent={percent} />}
-      {change.failure && <FailureNotice failure={change.failure} what="The snapshot was not imported" />}
+      {change.isPending && <ProgressBar label="Import progress" percent={percent} />}
+      {change.failure && <FailureNotice failure={change.failure} what="Failed to import the backup" />}
     </Dialog>
   );
 };

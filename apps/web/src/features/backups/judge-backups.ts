@@ -22,47 +22,47 @@ export const judgeBackups = (status: BackupStatus): BackupVerdict => {
   if (failing.length > 0) return failingVerdict(failing, { isStale, isUnproven: status.newestVerifiedAgeMs === null });
   if (status.newestVerifiedAgeMs === null) return unproven(enabled);
   if (isStale) return stale(status);
-  return { kind: 'fine', tone: 'ok', title: 'Backups are proven', sentences: [] };
+  return { kind: 'fine', tone: 'ok', title: 'Backups are verified', sentences: [] };
 };
 
 const off = ({ newestVerifiedAgeMs, replicas }: BackupStatus): BackupVerdict => ({
   kind: 'off',
   tone: 'warning',
-  title: 'Backups are off',
+  title: 'Scheduled backups are disabled',
   sentences: [
-    replicas.length < 2 ? 'The replica takes no snapshots by itself.' : 'No replica takes snapshots by itself.',
+    replicas.length < 2 ? 'The replica does not create backups automatically.' : 'No replica creates backups automatically.',
     newestVerifiedAgeMs === null
-      ? 'If the data is lost now, nothing can bring it back.'
-      : `The newest verified snapshot is ${formatSpan(newestVerifiedAgeMs)} old, and no new one will come.`,
+      ? 'There is no verified backup to restore if the cluster data is lost.'
+      : `The latest verified backup is ${formatSpan(newestVerifiedAgeMs)} old.`,
   ],
 });
 
 const failingVerdict = (failing: readonly Replica[], { isStale, isUnproven }: { readonly isStale: boolean; readonly isUnproven: boolean }): BackupVerdict => ({
   kind: 'failing',
   tone: isStale || isUnproven ? 'critical' : 'warning',
-  title: `Snapshots fail on ${formatList(failing.map(({ replica }) => replica))}`,
+  title: `Backups are failing on ${formatList(failing.map(({ replica }) => replica))}`,
   sentences: [
     ...failing.map(({ replica, lastFailure }) => `${replica}: ${lastFailure?.message ?? ''}${lastFailure?.hint ? `. ${lastFailure.hint}` : ''}`),
-    ...(isUnproven ? ['There is no verified snapshot.'] : isStale ? ['The newest verified snapshot is older than the configuration promises.'] : []),
-    'Failed backups are retried automatically. After you fix the cause, take a snapshot here to test the fix.',
+    ...(isUnproven ? ['There is no verified backup.'] : isStale ? ['The latest verified backup is older than the target age in the backup policy.'] : []),
+    'Failed backups are retried automatically. After you fix the cause, create a backup to test the fix.',
   ],
 });
 
 const unproven = (enabled: readonly Replica[]): BackupVerdict => ({
   kind: 'unproven',
   tone: enabled.some(({ lastSuccessAt }) => lastSuccessAt !== null) ? 'warning' : 'info',
-  title: 'No verified snapshot yet',
+  title: 'No verified backup yet',
   sentences: enabled.some(({ lastSuccessAt }) => lastSuccessAt !== null)
-    ? ['There are snapshots, but none has been restored in a throwaway etcd and compared. Verify one below; its checks say what is wrong.']
-    : [`${formatPlural(enabled.length, 'replica')} will take the first one by schedule. Take one now to see that it works.`],
+    ? ['Backups exist, but none has passed a test restore. Open a backup below and click Verify to see the result of each check.']
+    : ['The first scheduled backup has not run yet. Create a backup now to confirm that backups work.'],
 });
 
 const stale = ({ newestVerifiedAgeMs, targetAgeMs }: BackupStatus): BackupVerdict => ({
   kind: 'stale',
   tone: 'critical',
-  title: `The newest verified snapshot is ${formatSpan(newestVerifiedAgeMs ?? 0)} old`,
+  title: `The latest verified backup is ${formatSpan(newestVerifiedAgeMs ?? 0)} old`,
   sentences: [
-    `It should never be older than ${formatSpan(targetAgeMs ?? 0)} (target age in the policy).`,
-    'Take one now. If snapshots are taken but not verified, look at the failed checks below.',
+    `The target age in the backup policy is ${formatSpan(targetAgeMs ?? 0)}.`,
+    'Create a backup now. If backups are created but not verified, review the failed checks below.',
   ],
 });

@@ -54,7 +54,7 @@ const OperationItem = ({ job, onDismiss, onOpen }: OperationItemProps) => {
   const made = over ? snapshotOf(job) : null;
   return (
     <li className="flex flex-wrap items-center gap-x-4 gap-y-2 px-4 py-3">
-      {findingOf(job) === null ? <JobPhaseMark phase={job.phase} /> : <ToneMark tone="critical">Broken</ToneMark>}
+      {findingOf(job) === null ? <JobPhaseMark phase={job.phase} /> : <ToneMark tone="critical">Verification failed</ToneMark>}
       <div className="flex min-w-48 grow basis-0 flex-col gap-1">
         <p role="status" className="wrap-anywhere">
           <span className="font-medium">{nameOperation(job)}.</span> <span className="text-soft">{describeOperation(job)}</span>
@@ -66,11 +66,11 @@ const OperationItem = ({ job, onDismiss, onOpen }: OperationItemProps) => {
       <div className="flex items-center gap-2">
         {made !== null && job.phase === 'succeeded' && (
           <Button size="small" onClick={() => onOpen(made)}>
-            Show it
+            View backup
           </Button>
         )}
         <PageLink href={`/jobs?id=${job.id}`} className="text-xs text-soft underline decoration-field underline-offset-4 hover:text-ink">
-          Job
+          View job
         </PageLink>
         {over && onDismiss && (
           <Button size="small" look="quiet" onClick={onDismiss}>

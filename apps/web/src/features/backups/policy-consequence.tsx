@@ -25,18 +25,22 @@ export const PolicyConsequence = ({ preview, typed = '', onTyped }: PolicyConseq
     <div aria-live="polite" className="flex flex-col gap-3">
       <p>
         {first === undefined ? (
-          'No snapshots will be taken by themselves.'
+          'No backups will be created automatically.'
         ) : (
           <>
-            Next snapshot: <TimeText at={first.at} />, by {first.replica}.
+            Next backup: <TimeText at={first.at} />, on {first.replica}.
           </>
         )}{' '}
-        {removed.length === 0 && 'No snapshot will be deleted.'}
+        {removed.length === 0 && 'No backups will be deleted.'}
       </p>
       {removed.length > 0 && (
-        <Notice tone="critical" title={`${formatPlural(removed.length, 'snapshot')} will be deleted at once`}>
-          <p>{lost === 0 ? 'Copies of each stay elsewhere.' : `Of ${lost === removed.length ? 'these' : lost} no copy will be left.`}</p>
-          <ul aria-label="Will be deleted" className="flex flex-col gap-0.5 text-xs">
+        <Notice tone="critical" title={`${formatPlural(removed.length, 'backup')} will be deleted immediately`}>
+          <p>
+            {lost === 0
+              ? 'A copy of each backup will remain in another location.'
+              : `No copy will remain of ${lost === removed.length ? 'the backups listed below' : `${lost} of these backups`}.`}
+          </p>
+          <ul aria-label="Backups to be deleted" className="flex flex-col gap-0.5 text-xs">
             {removed.slice(0, SHOWN).map(({ name, from }) => (
               <li key={name} className="wrap-anywhere">
                 <span className="font-mono">{name}</span> <span className="text-soft">on {formatList(from)}</span>

@@ -17,8 +17,8 @@ export const PolicyDialog = ({ onClose, onDone }: PolicyDialogProps) => {
   const query = useQuery(backupPolicyQuery(useApi()));
   if (query.data) return <PolicyForm now={query.data.policy} onClose={onClose} onDone={onDone} />;
   return (
-    <Dialog open onClose={onClose} title="Policy of backups" footer={<Button onClick={onClose}>Close</Button>}>
-      {query.error ? <FailureNotice failure={readFailure(query.error)} what="The policy could not be read" /> : <Skeleton className="h-80 w-full" />}
+    <Dialog open onClose={onClose} title="Backup policy" footer={<Button onClick={onClose}>Close</Button>}>
+      {query.error ? <FailureNotice failure={readFailure(query.error)} what="Failed to load the backup policy" /> : <Skeleton className="h-80 w-full" />}
     </Dialog>
   );
 };

@@ -11,19 +11,19 @@ export type RuleProblems = Partial<Record<keyof Rules, string>>;
 const NUMBERS = ['retention', 'keep_hourly', 'keep_daily', 'keep_weekly', 'keep_monthly', 'rate_limit'] as const satisfies readonly NumberRule[];
 
 export const ruleNames: Record<keyof Rules, string> = {
-  enabled: 'Periodic snapshots',
-  interval: 'Time between snapshots',
-  retention: 'Newest kept',
-  keep_hourly: 'Hours kept',
-  keep_daily: 'Days kept',
-  keep_weekly: 'Weeks kept',
-  keep_monthly: 'Months kept',
-  each: 'Taken by',
+  enabled: 'Scheduled backups',
+  interval: 'Interval',
+  retention: 'Keep last',
+  keep_hourly: 'Keep hourly',
+  keep_daily: 'Keep daily',
+  keep_weekly: 'Keep weekly',
+  keep_monthly: 'Keep monthly',
+  each: 'Run on',
   copies: 'Copies on other replicas',
   target_age: 'Target age',
   compression: 'Compression',
   encryption: 'Encryption',
-  rate_limit: 'Bytes a second, at most',
+  rate_limit: 'Bandwidth limit (bytes/s)',
 };
 const RULES = Object.keys(ruleNames) as (keyof Rules)[];
 
@@ -40,7 +40,7 @@ export const policyDraftOf = (rules: Rules): PolicyDraft => ({
 /** Only what could not even be asked is a problem here. */
 export const readPolicyDraft = (draft: PolicyDraft): { readonly ok: true; readonly rules: Rules } | { readonly ok: false; readonly problems: RuleProblems } => {
   const wrong = NUMBERS.filter((rule) => !/^\d{1,15}$/.test(draft[rule].trim()));
-  if (wrong.length > 0) return { ok: false, problems: Object.fromEntries(wrong.map((rule) => [rule, 'A whole number.'])) };
+  if (wrong.length > 0) return { ok: false, problems: Object.fromEntries(wrong.map((rule) => [rule, 'Enter a whole number.'])) };
   const number = (rule: NumberRule): number => Number(draft[rule]);
   return {
     ok: true,
@@ -63,7 +63,7 @@ export const problemsOfIssues = (issues: unknown): RuleProblems => {
   if (!Array.isArray(issues)) return {};
   const found = issues.flatMap((issue: { readonly path?: unknown; readonly message?: unknown }) =>
     RULES.some((rule) => rule === issue.path)
-      ? [[String(issue.path), `It ${String(issue.message)}.`.replace(/^It (?!must)(.)/, (_, first: string) => first.toUpperCase())]]
+      ? [[String(issue.path), `The value ${String(issue.message)}.`.replace(/^The value (?!must)(.)/, (_, first: string) => first.toUpperCase())]]
       : [],
   );
   return Object.fromEntries(found);
@@ -74,7 +74,7 @@ export const isSameRules = (one: Rules, other: Rules): boolean => RULES.every((r
 /** A rule's value in words. */
 export const ruleText = (rules: Rules, rule: keyof Rules): string => {
   const value = rules[rule];
-  if (rule === 'each') return value === true ? 'each replica' : 'one for the cluster';
+  if (rule === 'each') return value === true ? 'every replica' : 'one replica';
   if (rule === 'rate_limit') return value === 0 ? 'no limit' : formatBytes(Number(value));
   if (typeof value === 'boolean') return value ? 'on' : 'off';
   return String(value);

@@ -14,8 +14,8 @@ type PolicyFieldsProps = {
 };
 
 const takers = [
-  { value: 'one', label: 'One for the cluster' },
-  { value: 'each', label: 'Each replica its own' },
+  { value: 'one', label: 'One replica' },
+  { value: 'each', label: 'Every replica' },
 ] as const;
 const compressions = [
   { value: 'none', label: 'None' },
@@ -23,10 +23,10 @@ const compressions = [
 ] as const;
 const encryptions = [
   { value: 'none', label: 'None' },
-  { value: 'cluster-key', label: 'With the cluster key' },
+  { value: 'cluster-key', label: 'Cluster key' },
 ] as const;
-/** Below the word "Keep". */
-const tiers = { retention: 'Newest', keep_hourly: 'Hours', keep_daily: 'Days', keep_weekly: 'Weeks', keep_monthly: 'Months' } as const;
+/** Below the legend "Retention". */
+const tiers = { retention: 'Last', keep_hourly: 'Hourly', keep_daily: 'Daily', keep_weekly: 'Weekly', keep_monthly: 'Monthly' } as const;
 const TIERS = ['retention', 'keep_hourly', 'keep_daily', 'keep_weekly', 'keep_monthly'] as const;
 
 /** Every rule that may hold for the whole cluster. */
@@ -48,16 +48,18 @@ export const PolicyFields = ({ draft, problems, onChange }: PolicyFieldsProps) =
   return (
     <>
       <Switch checked={draft.enabled} onChange={() => onChange({ enabled: !draft.enabled })}>
-        Take snapshots periodically
+        Enable scheduled backups
       </Switch>
       <div className="grid grid-cols-1 gap-3 sm:grid-cols-2">
-        {text('interval', '30m, 6h, 1d')}
-        {text('target_age', 'The newest verified one should never be older.')}
+        {text('interval', 'For example, 30m, 6h or 1d.')}
+        {text('target_age', 'A health check fails if the latest verified backup is older than this.')}
       </div>
       <fieldset className="flex flex-col gap-2">
-        <legend className="mb-1 text-sm font-medium">Keep</legend>
+        <legend className="mb-1 text-sm font-medium">Retention</legend>
         <div className="grid grid-cols-2 items-start gap-3 sm:grid-cols-5">{TIERS.map((tier) => text(tier))}</div>
-        <p className="text-xs text-faint">The newest ones, and beside them the newest of each of so many hours, days, weeks and months (UTC).</p>
+        <p className="text-xs text-faint">
+          Quorate keeps the most recent backups, plus the last backup of each hour, day, week and month (UTC), up to the numbers above.
+        </p>
       </fieldset>
       <div className="grid grid-cols-1 gap-3 sm:grid-cols-2">
         <SelectField
@@ -67,7 +69,7 @@ export const PolicyFields = ({ draft, problems, onChange }: PolicyFieldsProps) =
           value={draft.each ? 'each' : 'one'}
           onValue={(value) => onChange({ each: value === 'each' })}
         />
-        {text('rate_limit', limit > 0 ? `${formatBytes(limit)} a second` : '0: as fast as it goes')}
+        {text('rate_limit', limit > 0 ? `${formatBytes(limit)}/s` : '0 means unlimited.')}
         <SelectField
           size="normal"
           label={ruleNames.compression}
@@ -84,7 +86,7 @@ export const PolicyFields = ({ draft, problems, onChange }: PolicyFieldsProps) =
         />
       </div>
       <Switch checked={draft.copies} onChange={() => onChange({ copies: !draft.copies })}>
-        Replicas pull and verify copies of what others have taken
+        Copy each backup to the other replicas and verify it there
       </Switch>
     </>
   );
@@ -111,29 +113,37 @@ export const PlaceFields = ({ draft, now, onChange }: PlaceFieldsProps) => {
   );
   return (
     <>
-      {text('dir', 'Directory on each replica', 'Empty: backups in its data directory. Existing snapshots move along.')}
+      {text(
+        'dir',
+        'Backup directory on each replica',
+        'Leave empty to use the "backups" folder in the data directory. Existing backups are moved to the new directory.',
+      )}
       <fieldset className="flex flex-col gap-2">
-        <legend className="mb-1 text-sm font-medium">Copies in an object store</legend>
+        <legend className="mb-1 text-sm font-medium">Object store (S3)</legend>
         <div className="grid grid-cols-1 items-start gap-3 sm:grid-cols-2">
-          {text('endpoint', 'URL', 'https://…, for any that speaks the S3 protocol. Empty: none.')}
+          {text('endpoint', 'Endpoint URL', 'The URL of any S3-compatible service. Leave empty to disable uploads.')}
           {text('bucket', 'Bucket')}
           {text('region', 'Region')}
-          {text('prefix', 'Prefix', 'Ends with a slash, or is empty.')}
-          {text('accessKeyId', 'Access key')}
-          {text('secret', 'Its secret', now.s3 === null ? 'Kept sealed, never shown.' : 'Set. Empty keeps it.')}
+          {text('prefix', 'Prefix', 'Optional. Must end with a slash.')}
+          {text('accessKeyId', 'Access key ID')}
+          {text(
+            'secret',
+            'Secret access key',
+            now.s3 === null ? 'The key is stored encrypted and cannot be displayed again.' : 'Leave empty to keep the current key.',
+          )}
         </div>
         {draft.endpoint.trim() !== '' && (
           <Switch checked={draft.isContinuous} onChange={() => onChange({ isContinuous: !draft.isContinuous })}>
-            Continuous copy: bring every change there too, each second
+            Continuous backup: also upload changes every second
           </Switch>
         )}
       </fieldset>
       {text(
         'pingUrl',
-        'URL that hears of each verified backup',
+        'Heartbeat URL',
         now.pingHost === null
-          ? 'For a service that raises an alarm when it hears nothing.'
-          : `One is set, at ${now.pingHost}. Empty keeps it, “${NO_PING}” removes it.`,
+          ? 'Called after each verified backup. Use it with a monitoring service that alerts you when the calls stop.'
+          : `Currently set to a URL on ${now.pingHost}. Leave empty to keep the URL, or enter “${NO_PING}” to remove it.`,
       )}
     </>
   );
@@ -145,8 +155,8 @@ export const SaidByFiles = ({ replicas }: Pick<BackupPolicy, 'replicas'>) => {
   if (said.length === 0) return null;
   return (
     <div className="flex flex-col gap-1">
-      <p>A configuration file goes before the policy on its replica, in what it says:</p>
-      <ul aria-label="Said by configuration files" className="flex flex-col gap-0.5 text-xs">
+      <p>These settings in replica configuration files override the cluster policy:</p>
+      <ul aria-label="Overrides in configuration files" className="flex flex-col gap-0.5 text-xs">
         {said.map(({ replica, key, where }) => (
           <li key={`${replica} ${key}`} className="wrap-anywhere">
             {replica}: <code className="font-mono">{key}</code> <span className="text-soft">in {where}</span>

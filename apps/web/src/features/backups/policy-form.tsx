@@ -83,26 +83,26 @@ export const PolicyForm = ({ now, onClose, onDone }: PolicyFormProps) => {
     });
   const save = (): void => {
     if (reason === null && !saving.isPending)
-      saving.mutate({ ...mine, ...placeChange, ifMatch: base.etag }, { onSuccess: () => onDone('The policy of backups holds for the whole cluster now.') });
+      saving.mutate({ ...mine, ...placeChange, ifMatch: base.etag }, { onSuccess: () => onDone('The backup policy was saved and applies to all replicas.') });
   };
   return (
     <Dialog
       open
       sticky
       onClose={onClose}
-      title="Policy of backups"
-      description="For the whole cluster, at once and without a restart."
+      title="Backup policy"
+      description="The policy applies to all replicas immediately. No restart is required."
       footer={
         <>
           <Button onClick={onClose}>{isReader ? 'Close' : 'Cancel'}</Button>
           <Button type="submit" form={formId} look="primary" icon={Save} disabledReason={reason} busy={saving.isPending}>
-            Save for the cluster
+            Save
           </Button>
         </>
       }
     >
       {isReader && (
-        <Notice tone="info" title="You can look at it, not change it">
+        <Notice tone="info" title="Read-only">
           {refusalFor('admin')}
         </Notice>
       )}
@@ -122,10 +122,8 @@ export const PolicyForm = ({ now, onClose, onDone }: PolicyFormProps) => {
         </fieldset>
       </form>
       {isStale && <PolicyStale now={now} mine={mine} onTake={take} onKeep={() => setBase(now)} />}
-      {preview.error && Object.keys(refused).length === 0 && (
-        <FailureNotice failure={readFailure(preview.error)} what="What this would do could not be looked up" />
-      )}
-      {saving.failure && saving.failure.code !== 'STALE_EDIT' && <FailureNotice failure={saving.failure} what="The policy was not saved" />}
+      {preview.error && Object.keys(refused).length === 0 && <FailureNotice failure={readFailure(preview.error)} what="Failed to preview the changes" />}
+      {saving.failure && saving.failure.code !== 'STALE_EDIT' && <FailureNotice failure={saving.failure} what="Failed to save the backup policy" />}
     </Dialog>
   );
 };
@@ -141,10 +139,10 @@ type Standing = {
 
 /** What the reader has to do first; null: nothing. */
 const refusalToSave = ({ isStale, isSame, isWrong, isKnown, isConfirmed }: Standing): string | null => {
-  if (isStale) return 'Somebody changed it meanwhile: choose first.';
-  if (isSame) return 'Nothing is changed.';
-  if (isWrong) return 'Correct what is marked first.';
-  if (!isKnown) return 'It is being looked up what this would do.';
+  if (isStale) return 'The policy was modified while you were editing. Keep or discard your changes first.';
+  if (isSame) return 'There are no changes.';
+  if (isWrong) return 'Correct the highlighted fields first.';
+  if (!isKnown) return 'The preview is still loading.';
   return isConfirmed ? null : 'Type delete to confirm.';
 };
 
@@ -160,17 +158,19 @@ const PolicyStale = ({ now, mine, onTake, onKeep }: PolicyStaleProps) => (
   <Notice
     tone="warning"
     role="alert"
-    title={now.source === 'cluster' ? `${now.setBy ?? 'Somebody'} changed it meanwhile` : 'Somebody went back to the files meanwhile'}
+    title={
+      now.source === 'cluster' ? `${now.setBy ?? 'Another user'} modified the policy while you were editing` : 'The policy was reset while you were editing'
+    }
   >
-    <p>Nothing of yours was saved.</p>
+    <p>Your changes were not saved.</p>
     <div className="my-2 rounded-lg border border-line bg-surface">
       <Table
-        label="What differs"
+        label="Differences"
         head={
           <>
-            <Head>Rule</Head>
-            <Head>Now</Head>
-            <Head>Yours</Head>
+            <Head>Setting</Head>
+            <Head>Current</Head>
+            <Head>Your changes</Head>
           </>
         }
       >
@@ -185,10 +185,10 @@ const PolicyStale = ({ now, mine, onTake, onKeep }: PolicyStaleProps) => (
     </div>
     <div className="flex flex-wrap gap-2">
       <Button size="small" onClick={onTake}>
-        Take what is there
+        Discard my changes
       </Button>
       <Button size="small" onClick={onKeep}>
-        Go on with mine
+        Keep my changes
       </Button>
     </div>
   </Notice>

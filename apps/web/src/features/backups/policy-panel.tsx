@@ -32,17 +32,17 @@ export const PolicyPanel = () => {
         <>
           {(policy?.source === 'cluster' || query.error) && (
             <Button size="small" look="quiet" disabledReason={refusalFor('admin')} onClick={() => changeAddress({ policy: 'files' })}>
-              Back to the files
+              Reset policy
             </Button>
           )}
           <Button size="small" icon={Pencil} onClick={() => changeAddress({ policy: 'edit' })}>
-            {roleAllows(reader.role, 'admin') ? 'Edit policy' : 'Show policy'}
+            {roleAllows(reader.role, 'admin') ? 'Edit policy' : 'View policy'}
           </Button>
         </>
       }
     >
       {policy ? <PolicyWords policy={policy} /> : query.error ? null : <Skeleton className="h-24 w-full" />}
-      {query.error && <FailureNotice tone="warning" failure={readFailure(query.error)} what="The policy could not be read" />}
+      {query.error && <FailureNotice tone="warning" failure={readFailure(query.error)} what="Failed to load the backup policy" />}
     </Panel>
   );
 };
@@ -53,19 +53,20 @@ const PolicyWords = ({ policy }: { readonly policy: BackupPolicy }) => {
     <div className="flex flex-col gap-3">
       <p>
         {policy.setAt === null ? (
-          'None is set: each replica goes by its configuration file, and by the defaults.'
+          'No cluster-wide policy is set. Each replica uses its own configuration file and the defaults.'
         ) : (
           <>
-            One for the whole cluster, set by {policy.setBy} <TimeText at={policy.setAt} />.
+            The cluster-wide policy was set by {policy.setBy} at <TimeText at={policy.setAt} />.
           </>
         )}
       </p>
       {policy.differing.length > 0 && (
         <p>
-          <ToneMark tone="warning">The files differ</ToneMark> ({formatList(policy.differing.map((rule) => nameOf(rule)))}). A policy makes them the same.
+          <ToneMark tone="warning">The replicas have different settings</ToneMark> ({formatList(policy.differing.map((rule) => nameOf(rule)))}). Set a
+          cluster-wide policy to apply the same settings to all replicas.
         </p>
       )}
-      {late.length > 0 && <p className="text-soft">{formatList(late)}: not taken up yet.</p>}
+      {late.length > 0 && <p className="text-soft">The policy has not yet been applied on {formatList(late)}.</p>}
       <SaidByFiles replicas={policy.replicas} />
     </div>
   );

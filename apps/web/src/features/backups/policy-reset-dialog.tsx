@@ -26,21 +26,23 @@ export const PolicyResetDialog = ({ onClose, onDone }: PolicyResetDialogProps) =
   });
   return (
     <ConfirmDialog
-      title="Back to the configuration files?"
+      title="Reset the backup policy?"
       name={(preview.data?.removed.length ?? 0) > 0 ? 'delete' : null}
-      verb="Back to the files"
+      verb="Reset policy"
       icon={FileText}
       look={(preview.data?.removed.length ?? 0) > 0 ? 'danger' : 'primary'}
-      refusal={refusalFor('admin') ?? (preview.data ? null : 'It is being looked up what this would do.')}
+      refusal={refusalFor('admin') ?? (preview.data ? null : 'The preview is still loading.')}
       busy={change.isPending}
       failure={change.failure ?? (preview.error && readFailure(preview.error))}
-      what={change.failure ? 'The policy was not removed' : 'What this would do could not be looked up'}
+      what={change.failure ? 'Failed to reset the backup policy' : 'Failed to preview the changes'}
       onConfirm={() =>
-        change.mutate(etag === undefined ? {} : { ifMatch: etag }, { onSuccess: () => onDone('Each replica goes by its configuration file again.') })
+        change.mutate(etag === undefined ? {} : { ifMatch: etag }, {
+          onSuccess: () => onDone('The backup policy was reset. Each replica now uses its own configuration file.'),
+        })
       }
       onClose={onClose}
     >
-      <p>The policy of the cluster is removed. Each replica goes by its own configuration file again, at once.</p>
+      <p>The cluster-wide policy will be deleted. Each replica will immediately use the backup settings in its own configuration file.</p>
       {preview.data && <PolicyConsequence preview={preview.data} />}
     </ConfirmDialog>
   );

@@ -11,8 +11,8 @@ type Replica = BackupStatus['replicas'][number];
 
 /** What holds on each replica, and how it last went. */
 export const ReplicasPanel = ({ replicas }: { readonly replicas: readonly Replica[] }) => (
-  <Panel title="On each replica" flush>
-    <ul aria-label="On each replica" className="divide-y divide-line">
+  <Panel title="Status by replica" flush>
+    <ul aria-label="Status by replica" className="divide-y divide-line">
       {replicas.map((replica) => (
         <ReplicaItem key={replica.replica} replica={replica} />
       ))}
@@ -22,14 +22,14 @@ export const ReplicasPanel = ({ replicas }: { readonly replicas: readonly Replic
 
 /** How much the loss of all replicas would cost. */
 export const ContinuousPanel = ({ copy: { lagMs, isBehind, problem, replica, place, base } }: { readonly copy: NonNullable<BackupStatus['continuous']> }) => (
-  <Panel title="Continuous copy">
+  <Panel title="Continuous backup">
     <div className="flex flex-col gap-2">
-      <ToneMark tone={isBehind ? 'warning' : problem === null ? 'ok' : 'info'}>{formatSpan(Math.ceil(lagMs / 1_000) * 1_000)} behind at most</ToneMark>
+      <ToneMark tone={isBehind ? 'warning' : problem === null ? 'ok' : 'info'}>{formatSpan(Math.ceil(lagMs / 1_000) * 1_000)} maximum lag</ToneMark>
       <dl className="grid grid-cols-[auto_minmax(0,1fr)] gap-x-3 gap-y-1 text-xs wrap-anywhere">
-        {problem !== null && <Line name="Problem">{problem}</Line>}
-        <Line name="Brought by">{replica}</Line>
-        <Line name="To">{place}</Line>
-        {base !== null && <Line name="Leads on from">{base}</Line>}
+        {problem !== null && <Line name="Error">{problem}</Line>}
+        <Line name="Uploaded by">{replica}</Line>
+        <Line name="Destination">{place}</Line>
+        {base !== null && <Line name="Base backup">{base}</Line>}
       </dl>
     </div>
   </Panel>
@@ -49,27 +49,28 @@ const ReplicaItem = ({ replica }: { readonly replica: Replica }) => (
         <code className="font-mono wrap-anywhere">{replica.dir}</code>
         {replica.freeBytes !== null && <span className="text-soft">, {formatBytes(replica.freeBytes)} free</span>}
       </Line>
-      {replica.enabled && <Line name="Every">{formatSpan(replica.intervalMs)}</Line>}
-      <Line name="Keeps">{describeRetention(replica.retention)}</Line>
-      <Line name="Last">{replica.lastSuccessAt === null ? 'none yet' : <TimeText at={replica.lastSuccessAt} />}</Line>
+      {replica.enabled && <Line name="Interval">{formatSpan(replica.intervalMs)}</Line>}
+      <Line name="Retention">{describeRetention(replica.retention)}</Line>
+      <Line name="Last backup">{replica.lastSuccessAt === null ? 'Never' : <TimeText at={replica.lastSuccessAt} />}</Line>
       {replica.nextAt !== null && (
-        <Line name="Next">
+        <Line name="Next backup">
           <TimeText at={replica.nextAt} />
         </Line>
       )}
       {replica.lastFailure && (
-        <Line name="Failed">
+        <Line name="Last error">
           <Failure failure={replica.lastFailure} />
         </Line>
       )}
       {replica.offSite && (
         <Line name="Object store">
-          <code className="font-mono wrap-anywhere">{replica.offSite.place}</code>, <Following going={replica.offSite} never="no copy yet" last="last copy" />
+          <code className="font-mono wrap-anywhere">{replica.offSite.place}</code>,{' '}
+          <Following going={replica.offSite} never="no uploads yet" last="last upload" />
         </Line>
       )}
       {replica.ping && (
-        <Line name="Sign of life">
-          <Following going={replica.ping} never="none sent yet" last="sent" />
+        <Line name="Heartbeat">
+          <Following going={replica.ping} never="Not sent yet" last="Last sent" />
         </Line>
       )}
     </dl>
@@ -103,8 +104,8 @@ const Following = ({ going, never, last }: FollowingProps) => (
 );
 
 const StateMark = ({ replica }: { readonly replica: Replica }) => {
-  if (!replica.enabled) return <ToneMark tone="neutral">Off, keeps copies</ToneMark>;
-  return replica.lastFailure ? <ToneMark tone="critical">Last one failed</ToneMark> : <ToneMark tone="ok">On</ToneMark>;
+  if (!replica.enabled) return <ToneMark tone="neutral">Disabled (stores copies)</ToneMark>;
+  return replica.lastFailure ? <ToneMark tone="critical">Last backup failed</ToneMark> : <ToneMark tone="ok">Enabled</ToneMark>;
 };
 
 const Line = ({ name, children }: { readonly name: string; readonly children: ReactNode }) => (

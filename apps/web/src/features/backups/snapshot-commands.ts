@@ -10,14 +10,18 @@ export const snapshotCommands = (
 ): readonly SnapshotCommand[] => {
   const holder = replicas.find(({ replica, dir }) => dir !== '' && copies.some((copy) => copy.replica === replica));
   const file = `${holder?.dir.replace(/\/$/, '') ?? '/var/backups/quorate'}/${name}`;
-  const decode = { label: 'Decode it for etcdutl', hint: 'on a host with the file and its cluster.key', text: `quorated backup decode ${file} --to plain.db` };
+  const decode = {
+    label: 'Decode the backup for etcdutl',
+    hint: 'run on a host that has the backup file and cluster.key',
+    text: `quorated backup decode ${file} --to plain.db`,
+  };
   return [
-    { label: 'Look into it', hint: 'anywhere with quorate', text: `quorate backup browse ${name}` },
-    { label: 'Compare it with what is there now', hint: 'anywhere with quorate', text: `quorate backup diff ${name}` },
-    { label: 'What a restore of the whole cluster would change', hint: 'changes nothing; ask a replica that has it', text: `quorate restore plan ${name}` },
+    { label: 'Browse the backup', hint: 'run on any computer with the quorate CLI', text: `quorate backup browse ${name}` },
+    { label: 'Compare the backup with the live data', hint: 'run on any computer with the quorate CLI', text: `quorate backup diff ${name}` },
+    { label: 'Preview a cluster restore', hint: 'dry run; connect to a replica that has the backup', text: `quorate restore plan ${name}` },
     {
-      label: 'Begin a new cluster from it',
-      hint: holder === undefined ? 'on a host that has the file' : `the file lies on ${holder.replica}`,
+      label: 'Create a new cluster from the backup',
+      hint: holder === undefined ? 'run on a host that has the backup file' : `the file is stored on ${holder.replica}`,
       text: `sudo systemctl stop quorated\nsudo quorated restore --from ${file}\nsudo systemctl start quorated`,
     },
     ...(encoding === undefined ? [] : [decode]),

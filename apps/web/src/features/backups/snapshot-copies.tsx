@@ -26,8 +26,8 @@ export const SnapshotCopies = ({ copies }: { readonly copies: readonly Copy[] })
 
 const whereFrom = ({ replica, copiedFrom, isReachable }: Copy): string => {
   if (isOffSite(replica))
-    return `Brought there by ${copiedFrom ?? 'a replica'} after it was verified; size and checksum were compared when it was there.${isReachable ? '' : ' No replica has this object store in its configuration now.'}`;
-  return `${copiedFrom === null ? 'Taken or imported here.' : `Pulled from ${copiedFrom}.`}${isReachable ? '' : ' The replica is away now, and so is this copy.'}`;
+    return `Uploaded by ${copiedFrom ?? 'a replica'} after verification. The size and checksum were checked after the upload.${isReachable ? '' : ' This object store is no longer configured on any replica.'}`;
+  return `${copiedFrom === null ? 'Created or imported on this replica.' : `Copied from ${copiedFrom}.`}${isReachable ? '' : ' The replica is offline, so this copy is unavailable.'}`;
 };
 
 const Verification = ({ copy: { replica, verification } }: { readonly copy: Copy }) => {
@@ -36,7 +36,7 @@ const Verification = ({ copy: { replica, verification } }: { readonly copy: Copy
     <>
       <p className="text-xs text-soft">
         Checked <TimeText at={verification.at} />
-        {verification.restoreMs !== null && `; restored and answering in ${formatTook(verification.restoreMs)}`}
+        {verification.restoreMs !== null && `. The test restore took ${formatTook(verification.restoreMs)}.`}
       </p>
       <SnapshotChecks label={`Checks on ${replica}`} checks={verification.checks} />
     </>

@@ -48,19 +48,19 @@ export const SnapshotDetails = ({ snapshot, others, onFollow, onGone }: Snapshot
           </Button>
         </div>
       </div>
-      <Part title="Copies and their checks">
+      <Part title="Copies and verification">
         <SnapshotCopies copies={snapshot.copies} />
       </Part>
       <SnapshotFacts snapshot={snapshot} />
-      <Part title="Records by kind">
+      <Part title="Records by type">
         <SnapshotKeys keys={snapshot.keys} />
       </Part>
-      <Part title="On the command line">
+      <Part title="CLI commands">
         <SnapshotCommandList snapshot={snapshot} />
       </Part>
       <p className="flex flex-wrap gap-x-4 text-xs">
-        <JobsLink kind="backup.snapshot">Jobs that took snapshots</JobsLink>
-        <JobsLink kind="backup.verify">Jobs that verified them</JobsLink>
+        <JobsLink kind="backup.snapshot">View backup jobs</JobsLink>
+        <JobsLink kind="backup.verify">View verification jobs</JobsLink>
       </p>
       {isDeleting && (
         <DeleteSnapshotDialog snapshot={snapshot} others={others} refusal={refusalFor('admin')} onClose={() => setIsDeleting(false)} onDone={onGone} />
@@ -71,9 +71,9 @@ export const SnapshotDetails = ({ snapshot, others, onFollow, onGone }: Snapshot
 
 const sentenceOf = (snapshot: Snapshot): string => {
   const reason = reasonOf(snapshot);
-  if (snapshot.state === 'verified') return `It brings everything back: ${reason}.`;
-  if (snapshot.state === 'failed') return `Do not rely on it: ${reason}.`;
-  return `Nobody knows yet whether it brings everything back: ${reason}.`;
+  if (snapshot.state === 'verified') return `This backup is verified: ${reason}.`;
+  if (snapshot.state === 'failed') return `Do not rely on this backup. Verification failed: ${reason}.`;
+  return `This backup is not verified yet: ${reason}.`;
 };
 
 const JobsLink = ({ kind, children }: { readonly kind: string; readonly children: ReactNode }) => (
@@ -94,10 +94,12 @@ const RestoreClusterButton = ({ name, isBroken }: { readonly name: string; reado
   const { refusalFor, status } = useFrame();
   const isUnderWay = status.conditions.some(({ code }) => code === 'RESTORE_RUNNING');
   const reason =
-    refusalFor('admin') ?? (isUnderWay ? 'A restore is under way.' : null) ?? (isBroken ? 'No copy of it is good: it would not bring everything back.' : null);
+    refusalFor('admin') ??
+    (isUnderWay ? 'A restore is in progress.' : null) ??
+    (isBroken ? 'This backup cannot be restored because all of its copies failed verification.' : null);
   return (
     <Button icon={TimerReset} disabledReason={reason} onClick={() => navigate(`/backups?restore=${encodeURIComponent(name)}`)}>
-      Restore the whole cluster…
+      Restore cluster…
     </Button>
   );
 };
@@ -117,7 +119,7 @@ const SnapshotCommandList = ({ snapshot }: { readonly snapshot: Snapshot }) => {
 /** Leads into the snapshot. Looking needs no quorum, so that only the role decides. */
 const LookInside = ({ name }: { readonly name: string }) => {
   const { reader } = useFrame();
-  const refusal = roleAllows(reader.role, 'operator') ? null : `Your role is ${reader.role}: this needs an operator.`;
+  const refusal = roleAllows(reader.role, 'operator') ? null : `This action requires the operator role. Your role is ${reader.role}.`;
   return (
     <>
       <Button icon={FolderSearch} disabledReason={refusal} onClick={() => navigate(`/backups?browse=${name}`)}>
@@ -147,11 +149,11 @@ const VerifyButton = ({ snapshot, onFollow }: VerifyButtonProps) => {
   return (
     <>
       <Button icon={ShieldCheck} disabledReason={refusalFor('operator')} busy={change.isPending} onClick={() => change.mutate({ name: snapshot.name })}>
-        Verify now
+        Verify
       </Button>
       {change.failure && (
         <div className="order-last basis-full">
-          <FailureNotice failure={change.failure} what="No verification was started" />
+          <FailureNotice failure={change.failure} what="Failed to start the verification" />
         </div>
       )}
     </>
@@ -178,7 +180,7 @@ const DownloadSnapshot = ({ snapshot, refusal }: { readonly snapshot: Snapshot; 
       </Button>
       {change.failure && (
         <div className="order-last basis-full">
-          <FailureNotice failure={change.failure} what="The file was not downloaded" />
+          <FailureNotice failure={change.failure} what="Failed to download the file" />
         </div>
       )}
     </>

@@ -33,24 +33,24 @@ export const SnapshotDrawer = ({ name, others, onFollow, onNews, onClose }: Snap
     <Drawer
       open
       onClose={onClose}
-      title="Snapshot"
+      title="Backup"
       description={
         <span className="flex flex-wrap items-center gap-x-3">
           {snapshot && !isGone && <ToneMark tone={stateLooks[snapshot.state].tone}>{stateLooks[snapshot.state].words}</ToneMark>}
           <span className="inline-flex items-center gap-1 font-mono text-xs wrap-anywhere">
             {name}
-            <CopyButton text={name} what="name of the snapshot" />
+            <CopyButton text={name} what="backup name" />
           </span>
         </span>
       }
     >
       {query.isPending && <Skeleton className="h-64" />}
       {isGone ? (
-        <Notice tone="neutral" role="status" title="There is no such snapshot">
-          <p className="text-soft">It was deleted, or the retention has pruned it.</p>
+        <Notice tone="neutral" role="status" title="Backup not found">
+          <p className="text-soft">The backup was deleted, or it was pruned by the retention policy.</p>
         </Notice>
       ) : (
-        <ReadFailure error={query.error} what="The snapshot" isShown={snapshot !== undefined} />
+        <ReadFailure error={query.error} what="The backup" isShown={snapshot !== undefined} />
       )}
       {snapshot && !isGone && (
         <SnapshotDetails

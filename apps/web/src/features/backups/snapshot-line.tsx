@@ -13,7 +13,7 @@ export const SnapshotLine = ({ snapshot, onOpen }: { readonly snapshot: Snapshot
     <div className="relative grid grid-cols-[minmax(0,1fr)_auto] items-start gap-x-4 gap-y-1 px-4 py-2.5 hover:bg-raised/60 md:grid-cols-[15rem_minmax(0,1fr)_auto] 2xl:grid-cols-[15rem_minmax(0,1fr)_14rem_7rem]">
       <button
         type="button"
-        aria-label={`Snapshot ${snapshot.name}, ${look.words.toLowerCase()}: details`}
+        aria-label={`Backup ${snapshot.name}, ${look.words.toLowerCase()}: details`}
         onClick={() => onOpen(snapshot.name)}
         className="rounded-sm text-left font-medium after:absolute after:inset-0 focus-visible:outline-none focus-visible:after:outline-2 focus-visible:after:-outline-offset-2 focus-visible:after:outline-accent md:row-span-2 2xl:row-span-1"
       >
@@ -23,16 +23,16 @@ export const SnapshotLine = ({ snapshot, onOpen }: { readonly snapshot: Snapshot
         <ToneMark tone={look.tone}>{look.words}</ToneMark>
         <span className="line-clamp-2 text-xs text-soft">
           {reasonOf(snapshot)}
-          {restoreMs !== null && `, in ${formatTook(restoreMs)}`}
+          {restoreMs !== null && ` in ${formatTook(restoreMs)}`}
         </span>
       </div>
       <div className="flex flex-col text-right tabular-nums md:row-span-2 2xl:order-last 2xl:row-span-1">
         <span>{formatBytes(snapshot.sizeBytes)}</span>
-        <span className="text-xs text-faint">{snapshot.revision === null ? 'rev. unknown' : `rev. ${formatCount(snapshot.revision)}`}</span>
+        <span className="text-xs text-faint">{snapshot.revision === null ? 'revision unknown' : `revision ${formatCount(snapshot.revision)}`}</span>
       </div>
       <p className="order-last col-span-2 min-w-0 text-xs text-faint md:col-span-1 md:col-start-2 2xl:order-none 2xl:col-start-3">
         on {formatList(snapshot.copies.map(({ replica }) => replica))}, {originWords[snapshot.origin]}
-        {!snapshot.isOfThisCluster && (snapshot.isFromBefore ? ', from before a restore' : ', of another cluster')}
+        {!snapshot.isOfThisCluster && (snapshot.isFromBefore ? ', created before a restore' : ', from another cluster')}
       </p>
     </div>
   );

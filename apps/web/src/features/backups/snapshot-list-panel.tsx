@@ -41,17 +41,17 @@ export const SnapshotListPanel = ({ filter, onFilter, onOpen }: SnapshotListPane
   const selection = useSelection([...new Map(fitting.map((one) => [one.name, one])).values()], ({ name }) => name);
   const isNarrowed = isFiltered(filter) || search !== '';
   const note = isFiltered(filter)
-    ? `${fitting.length}${list.isComplete ? '' : ' or more'} of ${list.count}${filter.day ? `; those of ${filter.day}` : ''}`
+    ? `${fitting.length}${list.isComplete ? '' : ' or more'} of ${list.count}${filter.day ? `, created on ${filter.day}` : ''}`
     : list.count;
   return (
-    <Panel title="Snapshots" flush note={list.count && note} actions={isNarrowed && <ClearButton onClear={() => onFilter(NO_FILTER)} />}>
-      <ListSearch what="snapshots" placeholder="Name, date, origin or replica">
+    <Panel title="Backups" flush note={list.count && note} actions={isNarrowed && <ClearButton onClear={() => onFilter(NO_FILTER)} />}>
+      <ListSearch what="backups" placeholder="Name, date, trigger or replica">
         <div className="max-w-full overflow-x-auto">
-          <Segmented label="Snapshots to show" segments={segments} value={filter.state ?? ''} onChange={(state) => onFilter({ state })} />
+          <Segmented label="Filter by status" segments={segments} value={filter.state ?? ''} onChange={(state) => onFilter({ state })} />
         </div>
       </ListSearch>
       <DeleteMany selection={selection} isNarrowed={isNarrowed} />
-      <ListFailure error={list.error} what="The snapshots" onRetry={list.readAgain} />
+      <ListFailure error={list.error} what="The backups" onRetry={list.readAgain} />
       <ListBody key={`${filter.state} ${filter.day} ${search}`} list={list} fitting={fitting} selection={selection} isNarrowed={isNarrowed} onOpen={onOpen} />
     </Panel>
   );
@@ -61,11 +61,11 @@ const DeleteMany = (bar: { readonly selection: Selection<Snapshot>; readonly isN
   const { backups } = useApi();
   const queryClient = useQueryClient();
   const consequence =
-    'Each goes with all its copies, for good; on a replica that is away, once that is back. The newest verified snapshot is refused, and stays.';
+    'All copies of these backups will be permanently deleted. Offline replicas delete their copies when they reconnect. The latest verified backup cannot be deleted here.';
   return (
     <BulkBar
       {...bar}
-      noun="snapshot"
+      noun="backup"
       nameOf={({ name }) => name}
       actions={[
         {
@@ -92,7 +92,7 @@ type ListBodyProps = Pick<SnapshotListPanelProps, 'onOpen'> & {
 
 const ClearButton = ({ onClear }: { readonly onClear: () => void }) => (
   <Button size="small" icon={FilterX} onClick={onClear}>
-    Show all
+    Clear filters
   </Button>
 );
 
@@ -102,12 +102,12 @@ const ListBody = ({ list, fitting, selection, isNarrowed, onOpen }: ListBodyProp
     return (
       <div className="p-4">
         {isNarrowed ? (
-          <Empty icon={Archive} title="No snapshot fits" />
+          <Empty icon={Archive} title="No matching backups" />
         ) : (
-          <Empty icon={Archive} title="No snapshots yet">
+          <Empty icon={Archive} title="No backups yet">
             <p className="max-w-prose">
-              A snapshot is the whole state of the cluster in one file of etcd. Each is restored in a throwaway etcd and compared with what it should hold, so
-              that you know beforehand that it brings everything back.
+              A cluster backup is an etcd snapshot of the complete cluster state. Quorate verifies each backup by restoring it into a temporary etcd instance
+              and checking its contents.
             </p>
           </Empty>
         )}
@@ -115,7 +115,7 @@ const ListBody = ({ list, fitting, selection, isNarrowed, onOpen }: ListBodyProp
     );
   return (
     <VirtualList
-      label="Snapshots"
+      label="Backups"
       items={fitting}
       keyOf={({ name, sha256 }) => `${name} ${sha256}`}
       estimateHeight={ROW_HEIGHT}
@@ -125,7 +125,9 @@ const ListBody = ({ list, fitting, selection, isNarrowed, onOpen }: ListBodyProp
         </Selectable>
       )}
       onEndNear={list.readMore}
-      footer={list.isComplete ? `${formatPlural(fitting.length, 'snapshot')}. The retention of each replica decides how long they stay.` : 'Reading on…'}
+      footer={
+        list.isComplete ? `${formatPlural(fitting.length, 'backup')}. Old backups are pruned according to each replica's retention settings.` : 'Loading…'
+      }
     />
   );
 };

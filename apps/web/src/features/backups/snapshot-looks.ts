@@ -10,28 +10,28 @@ export const SNAPSHOT_STATES = ['verified', 'not-yet', 'failed'] as const satisf
 
 export const stateLooks = {
   verified: { tone: 'ok', words: 'Verified' },
-  'not-yet': { tone: 'neutral', words: 'Not yet verified' },
+  'not-yet': { tone: 'neutral', words: 'Not verified' },
   failed: { tone: 'critical', words: 'Failed' },
 } as const satisfies Record<SnapshotState, { readonly tone: Tone; readonly words: string }>;
 
 export const originWords = {
-  scheduled: 'by schedule',
-  'on-demand': 'on demand',
-  safety: 'before a restore',
+  scheduled: 'scheduled',
+  'on-demand': 'manual',
+  safety: 'pre-restore',
   imported: 'imported',
 } as const satisfies Record<Snapshot['origin'], string>;
 
 export const checkWords = {
-  decode: 'Decoded: decrypted, decompressed',
-  footer: 'Footer: nothing is missing, no byte has changed',
-  sha256: 'Checksum: the file that was taken',
-  manifest: 'Manifest can be read',
-  signature: 'Signature: written by this cluster',
-  restore: 'Restored, and etcd started from it',
+  decode: 'Decryption and decompression',
+  footer: 'Snapshot integrity hash',
+  sha256: 'File checksum',
+  manifest: 'Manifest',
+  signature: 'Cluster signature',
+  restore: 'Test restore and etcd startup',
   revision: 'Revision',
-  keys: 'Records by kind',
+  keys: 'Record counts',
   ca: 'CA certificate',
-  records: 'Records can be read',
+  records: 'Record format',
 } as const satisfies Record<SnapshotCheck['check'], string>;
 
 export const outcomeLooks = {
@@ -44,12 +44,12 @@ export const outcomeLooks = {
 export const reasonOf = (snapshot: Pick<Snapshot, 'state' | 'copies'>): string => {
   if (snapshot.state === 'verified') {
     const count = snapshot.copies.filter(({ verification }) => verification.state === 'verified').length;
-    return count === snapshot.copies.length ? 'restored and compared' : `${count} of ${snapshot.copies.length} copies restored and compared`;
+    return count === snapshot.copies.length ? 'passed a test restore' : `${count} of ${snapshot.copies.length} copies passed a test restore`;
   }
-  if (snapshot.copies.every(({ isReachable }) => !isReachable)) return 'every replica that has it is away';
-  if (snapshot.state === 'not-yet') return 'waits to be restored in a throwaway etcd';
+  if (snapshot.copies.every(({ isReachable }) => !isReachable)) return 'all replicas with a copy are offline';
+  if (snapshot.state === 'not-yet') return 'waiting for a test restore';
   const failed = snapshot.copies.flatMap(({ verification }) => verification.checks).find(({ outcome }) => outcome === 'failed');
-  return failed === undefined ? 'its verification failed' : failed.detail;
+  return failed === undefined ? 'a check did not pass' : failed.detail;
 };
 
 /** The newest measured time to restore it; null: never. */

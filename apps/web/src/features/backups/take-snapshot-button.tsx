@@ -30,13 +30,13 @@ export const TakeSnapshotButton = ({ replica, look = 'secondary', size = 'normal
         disabledReason={refusalFor('operator')}
         busy={change.isPending}
         onClick={() => change.mutate({ replica })}
-        aria-label={replica === null ? undefined : `Take a snapshot on ${replica}`}
+        aria-label={replica === null ? undefined : `Create backup on ${replica}`}
       >
-        {replica === null ? 'Take a snapshot' : 'Take one'}
+        {replica === null ? 'Create backup' : 'Back up now'}
       </Button>
       {change.failure && (
         <div className="basis-full">
-          <FailureNotice failure={change.failure} what="The backup was not started" />
+          <FailureNotice failure={change.failure} what="Failed to start the backup" />
         </div>
       )}
     </>

@@ -12,19 +12,19 @@ export const TakeSnapshotDialog = () => {
   const change = useTakeSnapshot();
   return (
     <ConfirmDialog
-      title="Take a snapshot?"
+      title="Create a cluster backup?"
       name={null}
-      verb="Take it now"
+      verb="Create backup"
       icon={Camera}
       look="primary"
       refusal={useFrame().refusalFor('operator')}
       busy={change.isPending}
       failure={change.failure}
-      what="No snapshot was started"
+      what="Failed to start the backup"
       onConfirm={() => change.mutate({ replica: null })}
       onClose={() => changeAddress({ take: null })}
     >
-      <p>One replica writes the whole state of the cluster into a file, which is verified next. Writes go on meanwhile.</p>
+      <p>One replica saves the complete cluster state to a file and then verifies the file. The cluster keeps accepting writes during the backup.</p>
     </ConfirmDialog>
   );
 };

@@ -25,7 +25,7 @@ export const BrowseFailure = ({ error, what, others = [], onRetry }: BrowseFailu
   const holders = failure.code === 'SNAPSHOT_ELSEWHERE' ? toClientError(error).data.replicas : failure.code === 'SNAPSHOT_BROKEN' ? others : null;
   const place = placeToGo(holders, status.members);
   // A comparison that the live store has forgotten is begun again, not continued.
-  const again = failure.code === 'STALE_EDIT' ? 'Begin again' : 'Try again';
+  const again = failure.code === 'STALE_EDIT' ? 'Restart comparison' : 'Retry';
   return (
     <div className="flex flex-col items-start gap-3">
       <FailureNotice failure={failure} tone="warning" what={what} hint={hintOf(failure.code, place !== null) ?? readObstacle} />
@@ -40,13 +40,13 @@ export const BrowseFailure = ({ error, what, others = [], onRetry }: BrowseFailu
 const hintOf = (code: string, canGo: boolean): string | null => {
   if (code === 'SNAPSHOT_ELSEWHERE')
     return canGo
-      ? 'The page can ask that replica instead: it then serves the whole page, until you go back.'
-      : 'No replica that has it can be reached by the page now. Copies are pulled by themselves where "copies" is on.';
+      ? 'You can open the backup on that replica. The dashboard stays connected to that replica until you switch back.'
+      : 'The dashboard cannot reach any replica that has this backup. Replicas copy backups from each other automatically if "copies" is enabled in the backup policy.';
   if (code === 'SNAPSHOT_BROKEN')
     return canGo
-      ? 'Another replica has a copy of its own, which may be good.'
-      : 'Look at its checks on the page Backups; no other replica has a copy to look into now.';
-  if (code === 'STALE_EDIT') return 'The live store keeps its history for an hour.';
+      ? 'Another replica has a separate copy, which may be intact.'
+      : 'No other replica currently has a copy. See the verification results on the Cluster backups page.';
+  if (code === 'STALE_EDIT') return 'etcd keeps the revision history for only one hour.';
   return null;
 };
 
@@ -63,11 +63,11 @@ const GoThere = ({ replica, url, onDone }: { readonly replica: string; readonly 
   return (
     <>
       <Button look="primary" busy={state === 'busy'} onClick={() => void go()}>
-        Look into it on {replica}
+        Open on {replica}
       </Button>
       {state === 'failed' && (
         <p role="alert" className="basis-full text-critical">
-          {replica} is not ready, or this browser does not reach {url}.
+          {replica} is not ready, or your browser cannot reach {url}.
         </p>
       )}
     </>

@@ -23,11 +23,11 @@ export const BrowseView = ({ restore }: BrowseViewProps) => {
   const at = readBrowseAddress(query);
   if (!roleAllows(reader.role, 'operator'))
     return (
-      <Stop title="Only operators look into snapshots">
-        Your role is {reader.role}. A snapshot holds what every record of the cluster says: ask an administrator for the role operator.
+      <Stop title="Browsing backups requires the operator role">
+        Your role is {reader.role}. A backup contains all records of the cluster. Ask an administrator for the operator role.
       </Stop>
     );
-  if (at === null) return <Stop title="There is no such snapshot">A snapshot is named quorate-, the time in UTC, and .db.</Stop>;
+  if (at === null) return <Stop title="Backup not found">A backup name consists of “quorate-”, a UTC timestamp and “.db”.</Stop>;
   const change = (part: Partial<BrowseAddress>): void => changeAddress(browseChanges(part));
   return (
     <>
@@ -41,7 +41,7 @@ const Stop = ({ title, children }: { readonly title: string; readonly children: 
   <Notice tone="neutral" title={title}>
     <p className="text-soft">{children}</p>
     <PageLink href="/backups" className="self-start underline decoration-field underline-offset-4 hover:text-ink">
-      All snapshots
+      View all backups
     </PageLink>
   </Notice>
 );

@@ -10,4 +10,4 @@ export const changeLooks = {
 } as const satisfies Record<RecordChange, { readonly icon: LucideIcon; readonly tone: Tone; readonly words: string }>;
 
 /** A side of a comparison in a sentence: the name of a snapshot says when it was taken. */
-export const sideWords = (name: string): string => (name === 'live' ? 'the live store' : name);
+export const sideWords = (name: string): string => (name === 'live' ? 'the live data' : name);

@@ -42,7 +42,7 @@ export const ComparePanel = ({ at, onChange }: ComparePanelProps) => {
         actions={
           at.against === LIVE && (
             <Button size="small" icon={RefreshCw} busy={list.isFetching} onClick={list.beginAgain}>
-              Compare again
+              Refresh
             </Button>
           )
         }
@@ -50,7 +50,7 @@ export const ComparePanel = ({ at, onChange }: ComparePanelProps) => {
         <CompareFilters at={at} snapshots={snapshots} onChange={onChange} />
         {list.error !== null && (
           <div className="p-4">
-            <BrowseFailure error={list.error} what="The comparison could not be made" onRetry={list.readAgain} />
+            <BrowseFailure error={list.error} what="Failed to compare the backup" onRetry={list.readAgain} />
           </div>
         )}
         <DifferenceList key={JSON.stringify({ ...at, record: null })} at={at} list={list} onOpen={(record) => onChange({ record })} />
@@ -63,20 +63,20 @@ export const ComparePanel = ({ at, onChange }: ComparePanelProps) => {
 const Sides = ({ list: { sides } }: { readonly list: Differences }) =>
   sides && (
     <span className="tabular-nums">
-      from the snapshot to revision {formatCount(sides.after.revision)} of <span className="wrap-anywhere">{sideWords(sides.after.name)}</span>
+      between this backup and revision {formatCount(sides.after.revision)} of <span className="wrap-anywhere">{sideWords(sides.after.name)}</span>
     </span>
   );
 
 type DifferenceListProps = { readonly at: BrowseAddress; readonly list: Differences; readonly onOpen: (path: string) => void };
 
 const DifferenceList = ({ at, list, onOpen }: DifferenceListProps) => {
-  if (list.sides === null) return list.error === null && <OpeningNotice what="Comparing" usualMs={null} />;
+  if (list.sides === null) return list.error === null && <OpeningNotice what="Comparing records" usualMs={null} />;
   if (list.isOver && list.differences.length === 0)
     return (
       <div className="p-4">
         <Empty icon={Equal} title="No differences">
           <p>
-            {formatPlural(list.searched, 'record')} compared{at.bookkeeping ? '' : '; what the daemon keeps for itself is left out'}.
+            {formatPlural(list.searched, 'record')} compared{at.bookkeeping ? '' : ', excluding internal records'}.
           </p>
         </Empty>
       </div>
@@ -97,7 +97,7 @@ const DifferenceList = ({ at, list, onOpen }: DifferenceListProps) => {
 const footerOf = ({ differences, searched, isOver, isFull, error }: Differences): string => {
   const compared = `${formatPlural(differences.length, 'difference')} in ${formatCount(searched)} records`;
   if (isOver) return `${compared}.`;
-  return isFull || error !== null ? `${compared}; not all are compared.` : `${compared} so far. Comparing on…`;
+  return isFull || error !== null ? `${compared}. The comparison is incomplete.` : `${compared} so far. Comparing…`;
 };
 
 type CompareFiltersProps = {
@@ -115,29 +115,29 @@ const CompareFilters = ({ at, snapshots, onChange }: CompareFiltersProps) => {
   const names = snapshots.map(({ name }) => name).filter((name) => name !== at.snapshot);
   const known = at.against === LIVE || names.includes(at.against) ? names : [...names, at.against];
   return (
-    <search aria-label="What to compare" className="flex flex-col gap-3 border-b border-line px-4 py-3">
+    <search aria-label="Comparison options" className="flex flex-col gap-3 border-b border-line px-4 py-3">
       <div className="grid grid-cols-1 items-end gap-3 sm:grid-cols-2">
         <SelectField
           label="Compare with"
-          options={[{ value: LIVE, label: 'the live store, as it is now' }, ...known.map((name) => ({ value: name, label: labelOf(name, zone) }))]}
+          options={[{ value: LIVE, label: 'Live data' }, ...known.map((name) => ({ value: name, label: labelOf(name, zone) }))]}
           value={at.against}
           onValue={(against) => onChange({ against })}
         />
-        <FilterField label="Path begins with" placeholder="access/users/" maxLength={4096} value={at.prefix} onValue={(prefix) => onChange({ prefix })} />
+        <FilterField label="Path prefix" placeholder="access/users/" maxLength={4096} value={at.prefix} onValue={(prefix) => onChange({ prefix })} />
       </div>
       <div className="flex flex-wrap items-center gap-x-6 gap-y-2">
         <Segmented
-          label="Differences to show"
+          label="Filter by change"
           segments={segments}
           value={at.change ?? ''}
           onChange={(value) => onChange({ change: CHANGES.find((change) => change === value) ?? null })}
         />
         <Checkbox checked={at.bookkeeping} onChange={(bookkeeping) => onChange({ bookkeeping })}>
-          Also what the daemon keeps for itself
+          Include internal records
         </Checkbox>
       </div>
     </search>
   );
 };
 
-const labelOf = (name: string, zone: TimeZone): string => `the snapshot of ${formatTimestamp(snapshotTimeOf(name) ?? 0, zone)}`;
+const labelOf = (name: string, zone: TimeZone): string => `Backup from ${formatTimestamp(snapshotTimeOf(name) ?? 0, zone)}`;

@@ -16,7 +16,7 @@ export const DifferenceLine = ({ difference: { path, kind, change, before, after
       </ToneMark>
       <button
         type="button"
-        aria-label={`${words}: record ${path}: both sides`}
+        aria-label={`${words}: record ${path}: compare versions`}
         onClick={() => onOpen(path)}
         className="min-w-0 truncate rounded-sm text-left font-mono text-xs leading-5 after:absolute after:inset-0 focus-visible:outline-none focus-visible:after:outline-2 focus-visible:after:-outline-offset-2 focus-visible:after:outline-accent"
         title={path}

@@ -11,15 +11,15 @@ import { type Differences, MOST_DIFFERENCES } from './use-differences';
 
 /** How many differences there are of each kind; each kind leads to its own. */
 export const DifferenceSumsPanel = ({ at, list }: { readonly at: BrowseAddress; readonly list: Differences }) => (
-  <Panel title="By kind" note={list.isOver ? formatPlural(list.differences.length, 'difference') : 'as far as compared'} flush>
+  <Panel title="By type" note={list.isOver ? formatPlural(list.differences.length, 'difference') : 'partial results'} flush>
     {list.sums.length === 0 ? (
-      <p className="p-4 text-soft">{list.isOver ? 'None.' : 'None so far.'}</p>
+      <p className="p-4 text-soft">{list.isOver ? 'No differences.' : 'No differences so far.'}</p>
     ) : (
       <Table
-        label="Differences by kind"
+        label="Differences by type"
         head={
           <>
-            <Head>Kind</Head>
+            <Head>Type</Head>
             {CHANGES.map((change) => (
               <Head key={change} align="right">
                 {changeLooks[change].words}
@@ -55,13 +55,14 @@ const ReadAll = ({ list }: { readonly list: Differences }) => {
   if (list.isFull)
     return (
       <p className="border-t border-line p-4 text-xs text-soft">
-        The page reads {formatCount(MOST_DIFFERENCES)} at most. Narrow it, or write all to a file with <code>quorate backup diff … --all</code>.
+        The dashboard shows up to {formatCount(MOST_DIFFERENCES)} differences. Narrow the filter, or export all differences with{' '}
+        <code>quorate backup diff … --all</code>.
       </p>
     );
   return (
     <div className="flex flex-wrap items-center gap-3 border-t border-line p-4">
       <Button size="small" onClick={list.isReadingAll ? list.stop : list.readAll}>
-        {list.isReadingAll ? 'Stop' : 'Compare to the end'}
+        {list.isReadingAll ? 'Stop' : 'Compare all'}
       </Button>
       <span className="text-xs text-faint tabular-nums">{formatCount(list.searched)} records compared</span>
     </div>

@@ -30,20 +30,20 @@ export const withFailure = (search: FindSearch, failure: ApiFailure): FindSearch
   search.phase === 'searching' ? { ...search, phase: 'failed', failure } : search;
 
 export const outcomeWords = {
-  there: 'has it',
-  'not-there': 'does not have it',
-  elsewhere: 'not looked into: it lies on another replica',
-  broken: 'not looked into: it does not open',
+  there: 'Found',
+  'not-there': 'Not found',
+  elsewhere: 'Skipped: stored on another replica',
+  broken: 'Skipped: failed to open',
 } as const satisfies Record<LastSeenOutput['searched'][number]['outcome'], string>;
 
 /** What came of it, in a sentence; empty while there is nothing to say. */
 export const findWords = ({ phase, searched, found, nextName }: FindSearch): string => {
   const looked = searched.filter(({ outcome }) => outcome === 'there' || outcome === 'not-there').length;
   const skipped = searched.length - looked;
-  const rest = skipped === 0 ? '' : ` ${skipped} could not be looked into here.`;
-  if (phase === 'searching') return `Looking into ${nextName ?? 'the next one'}…`;
-  if (phase === 'found') return `The newest snapshot that has it: ${found?.name ?? ''}.${rest}`;
-  if (phase === 'over') return `None of the ${looked} that were looked into has it.${rest}`;
-  if (phase === 'stopped') return `Stopped after ${searched.length}.`;
+  const rest = skipped === 0 ? '' : ` ${skipped} ${skipped === 1 ? 'backup' : 'backups'} could not be searched on this replica.`;
+  if (phase === 'searching') return `Searching ${nextName ?? 'the next backup'}…`;
+  if (phase === 'found') return `The latest backup that contains this record is ${found?.name ?? ''}.${rest}`;
+  if (phase === 'over') return `The record was not found in ${looked} searched ${looked === 1 ? 'backup' : 'backups'}.${rest}`;
+  if (phase === 'stopped') return `Search stopped after ${searched.length} ${searched.length === 1 ? 'backup' : 'backups'}.`;
   return '';
 };

@@ -15,8 +15,8 @@ export const KindTreePanel = ({ at, families }: KindTreePanelProps) => {
     <KindRow label={label} href={browseHref({ snapshot: at.snapshot, prefix })} isCurrent={at.prefix === prefix} sums={sums} />
   );
   return (
-    <Panel title="Kinds" flush>
-      <nav aria-label="Kinds of records" className="max-h-[70dvh] overflow-y-auto rounded-b-xl p-2">
+    <Panel title="Record types" flush>
+      <nav aria-label="Record types" className="max-h-[70dvh] overflow-y-auto rounded-b-xl p-2">
         <ul className="flex flex-col">
           <li>{rowOf('All records', '', all)}</li>
           {families.map(({ family, prefix, kinds, ...sums }) => (
@@ -58,6 +58,6 @@ const KindRow = ({ label, href, isCurrent, sums }: KindRowProps) => (
 const Measuring = () => (
   <>
     <span aria-hidden>…</span>
-    <span className="sr-only">size is still being measured</span>
+    <span className="sr-only">calculating size</span>
   </>
 );

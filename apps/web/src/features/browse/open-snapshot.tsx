@@ -30,8 +30,8 @@ export const OpenSnapshot = ({ at, restore, onChange }: OpenSnapshotProps) => {
   const families = useMemo(() => buildKindTree(query.data?.kinds ?? []), [query.data]);
   if (query.isPending)
     return (
-      <Panel title="Opening" flush>
-        <OpeningNotice what="Opening the snapshot" usualMs={usualOpeningMs(about)} />
+      <Panel title="Loading" flush>
+        <OpeningNotice what="Opening the backup" usualMs={usualOpeningMs(about)} />
       </Panel>
     );
   // What was counted at an earlier verification is shown before the snapshot is open; sizes come with that.
@@ -40,7 +40,7 @@ export const OpenSnapshot = ({ at, restore, onChange }: OpenSnapshotProps) => {
     return (
       <BrowseFailure
         error={query.error}
-        what="The snapshot could not be opened"
+        what="Failed to open the backup"
         others={otherCopies(about, serving.name ?? status.servedBy.name)}
         onRetry={() => void query.refetch()}
       />

@@ -24,12 +24,12 @@ export const RecordComparison = ({ snapshot, path, against }: RecordComparisonPr
   if (query.isPending) return <Skeleton className="h-24" />;
   if (query.isError) {
     if (readFailure(query.error).code === 'NOT_FOUND') return <p className="text-soft">{neither(against)}</p>;
-    return <BrowseFailure error={query.error} what="The record could not be compared" onRetry={() => void query.refetch()} />;
+    return <BrowseFailure error={query.error} what="Failed to compare the record" onRetry={() => void query.refetch()} />;
   }
   return <Compared data={query.data} isBusy={query.isFetching} onAgain={() => void query.refetch()} />;
 };
 
-const neither = (against: string): string => `Neither this snapshot nor ${sideWords(against)} has it.`;
+const neither = (against: string): string => `The record does not exist in this backup or in ${sideWords(against)}.`;
 
 const Compared = ({ data, isBusy, onAgain }: { readonly data: CompareRecordOutput; readonly isBusy: boolean; readonly onAgain: () => void }) => {
   const { before, after, records, fields } = data;
@@ -45,7 +45,7 @@ const Compared = ({ data, isBusy, onAgain }: { readonly data: CompareRecordOutpu
         </span>
         {after.name === 'live' && (
           <Button size="small" busy={isBusy} onClick={onAgain}>
-            Compare again
+            Refresh
           </Button>
         )}
       </div>
@@ -54,7 +54,7 @@ const Compared = ({ data, isBusy, onAgain }: { readonly data: CompareRecordOutpu
           <SideBySideView lines={lines} names={{ before: before.name, after: sideWords(after.name) }} />
           {isOnBoth && (
             <p className="text-xs text-faint">
-              {formatPlural(fields.length, 'field')} of it {fields.length === 1 ? 'differs' : 'differ'}.
+              {formatPlural(fields.length, 'field')} {fields.length === 1 ? 'differs' : 'differ'}.
             </p>
           )}
         </>

@@ -33,7 +33,7 @@ export const RecordDrawer = ({ at, path, restore, onClose }: RecordDrawerProps) 
   const isMissing = query.isError && readFailure(query.error).code === 'NOT_FOUND';
   const record = query.data?.record;
   const comparison = (
-    <Part title="Compared">
+    <Part title="Comparison">
       <RecordComparison snapshot={snapshot} path={path} against={at.against} />
     </Part>
   );
@@ -46,33 +46,33 @@ export const RecordDrawer = ({ at, path, restore, onClose }: RecordDrawerProps) 
       description={
         <span className="inline-flex items-center gap-1 font-mono text-xs wrap-anywhere">
           {path}
-          <CopyButton text={path} what="path of the record" />
+          <CopyButton text={path} what="record path" />
         </span>
       }
     >
-      {query.isPending && <OpeningNotice what="Reading the record" usualMs={null} />}
+      {query.isPending && <OpeningNotice what="Loading the record" usualMs={null} />}
       {isMissing && (
-        <Notice tone="neutral" role="status" title="This snapshot has no such record">
-          <p className="text-soft">Perhaps it came later, was gone by then, or its path is another one.</p>
+        <Notice tone="neutral" role="status" title="Record not found in this backup">
+          <p className="text-soft">The record may have been created after the backup or deleted before it. Also check that the path is correct.</p>
         </Notice>
       )}
-      {query.isError && !isMissing && <BrowseFailure error={query.error} what="The record could not be read" onRetry={() => void query.refetch()} />}
+      {query.isError && !isMissing && <BrowseFailure error={query.error} what="Failed to load the record" onRetry={() => void query.refetch()} />}
       {record && (
         <div role="group" aria-label="Actions" className="flex flex-wrap gap-2 empty:hidden">
           <RestoreButton part={restore} snapshot={snapshot} paths={[path]}>
-            Restore this record…
+            Restore record…
           </RestoreButton>
         </div>
       )}
       {at.view === 'compare' && comparison}
       {record && (
-        <Part title="In this snapshot">
+        <Part title="Value in this backup">
           <RecordValue key={`${snapshot} ${path}`} snapshot={snapshot} record={record} />
         </Part>
       )}
       {at.view === 'records' && comparison}
       {record && <RecordFacts record={record} />}
-      <Part title="Other snapshots">
+      <Part title="Other backups">
         <FindRecord key={path} path={path} />
       </Part>
     </Drawer>
@@ -100,27 +100,31 @@ const FindRecord = ({ path }: { readonly path: string }) => {
             Stop
           </Button>
         ) : (
-          <Button icon={Search} disabledReason={from === null ? 'There is no further snapshot.' : null} onClick={() => from !== null && search.begin(from)}>
-            {search.phase === 'idle' ? 'Find the newest snapshot that has it' : 'Look into older ones'}
+          <Button
+            icon={Search}
+            disabledReason={from === null ? 'There are no more backups to search.' : null}
+            onClick={() => from !== null && search.begin(from)}
+          >
+            {search.phase === 'idle' ? 'Find latest backup with this record' : 'Search older backups'}
           </Button>
         )}
-        {search.phase === 'idle' && <span className="text-xs text-faint">Opens one after the other, newest first; each takes seconds.</span>}
+        {search.phase === 'idle' && <span className="text-xs text-faint">Backups are searched from newest to oldest. Each backup takes a few seconds.</span>}
       </div>
-      {isSearching && <ProgressBar label="Looking into snapshots" percent={null} />}
+      {isSearching && <ProgressBar label="Searching backups" percent={null} />}
       <p role="status" className="wrap-anywhere empty:hidden">
         {findWords(search)}
       </p>
-      {search.failure && <FailureNotice failure={search.failure} what="The search did not go on" />}
+      {search.failure && <FailureNotice failure={search.failure} what="Failed to search the backups" />}
       {search.found && (
         <PageLink
           href={browseHref({ snapshot: search.found.name, record: path })}
           className="self-start rounded-sm font-medium underline decoration-field underline-offset-4 hover:decoration-current"
         >
-          Open it there
+          Open the record in that backup
         </PageLink>
       )}
       {search.searched.length > 0 && (
-        <ul aria-label="Snapshots that were looked into" className="flex flex-col divide-y divide-line rounded-lg border border-line text-xs">
+        <ul aria-label="Searched backups" className="flex flex-col divide-y divide-line rounded-lg border border-line text-xs">
           {search.searched.map(({ name, outcome }) => (
             <li key={name} className="flex flex-wrap gap-x-3 px-3 py-1.5">
               <span className="font-mono wrap-anywhere">{name}</span>

@@ -5,15 +5,13 @@ import { Fact } from '../../ui/fact';
 /** What is known of a record besides its value. */
 export const RecordFacts = ({ record }: { readonly record: RecordHead }) => (
   <dl className="grid grid-cols-2 gap-x-6 gap-y-3">
-    <Fact name="Kind">{record.kind}</Fact>
-    <Fact name="Size of the value">
-      {formatBytes(record.sizeBytes)} <span className="text-xs text-faint">{formatCount(record.sizeBytes)} bytes</span>
-    </Fact>
-    <Fact name="Made at revision">{formatCount(record.createRevision)}</Fact>
-    <Fact name="Last changed at revision">{formatCount(record.modRevision)}</Fact>
+    <Fact name="Type">{record.kind}</Fact>
+    <Fact name="Size">{formatBytes(record.sizeBytes)}</Fact>
+    <Fact name="Created at revision">{formatCount(record.createRevision)}</Fact>
+    <Fact name="Modified at revision">{formatCount(record.modRevision)}</Fact>
     {record.isLeased && (
       <Fact name="Lease" wide>
-        It goes away by itself when its lease ends; what it says is as of the snapshot.
+        This record is attached to an etcd lease and is deleted when the lease expires. The value shown is from the time of the backup.
       </Fact>
     )}
   </dl>

@@ -4,7 +4,7 @@ import type { SnapshotRecord } from '@quorate/core/api/browse';
 export const formWords = {
   json: 'JSON',
   text: 'Text',
-  binary: 'Neither JSON nor text, so shown in base64',
+  binary: 'Binary (shown as Base64)',
   hidden: 'Hidden',
 } as const satisfies Record<SnapshotRecord['form'], string>;
 

@@ -21,17 +21,17 @@ export const RecordValue = ({ snapshot, record }: RecordValueProps) => {
   return (
     <div className="flex flex-col gap-2">
       {record.problem !== null && (
-        <Notice tone="warning" title="This version cannot read it">
+        <Notice tone="warning" title="This version of Quorate cannot parse the record">
           <p className="wrap-anywhere">{record.problem}</p>
         </Notice>
       )}
       <ValueBlock text={recordText(shown)} />
       <div className="flex flex-wrap items-center gap-x-3 gap-y-1 text-xs text-faint">
         <span>{formWords[shown.form]}</span>
-        {record.isRedacted && revealed === null && <span>Secrets are left out.</span>}
+        {record.isRedacted && revealed === null && <span>Secrets are hidden.</span>}
         {revealed !== null && (
           <Button size="small" icon={EyeOff} onClick={() => setRevealed(null)}>
-            Hide the secrets
+            Hide secrets
           </Button>
         )}
       </div>
@@ -67,11 +67,11 @@ const Reveal = ({ snapshot, path, onRevealed }: RevealProps) => {
     <div className="flex flex-col items-start gap-2">
       <div className="flex flex-wrap items-center gap-3">
         <Button size="small" icon={Eye} disabledReason={refusalFor('admin')} busy={change.isPending} onClick={() => change.mutate({ name: snapshot, path })}>
-          Show with its secrets
+          Reveal secrets
         </Button>
-        <span className="text-xs text-faint">Who has seen it stands in the audit log.</span>
+        <span className="text-xs text-faint">Revealing secrets is recorded in the audit log.</span>
       </div>
-      {change.failure && <FailureNotice failure={change.failure} what="The secrets were not shown" />}
+      {change.failure && <FailureNotice failure={change.failure} what="Failed to reveal the secrets" />}
     </div>
   );
 };

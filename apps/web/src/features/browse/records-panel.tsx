@@ -39,7 +39,7 @@ export const RecordsPanel = ({ at, families, restore, onChange }: RecordsPanelPr
       actions={
         at.prefix !== '' && (
           <RestoreButton part={restore} small snapshot={at.snapshot} paths={{ prefix: at.prefix }}>
-            Restore all below…
+            Restore all with this prefix…
           </RestoreButton>
         )
       }
@@ -47,7 +47,7 @@ export const RecordsPanel = ({ at, families, restore, onChange }: RecordsPanelPr
       <RecordFilters at={at} families={families} onChange={onChange} />
       {list.error !== null && (
         <div className="p-4">
-          <BrowseFailure error={list.error} what="The records could not be read" onRetry={list.readAgain} />
+          <BrowseFailure error={list.error} what="Failed to load the records" onRetry={list.readAgain} />
         </div>
       )}
       {list.isOver && list.records.length === 0 ? (
@@ -88,21 +88,21 @@ const useRecords = (at: BrowseAddress) => {
 
 const Footer = ({ list: { records, searched, isOver, error } }: { readonly list: Records }) => {
   if (isOver) return formatPlural(records.length, 'record');
-  if (error !== null) return 'Not all are read.';
-  return `${formatCount(records.length)} so far, ${formatCount(searched)} looked at. Reading on…`;
+  if (error !== null) return 'Some records could not be loaded.';
+  return `Found ${formatCount(records.length)} of ${formatCount(searched)} searched. Loading…`;
 };
 
 const Nothing = ({ at, onChange }: Pick<RecordsPanelProps, 'at' | 'onChange'>) => (
   <div className="p-4">
-    <Empty icon={FileSearch} title={at.text === '' ? 'No record begins with this' : 'No record fits'}>
-      <p>Look whether an older snapshot has it: give the whole path.</p>
+    <Empty icon={FileSearch} title={at.text === '' ? 'No records with this prefix' : 'No matching records'}>
+      <p>To search other backups for a record, enter its full path.</p>
       <div className="flex flex-wrap gap-2 pt-2">
         <Button icon={FilterX} onClick={() => onChange({ prefix: '', text: '' })}>
           Show all records
         </Button>
         {(at.text || at.prefix) !== '' && (
           <Button icon={FileSearch} onClick={() => onChange({ record: at.text || at.prefix })}>
-            Look for “{at.text || at.prefix}” in other snapshots
+            Search for “{at.text || at.prefix}” in other backups
           </Button>
         )}
       </div>
@@ -129,17 +129,17 @@ const RecordFilters = ({ at, families, onChange }: RecordFiltersProps) => {
     <search aria-label="Filter records" className="grid grid-cols-1 items-end gap-3 border-b border-line px-4 py-3 sm:grid-cols-[1fr_1fr_auto]">
       <div className="sm:col-span-3 lg:hidden">
         <SelectField
-          label="Kind"
+          label="Type"
           options={[{ value: '', label: 'All records' }, ...kinds, ...(isKind ? [] : [{ value: OTHER_PREFIX, label: at.prefix }])]}
           value={isKind ? at.prefix : OTHER_PREFIX}
           onValue={(prefix) => prefix !== OTHER_PREFIX && onChange({ prefix })}
         />
       </div>
-      <FilterField label="Path begins with" placeholder="access/users/" maxLength={4096} value={at.prefix} onValue={(prefix) => onChange({ prefix })} />
+      <FilterField label="Path prefix" placeholder="access/users/" maxLength={4096} value={at.prefix} onValue={(prefix) => onChange({ prefix })} />
       <FilterField label="Path contains" placeholder="nightly" maxLength={256} value={at.text} onValue={(text) => onChange({ text })} />
       <Button
         icon={FilterX}
-        disabledReason={at.prefix === '' && at.text === '' ? 'Nothing is filtered.' : null}
+        disabledReason={at.prefix === '' && at.text === '' ? 'No filters are set.' : null}
         onClick={() => onChange({ prefix: '', text: '' })}
       >
         Clear

@@ -19,12 +19,12 @@ export const SideBySideView = ({ lines, names }: SideBySideViewProps) => {
   const columns = isNarrow ? 1 : 2;
   return (
     <section
-      aria-label="Side by side, scrollable"
+      aria-label="Side-by-side comparison, scrollable"
       // biome-ignore lint/a11y/noNoninteractiveTabindex: a region that scrolls must be reachable with the keyboard
       tabIndex={0}
       className="relative max-h-[70dvh] overflow-auto rounded-lg border border-line focus-visible:-outline-offset-2"
     >
-      <table aria-label="Side by side" className="w-full table-fixed border-collapse font-mono text-xs leading-5">
+      <table aria-label="Side-by-side comparison" className="w-full table-fixed border-collapse font-mono text-xs leading-5">
         <thead className="text-left font-sans text-faint">
           <tr className="border-b border-line">
             {isNarrow ? (
@@ -46,7 +46,7 @@ export const SideBySideView = ({ lines, names }: SideBySideViewProps) => {
               <tr key={from} className="border-y border-line bg-raised">
                 <td colSpan={columns} className="px-3 py-0.5 font-sans">
                   <Button size="small" look="quiet" onClick={() => setOpen(new Set([...open, from]))}>
-                    Show {own.length} lines that are the same
+                    Show {own.length} unchanged lines
                   </Button>
                 </td>
               </tr>
@@ -114,7 +114,7 @@ const Text = ({ line, side }: { readonly line: SideLine; readonly side: Side }) 
       <span aria-hidden>{side === 'before' ? '− ' : '+ '}</span>
       <span className="sr-only">{side === 'before' ? 'before: ' : 'after: '}</span>
       <Mark className="no-underline">{text}</Mark>
-      {line.isHidden && <span className="font-sans italic"> (differs)</span>}
+      {line.isHidden && <span className="font-sans italic"> (hidden value changed)</span>}
     </>
   );
 };

@@ -27,19 +27,19 @@ export const SnapshotHead = ({ at }: { readonly at: BrowseAddress }) => {
         className="inline-flex items-center gap-1.5 self-start rounded-sm text-soft underline decoration-field underline-offset-4 hover:text-ink"
       >
         <ArrowLeft aria-hidden className="size-4" />
-        Back to the snapshot
+        Back to backup details
       </PageLink>
       <div className="flex flex-wrap items-center gap-x-4 gap-y-1">
         <span className="inline-flex items-center gap-1 font-mono text-xs wrap-anywhere">
           {snapshot}
-          <CopyButton text={snapshot} what="name of the snapshot" />
+          <CopyButton text={snapshot} what="backup name" />
         </span>
         <span className="text-soft tabular-nums">{formatTimestamp(snapshotTimeOf(snapshot) ?? 0, zone)}</span>
         {about && <Facts about={about} />}
       </div>
       {about && about.state !== 'verified' && <Doubt about={about} />}
       <PageTabs
-        label="What to look at"
+        label="Backup views"
         tabs={[
           { href: browseHref({ ...at, view: 'records', record: null }), label: 'Records', isCurrent: at.view === 'records' },
           { href: browseHref({ ...at, view: 'compare', record: null }), label: 'Compare', isCurrent: at.view === 'compare' },
@@ -53,16 +53,19 @@ const Facts = ({ about }: { readonly about: Snapshot }) => (
   <span className="text-soft tabular-nums">
     {formatBytes(about.sizeBytes)}
     {about.revision !== null && `, revision ${formatCount(about.revision)}`}, on {formatList(about.copies.map(({ replica }) => replica))}
-    {!about.isOfThisCluster && ', of another cluster or from before a restore'}
+    {!about.isOfThisCluster && ', from another cluster or created before a restore'}
   </span>
 );
 
 const Doubt = ({ about }: { readonly about: Snapshot }) => (
-  <Notice tone={about.state === 'failed' ? 'critical' : 'neutral'} title={about.state === 'failed' ? 'Its verification failed' : 'It is not verified yet'}>
+  <Notice
+    tone={about.state === 'failed' ? 'critical' : 'neutral'}
+    title={about.state === 'failed' ? 'This backup failed verification' : 'This backup is not verified yet'}
+  >
     <p className="text-soft">
       {about.state === 'failed'
-        ? 'What can be read of it is shown, if it opens at all. Do not rely on it being whole.'
-        : 'Nobody knows yet whether it holds everything that it should.'}
+        ? 'The backup may fail to open, and its contents may be incomplete or corrupt.'
+        : 'Quorate has not yet confirmed that the backup is complete.'}
     </p>
   </Notice>
 );

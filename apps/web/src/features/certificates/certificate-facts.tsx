@@ -30,7 +30,7 @@ export const FingerprintText = ({ certificate, what }: { readonly certificate: C
 /** Names and addresses it is good for. */
 export const Hosts = ({ hosts }: { readonly hosts: readonly string[] }) =>
   hosts.length === 0 ? (
-    <span className="text-faint">none</span>
+    <span className="text-faint">None</span>
   ) : (
     <span className="flex flex-wrap gap-x-3 font-mono text-xs">
       {hosts.map((host) => (

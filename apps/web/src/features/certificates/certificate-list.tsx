@@ -20,9 +20,9 @@ const Rows = ({ certificates, nowMs }: CertificateListProps) => (
     head={
       <>
         <Head>Certificate</Head>
-        <Head>Ends in</Head>
-        <Head>Renewed by</Head>
-        <Head>Good for</Head>
+        <Head>Expires in</Head>
+        <Head>Renewal</Head>
+        <Head>Hostnames and IPs</Head>
         <Head>Fingerprint</Head>
       </>
     }
@@ -70,14 +70,14 @@ const Cards = ({ certificates, nowMs }: CertificateListProps) => (
             <Countdown certificate={certificate} nowMs={nowMs} />
           </div>
           <dl className="grid grid-cols-2 gap-x-4 gap-y-3">
-            <Fact name="What for" wide>
+            <Fact name="Purpose" wide>
               {words.purpose}
             </Fact>
-            <Fact name="Renewed by">{renewalWords(certificate)}</Fact>
+            <Fact name="Renewal">{renewalWords(certificate)}</Fact>
             <Fact name="Fingerprint">
               <FingerprintText certificate={certificate} what={name} />
             </Fact>
-            <Fact name="Good for" wide>
+            <Fact name="Hostnames and IPs" wide>
               <Hosts hosts={certificate.hosts} />
             </Fact>
           </dl>

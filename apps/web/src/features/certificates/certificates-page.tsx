@@ -29,7 +29,7 @@ export const CertificatesPage = () => {
     <FailureNotice
       tone="warning"
       failure={readFailure(query.error)}
-      what={query.data ? 'The certificates could not be read anew' : 'The certificates could not be read'}
+      what={query.data ? 'Failed to refresh the certificates' : 'Failed to load the certificates'}
     />
   );
   if (!query.data)
@@ -58,8 +58,8 @@ export const CertificatesPage = () => {
           </Notice>
         ))}
       {silent.length > 0 && (
-        <Notice tone="warning" role="status" title={`${formatList(silent)} did not answer`}>
-          <p>What {silent.length === 1 ? 'its certificates are is' : 'their certificates are is'} not known. They are asked again every minute.</p>
+        <Notice tone="warning" role="status" title={`${formatList(silent)} did not respond`}>
+          <p>The list below includes only the replicas that responded. The dashboard retries every minute.</p>
         </Notice>
       )}
       <CaPanel
@@ -73,24 +73,24 @@ export const CertificatesPage = () => {
         <rotationPanel.Part />
       </Suspense>
       <Panel
-        title="Certificates of the replicas"
+        title="Replica certificates"
         note={
           worrying.length === 0
-            ? `${formatPlural(certificates.length, 'certificate')}, none ends soon`
-            : `${formatPlural(worrying.length, 'certificate')} need a look`
+            ? `${formatPlural(certificates.length, 'certificate')}, none expiring soon`
+            : `${formatPlural(worrying.length, 'certificate')} expired or expiring soon`
         }
         flush
         actions={
           <Button size="small" icon={RefreshCw} busy={query.isFetching} onClick={() => void query.refetch()}>
-            Ask again
+            Refresh
           </Button>
         }
       >
         <div className="flex flex-col gap-2 border-b border-line p-4">
           <ExpiryAxis certificates={horizon.drawn} nowMs={nowMs} />
           <p className="text-xs text-faint">
-            Each dot is the end of a certificate; on the thick part before it, its replica renews it. The upright line is now.
-            {horizon.laterCount > 0 && ` ${formatPlural(horizon.laterCount, 'certificate')} of single hosts end years later and are in the table alone.`}
+            Each dot marks the expiration date of a certificate. The thick line before a dot is the automatic renewal period. The vertical line marks today.
+            {horizon.laterCount > 0 && ` The chart omits ${formatPlural(horizon.laterCount, 'long-lived certificate')}, which you can find in the table.`}
           </p>
         </div>
         <CertificateList certificates={certificates} nowMs={nowMs} />

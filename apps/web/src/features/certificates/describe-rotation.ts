@@ -6,14 +6,14 @@ export type RotationStep = { readonly text: string; readonly state: 'done' | 'no
 type Mark = { readonly tone: Tone; readonly mark: string };
 
 const CA_STEPS = [
-  { phase: 'trust-both', text: 'Every replica trusts both CAs; each restarts once' },
-  { phase: 'issue', text: 'Every replica takes certificates of the new CA' },
-  { phase: 'drop-old', text: 'Every replica stops trusting the old CA; each restarts once' },
+  { phase: 'trust-both', text: 'Trust both CAs (each replica restarts once)' },
+  { phase: 'issue', text: 'Issue certificates from the new CA' },
+  { phase: 'drop-old', text: 'Stop trusting the old CA (each replica restarts once)' },
 ] as const;
 const KEY_STEPS = [
-  { phase: 'hand-out', text: 'Every voter receives the new key' },
-  { phase: 'use', text: 'Every voter seals with it' },
-  { phase: 'reseal', text: 'What is sealed in the store is sealed anew' },
+  { phase: 'hand-out', text: 'Distribute the new key to all voters' },
+  { phase: 'use', text: 'Encrypt new data with the new key' },
+  { phase: 'reseal', text: 'Re-encrypt stored secrets' },
 ] as const;
 
 const stepsOf = (steps: readonly { readonly phase: string; readonly text: string }[], phase: string): readonly RotationStep[] => {
@@ -27,13 +27,13 @@ export const caSteps = ({ phase, now }: Pick<CaRotationStatus, 'phase' | 'now'>)
 export const keySteps = ({ phase, now }: Pick<KeyRotationStatus, 'phase' | 'now'>): readonly RotationStep[] => (now === null ? [] : stepsOf(KEY_STEPS, phase));
 
 export const caMark = (rotation: Pick<CaRotationStatus, 'phase'> | null): Mark => {
-  if (rotation === null) return { tone: 'neutral', mark: 'never replaced' };
-  if (rotation.phase === 'done') return { tone: 'ok', mark: 'replaced' };
-  if (rotation.phase === 'aborted') return { tone: 'neutral', mark: 'taken back' };
-  return { tone: 'warning', mark: rotation.phase === 'take-back' ? 'is taken back' : 'is being replaced' };
+  if (rotation === null) return { tone: 'neutral', mark: 'Never rotated' };
+  if (rotation.phase === 'done') return { tone: 'ok', mark: 'Rotated' };
+  if (rotation.phase === 'aborted') return { tone: 'neutral', mark: 'Rolled back' };
+  return { tone: 'warning', mark: rotation.phase === 'take-back' ? 'Rolling back' : 'In progress' };
 };
 
 export const keyMark = (rotation: Pick<KeyRotationStatus, 'phase'> | null): Mark => {
-  if (rotation === null) return { tone: 'neutral', mark: 'never replaced' };
-  return rotation.phase === 'done' ? { tone: 'ok', mark: 'replaced' } : { tone: 'warning', mark: 'is being replaced' };
+  if (rotation === null) return { tone: 'neutral', mark: 'Never rotated' };
+  return rotation.phase === 'done' ? { tone: 'ok', mark: 'Rotated' } : { tone: 'warning', mark: 'In progress' };
 };

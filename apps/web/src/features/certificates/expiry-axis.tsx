@@ -31,7 +31,7 @@ export const ExpiryAxis = ({ certificates, nowMs }: ExpiryAxisProps) => {
     <div ref={ref} aria-hidden="true" className="min-w-0 overflow-hidden">
       {width > 0 && (
         <svg width={width} height={height} className="block">
-          <title>When certificates end</title>
+          <title>Certificate expiration dates</title>
           {monthsBetween(firstMs, toMs, Math.floor(width / 90)).map((at) => (
             <g key={at}>
               <line x1={x(at)} x2={x(at)} y1={0} y2={height - AXIS} className="stroke-line" />

@@ -19,15 +19,15 @@ const HORIZON_MS = 400 * DAY_MS;
 export type UseWords = { readonly name: string; readonly purpose: string };
 
 export const useWords = {
-  'cluster-ca': { name: 'Cluster CA', purpose: 'Stands above the certificates of all replicas; clients pin its fingerprint.' },
-  'issuing-ca': { name: 'Issuing CA', purpose: 'Has signed the certificates of this replica. Replaced each month; nobody needs to know it.' },
-  peer: { name: 'Peer', purpose: 'Raft: etcd of this replica to etcd of the others.' },
-  replica: { name: 'Replica', purpose: 'This replica as a caller of the others.' },
-  server: { name: 'Server', purpose: 'The replica listener, and the public one unless it has its own.' },
-  'client-ca': { name: 'Client CA', purpose: 'Signs client and client listener; known to this host alone.' },
-  'client-server': { name: 'Client listener', purpose: 'The client port of etcd, on loopback.' },
-  client: { name: 'Client', purpose: 'quorated as a client of its own etcd.' },
-  public: { name: 'Public listener', purpose: 'What browsers and programs see: a file of yours.' },
+  'cluster-ca': { name: 'Cluster CA', purpose: 'Root CA for all replica certificates. Clients pin its fingerprint.' },
+  'issuing-ca': { name: 'Issuing CA', purpose: "Intermediate CA that signed this replica's certificates. It is rotated automatically every month." },
+  peer: { name: 'Peer', purpose: 'Secures Raft traffic between etcd members.' },
+  replica: { name: 'Replica', purpose: 'Authenticates this replica to other replicas.' },
+  server: { name: 'Server', purpose: 'Secures the replica listener, and the public listener unless a custom certificate is configured.' },
+  'client-ca': { name: 'Client CA', purpose: 'Signs the etcd client and client listener certificates. It is used only on this host.' },
+  'client-server': { name: 'Client listener', purpose: 'Secures the etcd client port on the loopback interface.' },
+  client: { name: 'Client', purpose: 'Authenticates quorated to the local etcd member.' },
+  public: { name: 'Public listener', purpose: 'Custom certificate presented to browsers and API clients.' },
 } as const satisfies Record<Certificate['use'], UseWords>;
 
 export type OwnedCertificate = Certificate & { readonly replica: string };
@@ -62,10 +62,10 @@ export const distinctCas = (replicas: ListCertificatesOutput['replicas']): reado
   return [...byFingerprint.values()];
 };
 
-/** "364 days", "36 hours", "50 minutes"; "ended 3 days ago". */
+/** "364 days", "36 hours", "50 minutes"; "expired 3 days ago". */
 export const countDown = (leftMs: number): string => {
   const span = spanWords(Math.abs(leftMs));
-  return leftMs <= 0 ? `ended ${span} ago` : span;
+  return leftMs <= 0 ? `expired ${span} ago` : span;
 };
 
 const spanWords = (ms: number): string => {
@@ -83,8 +83,8 @@ export const expiryTone = ({ use, isRenewed }: Pick<Certificate, 'use' | 'isRene
 
 /** Who sees to it that it is renewed, in a word or two. */
 export const renewalWords = ({ use, isRenewed }: Pick<Certificate, 'use' | 'isRenewed'>): string => {
-  if (use === 'cluster-ca') return 'nobody by itself';
-  return isRenewed ? 'its replica, by itself' : 'you';
+  if (use === 'cluster-ca') return 'Manual';
+  return isRenewed ? 'Automatic' : 'Manual';
 };
 
 /** What to do, as far as anything is to be done. */
@@ -92,17 +92,16 @@ export const endWords = (certificate: Pick<Certificate, 'use' | 'isRenewed' | 'n
   const tone = expiryTone(certificate, leftMs);
   if (certificate.use === 'cluster-ca')
     return tone === 'ok'
-      ? 'It lives for ten years and is not renewed by itself. Nothing is to be done for a long time.'
-      : 'Plan a new CA now: when this one ends, no replica trusts another, and all certificates have to be made anew.';
+      ? 'The cluster CA is valid for ten years and is not renewed automatically. No action is required now.'
+      : 'Rotate the cluster CA now. When it expires, the replicas stop trusting each other and all certificates must be reissued.';
   if (!certificate.isRenewed)
     return tone === 'ok'
-      ? 'Whoever issued it renews it. A new file in its place is taken up within a minute, without a restart.'
-      : 'Put a new certificate and its key in place of listeners.public.cert_file and key_file: they are taken up within a minute, without a restart.';
-  if (leftMs <= 0)
-    return 'Restart quorated on this replica: certificates that have ended are issued anew. If it does not come back, join it again with a token.';
+      ? 'Renew this certificate with its issuer. Quorate reloads the certificate file within a minute, without a restart.'
+      : 'Replace the files set in listeners.public.cert_file and key_file with a new certificate and key. Quorate reloads them within a minute, without a restart.';
+  if (leftMs <= 0) return 'Restart quorated on this replica to reissue expired certificates. If the replica does not reconnect, rejoin it with a join token.';
   if (tone === 'ok') {
     const untilMs = renewsAtMs({ from: certificate.notBefore, to: certificate.notAfter }) - (Date.parse(certificate.notAfter) - leftMs);
-    return untilMs > 0 ? `Issued anew in ${countDown(untilMs)}, without a restart.` : 'Issued anew within the hour, without a restart.';
+    return untilMs > 0 ? `Renews in ${countDown(untilMs)}. No restart is required.` : 'Renews within an hour. No restart is required.';
   }
-  return 'It should have been renewed. Restart quorated on this replica while another voter is up: that issues it anew.';
+  return 'Automatic renewal is overdue. To reissue the certificate, restart quorated on this replica while another voter is running.';
 };

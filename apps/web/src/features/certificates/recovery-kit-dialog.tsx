@@ -41,18 +41,18 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
         open
         sticky
         onClose={onClose}
-        title="Your browser saves the recovery kit"
-        description="Keep file and passphrase apart, and both away from the replicas. Whoever has the two has the cluster."
+        title="Recovery kit created"
+        description="Your browser is downloading the kit. Store the file and the passphrase separately, and not on a replica. Anyone who has both can take full control of the cluster."
         footer={
           <Button look="primary" onClick={onClose}>
             Done
           </Button>
         }
       >
-        <p>Try it now, where quorated is installed. It asks for the passphrase and says whose kit it is:</p>
-        <CopyBlock label="Command" text={`quorated recovery-kit open ${change.data.fileName}`} />
-        <p>When everything else is lost, on a fresh host:</p>
-        <CopyBlock label="Command to restore" text={`sudo quorated restore --from SNAPSHOT --kit ${change.data.fileName}`} />
+        <p>Test the kit now on a host where quorated is installed. This command prompts for the passphrase and shows which cluster the kit belongs to:</p>
+        <CopyBlock label="Test command" text={`quorated recovery-kit open ${change.data.fileName}`} />
+        <p>If all replicas are lost, run this command on a new host:</p>
+        <CopyBlock label="Restore command" text={`sudo quorated restore --from BACKUP_FILE --kit ${change.data.fileName}`} />
       </Dialog>
     );
   return (
@@ -60,8 +60,8 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
       open
       sticky
       onClose={onClose}
-      title="Make a recovery kit"
-      description="The key of the cluster CA and the cluster key, sealed with a passphrase of your choice. Nobody can find the passphrase out later: write it down."
+      title="Create recovery kit"
+      description="The kit contains the cluster CA key and the cluster key, encrypted with a passphrase that you choose. Write down the passphrase, because it cannot be recovered."
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
@@ -71,14 +71,14 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
             look="primary"
             icon={Download}
             busy={change.isPending}
-            disabledReason={refusalFor('admin') ?? (isReady ? null : 'Type a passphrase of at least 12 characters, twice.')}
+            disabledReason={refusalFor('admin') ?? (isReady ? null : 'Enter and confirm a passphrase of at least 12 characters.')}
           >
-            Make and save
+            Create and download
           </Button>
         </>
       }
     >
-      {change.failure && <FailureNotice failure={change.failure} what="No recovery kit was made" />}
+      {change.failure && <FailureNotice failure={change.failure} what="Failed to create the recovery kit" />}
       <form
         id={formId}
         className="flex flex-col gap-4"
@@ -88,18 +88,18 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
         }}
       >
         <TextField
-          label="Passphrase of the kit"
+          label="Kit passphrase"
           type="password"
           name="kit-passphrase"
           autoComplete="off"
           required
-          hint="For the kit alone, not one that you use elsewhere."
+          hint="Choose a passphrase that you do not use anywhere else."
           error={problem.first}
           value={passphrase}
           onValue={setPassphrase}
         />
         <TextField
-          label="The same again"
+          label="Confirm passphrase"
           type="password"
           name="kit-passphrase-again"
           autoComplete="off"
@@ -110,17 +110,17 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
         />
         {hasPassword ? (
           <TextField
-            label="Your password"
+            label="Current password"
             type="password"
             name="password"
             autoComplete="current-password"
             required
-            hint="Of your account here: it proves that it is you."
+            hint="Enter your account password to confirm your identity."
             value={password}
             onValue={setPassword}
           />
         ) : (
-          <p className="text-xs text-faint">Your account has no password: you must have signed in within the last ten minutes.</p>
+          <p className="text-xs text-faint">Your account has no password, so this action requires that you signed in within the last ten minutes.</p>
         )}
       </form>
     </Dialog>

@@ -30,12 +30,12 @@ export const RecoveryKitPanel = () => {
   usePreloadDialogs(kitDialog);
   const words = query.data && describeKit(query.data);
   const last = query.data?.last ?? null;
-  const strangerRefusal = user === null ? 'Sign in as a person: an API token is given no recovery kit.' : null;
+  const strangerRefusal = user === null ? 'Sign in with a user account. API tokens cannot create recovery kits.' : null;
   return (
     <Panel
       id="recovery-kit"
       title="Recovery kit"
-      note="CA and cluster key in one sealed file"
+      note="CA key and cluster key in one encrypted file"
       actions={
         <Button
           size="small"
@@ -44,12 +44,12 @@ export const RecoveryKitPanel = () => {
           disabledReason={refusalFor('admin') ?? strangerRefusal}
           onClick={() => changeAddress({ kit: 'new' })}
         >
-          Make a recovery kit
+          Create recovery kit
         </Button>
       }
     >
       <div className="flex flex-col gap-4">
-        {query.isError && <FailureNotice tone="warning" failure={readFailure(query.error)} what="What is known of recovery kits could not be read" />}
+        {query.isError && <FailureNotice tone="warning" failure={readFailure(query.error)} what="Failed to load the recovery kit status" />}
         {query.isPending && <Skeleton className="h-12" />}
         {words && (
           <p className="flex flex-wrap items-baseline gap-x-3 gap-y-1">
@@ -61,10 +61,10 @@ export const RecoveryKitPanel = () => {
         )}
         {last && (
           <dl className="grid grid-cols-2 gap-x-6 gap-y-3 md:grid-cols-4">
-            <Fact name="Newest made">
+            <Fact name="Last created">
               <TimeText at={last.createdAt} />
             </Fact>
-            <Fact name="By">
+            <Fact name="Created by">
               <span className="wrap-anywhere">{last.createdBy}</span>
             </Fact>
             <Fact name="Cluster CA">

@@ -37,23 +37,26 @@ export const RotationDialog = ({ what, fingerprint, replicas, onClose }: Rotatio
   });
   return (
     <ConfirmDialog
-      title={isCa ? 'Replace the cluster CA' : 'Replace the cluster key'}
+      title={isCa ? 'Rotate cluster CA' : 'Rotate cluster key'}
       name="rotate"
-      verb={isCa ? 'Replace the CA' : 'Replace the cluster key'}
+      verb={isCa ? 'Rotate CA' : 'Rotate cluster key'}
       icon={RefreshCw}
       look="primary"
       refusal={refusalFor('admin')}
       busy={change.isPending}
       failure={change.failure}
-      what={isCa ? 'The CA is not being replaced' : 'The cluster key is not being replaced'}
+      what={isCa ? 'Failed to start the CA rotation' : 'Failed to start the cluster key rotation'}
       onConfirm={() => change.mutate(undefined)}
       onClose={onClose}
     >
       {isCa ? <CaWords replicas={replicas} /> : <KeyWords />}
       {isCa && (
         <Checkbox checked={hold} onChange={setHold}>
-          <span className="font-medium">Hold it after the first step</span>
-          <span className="block text-soft">Clients that pin the old CA can take the new one before replicas show it. It goes on when you say so.</span>
+          <span className="font-medium">Pause after the first step</span>
+          <span className="block text-soft">
+            This gives you time to add the new CA to clients that pin the old CA, before the replicas present new certificates. You must resume the rotation
+            manually.
+          </span>
         </Checkbox>
       )}
     </ConfirmDialog>
@@ -64,19 +67,19 @@ const CaWords = ({ replicas }: Pick<RotationDialogProps, 'replicas'>) => (
   <ul className="flex list-disc flex-col gap-1 pl-5">
     <li>
       {replicas >= 3
-        ? 'Each replica restarts twice, one at a time. The cluster serves all the time.'
-        : 'Each replica restarts twice. With fewer than three of them all writes stop for some seconds each time.'}
+        ? 'Each replica restarts twice, one replica at a time. The cluster remains available.'
+        : 'Each replica restarts twice. With fewer than three replicas, writes are unavailable for a few seconds during each restart.'}
     </li>
-    <li>Nobody can join until it is done.</li>
-    <li>Invitations and clients that pin the old CA need the new fingerprint afterwards. Browsers need the new CA certificate.</li>
-    <li>Make a new recovery kit when it is done.</li>
+    <li>No replicas can join until the rotation is complete.</li>
+    <li>After the rotation, invitations and clients that pin the old CA need the new fingerprint. Browsers need the new CA certificate.</li>
+    <li>Create a new recovery kit when the rotation is complete.</li>
   </ul>
 );
 
 const KeyWords = () => (
   <ul className="flex list-disc flex-col gap-1 pl-5">
-    <li>Nobody restarts, and nobody has to sign in again.</li>
-    <li>The old key stays on the voters: older snapshots are opened with it.</li>
-    <li>Make a new recovery kit when it is done.</li>
+    <li>No replicas restart, and users stay signed in.</li>
+    <li>The voters keep the old key to decrypt older backups.</li>
+    <li>Create a new recovery kit when the rotation is complete.</li>
   </ul>
 );

@@ -1,5 +1,6 @@
 'use client';
 
+import { capitalise } from '../../lib/format';
 import type { CaRotationStatus } from '@quorate/core/api/ca-rotation';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Play, RefreshCw, Undo2 } from 'lucide-react';
@@ -32,9 +33,9 @@ export const RotationPanel = () => {
   const failed = ca.error ?? key.error;
   const refusal = refusalFor('admin');
   return (
-    <Panel id="rotation" title="Replace CA or cluster key" note="while the cluster serves">
+    <Panel id="rotation" title="CA and cluster key rotation" note="runs while the cluster is online">
       <div className="flex flex-col gap-5">
-        {failed && <FailureNotice tone="warning" failure={readFailure(failed)} what="How far replacing them is could not be read" />}
+        {failed && <FailureNotice tone="warning" failure={readFailure(failed)} what="Failed to load the rotation status" />}
         {(ca.isPending || key.isPending) && <Skeleton className="h-20" />}
         {ca.data && (
           <Subject
@@ -47,14 +48,14 @@ export const RotationPanel = () => {
                 <CaRotationActions rotation={ca.data.rotation} refusal={refusal} />
               ) : (
                 <Button size="small" icon={RefreshCw} disabledReason={refusal ?? busyReason(ca.data.rotation)} onClick={() => setAsked('ca')}>
-                  Replace the CA
+                  Rotate CA
                 </Button>
               )
             }
           >
             {ca.data.rotation?.isHeld && (
               <p className="max-w-prose text-soft">
-                It stops where every replica trusts both CAs, until somebody lets it go on. Give clients both meanwhile:{' '}
+                The rotation pauses when all replicas trust both CAs. Before you resume it, give your clients both CA certificates:{' '}
                 <code className="font-mono text-xs">quorate ca bundle</code>
               </p>
             )}
@@ -69,7 +70,7 @@ export const RotationPanel = () => {
             steps={key.data.rotation ? keySteps(key.data.rotation) : []}
             action={
               <Button size="small" icon={RefreshCw} disabledReason={refusal ?? busyReason(key.data.rotation)} onClick={() => setAsked('cluster-key')}>
-                Replace the cluster key
+                Rotate cluster key
               </Button>
             }
           />
@@ -80,7 +81,7 @@ export const RotationPanel = () => {
   );
 };
 
-const busyReason = (rotation: { readonly now: string | null } | null): string | null => (rotation?.now ? 'It is being replaced already.' : null);
+const busyReason = (rotation: { readonly now: string | null } | null): string | null => (rotation?.now ? 'A rotation is already in progress.' : null);
 
 type SubjectProps = {
   readonly name: string;
@@ -92,7 +93,7 @@ type SubjectProps = {
 };
 
 const Subject = ({ name, mark, rotation, steps, action, children }: SubjectProps) => (
-  <section className="flex flex-col gap-2" aria-label={`Replacing the ${name}`}>
+  <section className="flex flex-col gap-2" aria-label={`Rotation of the ${name}`}>
     <div className="flex flex-wrap items-center justify-between gap-x-4 gap-y-2">
       <p className="flex flex-wrap items-baseline gap-x-3 gap-y-1">
         <span className="inline-block font-medium first-letter:uppercase">{name}</span>
@@ -101,7 +102,7 @@ const Subject = ({ name, mark, rotation, steps, action, children }: SubjectProps
         </ToneMark>
         {rotation && (
           <span className="text-xs text-faint wrap-anywhere">
-            begun <TimeText at={rotation.startedAt} /> by {rotation.startedBy}
+            started <TimeText at={rotation.startedAt} /> by {rotation.startedBy}
           </span>
         )}
       </p>
@@ -116,7 +117,7 @@ const Subject = ({ name, mark, rotation, steps, action, children }: SubjectProps
             aria-current={state === 'now' ? 'step' : undefined}
           >
             {text}
-            {state === 'done' && ': done'}
+            {state === 'done' && ': completed'}
             {state === 'now' && rotation?.now && <span className="font-normal text-soft wrap-anywhere">: {rotation.now}</span>}
           </li>
         ))}
@@ -128,23 +129,23 @@ const Subject = ({ name, mark, rotation, steps, action, children }: SubjectProps
 
 const Replicas = ({ replicas }: Pick<CaRotationStatus, 'replicas'>) => (
   <Table
-    label="Replicas in the replacing of the CA"
+    label="CA rotation status by replica"
     head={
       <>
         <Head>Replica</Head>
-        <Head>Trusts</Head>
-        <Head>Certificates</Head>
-        <Head>This step</Head>
+        <Head>Trusted CAs</Head>
+        <Head>Issuer</Head>
+        <Head>Current step</Head>
       </>
     }
   >
     {replicas.map(({ memberId, name, isReachable, trusts, issuer, isThere }) => (
       <tr key={memberId}>
         <RowHead>{name || memberId}</RowHead>
-        <Cell>{trusts === null ? 'not known' : trusts === 'both' ? 'both CAs' : `the ${trusts} CA`}</Cell>
-        <Cell>{issuer === null ? 'not known' : `of the ${issuer} CA`}</Cell>
+        <Cell>{trusts === null ? 'Unknown' : trusts === 'both' ? 'Old and new CA' : `${capitalise(trusts)} CA`}</Cell>
+        <Cell>{issuer === null ? 'Unknown' : `${capitalise(issuer)} CA`}</Cell>
         <Cell>
-          <ToneMark tone={isThere ? 'ok' : isReachable ? 'neutral' : 'warning'}>{isThere ? 'done' : isReachable ? 'not yet' : 'does not answer'}</ToneMark>
+          <ToneMark tone={isThere ? 'ok' : isReachable ? 'neutral' : 'warning'}>{isThere ? 'Completed' : isReachable ? 'Pending' : 'Unreachable'}</ToneMark>
         </Cell>
       </tr>
     ))}
@@ -165,17 +166,17 @@ const CaRotationActions = ({ rotation: { canAbort, isHeld }, refusal }: CaRotati
       <div className="flex flex-wrap gap-2">
         {isHeld && (
           <Button size="small" look="primary" icon={Play} busy={resume.isPending} disabledReason={refusal} onClick={() => resume.mutate(undefined)}>
-            Go on
+            Resume
           </Button>
         )}
         {canAbort && (
           <Button size="small" icon={Undo2} busy={abort.isPending} disabledReason={refusal} onClick={() => abort.mutate(undefined)}>
-            Take it back
+            Roll back
           </Button>
         )}
       </div>
-      {abort.failure && <FailureNotice failure={abort.failure} what="It was not taken back" />}
-      {resume.failure && <FailureNotice failure={resume.failure} what="It does not go on" />}
+      {abort.failure && <FailureNotice failure={abort.failure} what="Failed to roll back the CA rotation" />}
+      {resume.failure && <FailureNotice failure={resume.failure} what="Failed to resume the CA rotation" />}
     </div>
   );
 };

@@ -8,14 +8,14 @@ import { ReadFailure } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
 import { ListState } from '../../components/list-state';
 import { useApi } from '../../lib/api-context';
-import { formatBytes, formatRoundTrip, formatSpan } from '../../lib/format';
+import { formatBytes, formatPlural, formatRoundTrip, formatSpan } from '../../lib/format';
 import { saveFile } from '../../lib/save-file';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
 import { Cell, Head, RowHead, Table } from '../../ui/table';
 
 const POLL_MS = 3_000;
-const COLUMNS = ['Processor', 'Memory free', 'Disk free', 'quorated', 'etcd', 'Clock', 'Round trips'];
+const COLUMNS = ['CPU', 'Free memory', 'Free disk space', 'quorated', 'etcd', 'Clock offset', 'Latency'];
 
 /** The figures of every host, and all that a report needs in one file. */
 export const HostsPanel = () => {
@@ -32,25 +32,25 @@ export const HostsPanel = () => {
     gcTime: 0,
   });
   // It changes nothing, so it is to be had also when nothing can be changed.
-  const refusal = useFrame().reader.role === 'admin' ? null : 'That takes the role admin.';
+  const refusal = useFrame().reader.role === 'admin' ? null : 'This action requires the admin role.';
   const hosts = query.data?.hosts ?? [];
   return (
     <Panel
-      title="Hosts"
+      title="Replica hosts"
       actions={
         <Button size="small" icon={Download} disabledReason={refusal} busy={bundle.isPending} onClick={() => bundle.mutate()}>
-          Save a debug bundle
+          Download debug bundle
         </Button>
       }
       flush
     >
       {bundle.error !== null && (
         <div className="p-4">
-          <ReadFailure error={bundle.error} what="The bundle" />
+          <ReadFailure error={bundle.error} what="The debug bundle" />
         </div>
       )}
-      <ListState query={query} what="The hosts" isEmpty={hosts.length === 0}>
-        <Table label="Hosts" head={['Replica', ...COLUMNS].map((title) => <Head key={title}>{title}</Head>)}>
+      <ListState query={query} what="The host metrics" isEmpty={hosts.length === 0}>
+        <Table label="Replica hosts" head={['Replica', ...COLUMNS].map((title) => <Head key={title}>{title}</Head>)}>
           {hosts.map((host) => (
             <HostRow key={host.replica} host={host} />
           ))}
@@ -85,34 +85,36 @@ const HostRow = ({ host: { replica, vitals, problem } }: { readonly host: HostsO
 );
 
 const ProcessCell = ({ used }: { readonly used: Vitals['etcd'] }) => (
-  <Cell>{used === null ? <span className="text-faint">not seen</span> : <Two first={`${used.cpuPercent} %`} second={formatBytes(used.residentBytes)} />}</Cell>
+  <Cell>
+    {used === null ? <span className="text-faint">No data</span> : <Two first={`${used.cpuPercent}% CPU`} second={formatBytes(used.residentBytes)} />}
+  </Cell>
 );
 
 const VitalCells = ({ vitals: { cpu, memory, disks, daemon, etcd, clockOffsetMs, roundTrips } }: { readonly vitals: Vitals }) => (
   <>
     <Cell>
-      <Two first={`${cpu.busyPercent} % of ${cpu.count}`} second={`load ${cpu.load.toFixed(2)}`} />
+      <Two first={`${cpu.busyPercent}% of ${formatPlural(cpu.count, 'CPU')}`} second={`load ${cpu.load.toFixed(2)}`} />
     </Cell>
     <Cell>
       <Two first={formatBytes(memory.availableBytes)} second={`of ${formatBytes(memory.totalBytes)}`} />
     </Cell>
     <Cell>
       {disks.map(({ path, use, freeBytes, totalBytes }) => (
-        <Two key={path} first={formatBytes(freeBytes)} second={`of ${formatBytes(totalBytes)}, ${use}`} />
+        <Two key={path} first={formatBytes(freeBytes)} second={`of ${formatBytes(totalBytes)} (${use})`} />
       ))}
     </Cell>
     <ProcessCell used={daemon} />
     <ProcessCell used={etcd} />
     <Cell>
       <Two
-        first={clockOffsetMs === 0 ? 'right' : formatRoundTrip(Math.abs(clockOffsetMs))}
+        first={clockOffsetMs === 0 ? 'In sync' : formatRoundTrip(Math.abs(clockOffsetMs))}
         second={clockOffsetMs === 0 ? '' : clockOffsetMs > 0 ? 'ahead' : 'behind'}
       />
     </Cell>
     <Cell>
       {roundTrips.map(({ to, ms }) => (
         <span key={to} className={`block text-xs leading-5 whitespace-nowrap ${ms === null ? 'text-warning' : ''}`}>
-          {to}: {ms === null ? 'no answer' : formatRoundTrip(ms)}
+          {to}: {ms === null ? 'no response' : formatRoundTrip(ms)}
         </span>
       ))}
     </Cell>

@@ -22,7 +22,7 @@ const SOURCES = [
   { value: 'etcd', label: 'etcd' },
 ] as const;
 const LEVELS = [
-  { value: 'debug', label: 'Everything' },
+  { value: 'debug', label: 'All levels' },
   { value: 'warn', label: 'Warnings and errors' },
   { value: 'error', label: 'Errors' },
 ] as const;
@@ -44,7 +44,7 @@ const useLog = (asked: Asked, { isPaused, isAllowed }: { readonly isPaused: bool
         id: `gap-${next.cursor}`,
         at: '',
         level: 'warn',
-        message: 'Lines may be missing here: it has started anew, or wrote more than it keeps.',
+        message: 'Some lines may be missing here, because the replica restarted or its log buffer overflowed.',
         facts: '',
       };
       return { ...next, lines: [...(before?.lines ?? []), ...(next.hasGap ? [gap] : []), ...next.lines].slice(-SHOWN) };
@@ -74,24 +74,24 @@ export const LogPanel = () => {
   const lines = query.data?.lines.toReversed() ?? [];
   if (!isAllowed)
     return (
-      <Panel title="Log">
-        <Empty icon={Lock} title="Logs take the role operator" />
+      <Panel title="Logs">
+        <Empty icon={Lock} title="Viewing logs requires the operator role" />
       </Panel>
     );
   return (
     <Panel
-      title="Log"
+      title="Logs"
       note={isPaused ? 'paused' : 'live, newest first'}
       actions={
         <Button size="small" icon={isPaused ? Play : Pause} onClick={() => setPaused(!isPaused)}>
-          {isPaused ? 'Go on' : 'Pause'}
+          {isPaused ? 'Resume' : 'Pause'}
         </Button>
       }
       flush
     >
       <div className="flex flex-wrap items-end gap-3 border-b border-line px-4 py-3">
         <SelectField label="Replica" options={replicas} value={replica} onValue={(value) => changeAddress({ replica: value })} />
-        <SelectField label="Of" options={SOURCES} value={source} onValue={(value) => changeAddress({ source: value })} />
+        <SelectField label="Source" options={SOURCES} value={source} onValue={(value) => changeAddress({ source: value })} />
         <SelectField label="Level" options={LEVELS} value={level} onValue={(value) => changeAddress({ level: value })} />
         <FilterField label="Contains" maxLength={128} value={text} onValue={(value) => changeAddress({ text: value })} />
       </div>
@@ -100,9 +100,10 @@ export const LogPanel = () => {
         what="The log"
         isEmpty={lines.length === 0}
         empty={
-          <Empty icon={ScrollText} title="No such line">
+          <Empty icon={ScrollText} title="No matching log lines">
             <p className="max-w-prose">
-              A replica keeps the end of its log, since its start. All of it is on its host: <code className="font-mono text-xs">journalctl -u quorated</code>.
+              Each replica keeps only its most recent log lines since it started. To read the full log, run this command on the host:{' '}
+              <code className="font-mono text-xs">journalctl -u quorated</code>.
             </p>
           </Empty>
         }

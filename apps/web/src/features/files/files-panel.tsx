@@ -48,27 +48,27 @@ export const FilesPanel = () => {
   const files = data?.files.filter(({ name, sha256 }) => `${name} ${sha256}`.toLowerCase().includes(search.toLowerCase())) ?? [];
   return (
     <Panel
-      title="On every replica"
-      note={data && `${formatPlural(data.files.length, 'file')}; all take ${formatBytes(data.usedBytes)} of ${formatBytes(data.quotaBytes)}`}
+      title="Replicated files"
+      note={data && `${formatPlural(data.files.length, 'file')}, ${formatBytes(data.usedBytes)} of ${formatBytes(data.quotaBytes)} used`}
       actions={
         <Button size="small" look="primary" icon={Upload} disabledReason={refusal} onClick={() => setDoing('upload')}>
-          Upload a file
+          Upload file
         </Button>
       }
       flush
     >
       <div className="flex flex-col gap-3 border-b border-line px-4 py-3">
         <FilterField label="Name or SHA-256" placeholder="debian" value={search} onValue={(value) => changeAddress({ search: value })} />
-        {download.failure && <FailureNotice failure={download.failure} what="The file was not downloaded" />}
+        {download.failure && <FailureNotice failure={download.failure} what="Failed to download the file" />}
       </div>
       <ListState
         query={query}
         what="The files"
         isEmpty={files.length === 0}
         empty={
-          <Empty icon={File} title={search === '' ? 'There is no file' : `No file fits ${search}`}>
+          <Empty icon={File} title={search === '' ? 'No files' : `No files match “${search}”`}>
             <p className="max-w-prose">
-              Upload one here, or with <code className="font-mono text-xs">quorate file put</code>. Every replica keeps a copy, and gives it out.
+              Upload a file here or with <code className="font-mono text-xs">quorate file put</code>. Every replica stores a copy and serves it for download.
             </p>
           </Empty>
         }
@@ -81,7 +81,7 @@ export const FilesPanel = () => {
               <Head align="right">Size</Head>
               <Head>Copies</Head>
               <Head>SHA-256</Head>
-              <Head>Put</Head>
+              <Head>Uploaded</Head>
               <Head isKept>
                 <span className="sr-only">Actions</span>
               </Head>
@@ -133,7 +133,7 @@ const FileRow = ({ file, refusal, onDownload, onDelete }: RowProps) => {
             size="small"
             look="quiet"
             aria-label={`Download ${name}`}
-            disabledReason={copies === 0 ? 'No replica that answers has it whole.' : null}
+            disabledReason={copies === 0 ? 'No reachable replica has a complete copy of this file.' : null}
             onClick={onDownload}
           >
             Download
@@ -161,11 +161,11 @@ const DeleteFileDialog = ({ file: { name, sha256 }, onClose, onChange }: DeleteP
       refusal={useFrame().refusalFor('operator')}
       busy={remove.isPending}
       failure={remove.failure}
-      what="The file was not deleted"
+      what="Failed to delete the file"
       onConfirm={() => remove.mutate(undefined)}
       onClose={onClose}
     >
-      <p>Every replica removes its copy. No snapshot holds the bytes of files, so no restore brings it back.</p>
+      <p>The file will be permanently deleted from every replica. Cluster backups do not include file contents, so a restore cannot recover it.</p>
     </ConfirmDialog>
   );
 };

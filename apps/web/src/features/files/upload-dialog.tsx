@@ -17,14 +17,14 @@ export const UploadDialog = ({ onClose, onChange }: { readonly onClose: () => vo
   const [file, setFile] = useState<File | null>(null);
   const [name, setName] = useState('');
   const { change, progress } = useUpload(file, onChange);
-  const refusal = useFrame().refusalFor('operator') ?? (file === null ? 'Choose a file first.' : null);
+  const refusal = useFrame().refusalFor('operator') ?? (file === null ? 'Select a file first.' : null);
   return (
     <Dialog
       open
       sticky
       onClose={onClose}
-      title="Upload a file"
-      description="An upload that was cancelled or broke off goes on where it was, when the same file is chosen again."
+      title="Upload file"
+      description="To resume a canceled or interrupted upload, select the same file again."
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
@@ -45,7 +45,7 @@ export const UploadDialog = ({ onClose, onChange }: { readonly onClose: () => vo
           <FileField
             label="File"
             accept=""
-            hint={file ? formatBytes(file.size) : 'No secrets: every viewer may download it.'}
+            hint={file ? formatBytes(file.size) : 'Do not upload secrets. Any user with the viewer role can download files.'}
             onFile={(chosen) => {
               setFile(chosen);
               setName(
@@ -63,14 +63,14 @@ export const UploadDialog = ({ onClose, onChange }: { readonly onClose: () => vo
             required
             pattern="\w[\w.+@\-]{0,99}"
             autoComplete="off"
-            hint="Letters, digits and _ . + @ -"
+            hint="Allowed characters: letters, digits and _ . + @ -"
             value={name}
             onValue={setName}
           />
         </fieldset>
       </form>
       {change.isPending && <UploadProgress {...progress} />}
-      {change.failure && <FailureNotice failure={change.failure} what="The file is not stored" />}
+      {change.failure && <FailureNotice failure={change.failure} what="Failed to upload the file" />}
     </Dialog>
   );
 };

@@ -6,27 +6,28 @@ export type JobAttempt = Job['history'][number];
 
 /** The phase and what comes next, in a sentence or two. */
 export const describeNext = (job: Job, { isQueuePaused }: { readonly isQueuePaused: boolean }): string => {
-  const pause = isQueuePaused ? ` Its queue ${job.queue} is paused: it waits until somebody resumes it.` : '';
-  const where = job.replica === null ? 'a worker' : `a worker of ${job.replica}`;
-  const ready = job.waitsFor === null ? `Ready to run: ${where} takes it as soon as one is free.` : `Ready to run. It waits for ${job.waitsFor}.`;
+  const pause = isQueuePaused ? ` The queue ${job.queue} is paused, so the job will not start until the queue is resumed.` : '';
+  const where = job.replica === null ? 'a worker' : `a worker on ${job.replica}`;
+  const ready =
+    job.waitsFor === null ? `The job is queued and will start as soon as ${where} is available.` : `The job is queued and is waiting for ${job.waitsFor}.`;
   switch (job.phase) {
     case 'queued':
-      return isQueuePaused ? `Ready to run.${pause}` : ready;
+      return isQueuePaused ? `The job is queued.${pause}` : ready;
     case 'scheduled':
-      if (job.runAt !== null) return `Becomes ready at ${job.runAt}.${pause}`;
-      return `Waits until ${formatPlural(job.after.length, 'other job')} ${job.after.length === 1 ? 'has' : 'have'} succeeded. When one of them fails, it is cancelled.`;
+      if (job.runAt !== null) return `The job is scheduled to run at ${job.runAt}.${pause}`;
+      return `The job is waiting for ${formatPlural(job.after.length, 'other job')} to succeed. It will be canceled if a dependency fails.`;
     case 'running':
-      return `Attempt ${job.attempts} of ${job.maxAttempts} runs${runsOn(job)}. When it fails, ${job.attempts < job.maxAttempts ? 'it is tried again after a pause' : 'no attempt is left'}.`;
+      return `Attempt ${job.attempts} of ${job.maxAttempts} is running${runsOn(job)}. If it fails, the job will ${job.attempts < job.maxAttempts ? 'be retried after a delay' : 'not be retried'}.`;
     case 'retrying':
-      return `Attempt ${job.attempts} of ${job.maxAttempts} failed. The next one is due ${job.runAt === null ? 'soon' : `at ${job.runAt}`}.${pause}`;
+      return `Attempt ${job.attempts} of ${job.maxAttempts} failed. The job will be retried ${job.runAt === null ? 'soon' : `at ${job.runAt}`}.${pause}`;
     case 'succeeded':
-      return 'Done. The record is kept for 7 days.';
+      return 'The job succeeded. Succeeded jobs are kept for 7 days.';
     case 'failed':
-      return `Given up after ${formatPlural(job.attempts, 'attempt')}. The record is kept for 30 days; until then it can be retried.`;
+      return `The job failed after ${formatPlural(job.attempts, 'attempt')}. Failed jobs are kept for 30 days and can be retried during that time.`;
     case 'cancelled':
-      return 'It will not run, unless somebody retries it.';
+      return 'The job was canceled and will not run unless you retry it.';
     case 'quarantined':
-      return 'Set aside: it killed the process that ran it again and again, or its record cannot be read. It waits for you to retry, cancel or delete it.';
+      return 'The job is quarantined because it repeatedly crashed its worker process or its record is corrupt. Retry, cancel or delete the job.';
   }
 };
 
@@ -37,19 +38,19 @@ const runsOn = (job: Job): string => {
 
 /** The time that tells most about a job in a list. */
 export const timeOf = (job: Job): { readonly word: string; readonly at: string } => {
-  if (job.phase === 'running') return { word: 'since', at: job.startedAt ?? job.createdAt };
+  if (job.phase === 'running') return { word: 'started', at: job.startedAt ?? job.createdAt };
   if ((job.phase === 'scheduled' || job.phase === 'retrying') && job.runAt !== null) return { word: 'due', at: job.runAt };
-  if (job.endedAt !== null) return { word: 'ended', at: job.endedAt };
-  return { word: 'made', at: job.createdAt };
+  if (job.endedAt !== null) return { word: 'finished', at: job.endedAt };
+  return { word: 'created', at: job.createdAt };
 };
 
 export const outcomeLooks = {
-  running: { tone: 'info', words: 'runs' },
+  running: { tone: 'info', words: 'is running' },
   succeeded: { tone: 'ok', words: 'succeeded' },
   failed: { tone: 'critical', words: 'failed' },
-  cancelled: { tone: 'neutral', words: 'cancelled' },
-  'handed-back': { tone: 'neutral', words: 'handed back: its replica stopped, and it does not count' },
-  'worker-lost': { tone: 'warning', words: 'lost: its worker died or was cut off' },
+  cancelled: { tone: 'neutral', words: 'was canceled' },
+  'handed-back': { tone: 'neutral', words: 'was released because its replica stopped (not counted as an attempt)' },
+  'worker-lost': { tone: 'warning', words: 'was lost because its worker crashed or disconnected' },
 } as const satisfies Record<JobAttempt['outcome'], { readonly tone: string; readonly words: string }>;
 
 /** Exact to what matters: "0.4 ms"… "820 ms", "12.3 s", "4 min 5 s", "2 h 3 min". */

@@ -41,7 +41,7 @@ export const JobActionDialog = ({ job, action, refusal, onClose, onDone }: JobAc
       title={plan.title}
       name={plan.word}
       verb={plan.verb}
-      wayOut={action === 'cancel' ? 'Keep it' : 'Cancel'}
+      wayOut={action === 'cancel' ? 'Keep job' : 'Cancel'}
       icon={actionIcons[action]}
       look={plan.isDanger ? 'danger' : 'primary'}
       refusal={refusal}
@@ -54,7 +54,7 @@ export const JobActionDialog = ({ job, action, refusal, onClose, onDone }: JobAc
       <p>
         <span className="font-medium">{job.kind}</span> <span className="font-mono text-xs wrap-anywhere text-soft">{job.id}</span>
       </p>
-      <ul aria-label="What will happen" className="flex list-disc flex-col gap-1 pl-5 text-soft">
+      <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5 text-soft">
         {plan.consequences.map((text) => (
           <li key={text}>{text}</li>
         ))}

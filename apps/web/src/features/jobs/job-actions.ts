@@ -41,46 +41,49 @@ export type ActionPlan = {
 export const planAction = (job: Pick<Job, 'phase' | 'kind' | 'attempts' | 'maxAttempts' | 'history'>, action: JobAction): ActionPlan => {
   if (action === 'delete')
     return {
-      title: 'Delete the job?',
+      title: 'Delete this job?',
       verb: 'Delete',
-      consequences: ['Its record, its log and its result go, for everybody and for good.', 'What it did stays done.'],
+      consequences: ['The job, its log and its result will be permanently deleted.', 'Changes that the job has already made are not rolled back.'],
       word: 'delete',
       isDanger: true,
-      failed: 'The job was not deleted',
+      failed: 'Failed to delete the job',
       done: 'The job was deleted.',
     };
   if (action === 'cancel')
     return {
-      title: 'Cancel the job?',
-      verb: 'Cancel the job',
-      consequences: [...cancelConsequences(job), 'Jobs that come after it are cancelled too.'],
+      title: 'Cancel this job?',
+      verb: 'Cancel job',
+      consequences: [...cancelConsequences(job), 'Jobs that depend on this job will also be canceled.'],
       word: null,
       isDanger: true,
-      failed: 'The job was not cancelled',
-      done: job.phase === 'running' ? 'The job was told to stop.' : 'The job was cancelled.',
+      failed: 'Failed to cancel the job',
+      done: job.phase === 'running' ? 'The job is being canceled.' : 'The job was canceled.',
     };
   const isQuarantined = job.phase === 'quarantined';
   return {
-    title: isQuarantined ? 'Let the job out of quarantine?' : 'Run the job again?',
-    verb: isQuarantined ? 'Run it again' : 'Retry now',
+    title: isQuarantined ? 'Retry this quarantined job?' : 'Retry this job?',
+    verb: isQuarantined ? 'Retry anyway' : 'Retry now',
     consequences: [
-      ...(isQuarantined ? ['It was set aside because it may have killed the process that ran it. It may do so again, on any replica.'] : []),
+      ...(isQuarantined ? ['The job was quarantined because it may have crashed its worker process. It could cause another crash on any replica.'] : []),
       job.phase === 'retrying'
-        ? 'It does not wait for its time: it is queued now.'
-        : 'It is queued again with the same input, and runs on the next free worker.',
-      'Its attempts are counted anew. What the earlier ones did is not undone.',
+        ? 'The job will be queued immediately, without waiting for the retry delay.'
+        : 'The job will be queued again with the same payload and will run on the next available worker.',
+      'The attempt count is reset. Changes made by earlier attempts are not rolled back.',
     ],
     word: isQuarantined ? 'retry' : null,
     isDanger: isQuarantined,
-    failed: 'The job was not queued again',
+    failed: 'Failed to retry the job',
     done: 'The job was queued again.',
   };
 };
 
 const cancelConsequences = ({ phase, kind }: Pick<Job, 'phase' | 'kind'>): readonly string[] => {
   if (phase === 'running')
-    return ['It is told to stop, and what it has started ends with it. Until it has stopped, it is still shown as running.', 'What it did so far stays done.'];
+    return [
+      'The job and any processes that it started will be stopped. The job is shown as running until it has stopped.',
+      'Changes that the job has already made are not rolled back.',
+    ];
   if (!canRetryKind(kind)) return ['The job will not run, and it cannot be retried.'];
-  if (phase === 'quarantined') return ['It will not run any more, unless you retry it.'];
-  return ['It will not run. You can retry it later.'];
+  if (phase === 'quarantined') return ['The job will not run again unless you retry it.'];
+  return ['The job will not run. You can retry it later.'];
 };

@@ -13,7 +13,7 @@ export const JobAfter = ({ ids }: { readonly ids: readonly string[] }) => {
   const api = useApi();
   const found = useQueries({ queries: ids.map((id) => jobQuery(api, id)) });
   return (
-    <ul aria-label="Comes after" className="flex flex-wrap gap-x-4 gap-y-1">
+    <ul aria-label="Depends on" className="flex flex-wrap gap-x-4 gap-y-1">
       {ids.map((id, index) => (
         <li key={id} className="inline-flex items-center gap-2">
           <PageLink href={`/jobs?id=${id}`} title={id} className="font-mono text-xs underline decoration-field underline-offset-4 hover:decoration-current">
@@ -30,6 +30,6 @@ type Found = { readonly data?: { readonly phase: Parameters<typeof JobPhaseMark>
 
 const PhaseOf = ({ query }: { readonly query: Found | undefined }) => {
   if (query?.data) return <JobPhaseMark phase={query.data.phase} />;
-  if (query?.error) return <span className="text-xs text-soft">{readFailure(query.error).code === 'NOT_FOUND' ? 'not kept any more' : 'not known'}</span>;
+  if (query?.error) return <span className="text-xs text-soft">{readFailure(query.error).code === 'NOT_FOUND' ? 'Deleted or expired' : 'Unknown'}</span>;
   return null;
 };

@@ -36,20 +36,20 @@ export const JobBulkBar = ({ list, selection }: { readonly list: JobList; readon
 const bulkActions = ({ jobs }: ApiClient): readonly BulkAction<Job>[] => [
   {
     verb: 'Cancel',
-    done: 'cancelled',
+    done: 'canceled',
     icon: Ban,
     word: null,
-    consequence: 'Those that wait will not run, unless you retry them; those that run are told to stop. Jobs that come after them are cancelled too.',
+    consequence: 'Waiting jobs will not run unless you retry them, and running jobs will be stopped. Jobs that depend on them will also be canceled.',
     appliesTo: (job) => actionsOf(job).includes('cancel'),
     run: ({ id }, once) => jobs.cancel.mutate({ id }, once),
   },
   {
     verb: 'Retry',
-    done: 'queued again',
+    done: 'requeued',
     icon: RotateCw,
     word: null,
     isHarmless: true,
-    consequence: 'Each is queued now, with the same input. What earlier attempts did is not undone.',
+    consequence: 'The jobs will be queued again with the same payload. Changes made by earlier attempts are not rolled back.',
     // What may have killed its process is let out one by one.
     appliesTo: (job) => job.phase !== 'quarantined' && actionsOf(job).includes('retry'),
     run: ({ id }, once) => jobs.retry.mutate({ id }, once),
@@ -59,7 +59,7 @@ const bulkActions = ({ jobs }: ApiClient): readonly BulkAction<Job>[] => [
     done: 'deleted',
     icon: Trash2,
     word: 'delete',
-    consequence: 'Their records, logs and results go, for everybody and for good. What they did stays done.',
+    consequence: 'The jobs, their logs and their results will be permanently deleted. Changes that the jobs made are not rolled back.',
     appliesTo: (job) => actionsOf(job).includes('delete'),
     run: ({ id }, once) => jobs.remove.mutate({ id }, once),
   },

@@ -41,7 +41,7 @@ export const JobDetails = ({ job, isQueuePaused, refusal, onNews, onGone }: JobD
           <div className="flex flex-col gap-1">
             <ProgressBar label="Progress" percent={job.progress.percent} />
             <p className="text-xs text-soft tabular-nums">
-              {job.progress.percent !== null && `${Math.round(job.progress.percent)} % `}
+              {job.progress.percent !== null && `${Math.round(job.progress.percent)}% `}
               {job.progress.words}
             </p>
           </div>
@@ -52,13 +52,13 @@ export const JobDetails = ({ job, isQueuePaused, refusal, onNews, onGone }: JobD
         </p>
       </div>
       {job.error && job.phase !== 'succeeded' && job.history.at(-1)?.error?.message !== job.error.message && (
-        <Notice tone={job.phase === 'failed' || job.phase === 'quarantined' ? 'critical' : 'warning'} title="Why it failed last">
+        <Notice tone={job.phase === 'failed' || job.phase === 'quarantined' ? 'critical' : 'warning'} title="Last error">
           <p className="wrap-anywhere whitespace-pre-wrap">{job.error.message}</p>
           <p className="font-mono text-xs text-soft">{job.error.code}</p>
         </Notice>
       )}
       {job.error?.hint && job.phase !== 'succeeded' && (
-        <Part title="How to fix it">
+        <Part title="Suggested fix">
           <p className="wrap-anywhere whitespace-pre-wrap">{job.error.hint}</p>
         </Part>
       )}
@@ -75,10 +75,12 @@ export const JobDetails = ({ job, isQueuePaused, refusal, onNews, onGone }: JobD
       </Part>
       <JobFacts job={job} />
       {job.phase === 'succeeded' && (
-        <Part title="Result">{job.result === null ? <p className="text-soft">It has no result.</p> : <JsonBlock label="Result" value={job.result} />}</Part>
+        <Part title="Result">
+          {job.result === null ? <p className="text-soft">The job returned no result.</p> : <JsonBlock label="Result" value={job.result} />}
+        </Part>
       )}
-      <Part title="Input">
-        <JsonBlock label="Input" value={job.payload} />
+      <Part title="Payload">
+        <JsonBlock label="Payload" value={job.payload} />
       </Part>
       {doing && (
         <JobActionDialog
@@ -121,7 +123,7 @@ const Part = ({ title, children }: { readonly title: string; readonly children: 
 
 /** How each attempt went, the newest first: which replica, how long, why it failed. */
 const JobAttempts = ({ job }: { readonly job: Job }) => {
-  if (job.history.length === 0) return <p className="text-soft">It has not run yet.</p>;
+  if (job.history.length === 0) return <p className="text-soft">The job has not run yet.</p>;
   const earlier = (job.history[0]?.number ?? 1) - 1;
   return (
     <>
@@ -130,7 +132,7 @@ const JobAttempts = ({ job }: { readonly job: Job }) => {
           <AttemptItem key={`${attempt.number} ${attempt.startedAt}`} attempt={attempt} />
         ))}
       </ol>
-      {earlier > 0 && <p className="text-xs text-faint">{earlier === 1 ? 'One earlier attempt is' : `${earlier} earlier attempts are`} not kept any more.</p>}
+      {earlier > 0 && <p className="text-xs text-faint">{earlier === 1 ? '1 earlier attempt is' : `${earlier} earlier attempts are`} no longer stored.</p>}
     </>
   );
 };
@@ -153,7 +155,7 @@ const AttemptItem = ({ attempt }: { readonly attempt: JobAttempt }) => {
           </p>
         </div>
         <p className="text-xs text-soft tabular-nums">
-          on {attempt.replica}, {attempt.endedAt === null ? 'for' : 'took'} {formatTook(tookMs(attempt, nowMs))}
+          on {attempt.replica}, {attempt.endedAt === null ? 'running for' : 'took'} {formatTook(tookMs(attempt, nowMs))}
         </p>
         {attempt.error && (
           <div className={`rounded-md border px-2.5 py-1.5 ${toneLooks[look.tone].fill} ${toneLooks[look.tone].edge}`}>

@@ -40,15 +40,15 @@ export const JobDrawer = ({ id, pausedQueues, refusal, onNews, onClose }: JobDra
           {job && <JobPhaseMark phase={job.phase} />}
           <span className="inline-flex items-center gap-1 font-mono text-xs wrap-anywhere">
             {id}
-            <CopyButton text={id} what="job id" />
+            <CopyButton text={id} what="job ID" />
           </span>
         </span>
       }
     >
       {query.isPending && <Skeleton className="h-64" />}
       {failure?.code === 'NOT_FOUND' ? (
-        <Notice tone="neutral" role="status" title="There is no such job">
-          <p className="text-soft">It was deleted, it is not kept any more, or the address is of another cluster.</p>
+        <Notice tone="neutral" role="status" title="Job not found">
+          <p className="text-soft">The job was deleted, has expired, or belongs to another cluster.</p>
         </Notice>
       ) : (
         <ReadFailure error={query.error} what="The job" isShown={job !== undefined} />

@@ -13,32 +13,32 @@ export const JobFacts = ({ job }: { readonly job: Job }) => (
       </PageLink>
     </Fact>
     <Fact name="Priority">
-      {job.priority} {job.priority === 5 ? '(usual)' : job.priority < 5 ? '(before the usual)' : '(after the usual)'}
+      {job.priority} {job.priority === 5 ? '(normal)' : job.priority < 5 ? '(high)' : '(low)'}
     </Fact>
-    <Fact name="Made">
+    <Fact name="Created">
       <TimeText at={job.createdAt} /> by {job.createdBy}
     </Fact>
     <Fact name="Attempts">
       {job.attempts} of {job.maxAttempts}
     </Fact>
     {job.startedAt !== null && (
-      <Fact name="Started last">
+      <Fact name="Last started">
         <TimeText at={job.startedAt} />
       </Fact>
     )}
     {job.endedAt !== null && (
-      <Fact name="Ended">
+      <Fact name="Finished">
         <TimeText at={job.endedAt} />
       </Fact>
     )}
-    {job.replica !== null && <Fact name="Runs on">only {job.replica}</Fact>}
+    {job.replica !== null && <Fact name="Pinned to replica">{job.replica}</Fact>}
     {job.uniqueKey !== null && (
       <Fact name="Unique key" wide>
         <code className="font-mono text-xs wrap-anywhere">{job.uniqueKey}</code>
       </Fact>
     )}
     {job.after.length > 0 && (
-      <Fact name="Comes after" wide>
+      <Fact name="Depends on" wide>
         <JobAfter ids={job.after} />
       </Fact>
     )}

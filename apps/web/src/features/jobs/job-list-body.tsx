@@ -51,9 +51,9 @@ export const JobListBody = ({
       onTopChange={list.onTopChange}
       footer={
         list.readOn.isHalted ? (
-          <SearchHalted onGoOn={list.readOn.goOn}>{`${formatCount(jobs.length)} found so far; not all jobs were looked at.`}</SearchHalted>
+          <SearchHalted onGoOn={list.readOn.goOn}>{`Found ${formatCount(jobs.length)} so far. Not all jobs have been searched.`}</SearchHalted>
         ) : query.hasNextPage ? (
-          `${formatCount(jobs.length)} read so far. Reading on…`
+          `Loaded ${formatCount(jobs.length)} so far. Loading…`
         ) : (
           footerOf(jobs.length)
         )
@@ -62,14 +62,15 @@ export const JobListBody = ({
   );
 };
 
-const footerOf = (count: number): string => `${count === 1 ? '1 job' : `${formatCount(count)} jobs`}. Succeeded ones are kept for 7 days, failed ones for 30.`;
+const footerOf = (count: number): string =>
+  `${count === 1 ? '1 job' : `${formatCount(count)} jobs`}. Succeeded jobs are kept for 7 days and failed jobs for 30 days.`;
 
 const NothingFits = ({ isFiltered: isNarrowed, onShowAll }: { readonly isFiltered: boolean; readonly onShowAll: () => void }) => (
   <div className="p-4">
-    <Empty icon={Inbox} title={isNarrowed ? 'No job fits' : 'No jobs to show'}>
+    <Empty icon={Inbox} title={isNarrowed ? 'No matching jobs' : 'No jobs'}>
       {isNarrowed && (
         <div className="pt-2">
-          <Button onClick={onShowAll}>Show all jobs</Button>
+          <Button onClick={onShowAll}>Clear filters</Button>
         </div>
       )}
     </Empty>
@@ -81,13 +82,13 @@ const FirstJob = ({ origin }: { /** Of the replica that serves the page. */ read
   <div className="flex flex-col gap-4 p-4">
     <Empty icon={Inbox} title="No jobs yet">
       <p className="max-w-prose">
-        A job is a piece of work that this cluster does for you: a webhook to send, a command to run, or anything that a program of yours claims. It is written
-        to a majority before you get an answer, it runs on whichever replica is free, and when that one dies, on another.
+        A job is a background task, such as sending a webhook, running a command or work for a custom worker. Each job is replicated to a majority of the voters
+        before it is accepted. It runs on any available replica and fails over if that replica goes down.
       </p>
     </Empty>
     <div className="grid grid-cols-1 gap-4 xl:grid-cols-2">
-      <CopyBlock label="On the host of a replica" hint="no token needed" text={cliCommand} />
-      <CopyBlock label="From anywhere" hint="with an API token of an operator" text={curlCommand(origin)} />
+      <CopyBlock label="With the CLI on a replica" hint="no token required" text={cliCommand} />
+      <CopyBlock label="With the REST API" hint="requires an API token with the operator role" text={curlCommand(origin)} />
     </div>
   </div>
 );

@@ -37,7 +37,7 @@ export const JobListPanel = ({ list, queues, onOpen }: JobListPanelProps) => {
         <>
           {list.isBehind && (
             <Button size="small" look="primary" icon={ArrowUp} onClick={list.showNew}>
-              Show the newest
+              Show latest
             </Button>
           )}
           <Button size="small" icon={list.isPaused ? Play : Pause} onClick={list.isPaused ? list.showNew : list.pause}>
@@ -48,16 +48,16 @@ export const JobListPanel = ({ list, queues, onOpen }: JobListPanelProps) => {
     >
       <JobFilters filter={list.filter} queues={queues.map(({ name }) => name)} onChange={list.changeFilter} />
       <JobBulkBar list={list} selection={selection} />
-      <ListFailure error={list.query.error} what={list.jobs.length > 0 ? 'Further jobs' : 'The jobs'} onRetry={list.readAgain} />
+      <ListFailure error={list.query.error} what={list.jobs.length > 0 ? 'More jobs' : 'The jobs'} onRetry={list.readAgain} />
       <JobListBody list={list} selection={selection} onOpen={onOpen} />
     </Panel>
   );
 };
 
 const HoldMark = ({ list: { isPaused, isHeld, isBehind } }: { readonly list: JobList }) => (
-  <span role="status" aria-label="List of jobs" className="flex flex-wrap items-center gap-x-3">
-    <ToneMark tone={isHeld ? 'neutral' : 'ok'}>{isPaused ? 'Paused' : isHeld ? 'Held while you read' : 'Live'}</ToneMark>
-    {isBehind && <span>changes are held back</span>}
+  <span role="status" aria-label="Live updates" className="flex flex-wrap items-center gap-x-3">
+    <ToneMark tone={isHeld ? 'neutral' : 'ok'}>{isPaused ? 'Paused' : isHeld ? 'Paused while you browse' : 'Live'}</ToneMark>
+    {isBehind && <span>updates available</span>}
   </span>
 );
 
@@ -65,7 +65,7 @@ type JobFiltersProps = { readonly filter: JobFilter /** Names. */; readonly queu
 
 const STRANDED = 'stranded';
 const phaseOptions = [
-  { value: '', label: 'Every phase' },
+  { value: '', label: 'All statuses' },
   ...JOB_PHASE_ORDER.map((phase) => ({ value: phase as string, label: jobPhaseLooks[phase].words })),
   { value: STRANDED, label: 'No worker' },
 ];
@@ -76,20 +76,20 @@ const JobFilters = ({ filter, queues, onChange }: JobFiltersProps) => {
   return (
     <search aria-label="Filter jobs" className="grid grid-cols-2 items-end gap-3 border-b border-line px-4 py-3 lg:grid-cols-[1fr_1fr_1fr_2fr_auto]">
       <SelectField
-        label="Phase"
+        label="Status"
         options={phaseOptions}
         value={filter.stranded ? STRANDED : (filter.phase ?? '')}
         onValue={(phase) => onChange(phase === STRANDED ? { phase: null, stranded: '1' } : { phase, stranded: null })}
       />
       <SelectField
         label="Queue"
-        options={[{ value: '', label: 'Every queue' }, ...known.map((name) => ({ value: name, label: name }))]}
+        options={[{ value: '', label: 'All queues' }, ...known.map((name) => ({ value: name, label: name }))]}
         value={filter.queue ?? ''}
         onValue={(queue) => onChange({ queue })}
       />
       <FilterField label="Kind" placeholder="http.request" maxLength={63} value={filter.kind ?? ''} onValue={(kind) => onChange({ kind })} />
-      <SearchField placeholder="Id, input or error" />
-      <Button icon={FilterX} disabledReason={isFiltered(filter) ? null : 'Nothing is filtered.'} onClick={() => onChange(NO_FILTER)}>
+      <SearchField placeholder="ID, payload or error" />
+      <Button icon={FilterX} disabledReason={isFiltered(filter) ? null : 'No filters are set.'} onClick={() => onChange(NO_FILTER)}>
         Clear
       </Button>
     </search>

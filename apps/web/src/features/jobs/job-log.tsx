@@ -28,9 +28,9 @@ export const JobLog = ({ id, epoch, isOver, onOver }: JobLogProps) => {
   return (
     <div className="flex flex-col gap-2">
       <div className="flex flex-wrap items-center gap-x-3 gap-y-1">
-        <span role="status" aria-label="State of the log" className="text-xs">
+        <span role="status" aria-label="Log status" className="text-xs">
           <ToneMark tone={isOver || heldSeq !== null ? 'neutral' : 'ok'}>{isOver ? 'Complete' : heldSeq === null ? 'Live' : 'Paused'}</ToneMark>
-          {waiting > 0 && <span className="pl-2 text-soft">{formatPlural(waiting, 'new line')} held back</span>}
+          {waiting > 0 && <span className="pl-2 text-soft">{formatPlural(waiting, 'new line')} available</span>}
         </span>
         <div className="ml-auto flex items-center gap-1">
           {(!isOver || heldSeq !== null) && (
@@ -41,7 +41,7 @@ export const JobLog = ({ id, epoch, isOver, onOver }: JobLogProps) => {
           {view.lines.length > 0 && <CopyButton text={logText(view.lines)} what="log" />}
         </div>
       </div>
-      {failure && <FailureNotice tone="warning" hint={readObstacle} failure={failure} what="The log could not be read" />}
+      {failure && <FailureNotice tone="warning" hint={readObstacle} failure={failure} what="Failed to load the job log" />}
       {!isRead && failure === null && <Skeleton className="h-24" />}
       {isRead && <LogBox lines={shown} dropped={view.dropped} isOver={isOver} />}
     </div>
@@ -59,11 +59,11 @@ const LogBox = ({ lines, dropped, isOver }: LogBoxProps) => {
   useEffect(() => {
     if (isAtEnd.current && box.current) box.current.scrollTop = box.current.scrollHeight;
   }, [lines]);
-  if (lines.length === 0) return <p className="text-soft">{isOver ? 'It said nothing.' : 'It has said nothing yet.'}</p>;
+  if (lines.length === 0) return <p className="text-soft">{isOver ? 'The job produced no log output.' : 'No log output yet.'}</p>;
   return (
     <section
       ref={box}
-      aria-label="Lines of the log"
+      aria-label="Log output"
       // biome-ignore lint/a11y/noNoninteractiveTabindex: a region that scrolls must be reachable with the keyboard
       tabIndex={0}
       onScroll={({ currentTarget: { scrollTop, clientHeight, scrollHeight } }) => {
@@ -71,7 +71,7 @@ const LogBox = ({ lines, dropped, isOver }: LogBoxProps) => {
       }}
       className="max-h-80 overflow-y-auto rounded-md border border-line bg-raised py-2 font-mono text-xs leading-5"
     >
-      {dropped > 0 && <p className="px-3 pb-1 text-faint italic">{formatCount(dropped)} earlier lines are not kept</p>}
+      {dropped > 0 && <p className="px-3 pb-1 text-faint italic">{formatCount(dropped)} earlier lines were truncated</p>}
       <ol>
         {lines.map((line, index) => (
           <li key={line.seq}>
@@ -87,7 +87,7 @@ const LogBox = ({ lines, dropped, isOver }: LogBoxProps) => {
 const LogLine = ({ line, clock }: { readonly line: JobLogLine; readonly clock: string }) => (
   <p className="flex gap-2.5 px-3 hover:bg-surface">
     <span className="shrink-0 text-faint tabular-nums">{clock}</span>
-    {line.stream === 'err' && <span className="shrink-0 font-semibold text-warning">err</span>}
+    {line.stream === 'err' && <span className="shrink-0 font-semibold text-warning">stderr</span>}
     <span className={`min-w-0 whitespace-pre-wrap wrap-anywhere ${line.stream === 'note' ? 'text-soft italic' : ''}`}>
       {line.text === '' ? ' ' : line.text}
     </span>

@@ -22,17 +22,17 @@ export const JobsGlance = () => {
   const ofDay = counts?.failed === 0 ? { count: 0, isMore: false } : failed.data ? failedOfDay(failed.data.jobs, nowMs) : null;
   const waiting = counts === null ? null : counts.queued + counts.retrying + counts.scheduled;
   return (
-    <section aria-label="Jobs at a glance" className="flex flex-col rounded-xl border border-line bg-surface shadow-panel sm:flex-row sm:items-stretch">
+    <section aria-label="Job summary" className="flex flex-col rounded-xl border border-line bg-surface shadow-panel sm:flex-row sm:items-stretch">
       <div className="flex items-center justify-between gap-4 px-4 py-3 sm:w-28 sm:shrink-0 sm:flex-col sm:items-start sm:justify-center sm:gap-0.5">
         <h2 className="text-sm font-semibold">Jobs</h2>
         <PageLink href="/jobs" className="text-xs text-soft underline decoration-field underline-offset-4 hover:text-ink">
-          All jobs
+          View all
         </PageLink>
       </div>
       <ul className="grid grow grid-cols-2 gap-px overflow-hidden rounded-b-xl border-t border-line bg-line sm:grid-cols-4 sm:rounded-none sm:rounded-r-xl sm:border-t-0 sm:border-l">
         <Figure phase="running" name="Running" count={counts?.running ?? null} />
         <Figure phase="queued" name="Waiting" count={waiting} />
-        <Figure phase="failed" name="Failed in a day" count={ofDay?.count ?? null}>
+        <Figure phase="failed" name="Failed (24 h)" count={ofDay?.count ?? null}>
           {ofDay?.isMore && '+'}
         </Figure>
         <Figure phase="quarantined" name="Quarantined" count={counts?.quarantined ?? null} />

@@ -83,7 +83,7 @@ type PhaseTilesProps = {
 
 /** How many jobs there are in each phase, live; pressing one narrows the list to it. */
 const PhaseTiles = ({ counts, phase, onPhase }: PhaseTilesProps) => (
-  <section aria-label="Jobs by phase">
+  <section aria-label="Jobs by status">
     <ul className="grid grid-cols-2 gap-px overflow-hidden rounded-xl border border-line bg-line shadow-panel sm:grid-cols-4 xl:grid-cols-8">
       {JOB_PHASE_ORDER.map((own) => (
         <li key={own} className="min-w-0 bg-surface">
@@ -118,7 +118,7 @@ const PhaseTile = ({ phase, count, isChosen, onPress }: PhaseTileProps) => {
       >
         {count === null ? '–' : formatCount(count)}
       </span>
-      <span className="truncate text-xs text-soft">{isChosen ? 'listed below' : look.meaning}</span>
+      <span className="truncate text-xs text-soft">{isChosen ? 'filter active' : look.meaning}</span>
       {isChosen && <span aria-hidden className="absolute inset-x-0 bottom-0 h-0.5 bg-accent" />}
     </button>
   );

@@ -44,13 +44,13 @@ export const NewJobDialog = ({ refusal, onClose, onMade }: NewJobDialogProps) =>
       open
       sticky
       onClose={onClose}
-      title="New job"
-      description="It is written to a majority of the replicas before you see it, and then runs on whichever is free."
+      title="Create job"
+      description="The job is replicated to a majority of the voters and then runs on any available worker."
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
           <Button type="submit" form={formId} look="primary" icon={Send} disabledReason={refusal} busy={creation.isPending}>
-            Enqueue
+            Create
           </Button>
         </>
       }
@@ -77,7 +77,7 @@ export const NewJobDialog = ({ refusal, onClose, onMade }: NewJobDialogProps) =>
           withDelay
         />
       </form>
-      {creation.failure && <FailureNotice failure={creation.failure} what="No job was made" />}
+      {creation.failure && <FailureNotice failure={creation.failure} what="Failed to create the job" />}
     </Dialog>
   );
 };

@@ -33,9 +33,9 @@ export const QueueDialog = (props: QueueDialogProps) =>
 const DRAIN_WAIT = '10s';
 
 const plans = {
-  pause: { icon: Pause, verb: 'Pause', done: 'is paused' },
-  resume: { icon: Play, verb: 'Resume', done: 'is open again' },
-  drain: { icon: Waves, verb: 'Drain', done: 'is drained' },
+  pause: { icon: Pause, verb: 'Pause', done: 'was paused' },
+  resume: { icon: Play, verb: 'Resume', done: 'was resumed' },
+  drain: { icon: Waves, verb: 'Drain', done: 'was drained' },
 } as const;
 
 const HoldDialog = ({ action, queue, refusal, onClose, onDone }: QueueDialogProps & { readonly action: Exclude<QueueAction, 'limits'> }) => {
@@ -52,15 +52,15 @@ const HoldDialog = ({ action, queue, refusal, onClose, onDone }: QueueDialogProp
   const { icon, verb, done } = plans[action];
   return (
     <ConfirmDialog
-      title={`${verb} ${queue.name}?`}
+      title={`${verb} queue ${queue.name}?`}
       name={null}
-      verb={`${verb} ${queue.name}`}
+      verb={`${verb} queue`}
       icon={icon}
       look="primary"
       refusal={refusal}
       busy={change.isPending}
       failure={change.failure}
-      what={`${queue.name} was not changed`}
+      what={`Failed to ${action} queue ${queue.name}`}
       onConfirm={() =>
         change.mutate(
           { name: queue.name },
@@ -68,15 +68,15 @@ const HoldDialog = ({ action, queue, refusal, onClose, onDone }: QueueDialogProp
             onSuccess: ({ running }) =>
               onDone(
                 running === 0
-                  ? `${queue.name} ${done}.`
-                  : `${queue.name} is paused; ${formatPlural(running, 'job')} of it still ${running === 1 ? 'runs' : 'run'}.`,
+                  ? `Queue ${queue.name} ${done}.`
+                  : `Queue ${queue.name} was paused. ${formatPlural(running, 'job')} ${running === 1 ? 'is' : 'are'} still running.`,
               ),
           },
         )
       }
       onClose={onClose}
     >
-      <ul aria-label="What will happen" className="flex list-disc flex-col gap-1 pl-5 text-soft">
+      <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5 text-soft">
         {consequencesOf(action, queue).map((text) => (
           <li key={text}>{text}</li>
         ))}
@@ -88,14 +88,22 @@ const HoldDialog = ({ action, queue, refusal, onClose, onDone }: QueueDialogProp
 const consequencesOf = (action: Exclude<QueueAction, 'limits'>, { counts }: Queue): readonly string[] => {
   const running = counts.running ?? 0;
   const queued = counts.queued ?? 0;
-  const runs = running === 0 ? 'Nothing of it runs now.' : `${formatCount(running)} of its jobs run now.`;
-  if (action === 'resume') return [queued === 0 ? 'No job of it is waiting.' : `${formatCount(queued)} waiting jobs become free for the workers at once.`];
-  const taken = 'New jobs are still taken in, and wait.';
-  if (action === 'pause') return ['No worker takes another job of it, on any replica, until it is resumed.', `${runs} What runs is left to end.`, taken];
+  const runs =
+    running === 0
+      ? 'No jobs in this queue are running.'
+      : `${formatCount(running)} ${running === 1 ? 'job in this queue is' : 'jobs in this queue are'} running.`;
+  if (action === 'resume')
+    return [
+      queued === 0
+        ? 'No jobs are waiting in this queue.'
+        : `${formatCount(queued)} waiting ${queued === 1 ? 'job' : 'jobs'} will be available to workers immediately.`,
+    ];
+  const taken = 'New jobs are still accepted and wait in the queue.';
+  if (action === 'pause') return ['Workers will not start jobs from this queue until it is resumed.', `${runs} Running jobs are allowed to finish.`, taken];
   return [
-    'No worker takes another job of it. This waits up to 10 seconds for what runs, and then says what is left.',
+    'Workers will not start jobs from this queue. Quorate waits up to 10 seconds for running jobs to finish, then reports how many are still running.',
     runs,
-    `${taken} It stays paused until it is resumed.`,
+    `${taken} The queue stays paused until you resume it.`,
   ];
 };
 
@@ -114,16 +122,16 @@ const LimitsDialog = ({ queue, refusal, onClose, onDone }: QueueDialogProps) => 
     if (refusal !== null || change.isPending || !limits.cluster.ok || !limits.replica.ok) return;
     change.mutate(
       { name: queue.name, cluster: limits.cluster.value, replica: limits.replica.value },
-      { onSuccess: () => onDone(`The limits of ${queue.name} were changed.`) },
+      { onSuccess: () => onDone(`The concurrency limits of queue ${queue.name} were updated.`) },
     );
   };
-  const field = { mono: true, inputMode: 'numeric', autoComplete: 'off', placeholder: 'no limit' } as const;
+  const field = { mono: true, inputMode: 'numeric', autoComplete: 'off', placeholder: 'Unlimited' } as const;
   return (
     <Dialog
       open
       onClose={onClose}
-      title={`Limits of ${queue.name}`}
-      description="How many of its jobs may run at once. What runs already is left to end."
+      title={`Concurrency limits of ${queue.name}`}
+      description="Set how many jobs from this queue can run concurrently. Jobs that are already running are allowed to finish."
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
@@ -144,22 +152,22 @@ const LimitsDialog = ({ queue, refusal, onClose, onDone }: QueueDialogProps) => 
       >
         <TextField
           {...field}
-          label="In the whole cluster"
-          hint="Empty: no limit."
+          label="Cluster-wide limit"
+          hint="Leave empty for no limit."
           error={limits.cluster.ok ? null : limits.cluster.problem}
           value={cluster}
           onValue={setCluster}
         />
         <TextField
           {...field}
-          label="On one replica"
-          hint="Empty: no limit."
+          label="Per-replica limit"
+          hint="Leave empty for no limit."
           error={limits.replica.ok ? null : limits.replica.problem}
           value={replica}
           onValue={setReplica}
         />
       </form>
-      {change.failure && <FailureNotice failure={change.failure} what="The limits were not changed" />}
+      {change.failure && <FailureNotice failure={change.failure} what="Failed to update the concurrency limits" />}
     </Dialog>
   );
 };

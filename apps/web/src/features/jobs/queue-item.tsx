@@ -28,11 +28,11 @@ export const QueueItem = ({ queue, refusal, onAct }: QueueItemProps) => {
           </ToneMark>
         ) : (
           <ToneMark tone="ok" icon={Play}>
-            Open
+            Active
           </ToneMark>
         )}
         <p className="text-xs text-soft">{limitWords(concurrency)}</p>
-        {queue.idleKinds.length > 0 && <ToneMark tone="warning">No worker takes {queue.idleKinds.join(', ')}</ToneMark>}
+        {queue.idleKinds.length > 0 && <ToneMark tone="warning">No worker for {queue.idleKinds.join(', ')}</ToneMark>}
       </div>
       <div className="flex min-w-0 flex-col gap-2">
         <ShareBar counts={counts} />
@@ -51,8 +51,8 @@ export const QueueItem = ({ queue, refusal, onAct }: QueueItemProps) => {
         <Button size="small" icon={Waves} aria-label={`Drain ${name}…`} disabledReason={refusal} onClick={() => onAct('drain')}>
           Drain…
         </Button>
-        <Button size="small" icon={Gauge} aria-label={`Limits of ${name}…`} disabledReason={refusal} onClick={() => onAct('limits')}>
-          Limits…
+        <Button size="small" icon={Gauge} aria-label={`Set limits of ${name}…`} disabledReason={refusal} onClick={() => onAct('limits')}>
+          Set limits…
         </Button>
       </div>
     </li>
@@ -60,9 +60,9 @@ export const QueueItem = ({ queue, refusal, onAct }: QueueItemProps) => {
 };
 
 export const limitWords = ({ cluster, replica }: Queue['concurrency']): string => {
-  if (cluster === null && replica === null) return 'no limit at once';
-  const parts = [...(cluster === null ? [] : [`${formatCount(cluster)} at once`]), ...(replica === null ? [] : [`${formatCount(replica)} on one replica`])];
-  return `at most ${parts.join(', ')}`;
+  if (cluster === null && replica === null) return 'No concurrency limit';
+  const parts = [...(cluster === null ? [] : [`${formatCount(cluster)} cluster-wide`]), ...(replica === null ? [] : [`${formatCount(replica)} per replica`])];
+  return `Concurrency limit: ${parts.join(', ')}`;
 };
 
 const fills = { ok: 'fill-ok', info: 'fill-info', warning: 'fill-warning', critical: 'fill-critical', neutral: 'fill-field' } as const satisfies Record<
@@ -81,7 +81,7 @@ const ShareBar = ({ counts }: { readonly counts: PhaseCounts }) => (
 );
 
 const CountWords = ({ name, counts }: { readonly name: string; readonly counts: PhaseCounts }) => {
-  if (totalOf(counts) === 0) return <p className="text-xs text-soft">Nothing in it.</p>;
+  if (totalOf(counts) === 0) return <p className="text-xs text-soft">The queue is empty.</p>;
   return (
     <ul className="flex flex-wrap gap-x-4 text-xs">
       {shareBar(counts).map(({ phase }) => {

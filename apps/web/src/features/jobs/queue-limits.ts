@@ -5,5 +5,7 @@ export const readLimit = (text: string): { readonly ok: true; readonly value: nu
   const typed = text.trim();
   if (typed === '') return { ok: true, value: null };
   const value = Number(typed);
-  return /^\d+$/.test(typed) && value >= 1 && value <= MOST ? { ok: true, value } : { ok: false, problem: `A whole number from 1 to ${MOST}, or nothing.` };
+  return /^\d+$/.test(typed) && value >= 1 && value <= MOST
+    ? { ok: true, value }
+    : { ok: false, problem: `Enter a whole number from 1 to ${MOST}, or leave the field empty.` };
 };

@@ -37,5 +37,5 @@ type Listed = { readonly filter: JobFilter; readonly counts: PhaseCounts | null;
 /** How many jobs fit the filter. Phases and queues are counted by the cluster; of the rest only what was found can be told. */
 export const describeCount = ({ filter: { phase, queue, ...rest }, counts, read, hasMore }: Listed): string => {
   if (counts === null || Object.keys(rest).length > 0) return `${formatCount(read)} found${hasMore ? ' so far' : ''}`;
-  return `${formatCount(phase === undefined ? totalOf(counts) : counts[phase])} in all`;
+  return `${formatCount(phase === undefined ? totalOf(counts) : counts[phase])} total`;
 };

@@ -48,7 +48,7 @@ export const QueuesPanel = () => {
         />
       )}
       <Panel title="Queues" note={query.data ? noteOf(queues, search) : undefined} flush>
-        <ListSearch what="queues" placeholder="Name, or “paused”" />
+        <ListSearch what="queues" placeholder="Name or “paused”" />
         <ListState
           query={query}
           what="The queues"
@@ -59,8 +59,9 @@ export const QueuesPanel = () => {
             ) : (
               <Empty icon={Layers} title="No queues yet">
                 <p className="max-w-prose">
-                  A queue is made by the first job that names it; jobs that name none go to <code className="font-mono text-xs">default</code>. Give work that
-                  must not crowd out other work a queue of its own, with a limit on how much of it runs at once.
+                  A queue is created automatically when the first job is added to it. Jobs that do not specify a queue go to{' '}
+                  <code className="font-mono text-xs">default</code>. To keep one workload from delaying others, give it a separate queue with a concurrency
+                  limit.
                 </p>
               </Empty>
             )
@@ -92,5 +93,5 @@ export const QueuesPanel = () => {
 
 const noteOf = (queues: readonly Queue[], search: string): string => {
   const paused = queues.filter(({ isPaused }) => isPaused).length;
-  return `${queues.length} ${search === '' ? 'in all' : 'found'}${paused === 0 ? '' : `, ${paused} paused`}`;
+  return `${queues.length} ${search === '' ? 'total' : 'found'}${paused === 0 ? '' : `, ${paused} paused`}`;
 };

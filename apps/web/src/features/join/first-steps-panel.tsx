@@ -3,20 +3,21 @@ import { Panel } from '../../ui/panel';
 
 /** For a cluster of one: why it should grow and how, in three steps. */
 export const FirstStepsPanel = ({ action }: { readonly action: ReactNode }) => (
-  <Panel title="Grow to three replicas">
+  <Panel title="Add replicas for high availability">
     <div className="flex flex-col gap-5">
       <p className="max-w-prose text-soft">
-        Three replicas survive the loss of any one of them, without a gap and without a restart of this one. Two are not enough: both would have to be up.
+        A cluster of three replicas keeps running if any one replica fails. You can add replicas without restarting this one. Two replicas are not enough,
+        because both are required for quorum.
       </p>
       <ol className="grid gap-4 md:grid-cols-3">
         <Step number={1} title="Create a join token">
-          Here, with two uses: one for each new replica. It can be used for an hour.
+          Create a token with two uses, one for each new replica. By default, the token is valid for one hour.
         </Step>
-        <Step number={2} title="Run the command on each new host">
-          Install Quorate there, then paste the command that the token comes with. It checks both sides before anything is changed.
+        <Step number={2} title="Run the join command on each new host">
+          Install Quorate on the host, then run the join command shown with the token. The command runs preflight checks before it changes anything.
         </Step>
-        <Step number={3} title="Watch it arrive">
-          The replica copies the data as a learner and becomes a voter by itself. Progress shows on this page.
+        <Step number={3} title="Monitor the join">
+          The new replica syncs the data as a learner and is promoted to voter automatically. This page shows the progress.
         </Step>
       </ol>
       <div>{action}</div>

@@ -8,16 +8,21 @@ import type { JoinWay } from './join-address';
 type JoinWizardPanelProps = { readonly way: JoinWay; readonly onWay: (way: JoinWay) => void; readonly children: ReactNode };
 
 const ways = [
-  { value: 'invite', icon: Mail, title: 'Invite a host', text: 'Make an invitation here, and use it on the new host: by command, cloud-init or QR code.' },
-  { value: 'pull', icon: ArrowDownToLine, title: 'Pull a host in', text: 'Quorate runs there already: name its address, and the cluster fetches it.' },
+  { value: 'invite', icon: Mail, title: 'Invite a host', text: 'Create an invitation and use it on the new host with a command, cloud-init or a QR code.' },
+  {
+    value: 'pull',
+    icon: ArrowDownToLine,
+    title: 'Adopt a running host',
+    text: 'Enter the address of a host that already runs Quorate, and the cluster adds it remotely.',
+  },
 ] as const;
 
 /** The two ways to a new replica, and the steps of the chosen one. */
 export const JoinWizardPanel = ({ way, onWay, children }: JoinWizardPanelProps) => (
-  <Panel title="Add a replica">
+  <Panel title="Add replica">
     <div className="flex flex-col gap-6">
       <fieldset className="grid grid-cols-1 gap-3 sm:grid-cols-2">
-        <legend className="sr-only">How the host comes</legend>
+        <legend className="sr-only">Join method</legend>
         {ways.map(({ value, icon: Icon, title, text }) => (
           <label
             key={value}

@@ -10,16 +10,16 @@ export const JoinsPanel = ({ joins }: { readonly joins: readonly JoinProgress[] 
   const sorted = [...joins].sort((a, b) => (a.queuePosition ?? 0) - (b.queuePosition ?? 0));
   if (sorted.length === 0) {
     return (
-      <Panel title="Joins under way">
-        <Empty icon={Hourglass} title="Nobody is joining">
+      <Panel title="Joins in progress">
+        <Empty icon={Hourglass} title="No joins in progress">
           <p>A replica appears here as soon as it uses a join token.</p>
         </Empty>
       </Panel>
     );
   }
   return (
-    <Panel title="Joins under way" note={sorted.length} flush>
-      <ol aria-label="Joins under way" className="divide-y divide-line">
+    <Panel title="Joins in progress" note={sorted.length} flush>
+      <ol aria-label="Joins in progress" className="divide-y divide-line">
         {sorted.map((join) => (
           <li key={join.joinId} aria-label={join.name} className="flex flex-col gap-1.5 px-4 py-3">
             <div className="flex flex-wrap items-baseline justify-between gap-x-3">

@@ -22,11 +22,11 @@ const ONE_WORD = /^[\x21-\x7e]{1,512}$/;
 export const draftProblems = ({ url, fingerprint, credential, name }: PullInDraft): DraftProblems => {
   const problems: Partial<Record<DraftField, string>> = {};
   const isSecure = !/^http:/.test(url.trim());
-  if (!URL_FORM.test(url.trim())) problems.url = 'An address like https://10.0.0.12:8080, with nothing behind it.';
-  if (isSecure && !isFingerprint(fingerprint.trim())) problems.fingerprint = 'It is "sha256:" and 64 lower-case hex digits.';
-  if (credential.trim() === '') problems.credential = 'Without it the host takes no orders.';
-  else if (!ONE_WORD.test(credential.trim())) problems.credential = 'It is one word of plain letters, digits and signs.';
-  if (name.trim() !== '' && !MEMBER_NAME.test(name.trim())) problems.name = 'At most 63 letters, digits, ".", "_" or "-"; it starts with a letter or digit.';
+  if (!URL_FORM.test(url.trim())) problems.url = 'Enter a URL without a path, such as https://10.0.0.12:8080.';
+  if (isSecure && !isFingerprint(fingerprint.trim())) problems.fingerprint = 'Enter "sha256:" followed by 64 lowercase hexadecimal digits.';
+  if (credential.trim() === '') problems.credential = 'Enter an administrator API token for the host.';
+  else if (!ONE_WORD.test(credential.trim())) problems.credential = 'The token must contain only printable ASCII characters and no spaces.';
+  if (name.trim() !== '' && !MEMBER_NAME.test(name.trim())) problems.name = 'Use up to 63 letters, digits, ".", "_" or "-", and start with a letter or digit.';
   return problems;
 };
 

@@ -38,8 +38,8 @@ export const PullInForm = ({ id, draft, refusals, onDraft, onSettled, onSubmit }
       className="grid grid-cols-1 items-start gap-4 lg:grid-cols-2"
     >
       <TextField
-        label="Address of the host"
-        hint="Its public listener, port 8080 by default."
+        label="Host URL"
+        hint="The URL of the host's public listener. The default port is 8080."
         error={errorOf('url')}
         placeholder="https://10.0.0.12:8080"
         type="url"
@@ -53,8 +53,8 @@ export const PullInForm = ({ id, draft, refusals, onDraft, onSettled, onSubmit }
         onValue={(url) => set({ url })}
       />
       <TextField
-        label="Name in this cluster"
-        hint="Optional: when empty its own, or the next free one."
+        label="Replica name"
+        hint="Optional. Defaults to the host's current replica name, or the next available name."
         error={errorOf('name')}
         autoComplete="off"
         spellCheck={false}
@@ -65,8 +65,8 @@ export const PullInForm = ({ id, draft, refusals, onDraft, onSettled, onSubmit }
       />
       <div className="lg:col-span-full">
         <TextField
-          label="Fingerprint of the host's own CA"
-          hint="Compared before anything is sent to it."
+          label="Host CA fingerprint"
+          hint="The cluster verifies this fingerprint before it sends anything to the host."
           error={errorOf('fingerprint')}
           mono
           autoComplete="off"
@@ -80,8 +80,8 @@ export const PullInForm = ({ id, draft, refusals, onDraft, onSettled, onSubmit }
       </div>
       <div className="lg:col-span-full">
         <TextField
-          label="API token of an administrator of that host"
-          hint="Goes to that host alone, and is kept nowhere: not here, not in the cluster."
+          label="Host administrator API token"
+          hint="The token is sent only to that host and is not stored."
           error={errorOf('credential')}
           mono
           type="password"
@@ -95,20 +95,22 @@ export const PullInForm = ({ id, draft, refusals, onDraft, onSettled, onSubmit }
         />
       </div>
       <details className="group lg:col-span-full">
-        <summary className="cursor-pointer text-sm font-medium text-soft select-none hover:text-ink">How to get both on that host</summary>
+        <summary className="cursor-pointer text-sm font-medium text-soft select-none hover:text-ink">How to get the fingerprint and the token</summary>
         <div className="flex flex-col gap-3 pt-3">
           <p className="max-w-prose text-soft">
-            Run these there, as root, over a connection that you trust. A host that was set up by a tool has both in that tool's hands; the fingerprint is also
-            in the ready line of its log.
+            Run these commands as root on the host, over a trusted connection. If a provisioning tool set up the host, the tool may already have both values.
+            The fingerprint also appears in the host's startup log.
           </p>
           <CopyBlock label="Print the fingerprint" text="quorated ca fingerprint" />
-          <CopyBlock label="Make an API token, in the file host-secret" text="quorated init --user admin --api-token host-secret" />
+          <CopyBlock label="Create an API token and save it to the file host-secret" text="quorated init --user admin --api-token host-secret" />
         </div>
       </details>
       <div className="lg:col-span-full">
         <Checkbox checked={draft.force} onChange={(force) => set({ force })}>
-          <span className="font-medium">Also when the host belongs to a cluster of several members</span>
-          <span className="block text-soft">Its data is set aside on its disk, and its old cluster loses a member. Leave this off for a fresh host.</span>
+          <span className="font-medium">Adopt the host even if it belongs to another multi-replica cluster</span>
+          <span className="block text-soft">
+            The host's data is moved to a backup directory, and its old cluster loses a replica. Leave this option off for a new host.
+          </span>
         </Checkbox>
       </div>
     </form>

@@ -33,7 +33,7 @@ export const PullInProgress = ({ tokenId, joins, onRetry, onNext }: PullInProgre
     if (!query.isError) return <Skeleton className="h-28 w-full" />;
     return (
       <>
-        <FailureNotice failure={readFailure(query.error)} what="Nothing is known of this host" tone="warning" />
+        <FailureNotice failure={readFailure(query.error)} what="Failed to load the join status of this host" tone="warning" />
         <div>
           <Button icon={RotateCcw} onClick={onRetry}>
             Back to the form
@@ -50,17 +50,17 @@ export const PullInProgress = ({ tokenId, joins, onRetry, onNext }: PullInProgre
       </p>
       <StateView state={state} join={join} />
       {state.checks.length > 0 && <CheckDetails name={nameOf(state)} checks={state.checks} isOpen={false} />}
-      {query.isError && <FailureNotice failure={readFailure(query.error)} what="Its state could not be read anew" tone="warning" />}
+      {query.isError && <FailureNotice failure={readFailure(query.error)} what="Failed to refresh the join status" tone="warning" />}
       {(state.phase === 'failed' || state.phase === 'checked') && (
         <div>
           <Button look="primary" icon={RotateCcw} onClick={onRetry}>
-            Correct it and try again
+            Edit and retry
           </Button>
         </div>
       )}
       {state.phase === 'promoted' && (
         <div>
-          <Button onClick={onNext}>Pull in another host</Button>
+          <Button onClick={onNext}>Adopt another host</Button>
         </div>
       )}
     </>
@@ -75,7 +75,7 @@ const StateView = ({ state, join }: { readonly state: PullInState; readonly join
           <JoinOver name={nameOf(state)} saga={{ phase: 'reserved' }} />
           <p className="flex items-center gap-2 text-soft">
             <LoaderCircle aria-hidden className="size-4 shrink-0 text-accent motion-safe:animate-spin" />
-            The host has agreed, sets its own data aside and restarts into the join.
+            The host accepted the request. It is moving its data to a backup directory and restarting to join the cluster.
           </p>
         </>
       );
@@ -88,9 +88,9 @@ const StateView = ({ state, join }: { readonly state: PullInState; readonly join
           <p className="flex items-center gap-2">
             <CircleCheck aria-hidden className="size-4 shrink-0 text-ok" />
             <span>
-              <span className="font-semibold wrap-anywhere">{nameOf(state)}</span> is a voter of this cluster. See it among the{' '}
+              <span className="font-semibold wrap-anywhere">{nameOf(state)}</span> is now a voter in this cluster.{' '}
               <PageLink href="/replicas" className="font-medium text-accent underline-offset-4 hover:underline">
-                members
+                View replicas
               </PageLink>
               .
             </span>
@@ -102,13 +102,13 @@ const StateView = ({ state, join }: { readonly state: PullInState; readonly join
       return (
         <>
           <JoinOver name={nameOf(state)} saga={{ phase: join?.phase ?? 'reserved', isOver: true }} />
-          <Notice tone="critical" role="alert" title={`${nameOf(state)} did not join`}>
+          <Notice tone="critical" role="alert" title={`${nameOf(state)} failed to join`}>
             <p>
-              <TextWithTimes text={beginSentence(state.error?.message ?? 'it was only checked.')} />
+              <TextWithTimes text={beginSentence(state.error?.message ?? 'only the preflight checks were run.')} />
             </p>
             {state.error && <p className="text-soft">{state.error.hint}</p>}
             {state.error && <p className="font-mono text-xs text-soft">{state.error.code}</p>}
-            <p className="text-soft">The host runs on with its own data, and no token is left of it.</p>
+            <p className="text-soft">The host keeps running with its original data. The temporary join token is no longer valid.</p>
           </Notice>
         </>
       );
@@ -120,11 +120,11 @@ const nameOf = ({ name, url }: PullInState): string => name ?? url ?? 'The host'
 const announce = (state: PullInState): string => {
   switch (state.phase) {
     case 'accepted':
-      return `${nameOf(state)} restarts into the join.`;
+      return `${nameOf(state)} is restarting to join the cluster.`;
     case 'joining':
-      return `${nameOf(state)} joins.`;
+      return `${nameOf(state)} is joining the cluster.`;
     case 'promoted':
-      return `${nameOf(state)} is a voter.`;
+      return `${nameOf(state)} is now a voter.`;
     default:
       return '';
   }

@@ -32,18 +32,18 @@ export const PullInWizard = ({ status, refusal, firstDraft, tokenId, onProgress 
   const isAsked = tokenId !== null;
   const isNaming = !isAsked && checked === null;
   return (
-    <ol aria-label="Pull a host in" className="flex flex-col gap-6">
-      <WizardStep number={1} title="Name the host" state={isNaming ? 'active' : 'done'}>
+    <ol aria-label="Adopt a running host" className="flex flex-col gap-6">
+      <WizardStep number={1} title="Enter the host details" state={isNaming ? 'active' : 'done'}>
         {isAsked ? (
-          <p className="text-soft wrap-anywhere">{draft.url === '' ? 'The host was named before this page was loaded.' : draft.url}</p>
+          <p className="text-soft wrap-anywhere">{draft.url === '' ? 'The host details were entered before this page was loaded.' : draft.url}</p>
         ) : (
           <NameHost steps={steps} refusal={refusal} />
         )}
       </WizardStep>
-      <WizardStep number={2} title="See what the checks say" state={isNaming ? 'waiting' : isAsked || isReady ? 'done' : 'active'}>
+      <WizardStep number={2} title="Review the preflight checks" state={isNaming ? 'waiting' : isAsked || isReady ? 'done' : 'active'}>
         {checked !== null && !isAsked && <Findings checked={checked} isReady={isReady} />}
       </WizardStep>
-      <WizardStep number={3} title="Pull it in" state={isAsked || isReady ? 'active' : 'waiting'}>
+      <WizardStep number={3} title="Adopt the host" state={isAsked || isReady ? 'active' : 'waiting'}>
         {isReady && !isAsked && <PullIn steps={steps} refusal={refusal} />}
         {isAsked && <PullInProgress key={tokenId} tokenId={tokenId} joins={status.joins} onRetry={steps.retry} onNext={steps.beginAnew} />}
       </WizardStep>
@@ -59,8 +59,8 @@ const NameHost = ({ steps, refusal }: StepProps) => {
   return (
     <>
       <p className="max-w-prose text-soft">
-        For a host on which Quorate runs by itself already. The cluster asks it to join; the host checks both sides, sets its own data aside and restarts into
-        this cluster.
+        Use this method for a host that already runs Quorate as a standalone cluster. The host runs preflight checks, moves its data to a backup directory, and
+        restarts as a replica of this cluster.
       </p>
       <PullInForm
         id={formId}
@@ -71,7 +71,7 @@ const NameHost = ({ steps, refusal }: StepProps) => {
         onSubmit={() => refusal === null && steps.check()}
       />
       {refused && <FailureNotice failure={refused.failure} what={refused.what} />}
-      {refused && refused.failed.length > 0 && <CheckList label="Checks that failed" checks={refused.failed} />}
+      {refused && refused.failed.length > 0 && <CheckList label="Failed checks" checks={refused.failed} />}
       <div>
         <Button
           type="submit"
@@ -81,7 +81,7 @@ const NameHost = ({ steps, refusal }: StepProps) => {
           disabledReason={refusal}
           busy={steps.isChecking || steps.isStarting}
         >
-          {steps.checked || refused ? 'Check again' : 'Check both sides'}
+          {steps.checked || refused ? 'Check again' : 'Run checks'}
         </Button>
       </div>
     </>
@@ -90,13 +90,13 @@ const NameHost = ({ steps, refusal }: StepProps) => {
 
 const Findings = ({ checked, isReady }: { readonly checked: NonNullable<PullInSteps['checked']>; readonly isReady: boolean }) => (
   <>
-    <Notice tone={isReady ? 'ok' : 'critical'} role="status" title={isReady ? `${checked.name ?? 'The host'} can join` : 'It cannot join yet'}>
+    <Notice tone={isReady ? 'ok' : 'critical'} role="status" title={isReady ? `${checked.name ?? 'The host'} can join` : 'The host cannot join yet'}>
       <p>
-        {countChecks(checked.checks)}. Nothing was changed on either side.
-        {!isReady && ' Correct what failed and check again; what you typed stays.'}
+        {countChecks(checked.checks)}. No changes were made to the host or the cluster.
+        {!isReady && ' Fix the problems below and check again.'}
       </p>
     </Notice>
-    <CheckList label="Checks of both sides" checks={checked.checks} />
+    <CheckList label="Preflight checks" checks={checked.checks} />
   </>
 );
 
@@ -105,12 +105,12 @@ const PullIn = ({ steps, refusal }: StepProps) => {
   return (
     <>
       <p className="max-w-prose text-soft">
-        <span className="font-semibold wrap-anywhere text-ink">{name}</span> becomes a replica of this cluster. What it holds now, users and data, is set aside
-        on its disk; whoever is signed in there is signed out.
+        <span className="font-semibold wrap-anywhere text-ink">{name}</span> will become a replica of this cluster. Its current users and data are moved to a
+        backup directory on the host, and all of its users are signed out.
       </p>
       <div>
         <Button look="primary" icon={ArrowDownToLine} disabledReason={refusal} busy={steps.isStarting} onClick={steps.start}>
-          Pull {name} in
+          Adopt {name}
         </Button>
       </div>
     </>

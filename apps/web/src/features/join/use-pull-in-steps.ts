@@ -54,7 +54,7 @@ export const usePullInSteps = (firstDraft: PullInDraft, onProgress: (draft: Pull
     settle: () => onProgress(draft, null),
     checked,
     isReady: checked !== null && checked.error === null && checked.checks.every(({ verdict }) => verdict !== 'fail'),
-    refused: refusedOf(starting, 'The host was not pulled in') ?? refusedOf(checking, 'The host could not be checked'),
+    refused: refusedOf(starting, 'Failed to adopt the host') ?? refusedOf(checking, 'Failed to check the host'),
     check: () => {
       if (checking.isPending || starting.isPending) return;
       starting.reset();

@@ -28,13 +28,15 @@ export const KeyDialog = ({ edited, onClose }: Closing & { readonly edited: KvEn
     <Dialog
       open
       onClose={onClose}
-      title={edited?.key ?? 'New key'}
-      description={edited === null ? 'Programs that watch it are told at once.' : `Version ${edited.version}, by ${edited.updatedBy}.`}
+      title={edited?.key ?? 'Create key'}
+      description={
+        edited === null ? 'Clients that watch this key are notified immediately.' : `Version ${edited.version}, last modified by ${edited.updatedBy}.`
+      }
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
           <Button look="primary" type="submit" form={formId} disabledReason={refusal} busy={put.isPending}>
-            Save key
+            Save
           </Button>
         </>
       }
@@ -48,11 +50,11 @@ export const KeyDialog = ({ edited, onClose }: Closing & { readonly edited: KvEn
         }}
       >
         {edited === null && (
-          <TextField label="Key" mono required autoComplete="off" hint="Words between slashes, as db/main/master." value={key} onValue={setKey} />
+          <TextField label="Key" mono required autoComplete="off" hint="A slash-separated path, for example db/main/primary." value={key} onValue={setKey} />
         )}
-        <TextArea label="Value" rows={8} hint="No secrets: every viewer reads it." value={value} onValue={setValue} />
+        <TextArea label="Value" rows={8} hint="Do not store secrets here. Any user with the viewer role can read values." value={value} onValue={setValue} />
       </form>
-      {put.failure && <FailureNotice failure={put.failure} what="The key was not saved" />}
+      {put.failure && <FailureNotice failure={put.failure} what="Failed to save the key" />}
     </Dialog>
   );
 };
@@ -73,11 +75,11 @@ export const DeleteKeyDialog = ({ entry: { key, version }, onClose }: Closing & 
       refusal={useFrame().refusalFor('operator')}
       busy={remove.isPending}
       failure={remove.failure}
-      what="The key was not deleted"
+      what="Failed to delete the key"
       onConfirm={() => remove.mutate(undefined)}
       onClose={onClose}
     >
-      <p>Programs that read it find nothing, and those that watch it are told at once.</p>
+      <p>The key and its value will be deleted. Clients that watch this key are notified immediately.</p>
     </ConfirmDialog>
   );
 };

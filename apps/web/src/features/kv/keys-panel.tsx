@@ -36,23 +36,25 @@ export const KeysPanel = () => {
   return (
     <Panel
       title="Keys"
-      note={first && `${formatPlural(first.count, 'key')}; all take ${formatBytes(first.usedBytes)} of ${formatBytes(first.quotaBytes)}`}
+      note={first && `${formatPlural(first.count, 'key')}, ${formatBytes(first.usedBytes)} of ${formatBytes(first.quotaBytes)} used`}
       actions={
         <Button size="small" look="primary" icon={Plus} disabledReason={refusal} onClick={() => setDoing({ action: 'set', entry: null })}>
-          New key
+          Create key
         </Button>
       }
       flush
     >
       <div className="flex flex-col gap-3 border-b border-line px-4 py-3">
         {first?.maxAgeMs !== undefined && (
-          <Notice tone="warning" title={`Not confirmed: as ${status.servedBy.name} has them`}>
-            {first.maxAgeMs === null ? 'Nobody knows how old they are.' : `They may be some ${formatSpan(first.maxAgeMs)} old.`}
+          <Notice tone="warning" title={`No quorum: showing the local copy on ${status.servedBy.name}`}>
+            {first.maxAgeMs === null
+              ? 'The values may be out of date. Their age is unknown.'
+              : `The values may be up to ${formatSpan(first.maxAgeMs)} out of date.`}
           </Notice>
         )}
-        <search aria-label="Find keys" className="grid grid-cols-2 gap-3">
-          <FilterField label="Begins with" placeholder="db/" value={prefix} onValue={(value) => changeAddress({ prefix: value })} />
-          <SearchField placeholder="In keys and values" />
+        <search aria-label="Search keys" className="grid grid-cols-2 gap-3">
+          <FilterField label="Key prefix" placeholder="db/" value={prefix} onValue={(value) => changeAddress({ prefix: value })} />
+          <SearchField placeholder="Key or value" />
         </search>
       </div>
       <ListState
@@ -64,9 +66,10 @@ export const KeysPanel = () => {
           search !== '' ? (
             <NothingFound search={search} />
           ) : (
-            <Empty icon={Braces} title={prefix === '' ? 'There is no key' : `No key begins with ${prefix}`}>
+            <Empty icon={Braces} title={prefix === '' ? 'No keys' : `No keys start with ${prefix}`}>
               <p className="max-w-prose">
-                Make one here, or with <code className="font-mono text-xs">quorate kv put</code>. Programs read it at any replica, and are told when it changes.
+                Create a key here or with <code className="font-mono text-xs">quorate kv put</code>. Clients can read keys from any replica and watch them for
+                changes.
               </p>
             </Empty>
           )
@@ -79,7 +82,7 @@ export const KeysPanel = () => {
               <Head>Key</Head>
               <Head>Value</Head>
               <Head align="right">Version</Head>
-              <Head>Changed</Head>
+              <Head>Modified</Head>
               <Head isKept>
                 <span className="sr-only">Actions</span>
               </Head>
@@ -117,8 +120,8 @@ const KeyRow = ({ entry: { key, value, version, updatedAt, updatedBy }, refusal,
     </Cell>
     <Cell align="right" isKept>
       <span className="-my-1 inline-flex gap-1">
-        <Button size="small" look="quiet" aria-label={`Open ${key}…`} onClick={() => onAct('set')}>
-          Open…
+        <Button size="small" look="quiet" aria-label={`Edit ${key}…`} onClick={() => onAct('set')}>
+          Edit…
         </Button>
         <Button size="small" look="quiet-danger" aria-label={`Delete ${key}…`} disabledReason={refusal} onClick={() => onAct('delete')}>
           Delete…

@@ -35,7 +35,7 @@ export const ChartFigure = ({ chart, range, onZoom, children }: ChartFigureProps
           {chart.title}
         </h3>
         <span aria-hidden className="text-xs text-faint tabular-nums">
-          {at === undefined ? 'last measured' : `${when(at)}${zone === 'utc' ? ' UTC' : ''}`}
+          {at === undefined ? 'latest values' : `${when(at)}${zone === 'utc' ? ' UTC' : ''}`}
         </span>
       </div>
       <ul className="flex flex-wrap gap-x-5 gap-y-1">
@@ -45,7 +45,7 @@ export const ChartFigure = ({ chart, range, onZoom, children }: ChartFigureProps
             <li key={line.key} className="flex items-center gap-1.5 text-xs">
               <LineSample place={place} />
               <span className="text-soft">{line.label}</span>
-              <span className="font-semibold tabular-nums">{value === null ? 'not measured' : chart.format(value)}</span>
+              <span className="font-semibold tabular-nums">{value === null ? 'no data' : chart.format(value)}</span>
             </li>
           );
         })}
@@ -84,7 +84,7 @@ const ChartTable = ({ chart, when, zoneName }: ChartTableProps) => {
             label={chart.title}
             head={
               <>
-                <Head>From, {zoneName} time</Head>
+                <Head>Time ({zoneName})</Head>
                 {chart.lines.map((line) => (
                   <Head key={line.key} align="right">
                     {line.label}
@@ -98,14 +98,14 @@ const ChartTable = ({ chart, when, zoneName }: ChartTableProps) => {
                 <RowHead>{when(row.fromSeconds)}</RowHead>
                 {chart.lines.map((line, place) => (
                   <Cell key={line.key} align="right">
-                    {row.values[place] == null ? <span className="text-faint">not measured</span> : chart.format(row.values[place])}
+                    {row.values[place] == null ? <span className="text-faint">No data</span> : chart.format(row.values[place])}
                   </Cell>
                 ))}
               </tr>
             ))}
           </Table>
           <p className="px-4 py-2 text-xs text-faint">
-            Newest first. A row that stands for several intervals holds the {chart.isLowWorse ? 'lowest' : 'highest'} value.
+            Rows are sorted newest first. A row that covers several intervals shows the {chart.isLowWorse ? 'lowest' : 'highest'} value.
           </p>
         </div>
       )}

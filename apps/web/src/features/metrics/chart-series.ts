@@ -40,7 +40,7 @@ export const buildCharts = (history: MetricsOutput, members: readonly { readonly
   });
   const lines: Record<ChartId, ChartLine[]> = {
     write: [line('p50', 'p50', (point) => point.writes?.p50Ms), line('p99', 'p99', (point) => point.writes?.p99Ms)],
-    read: [line('read', 'Confirmed read', (point) => point.confirmedReadMs)],
+    read: [line('read', 'Read latency', (point) => point.confirmedReadMs)],
     lag: members.map(({ id, label }) => line(id, label, (point) => point.lag[id])),
     database: [line('size', 'On disk', (point) => point.dbSizeBytes), line('use', 'In use', (point) => point.dbInUseBytes)],
   };
@@ -54,21 +54,26 @@ export const BINARY_STEPS = Array.from({ length: 45 }, (_, power) => 2 ** power)
 const looks = {
   write: {
     title: 'Write latency',
-    meaning: 'Until a write of this replica is acknowledged; half are faster than p50, one in a hundred is slower than p99.',
+    meaning: 'Time for a write on this replica to be committed. p50 is the median, and p99 is the 99th percentile.',
     format: formatRoundTrip,
     leastTop: 1,
   },
-  read: { title: 'Confirmed read', meaning: 'A read that a majority confirms, asked by this replica.', format: formatRoundTrip, leastTop: 1 },
+  read: {
+    title: 'Read latency',
+    meaning: 'Time for a linearizable read on this replica, which a majority of the voters must confirm.',
+    format: formatRoundTrip,
+    leastTop: 1,
+  },
   lag: {
     title: 'Commit lag',
-    meaning: 'Log entries that each member is behind the leader.',
+    meaning: 'Number of Raft log entries by which each member trails the leader.',
     format: (value: number) => formatCount(Math.round(value)),
     leastTop: 4,
     steps: WHOLE_STEPS,
   },
   database: {
     title: 'Database size',
-    meaning: "This replica's own database; it must stay below the quota.",
+    meaning: "Size of this replica's etcd database, which must stay below the quota.",
     format: (value: number) => formatBytes(Math.round(value)),
     leastTop: 4096,
     steps: BINARY_STEPS,
@@ -84,15 +89,15 @@ export const newestOf = (line: ChartLine): number | null => line.values.findLast
 /** The chart in a sentence or two: what is, what was worst, and how much is missing. */
 export const summarise = (chart: Chart, when: (seconds: number) => string): string => {
   const measured = chart.lines.filter((line) => line.values.some((value) => value !== null));
-  if (measured.length === 0) return 'Nothing has been measured yet.';
+  if (measured.length === 0) return 'No data yet.';
   const parts = measured.map((line) => {
     const peak = peakOf(line, chart.isLowWorse ? -1 : 1);
     const now = lastOf(line);
-    const most = peak === null ? '' : `, at ${chart.isLowWorse ? 'least' : 'most'} ${chart.format(peak.value)} at ${when(chart.times[peak.index] ?? 0)}`;
-    return `${line.label} ${now === null ? 'not measured last' : `${chart.isPast ? 'last' : 'now'} ${chart.format(now)}`}${most}`;
+    const most = peak === null ? '' : `, ${chart.isLowWorse ? 'minimum' : 'maximum'} ${chart.format(peak.value)} at ${when(chart.times[peak.index] ?? 0)}`;
+    return `${line.label}: ${now === null ? 'no recent data' : `${chart.isPast ? 'last' : 'current'} ${chart.format(now)}`}${most}`;
   });
   const gaps = gapsOf(chart);
-  return `${parts.join('; ')}.${gaps === 0 ? '' : ` ${formatPlural(gaps, 'gap')} where nothing was measured.`}`;
+  return `${parts.join('. ')}.${gaps === 0 ? '' : ` The data has ${formatPlural(gaps, 'gap')}.`}`;
 };
 
 export type TableRow = { readonly fromSeconds: number; readonly values: readonly (number | null)[] };

@@ -31,9 +31,9 @@ export const JobCharts = () => {
   const range = [Math.max(Math.min(times[0] ?? end, end - LEAST_SECONDS), end - SPAN_MS[span] / 1000), end] as const;
   return (
     <Panel
-      title="Over time"
-      note={`as ${history.replica} saw it, which serves this page; each replica does a part`}
-      actions={<Segmented label="Time span" segments={SPANS} value={span} onChange={setSpan} />}
+      title="Metrics"
+      note={`jobs handled by ${history.replica} only`}
+      actions={<Segmented label="Time range" segments={SPANS} value={span} onChange={setSpan} />}
       flush
     >
       <div className="grid grid-cols-1 gap-px overflow-hidden rounded-b-xl bg-line lg:grid-cols-2 wide:grid-cols-1">

@@ -18,7 +18,7 @@ export const buildJobCharts = (history: Pick<MetricsOutput, 'points' | 'stepSeco
     {
       id: 'throughput',
       title: 'Throughput',
-      meaning: 'Jobs a second that this replica took in, and that its workers ended.',
+      meaning: 'Jobs per second that were enqueued on this replica or finished by its workers.',
       times,
       lines: [
         line('enqueued', 'Enqueued', ({ enqueued }) => perSecond(enqueued)),
@@ -30,8 +30,8 @@ export const buildJobCharts = (history: Pick<MetricsOutput, 'points' | 'stepSeco
     },
     {
       id: 'pickup',
-      title: 'Pick-up latency',
-      meaning: 'From the moment a job might begin to the moment it began, at a worker of this replica.',
+      title: 'Queue wait time',
+      meaning: 'Time from when a job is ready to run until a worker on this replica starts it.',
       times,
       lines: [line('p50', 'p50', ({ pickupP50Ms }) => pickupP50Ms), line('p99', 'p99', ({ pickupP99Ms }) => pickupP99Ms)],
       format: formatRoundTrip,

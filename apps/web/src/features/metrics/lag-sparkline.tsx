@@ -16,17 +16,17 @@ export const LagSparkline = ({ memberId }: { readonly memberId: string }) => {
   const { status } = useFrame();
   const query = useQuery(metricsHistoryQuery(useApi(), { span: '30m', servedBy: status.servedBy.memberId }));
   if (query.isPending) return <Skeleton className="h-14" />;
-  if (!query.data) return <p className="text-xs text-soft">The history could not be read.</p>;
+  if (!query.data) return <p className="text-xs text-soft">Failed to load the commit lag history.</p>;
   const values = query.data.points.map((point: MetricsPoint) => point.lag[memberId] ?? null);
   const known = values.filter((value) => value !== null);
-  if (known.length === 0) return <p className="text-xs text-soft">{query.data.replica} has not heard of it in the last half hour.</p>;
+  if (known.length === 0) return <p className="text-xs text-soft">{query.data.replica} has no data for this member from the last 30 minutes.</p>;
   const most = Math.max(...known);
-  const words = `${formatCount(known.at(-1) ?? 0)} last, at most ${formatCount(most)}`;
+  const words = `latest ${formatCount(known.at(-1) ?? 0)}, maximum ${formatCount(most)}`;
   return (
     <figure className="flex flex-col gap-1">
       <svg
         role="img"
-        aria-label={`Commit lag of the last half hour: ${words}`}
+        aria-label={`Commit lag in the last 30 minutes: ${words}`}
         viewBox={`0 0 ${SIZE.width} ${SIZE.height}`}
         preserveAspectRatio="none"
         className="h-14 w-full rounded-md bg-raised"
@@ -34,7 +34,7 @@ export const LagSparkline = ({ memberId }: { readonly memberId: string }) => {
         <path d={sparklinePath(values, SIZE)} fill="none" strokeWidth="1.75" vectorEffect="non-scaling-stroke" className="stroke-accent" />
       </svg>
       <figcaption className="text-xs text-soft tabular-nums">
-        Entries behind: {words}. As {query.data.replica} measured it.
+        Log entries behind the leader: {words}. Measured by {query.data.replica}.
       </figcaption>
     </figure>
   );

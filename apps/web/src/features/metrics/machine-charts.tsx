@@ -24,13 +24,13 @@ export const MachineCharts = ({ vm: { id, name, node, cpus, pid } }: { readonly 
   const end = times.at(-1) ?? 0;
   const range = [Math.min(times[0] ?? end, end - LEAST_SECONDS), end] as const;
   const empty = (
-    <Empty icon={Activity} title="Nothing has been measured yet">
-      <p>{pid === null ? 'It is measured while it runs.' : 'The first figures come within half a minute.'}</p>
+    <Empty icon={Activity} title="No data yet">
+      <p>{pid === null ? 'Metrics are collected only while the VM is running.' : 'The first metrics appear within 30 seconds.'}</p>
     </Empty>
   );
   return (
-    <Panel title="Over time" note={`as ${node} measures it`} flush>
-      <ListState query={query} what="The figures" isEmpty={times.length === 0} empty={empty}>
+    <Panel title="Metrics" note={`measured on node ${node}`} flush>
+      <ListState query={query} what="The metrics" isEmpty={times.length === 0} empty={empty}>
         <div className="grid grid-cols-1 gap-px overflow-hidden rounded-b-xl bg-line lg:grid-cols-2">
           {charts.map((chart) => (
             <ChartFigure key={chart.id} chart={pid === null ? { ...chart, isPast: true } : chart} range={range} />

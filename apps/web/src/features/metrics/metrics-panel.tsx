@@ -45,25 +45,21 @@ export const MetricsPanel = ({ status }: { readonly status: ClusterStatus }) => 
   const range = [Math.max(first, end - SPAN_MS[span] / 1000), end] as const;
   return (
     <Panel
-      title="Figures over time"
-      note={`measured by ${history?.replica ?? status.servedBy.name}, which serves this page; others may see it differently`}
-      actions={<Segmented label="Time span" segments={SPANS} value={span} onChange={setSpan} />}
+      title="Metrics"
+      note={`measured by ${history?.replica ?? status.servedBy.name}, the replica you are connected to`}
+      actions={<Segmented label="Time range" segments={SPANS} value={span} onChange={setSpan} />}
       flush
     >
       {query.isError && (
         <div className="p-4">
-          <FailureNotice
-            tone="warning"
-            failure={readFailure(query.error)}
-            what={history ? 'The figures could not be read anew' : 'The figures could not be read'}
-          />
+          <FailureNotice tone="warning" failure={readFailure(query.error)} what={history ? 'Failed to refresh the metrics' : 'Failed to load the metrics'} />
         </div>
       )}
       {query.isPending && <Skeleton className="m-4 h-64" />}
       {history && history.points.length === 0 && (
         <div className="p-4">
-          <Empty icon={ChartNoAxesCombined} title="Nothing measured yet">
-            <p>{history.replica} keeps its figures in memory since it started: the first appear within seconds.</p>
+          <Empty icon={ChartNoAxesCombined} title="No data yet">
+            <p>{history.replica} keeps these metrics in memory, so they are reset by a restart. The first values appear within a few seconds.</p>
           </Empty>
         </div>
       )}
@@ -87,9 +83,9 @@ const QuotaBar = ({ usedBytes, quotaBytes }: { readonly usedBytes: number | null
   const share = usedBytes / quotaBytes;
   return (
     <div className="flex flex-col gap-1">
-      <ProgressBar label="Database size against its quota" percent={Math.min(100, share * 100)} tone={share >= QUOTA_WARNING ? 'warning' : 'accent'} />
+      <ProgressBar label="Database quota usage" percent={Math.min(100, share * 100)} tone={share >= QUOTA_WARNING ? 'warning' : 'accent'} />
       <p className="text-xs text-soft tabular-nums">
-        {formatBytes(usedBytes)} of {formatBytes(quotaBytes)} quota ({share < 0.001 ? 'under 0.1' : (share * 100).toFixed(1)} %)
+        {formatBytes(usedBytes)} of {formatBytes(quotaBytes)} quota ({share < 0.001 ? '< 0.1' : (share * 100).toFixed(1)}%)
       </p>
     </div>
   );

@@ -12,19 +12,19 @@ export const MOST_MINUTES = TREND_DAYS * 1_440;
 const LEAST_MINUTES = 10;
 
 const UNITS = {
-  percent: { format: (value: number) => `${Math.round(value)} %`, leastTop: 10, steps: WHOLE_STEPS },
+  percent: { format: (value: number) => `${Math.round(value)}%`, leastTop: 10, steps: WHOLE_STEPS },
   bytes: { format: (value: number) => formatBytes(Math.round(value)), leastTop: 4096, steps: BINARY_STEPS },
   count: { format: (value: number) => String(Math.round(value * 10) / 10), leastTop: 4, steps: WHOLE_STEPS },
   ms: { format: formatRoundTrip, leastTop: 1 },
 };
-const OF_MANY = { mean: 'mean', least: 'lowest', most: 'highest' } as const;
+const OF_MANY = { mean: 'average', least: 'minimum', most: 'maximum' } as const;
 
 /** A replica that does not answer keeps its line, empty, so that the others keep their looks. */
 export const buildTrendCharts = ({ from, stepSeconds, count, replicas }: TrendsOutput, isPast: boolean): Chart[] => {
   const times = Array.from({ length: count }, (_, step) => Date.parse(from) / 1000 + step * stepSeconds);
   return TREND_FIGURES.map(({ id, title, unit, ofMany, meaning }) => ({
     ...{ id, title, times, isPast, ...UNITS[unit] },
-    meaning: `${meaning}; the ${OF_MANY[ofMany]} of each step.`,
+    meaning: `${meaning}. Each point is the ${OF_MANY[ofMany]} of its interval.`,
     isLowWorse: ofMany === 'least',
     lines: replicas.map(({ replica, figures }) => ({ key: replica, label: replica, values: times.map((_, step) => figures?.[id]?.[step] ?? null) })),
   }));

@@ -51,11 +51,11 @@ export const TrendsPanel = () => {
   const isEmpty = !charts.some(({ lines }) => lines.some(({ values }) => values.some((value) => value !== null)));
   return (
     <Panel
-      title="All replicas over time"
-      note={trends && `steps of ${trends.stepSeconds / 60} min; drag over a chart to look closer`}
+      title="Metrics history"
+      note={trends && `${trends.stepSeconds / 60} min resolution. Drag across a chart to zoom in.`}
       actions={
         <Segmented
-          label="Time span"
+          label="Time range"
           segments={SPANS}
           value={isPast ? '' : String(span.minutes)}
           onChange={(minutes) => show({ minutes: Number(minutes), untilMs: null })}
@@ -66,21 +66,21 @@ export const TrendsPanel = () => {
       <SpanForm span={span} onSpan={show} />
       {away.length > 0 && (
         <div className="border-b border-line p-4">
-          <Notice tone="warning" title={`Without ${formatList(away.map(({ replica }) => replica))}`}>
+          <Notice tone="warning" title={`No metrics from ${formatList(away.map(({ replica }) => replica))}`}>
             {away.map(({ replica, problem }) => (
               <p key={replica}>{problem}</p>
             ))}
-            <p className="text-soft">Each replica keeps its own figures.</p>
+            <p className="text-soft">Each replica stores its own metrics, so they are available only while the replica is reachable.</p>
           </Notice>
         </div>
       )}
       <ListState
         query={query}
-        what="The figures"
+        what="The metrics"
         isEmpty={isEmpty}
         empty={
-          <Empty icon={ChartNoAxesCombined} title="Nothing was measured then">
-            <p>A replica keeps the figures of {TREND_DAYS} days, for the time that it ran.</p>
+          <Empty icon={ChartNoAxesCombined} title="No data in this time range">
+            <p>Each replica records metrics while it is running and keeps them for {TREND_DAYS} days.</p>
           </Empty>
         }
       >
@@ -105,24 +105,25 @@ const SpanForm = ({ span, onSpan }: { readonly span: TrendSpan; readonly onSpan:
   const msOf = (text: string) => Date.parse(zone === 'utc' ? `${text}Z` : text);
   const draft = typed?.at === shown ? typed : { at: shown, from: textOf(endMs - spanMs), until: textOf(endMs) };
   const wantedMs = msOf(draft.until) - msOf(draft.from);
-  const problem = wantedMs > 0 && wantedMs <= MOST_MINUTES * 60_000 ? null : `Two times, the earlier first, at most ${TREND_DAYS} days apart.`;
+  const problem =
+    wantedMs > 0 && wantedMs <= MOST_MINUTES * 60_000 ? null : `The start time must be before the end time, and the range cannot exceed ${TREND_DAYS} days.`;
   const submit = (event: FormEvent) => {
     event.preventDefault();
     if (problem !== null) return;
     setTyped(null);
     onSpan(spanBetween(msOf(draft.from), msOf(draft.until), Date.now() - 60_000));
   };
-  const suffix = zone === 'utc' ? ', UTC' : '';
+  const suffix = zone === 'utc' ? ' (UTC)' : '';
   return (
     <form onSubmit={submit} className="flex flex-wrap items-end gap-3 border-b border-line px-4 py-3">
       <TextField type="datetime-local" label={`From${suffix}`} value={draft.from} onValue={(from) => setTyped({ ...draft, from })} />
-      <TextField type="datetime-local" label={`Until${suffix}`} value={draft.until} onValue={(until) => setTyped({ ...draft, until })} />
+      <TextField type="datetime-local" label={`To${suffix}`} value={draft.until} onValue={(until) => setTyped({ ...draft, until })} />
       <Button type="submit" disabledReason={problem}>
-        Show
+        Apply
       </Button>
       <Button
         icon={ZoomOut}
-        disabledReason={span.minutes < MOST_MINUTES ? null : 'That is all that is kept.'}
+        disabledReason={span.minutes < MOST_MINUTES ? null : 'The chart already covers the full retention period.'}
         onClick={() => onSpan(spanBetween(endMs - 2 * spanMs, endMs + spanMs, Date.now()))}
       >
         Zoom out

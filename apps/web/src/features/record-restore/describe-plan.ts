@@ -7,10 +7,10 @@ import type { Tone } from '../../ui/tone';
 export type RestoreWish = { readonly snapshot: string; readonly paths: readonly string[] | { readonly prefix: string } };
 
 export const actionLooks = {
-  create: { icon: Plus, tone: 'ok', words: 'Comes back' },
-  change: { icon: Diff, tone: 'info', words: 'Changes' },
-  equal: { icon: Equal, tone: 'neutral', words: 'Is the same' },
-  refused: { icon: ShieldX, tone: 'warning', words: 'Refused' },
+  create: { icon: Plus, tone: 'ok', words: 'Create' },
+  change: { icon: Diff, tone: 'info', words: 'Update' },
+  equal: { icon: Equal, tone: 'neutral', words: 'Unchanged' },
+  refused: { icon: ShieldX, tone: 'warning', words: 'Not restorable' },
 } as const satisfies Record<PlannedRecord['action'], { readonly icon: LucideIcon; readonly tone: Tone; readonly words: string }>;
 
 /** As the API takes it. */
@@ -18,7 +18,7 @@ export const inputOf = ({ snapshot, paths }: RestoreWish) => ({ name: snapshot, 
 
 /** "schedules/nightly", "everything below schedules/", "3 records". */
 export const wishWords = ({ paths }: RestoreWish): string => {
-  if ('prefix' in paths) return `everything below ${paths.prefix}`;
+  if ('prefix' in paths) return `all records with the prefix ${paths.prefix}`;
   return paths.length === 1 ? (paths[0] ?? '') : formatPlural(paths.length, 'record');
 };
 
@@ -29,13 +29,13 @@ export const planWords = (plan: RecordRestorePlan): string => {
   const { counts, onlyLive } = plan;
   const refused = counts.refused + plan.refusedKinds.reduce((sum, { records }) => sum + records, 0);
   const parts = [
-    ...(counts.create > 0 ? [`${formatPlural(counts.create, 'record')} will come back`] : []),
-    ...(counts.change > 0 ? [`${formatCount(counts.change)} will change`] : []),
-    ...(counts.equal > 0 ? [`${formatCount(counts.equal)} ${counts.equal === 1 ? 'is' : 'are'} as in the snapshot`] : []),
-    ...(refused > 0 ? [`${formatCount(refused)} ${refused === 1 ? 'is' : 'are'} never put back`] : []),
-    ...(onlyLive > 0 ? [`${formatCount(onlyLive)} ${onlyLive === 1 ? 'is' : 'are'} not in the snapshot and ${onlyLive === 1 ? 'stays' : 'stay'}`] : []),
+    ...(counts.create > 0 ? [`${formatPlural(counts.create, 'record')} will be created`] : []),
+    ...(counts.change > 0 ? [`${formatPlural(counts.change, 'record')} will be updated`] : []),
+    ...(counts.equal > 0 ? [`${formatPlural(counts.equal, 'record')} ${counts.equal === 1 ? 'is' : 'are'} unchanged`] : []),
+    ...(refused > 0 ? [`${formatPlural(refused, 'record')} cannot be restored`] : []),
+    ...(onlyLive > 0 ? [`${formatPlural(onlyLive, 'newer record')} will be kept`] : []),
   ];
-  return parts.length === 0 ? 'The snapshot has no such record.' : `${formatList(parts)}.`;
+  return parts.length === 0 ? 'The backup contains no matching records.' : `${formatList(parts)}.`;
 };
 
 /** What of a record changes, or why it does not. */
@@ -45,10 +45,8 @@ export const recordWords = ({ reason, fields, action }: PlannedRecord): string |
 };
 
 export const restoredWords = ({ written, planned }: Pick<RecordRestore, 'written' | 'planned'>): string =>
-  written === planned
-    ? `${formatPlural(written, 'record')} ${written === 1 ? 'is' : 'are'} put back`
-    : `${formatCount(written)} of ${formatPlural(planned, 'record')} are put back`;
+  written === planned ? `${formatPlural(written, 'record')} restored` : `${formatCount(written)} of ${formatPlural(planned, 'record')} restored`;
 
 /** Of one that is over. */
 export const earlierWords = ({ selection, by, ...restore }: Pick<RecordRestore, 'selection' | 'by' | 'written' | 'planned'>): string =>
-  `${selection}: ${restoredWords(restore)}, by ${by}`;
+  `${selection}: ${restoredWords(restore)} by ${by}`;

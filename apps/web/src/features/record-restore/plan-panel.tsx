@@ -14,12 +14,12 @@ export const PlanPanel = ({ plan }: { readonly plan: RecordRestorePlan }) => {
       <p>{planWords(plan)}</p>
       {plan.records.length > 0 && (
         <section
-          aria-label="Records of the plan, scrollable"
+          aria-label="Records to restore, scrollable"
           // biome-ignore lint/a11y/noNoninteractiveTabindex: a region that scrolls must be reachable with the keyboard
           tabIndex={0}
           className="max-h-72 overflow-y-auto rounded-md border border-line focus-visible:-outline-offset-2"
         >
-          <ul aria-label="Records of the plan" className="divide-y divide-line">
+          <ul aria-label="Records to restore" className="divide-y divide-line">
             {plan.records.slice(0, SHOWN).map((record) => (
               <RecordRow key={record.path} record={record} />
             ))}
@@ -28,10 +28,10 @@ export const PlanPanel = ({ plan }: { readonly plan: RecordRestorePlan }) => {
         </section>
       )}
       {plan.refusedKinds.length > 0 && (
-        <ul aria-label="Never put back" className="flex flex-col gap-1 text-soft">
+        <ul aria-label="Records that cannot be restored" className="flex flex-col gap-1 text-soft">
           {plan.refusedKinds.map(({ kind, records, reason }) => (
             <li key={kind}>
-              <span className="font-mono text-xs">{kind}</span>: {formatPlural(records, 'record')}; {reason}
+              <span className="font-mono text-xs">{kind}</span>: {formatPlural(records, 'record')} ({reason})
             </li>
           ))}
         </ul>

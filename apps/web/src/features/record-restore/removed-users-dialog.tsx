@@ -52,38 +52,39 @@ export const RemovedUsersDialog = ({ onClose, onDone }: RemovedUsersDialogProps)
     <Dialog
       open
       onClose={onClose}
-      title="Removed users"
-      description="Whoever is in a snapshot can be brought back."
+      title="Deleted users"
+      description="You can restore a deleted user from a cluster backup."
       footer={<Button onClick={onClose}>Cancel</Button>}
     >
       <div className="grid grid-cols-1 gap-3 sm:grid-cols-2">
-        <FilterField label="Name begins with" maxLength={64} value={begins} onValue={setBegins} />
+        <FilterField label="Username prefix" maxLength={64} value={begins} onValue={setBegins} />
         <SelectField
-          label="Snapshot"
-          options={[{ value: '', label: 'The newest that has any' }, ...usable.map(({ name }) => ({ value: name, label: timeOf(name) }))]}
+          label="Backup"
+          options={[{ value: '', label: 'Latest backup with deleted users' }, ...usable.map(({ name }) => ({ value: name, label: timeOf(name) }))]}
           value={chosen}
           onValue={setChosen}
         />
       </div>
-      {error && <FailureNotice failure={readFailure(error)} what="The snapshot could not be looked into" />}
+      {error && <FailureNotice failure={readFailure(error)} what="Failed to search the backup" />}
       {(list.isPending || found.isFetching) && <Skeleton className="h-24" />}
-      {list.data && usable.length === 0 && <Empty icon={ArchiveRestore} title="There is no snapshot to bring anybody back from" />}
+      {list.data && usable.length === 0 && <Empty icon={ArchiveRestore} title="No backups to restore users from" />}
       {found.data?.names.length === 0 && (
-        <Empty icon={UserRoundCheck} title="Nobody is missing">
-          <p>Looked back as far as {timeOf(found.data.snapshot)}. For somebody who went before that, choose an older snapshot.</p>
+        <Empty icon={UserRoundCheck} title="No deleted users found">
+          <p>Searched backups back to {timeOf(found.data.snapshot)}. To find a user who was deleted before then, select an older backup.</p>
         </Empty>
       )}
       {found.data && found.data.names.length > 0 && (
         <>
           <p role="status" className="text-soft">
-            There on {timeOf(found.data.snapshot)}, and not now{found.data.names.length === MOST_LISTED && `; the first ${MOST_LISTED}`}:
+            Users in the backup from {timeOf(found.data.snapshot)} that no longer exist
+            {found.data.names.length === MOST_LISTED && ` (first ${MOST_LISTED} shown)`}:
           </p>
-          <ul aria-label="Removed users" className="divide-y divide-line rounded-lg border border-line">
+          <ul aria-label="Deleted users" className="divide-y divide-line rounded-lg border border-line">
             {found.data.names.map((name) => (
               <li key={name} className="flex items-center justify-between gap-3 px-3 py-2">
                 <span className="font-medium wrap-anywhere">{name}</span>
-                <Button size="small" aria-label={`Bring back ${name}…`} onClick={() => setUserName(name)}>
-                  Bring back…
+                <Button size="small" aria-label={`Restore ${name}…`} onClick={() => setUserName(name)}>
+                  Restore…
                 </Button>
               </li>
             ))}
@@ -111,15 +112,15 @@ const ComebackDialog = ({ snapshot, time, userName, onClose, onDone }: ComebackD
   });
   return (
     <ConfirmDialog
-      title={`Bring ${userName} back?`}
+      title={`Restore user ${userName}?`}
       name={null}
-      verb="Bring back"
+      verb="Restore"
       icon={ArchiveRestore}
       look="primary"
-      refusal={useFrame().refusalFor('admin') ?? (plan.data ? plan.data.refusal : 'The plan is not there yet.')}
+      refusal={useFrame().refusalFor('admin') ?? (plan.data ? plan.data.refusal : 'The restore preview is still loading.')}
       busy={change.isPending}
       failure={plan.isError ? readFailure(plan.error) : change.failure}
-      what={`${userName} was not brought back`}
+      what={`Failed to restore user ${userName}`}
       onConfirm={() => plan.data && change.mutate(plan.data.input)}
       onClose={onClose}
     >
@@ -127,7 +128,7 @@ const ComebackDialog = ({ snapshot, time, userName, onClose, onDone }: ComebackD
       {plan.data && (
         <p>
           {plan.data.refusal ??
-            `As on ${time}: with the role ${plan.data.role}${plan.data.isDisabled ? ', disabled' : ''}, and the same ways to sign in. The password of then works once, to choose another. Sessions and recovery codes do not come back.`}
+            `The user will be restored as of ${time}, with the ${plan.data.role} role and the same sign-in methods.${plan.data.isDisabled ? ' The account will remain disabled.' : ''} The old password must be changed at the first sign-in. Sessions and recovery codes are not restored.`}
         </p>
       )}
     </ConfirmDialog>

@@ -35,11 +35,11 @@ export const planComeback = async (
   const read = async (path: string) => (await browse.get.query({ name, path }, { signal })).record.value as Readonly<Record<string, unknown>> | null;
   const path = `access/users/${String((await read(NAMES + userName))?.['id'])}`;
   const [user, plan] = await Promise.all([read(path), recordRestore.plan.mutate({ name, paths: [path] }, { signal })]);
-  const reason = plan.records[0]?.reason ?? 'that user is there again';
+  const reason = plan.records[0]?.reason ?? 'the user already exists';
   return {
     role: String(user?.['role']),
     isDisabled: user?.['isDisabled'] === true,
-    refusal: plan.counts.create === 1 ? null : `Cannot be brought back: ${reason}.`,
+    refusal: plan.counts.create === 1 ? null : `The user cannot be restored: ${reason}.`,
     input: { name, paths: [path], revision: plan.live.revision },
   };
 };

@@ -53,7 +53,7 @@ export const RestoreRecordsDialog = ({ onClose, ...wish }: RestoreWish & { reado
       sticky={apply.isPending}
       onClose={onClose}
       title="Restore records"
-      description={`From ${wish.snapshot}: ${wishWords(wish)}. What is there now and not in the snapshot stays.`}
+      description={`Restore ${wishWords(wish)} from ${wish.snapshot}. Existing records that are not in the backup are kept.`}
       footer={
         <>
           <Button onClick={onClose}>{restored === null ? 'Cancel' : 'Close'}</Button>
@@ -77,14 +77,14 @@ export const RestoreRecordsDialog = ({ onClose, ...wish }: RestoreWish & { reado
       {apply.failure && (
         <div>
           <Button busy={plan.isFetching} onClick={planAgain}>
-            Make the plan again
+            Refresh preview
           </Button>
         </div>
       )}
-      {plan.isError && <FailureNotice failure={readFailure(plan.error)} what="The plan could not be made" />}
+      {plan.isError && <FailureNotice failure={readFailure(plan.error)} what="Failed to preview the restore" />}
       {plan.isPending && (
         <div role="status" className="flex flex-col gap-3">
-          <p className="text-soft">The snapshot is opened and compared with the live store.</p>
+          <p className="text-soft">Comparing the backup with the live data…</p>
           <Skeleton className="h-24" />
         </div>
       )}
@@ -98,14 +98,14 @@ const PLAN = 'record-restore-plan';
 
 /** Why this plan cannot be carried out. One of which nobody knows what became is tried again as it is: it happens once. */
 const notNow = (count: number | null, failure: ApiFailure | null): string | null => {
-  if (count === null) return 'The plan is not there yet.';
-  if (failure !== null && !isOutcomeUnknown(failure)) return 'Make the plan again first.';
-  return count === 0 ? 'There is nothing to write.' : null;
+  if (count === null) return 'The restore preview is still loading.';
+  if (failure !== null && !isOutcomeUnknown(failure)) return 'Refresh the preview first.';
+  return count === 0 ? 'There are no changes to restore.' : null;
 };
 
 const whatFailed = (failure: ApiFailure, isCutOff: boolean): string => {
-  if (isCutOff) return 'Not all of it was written';
-  return isOutcomeUnknown(failure) ? 'Nobody knows whether it was written' : 'Nothing was written';
+  if (isCutOff) return 'Only some records were restored';
+  return isOutcomeUnknown(failure) ? 'The result of the restore is unknown' : 'Failed to restore the records';
 };
 
 /** What was written before it was stopped; null: nothing. */
@@ -132,8 +132,8 @@ const EarlierRestores = ({ onUndone }: { readonly onUndone: () => void }) => {
   const earlier = data?.restores.filter(({ undoUntil }) => undoUntil !== null).slice(0, SHOWN) ?? [];
   if (earlier.length === 0) return null;
   return (
-    <section aria-label="Can be undone" className="flex flex-col gap-2 border-t border-line pt-4">
-      <h3 className="text-xs font-medium text-faint">Put back before, and can be undone</h3>
+    <section aria-label="Recent restores" className="flex flex-col gap-2 border-t border-line pt-4">
+      <h3 className="text-xs font-medium text-faint">Recent restores that can be undone</h3>
       {earlier.map((restore) => (
         <UndoNotice key={restore.id} restore={restore} title={earlierWords(restore)} onUndone={onUndone} />
       ))}

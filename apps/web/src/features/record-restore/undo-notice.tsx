@@ -31,8 +31,12 @@ export const UndoNotice = ({ restore, title, onUndone }: UndoNoticeProps) => {
   if (undo.isSuccess) {
     const { skipped } = undo.data;
     return (
-      <Notice tone="ok" role="status" title={`${formatPlural(undo.data.restore.undone, 'record')} undone`}>
-        {skipped.length > 0 && <p className="wrap-anywhere">{formatList(skipped.slice(0, 10))} changed since and stayed as they are.</p>}
+      <Notice tone="ok" role="status" title={`Restore undone for ${formatPlural(undo.data.restore.undone, 'record')}`}>
+        {skipped.length > 0 && (
+          <p className="wrap-anywhere">
+            {formatList(skipped.slice(0, 10))} changed after the restore and {skipped.length === 1 ? 'was' : 'were'} skipped.
+          </p>
+        )}
       </Notice>
     );
   }
@@ -50,15 +54,16 @@ export const UndoNotice = ({ restore, title, onUndone }: UndoNoticeProps) => {
       >
         {restore.undoUntil !== null && (
           <p className="text-soft">
-            It can be undone until <TimeText at={restore.undoUntil} />, here or with <code className="font-mono text-xs">quorate backup undo-records</code>.
+            You can undo this restore until <TimeText at={restore.undoUntil} />, here or with{' '}
+            <code className="font-mono text-xs">quorate backup undo-records</code>.
           </p>
         )}
       </Notice>
-      {undo.failure && <FailureNotice failure={undo.failure} what="It was not undone" hint={undo.failure.code === 'STALE_EDIT' ? '' : null} />}
+      {undo.failure && <FailureNotice failure={undo.failure} what="Failed to undo the restore" hint={undo.failure.code === 'STALE_EDIT' ? '' : null} />}
       {undo.failure?.code === 'STALE_EDIT' && (
         <div>
           <Button busy={undo.isPending} onClick={() => start(true)}>
-            Undo the others
+            Undo and skip changed records
           </Button>
         </div>
       )}

@@ -26,12 +26,13 @@ export type SurvivorLook = { readonly tone: Tone; readonly words: string; readon
 /** What is known of a member that may be left. */
 export const describeSurvivor = (survivor: Survivor, plan: Pick<RecoveryPlanOutput, 'fromGeneration' | 'freshest'>): SurvivorLook => {
   const { isSelf, report, answersAt, generation, refusal, name } = survivor;
-  if (isSelf) return { tone: 'info', words: 'This replica', detail: name === plan.freshest ? null : `${plan.freshest} has the newer log.` };
+  if (isSelf) return { tone: 'info', words: 'This replica', detail: name === plan.freshest ? null : `${plan.freshest} has a more recent Raft log.` };
   if (generation !== null && generation > plan.fromGeneration)
-    return { tone: 'critical', words: `Generation ${generation}`, detail: 'The cluster went on without this replica.' };
-  if (report !== null && refusal === null) return { tone: 'warning', words: 'Runs', detail: 'It will be stopped, and joins again afterwards.' };
-  if (answersAt.length > 0) return { tone: 'critical', words: 'Answers', detail: refusal ?? 'It has to be stopped first.' };
-  return { tone: 'neutral', words: 'Does not answer', detail: null };
+    return { tone: 'critical', words: `Generation ${generation}`, detail: 'The cluster has already been recovered without this replica.' };
+  if (report !== null && refusal === null)
+    return { tone: 'warning', words: 'Running', detail: 'This replica will be stopped and must rejoin after the recovery.' };
+  if (answersAt.length > 0) return { tone: 'critical', words: 'Reachable', detail: refusal ?? 'Stop this replica before you start the recovery.' };
+  return { tone: 'neutral', words: 'Unreachable', detail: null };
 };
 
 /** Why the button cannot be pressed; null: it can. */
@@ -40,9 +41,9 @@ export const applyObstacle = (
   { plan, acceptLoss, typed }: { readonly plan: RecoveryPlanOutput; readonly acceptLoss: boolean; readonly typed: string },
 ): string | null => {
   const wait = secondsToWait(status);
-  if (wait !== null) return `The quorum may come back by itself: wait another ${wait} s.`;
-  if (status.refusal !== null) return `Not now: ${status.refusal}.`;
+  if (wait !== null) return `Quorum may still return automatically. You can start the recovery in ${wait} s.`;
+  if (status.refusal !== null) return `The recovery cannot start: ${status.refusal}.`;
   const blocker = plan.blockers.find(({ canAccept }) => !(canAccept && acceptLoss));
-  if (blocker !== undefined) return `In the way: ${blocker.text}.`;
+  if (blocker !== undefined) return `The recovery is blocked: ${blocker.text}.`;
   return typed.trim() === plan.confirmation ? null : `Type ${plan.confirmation} to confirm.`;
 };

@@ -18,7 +18,7 @@ export const RecoveryConfirm = ({ status, plan, reader }: RecoveryConfirmProps) 
   const [typed, setTyped] = useState('');
   const [acceptLoss, setAcceptLoss] = useState(false);
   const change = useApplyRecovery();
-  const roleObstacle = reader.role === 'admin' ? null : `Your role is ${reader.role}: this needs an administrator.`;
+  const roleObstacle = reader.role === 'admin' ? null : `This action requires the admin role. Your role is ${reader.role}.`;
   const obstacle = roleObstacle ?? applyObstacle(status, { plan, acceptLoss, typed });
   const canAccept = plan.blockers.length > 0 && plan.blockers.every((blocker) => blocker.canAccept);
   return (
@@ -29,18 +29,24 @@ export const RecoveryConfirm = ({ status, plan, reader }: RecoveryConfirmProps) 
         if (obstacle === null && !change.isPending) change.mutate({ confirm: typed.trim(), acceptLoss });
       }}
     >
-      <ul aria-label="What will happen" className="flex max-w-prose list-disc flex-col gap-1 pl-5">
+      <ul aria-label="Consequences" className="flex max-w-prose list-disc flex-col gap-1 pl-5">
         <li>
-          {plan.memberName} becomes the one voter of generation {plan.toGeneration}, with everything it has. Until it has grown again it survives no failure.
+          {plan.memberName} keeps all of its data and becomes the only voter of a new cluster generation ({plan.toGeneration}). The cluster cannot tolerate a
+          failure until you add replicas.
         </li>
-        <li>Replicas of generation {plan.fromGeneration} that come back stop by themselves, and have to join again.</li>
-        <li>It works on a copy, starts it once to prove it, and sets the old data aside. Until the cluster has grown it can be taken back.</li>
-        <li>This page does not answer while {plan.memberName} restarts, and goes on by itself.</li>
+        <li>If replicas of generation {plan.fromGeneration} come back online, they stop automatically and must rejoin the cluster.</li>
+        <li>
+          The recovery runs on a copy of the data and verifies that the copy starts. The original data is kept, so you can undo the recovery until another
+          replica joins.
+        </li>
+        <li>The dashboard is unavailable while {plan.memberName} restarts and reconnects automatically.</li>
       </ul>
       {canAccept && (
         <Checkbox checked={acceptLoss} onChange={setAcceptLoss}>
-          <span className="font-medium">Go on all the same</span>
-          <span className="block text-soft">Another way would lose less. Only when it is closed for good.</span>
+          <span className="font-medium">Proceed and accept the data loss</span>
+          <span className="block text-soft">
+            Another recovery method would lose less data. Select this option only if that method is permanently unavailable.
+          </span>
         </Checkbox>
       )}
       <div className="max-w-sm">
@@ -57,10 +63,10 @@ export const RecoveryConfirm = ({ status, plan, reader }: RecoveryConfirmProps) 
           onValue={setTyped}
         />
       </div>
-      {change.failure && <FailureNotice failure={change.failure} what={`${plan.memberName} does not go on alone`} />}
+      {change.failure && <FailureNotice failure={change.failure} what={`Failed to recover the cluster from ${plan.memberName}`} />}
       <div>
         <Button type="submit" look="danger" icon={LifeBuoy} disabledReason={obstacle} busy={change.isPending}>
-          Go on with {plan.memberName} alone
+          Recover from {plan.memberName}
         </Button>
       </div>
     </form>

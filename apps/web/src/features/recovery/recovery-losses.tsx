@@ -7,27 +7,29 @@ import { Notice } from '../../ui/notice';
 export const RecoveryLosses = ({ plan }: { readonly plan: RecoveryPlanOutput }) => (
   <>
     {plan.losses.length === 0 ? (
-      <Notice tone="ok" title="Nothing that was acknowledged">
-        <p className="text-soft">Those that are gone could not have acknowledged a write among themselves.</p>
+      <Notice tone="ok" title="No acknowledged writes will be lost">
+        <p className="text-soft">The missing voters could not have committed a write without the surviving replicas.</p>
       </Notice>
     ) : (
-      <Notice tone="warning" title="May be lost">
+      <Notice tone="warning" title="Possible data loss">
         {plan.losses.map((loss) => (
           <p key={loss} className="wrap-anywhere">
             <TextWithTimes text={beginSentence(loss)} />
           </p>
         ))}
-        <p className="text-soft">Everything that {plan.memberName} had acknowledged or received before is kept, to the end of its log.</p>
+        <p className="text-soft">All writes in the Raft log of {plan.memberName} are preserved.</p>
       </Notice>
     )}
     {plan.standAside.length > 0 && (
       <Notice tone="warning" title={`${formatList(plan.standAside)} will be stopped`}>
-        <p className="text-soft">Each looks for itself whether there really is no quorum. Join it again afterwards; its data are set aside, not deleted.</p>
+        <p className="text-soft">
+          Before it stops, each replica confirms that there is no quorum. Its data is moved to a backup directory. Rejoin each replica after the recovery.
+        </p>
       </Notice>
     )}
     {plan.blockers.length > 0 && (
-      <Notice tone="critical" title="In the way">
-        <ul aria-label="In the way" className="flex list-disc flex-col gap-1 pl-5">
+      <Notice tone="critical" title="Blocking issues">
+        <ul aria-label="Blocking issues" className="flex list-disc flex-col gap-1 pl-5">
           {plan.blockers.map(({ text, fix }) => (
             <li key={text} className="wrap-anywhere">
               {beginSentence(text)}. <span className="text-soft">{fix}</span>
@@ -42,9 +44,9 @@ export const RecoveryLosses = ({ plan }: { readonly plan: RecoveryPlanOutput }) 
 /** The same once it is decided. */
 export const ConfirmedLosses = ({ losses }: { readonly losses: readonly string[] }) =>
   losses.length === 0 ? (
-    <p className="text-soft">Nothing that was acknowledged.</p>
+    <p className="text-soft">No acknowledged writes were lost.</p>
   ) : (
-    <Notice tone="warning" title="May be lost, as it was confirmed">
+    <Notice tone="warning" title="Accepted risk of data loss">
       {losses.map((loss) => (
         <p key={loss} className="wrap-anywhere">
           <TextWithTimes text={beginSentence(loss)} />

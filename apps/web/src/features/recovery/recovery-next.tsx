@@ -19,23 +19,26 @@ export const RecoveryNext = ({ status, reader }: RecoveryNextProps) => {
   const { recovery, name, lostForMs } = status;
   return (
     <>
-      <Notice tone={lostForMs === null ? 'ok' : 'info'} role="status" title={lostForMs === null ? `${name} serves, alone` : `${name} starts`}>
+      <Notice
+        tone={lostForMs === null ? 'ok' : 'info'}
+        role="status"
+        title={lostForMs === null ? `${name} is running as a single-replica cluster` : `${name} is starting`}
+      >
         <p className="text-soft">
-          It survives no failure now.{' '}
+          The cluster cannot tolerate a failure now.{' '}
           <PageLink href="/join" className="font-medium text-accent underline underline-offset-4">
-            Invite a replica
+            Add two replicas
           </PageLink>{' '}
-          on a new or wiped host, twice. An old replica that comes back joins with{' '}
-          <code className="font-mono text-xs">quorated join --invite qri_… --force</code>.
+          on new or wiped hosts. To rejoin an old replica, run <code className="font-mono text-xs">quorated join --invite qri_… --force</code>.
         </p>
       </Notice>
       {recovery !== null && (
         <dl className="grid grid-cols-2 gap-x-4 gap-y-2.5 tabular-nums sm:grid-cols-4">
           <Fact name="Generation">{recovery.toGeneration}</Fact>
-          <Fact name="Keys">{recovery.proof === null ? 'not known' : formatCount(recovery.proof.keys)}</Fact>
-          <Fact name="Replayed to revision">{recovery.proof === null ? 'not known' : formatCount(recovery.proof.revision)}</Fact>
+          <Fact name="Keys">{recovery.proof === null ? 'Unknown' : formatCount(recovery.proof.keys)}</Fact>
+          <Fact name="Replayed to revision">{recovery.proof === null ? 'Unknown' : formatCount(recovery.proof.revision)}</Fact>
           <Fact name="Old data">
-            <span className="font-mono text-xs wrap-anywhere">{recovery.folder === null ? 'not here' : `set-aside/${recovery.folder}`}</span>
+            <span className="font-mono text-xs wrap-anywhere">{recovery.folder === null ? 'Not on this replica' : `set-aside/${recovery.folder}`}</span>
           </Fact>
         </dl>
       )}
@@ -48,28 +51,28 @@ const TakeBack = ({ status, reader }: RecoveryNextProps) => {
   const [isAsking, setIsAsking] = useState(false);
   const change = useUndoRecovery();
   const { name, undoConfirmation, undoRefusal } = status;
-  const refusal = reader.role === 'admin' ? undoRefusal : `Your role is ${reader.role}: this needs an administrator.`;
+  const refusal = reader.role === 'admin' ? undoRefusal : `This action requires the admin role. Your role is ${reader.role}.`;
   return (
     <div>
       <Button icon={Undo2} disabledReason={refusal} onClick={() => setIsAsking(true)}>
-        Take it back…
+        Undo recovery…
       </Button>
       {isAsking && (
         <ConfirmDialog
-          title="Take the recovery back?"
+          title="Undo the recovery?"
           name={undoConfirmation}
-          verb="Put the old data back"
+          verb="Undo recovery"
           icon={Undo2}
           refusal={refusal}
           busy={change.isPending}
           failure={change.failure}
-          what="It was not taken back"
+          what="Failed to undo the recovery"
           onConfirm={() => change.mutate({ confirm: undoConfirmation ?? '' }, { onSuccess: () => setIsAsking(false) })}
           onClose={() => setIsAsking(false)}
         >
-          <ul aria-label="What will happen" className="flex list-disc flex-col gap-1 pl-5">
-            <li>{name} has the data of before the recovery again. What was written since is set aside.</li>
-            <li>There is no quorum again, until a majority of the old replicas runs.</li>
+          <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5">
+            <li>{name} returns to its data from before the recovery. Data written since the recovery is moved to a backup directory.</li>
+            <li>The cluster will have no quorum until a majority of the original voters is running.</li>
           </ul>
         </ConfirmDialog>
       )}

@@ -19,7 +19,7 @@ export const RecoveryPanel = ({ reader }: { readonly reader: Reader }) => {
   const status = query.data;
   if (!status) {
     if (!query.isError) return <Skeleton className="h-64 w-full" />;
-    return <FailureNotice failure={readFailure(query.error)} what="It could not be read whether this replica may go on alone" tone="warning" />;
+    return <FailureNotice failure={readFailure(query.error)} what="Failed to load the recovery status" tone="warning" />;
   }
   const stage = stageOf(status);
   if (stage === 'calm') return <Calm />;
@@ -27,9 +27,9 @@ export const RecoveryPanel = ({ reader }: { readonly reader: Reader }) => {
     <>
       {stage === 'taken-back' && <TakenBack name={status.name} />}
       {status.recovery?.outcome === 'failed' && !status.recovery.isPast && (
-        <Notice tone="warning" role="status" title="The last try was given up">
+        <Notice tone="warning" role="status" title="The last recovery attempt failed">
           <p className="wrap-anywhere">{status.recovery.problem}</p>
-          <p className="text-soft">Nothing has changed: {status.name} goes on with the data it has.</p>
+          <p className="text-soft">No changes were made. {status.name} is still using its existing data.</p>
         </Notice>
       )}
       <RecoveryWizard status={status} stage={stage === 'taken-back' ? 'lost' : stage} isAway={query.isError} reader={reader} />
@@ -40,26 +40,26 @@ export const RecoveryPanel = ({ reader }: { readonly reader: Reader }) => {
 const linkLook = 'font-medium text-accent underline underline-offset-4';
 
 const Calm = () => (
-  <Panel title="There is a quorum">
+  <Panel title="The cluster has quorum">
     <div className="flex max-w-prose flex-col gap-2 text-soft">
-      <p>Nothing has to be recovered. This page is for the day when a majority of the voters is gone for good, with their disks.</p>
+      <p>No recovery is needed. Use this page only if a majority of the voters and their disks are permanently lost.</p>
       <p>
-        See{' '}
+        To prepare, you can{' '}
         <PageLink href="/simulator" className={linkLook}>
-          what the cluster survives
+          simulate failures
         </PageLink>{' '}
         and{' '}
         <PageLink href="/backups" className={linkLook}>
-          whether its backups are proven
+          check that your backups are verified
         </PageLink>
-        . To go back to an earlier state, restore a snapshot.
+        . To return to an earlier state, restore a cluster backup.
       </p>
     </div>
   </Panel>
 );
 
 const TakenBack = ({ name }: { readonly name: string }) => (
-  <Notice tone="info" role="status" title="The recovery was taken back">
-    <p>{name} has its old data again. Start the other replicas now: with a majority of them everything goes on as before.</p>
+  <Notice tone="info" role="status" title="The recovery was undone">
+    <p>{name} is using its original data again. Start the other replicas now. The cluster resumes normal operation when a majority of the voters is running.</p>
   </Notice>
 );

@@ -10,7 +10,7 @@ export const RecoveryProgress = ({ recovery, name, isAway }: RecoveryProgressPro
   const isOver = recovery.outcome !== 'open';
   return (
     <>
-      <ol aria-label="Steps of the recovery" className="flex flex-col gap-1.5">
+      <ol aria-label="Recovery steps" className="flex flex-col gap-1.5">
         {recovery.steps.map(({ at, text }, index) => (
           <li key={`${at}-${text}`} className="flex items-start gap-2">
             {isOver || index < recovery.steps.length - 1 ? (
@@ -26,7 +26,7 @@ export const RecoveryProgress = ({ recovery, name, isAway }: RecoveryProgressPro
         ))}
       </ol>
       <p role="status" className="text-soft">
-        {!isOver && isAway ? `${name} restarts; this page goes on by itself.` : ''}
+        {!isOver && isAway ? `${name} is restarting. The dashboard will reconnect automatically.` : ''}
       </p>
     </>
   );

@@ -32,12 +32,12 @@ export const RecoveryWizard = ({ status, stage, isAway, reader }: RecoveryWizard
   const plan = isChoosing ? query.data : undefined;
   const early = isChoosing ? 'active' : 'done';
   return (
-    <Panel title={`Go on with ${status.name} alone`}>
+    <Panel title={`Recover the cluster from ${status.name}`}>
       <ol aria-label="Recovery" className="flex flex-col gap-6">
-        <WizardStep number={1} title="See who is left" state={early}>
+        <WizardStep number={1} title="Check the surviving replicas" state={early}>
           {isChoosing && <WhoIsLeft plan={plan} failure={query.isError ? readFailure(query.error) : null} />}
         </WizardStep>
-        <WizardStep number={2} title="See what may be lost" state={early}>
+        <WizardStep number={2} title="Review possible data loss" state={early}>
           {plan && <RecoveryLosses plan={plan} />}
           {!isChoosing && status.recovery && <ConfirmedLosses losses={status.recovery.losses} />}
         </WizardStep>
@@ -45,14 +45,14 @@ export const RecoveryWizard = ({ status, stage, isAway, reader }: RecoveryWizard
           {plan && <RecoveryConfirm status={status} plan={plan} reader={reader} />}
           {!isChoosing && status.recovery && (
             <p className="text-soft">
-              By {status.recovery.by}: from generation {status.recovery.fromGeneration} to {status.recovery.toGeneration}.
+              Confirmed by {status.recovery.by}. The cluster generation changes from {status.recovery.fromGeneration} to {status.recovery.toGeneration}.
             </p>
           )}
         </WizardStep>
-        <WizardStep number={4} title="Follow it" state={isChoosing ? 'waiting' : stage === 'under-way' ? 'active' : 'done'}>
+        <WizardStep number={4} title="Monitor the recovery" state={isChoosing ? 'waiting' : stage === 'under-way' ? 'active' : 'done'}>
           {!isChoosing && status.recovery && <RecoveryProgress recovery={status.recovery} name={status.name} isAway={isAway} />}
         </WizardStep>
-        <WizardStep number={5} title="Grow again" state={stage === 'recovered' ? 'active' : 'waiting'}>
+        <WizardStep number={5} title="Add replicas" state={stage === 'recovered' ? 'active' : 'waiting'}>
           {stage === 'recovered' && <RecoveryNext status={status} reader={reader} />}
         </WizardStep>
       </ol>
@@ -69,10 +69,10 @@ type WhoIsLeftProps = {
 const WhoIsLeft = ({ plan, failure }: WhoIsLeftProps) => (
   <>
     <p className="max-w-prose text-soft">
-      A host that is only down, or cut off, brings the quorum back by itself and nothing is lost. Starting it is always better than what follows.
+      If a replica is only powered off or partitioned, start or reconnect it instead. Quorum then returns automatically, and no data is lost.
     </p>
     {!plan && !failure && <Skeleton className="h-28 w-full" />}
-    {failure && <FailureNotice failure={failure} what="What is left could not be read" tone="warning" />}
+    {failure && <FailureNotice failure={failure} what="Failed to load the status of the surviving replicas" tone="warning" />}
     {plan && <SurvivorList plan={plan} />}
   </>
 );

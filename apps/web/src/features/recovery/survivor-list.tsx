@@ -8,10 +8,7 @@ import { describeSurvivor } from './describe-recovery';
 
 /** Every member: whether it answers, and how far its log goes. */
 export const SurvivorList = ({ plan }: { readonly plan: RecoveryPlanOutput }) => (
-  <ul
-    aria-label="Members that may be left"
-    className="grid grid-cols-1 gap-px overflow-hidden rounded-lg border border-line bg-line md:grid-cols-2 xl:grid-cols-3"
-  >
+  <ul aria-label="Replica status" className="grid grid-cols-1 gap-px overflow-hidden rounded-lg border border-line bg-line md:grid-cols-2 xl:grid-cols-3">
     {plan.members.map((survivor) => (
       <SurvivorItem key={survivor.id} survivor={survivor} plan={plan} />
     ))}
@@ -36,17 +33,17 @@ const SurvivorItem = ({ survivor, plan }: { readonly survivor: Survivor; readonl
       {look.detail !== null && <p className="text-soft wrap-anywhere">{look.detail}</p>}
       {answersAt.length > 0 && look.tone === 'critical' && <p className="font-mono text-xs text-soft wrap-anywhere">{answersAt.join(' ')}</p>}
       {report === null ? (
-        <p className="text-soft">Nobody can tell what its disk holds.</p>
+        <p className="text-soft">The state of this replica's data is unknown.</p>
       ) : (
         <dl className="grid grid-cols-2 gap-x-4 gap-y-2 tabular-nums">
-          <Fact name="Log, term and index">
+          <Fact name="Last log term and index">
             {report.lastTerm}, {formatCount(report.lastIndex)}
           </Fact>
-          <Fact name="Behind the newest">{behind === null || behind === '0' ? 'nothing' : `${formatCount(behind)} entries`}</Fact>
-          <Fact name="Last written">
+          <Fact name="Log entries behind">{behind === null || behind === '0' ? '0' : formatCount(behind)}</Fact>
+          <Fact name="Last write">
             <TimeText at={new Date(report.lastWriteAtMs).toISOString()} />
           </Fact>
-          <Fact name="Known to be committed">{formatCount(report.commitIndex)}</Fact>
+          <Fact name="Commit index">{formatCount(report.commitIndex)}</Fact>
         </dl>
       )}
     </li>

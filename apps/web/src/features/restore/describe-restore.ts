@@ -21,30 +21,30 @@ export const stageOf = ({ phase, replicas }: Pick<RestoreStatus, 'phase' | 'repl
 export const isOver = (status: Pick<RestoreStatus, 'phase' | 'replicas'>): boolean => ['done', 'given-up'].includes(stageOf(status));
 
 const phases = {
-  preparing: { tone: 'info', words: 'Prepares' },
+  preparing: { tone: 'info', words: 'Preparing' },
   prepared: { tone: 'info', words: 'Prepared' },
-  committed: { tone: 'info', words: 'Changes over' },
-  switched: { tone: 'info', words: 'Starts' },
-  failed: { tone: 'warning', words: 'Cannot serve it' },
-  done: { tone: 'ok', words: 'Serves' },
-  returning: { tone: 'warning', words: 'Goes back' },
-  aborted: { tone: 'neutral', words: 'As before' },
+  committed: { tone: 'info', words: 'Switching data' },
+  switched: { tone: 'info', words: 'Starting' },
+  failed: { tone: 'warning', words: 'Failed to start' },
+  done: { tone: 'ok', words: 'Running' },
+  returning: { tone: 'warning', words: 'Rolling back' },
+  aborted: { tone: 'neutral', words: 'Unchanged' },
 } as const satisfies Record<RestorePhase, { readonly tone: Tone; readonly words: string }>;
 
 /** How far one replica is. One that does not answer while all change over restarts; at any other time it is missing. */
 export const describeReplica = ({ isReachable, phase }: Pick<Replica, 'isReachable' | 'phase'>, stage: RestoreStage): { tone: Tone; words: string } => {
-  if (!isReachable) return stage === 'change' ? { tone: 'info', words: 'Restarts' } : { tone: 'warning', words: 'Does not answer' };
-  return phase === null ? { tone: 'neutral', words: 'Not asked yet' } : phases[phase];
+  if (!isReachable) return stage === 'change' ? { tone: 'info', words: 'Restarting' } : { tone: 'warning', words: 'Unreachable' };
+  return phase === null ? { tone: 'neutral', words: 'Pending' } : phases[phase];
 };
 
 export const titleOf = ({ kind, name, phase, replicas }: Pick<RestoreStatus, 'kind' | 'name' | 'phase' | 'replicas'>): string => {
   const stage = stageOf({ phase, replicas });
   if (kind === 'undo') {
-    if (stage === 'done') return 'The restore was taken back';
-    return stage === 'given-up' ? 'The restore was not taken back: nothing has changed' : 'The restore is being taken back';
+    if (stage === 'done') return 'The restore was undone';
+    return stage === 'given-up' ? 'The undo was aborted, and no data was changed' : 'Undoing the restore';
   }
-  if (stage === 'done') return `The whole cluster was restored from ${name ?? 'a snapshot'}`;
-  return stage === 'given-up' ? 'The restore was given up: nothing has changed' : `The whole cluster is being restored from ${name ?? 'a snapshot'}`;
+  if (stage === 'done') return `The cluster was restored from ${name ?? 'a backup'}`;
+  return stage === 'given-up' ? 'The restore was aborted, and no data was changed' : `Restoring the cluster from ${name ?? 'a backup'}`;
 };
 
 /** From the order to the last step that is known, such as "8 s". */
@@ -56,9 +56,9 @@ export const tookOf = ({ beganAt, steps }: Pick<RestoreStatus, 'beganAt' | 'step
 /** What came back, in a sentence; null: it was not counted. */
 export const describeCounted = ({ counts }: Pick<RestoreStatus, 'counts'>): string | null => {
   if (counts === null) return null;
-  const all = `${formatPlural(counts.records, 'record')} of ${formatPlural(counts.kinds, 'kind')}`;
-  if (counts.differences.length === 0) return `Counted before anybody wrote: ${all}, as many of each as in the snapshot.`;
-  return `Counted before anybody wrote: ${all}. Of ${formatPlural(counts.differences.length, 'kind')} there are not as many as in the snapshot.`;
+  const all = `${formatPlural(counts.records, 'record')} of ${formatPlural(counts.kinds, 'type')}`;
+  if (counts.differences.length === 0) return `Restored ${all}. All record counts match the backup.`;
+  return `Restored ${all}. The record count differs from the backup for ${formatPlural(counts.differences.length, 'type')}.`;
 };
 
 /** Kinds of which something is lost or comes back, or of which nobody can say. */

@@ -59,9 +59,10 @@ export const RestoreArea = () => {
   return (
     <>
       {refused !== null && (
-        <Notice tone="warning" title="A restore came to nothing: the data are as they were">
+        <Notice tone="warning" title="The restore was rejected, and no data was changed">
           <p className="wrap-anywhere">
-            {refused.by} asked for {refused.name ?? 'an earlier one to be taken back'} at <TimeText at={refused.at} />. {capitalise(refused.reason)}.
+            {refused.by} requested {refused.name === null ? 'an undo of the previous restore' : `a restore from ${refused.name}`} at{' '}
+            <TimeText at={refused.at} />. {capitalise(refused.reason)}.
           </p>
         </Notice>
       )}

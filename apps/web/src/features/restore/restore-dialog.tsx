@@ -52,7 +52,7 @@ export const RestoreDialog = ({ name, onClose, onAsked }: RestoreDialogProps) =>
       open
       alert
       onClose={onClose}
-      title="Restore the whole cluster"
+      title="Restore cluster"
       description={<span className="font-mono text-xs wrap-anywhere">{name}</span>}
       footer={
         <>
@@ -67,9 +67,9 @@ export const RestoreDialog = ({ name, onClose, onAsked }: RestoreDialogProps) =>
       }
     >
       <ol aria-label="Steps" className="flex flex-col gap-6">
-        <WizardStep number={1} title="See what it would do" state={plan?.isAllowed ? 'done' : 'active'}>
+        <WizardStep number={1} title="Review the restore plan" state={plan?.isAllowed ? 'done' : 'active'}>
           {planned.error ? (
-            <FailureNotice tone="warning" failure={readFailure(planned.error)} what="It could not be planned" />
+            <FailureNotice tone="warning" failure={readFailure(planned.error)} what="Failed to create the restore plan" />
           ) : plan === null ? (
             <Planning />
           ) : (
@@ -98,8 +98,8 @@ export const RestoreDialog = ({ name, onClose, onAsked }: RestoreDialogProps) =>
               />
             </form>
           )}
-          {change.isPending && !change.failure && <p role="status">The cluster is asked to begin. This closes by itself as soon as it does.</p>}
-          {change.failure && <FailureNotice failure={change.failure} what="The restore was not started" />}
+          {change.isPending && !change.failure && <p role="status">Starting the restore. This dialog closes automatically when the restore begins.</p>}
+          {change.failure && <FailureNotice failure={change.failure} what="Failed to start the restore" />}
         </WizardStep>
       </ol>
     </Dialog>
@@ -107,7 +107,7 @@ export const RestoreDialog = ({ name, onClose, onAsked }: RestoreDialogProps) =>
 };
 
 const whyNot = (plan: RestorePlan | null, isTyped: boolean, name: string): string | null => {
-  if (plan === null) return 'It has to be planned first.';
+  if (plan === null) return 'The restore plan is not available yet.';
   if (!plan.isAllowed) return 'Apply the fix shown with each failed check, then check again.';
   return isTyped ? null : `Type ${name} to confirm.`;
 };
@@ -115,7 +115,7 @@ const whyNot = (plan: RestorePlan | null, isTyped: boolean, name: string): strin
 const Planning = () => (
   <>
     <p role="status" className="text-soft">
-      Every replica is asked, and the snapshot is compared with the present state.
+      Checking all replicas and comparing the backup with the live data…
     </p>
     <Skeleton className="h-40" />
   </>

@@ -27,10 +27,10 @@ type RestorePanelProps = {
 };
 
 const marks = {
-  prepare: { tone: 'info', words: 'Prepares' },
-  change: { tone: 'info', words: 'Changes over' },
-  done: { tone: 'ok', words: 'Done' },
-  'given-up': { tone: 'warning', words: 'Given up' },
+  prepare: { tone: 'info', words: 'Preparing' },
+  change: { tone: 'info', words: 'Switching data' },
+  done: { tone: 'ok', words: 'Completed' },
+  'given-up': { tone: 'warning', words: 'Aborted' },
 } as const;
 
 /** A restore while it runs, step by step on every replica, and what came of it. */
@@ -39,7 +39,7 @@ export const RestorePanel = ({ restore, isSilent }: RestorePanelProps) => {
   const isOver = stage === 'done' || stage === 'given-up';
   const { tone, words } = marks[stage];
   return (
-    <Panel title="Restore of the whole cluster" note={<RelativeTime at={restore.beganAt} />} actions={<Actions restore={restore} stage={stage} />}>
+    <Panel title="Cluster restore" note={<RelativeTime at={restore.beganAt} />} actions={<Actions restore={restore} stage={stage} />}>
       <div className="flex flex-col gap-4">
         <div role="status" className="flex flex-col gap-1">
           <p className="flex flex-wrap items-center gap-x-3 gap-y-1">
@@ -49,14 +49,16 @@ export const RestorePanel = ({ restore, isSilent }: RestorePanelProps) => {
             <span className="font-medium wrap-anywhere">{titleOf(restore)}</span>
           </p>
           <p className="text-xs text-soft wrap-anywhere">
-            Asked for by {restore.by} at {restore.coordinator}, <TimeText at={restore.beganAt} />
-            {isOver && `; took ${tookOf(restore)}`}. Generation {restore.fromGeneration}
-            {stage === 'given-up' ? ' stays.' : ` becomes ${restore.toGeneration}.`} Restore {restore.id}.
+            Requested by {restore.by} on {restore.coordinator} at <TimeText at={restore.beganAt} />
+            {isOver && `. Duration: ${tookOf(restore)}`}. Cluster generation: {restore.fromGeneration}
+            {stage === 'given-up' ? ' (unchanged).' : ` → ${restore.toGeneration}.`} Restore ID: {restore.id}.
           </p>
         </div>
         {isSilent && !isOver && (
-          <Notice tone="info" role="status" title="No replica answers at the moment">
-            <p>All of them restart now. This page goes on asking, and goes on by itself; it may ask you to sign in again, since a restore ends all sessions.</p>
+          <Notice tone="info" role="status" title="No replica is responding">
+            <p>
+              All replicas are restarting. The dashboard will reconnect automatically. You may have to sign in again, because a restore revokes all sessions.
+            </p>
           </Notice>
         )}
         {isOver ? <RestoreReport restore={restore} stage={stage} /> : <Steps restore={restore} stage={stage} />}
@@ -76,14 +78,14 @@ const Actions = ({ restore, stage }: AtStage) => {
     <>
       {stage === 'prepare' && (
         <Button size="small" icon={Ban} disabledReason={refusalFor('admin')} onClick={() => setOpen('abort')}>
-          Give up…
+          Abort…
         </Button>
       )}
       {stage === 'done' && (
         <Button
           size="small"
           icon={Undo2}
-          disabledReason={refusalFor('admin') ?? (restore.canUndo ? null : `${restore.toldBy} does not have the data from before any more.`)}
+          disabledReason={refusalFor('admin') ?? (restore.canUndo ? null : `${restore.toldBy} no longer has the data from before the restore.`)}
           onClick={() => setOpen('undo')}
         >
           Undo…
@@ -96,26 +98,27 @@ const Actions = ({ restore, stage }: AtStage) => {
 };
 
 const Steps = ({ restore, stage }: AtStage) => (
-  <ol aria-label="Steps of the restore" className="flex flex-col gap-4">
-    <WizardStep number={1} title="Prepare beside the present data" state={stage === 'prepare' ? 'active' : 'done'}>
+  <ol aria-label="Restore steps" className="flex flex-col gap-4">
+    <WizardStep number={1} title="Prepare the data" state={stage === 'prepare' ? 'active' : 'done'}>
       {stage === 'prepare' && (
         <>
-          <p className="text-soft">Nothing changes yet. When every replica is prepared it is decided, and cannot be given up any more.</p>
+          <p className="text-soft">The live data is not changed in this step. You can abort the restore until all replicas are prepared.</p>
           <Replicas restore={restore} stage={stage} />
         </>
       )}
     </WizardStep>
-    <WizardStep number={2} title="Change over" state={stage === 'change' ? 'active' : 'waiting'}>
+    <WizardStep number={2} title="Switch to the prepared data" state={stage === 'change' ? 'active' : 'waiting'}>
       {stage === 'change' && (
         <>
           <p className="text-soft">
-            Every replica restarts with the other data; nothing can be written until a majority is back. One that is away does the same when it comes back.
+            Every replica restarts with the prepared data. Writes are unavailable until a majority of the voters is running again. An offline replica switches
+            when it reconnects.
           </p>
           <Replicas restore={restore} stage={stage} />
         </>
       )}
     </WizardStep>
-    <WizardStep number={3} title={restore.kind === 'undo' ? 'Serve the data from before' : 'Serve what was restored'} state="waiting" />
+    <WizardStep number={3} title={restore.kind === 'undo' ? 'Resume with the previous data' : 'Resume with the restored data'} state="waiting" />
   </ol>
 );
 
@@ -135,8 +138,8 @@ const Replicas = ({ restore, stage }: AtStage): ReactNode => (
 
 const History = ({ restore }: Pick<AtStage, 'restore'>) => (
   <details className="text-sm">
-    <summary className="cursor-pointer text-soft">Steps on {restore.toldBy}</summary>
-    <ol aria-label={`Steps on ${restore.toldBy}`} className="flex flex-col gap-1 pt-2">
+    <summary className="cursor-pointer text-soft">Restore log of {restore.toldBy}</summary>
+    <ol aria-label={`Restore log of ${restore.toldBy}`} className="flex flex-col gap-1 pt-2">
       {restore.steps.map(({ at, text }, index) => (
         // biome-ignore lint/suspicious/noArrayIndexKey: the same text may stand there twice, and lines are only ever added
         <li key={index} className="flex gap-3">
@@ -161,20 +164,20 @@ const AbortDialog = ({ restore, onClose }: { readonly restore: RestoreStatus; re
   });
   return (
     <ConfirmDialog
-      title="Give the restore up?"
+      title="Abort the restore?"
       name={null}
-      verb="Give it up"
-      wayOut="Go on with it"
+      verb="Abort restore"
+      wayOut="Continue restore"
       icon={Ban}
       look="primary"
       refusal={refusalFor('admin')}
       busy={change.isPending}
       failure={change.failure}
-      what="It was not given up"
+      what="Failed to abort the restore"
       onConfirm={() => change.mutate({ id: restore.id }, { onSuccess: onClose })}
       onClose={onClose}
     >
-      <p>Nothing has changed yet. Every replica removes what it has prepared, and goes on with the data that it serves.</p>
+      <p>No data has been changed yet. Every replica discards the prepared data and keeps running with its current data.</p>
     </ConfirmDialog>
   );
 };
@@ -193,22 +196,22 @@ const UndoDialog = ({ restore, onClose }: { readonly restore: RestoreStatus; rea
   });
   return (
     <ConfirmDialog
-      title={restore.kind === 'undo' ? 'Take the undo back?' : 'Take the restore back?'}
+      title={restore.kind === 'undo' ? 'Revert the undo?' : 'Undo the restore?'}
       name={restore.id}
-      verb="Take it back"
+      verb="Undo"
       icon={Undo2}
       refusal={refusalFor('admin')}
       busy={change.isPending}
       failure={change.failure}
-      what="It was not taken back"
+      what="Failed to undo the restore"
       onConfirm={() => change.mutate({ id: restore.id, confirm: restore.id }, { onSuccess: onClose })}
       onClose={onClose}
     >
-      <ul aria-label="What will happen" className="flex list-disc flex-col gap-1 pl-5">
-        <li>Every replica puts back the data that {restore.kind === 'undo' ? 'the undo' : 'the restore'} replaced, as they were at that moment.</li>
-        <li>What was written since then is set aside beside them, and can be put back in the same way until the next restore.</li>
-        <li>All sessions end: people sign in again with the passwords of that time.</li>
-        <li>Nothing can be written for some seconds while the replicas change over.</li>
+      <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5">
+        <li>Every replica returns to the data it had immediately before {restore.kind === 'undo' ? 'the undo' : 'the restore'} started.</li>
+        <li>Data written since then is moved to a backup directory. You can switch back to that data until the next restore.</li>
+        <li>All sessions are revoked. Users must sign in with the passwords that were valid at that time.</li>
+        <li>Writes are unavailable for a few seconds while the replicas restart.</li>
       </ul>
     </ConfirmDialog>
   );

@@ -11,17 +11,17 @@ import { changingKinds, nameCheck, sortFindings } from './describe-restore';
 export const RestorePlanView = ({ plan }: { readonly plan: RestorePlan }) => (
   <>
     {!plan.isAllowed && (
-      <Notice tone="critical" role="alert" title="This restore is refused until the failed checks are fixed">
-        <p>Nothing has changed. Put it right, then check again.</p>
+      <Notice tone="critical" role="alert" title="The restore cannot start because some checks failed">
+        <p>No data has been changed. Fix the problems below, then click “Check again”.</p>
       </Notice>
     )}
     <p>
-      The state of {formatList(plan.replicas)} becomes that of <TimeText at={plan.takenAt} />
+      The data on {formatList(plan.replicas)} will be replaced with the backup from <TimeText at={plan.takenAt} />
       {plan.revision === null ? '' : `, revision ${plan.revision}`} ({formatBytes(plan.sizeBytes)} on {formatPlural(plan.replicas.length, 'replica')}).
     </p>
     <RestoreChecks checks={plan.checks} />
     <RestoreChanges plan={plan} />
-    <ul aria-label="What will happen" className="flex list-disc flex-col gap-1 pl-5">
+    <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5">
       {plan.consequences.map((consequence) => (
         <li key={consequence}>{consequence}</li>
       ))}
@@ -70,20 +70,21 @@ const RestoreChecks = ({ checks }: Pick<RestorePlan, 'checks'>) => (
 const RestoreChanges = ({ plan }: { readonly plan: RestorePlan }) => {
   const changing = changingKinds(plan);
   const same = plan.changes.length - changing.length;
-  if (plan.changes.length === 0) return <p className="text-soft">What is in the snapshot was not counted: verify it, to see what would be lost.</p>;
-  if (changing.length === 0) return <p className="text-soft">No record would be lost, and none would come back.</p>;
+  if (plan.changes.length === 0)
+    return <p className="text-soft">The records in this backup have not been counted. Verify the backup to see which records would be lost.</p>;
+  if (changing.length === 0) return <p className="text-soft">The restore would not add, change or delete any records.</p>;
   return (
     <div className="flex flex-col gap-1">
       <div className="rounded-xl border border-line">
         <Table
-          label="What changes"
+          label="Changes by record type"
           head={
             <>
-              <Head>Kind</Head>
+              <Head>Type</Head>
               <Head align="right">Lost</Head>
-              <Head align="right">Returns</Head>
-              <Head align="right">Now</Head>
-              <Head align="right">Then</Head>
+              <Head align="right">Recovered</Head>
+              <Head align="right">Current</Head>
+              <Head align="right">After restore</Head>
             </>
           }
         >
@@ -99,11 +100,11 @@ const RestoreChanges = ({ plan }: { readonly plan: RestorePlan }) => {
         </Table>
       </div>
       <p className="text-xs text-faint">
-        Lost: made or changed since the snapshot. Returns: deleted since.
-        {same > 0 && ` ${formatPlural(same, 'other kind')} ${same === 1 ? 'stays' : 'stay'} as ${same === 1 ? 'it is' : 'they are'}.`}
+        Lost records were created or modified after the backup. Recovered records were deleted after the backup.
+        {same > 0 && ` ${formatPlural(same, 'other record type')} ${same === 1 ? 'is' : 'are'} unchanged.`}
       </p>
     </div>
   );
 };
 
-const figure = (count: number | null): string => (count === null ? 'not known' : formatCount(count));
+const figure = (count: number | null): string => (count === null ? 'Unknown' : formatCount(count));

@@ -8,9 +8,9 @@ import { describeCounted, type RestoreStage } from './describe-restore';
 export const RestoreReport = ({ restore, stage }: { readonly restore: RestoreStatus; readonly stage: RestoreStage }) => {
   if (stage === 'given-up')
     return (
-      <Notice tone="warning" title="The data are as they were before">
-        <p className="wrap-anywhere">{capitalise(restore.reason ?? 'it was given up')}.</p>
-        <p className="text-soft">Put that right, then plan it again: the plan shows what stands in the way.</p>
+      <Notice tone="warning" title="No data was changed">
+        <p className="wrap-anywhere">{capitalise(restore.reason ?? 'the restore was aborted')}.</p>
+        <p className="text-soft">Fix the cause and start the restore again. The restore plan lists any remaining problems.</p>
       </Notice>
     );
   const counted = describeCounted(restore);
@@ -18,22 +18,25 @@ export const RestoreReport = ({ restore, stage }: { readonly restore: RestoreSta
   return (
     <div className="flex flex-col gap-3">
       <ul aria-label="Report" className="flex list-disc flex-col gap-1 pl-5">
-        {restore.kind === 'restore' && <li>{counted ?? 'What came back was not counted: the snapshot does not say what it held.'}</li>}
-        <li>All sessions ended. People sign in again with {restore.kind === 'undo' ? 'what was true before the restore' : 'what was true in the snapshot'}.</li>
+        {restore.kind === 'restore' && <li>{counted ?? 'The restored records were not checked, because the backup does not include record counts.'}</li>}
+        <li>
+          All sessions were revoked. Users must sign in with the credentials that were valid{' '}
+          {restore.kind === 'undo' ? 'before the restore' : 'when the backup was created'}.
+        </li>
         <li>
           {restore.canUndo
-            ? 'What it replaced still lies beside the data of every replica, until the next restore: it can be undone.'
-            : 'What it replaced is not here any more: it cannot be undone.'}
+            ? 'Every replica keeps its previous data until the next restore, so you can undo this operation.'
+            : 'The previous data is no longer available, so this operation cannot be undone.'}
         </li>
       </ul>
       {differences.length > 0 && (
         <div className="rounded-xl border border-line">
           <Table
-            label="Not as in the snapshot"
+            label="Record counts that differ from the backup"
             head={
               <>
-                <Head>Kind</Head>
-                <Head align="right">In the snapshot</Head>
+                <Head>Type</Head>
+                <Head align="right">In backup</Head>
                 <Head align="right">Restored</Head>
               </>
             }

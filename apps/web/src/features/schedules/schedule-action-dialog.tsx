@@ -22,21 +22,26 @@ const plans = {
   run: {
     icon: Send,
     verb: 'Run now',
-    done: 'was told to run: its job is in the list.',
-    consequences: ['One job is made now, besides the schedule. Its next run comes when it would have come.'],
+    done: 'was triggered. The new job is in the job list.',
+    consequences: ['One extra job is created now. The next scheduled run is not affected.'],
   },
-  pause: { icon: Pause, verb: 'Pause', done: 'is paused.', consequences: ['It makes no job until it is resumed. A job that it has made goes on.'] },
+  pause: {
+    icon: Pause,
+    verb: 'Pause',
+    done: 'was paused.',
+    consequences: ['The schedule creates no jobs until it is resumed. Existing jobs are not affected.'],
+  },
   resume: {
     icon: Play,
     verb: 'Resume',
-    done: 'runs again.',
-    consequences: ['It makes a job at its next time. Runs that fell into the pause are not made up for.'],
+    done: 'was resumed.',
+    consequences: ['The next job is created at the next scheduled time. Runs that were due during the pause are skipped.'],
   },
   remove: {
     icon: Trash2,
-    verb: 'Remove',
-    done: 'was removed.',
-    consequences: ['It makes no job any more. Jobs that it has made go on, and stay in the list.', 'It cannot be brought back: it would have to be made anew.'],
+    verb: 'Delete',
+    done: 'was deleted.',
+    consequences: ['The schedule will create no more jobs. Existing jobs are not affected.', 'This action cannot be undone.'],
   },
 } as const;
 
@@ -52,7 +57,7 @@ export const ScheduleActionDialog = ({ action, schedule, refusal, onClose, onDon
   const plan = plans[action];
   return (
     <ConfirmDialog
-      title={`${plan.verb}: ${name}?`}
+      title={action === 'run' ? `Run schedule ${name} now?` : `${plan.verb} schedule ${name}?`}
       name={action === 'remove' ? name : null}
       verb={`${plan.verb}`}
       icon={plan.icon}
@@ -60,11 +65,11 @@ export const ScheduleActionDialog = ({ action, schedule, refusal, onClose, onDon
       refusal={refusal}
       busy={change.isPending}
       failure={change.failure}
-      what={action === 'run' ? 'No job was made' : `${name} was not changed`}
-      onConfirm={() => change.mutate({ name }, { onSuccess: () => onDone(`${name} ${plan.done}`) })}
+      what={action === 'run' ? 'Failed to run the schedule' : `Failed to ${action === 'remove' ? 'delete' : action} the schedule`}
+      onConfirm={() => change.mutate({ name }, { onSuccess: () => onDone(`Schedule ${name} ${plan.done}`) })}
       onClose={onClose}
     >
-      <ul aria-label="What will happen" className="flex list-disc flex-col gap-1 pl-5 text-soft">
+      <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5 text-soft">
         {plan.consequences.map((text) => (
           <li key={text}>{text}</li>
         ))}

@@ -29,13 +29,13 @@ type ScheduleDialogProps = {
 };
 
 const missedOptions = [
-  { value: 'once', label: 'One run makes up for all' },
-  { value: 'skip', label: 'They are lost' },
-  { value: 'all', label: 'Each is made up for, up to 100' },
+  { value: 'once', label: 'Run once to catch up' },
+  { value: 'skip', label: 'Skip missed runs' },
+  { value: 'all', label: 'Run all (up to 100)' },
 ] as const;
 const overlapOptions = [
-  { value: 'allow', label: 'The next one runs beside it' },
-  { value: 'skip', label: 'The next one is skipped' },
+  { value: 'allow', label: 'Run concurrently' },
+  { value: 'skip', label: 'Skip the new run' },
 ] as const;
 
 /** Makes or changes a schedule, and shows when it will run before it is saved. */
@@ -63,20 +63,20 @@ export const ScheduleDialog = ({ edited, refusal, onClose, onDone }: ScheduleDia
   const submit = (): void => {
     setIsTried(true);
     if (refusal !== null || saving.isPending || !read.ok) return;
-    saving.mutate(read.wish, { onSuccess: () => onDone(`${read.wish.name} was ${edited ? 'changed' : 'made'}.`) });
+    saving.mutate(read.wish, { onSuccess: () => onDone(`Schedule ${read.wish.name} was ${edited ? 'updated' : 'created'}.`) });
   };
   return (
     <Dialog
       open
       sticky
       onClose={onClose}
-      title={edited ? `Change ${edited.name}` : 'New schedule'}
-      description="Makes one job in the whole cluster each time."
+      title={edited ? `Edit ${edited.name}` : 'Create schedule'}
+      description="Each scheduled run creates exactly one job in the cluster."
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
           <Button type="submit" form={formId} look="primary" icon={edited ? Save : CalendarPlus} disabledReason={refusal} busy={saving.isPending}>
-            {edited ? 'Save' : 'Create schedule'}
+            {edited ? 'Save' : 'Create'}
           </Button>
         </>
       }
@@ -115,26 +115,20 @@ export const ScheduleDialog = ({ edited, refusal, onClose, onDone }: ScheduleDia
           withDelay={false}
         />
         <div className="grid grid-cols-1 gap-3 sm:grid-cols-2">
+          <SelectField size="normal" label="Missed runs" options={missedOptions} value={draft.missed} onValue={(missed) => change({ missed })} />
           <SelectField
             size="normal"
-            label="Times that nobody was there for"
-            options={missedOptions}
-            value={draft.missed}
-            onValue={(missed) => change({ missed })}
-          />
-          <SelectField
-            size="normal"
-            label="When the job before still runs"
+            label="If the previous job is still running"
             options={overlapOptions}
             value={draft.overlap}
             onValue={(overlap) => change({ overlap })}
           />
         </div>
         <Switch checked={draft.isPaused} onChange={() => change({ isPaused: !draft.isPaused })}>
-          Paused: it makes no job until it is resumed
+          Paused (creates no jobs until resumed)
         </Switch>
       </form>
-      {saving.failure && <FailureNotice failure={saving.failure} what="The schedule was not saved" />}
+      {saving.failure && <FailureNotice failure={saving.failure} what="Failed to save the schedule" />}
     </Dialog>
   );
 };

@@ -61,12 +61,12 @@ export const draftOf = ({ name, timing, job, missed, overlap, isPaused }: Schedu
 /** The next times by the same arithmetic as the cluster's, or why there are none. */
 export const previewTicks = (draft: ScheduleDraft, nowMs: number): { readonly at: readonly number[]; readonly problem: string | null } => {
   const timing = readTiming(draft);
-  if (timing === null) return { at: [], problem: 'A whole number and a unit, at least one second: 30s, 15m, 6h, 7d' };
+  if (timing === null) return { at: [], problem: 'Enter a duration of at least one second, such as 30s, 15m, 6h or 7d.' };
   try {
     const at = nextTicks(ticksOf(timing, nowMs), nowMs, SHOWN);
-    return { at, problem: at.length === 0 ? 'It never comes: no day fits the expression.' : null };
+    return { at, problem: at.length === 0 ? 'This cron expression does not match any date.' : null };
   } catch (error) {
-    return { at: [], problem: error instanceof Error ? error.message : 'It cannot be read.' };
+    return { at: [], problem: error instanceof Error ? error.message : 'The cron expression is invalid.' };
   }
 };
 
@@ -85,7 +85,7 @@ export const readScheduleDraft = (
     return {
       ok: false,
       problems: {
-        ...(isNamed ? {} : { name: 'Lower-case letters, digits, ".", "_" or "-"; it starts with a letter or digit.' }),
+        ...(isNamed ? {} : { name: 'Use lowercase letters, digits, ".", "_" or "-", and start with a letter or digit.' }),
         ...(problem === null ? {} : { timing: problem }),
         job: job.ok ? {} : job.problems,
       },

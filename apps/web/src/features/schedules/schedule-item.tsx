@@ -35,11 +35,11 @@ export const ScheduleItem = ({ schedule, refusal, onAct }: ScheduleItemProps) =>
         <p className="flex min-w-0 flex-wrap gap-x-2 text-xs text-soft">
           <span className="font-medium">{job.kind}</span>
           <span className="min-w-0 font-mono wrap-anywhere">{about}</span>
-          <span>in {job.queue}</span>
+          <span>in queue {job.queue}</span>
         </p>
         {schedule.problem && (
           <p className="text-xs text-critical">
-            No job was made at <TimeText at={schedule.problem.at} />: {schedule.problem.message}
+            Failed to create a job at <TimeText at={schedule.problem.at} />: {schedule.problem.message}
           </p>
         )}
       </div>
@@ -47,7 +47,7 @@ export const ScheduleItem = ({ schedule, refusal, onAct }: ScheduleItemProps) =>
         <NextRuns schedule={schedule} />
         <p className="text-xs text-soft">
           {schedule.last === null ? (
-            'It has not run yet.'
+            'No runs yet'
           ) : (
             <>
               Last run{' '}
@@ -68,12 +68,12 @@ export const ScheduleItem = ({ schedule, refusal, onAct }: ScheduleItemProps) =>
 
 const NextRuns = ({ schedule: { isPaused, next } }: { readonly schedule: Schedule }) => {
   const [first, ...others] = next;
-  if (first === undefined) return <p className="text-soft">{isPaused ? 'Does not run while it is paused.' : 'It never comes again.'}</p>;
+  if (first === undefined) return <p className="text-soft">{isPaused ? 'No runs are scheduled while paused.' : 'No future runs are scheduled.'}</p>;
   return (
     <>
       <div className="flex flex-wrap items-baseline gap-x-3">
         <span className="font-medium">
-          Next <RelativeTime at={first} />
+          Next run <RelativeTime at={first} />
         </span>
         <span className="text-xs">
           <BothZones atMs={Date.parse(first)} />
@@ -81,7 +81,7 @@ const NextRuns = ({ schedule: { isPaused, next } }: { readonly schedule: Schedul
       </div>
       {others.length > 0 && (
         <details>
-          <summary className="w-fit rounded-sm text-xs text-soft underline-offset-4 select-none hover:underline">The {others.length} after that</summary>
+          <summary className="w-fit rounded-sm text-xs text-soft underline-offset-4 select-none hover:underline">Show {others.length} more</summary>
           <ol className="mt-1 flex flex-col gap-0.5 text-xs">
             {others.map((at) => (
               <li key={at}>
@@ -112,8 +112,8 @@ const ScheduleButtons = ({ schedule: { name, isPaused }, refusal, onAct }: Sched
     <Button size="small" icon={Pencil} aria-label={`Edit ${name}…`} disabledReason={refusal} onClick={() => onAct('edit')}>
       Edit…
     </Button>
-    <Button size="small" look="quiet-danger" icon={Trash2} aria-label={`Remove ${name}…`} disabledReason={refusal} onClick={() => onAct('remove')}>
-      Remove…
+    <Button size="small" look="quiet-danger" icon={Trash2} aria-label={`Delete ${name}…`} disabledReason={refusal} onClick={() => onAct('remove')}>
+      Delete…
     </Button>
   </>
 );

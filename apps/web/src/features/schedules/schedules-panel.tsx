@@ -65,12 +65,12 @@ export const SchedulesPanel = () => {
         note={countWords(query.data, { read: schedules.length, search })}
         actions={
           <Button size="small" look="primary" icon={CalendarPlus} disabledReason={refusal} onClick={() => open({ action: 'create' })}>
-            New schedule
+            Create schedule
           </Button>
         }
         flush
       >
-        <ListSearch what="schedules" placeholder="Name, kind, queue or input" />
+        <ListSearch what="schedules" placeholder="Name, kind, queue or payload" />
         <ListState
           query={query}
           what="The schedules"
@@ -82,8 +82,8 @@ export const SchedulesPanel = () => {
             ) : (
               <Empty icon={CalendarClock} title="No schedules yet">
                 <p className="max-w-prose">
-                  A schedule makes a job again and again: by a cron expression in a time zone, or at an interval. Each time it makes one job in the whole
-                  cluster, however many replicas there are and whichever of them is down.
+                  A schedule creates recurring jobs from a cron expression or at a fixed interval. Each run creates exactly one job in the cluster, even if a
+                  replica is down.
                 </p>
               </Empty>
             )
@@ -109,8 +109,8 @@ export const SchedulesPanel = () => {
 const Unreadable = ({ unreadable }: { readonly unreadable: readonly string[] }) => (
   <Notice tone="warning" title={`${formatPlural(unreadable.length, 'schedule')} cannot be read`}>
     <p>
-      {formatList(unreadable)}: what is stored is damaged or of another version, and makes no jobs. Make a schedule of the same name anew, or delete it with the
-      command line.
+      {formatList(unreadable)}: the stored record is corrupt or was written by an incompatible version, so no jobs are created. Create a new schedule with the
+      same name, or delete the schedule with the CLI.
     </p>
   </Notice>
 );

@@ -11,8 +11,8 @@ import { describeCron } from './describe-timing';
 import { previewTicks, type ScheduleDraft } from './schedule-draft';
 
 const WAYS = [
-  { value: 'cron', label: 'At certain times' },
-  { value: 'every', label: 'At an interval' },
+  { value: 'cron', label: 'Cron' },
+  { value: 'every', label: 'Fixed interval' },
 ] as const;
 const EXAMPLES = ['0 3 * * *', '*/5 * * * *', '0 * * * *', '0 9 * * 1-5', '0 6 1 * *'] as const;
 
@@ -23,9 +23,9 @@ export const TimingFields = ({ draft, onChange }: TimingFieldsProps) => {
   const preview = previewTicks(draft, useNow());
   const field = { mono: true, autoCapitalize: 'none', autoComplete: 'off', spellCheck: false } as const;
   return (
-    <div role="group" aria-label="When" className="flex flex-col gap-3">
+    <div role="group" aria-label="Timing" className="flex flex-col gap-3">
       <div>
-        <Segmented label="When" segments={WAYS} value={draft.way} onChange={(way) => onChange({ way })} />
+        <Segmented label="Timing" segments={WAYS} value={draft.way} onChange={(way) => onChange({ way })} />
       </div>
       {draft.way === 'cron' ? (
         <>
@@ -33,12 +33,18 @@ export const TimingFields = ({ draft, onChange }: TimingFieldsProps) => {
             <TextField
               {...field}
               label="Cron expression"
-              hint={describeCron(draft.cron) ?? 'Minute, hour, day, month, weekday; or six fields with seconds first.'}
+              hint={describeCron(draft.cron) ?? 'Five fields (minute, hour, day, month, weekday), or six fields with seconds first.'}
               error={preview.problem}
               value={draft.cron}
               onValue={(cron) => onChange({ cron })}
             />
-            <TextField {...field} label="Time zone" hint="Europe/Berlin, America/New_York, UTC" value={draft.zone} onValue={(zone) => onChange({ zone })} />
+            <TextField
+              {...field}
+              label="Time zone"
+              hint="For example, Europe/Berlin, America/New_York or UTC."
+              value={draft.zone}
+              onValue={(zone) => onChange({ zone })}
+            />
           </div>
           <div role="group" aria-label="Examples" className="flex flex-wrap gap-1">
             {EXAMPLES.map((cron) => (
@@ -52,7 +58,7 @@ export const TimingFields = ({ draft, onChange }: TimingFieldsProps) => {
         <TextField
           {...field}
           label="Interval"
-          hint="30s, 15m, 6h, 7d; counted from when the schedule is made."
+          hint="For example, 30s, 15m, 6h or 7d. The interval starts when the schedule is created."
           error={preview.problem}
           value={draft.every}
           onValue={(every) => onChange({ every })}
@@ -70,8 +76,8 @@ const Preview = ({ at }: { readonly at: readonly number[] }) => {
     <div className="flex gap-3 rounded-md border border-line bg-raised px-3 py-2.5">
       <CalendarClock aria-hidden className="mt-0.5 size-4 shrink-0 text-soft" />
       <div className="flex min-w-0 grow flex-col gap-1">
-        <p className="font-medium">The next {at.length === 1 ? 'time' : `${at.length} times`}</p>
-        <ol aria-label="Next times" className="flex flex-col gap-0.5 text-xs">
+        <p className="font-medium">Next {at.length === 1 ? 'run' : `${at.length} runs`}</p>
+        <ol aria-label="Next runs" className="flex flex-col gap-0.5 text-xs">
           {at.map((ms) => (
             <li key={ms} className="flex flex-wrap justify-between gap-x-3">
               <BothZones atMs={ms} />

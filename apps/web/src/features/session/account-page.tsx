@@ -22,8 +22,8 @@ export const AccountPage = ({ refusal }: { readonly refusal: string | null }) =>
   if (state.phase !== 'signed-in') return null;
   if (state.user === null) {
     return (
-      <Notice tone="info" title="Signed in with a token">
-        <p>A token has no password and no second factor. Whoever made it can revoke it on the page “Access”.</p>
+      <Notice tone="info" title="Signed in with an API token">
+        <p>API tokens have no password or two-factor authentication settings. The token's creator can revoke it on the Access control page.</p>
       </Notice>
     );
   }
@@ -42,8 +42,8 @@ const AccountPanels = ({ user, refusal }: { readonly user: SessionUser; readonly
         </div>
       </>
     ) : (
-      <Notice tone="info" title="You sign in through the identity provider">
-        <p>Password and second factor are its business.</p>
+      <Notice tone="info" title="Your account uses single sign-on">
+        <p>Your identity provider manages your password and two-factor authentication.</p>
       </Notice>
     )}
     <div className="min-w-0 xl:col-span-2">
@@ -68,26 +68,29 @@ type SecondFactorPanelProps = { readonly user: SessionUser; readonly refusal: st
 const SecondFactorPanel = ({ user, refusal }: SecondFactorPanelProps) => {
   const [aim, setAim] = useState<SecondFactorAim | null>(null);
   return (
-    <Panel title="Second factor" note={user.hasSecondFactor ? <ToneMark tone="ok">On</ToneMark> : <ToneMark tone="neutral">Off</ToneMark>}>
+    <Panel
+      title="Two-factor authentication"
+      note={user.hasSecondFactor ? <ToneMark tone="ok">Enabled</ToneMark> : <ToneMark tone="neutral">Disabled</ToneMark>}
+    >
       <div className="flex flex-col items-start gap-4">
         <p className="max-w-prose text-soft">
           {user.hasSecondFactor
-            ? 'Signing in asks for six digits of your authenticator app as well. Without the app a recovery code does, each once.'
-            : 'With it, a stolen password alone opens nothing: signing in asks for six digits of an app on your telephone as well.'}
+            ? 'Signing in requires a six-digit code from your authenticator app. If you lose the app, use one of your single-use recovery codes.'
+            : 'Two-factor authentication (2FA) protects your account if your password is stolen. Signing in then also requires a six-digit TOTP code from an authenticator app.'}
         </p>
         <div className="flex flex-wrap gap-2">
           {user.hasSecondFactor ? (
             <>
               <Button disabledReason={refusal} onClick={() => setAim('codes')}>
-                New recovery codes…
+                Regenerate recovery codes…
               </Button>
               <Button look="quiet-danger" disabledReason={refusal} onClick={() => setAim('remove')}>
-                Turn off…
+                Disable…
               </Button>
             </>
           ) : (
             <Button look="primary" disabledReason={refusal} onClick={() => setAim('begin')}>
-              Turn on…
+              Enable…
             </Button>
           )}
         </div>

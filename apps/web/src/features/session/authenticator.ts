@@ -9,7 +9,7 @@ const WAIT_MS = 240_000;
 
 /** Why this page cannot use passkeys, as a sentence; null: nothing is known to stand in the way. */
 export const whyNotHere = (): string | null => {
-  const why = whyNoPasskeys(location.origin) ?? ('PublicKeyCredential' in window ? null : 'this browser has no passkeys');
+  const why = whyNoPasskeys(location.origin) ?? ('PublicKeyCredential' in window ? null : 'this browser does not support passkeys');
   return why && `${beginSentence(why)}.`;
 };
 
@@ -52,12 +52,12 @@ const answerOf = async (asked: Promise<Credential | null>): Promise<PublicKeyCre
   if (answer instanceof PublicKeyCredential) return answer;
   if (answer instanceof DOMException && answer.name === 'InvalidStateError')
     throw new AppError('CANCELLED', {
-      message: 'this authenticator holds a passkey of yours already',
-      hint: 'Take another one, or remove that passkey first.',
+      message: 'this authenticator already has a passkey for your account',
+      hint: 'Use a different authenticator, or delete the existing passkey first.',
     });
   throw new AppError('CANCELLED', {
-    message: 'the browser gave no passkey',
-    hint: `It was cancelled, or there is none for ${location.hostname}. Browsers also refuse where they have warned of the certificate of the page.`,
+    message: 'the browser did not provide a passkey',
+    hint: `The request was canceled, or you have no passkey for ${location.hostname}. Browsers also block passkeys on sites with an untrusted TLS certificate.`,
   });
 };
 

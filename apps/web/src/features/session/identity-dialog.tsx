@@ -43,7 +43,11 @@ export const IdentityDialog = ({ aim, user, provider, onClose }: IdentityDialogP
       alert={aim === 'unlink'}
       onClose={onClose}
       title={aim === 'link' ? `Link your account to ${provider}` : `Unlink ${provider}?`}
-      description={aim === 'link' ? `You sign in at ${provider} next, and come back here.` : 'The password alone opens your account then.'}
+      description={
+        aim === 'link'
+          ? `You will be redirected to ${provider} to sign in, and then back to this page.`
+          : 'You will no longer be able to use single sign-on for this account.'
+      }
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
@@ -53,7 +57,7 @@ export const IdentityDialog = ({ aim, user, provider, onClose }: IdentityDialogP
         </>
       }
     >
-      {change.failure && <FailureNotice failure={change.failure} what={aim === 'link' ? 'The link was not begun' : 'The account is still linked'} />}
+      {change.failure && <FailureNotice failure={change.failure} what={aim === 'link' ? 'Failed to link the account' : 'Failed to unlink the account'} />}
       <form
         id={formId}
         className="flex flex-col gap-4"
@@ -65,9 +69,11 @@ export const IdentityDialog = ({ aim, user, provider, onClose }: IdentityDialogP
         <input type="text" name="username" autoComplete="username" value={user.userName} readOnly hidden />
         <TextField label="Password" type="password" name="password" autoComplete="current-password" required autoFocus value={password} onValue={setPassword} />
         {aim === 'link' && user.hasSecondFactor && (
-          <p className="text-soft">Your second factor guards the password alone: whoever signs in at {provider} is not asked for it.</p>
+          <p className="text-soft">
+            Quorate's two-factor authentication applies only to password sign-in. Signing in through {provider} does not require the code.
+          </p>
         )}
-        <p className="text-xs text-faint">All your other sessions end, on every replica.</p>
+        <p className="text-xs text-faint">All of your other sessions will be revoked.</p>
       </form>
     </Dialog>
   );

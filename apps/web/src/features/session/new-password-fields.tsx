@@ -14,7 +14,7 @@ const strengthProblem = (next: string, userName: string): string | null => {
   const verdict = checkPassword(next, { userName });
   return verdict.ok ? null : capitalise(`the password ${verdict.reason}.`);
 };
-const repeatProblem = ({ next, again }: NewPassword): string | null => (next === again ? null : 'The two are not the same.');
+const repeatProblem = ({ next, again }: NewPassword): string | null => (next === again ? null : 'The passwords do not match.');
 
 type NewPasswordFieldsProps = {
   readonly userName: string;
@@ -29,7 +29,7 @@ export const NewPasswordFields = ({ userName, value, onValue, isChecked }: NewPa
   <>
     <TextField
       label="New password"
-      hint="At least 12 characters; a few words are easier to remember than signs."
+      hint="Use at least 12 characters. A passphrase of several words is strong and easy to remember."
       error={isChecked ? strengthProblem(value.next, userName) : null}
       type="password"
       name="new-password"
@@ -39,7 +39,7 @@ export const NewPasswordFields = ({ userName, value, onValue, isChecked }: NewPa
       onValue={(next) => onValue({ ...value, next })}
     />
     <TextField
-      label="Once more"
+      label="Confirm new password"
       error={isChecked ? repeatProblem(value) : null}
       type="password"
       name="new-password-again"

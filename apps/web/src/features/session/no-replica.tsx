@@ -17,8 +17,8 @@ export const NoReplica = ({ failure, serving }: NoReplicaProps) => {
   const isSilent = failure.code === 'DAEMON_UNREACHABLE';
   return (
     <GateScreen
-      title={isSilent ? 'No replica answers' : 'The cluster is not ready'}
-      description="This page was kept by your browser. It goes on as soon as a replica answers."
+      title={isSilent ? 'No replica is responding' : 'The cluster is not ready'}
+      description="The dashboard was loaded from your browser's cache. It reconnects automatically as soon as a replica responds."
     >
       <div role="status" className="flex flex-col gap-4 rounded-xl border border-line bg-surface p-5 shadow-panel">
         {!isSilent && <p>{failure.message}</p>}
@@ -27,9 +27,9 @@ export const NoReplica = ({ failure, serving }: NoReplicaProps) => {
         {failure.requestId !== '' && <FailureFacts failure={failure} />}
         <div className="flex items-center gap-3">
           <Button icon={RotateCw} onClick={() => void serving.search()}>
-            Try now
+            Retry now
           </Button>
-          <span className="text-xs text-faint">Tried again every second.</span>
+          <span className="text-xs text-faint">Retrying every second.</span>
         </div>
       </div>
     </GateScreen>

@@ -15,10 +15,10 @@ import { Panel } from '../../ui/panel';
 const ownSessionsKey = ['sessions', 'own'] as const;
 const methodWords = {
   password: 'password',
-  'password+second-factor': 'password and second factor',
+  'password+second-factor': 'password and 2FA',
   passkey: 'passkey',
-  oidc: 'identity provider',
-  setup: 'set-up',
+  oidc: 'single sign-on',
+  setup: 'setup secret',
 } as const satisfies Record<Session['method'], string>;
 
 const ownSessionsQuery = (api: ApiClient) =>
@@ -49,7 +49,7 @@ export const OwnSessionsPanel = ({ refusal }: { readonly refusal: string | null 
       <ListState query={query} what="Your sessions" isEmpty={query.data === undefined}>
         {revoke.failure && (
           <div className="p-4">
-            <FailureNotice failure={revoke.failure} what="The session was not ended" />
+            <FailureNotice failure={revoke.failure} what="Failed to revoke the session" />
           </div>
         )}
         <ul aria-label="Your sessions" className="divide-y divide-line">
@@ -61,16 +61,16 @@ export const OwnSessionsPanel = ({ refusal }: { readonly refusal: string | null 
                 </span>
                 <span className="flex flex-wrap gap-x-3 text-xs text-soft">
                   <span className="inline-flex gap-1">
-                    signed in <RelativeTime at={one.createdAt} />
+                    Signed in <RelativeTime at={one.createdAt} />
                   </span>
                   <span className="inline-flex gap-1">
-                    used <RelativeTime at={one.lastUsedAt} />
+                    Last active <RelativeTime at={one.lastUsedAt} />
                   </span>
-                  <span>by {methodWords[one.method]}</span>
+                  <span>Method: {methodWords[one.method]}</span>
                 </span>
               </div>
               {one.isCurrent ? (
-                <span className="text-xs font-medium text-accent">this one</span>
+                <span className="text-xs font-medium text-accent">Current session</span>
               ) : (
                 <Button
                   size="small"
@@ -82,7 +82,7 @@ export const OwnSessionsPanel = ({ refusal }: { readonly refusal: string | null 
                     revoke.mutate({ id: one.id });
                   }}
                 >
-                  End
+                  Revoke
                 </Button>
               )}
             </li>

@@ -36,19 +36,19 @@ export const PasskeysPanel = ({ user, refusal }: { readonly user: SessionUser; r
       title="Passkeys"
       actions={
         <Button size="small" disabledReason={refusal ?? notHere} onClick={() => setAim({ kind: 'name', passkey: null })}>
-          Add a passkey…
+          Add passkey…
         </Button>
       }
       flush
     >
       <div className="flex max-w-prose flex-col gap-2 p-4 text-soft">
-        <p>A passkey signs you in without the password. While the second factor is on, it also does in the place of the six digits.</p>
+        <p>A passkey lets you sign in without a password. If two-factor authentication is enabled, you can also use a passkey instead of the six-digit code.</p>
         <p className={notHere === null ? undefined : 'text-warning'}>
-          {notHere ?? 'It is bound to a name, and takes a certificate that the browser trusts.'}{' '}
-          <DocumentLink to="guides/authentication#passkeys">Where passkeys work</DocumentLink>
+          {notHere ?? 'A passkey is bound to a hostname and requires a TLS certificate that your browser trusts.'}{' '}
+          <DocumentLink to="guides/authentication#passkeys">View passkey requirements</DocumentLink>
         </p>
       </div>
-      <ListState query={query} what="The passkeys" isEmpty={passkeys.length === 0} empty={<p className="-mt-4 text-faint">You have none.</p>}>
+      <ListState query={query} what="The passkeys" isEmpty={passkeys.length === 0} empty={<p className="-mt-4 text-faint">You have no passkeys.</p>}>
         <ul aria-label="Your passkeys">
           {passkeys.map((passkey) => (
             <li key={passkey.id} className="flex flex-wrap items-center gap-2 border-t border-line px-4 py-2.5">
@@ -60,10 +60,10 @@ export const PasskeysPanel = ({ user, refusal }: { readonly user: SessionUser; r
                 size="small"
                 look="quiet-danger"
                 disabledReason={refusal}
-                aria-label={`Remove ${passkey.name}`}
+                aria-label={`Delete ${passkey.name}`}
                 onClick={() => setAim({ kind: 'remove', passkey })}
               >
-                Remove…
+                Delete…
               </Button>
             </li>
           ))}
@@ -79,14 +79,14 @@ const PasskeyFacts = ({ passkey: { name, rpId, isVerifying, lastUsedAt } }: { re
   <div className="min-w-0 grow basis-48 wrap-anywhere">
     <p className="font-medium">{name}</p>
     <p className="text-xs text-soft">
-      Works at {rpId}
-      {isBelow(location.hostname, rpId) ? '' : ', not at this address'}
-      {isVerifying ? '' : '; has no PIN, so only as the second factor'};{' '}
+      Registered for {rpId}
+      {isBelow(location.hostname, rpId) ? '' : ' (not valid for this hostname)'}
+      {isVerifying ? '' : '. Has no PIN, so it can be used only for two-factor authentication'}.{' '}
       {lastUsedAt === null ? (
-        'never used'
+        'Never used.'
       ) : (
         <>
-          last used <TimeText at={lastUsedAt} />
+          Last used <TimeText at={lastUsedAt} />
         </>
       )}
     </p>
@@ -123,7 +123,7 @@ const NameDialog = ({ passkey, user, onClose }: { readonly passkey: Passkey | nu
     <Dialog
       open
       onClose={cancel}
-      title={passkey === null ? 'Add a passkey' : `Rename ${passkey.name}`}
+      title={passkey === null ? 'Add passkey' : `Rename ${passkey.name}`}
       footer={
         <>
           <Button onClick={cancel}>Cancel</Button>
@@ -133,7 +133,7 @@ const NameDialog = ({ passkey, user, onClose }: { readonly passkey: Passkey | nu
         </>
       }
     >
-      {change.failure && <FailureNotice failure={change.failure} what={passkey === null ? 'No passkey was added' : 'It was not renamed'} />}
+      {change.failure && <FailureNotice failure={change.failure} what={passkey === null ? 'Failed to add the passkey' : 'Failed to rename the passkey'} />}
       <form
         id={formId}
         className="flex flex-col gap-4"
@@ -142,12 +142,20 @@ const NameDialog = ({ passkey, user, onClose }: { readonly passkey: Passkey | nu
           if (!change.isPending) change.mutate({ name: name.trim() });
         }}
       >
-        <TextField label="Name" hint="What you know it by: “laptop”, “key on the ring”." autoComplete="off" required autoFocus value={name} onValue={setName} />
+        <TextField
+          label="Name"
+          hint="A name that identifies the device, such as “laptop” or “security key”."
+          autoComplete="off"
+          required
+          autoFocus
+          value={name}
+          onValue={setName}
+        />
         {passkey === null && (
           <>
             <input type="text" name="username" autoComplete="username" value={user.userName} readOnly hidden />
             <TextField label="Password" type="password" name="password" autoComplete="current-password" required value={password} onValue={setPassword} />
-            <p className="text-xs text-faint">Your browser asks next where to keep it.</p>
+            <p className="text-xs text-faint">Next, your browser will ask where to save the passkey.</p>
           </>
         )}
       </form>
@@ -163,22 +171,24 @@ const RemoveDialog = ({ passkey, refusal, onClose }: { readonly passkey: Passkey
     onSuccess: onClose,
     onSettled: useRefresh(),
   });
-  const reason = refusal ?? (password === '' ? 'Type your password.' : null);
+  const reason = refusal ?? (password === '' ? 'Enter your password.' : null);
   const confirm = () => remove.mutate({ id: passkey.id, password });
   return (
     <ConfirmDialog
-      title={`Remove the passkey ${passkey.name}?`}
+      title={`Delete the passkey ${passkey.name}?`}
       name={null}
-      verb="Remove passkey"
+      verb="Delete passkey"
       icon={Trash2}
       refusal={reason}
       busy={remove.isPending}
       failure={remove.failure}
-      what="The passkey was not removed"
+      what="Failed to delete the passkey"
       onConfirm={confirm}
       onClose={onClose}
     >
-      <p>It opens nothing any more, on any replica. Sessions that began with it go on: if it was lost, end them below.</p>
+      <p>
+        You will no longer be able to sign in with this passkey. Existing sessions stay active. If the device was lost, also revoke its sessions on this page.
+      </p>
       <form
         onSubmit={(event) => {
           event.preventDefault();

@@ -40,16 +40,16 @@ export const PasswordChange = ({ userName }: { readonly userName: string }) => {
     });
   };
   return (
-    <GateScreen title="Choose a password" description={`Somebody else knows the present one of ${userName}: make it your own before anything else.`}>
+    <GateScreen title="Change your password" description={`The password of ${userName} is temporary. Choose a new password to continue.`}>
       {form.failure && (
         <FailureNotice
           failure={form.failure}
-          what={isChanged ? 'The password was changed. Sign out, then sign in with the new password' : 'The password was not changed'}
+          what={isChanged ? 'The password was changed. Sign out, then sign in with the new password' : 'Failed to change the password'}
         />
       )}
       <GateForm onSubmit={change}>
         <TextField
-          label="Present password"
+          label="Current password"
           type="password"
           name="current-password"
           autoComplete="current-password"
@@ -60,7 +60,7 @@ export const PasswordChange = ({ userName }: { readonly userName: string }) => {
         />
         <NewPasswordFields userName={userName} value={password} onValue={setPassword} isChecked={isChecked} />
         <Button type="submit" look="primary" busy={form.isBusy}>
-          Change the password
+          Change password
         </Button>
         <Button look="quiet" busy={leaving.isBusy} onClick={() => leaving.submit(() => session.end(false))}>
           Sign out

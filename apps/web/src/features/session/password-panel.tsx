@@ -42,7 +42,7 @@ export const PasswordPanel = ({ user, refusal }: PasswordPanelProps) => {
       >
         <input type="text" name="username" autoComplete="username" value={user.userName} readOnly hidden />
         <TextField
-          label="Present password"
+          label="Current password"
           type="password"
           name="current-password"
           autoComplete="current-password"
@@ -51,14 +51,14 @@ export const PasswordPanel = ({ user, refusal }: PasswordPanelProps) => {
           onValue={setCurrent}
         />
         <NewPasswordFields userName={user.userName} value={password} onValue={setPassword} isChecked={isChecked} />
-        <p className="text-xs text-faint">All your other sessions end, on every replica, and your passkeys are removed.</p>
+        <p className="text-xs text-faint">Changing your password revokes all of your other sessions and deletes your passkeys.</p>
         <div>
           <Button type="submit" look="primary" disabledReason={refusal} busy={change.isPending}>
-            Change the password
+            Change password
           </Button>
         </div>
-        {change.isSuccess && <Notice tone="ok" role="status" title="The password has been changed" />}
-        {change.failure && <FailureNotice failure={change.failure} what="The password was not changed" />}
+        {change.isSuccess && <Notice tone="ok" role="status" title="Your password was changed" />}
+        {change.failure && <FailureNotice failure={change.failure} what="Failed to change the password" />}
       </form>
     </Panel>
   );

@@ -14,9 +14,9 @@ import { toSignInCode } from './sign-in-code';
 export type SecondFactorAim = 'begin' | 'codes' | 'remove';
 
 const words = {
-  begin: { title: 'Turn on the second factor', what: 'The second factor was not turned on', button: 'Continue' },
-  codes: { title: 'New recovery codes', what: 'No new codes were made', button: 'Make new codes' },
-  remove: { title: 'Turn off the second factor?', what: 'The second factor was not turned off', button: 'Turn off' },
+  begin: { title: 'Enable two-factor authentication', what: 'Failed to enable two-factor authentication', button: 'Continue' },
+  codes: { title: 'Regenerate recovery codes', what: 'Failed to regenerate the recovery codes', button: 'Regenerate' },
+  remove: { title: 'Disable two-factor authentication?', what: 'Failed to disable two-factor authentication', button: 'Disable' },
 } as const satisfies Record<SecondFactorAim, object>;
 
 type SecondFactorDialogProps = { readonly aim: SecondFactorAim; readonly userName: string; readonly onClose: () => void };
@@ -57,10 +57,10 @@ export const SecondFactorDialog = ({ aim, userName, onClose }: SecondFactorDialo
         sticky
         onClose={close}
         title="Recovery codes"
-        description="Each opens your account once when the authenticator is lost. They are shown only now: keep them where the telephone is not."
+        description="If you lose your authenticator app, you can use each of these codes once to sign in. The codes are shown only now. Store them in a safe place, separate from your phone."
         footer={
           <Button look="primary" onClick={close}>
-            I have kept them
+            Done
           </Button>
         }
       >
@@ -74,7 +74,7 @@ export const SecondFactorDialog = ({ aim, userName, onClose }: SecondFactorDialo
       alert={aim === 'remove'}
       onClose={onClose}
       title={words[aim].title}
-      description={aim === 'remove' ? 'The password alone opens your account then.' : undefined}
+      description={aim === 'remove' ? 'You will be able to sign in with only your password.' : undefined}
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
@@ -95,9 +95,9 @@ export const SecondFactorDialog = ({ aim, userName, onClose }: SecondFactorDialo
       >
         {begin.data ? (
           <>
-            <p>Scan this with an authenticator app, then type the six digits that it shows.</p>
-            <QrCode text={begin.data.uri} label={`Second factor of ${userName}`} />
-            <CopyBlock label="Secret" text={begin.data.secret} hint="where no camera is" />
+            <p>Scan the QR code with an authenticator app, then enter the six-digit code that the app shows.</p>
+            <QrCode text={begin.data.uri} label={`TOTP secret for ${userName}`} />
+            <CopyBlock label="Secret" text={begin.data.secret} hint="enter it manually if you cannot scan the QR code" />
             <TextField label="Code" name="code" inputMode="numeric" autoComplete="one-time-code" required mono value={code} onValue={setCode} />
           </>
         ) : (

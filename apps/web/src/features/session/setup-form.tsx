@@ -24,8 +24,10 @@ export const SetupForm = () => {
   // The printed link carries the secret behind the #, which never leaves the browser.
   useEffect(() => setSecret((typed) => takeFragment('setup') ?? typed), []);
 
-  const secretProblem = parseSetupSecret(secret) === null ? 'This is not a set-up secret: one starts with qrt_setup_. Copy it again, whole.' : null;
-  const nameProblem = UserNameSchema.safeParse(userName).success ? null : 'Lower-case letters, digits, ".", "_", "-" or "@"; it begins with a letter or digit.';
+  const secretProblem = parseSetupSecret(secret) === null ? 'The setup secret is invalid. Copy the complete secret, which starts with qrt_setup_.' : null;
+  const nameProblem = UserNameSchema.safeParse(userName).success
+    ? null
+    : 'Use lowercase letters, digits, ".", "_", "-" or "@", and start with a letter or digit.';
   const problem = secretProblem ?? nameProblem ?? passwordProblem(password, userName);
   const setUp = (): void => {
     setIsChecked(true);
@@ -36,21 +38,21 @@ export const SetupForm = () => {
   return (
     <GateScreen
       title="Set up Quorate"
-      description="This cluster has no administrator yet. Make the first one."
+      description="Create the first administrator account for this cluster."
       footnote={
         <p>
-          The secret is in the file <code className="font-mono">setup-secret</code> in the data directory of the first replica, by default{' '}
-          <code className="font-mono break-all">/var/lib/quorate/setup-secret</code>, readable by root only. On the host itself{' '}
-          <code className="font-mono">quorated init</code> does the same without it.{' '}
-          <DocumentLink to="guides/authentication#the-first-administrator">More</DocumentLink>
+          The setup secret is in the file <code className="font-mono">setup-secret</code> in the data directory of the first replica (by default,{' '}
+          <code className="font-mono break-all">/var/lib/quorate/setup-secret</code>). Only root can read the file. Alternatively, run{' '}
+          <code className="font-mono">quorated init</code> on that host to create the administrator without the secret.{' '}
+          <DocumentLink to="guides/authentication#the-first-administrator">Learn more</DocumentLink>
         </p>
       }
     >
-      {form.failure && <FailureNotice failure={form.failure} what="The cluster was not set up" />}
+      {form.failure && <FailureNotice failure={form.failure} what="Failed to create the administrator" />}
       <GateForm onSubmit={setUp}>
         <TextField
-          label="Set-up secret"
-          hint="Shows that you may: only root on the first replica can read it."
+          label="Setup secret"
+          hint="The secret confirms that you have root access to the first replica."
           error={isChecked ? secretProblem : null}
           mono
           type="password"
@@ -63,7 +65,7 @@ export const SetupForm = () => {
           onValue={setSecret}
         />
         <TextField
-          label="User name"
+          label="Username"
           error={isChecked ? nameProblem : null}
           name="username"
           autoComplete="username"
@@ -75,7 +77,7 @@ export const SetupForm = () => {
         />
         <NewPasswordFields userName={userName} value={password} onValue={setPassword} isChecked={isChecked} />
         <Button type="submit" look="primary" busy={form.isBusy}>
-          Make the administrator
+          Create administrator
         </Button>
       </GateForm>
     </GateScreen>

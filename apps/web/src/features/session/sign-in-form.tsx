@@ -80,19 +80,19 @@ export const SignInForm = ({ options, refusal, onUseToken }: SignInFormProps) =>
   return (
     <GateScreen
       title="Sign in to Quorate"
-      description={step === 'code' ? `A second factor protects ${userName.trim()}.` : 'This replica shows its cluster to those who are known to it.'}
+      description={step === 'code' ? `Two-factor authentication is required for ${userName.trim()}.` : 'Enter your credentials to manage this cluster.'}
       footnote={<OtherWays onUseToken={onUseToken} />}
     >
       {form.failure && <SignInFailure failure={form.failure} />}
       {!form.failure && <ProviderSignOut />}
       {!form.failure && mark && <RestoreNotice mark={mark} />}
       {!form.failure && !mark && refusal && <FailureNotice tone="warning" failure={refusal} what="You have been signed out" />}
-      {oidc.failure && <FailureNotice failure={oidc.failure} what="The identity provider cannot be used" />}
+      {oidc.failure && <FailureNotice failure={oidc.failure} what="Single sign-on failed" />}
       <GateForm onSubmit={signIn}>
         {step === 'password' ? (
           <>
             <TextField
-              label="User name"
+              label="Username"
               name="username"
               autoComplete="username"
               autoCapitalize="none"
@@ -108,7 +108,7 @@ export const SignInForm = ({ options, refusal, onUseToken }: SignInFormProps) =>
           <TextField
             key="code"
             label="Code"
-            hint="Six digits of your authenticator app, or a recovery code."
+            hint="Enter the six-digit code from your authenticator app, or a recovery code."
             name="code"
             autoComplete="one-time-code"
             spellCheck={false}
@@ -157,18 +157,18 @@ const OtherWays = ({ onUseToken }: Pick<SignInFormProps, 'onUseToken'>) => (
     <button type="button" onClick={onUseToken} className="font-medium text-accent underline underline-offset-4">
       Use an API token
     </button>{' '}
-    instead. Lost your password? An administrator can reset it, and so can root on a replica: <code className="font-mono">quorated user reset-password</code>.{' '}
-    <DocumentLink to="guides/authentication#somebody-cannot-sign-in">More</DocumentLink>
+    instead. If you forgot your password, ask an administrator to reset it, or run this command as root on a replica:{' '}
+    <code className="font-mono">quorated user reset-password</code>. <DocumentLink to="guides/authentication#somebody-cannot-sign-in">Learn more</DocumentLink>
   </p>
 );
 
 const SignInFailure = ({ failure }: { readonly failure: ApiFailure }) => (
   <FailureNotice
     failure={failure}
-    what={failure.code === 'SIGN_IN_LOCKED' ? 'Locked for now' : 'Not signed in'}
+    what={failure.code === 'SIGN_IN_LOCKED' ? 'Sign-in is temporarily locked' : 'Failed to sign in'}
     hint={
       failure.code === 'NO_QUORUM'
-        ? 'Signing in takes a quorum: start the replicas that are down. If they are gone for good, root on this host needs no sign-in: "sudo quorate recover status". An API token works too.'
+        ? 'Signing in with a password requires quorum. Start the replicas that are down, or use an API token. If the replicas are permanently lost, run "sudo quorate recover status" on this host.'
         : null
     }
   />
@@ -180,7 +180,7 @@ const ProviderSignOut = () => {
   if (provider === null) return null;
   return (
     <Notice tone="info" role="status" title="You are signed out of Quorate">
-      <p>You may still be signed in at {provider.label}: somebody else at this browser could come back in with it.</p>
+      <p>You may still be signed in to {provider.label}. Anyone who uses this browser could use that session to sign in to Quorate again.</p>
       <p>
         <a
           href={provider.url}
@@ -188,7 +188,7 @@ const ProviderSignOut = () => {
           rel="noreferrer"
           className="inline-flex items-center gap-1.5 font-medium text-accent underline underline-offset-4"
         >
-          Sign out at {provider.label} as well
+          Sign out of {provider.label}
           <ExternalLink aria-hidden className="size-3.5 shrink-0" />
         </a>
       </p>

@@ -79,12 +79,12 @@ const OidcReturn = ({ callbackUrl, onGivenUp }: OidcReturnProps) => {
     onGivenUp();
   };
   return (
-    <GateScreen title="Signing in" description="The identity provider has answered.">
+    <GateScreen title="Signing in" description="Completing single sign-on with your identity provider.">
       {failure && (
         <>
-          <FailureNotice failure={failure} what="Not signed in" />
+          <FailureNotice failure={failure} what="Failed to sign in" />
           <div>
-            <Button onClick={giveUp}>Begin again</Button>
+            <Button onClick={giveUp}>Try again</Button>
           </div>
         </>
       )}
@@ -100,20 +100,23 @@ const TokenForm = ({ onBack }: { readonly onBack: () => void }) => {
   const [token, setToken] = useState('');
   const [isChecked, setIsChecked] = useState(false);
   const form = useSubmit();
-  const problem = TOKEN.test(token.trim()) ? null : 'This is not a token of Quorate: one starts with qrt_. Copy it again, whole.';
+  const problem = TOKEN.test(token.trim()) ? null : 'The API token is invalid. Copy the complete token, which starts with qrt_.';
   const tryToken = (): void => {
     setIsChecked(true);
     if (problem === null) form.submit(() => session.acceptToken(token.trim()));
   };
   return (
-    <GateScreen title="Sign in with a token" description="The page then may what the token may.">
+    <GateScreen title="Sign in with an API token" description="The dashboard will have the same permissions as the token.">
       {form.failure && (
-        <FailureNotice failure={form.failure} what={form.failure.code === 'UNAUTHENTICATED' ? 'The token was refused' : 'The token could not be tried'} />
+        <FailureNotice
+          failure={form.failure}
+          what={form.failure.code === 'UNAUTHENTICATED' ? 'The API token was rejected' : 'Failed to verify the API token'}
+        />
       )}
       <GateForm onSubmit={tryToken}>
         <TextField
           label="API token"
-          hint="It stays in this tab and is forgotten when the tab closes."
+          hint="The token is stored only in this browser tab and is cleared when you close the tab."
           error={isChecked ? problem : null}
           mono
           type="password"

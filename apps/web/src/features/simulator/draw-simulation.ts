@@ -7,11 +7,11 @@ import { isGhost, isSamePair, type Scenario, type Simulated } from './scenario';
 
 /** How each outlook of a replica is told. */
 export const outlookLooks = {
-  leads: { tone: 'ok', words: 'Leads' },
-  follows: { tone: 'ok', words: 'Works' },
-  copies: { tone: 'info', words: 'Copies' },
-  undecided: { tone: 'warning', words: 'Depends' },
-  alone: { tone: 'warning', words: 'Read only' },
+  leads: { tone: 'ok', words: 'Leader' },
+  follows: { tone: 'ok', words: 'Follower' },
+  copies: { tone: 'info', words: 'Replicating' },
+  undecided: { tone: 'warning', words: 'Uncertain' },
+  alone: { tone: 'warning', words: 'Read-only' },
   down: { tone: 'critical', words: 'Down' },
 } as const satisfies Record<ReplicaOutlook['outlook'], { readonly tone: Tone; readonly words: string }>;
 
@@ -33,7 +33,7 @@ export const drawSimulation = (simulated: Simulated, scenario: Scenario): { read
     return {
       id: replica.id,
       label: replica.name,
-      caption: mayLead ? 'May lead' : outlookLooks[replica.outlook].words,
+      caption: mayLead ? 'Candidate' : outlookLooks[replica.outlook].words,
       look: lookOf(replica.outlook),
       percent: replica.outlook === 'copies' ? 100 : null,
       isGhost: isGhost(replica.id),

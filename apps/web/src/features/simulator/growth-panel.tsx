@@ -11,9 +11,9 @@ export const GrowthPanel = ({ status, scenario, onChange }: GrowthPanelProps) =>
   const { voters } = status.quorum;
   const counts = Array.from({ length: Math.max(0, Math.min(4, MOST_VOTERS - voters)) + 1 }, (_, added) => added);
   return (
-    <Panel title="What if I add replicas?" flush>
+    <Panel title="Simulate adding replicas" flush>
       {counts.length === 1 && (
-        <p className="p-4 text-soft">{formatPlural(voters, 'voter')} is the most that etcd advises: more make writes slower and protect no better.</p>
+        <p className="p-4 text-soft">{formatPlural(voters, 'voter')} is the maximum that etcd recommends. Additional voters slow down writes.</p>
       )}
       {counts.length > 1 && (
         <ul aria-label="Cluster sizes" className="divide-y divide-line">
@@ -25,20 +25,20 @@ export const GrowthPanel = ({ status, scenario, onChange }: GrowthPanelProps) =>
                 <div className="min-w-0">
                   <p className="font-medium">
                     {formatPlural(voters + added, 'voter')}
-                    {added === 0 && <span className="font-normal text-faint"> as now</span>}
+                    {added === 0 && <span className="font-normal text-faint"> (current)</span>}
                   </p>
                   <p className="text-xs text-soft">
                     {capitalise(report.words)}
-                    {report.voters % 2 === 0 && `, like ${formatPlural(report.voters - 1, 'voter')}`}
+                    {report.voters % 2 === 0 && `, the same as ${formatPlural(report.voters - 1, 'voter')}`}
                   </p>
                 </div>
                 <Button
                   size="small"
-                  aria-label={`Show ${formatPlural(voters + added, 'voter')}`}
+                  aria-label={`Simulate ${formatPlural(voters + added, 'voter')}`}
                   aria-pressed={isShown}
                   onClick={() => onChange((now) => ({ ...now, added }))}
                 >
-                  {isShown ? 'Shown' : 'Show'}
+                  {isShown ? 'Selected' : 'Simulate'}
                 </Button>
               </li>
             );

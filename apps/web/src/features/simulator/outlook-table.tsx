@@ -5,8 +5,8 @@ import { isGhost, type Simulated } from './scenario';
 
 /** What each replica could still do, and what a program that is connected to it would see. */
 export const OutlookTable = ({ simulated: { then } }: { readonly simulated: Simulated }) => (
-  <Panel title="What each replica can do then" note={then.groups.length > 1 ? `${then.groups.length} parts` : undefined} flush>
-    <ul aria-label="Replicas then" className="divide-y divide-line">
+  <Panel title="Effect on each replica" note={then.groups.length > 1 ? `${then.groups.length} network partitions` : undefined} flush>
+    <ul aria-label="Simulated replicas" className="divide-y divide-line">
       {then.replicas.map((replica) => {
         const look = outlookLooks[replica.outlook];
         const group = then.groups.findIndex(({ memberIds }) => memberIds.includes(replica.id));
@@ -15,17 +15,17 @@ export const OutlookTable = ({ simulated: { then } }: { readonly simulated: Simu
             <div className="flex flex-wrap items-center justify-between gap-x-3 md:flex-col md:items-start md:justify-start">
               <span className="font-semibold">
                 {replica.name}
-                {isGhost(replica.id) && <span className="font-normal text-faint"> added</span>}
-                {then.groups.length > 1 && group >= 0 && <span className="font-normal text-faint"> part {group + 1}</span>}
+                {isGhost(replica.id) && <span className="font-normal text-faint"> (added)</span>}
+                {then.groups.length > 1 && group >= 0 && <span className="font-normal text-faint"> partition {group + 1}</span>}
               </span>
               <ToneMark tone={look.tone}>{look.words}</ToneMark>
             </div>
             <p>
-              <span className="block text-xs text-faint">The replica</span>
+              <span className="block text-xs text-faint">Replica behavior</span>
               {replica.ability}
             </p>
             <p>
-              <span className="block text-xs text-faint">A client of it</span>
+              <span className="block text-xs text-faint">Effect on clients</span>
               {replica.client}
             </p>
           </li>

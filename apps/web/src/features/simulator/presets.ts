@@ -18,11 +18,11 @@ export const presetsOf = (status: ClusterStatus): Preset[] => {
   const leader = members.find((member) => member.isLeader);
   if (!leader || members.length < 2) return [];
   return [
-    { label: 'Lose the leader', note: `${memberLabel(leader)} fails.`, scenario: { down: [leader.id], cut: [] } },
+    { label: 'Fail the leader', note: `${memberLabel(leader)} fails.`, scenario: { down: [leader.id], cut: [] } },
     ...(voters.length > 2 ? splits(members, voters, leader) : []),
     ...racks(members).map(([rack, lost]) => ({
-      label: `Lose ${rack}`,
-      note: `${formatList(lost.map(memberLabel))} ${lost.length === 1 ? 'fails' : 'fail together'}.`,
+      label: `Fail subnet ${rack}`,
+      note: `${formatList(lost.map(memberLabel))} ${lost.length === 1 ? 'fails' : 'fail at the same time'}.`,
       scenario: { down: lost.map(({ id }) => id), cut: [] },
     })),
   ];
@@ -34,11 +34,11 @@ const splits = (members: readonly Member[], voters: readonly Member[], leader: M
   const apart = (part: readonly Member[]): LinkPair[] =>
     part.flatMap((one) => members.filter((other) => !part.includes(other)).map((other): LinkPair => [one.id, other.id]));
   const preset = (part: readonly Member[], what: string): Preset => ({
-    label: `Split ${voters.length - part.length} | ${part.length}, ${what}`,
-    note: `No link is left between ${formatList(part.map(memberLabel))} and the rest.`,
+    label: `Partition ${voters.length - part.length} | ${part.length}, ${what}`,
+    note: `A network partition isolates ${formatList(part.map(memberLabel))} from the other replicas.`,
     scenario: { down: [], cut: apart(part) },
   });
-  return [preset([leader, ...others.slice(0, few - 1)], 'leader alone with the few'), preset(others.slice(-few), 'leader with the many')];
+  return [preset([leader, ...others.slice(0, few - 1)], 'leader in minority'), preset(others.slice(-few), 'leader in majority')];
 };
 
 /** Replicas whose peer addresses are in one network of 256 addresses, where that is some of them and not all. */

@@ -27,21 +27,21 @@ export const SimulatorPage = ({ status }: { readonly status: ClusterStatus }) =>
   return (
     <>
       <SimulatorVerdict simulated={simulated} isChanged={text !== ''} />
-      <div role="group" aria-label="Try" className="flex flex-wrap items-center gap-2">
+      <div role="group" aria-label="Preset scenarios" className="flex flex-wrap items-center gap-2">
         {presets.map((preset) => (
           <Button key={preset.label} size="small" title={preset.note} onClick={() => change(() => ({ ...preset.scenario, added: 0 }))}>
             {preset.label}
           </Button>
         ))}
-        <Button size="small" look="quiet" icon={RotateCcw} disabledReason={text === '' ? 'Nothing is changed.' : null} onClick={() => change(() => NOTHING)}>
+        <Button size="small" look="quiet" icon={RotateCcw} disabledReason={text === '' ? 'There are no changes.' : null} onClick={() => change(() => NOTHING)}>
           Reset
         </Button>
       </div>
       <div className="grid grid-cols-1 items-start gap-4 xl:grid-cols-[minmax(0,1fr)_20rem] wide:grid-cols-[minmax(0,1fr)_26rem]">
         <div className="flex min-w-0 flex-col gap-4">
           <Panel
-            title="The cluster then"
-            note="press a replica or a link to turn it down or up"
+            title="Simulated cluster"
+            note="Click a replica or a network link to simulate its failure."
             actions={
               typeof location === 'undefined' ? undefined : (
                 <CopyButton text={`${location.origin}${location.pathname}${text === '' ? '' : `?${text}`}`} what="link to this simulation" />
@@ -58,7 +58,7 @@ export const SimulatorPage = ({ status }: { readonly status: ClusterStatus }) =>
           <OutlookTable simulated={simulated} />
         </div>
         <div className="flex min-w-0 flex-col gap-4 md:grid md:grid-cols-2 md:items-start xl:flex xl:items-stretch">
-          <Panel title="Up or down">
+          <Panel title="Simulated failures">
             <SimulatorSwitches simulated={simulated} scenario={scenario} onChange={change} />
           </Panel>
           <GrowthPanel status={status} scenario={scenario} onChange={change} />

@@ -16,7 +16,7 @@ export const SimulatorSwitches = ({ simulated, scenario, onChange }: SimulatorSw
             <Switch
               key={member.id}
               checked={member.up && !scenario.down.includes(member.id)}
-              disabledReason={member.up ? null : 'down now'}
+              disabledReason={member.up ? null : 'currently down'}
               onChange={() => onChange((now) => toggleDown(now, member.id))}
             >
               {member.name}
@@ -27,13 +27,13 @@ export const SimulatorSwitches = ({ simulated, scenario, onChange }: SimulatorSw
       </fieldset>
       {links.length > 0 && (
         <fieldset>
-          <legend className="mb-1 px-2 text-xs font-medium text-faint">Links</legend>
+          <legend className="mb-1 px-2 text-xs font-medium text-faint">Network links</legend>
           <div className="grid max-h-80 grid-cols-1 gap-x-2 overflow-y-auto sm:grid-cols-2 xl:grid-cols-1">
             {links.map(({ from, to, pair, isCutNow, isCutHere }) => (
               <Switch
                 key={pair.join('-')}
                 checked={!isCutNow && !isCutHere}
-                disabledReason={isCutNow ? 'cut now' : null}
+                disabledReason={isCutNow ? 'currently down' : null}
                 onChange={() => onChange((now) => toggleLink(now, pair))}
               >
                 {from.name} – {to.name}

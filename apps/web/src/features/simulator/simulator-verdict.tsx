@@ -12,24 +12,24 @@ export const SimulatorVerdict = ({ simulated, isChanged }: { readonly simulated:
   // The lines about single replicas stand in the table.
   const story = isChanged ? describeSimulation(then).filter((line) => !then.replicas.some((replica) => line === `${replica.name}: ${replica.ability}`)) : [];
   return (
-    <section aria-label="Verdict" className="flex flex-col gap-4 rounded-xl border border-line bg-surface p-5 shadow-panel">
+    <section aria-label="Simulation result" className="flex flex-col gap-4 rounded-xl border border-line bg-surface p-5 shadow-panel">
       <div className="grid grid-cols-1 items-center gap-3 sm:grid-cols-[minmax(0,2fr)_auto_minmax(0,3fr)]">
         <div className="flex flex-col gap-0.5">
-          <span className="text-xs text-faint">Now</span>
+          <span className="text-xs text-faint">Current</span>
           <span className="font-medium">{capitalise(now.report.words)}</span>
           <Figures report={now.report} />
         </div>
         <ArrowRight aria-hidden className="size-4 text-faint max-sm:rotate-90" />
-        <div role="status" aria-label="Then" className="flex flex-col items-start gap-1">
+        <div role="status" aria-label="Simulated state" className="flex flex-col items-start gap-1">
           <ToneMark tone={toneOf(then.report)} pill>
-            {!isChanged ? 'Nothing changed yet' : then.report.hasQuorum ? 'Goes on writing' : 'Cannot write'}
+            {!isChanged ? 'No failures selected' : then.report.hasQuorum ? 'Writes available' : 'Writes unavailable'}
           </ToneMark>
           <span className="text-xl leading-tight font-semibold">{capitalise(then.report.words)}</span>
           <Figures report={then.report} />
         </div>
       </div>
       {story.length > 0 && (
-        <ul aria-label="What happens" className="flex list-disc flex-col gap-1 border-t border-line pt-3 pl-4 text-soft marker:text-faint">
+        <ul aria-label="Effects" className="flex list-disc flex-col gap-1 border-t border-line pt-3 pl-4 text-soft marker:text-faint">
           {story.map((line) => (
             <li key={line}>{line}</li>
           ))}
@@ -41,7 +41,7 @@ export const SimulatorVerdict = ({ simulated, isChanged }: { readonly simulated:
 
 const Figures = ({ report }: { readonly report: QuorumReport }) => (
   <span className="text-xs text-soft tabular-nums">
-    {report.reachable} of {report.voters} votes can be had, {report.needed} needed; tolerance {report.toleranceNow}
+    {report.reachable} of {report.voters} voters reachable, {report.needed} required. Failure tolerance: {report.toleranceNow}
   </span>
 );
 

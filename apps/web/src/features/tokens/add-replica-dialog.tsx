@@ -36,7 +36,7 @@ export const AddReplicaDialog = ({ status, defaultUses, disabledReason, onClose 
         open
         sticky
         onClose={onClose}
-        title="Add a replica"
+        title="Add replica"
         footer={
           <Button look="primary" onClick={onClose}>
             Done
@@ -51,8 +51,8 @@ export const AddReplicaDialog = ({ status, defaultUses, disabledReason, onClose 
     <Dialog
       open
       onClose={onClose}
-      title="Add a replica"
-      description="A join token admits a new host to this cluster. It is shown once, together with the command to run there."
+      title="Add replica"
+      description="A join token allows a new host to join this cluster. The token is shown once, together with the command to run on the host."
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
@@ -63,11 +63,11 @@ export const AddReplicaDialog = ({ status, defaultUses, disabledReason, onClose 
       }
     >
       <TokenForm id={formId} defaultUses={defaultUses} onSubmit={(input) => disabledReason === null && !creation.isPending && creation.mutate(input)} />
-      {creation.failure && <FailureNotice failure={creation.failure} what="No token was created" />}
+      {creation.failure && <FailureNotice failure={creation.failure} what="Failed to create the join token" />}
       <p className="text-xs text-soft">
-        With cloud-init, by QR code, or pulling in a host that runs already: see{' '}
+        To use cloud-init or a QR code, or to adopt a host that already runs Quorate,{' '}
         <PageLink href="/join" onClick={onClose} className="font-medium text-accent underline-offset-4 hover:underline">
-          all ways to join
+          view all join methods
         </PageLink>
         .
       </p>
@@ -81,16 +81,18 @@ type IssuedTokenProps = { readonly issued: CreateJoinTokenOutput; readonly statu
 /** The one sight of a new token: what to run, what to keep, and, from then on, who has come with it. */
 const IssuedToken = ({ issued, status }: IssuedTokenProps) => (
   <>
-    <Notice tone="warning" role="status" title="Shown once">
-      <p>Copy what you need before you close this: nobody can show it again. A lost token can be revoked and replaced.</p>
+    <Notice tone="warning" role="status" title="Shown only once">
+      <p>Copy the command or the token now, because the token cannot be displayed again. If you lose the token, revoke it and create a new one.</p>
     </Notice>
-    <CopyBlock label="Join command" hint="run it on the new host" text={issued.joinCommand} />
-    {issued.installCommand !== null && <CopyBlock label="On a host without Quorate" hint="installs it, then joins" text={issued.installCommand} />}
-    <CopyBlock label="Invitation" hint="token, addresses and CA pin in one string" text={issued.invitation} />
-    <CopyBlock label="Token" hint="the secret alone" text={issued.plaintext} />
+    <CopyBlock label="Join command" hint="run on the new host" text={issued.joinCommand} />
+    {issued.installCommand !== null && (
+      <CopyBlock label="Install and join command" hint="for a host where Quorate is not installed" text={issued.installCommand} />
+    )}
+    <CopyBlock label="Invitation" hint="contains the token, replica addresses and CA fingerprint" text={issued.invitation} />
+    <CopyBlock label="Token" hint="the secret only" text={issued.plaintext} />
     <CopyBlock label="CA fingerprint" text={issued.caFingerprint} />
     <p className="text-xs text-soft">
-      Token <span className="font-mono">{issued.token.id}</span> admits {formatPlural(issued.token.maxUses, 'replica')}. It expires{' '}
+      Token <span className="font-mono">{issued.token.id}</span> can add {formatPlural(issued.token.maxUses, 'replica')}. It expires{' '}
       <RelativeTime at={issued.token.expiresAt} />.
     </p>
     <TokenArrivals tokenId={issued.token.id} status={status} />
@@ -109,10 +111,10 @@ const TokenArrivals = ({ tokenId, status }: { readonly tokenId: string; readonly
       {arrivals.length === 0 && (
         <p className="flex items-center gap-2 text-soft">
           <LoaderCircle aria-hidden className="size-4 shrink-0 text-faint motion-safe:animate-spin" />
-          Waiting for a replica to use it. You may close this; joins show on the page too.
+          Waiting for a host to use the token. You can close this dialog, because the dashboard also shows the join progress.
         </p>
       )}
-      <ul aria-label="Arrivals" className="flex flex-col gap-3 empty:hidden">
+      <ul aria-label="Joining hosts" className="flex flex-col gap-3 empty:hidden">
         {arrivals.map((arrival) => (
           <ArrivalView key={arrival.joinId} arrival={arrival} />
         ))}

@@ -21,27 +21,25 @@ export const ArrivalView = ({ arrival }: { readonly arrival: Arrival }) => (
       {arrival.join && <span className="font-mono wrap-anywhere">{arrival.join.peerUrl}</span>}
       {arrival.use && (
         <span>
-          used the invitation from {arrival.use.from} at <TimeText at={arrival.use.at} />
+          Used the invitation from {arrival.use.from} at <TimeText at={arrival.use.at} />
         </span>
       )}
     </p>
   </li>
 );
 
-const OutcomeMark = ({ arrival: { outcome } }: { readonly arrival: Arrival }) => {
-  switch (outcome) {
-    case 'joining':
-      return <ToneMark tone="info">Joining</ToneMark>;
-    case 'member':
-      return <ToneMark tone="ok">Joined</ToneMark>;
-    case 'refused':
-      return <ToneMark tone="critical">Checks failed</ToneMark>;
-    case 'ended':
-      return <ToneMark tone="critical">Did not join</ToneMark>;
-    case 'left':
-      return <ToneMark tone="neutral">Left again</ToneMark>;
-  }
-};
+/** The status label of a joining host, also announced to screen readers. */
+export const outcomeLabels = {
+  joining: 'Joining',
+  member: 'Joined',
+  refused: 'Checks failed',
+  ended: 'Join failed',
+  left: 'Removed',
+} as const satisfies Record<Arrival['outcome'], string>;
+
+const outcomeTones = { joining: 'info', member: 'ok', refused: 'critical', ended: 'critical', left: 'neutral' } as const;
+
+const OutcomeMark = ({ arrival: { outcome } }: { readonly arrival: Arrival }) => <ToneMark tone={outcomeTones[outcome]}>{outcomeLabels[outcome]}</ToneMark>;
 
 const ArrivalBody = ({ arrival: { name, outcome, join, error } }: { readonly arrival: Arrival }) => {
   switch (outcome) {
@@ -52,7 +50,7 @@ const ArrivalBody = ({ arrival: { name, outcome, join, error } }: { readonly arr
     case 'left':
       return (
         <p className="text-soft">
-          It joined, and is no member any more: see the <EventsLink />.
+          The host joined but is no longer a member of the cluster. For details, see the <EventsLink />.
         </p>
       );
     case 'refused':
@@ -60,8 +58,8 @@ const ArrivalBody = ({ arrival: { name, outcome, join, error } }: { readonly arr
         <>
           {join && <JoinOver name={name} saga={join} />}
           {join?.checks && <CheckDetails name={name} checks={join.checks} />}
-          <Notice tone="info" title="Try again">
-            <p>Nothing was changed on the host, and the invitation is not spent. Correct what failed, and run the same command there again.</p>
+          <Notice tone="info" title="Fix the problems and retry">
+            <p>No changes were made to the host, and the invitation is still valid. Fix the failed checks, then run the same command again.</p>
           </Notice>
         </>
       );
@@ -74,12 +72,12 @@ const ArrivalBody = ({ arrival: { name, outcome, join, error } }: { readonly arr
               <p>{error.hint}</p>
             </Notice>
           ) : (
-            <Notice tone="warning" title="It went no further">
-              <p>The host stopped on its own side. What the command printed there says why, and how to mend it. Then run the same command again.</p>
+            <Notice tone="warning" title="The host aborted the join">
+              <p>The output of the join command on the host shows the cause and how to fix it. Fix the problem, then run the same command again.</p>
             </Notice>
           )}
           <p className="text-xs text-soft">
-            Its use of the invitation was given back, and the host has its own data again. More is in the <EventsLink />.
+            The failed attempt does not count as a use of the invitation, and the host's original data was restored. For details, see the <EventsLink />.
           </p>
         </>
       );
@@ -88,6 +86,6 @@ const ArrivalBody = ({ arrival: { name, outcome, join, error } }: { readonly arr
 
 const EventsLink = () => (
   <PageLink href="/events" className="font-medium text-accent underline-offset-4 hover:underline">
-    events
+    event log
   </PageLink>
 );

@@ -6,7 +6,7 @@ import type { Frame } from '../../components/frame';
 import { RelativeTime } from '../../components/time-text';
 import { formatList } from '../../lib/format';
 import { Button } from '../../ui/button';
-import { ArrivalView } from './arrival-view';
+import { ArrivalView, outcomeLabels } from './arrival-view';
 import { TokenStateMark } from './token-facts';
 import { tokenStateAt } from './token-state';
 import { useArrivals } from './use-arrivals';
@@ -28,7 +28,7 @@ export const InvitationWatch = ({ tokenId, status, onAgain }: InvitationWatchPro
     <>
       {/* Told once for each arrival; the progress moves too often to be spoken. */}
       <p role="status" className="sr-only">
-        {arrivals.length > 0 && `Came with this invitation: ${formatList(arrivals.map(({ name, outcome }) => `${name}, ${outcome}`))}.`}
+        {arrivals.length > 0 && `Hosts that used this invitation: ${formatList(arrivals.map(({ name, outcome }) => `${name} (${outcomeLabels[outcome]})`))}.`}
       </p>
       {token && (
         <p className="flex flex-wrap items-center gap-x-4 gap-y-1 text-sm text-soft">
@@ -44,7 +44,7 @@ export const InvitationWatch = ({ tokenId, status, onAgain }: InvitationWatchPro
         </p>
       )}
       {arrivals.length > 0 && (
-        <ul aria-label="Hosts that came with this invitation" className="flex flex-col gap-3">
+        <ul aria-label="Hosts that used this invitation" className="flex flex-col gap-3">
           {arrivals.map((arrival) => (
             <ArrivalView key={arrival.joinId} arrival={arrival} />
           ))}
@@ -53,12 +53,13 @@ export const InvitationWatch = ({ tokenId, status, onAgain }: InvitationWatchPro
       {isOpen && (token === undefined || joined.length < token.maxUses) && !arrivals.some(({ outcome }) => outcome === 'joining') && (
         <p className="flex items-center gap-2 text-soft">
           <LoaderCircle aria-hidden className="size-4 shrink-0 text-faint motion-safe:animate-spin" />
-          {arrivals.length === 0 ? 'Waiting for a host to use it.' : 'Waiting for the next try.'} Once it is copied, this page may be closed or loaded again.
+          {arrivals.length === 0 ? 'Waiting for a host to use the invitation.' : 'Waiting for the next join attempt.'} After you copy the invitation, you can
+          close or reload this page.
         </p>
       )}
       <div>
         <Button icon={RotateCcw} onClick={onAgain}>
-          {isOpen ? 'Make another invitation' : 'Make a new invitation'}
+          {isOpen ? 'Create another invitation' : 'Create new invitation'}
         </Button>
       </div>
     </>

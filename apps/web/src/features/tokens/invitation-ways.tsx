@@ -12,7 +12,7 @@ const ways = [
   { value: 'command', label: 'Command' },
   { value: 'cloud-init', label: 'cloud-init' },
   { value: 'qr', label: 'QR code' },
-  { value: 'parts', label: 'Parts' },
+  { value: 'parts', label: 'Manual' },
 ] as const satisfies readonly Segment<string>[];
 type Way = (typeof ways)[number]['value'];
 
@@ -21,11 +21,14 @@ export const InvitationWays = ({ issued }: { readonly issued: CreateJoinTokenOut
   const [way, setWay] = useState<Way>('command');
   return (
     <>
-      <Notice tone="warning" role="status" title="Shown once">
-        <p>Whoever holds it can join this cluster. Copy it before you leave this page: nobody can show it again. A lost one can be revoked and replaced.</p>
+      <Notice tone="warning" role="status" title="Shown only once">
+        <p>
+          Anyone who has the invitation can join a host to this cluster. Copy it now, because it cannot be displayed again. If you lose the invitation, revoke
+          it and create a new one.
+        </p>
       </Notice>
       <div>
-        <Segmented label="How to carry it to the host" segments={ways} value={way} onChange={setWay} />
+        <Segmented label="Invitation format" segments={ways} value={way} onChange={setWay} />
       </div>
       <WayView way={way} issued={issued} />
     </>
@@ -37,14 +40,14 @@ const WayView = ({ way, issued }: { readonly way: Way; readonly issued: CreateJo
     case 'command':
       return (
         <>
-          <CopyBlock label="Join command" hint="as root on the new host" text={issued.joinCommand} />
+          <CopyBlock label="Join command" hint="run as root on the new host" text={issued.joinCommand} />
           {issued.installCommand !== null && (
-            <CopyBlock label="On a host without Quorate" hint="installs it from this replica, then joins" text={issued.installCommand} />
+            <CopyBlock label="Install and join command" hint="installs Quorate from this replica, then joins" text={issued.installCommand} />
           )}
           <p className="text-xs text-soft">
-            {issued.installCommand === null && 'Quorate must be installed there. '}The command checks both sides first and changes nothing when a check fails;
-            add <Code>--check-only</Code> to look without joining. While it runs, other users of that host can see the invitation in the list of processes:
-            where that matters, use the parts.
+            {issued.installCommand === null && 'Quorate must already be installed on the host. '}The command runs preflight checks and makes no changes if a
+            check fails. Add <Code>--check-only</Code> to run only the checks. While the command runs, other users of the host can see the invitation in the
+            process list. To avoid this, use the Manual format.
           </p>
         </>
       );
@@ -53,23 +56,23 @@ const WayView = ({ way, issued }: { readonly way: Way; readonly issued: CreateJo
         <>
           <CopyBlock label="cloud-init user-data" hint="for an image with Quorate installed" text={cloudInitOf(issued)} />
           <p className="text-xs text-soft">
-            The token goes into a file that only root reads, and that is removed once it is used. Whoever can read the user-data of the machine can read it
-            there, too: keep the lifetime short. Each machine takes its host name as its name in the cluster.
+            The token is written to a file that only root can read, and the file is deleted after use. Anyone who can read the host's user-data can also read
+            the token, so choose a short expiration time. Each host uses its hostname as its replica name.
           </p>
         </>
       );
     case 'qr':
       return (
         <>
-          <QrCode size="large" text={issued.invitation} label="the invitation, the same text as below" />
-          <CopyBlock label="Invitation" hint="what the code holds, for quorated join --invite" text={issued.invitation} />
+          <QrCode size="large" text={issued.invitation} label="the invitation shown below" />
+          <CopyBlock label="Invitation" hint="the content of the QR code, for quorated join --invite" text={issued.invitation} />
         </>
       );
     case 'parts':
       return (
         <>
-          <CopyBlock label="Token" hint="into a file with mode 0600, for --token-path" text={issued.plaintext} />
-          <CopyBlock label="Addresses" hint="--cp-url" text={issued.replicaUrls.join(',')} />
+          <CopyBlock label="Token" hint="save to a file with mode 0600 and pass it with --token-path" text={issued.plaintext} />
+          <CopyBlock label="Replica URLs" hint="--cp-url" text={issued.replicaUrls.join(',')} />
           <CopyBlock label="CA fingerprint" hint="--ca-fingerprint" text={issued.caFingerprint} />
         </>
       );

@@ -34,12 +34,12 @@ export const InviteWizard = ({ status, refusal, tokenId, onToken }: InviteWizard
   };
   return (
     <ol aria-label="Invite a host" className="flex flex-col gap-6">
-      <WizardStep number={1} title="Make an invitation" state={tokenId === null ? 'active' : 'done'}>
+      <WizardStep number={1} title="Create an invitation" state={tokenId === null ? 'active' : 'done'}>
         {tokenId === null ? (
           <>
             <p className="max-w-prose text-soft">
-              It holds a join token, the addresses of the replicas and the fingerprint of the cluster CA in one string, good for a while and for as many hosts
-              as you say.
+              An invitation is a single string that contains a join token, the replica addresses and the cluster CA fingerprint. You choose when it expires and
+              how many hosts can use it.
             </p>
             <TokenForm
               id={formId}
@@ -48,10 +48,10 @@ export const InviteWizard = ({ status, refusal, tokenId, onToken }: InviteWizard
                 if (refusal === null && !creation.isPending) creation.mutate(input, { onSuccess: ({ token }) => onToken(token.id) });
               }}
             />
-            {creation.failure && <FailureNotice failure={creation.failure} what="No invitation was made" />}
+            {creation.failure && <FailureNotice failure={creation.failure} what="Failed to create the invitation" />}
             <div>
               <Button type="submit" form={formId} look="primary" icon={KeyRound} disabledReason={refusal} busy={creation.isPending}>
-                Make the invitation
+                Create invitation
               </Button>
             </div>
           </>
@@ -68,15 +68,18 @@ export const InviteWizard = ({ status, refusal, tokenId, onToken }: InviteWizard
           </p>
         )}
       </WizardStep>
-      <WizardStep number={2} title="Carry it to the new host" state={tokenId === null ? 'waiting' : 'active'}>
+      <WizardStep number={2} title="Use the invitation on the new host" state={tokenId === null ? 'waiting' : 'active'}>
         {issued && <InvitationWays issued={issued} />}
         {tokenId !== null && !issued && (
-          <Notice tone="info" title="The invitation was shown when it was made">
-            <p>It cannot be shown again. If it is lost, revoke it below and make another one. What happens with it still shows here.</p>
+          <Notice tone="info" title="The invitation cannot be displayed again">
+            <p>
+              An invitation is shown only when it is created. If you lost it, revoke its join token below and create a new invitation. You can still monitor the
+              join here.
+            </p>
           </Notice>
         )}
       </WizardStep>
-      <WizardStep number={3} title="Watch it join" state={tokenId === null ? 'waiting' : 'active'}>
+      <WizardStep number={3} title="Monitor the join" state={tokenId === null ? 'waiting' : 'active'}>
         {tokenId !== null && <InvitationWatch key={tokenId} tokenId={tokenId} status={status} onAgain={again} />}
       </WizardStep>
     </ol>

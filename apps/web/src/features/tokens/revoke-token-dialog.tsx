@@ -27,7 +27,7 @@ export const RevokeTokenDialog = ({ token, disabledReason, onClose }: RevokeToke
       title={token.name === null ? 'Revoke this token?' : `Revoke the token “${token.name}”?`}
       footer={
         <>
-          <Button onClick={onClose}>Keep it</Button>
+          <Button onClick={onClose}>Cancel</Button>
           <Button
             look="danger"
             icon={Ban}
@@ -41,11 +41,11 @@ export const RevokeTokenDialog = ({ token, disabledReason, onClose }: RevokeToke
       }
     >
       <p>
-        Its {left === 1 ? 'remaining use is' : `${formatPlural(left, 'remaining use')} are`} gone at once, on every replica. Replicas that it has admitted stay,
-        and a join that has already spent it goes on.
+        The token's {left === 1 ? 'remaining use is' : `${formatPlural(left, 'remaining use')} are`} revoked immediately. Replicas that have already joined and
+        joins that are in progress are not affected.
       </p>
       <p className="font-mono text-xs text-faint">{token.id}</p>
-      {revocation.failure && <FailureNotice failure={revocation.failure} what="The token was not revoked" />}
+      {revocation.failure && <FailureNotice failure={revocation.failure} what="Failed to revoke the token" />}
     </Dialog>
   );
 };

@@ -11,7 +11,7 @@ type FactProps = { readonly token: JoinToken };
 /** What the token is for, and its id. */
 export const TokenIdentity = ({ token }: FactProps) => (
   <span className="flex flex-col">
-    <span className={token.name === null ? 'text-faint' : 'font-medium wrap-anywhere'}>{token.name ?? 'No note'}</span>
+    <span className={token.name === null ? 'text-faint' : 'font-medium wrap-anywhere'}>{token.name ?? 'No description'}</span>
     <span className="font-mono text-xs text-faint">{token.id}</span>
   </span>
 );

@@ -36,8 +36,8 @@ export const TokenForm = ({ id, defaultUses, onSubmit }: TokenFormProps) => {
   return (
     <form id={id} onSubmit={submit} className="flex flex-col gap-4">
       <TextField
-        label="Note"
-        hint="For people: what this token is for. Optional."
+        label="Description"
+        hint="Optional. Describe what the token is used for."
         maxLength={63}
         autoComplete="off"
         placeholder="hosts in rack 4"
@@ -52,9 +52,9 @@ export const TokenForm = ({ id, defaultUses, onSubmit }: TokenFormProps) => {
       </div>
       <div className="max-w-44">
         <TextField
-          label="Uses"
-          hint="One for each new replica."
-          error={maxUses === null ? `A whole number from 1 to ${MAX_USES}.` : null}
+          label="Maximum uses"
+          hint="Each new replica uses the token once."
+          error={maxUses === null ? `Enter a whole number from 1 to ${MAX_USES}.` : null}
           type="number"
           inputMode="numeric"
           min={1}
@@ -65,7 +65,8 @@ export const TokenForm = ({ id, defaultUses, onSubmit }: TokenFormProps) => {
         />
       </div>
       <Checkbox checked={standby} onChange={setStandby}>
-        <span className="font-medium">As a standby</span> <span className="text-soft">It gets all data and no vote. Needs etcd 3.6 or newer.</span>
+        <span className="font-medium">Join as a standby.</span>{' '}
+        <span className="text-soft">A standby replicates all data but does not vote. Requires etcd 3.6 or later.</span>
       </Checkbox>
     </form>
   );

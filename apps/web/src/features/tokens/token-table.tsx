@@ -17,7 +17,7 @@ export const TokenTable = ({ tokens, selection, disabledReason, onRevoke }: Toke
     head={
       <>
         <Head>Token</Head>
-        <Head>State</Head>
+        <Head>Status</Head>
         <Head>Created</Head>
         <Head>Expires</Head>
         <Head>Uses</Head>

@@ -47,7 +47,7 @@ export const TokensPanel = ({ disabledReason }: TokensPanelProps) => {
   const shown = isUnfolded || search !== '' ? tokens : tokens.filter(({ id }) => seenActive.has(id));
   return (
     <Panel title="Join tokens" note={countWords(query.data, { read: tokens.length, search })} flush>
-      <ListSearch what="join tokens" placeholder="Token, state or a host that used it" />
+      <ListSearch what="join tokens" placeholder="Token, status or replica name" />
       <BulkBar
         selection={selection}
         noun="token"
@@ -58,7 +58,7 @@ export const TokensPanel = ({ disabledReason }: TokensPanelProps) => {
             done: 'revoked',
             icon: Ban,
             word: null,
-            consequence: 'Their remaining uses are gone at once. Replicas that they have admitted stay.',
+            consequence: 'The tokens can no longer be used. Replicas that have already joined are not affected.',
             run: ({ id }, once) => api.joinTokens.revoke.mutate({ id }, once),
           },
         ]}
@@ -76,8 +76,8 @@ export const TokensPanel = ({ disabledReason }: TokensPanelProps) => {
           ) : (
             <Empty icon={KeyRound} title="No join tokens">
               <p>
-                Nobody can join until one is created. A token admits as many hosts as it has uses, expires by itself, and stays listed for a week with who used
-                it, when and from where.
+                A host needs a join token to join the cluster. Each token has a limited number of uses and expires automatically. Tokens and their usage history
+                stay in this list for one week.
               </p>
             </Empty>
           )
@@ -88,7 +88,7 @@ export const TokensPanel = ({ disabledReason }: TokensPanelProps) => {
         {shown.length < tokens.length && (
           <div className="border-t border-line px-2 py-2">
             <Button size="small" look="quiet" onClick={() => setIsUnfolded(true)}>
-              Show {tokens.length - shown.length} used up, expired or revoked
+              Show {tokens.length - shown.length} inactive {tokens.length - shown.length === 1 ? 'token' : 'tokens'}
             </Button>
           </div>
         )}

@@ -3,24 +3,24 @@ import type { Gate, UpgradeRound } from '@quorate/core/cluster/upgrade';
 import type { Tone } from '../../ui/tone';
 
 export const roundWords = ({ program, version, isDowngrade }: UpgradeRound): string =>
-  `${program === 'etcd' ? 'etcd' : 'Quorate'} ${isDowngrade ? 'down to ' : ''}${version}`;
+  `${program === 'etcd' ? 'etcd' : 'Quorate'} ${isDowngrade ? 'downgrade to ' : ''}${version}`;
 
 export const upgradeMark = (upgrade: Pick<UpgradeStatus, 'state'> | null): { readonly tone: Tone; readonly mark: string } => {
-  if (upgrade === null) return { tone: 'neutral', mark: 'none yet' };
+  if (upgrade === null) return { tone: 'neutral', mark: 'None' };
   return MARKS[upgrade.state];
 };
 
 const MARKS = {
-  running: { tone: 'info', mark: 'under way' },
-  paused: { tone: 'warning', mark: 'paused' },
-  stopped: { tone: 'critical', mark: 'stopped' },
-  done: { tone: 'ok', mark: 'done' },
+  running: { tone: 'info', mark: 'In progress' },
+  paused: { tone: 'warning', mark: 'Paused' },
+  stopped: { tone: 'critical', mark: 'Stopped' },
+  done: { tone: 'ok', mark: 'Completed' },
 } as const satisfies Record<UpgradeStatus['state'], { readonly tone: Tone; readonly mark: string }>;
 
 export const gateLooks = {
-  ok: { tone: 'ok', word: 'Good' },
-  warning: { tone: 'warning', word: 'Note' },
-  red: { tone: 'critical', word: 'Stands against it' },
+  ok: { tone: 'ok', word: 'Passed' },
+  warning: { tone: 'warning', word: 'Warning' },
+  red: { tone: 'critical', word: 'Failed' },
 } as const satisfies Record<Gate['outcome'], { readonly tone: Tone; readonly word: string }>;
 
 /** Lines of a text field as paths. */

@@ -44,47 +44,50 @@ export const UpgradeDialog = ({ refusal, onClose }: UpgradeDialogProps) => {
   const confirm = plan.data?.confirm ?? null;
   return (
     <ConfirmDialog
-      title="Upgrade every replica"
+      title="Upgrade all replicas"
       name="upgrade"
-      verb="Begin"
+      verb="Start upgrade"
       icon={ArrowUpCircle}
       look="primary"
-      refusal={refusal ?? (plan.isPending ? 'The hosts are asked what they have.' : confirm === null ? 'There is nothing that could begin.' : null)}
+      refusal={
+        refusal ??
+        (plan.isPending ? 'Checking the installed versions on each host.' : confirm === null ? 'There is nothing to upgrade, or a check has failed.' : null)
+      }
       busy={change.isPending || given.isPending}
       failure={change.failure}
-      what="The upgrade does not begin"
+      what="Failed to start the upgrade"
       onConfirm={() => confirm !== null && change.mutate(confirm)}
       onClose={onClose}
     >
-      {plan.error && <FailureNotice failure={readFailure(plan.error)} what="The hosts could not be asked" />}
+      {plan.error && <FailureNotice failure={readFailure(plan.error)} what="Failed to check the installed versions" />}
       {plan.isPending && <Skeleton className="h-32" />}
       {plan.data && <Plan plan={plan.data} />}
       <FileField
-        label="Another Quorate"
+        label="Quorate package"
         accept=".gz,.deb"
         hint={
           given.isPending
-            ? 'It is sent and checked.'
+            ? 'Uploading and verifying the package…'
             : given.data
               ? givenWords(given.data.version, plan.data)
-              : 'quorate-….tar.gz or quorate_…_all.deb. Without one, the Quorate on the hosts is taken.'
+              : 'Optional. Upload quorate-….tar.gz or quorate_…_all.deb. By default, the release installed on the hosts is used.'
         }
         onFile={(file) => file !== null && given.mutate({ file, mark: `${file.name} ${file.size} ${file.lastModified}` })}
       />
-      {given.failure && <FailureNotice failure={given.failure} what="This file was not taken" />}
+      {given.failure && <FailureNotice failure={given.failure} what="Failed to upload the package" />}
       <TextArea
-        label="Other executables of etcd on the hosts"
-        hint="One path a line, the same on every host. Without any, the one of the configuration is taken."
+        label="etcd binary paths"
+        hint="Optional. Enter one path per line. Each path must exist on every host. By default, the configured etcd binary is used."
         placeholder="/opt/etcd-3.6/etcd"
         rows={2}
         value={paths}
         onValue={setPaths}
       />
       <Checkbox checked={snapshot} onChange={setSnapshot}>
-        Take and verify a snapshot first
+        Create and verify a cluster backup first
       </Checkbox>
       <Checkbox checked={downgrade} onChange={setDowngrade}>
-        Go down to an older version
+        Allow downgrade to an older version
       </Checkbox>
     </ConfirmDialog>
   );
@@ -92,15 +95,15 @@ export const UpgradeDialog = ({ refusal, onClose }: UpgradeDialogProps) => {
 
 const givenWords = (version: string, plan: UpgradePlan | undefined): string =>
   plan?.replicas.every(({ programs }) => programs?.quorate.running === version)
-    ? `Every replica runs Quorate ${version} already. Another build of it is put in place host by host: quorated install FILE.`
-    : `Every replica has Quorate ${version} now.`;
+    ? `All replicas already run Quorate ${version}. To install a different build of this version, run "quorated install FILE" on each host.`
+    : `Quorate ${version} was uploaded to all replicas.`;
 
 const Plan = ({ plan: { replicas, rounds, missing, notes, gates } }: { readonly plan: UpgradePlan }) => (
   <div className="flex flex-col gap-3">
     {rounds.length === 0 ? (
-      <p>Every replica runs what is on its host.</p>
+      <p>All replicas already run the versions that are installed on their hosts.</p>
     ) : (
-      <ol aria-label="Rounds" className="flex list-decimal flex-col gap-1 pl-5">
+      <ol aria-label="Upgrade steps" className="flex list-decimal flex-col gap-1 pl-5">
         {rounds.map((round) => (
           <li key={`${round.program} ${round.version}`}>
             <span className="font-medium">{roundWords(round)}</span>

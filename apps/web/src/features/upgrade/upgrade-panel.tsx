@@ -30,26 +30,26 @@ export const UpgradePanel = ({ refusal }: { /** Why this reader may not; null wh
     <Panel
       id="upgrade"
       title="Upgrade"
-      note="etcd and Quorate, one replica after the other"
+      note="rolling upgrade of etcd and Quorate"
       actions={
         <>
           {upgrade !== null && upgrade.state !== 'done' && <HoldButton upgrade={upgrade} refusal={refusal} />}
-          <Button size="small" icon={ArrowUpCircle} disabledReason={refusal ?? (isBusy ? 'An upgrade is under way.' : null)} onClick={() => setOpen(true)}>
-            Plan an upgrade
+          <Button size="small" icon={ArrowUpCircle} disabledReason={refusal ?? (isBusy ? 'An upgrade is in progress.' : null)} onClick={() => setOpen(true)}>
+            Plan upgrade
           </Button>
         </>
       }
     >
       <div className="flex flex-col gap-4">
-        {error && <FailureNotice tone="warning" failure={readFailure(error)} what="How far an upgrade is could not be read" />}
+        {error && <FailureNotice tone="warning" failure={readFailure(error)} what="Failed to load the upgrade status" />}
         <p className="flex flex-wrap items-baseline gap-x-3 gap-y-1">
-          <span className="font-medium">Newest upgrade</span>
+          <span className="font-medium">Last upgrade</span>
           <ToneMark tone={tone} pill>
             {mark}
           </ToneMark>
           {upgrade && (
             <span className="text-xs text-faint wrap-anywhere">
-              begun <TimeText at={upgrade.startedAt} /> by {upgrade.startedBy}
+              started <TimeText at={upgrade.startedAt} /> by {upgrade.startedBy}
             </span>
           )}
         </p>
@@ -62,7 +62,7 @@ export const UpgradePanel = ({ refusal }: { /** Why this reader may not; null wh
 
 const Progress = ({ upgrade: { rounds, now, replicas } }: { readonly upgrade: UpgradeStatus }) => (
   <>
-    <ol className="flex flex-col gap-1" aria-label="Rounds of the upgrade">
+    <ol className="flex flex-col gap-1" aria-label="Upgrade progress">
       {rounds.map((round) => (
         <li
           key={`${round.program} ${round.version}`}
@@ -70,7 +70,7 @@ const Progress = ({ upgrade: { rounds, now, replicas } }: { readonly upgrade: Up
           aria-current={round.state === 'now' ? 'step' : undefined}
         >
           {roundWords(round)}
-          {round.state === 'done' && ': done'}
+          {round.state === 'done' && ': completed'}
           {round.state === 'now' && now && (
             <span role="status" className="font-normal text-soft wrap-anywhere">
               : {now}
@@ -80,23 +80,23 @@ const Progress = ({ upgrade: { rounds, now, replicas } }: { readonly upgrade: Up
       ))}
     </ol>
     <Table
-      label="Replicas in the upgrade"
+      label="Upgrade status by replica"
       head={
         <>
           <Head>Replica</Head>
           <Head>Quorate</Head>
           <Head>etcd</Head>
-          <Head>This round</Head>
+          <Head>Current step</Head>
         </>
       }
     >
       {replicas.map(({ memberId, name, isReachable, quorate, etcd, isThere }) => (
         <tr key={memberId}>
           <RowHead>{name || memberId}</RowHead>
-          <Cell>{quorate ?? 'not known'}</Cell>
-          <Cell>{etcd ?? 'not known'}</Cell>
+          <Cell>{quorate ?? 'Unknown'}</Cell>
+          <Cell>{etcd ?? 'Unknown'}</Cell>
           <Cell>
-            <ToneMark tone={isThere ? 'ok' : isReachable ? 'neutral' : 'warning'}>{isThere ? 'done' : isReachable ? 'not yet' : 'does not answer'}</ToneMark>
+            <ToneMark tone={isThere ? 'ok' : isReachable ? 'neutral' : 'warning'}>{isThere ? 'Completed' : isReachable ? 'Pending' : 'Unreachable'}</ToneMark>
           </Cell>
         </tr>
       ))}
@@ -114,7 +114,7 @@ const HoldButton = ({ upgrade, refusal }: { readonly upgrade: UpgradeStatus; rea
   });
   return (
     <>
-      {change.failure && <FailureNotice failure={change.failure} what={isRunning ? 'It was not paused' : 'It does not go on'} />}
+      {change.failure && <FailureNotice failure={change.failure} what={isRunning ? 'Failed to pause the upgrade' : 'Failed to resume the upgrade'} />}
       <Button size="small" icon={isRunning ? Pause : Play} busy={change.isPending} disabledReason={refusal} onClick={() => change.mutate(undefined)}>
         {isRunning ? 'Pause' : 'Resume'}
       </Button>

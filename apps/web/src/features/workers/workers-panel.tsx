@@ -42,7 +42,7 @@ export const WorkersPanel = () => {
   return (
     <>
       <Panel title="Workers" note={note} flush>
-        <ListSearch what="workers" placeholder="Name, id, or what it takes" />
+        <ListSearch what="workers" placeholder="Name, ID or job kind" />
         <ListState
           query={query}
           what="The workers"
@@ -51,9 +51,10 @@ export const WorkersPanel = () => {
             search !== '' ? (
               <NothingFound search={search} />
             ) : (
-              <Empty icon={Cpu} title="Nobody works">
+              <Empty icon={Cpu} title="No workers">
                 <p>
-                  No replica runs jobs: <code className="font-mono text-xs">workers.enabled</code> is off on each, or none is up. Jobs are taken in and wait.
+                  No replica is running jobs. Either <code className="font-mono text-xs">workers.enabled</code> is false on every replica, or no worker is
+                  online. New jobs are accepted and wait in their queues.
                 </p>
               </Empty>
             )
@@ -74,9 +75,9 @@ const WorkerTable = ({ workers }: { readonly workers: readonly Worker[] }) => (
     head={
       <>
         <Head>Name</Head>
-        <Head>Kind</Head>
-        <Head>Takes</Head>
-        <Head align="right">Running</Head>
+        <Head>Type</Head>
+        <Head>Job kinds</Head>
+        <Head align="right">Running jobs</Head>
         <Head>Registered</Head>
         <Head align="right">Lease</Head>
       </>
@@ -98,7 +99,7 @@ const WorkerTable = ({ workers }: { readonly workers: readonly Worker[] }) => (
         <Cell>
           <TimeText at={worker.startedAt} />
         </Cell>
-        <Cell align="right">{worker.leaseSeconds === null ? <span className="text-faint">as configured</span> : `${worker.leaseSeconds} s`}</Cell>
+        <Cell align="right">{worker.leaseSeconds === null ? <span className="text-faint">Default</span> : `${worker.leaseSeconds} s`}</Cell>
       </tr>
     ))}
   </Table>
@@ -115,20 +116,20 @@ const takesWords = ({ type, kinds, commands }: Worker) => {
         </span>
         {commands !== null && (
           <span className="text-xs wrap-anywhere text-soft">
-            {commands.length === 0 ? 'no command.run: none is allowed here' : `command.run: ${commands.join(', ')}`}
+            {commands.length === 0 ? 'command.run: no commands allowed' : `command.run: ${commands.join(', ')}`}
           </span>
         )}
       </>
     );
-  return kinds.length === 0 ? <span className="text-faint">nothing yet</span> : <span className="font-mono text-xs wrap-anywhere">{kinds.join(', ')}</span>;
+  return kinds.length === 0 ? <span className="text-faint">None yet</span> : <span className="font-mono text-xs wrap-anywhere">{kinds.join(', ')}</span>;
 };
 
 const OwnWorker = () => (
-  <Panel title="A worker of your own">
+  <Panel title="Custom workers">
     <div className="flex flex-col gap-3">
       <p className="max-w-prose text-soft">
-        A program in any language can claim jobs of its own kinds over REST. While it sends heartbeats its jobs are its own; when it dies, they run elsewhere.
-        Begin with a registration, and an API token of an operator:
+        You can write a worker in any language with the REST API. A worker keeps its claimed jobs as long as it sends heartbeats. If the heartbeats stop, the
+        jobs are reassigned. To start, register the worker with an API token that has the operator role:
       </p>
       <CopyBlock
         label="Register a worker"
