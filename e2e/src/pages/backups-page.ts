@@ -17,21 +17,21 @@ export type BackupsPage = {
 };
 
 export const createBackupsPage = (page: Page): BackupsPage => {
-  const list = page.getByRole('list', { name: 'Snapshots', exact: true });
-  const drawer = page.getByRole('dialog', { name: 'Snapshot', exact: true });
+  const list = page.getByRole('list', { name: 'Backups', exact: true });
+  const drawer = page.getByRole('dialog', { name: 'Backup', exact: true });
   return {
     list,
     rows: list.getByRole('listitem'),
     tile: (name) =>
       page
-        .getByRole('region', { name: 'Backups at a glance' })
+        .getByRole('region', { name: 'Backup summary' })
         .locator('div', { has: page.getByText(name, { exact: true }) })
         .last(),
     operations: page.getByRole('list', { name: 'Operations' }),
     drawer,
     question: page.getByRole('alertdialog'),
-    calendar: page.getByRole('table', { name: 'Days with snapshots' }),
-    policy: (replica) => page.getByRole('list', { name: 'On each replica' }).getByRole('listitem', { name: replica }),
+    calendar: page.getByRole('table', { name: 'Backups by day' }),
+    policy: (replica) => page.getByRole('list', { name: 'Status by replica' }).getByRole('listitem', { name: replica }),
     close: async () => {
       await drawer.getByRole('button', { name: 'Close' }).click();
       await drawer.waitFor({ state: 'detached' });

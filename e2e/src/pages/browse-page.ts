@@ -20,11 +20,11 @@ const READ_WITHIN_MS = 60_000;
 export const createBrowsePage = (page: Page): BrowsePage => {
   const drawer = page.getByRole('dialog', { name: 'Record', exact: true });
   return {
-    kinds: page.getByRole('navigation', { name: 'Kinds of records' }),
+    kinds: page.getByRole('navigation', { name: 'Record types' }),
     records: page.getByRole('list', { name: 'Records', exact: true }).getByRole('listitem'),
     differences: page.getByRole('list', { name: 'Differences', exact: true }).getByRole('listitem'),
     drawer,
-    sideBySide: drawer.getByRole('table', { name: 'Side by side' }),
+    sideBySide: drawer.getByRole('table', { name: 'Side-by-side comparison' }),
     close: async () => {
       await drawer.getByRole('button', { name: 'Close' }).click();
       await drawer.waitFor({ state: 'detached' });
@@ -33,7 +33,7 @@ export const createBrowsePage = (page: Page): BrowsePage => {
     readToTheEnd: () =>
       page.getByRole('region', { name: 'Records, scrollable' }).evaluate(async (element, withinMs) => {
         const until = Date.now() + withinMs;
-        while (element.textContent?.includes('Reading on…') && Date.now() < until) {
+        while (element.textContent?.includes('Loading…') && Date.now() < until) {
           element.scrollTop = element.scrollHeight;
           await new Promise(requestAnimationFrame);
         }

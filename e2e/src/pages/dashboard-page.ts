@@ -30,19 +30,19 @@ export const createDashboardPage = (page: Page): DashboardPage => {
         .getByRole('region', { name: 'Members' })
         .getByRole('row', { name })
         .or(page.getByRole('list', { name: 'Members' }).getByRole('listitem', { name, exact: true })),
-    join: (name) => page.getByRole('list', { name: 'Joins under way' }).getByRole('listitem', { name, exact: true }),
+    join: (name) => page.getByRole('list', { name: 'Joins in progress' }).getByRole('listitem', { name, exact: true }),
     stream: page.getByRole('status', { name: 'Live updates' }),
     dialog,
     expectFetchedAhead: async () => {
       await page.getByRole('button', { name: 'Add a replica' }).first().click();
-      await dialog.getByLabel('Note').waitFor();
+      await dialog.getByLabel('Description').waitFor();
       await page.keyboard.press('Escape');
       await dialog.waitFor({ state: 'hidden' });
     },
     createToken: async ({ note, uses }) => {
       await page.getByRole('button', { name: 'Add a replica' }).first().click();
-      await dialog.getByLabel('Note').fill(note);
-      await dialog.getByLabel('Uses').fill(String(uses));
+      await dialog.getByLabel('Description').fill(note);
+      await dialog.getByLabel('Maximum uses').fill(String(uses));
       await dialog.getByRole('button', { name: 'Create token' }).click();
       await dialog.getByRole('group', { name: 'Invitation' }).waitFor();
       return { invitation: await shown('Invitation'), command: await shown('Join command') };

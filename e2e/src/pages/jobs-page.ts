@@ -28,20 +28,20 @@ export const createJobsPage = (page: Page): JobsPage => {
   return {
     list,
     row: (text) => list.getByRole('listitem').filter({ hasText: text }),
-    tile: (phase) => page.getByRole('region', { name: 'Jobs by phase' }).getByRole('button', { name: new RegExp(`^${phase}`) }),
+    tile: (phase) => page.getByRole('region', { name: 'Jobs by status' }).getByRole('button', { name: new RegExp(`^${phase}`) }),
     drawer,
-    log: drawer.getByRole('region', { name: 'Lines of the log' }),
+    log: drawer.getByRole('region', { name: 'Log output' }),
     attempts: drawer.getByRole('list', { name: 'Attempts' }),
     question: page.getByRole('alertdialog'),
     enqueue: async ({ kind, payload, queue }) => {
-      await page.getByRole('button', { name: 'New job' }).click();
-      const dialog = page.getByRole('dialog', { name: 'New job' });
+      await page.getByRole('button', { name: 'Create job' }).click();
+      const dialog = page.getByRole('dialog', { name: 'Create job' });
       const isKnown = (await dialog.getByRole('combobox', { name: 'Kind' }).locator(`option[value="${kind}"]`).count()) > 0;
       await dialog.getByRole('combobox', { name: 'Kind' }).selectOption(isKnown ? kind : 'other');
       if (!isKnown) await dialog.getByLabel('Custom kind').fill(kind);
       await dialog.getByLabel('Payload (JSON)').fill(JSON.stringify(payload));
       if (queue !== undefined) await dialog.getByLabel('Queue', { exact: true }).fill(queue);
-      await dialog.getByRole('button', { name: 'Enqueue' }).click();
+      await dialog.getByRole('button', { name: 'Create', exact: true }).click();
       await dialog.waitFor({ state: 'detached' });
       await page.getByRole('dialog', { name: kind }).waitFor();
     },
@@ -53,7 +53,7 @@ export const createJobsPage = (page: Page): JobsPage => {
     readToTheEnd: () =>
       page.getByRole('region', { name: 'Jobs, scrollable' }).evaluate(async (element, withinMs) => {
         const until = Date.now() + withinMs;
-        while (!element.textContent?.includes('Succeeded ones are kept') && Date.now() < until) {
+        while (!element.textContent?.includes('Succeeded jobs are kept') && Date.now() < until) {
           element.scrollTop = element.scrollHeight;
           await new Promise(requestAnimationFrame);
         }

@@ -25,7 +25,7 @@ export const createSignInPage = (page: Page): SignInPage => ({
 });
 
 const fillIn = async (page: Page, { name, password }: { readonly name: string; readonly password: string }): Promise<void> => {
-  await page.getByLabel('User name').fill(name);
+  await page.getByLabel('Username').fill(name);
   await page.getByLabel('Password').fill(password);
   await page.getByRole('button', { name: 'Sign in' }).click();
 };

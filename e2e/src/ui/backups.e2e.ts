@@ -57,12 +57,12 @@ describe.runIf(executablePath !== null)('the page Backups', () => {
     await page.emulateMedia({ colorScheme: 'light' });
   };
   const takeOne = async (): Promise<void> => {
-    await page.getByRole('button', { name: 'Take a snapshot', exact: true }).click();
+    await page.getByRole('button', { name: 'Create backup', exact: true }).click();
     await expectPage(backups.operations).toContainText('Succeeded', shown);
   };
   const openNewest = async (): Promise<void> => {
     await backups.rows.first().getByRole('button').click();
-    await expectPage(backups.drawer).toContainText('Records by kind');
+    await expectPage(backups.drawer).toContainText('Records by type');
   };
 
   it('is reached by keys, and says what each replica is set to do', { timeout: 120_000 }, async () => {
@@ -73,25 +73,25 @@ describe.runIf(executablePath !== null)('the page Backups', () => {
     await page.keyboard.press('b');
     await expectPage(page.getByRole('heading', { level: 1, name: 'Backups' })).toBeVisible();
     await expectPage(backups.policy('quorate-0')).toContainText(DIR, shown);
-    await expectPage(backups.policy('quorate-0')).toContainText('the newest 7');
+    await expectPage(backups.policy('quorate-0')).toContainText('the last 7 backups');
     // The first one comes by itself.
     await expectPage(backups.rows).toHaveCount(1, shown);
-    await expectPage(backups.rows.first()).toContainText('by schedule');
+    await expectPage(backups.rows.first()).toContainText('scheduled');
   });
 
   it('takes a snapshot at a click, follows it, and shows it proven', { timeout: 180_000 }, async () => {
     await takeOne();
     await expectPage(page).toHaveURL(/job=/);
     await expectPage(backups.rows).toHaveCount(2, shown);
-    await expectPage(backups.rows.first()).toContainText('on demand');
+    await expectPage(backups.rows.first()).toContainText('manual');
     await expectPage(backups.rows.first()).toContainText('Verified', shown);
-    await expectPage(backups.rows.first()).toContainText('restored and compared, in');
+    await expectPage(backups.rows.first()).toContainText('passed a test restore in');
     // Both clocks: the reader's and that of the name.
     await expectPage(backups.rows.first()).toContainText('UTC+5:45');
     await expectPage(backups.rows.first().locator('time')).toContainText(/ UTC$/);
-    await expectPage(backups.tile('Newest verified')).toContainText('target: under 12 h', shown);
-    await expectPage(backups.tile('Time to restore')).toContainText(/\d (ms|s)/);
-    await expectPage(backups.tile('Next snapshot')).toContainText('by quorate-0', shown);
+    await expectPage(backups.tile('Latest verified')).toContainText('target: under 12 h', shown);
+    await expectPage(backups.tile('Restore time')).toContainText(/\d (ms|s)/);
+    await expectPage(backups.tile('Next backup')).toContainText('on quorate-0', shown);
     await backups.operations.getByRole('button', { name: 'Dismiss' }).click();
     await expectPage(page).not.toHaveURL(/job=/);
   });
@@ -99,41 +99,41 @@ describe.runIf(executablePath !== null)('the page Backups', () => {
   it('sets one policy for the cluster, says first what it does, and shows it to a viewer with the reason', { timeout: 120_000 }, async () => {
     const replica = present().replica(0);
     const policy = page.getByRole('region', { name: 'Policy', exact: true });
-    const form = page.getByRole('dialog', { name: 'Policy of backups' });
-    const save = form.getByRole('button', { name: 'Save for the cluster' });
+    const form = page.getByRole('dialog', { name: 'Backup policy' });
+    const save = form.getByRole('button', { name: 'Save' });
     await policy.getByRole('button', { name: 'Edit policy' }).click();
-    await form.getByLabel('Newest', { exact: true }).fill('1');
-    await expectPage(form.getByRole('list', { name: 'Will be deleted' }).getByRole('listitem')).toHaveCount(1, shown);
+    await form.getByLabel('Last', { exact: true }).fill('1');
+    await expectPage(form.getByRole('list', { name: 'Backups to be deleted' }).getByRole('listitem')).toHaveCount(1, shown);
     await expectPage(save).toHaveAccessibleDescription('Type delete to confirm.');
-    await form.getByLabel('Newest', { exact: true }).fill('9');
-    await expectPage(form).toContainText('No snapshot will be deleted.', shown);
+    await form.getByLabel('Last', { exact: true }).fill('9');
+    await expectPage(form).toContainText('No backups will be deleted.', shown);
     expectSuccess('changing it meanwhile', await replica.quorate(['backup', 'policy', 'set', '--keep-daily', '2']));
-    await expectPage(form.getByRole('alert')).toContainText('changed it meanwhile', shown);
-    await form.getByRole('button', { name: 'Go on with mine' }).click();
+    await expectPage(form.getByRole('alert')).toContainText('modified the policy while you were editing', shown);
+    await form.getByRole('button', { name: 'Keep my changes' }).click();
     await save.click();
-    await expectPage(backups.policy('quorate-0')).toContainText('the newest 9', shown);
+    await expectPage(backups.policy('quorate-0')).toContainText('the last 9 backups', shown);
     const made = expectSuccess('making a token', await replica.quorate(['token', 'create', '--name', 'looker', '--role', 'viewer', '--json']));
     const other = await browser.openPage({});
     await createDashboardPage(other.page).open(replica.publicUrl, /"(qr[^"]+)"/.exec(made.stdout)?.[1] ?? '');
     await expectPage(createDashboardPage(other.page).stream).toContainText('Live', shown);
     await createBackupsPage(other.page).goTo('/backups?policy=edit');
-    await expectPage(other.page.getByRole('dialog')).toContainText('You can look at it, not change it', shown);
-    await expectPage(other.page.getByLabel('Newest', { exact: true })).toBeDisabled();
+    await expectPage(other.page.getByRole('dialog')).toContainText('Read-only', shown);
+    await expectPage(other.page.getByLabel('Last', { exact: true })).toBeDisabled();
     await other.page.close();
-    await policy.getByRole('button', { name: 'Back to the files' }).click();
-    await backups.question.getByRole('button', { name: 'Back to the files' }).click();
-    await expectPage(backups.policy('quorate-0')).toContainText('the newest 7', shown);
+    await policy.getByRole('button', { name: 'Reset policy' }).click();
+    await backups.question.getByRole('button', { name: 'Reset policy' }).click();
+    await expectPage(backups.policy('quorate-0')).toContainText('the last 7 backups', shown);
   });
 
   it('shows each check, what is in it, and the jobs behind it', { timeout: 120_000 }, async () => {
     await openNewest();
     await expectPage(page).toHaveURL(/name=quorate-/);
     const checks = backups.drawer.getByRole('list', { name: 'Checks on quorate-0' });
-    await expectPage(checks.getByRole('listitem').filter({ hasText: 'Passed: Restored, and etcd started from it' })).toBeVisible();
-    await expectPage(backups.drawer.getByRole('table', { name: 'Records by kind' }).getByRole('row', { name: /^access / })).toBeVisible();
+    await expectPage(checks.getByRole('listitem').filter({ hasText: 'Passed: Test restore and etcd startup' })).toBeVisible();
+    await expectPage(backups.drawer.getByRole('table', { name: 'Records by type' }).getByRole('row', { name: /^access / })).toBeVisible();
     await page.reload();
-    await expectPage(backups.drawer).toContainText('It brings everything back', shown);
-    await expectPage(backups.drawer.getByRole('link', { name: 'Jobs that verified them' })).toHaveAttribute('href', '/jobs?kind=backup.verify');
+    await expectPage(backups.drawer).toContainText('This backup is verified', shown);
+    await expectPage(backups.drawer.getByRole('link', { name: 'View verification jobs' })).toHaveAttribute('href', '/jobs?kind=backup.verify');
   });
 
   it('gives the file to the browser, byte for byte', { timeout: 120_000 }, async () => {
@@ -151,7 +151,7 @@ describe.runIf(executablePath !== null)('the page Backups', () => {
   it('takes a file of etcd in from the disk of the reader, and proves it too', { timeout: 180_000 }, async () => {
     const [name = ''] = files();
     await page.getByRole('button', { name: 'Import', exact: true }).click();
-    const dialog = page.getByRole('dialog', { name: 'Import a snapshot' });
+    const dialog = page.getByRole('dialog', { name: 'Import backup' });
     await dialog.getByLabel('File').setInputFiles({ name: 'broken.db', mimeType: 'application/octet-stream', buffer: Buffer.from('not a snapshot') });
     await dialog.getByRole('button', { name: 'Import' }).click();
     await expectPage(dialog.getByRole('alert')).toContainText('SNAPSHOT_BROKEN', shown);
@@ -175,18 +175,18 @@ describe.runIf(executablePath !== null)('the page Backups', () => {
     writeSync(file, Buffer.from([0xff, 0x00, 0xff]), 0, 3, 20_000);
     closeSync(file);
     await openNewest();
-    await backups.drawer.getByRole('button', { name: 'Verify now' }).click();
-    await expectPage(backups.operations).toContainText('Do not rely on it', shown);
+    await backups.drawer.getByRole('button', { name: 'Verify' }).click();
+    await expectPage(backups.operations).toContainText('The backup failed verification', shown);
     await expectPage(backups.rows.first()).toContainText('Failed', shown);
     await openNewest();
-    await expectPage(backups.drawer).toContainText('Do not rely on it');
-    await expectPage(backups.drawer.getByRole('listitem').filter({ hasText: 'Failed: Footer' }).last()).toBeVisible();
+    await expectPage(backups.drawer).toContainText('Do not rely on this backup');
+    await expectPage(backups.drawer.getByRole('listitem').filter({ hasText: 'Failed: Snapshot integrity hash' }).last()).toBeVisible();
     await backups.close();
     // It is checked once the address has changed.
     await page.getByRole('radio', { name: 'Failed' }).click();
     await expectPage(page).toHaveURL(/state=failed/);
     await expectPage(backups.rows).toHaveCount(1);
-    await page.getByRole('button', { name: 'Show all' }).click();
+    await page.getByRole('button', { name: 'Clear filters' }).click();
     await expectPage(backups.rows).toHaveCount(4);
   });
 
@@ -195,7 +195,7 @@ describe.runIf(executablePath !== null)('the page Backups', () => {
     const day = backups.calendar.getByRole('button', { name: new RegExp(`^${today}: verified`) });
     await day.focus();
     await page.keyboard.press('ArrowLeft');
-    await expectPage(backups.calendar.locator('button:focus')).toHaveAccessibleName(/: none kept$/);
+    await expectPage(backups.calendar.locator('button:focus')).toHaveAccessibleName(/: no backup$/);
     await page.keyboard.press('ArrowRight');
     await page.keyboard.press('Enter');
     await expectPage(page).toHaveURL(new RegExp(`day=${today}`));
@@ -208,7 +208,7 @@ describe.runIf(executablePath !== null)('the page Backups', () => {
     const before = files();
     await openNewest();
     await backups.drawer.getByRole('button', { name: 'Delete…' }).click();
-    await expectPage(backups.question.getByRole('list', { name: 'What will happen' })).toContainText('go from quorate-0, for good');
+    await expectPage(backups.question.getByRole('list', { name: 'Consequences' })).toContainText('permanently deleted from quorate-0');
     await expectPage(backups.question.getByRole('button', { name: 'Delete' })).toHaveAccessibleDescription('Type delete to confirm.');
     await backups.question.getByRole('textbox').fill('delete');
     await backups.question.getByRole('button', { name: 'Delete' }).click();
@@ -217,7 +217,7 @@ describe.runIf(executablePath !== null)('the page Backups', () => {
     expect(files()).toHaveLength(before.length - 1);
     await openNewest();
     await backups.drawer.getByRole('button', { name: 'Delete…' }).click();
-    await expectPage(backups.question).toContainText('It is the newest verified snapshot.');
+    await expectPage(backups.question).toContainText('This is the latest verified backup.');
     await expectPage(backups.question.getByRole('button', { name: 'Delete' })).toHaveAccessibleDescription(/^Type quorate-/);
     await page.keyboard.press('Escape');
     await backups.close();
@@ -226,18 +226,18 @@ describe.runIf(executablePath !== null)('the page Backups', () => {
   it('says why when the directory is lost, and goes on when it is back', { timeout: 180_000 }, async () => {
     renameSync(DIR, `${DIR}.away`);
     writeFileSync(DIR, '');
-    await page.getByRole('button', { name: 'Take a snapshot', exact: true }).click();
-    await expectPage(page.getByText('Snapshots fail on quorate-0')).toBeVisible(shown);
+    await page.getByRole('button', { name: 'Create backup', exact: true }).click();
+    await expectPage(page.getByText('Backups are failing on quorate-0')).toBeVisible(shown);
     await lookAt('failing');
     rmSync(DIR);
     renameSync(`${DIR}.away`, DIR);
-    await page.getByRole('button', { name: 'Take a snapshot', exact: true }).click();
-    await expectPage(page.getByText('Snapshots fail on quorate-0')).toHaveCount(0, shown);
+    await page.getByRole('button', { name: 'Create backup', exact: true }).click();
+    await expectPage(page.getByText('Backups are failing on quorate-0')).toHaveCount(0, shown);
   });
 
   it('is seen at a glance on the overview', { timeout: 120_000 }, async () => {
     await backups.goTo('/');
-    await expectPage(backups.tile('Newest verified')).toContainText('old', shown);
+    await expectPage(backups.tile('Latest verified')).toContainText('old', shown);
     await takePicture(page, 'backups-glance');
     // The file that was refused, and the directory that was lost.
     expect(problems.filter((text) => !/status of (4\d\d|500)/.test(text))).toEqual([]);

@@ -118,8 +118,8 @@ describe.runIf(executablePath !== null)('looking into snapshots in the page', ()
     await expectPage(createDashboardPage(page).stream).toContainText('Live', shown);
     await browse.goTo(`/backups?name=${first}`);
     const letGo = await holdBack('browse.kinds');
-    await page.getByRole('dialog', { name: 'Snapshot', exact: true }).getByRole('button', { name: 'Browse' }).click(shown);
-    await expectPage(page.getByRole('progressbar', { name: 'Opening the snapshot' })).toBeVisible(shown);
+    await page.getByRole('dialog', { name: 'Backup', exact: true }).getByRole('button', { name: 'Browse', exact: true }).click(shown);
+    await expectPage(page.getByRole('progressbar', { name: 'Opening the backup' })).toBeVisible(shown);
     await lookAt('opening', ['light']);
     letGo();
     await expectPage(page.getByRole('heading', { level: 1, name: 'Browse a cluster backup' })).toBeVisible();
@@ -147,7 +147,7 @@ describe.runIf(executablePath !== null)('looking into snapshots in the page', ()
     await page.keyboard.press('Enter');
     await expectPage(page).toHaveURL(/record=schedules%2Fnightly/);
     await expectPage(browse.drawer.getByRole('group', { name: 'Value' })).toContainText('nightly@example.org', shown);
-    await expectPage(browse.drawer).toContainText('Different in the live store', shown);
+    await expectPage(browse.drawer).toContainText('Different in the live data', shown);
     const row = browse.sideBySide.getByRole('row').filter({ hasText: 'everyMs' });
     await expectPage(row).toContainText('3600000');
     await expectPage(row).toContainText('10800000');
@@ -165,9 +165,9 @@ describe.runIf(executablePath !== null)('looking into snapshots in the page', ()
     await browse.records.first().getByRole('button').click(shown);
     const value = browse.drawer.getByRole('group', { name: 'Value' });
     await expectPage(value).toContainText('[redacted]', shown);
-    await browse.drawer.getByRole('button', { name: 'Show with its secrets' }).click();
+    await browse.drawer.getByRole('button', { name: 'Reveal secrets' }).click();
     await expectPage(value).toContainText(/scrypt|argon/, shown);
-    await browse.drawer.getByRole('button', { name: 'Hide the secrets' }).click();
+    await browse.drawer.getByRole('button', { name: 'Hide secrets' }).click();
     await expectPage(value).toContainText('[redacted]');
     await browse.close();
     const audit = await present().replica(0).call({ path: '/v1/audit?limit=20', token: present().adminToken() });
@@ -179,13 +179,13 @@ describe.runIf(executablePath !== null)('looking into snapshots in the page', ()
     await expectPage(browse.differences).toHaveCount(2, shown);
     await expectPage(browse.differences.filter({ hasText: 'gone' })).toContainText('Removed');
     await expectPage(browse.differences.filter({ hasText: 'nightly' })).toContainText('Changed');
-    const sums = page.getByRole('table', { name: 'Differences by kind' }).getByRole('row', { name: /^schedules/ });
+    const sums = page.getByRole('table', { name: 'Differences by type' }).getByRole('row', { name: /^schedules/ });
     await expectPage(sums.getByRole('cell')).toHaveText(['0', '1', '1']);
     await page.getByRole('radio', { name: 'Removed' }).click();
     await expectPage(page).toHaveURL(/change=removed/);
     await expectPage(browse.differences).toHaveCount(1, shown);
     await browse.differences.first().getByRole('button').click();
-    await expectPage(browse.drawer).toContainText('Not in the live store', shown);
+    await expectPage(browse.drawer).toContainText('Not in the live data', shown);
     await expectPage(browse.sideBySide).toContainText('gone@example.org');
     await browse.close();
   });
@@ -196,23 +196,23 @@ describe.runIf(executablePath !== null)('looking into snapshots in the page', ()
     await expectPage(page).toHaveURL(new RegExp(`against=${second}`));
     await expectPage(browse.differences).toHaveCount(3, shown);
     await browse.differences.filter({ hasText: 'fresh' }).getByRole('button').click();
-    await expectPage(browse.drawer).toContainText('This snapshot has no such record', shown);
+    await expectPage(browse.drawer).toContainText('Record not found in this backup', shown);
     await expectPage(browse.drawer).toContainText(`Only in ${second}`, shown);
     await lookAt('added');
     await browse.close();
-    await page.getByLabel('Path begins with').fill('access/users/');
-    await expectPage(page.getByText('No differences')).toBeVisible(shown);
+    await page.getByLabel('Path prefix').fill('access/users/');
+    await expectPage(page.getByText('No differences', { exact: true })).toBeVisible(shown);
     await lookAt('no-differences');
   });
 
   it('finds the newest snapshot that still has what is gone', { timeout: 120_000 }, async () => {
     await browse.goTo(`/backups?browse=${second}&record=schedules%2Fgone`);
-    await expectPage(browse.drawer).toContainText('This snapshot has no such record', shown);
-    await browse.drawer.getByRole('button', { name: 'Find the newest snapshot that has it' }).click();
-    await expectPage(browse.drawer.getByRole('status').filter({ hasText: first })).toContainText('The newest snapshot that has it', shown);
-    await expectPage(browse.drawer.getByRole('list', { name: 'Snapshots that were looked into' }).getByRole('listitem')).toHaveCount(2);
+    await expectPage(browse.drawer).toContainText('Record not found in this backup', shown);
+    await browse.drawer.getByRole('button', { name: 'Find latest backup with this record' }).click();
+    await expectPage(browse.drawer.getByRole('status').filter({ hasText: first })).toContainText('The latest backup that contains this record', shown);
+    await expectPage(browse.drawer.getByRole('list', { name: 'Searched backups' }).getByRole('listitem')).toHaveCount(2);
     await lookAt('find', ['light']);
-    await browse.drawer.getByRole('link', { name: 'Open it there' }).click();
+    await browse.drawer.getByRole('link', { name: 'Open the record in that backup' }).click();
     await expectPage(page).toHaveURL(new RegExp(`browse=${first}`));
     await expectPage(browse.drawer.getByRole('group', { name: 'Value' })).toContainText('gone@example.org', shown);
     await browse.close();
@@ -225,7 +225,7 @@ describe.runIf(executablePath !== null)('looking into snapshots in the page', ()
     await page.goto(`${cluster.replica(0).publicUrl}/backups?browse=${elsewhere}`);
     await expectPage(page.getByText('SNAPSHOT_ELSEWHERE')).toBeVisible(shown);
     await lookAt('elsewhere', ['light']);
-    await page.getByRole('button', { name: 'Look into it on quorate-1' }).click();
+    await page.getByRole('button', { name: 'Open on quorate-1' }).click();
     await expectPage(browse.kinds).toBeVisible(shown);
   });
 
@@ -244,7 +244,7 @@ describe.runIf(executablePath !== null)('looking into snapshots in the page', ()
     await createDashboardPage(other.page).open(home.publicUrl, made.plaintext);
     await expectPage(createDashboardPage(other.page).stream).toContainText('Live', shown);
     await createBrowsePage(other.page).goTo(`/backups?browse=${first}`);
-    await expectPage(other.page.getByText('Only operators look into snapshots')).toBeVisible(shown);
+    await expectPage(other.page.getByText('Browsing backups requires the operator role')).toBeVisible(shown);
     // What was not there, lies elsewhere or does not open.
     expect([...problems, ...other.problems].filter((text) => !/status of (4\d\d|500)/.test(text))).toEqual([]);
   });

@@ -54,42 +54,42 @@ describe.runIf(hasBrowser)('caring for the cluster', () => {
 
   it('makes a channel, shows its secret once, and tells what became of a test', async () => {
     await goAfresh(page, '/alerts');
-    await press('New channel');
+    await press('Create channel');
     await page.getByLabel('Name').fill('on-call');
     await page.getByLabel('URL').fill('https://calls.example.net/hook/xyzzy');
-    await press('Save channel');
+    await press('Save');
     await expectPage(page.getByRole('group', { name: 'Secret' })).toContainText('made-up-secret');
     await press('Done');
-    await press('Send a test to on-call');
-    await expectPage(page.getByText('The test has arrived')).toBeVisible();
-    await press('Send a test to mail');
-    await expectPage(page.getByText('The test did not arrive')).toBeVisible();
+    await press('Test on-call');
+    await expectPage(page.getByText('Test notification sent')).toBeVisible();
+    await press('Test mail');
+    await expectPage(page.getByText('Failed to send the test notification')).toBeVisible();
     await press(/^Mute: quorate-1/);
     await press('Mute');
-    await press('Unmute MEMBER_UNREACHABLE of quorate-1');
-    await expectPage(page.getByRole('list', { name: 'Muted' }).getByRole('listitem')).toHaveCount(1);
+    await press('Unmute MEMBER_UNREACHABLE (quorate-1)');
+    await expectPage(page.getByRole('list', { name: 'Muted alerts' }).getByRole('listitem')).toHaveCount(1);
     expect(await page.locator('main').textContent()).not.toMatch(/xyzzy|made-up-secret/);
     await takePicture(page, 'alerts-tested');
   });
 
   it('makes a key, never over one that is there, finds it and deletes it; and still shows the others without a quorum', async () => {
     await goAfresh(page, '/keys');
-    await press('New key');
+    await press('Create key');
     await page.getByLabel('Key', { exact: true }).fill('db/main/master');
     await page.getByLabel('Value', { exact: true }).fill('10.0.0.9');
-    await press('Save key');
-    await expectPage(page.getByText('The key was not saved')).toBeVisible();
+    await press('Save');
+    await expectPage(page.getByText('Failed to save the key')).toBeVisible();
     await page.getByLabel('Key', { exact: true }).fill('mail/relay');
-    await press('Save key');
-    await page.getByLabel('Begins with').fill('mail');
+    await press('Save');
+    await page.getByLabel('Key prefix').fill('mail');
     await expectPage(page.getByRole('rowheader')).toHaveText(['mail/relay']);
     await press('Delete mail/relay…');
     await page.getByLabel(/to confirm/).fill('mail/relay');
     await press('Delete key');
-    await expectPage(page.getByText('No key begins with mail')).toBeVisible();
+    await expectPage(page.getByText('No keys start with mail')).toBeVisible();
     played.replica().setAway('quorate-1', 'quorate-2');
-    await page.getByLabel('Begins with').fill('db/');
-    await expectPage(page.getByText('They may be some 40 s old.')).toBeVisible();
+    await page.getByLabel('Key prefix').fill('db/');
+    await expectPage(page.getByText('The values may be up to 40 s out of date.')).toBeVisible();
     await expectPage(page.getByRole('rowheader')).toHaveCount(2);
     await takePicture(page, 'keys-unconfirmed');
     played.replica().setAway();
@@ -98,28 +98,28 @@ describe.runIf(hasBrowser)('caring for the cluster', () => {
   it('draws all replicas over weeks, zooms by mouse and by keyboard, and names the one that is away', async () => {
     await goAfresh(page, '/diagnostics?tab=trends');
     await page.getByRole('radio', { name: '30 d' }).click();
-    await expectPage(page.getByText(/^steps of 120 min/)).toBeVisible();
+    await expectPage(page.getByText(/^120 min resolution/)).toBeVisible();
     const chart = page.getByRole('figure', { name: 'Memory free' });
     await expectPage(chart.getByRole('listitem')).toHaveText([/quorate-0.*GiB/, /quorate-1.*GiB/, /quorate-2.*GiB/, /quorate-3/]);
-    await expectPage(chart.getByText(/at least .* at \d{4}-/)).toBeVisible();
+    await expectPage(chart.getByText(/minimum .* at \d{4}-/)).toBeVisible();
     await takePicture(page, 'trends');
     const drawing = chart.locator('.u-over');
     await drawing.dragTo(drawing, { sourcePosition: { x: 100, y: 40 }, targetPosition: { x: 140, y: 40 } });
-    await expectPage(page.getByText(/^steps of \d\d? min/)).toBeVisible();
+    await expectPage(page.getByText(/^\d\d? min resolution/)).toBeVisible();
     expect(page.url()).toMatch(/minutes=\d{4}&until=/);
     played.replica().setAway('quorate-1');
     await page.getByLabel(/^From/).fill('2026-01-05T10:00');
-    await page.getByLabel(/^Until/).fill('2026-01-05T22:00');
+    await page.getByLabel(/^To( \(UTC\))?$/).fill('2026-01-05T22:00');
     await page.keyboard.press('Enter');
-    await expectPage(page.getByText(/^steps of 2 min/)).toBeVisible();
-    await expectPage(page.getByText('Without quorate-1')).toBeVisible();
+    await expectPage(page.getByText(/^2 min resolution/)).toBeVisible();
+    await expectPage(page.getByText('No metrics from quorate-1')).toBeVisible();
     await takePicture(page, 'trends-away');
     played.replica().setAway();
   });
 
   it('uploads a file, cancels another, downloads and deletes', async () => {
     const choose = async (name: string) => {
-      await press('Upload a file');
+      await press('Upload file');
       await page.getByLabel('File', { exact: true }).setInputFiles({ name, mimeType: 'text/plain', buffer: Buffer.alloc(5_000_000, name) });
       await press('Upload');
     };
@@ -130,7 +130,7 @@ describe.runIf(hasBrowser)('caring for the cluster', () => {
     await press('Cancel');
     await expectPage(page.getByRole('row', { name: /stuck.bin/ })).toContainText('upload not finished');
     await choose('debian-13.iso');
-    await expectPage(page.getByText('The file is not stored')).toBeVisible();
+    await expectPage(page.getByText('Failed to upload the file')).toBeVisible();
     await press('Cancel');
     await choose('my notes.txt');
     await expectPage(page.getByRole('row', { name: /my-notes.txt/ })).toContainText('3 of 3, stored');
@@ -140,7 +140,7 @@ describe.runIf(hasBrowser)('caring for the cluster', () => {
     await press('Delete my-notes.txt…');
     await page.getByLabel(/to confirm/).fill('my-notes.txt');
     await press('Delete file');
-    await expectPage(page.getByText('No file fits notes')).toBeVisible();
+    await expectPage(page.getByText('No files match “notes”')).toBeVisible();
   });
 
   it('narrows the log of another replica, keeps its lines when it dies, and saves a bundle', async () => {
@@ -154,7 +154,7 @@ describe.runIf(hasBrowser)('caring for the cluster', () => {
     await expectPage(page.getByText(/On its host: journalctl/)).toBeVisible();
     await expectPage(lines).toHaveCount(2);
     await takePicture(page, 'diagnostics-away');
-    const [download] = await Promise.all([page.waitForEvent('download'), press('Save a debug bundle')]);
+    const [download] = await Promise.all([page.waitForEvent('download'), press('Download debug bundle')]);
     expect(download.suggestedFilename()).toMatch(/^quorate-debug-\d{8}T\d{6}Z\.json$/);
     played.replica().setAway();
   });

@@ -44,15 +44,15 @@ describe.runIf(executablePath !== null)(`the dashboard, looked at with ${where}`
     await createSignInPage(page).signIn(first.publicUrl, { name: ADMINISTRATOR, password: readPassword(first) });
     await expectPage(dashboard.tolerance).toContainText('no redundancy');
     await goTo(page, '/certificates');
-    await page.getByRole('button', { name: 'Make a recovery kit' }).click();
-    await dashboard.dialog.getByLabel('Passphrase of the kit').fill(passphrase);
-    await dashboard.dialog.getByLabel('The same again').fill(passphrase);
-    await dashboard.dialog.getByLabel('Your password').fill(readPassword(first));
-    const [download] = await Promise.all([page.waitForEvent('download'), dashboard.dialog.getByRole('button', { name: 'Make and save' }).click()]);
+    await page.getByRole('button', { name: 'Create recovery kit' }).click();
+    await dashboard.dialog.getByLabel('Kit passphrase').fill(passphrase);
+    await dashboard.dialog.getByLabel('Confirm passphrase').fill(passphrase);
+    await dashboard.dialog.getByLabel('Current password').fill(readPassword(first));
+    const [download] = await Promise.all([page.waitForEvent('download'), dashboard.dialog.getByRole('button', { name: 'Create and download' }).click()]);
     const opened = await first.quorated(['recovery-kit', 'open', await download.path(), '--passphrase-stdin', '--json'], { stdin: `${passphrase}\n` });
     expect(JSON.parse(opened.stdout)).toMatchObject({ createdBy: ADMINISTRATOR, replicas: [{ name: first.name }] });
     await dashboard.dialog.getByRole('button', { name: 'Done' }).click();
-    await expectPage(page.getByRole('region', { name: 'Recovery kit' })).toContainText('up to date');
+    await expectPage(page.getByRole('region', { name: 'Recovery kit' })).toContainText('Up to date');
     await goTo(page, '/');
   });
 
@@ -101,7 +101,7 @@ describe.runIf(executablePath !== null)(`the dashboard, looked at with ${where}`
     await expectPage(dashboard.tolerance).toContainText('Does not survive another failure', { timeout: TOLD_WITHIN_MS });
     await goTo(page, '/certificates');
     await expectPage(page.getByRole('table', { name: 'Certificates' }).getByRole('row', { name: 'Server of quorate-1' })).toContainText(/9\d days/);
-    await expectPage(page.getByText(`${victim.name} did not answer`)).toBeVisible();
+    await expectPage(page.getByText(`${victim.name} did not respond`)).toBeVisible();
     await goTo(page, '/');
     victim.start();
     await victim.waitReady();

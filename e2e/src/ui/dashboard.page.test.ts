@@ -32,7 +32,7 @@ describe.runIf(hasBrowser)('the dashboard of one replica', () => {
     await expectPage(dashboard.tolerance).toContainText('no redundancy');
     await expectPage(dashboard.stream).toContainText('Live');
     expect(page.url()).not.toContain('qrt_');
-    await expectPage(page.getByRole('heading', { name: 'Grow to three replicas' })).toBeVisible();
+    await expectPage(page.getByRole('heading', { name: 'Add replicas for high availability' })).toBeVisible();
     await takePicture(page, 'alone-light');
     await expectAccessible(page);
     const { invitation, command } = await dashboard.createToken({ note: 'two more', uses: 2 });

@@ -28,37 +28,42 @@ const ROWS: readonly Row[] = [
   { name: 'member-remove', path: '/replicas', button: /^Remove quorate-2/, shows: '2 of 2 voters up' },
   { name: 'member-evict', path: '/replicas', button: /^Evict quorate-3/, shows: 'quorate-3' },
   { name: 'member-drain', path: '/replicas', button: /^Drain quorate-0/, shows: 'Leadership is transferred to another voter.' },
-  { name: 'alert-channel', path: '/alerts', button: 'Edit pager…', shows: 'Quiet times' },
-  { name: 'key', path: '/keys', button: 'Open app/settings…', shows: 'No secrets' },
-  { name: 'file-upload', path: '/files', button: 'Upload a file', shows: 'No secrets' },
+  { name: 'alert-channel', path: '/alerts', button: 'Edit pager…', shows: 'Quiet hours' },
+  { name: 'key', path: '/keys', button: 'Edit app/settings…', shows: 'Do not store secrets here' },
+  { name: 'file-upload', path: '/files', button: 'Upload file', shows: 'Do not upload secrets' },
   { name: 'network-rules', path: '/networks', button: /^Edit rules/, shows: 'The most specific rule decides.' },
   { name: 'machine-edit', path: '/vms?name=db1&tab=snapshots', button: 'Edit…', shows: 'Port forwarding' },
-  { name: 'machine-figures', path: '/vms?name=db1&tab=metrics', shows: 'All of its cards together.' },
+  { name: 'machine-figures', path: '/vms?name=db1&tab=metrics', shows: "Total for all of the VM's NICs." },
   { name: 'image-add', path: '/images?new=1', shows: 'A cloud image' },
   { name: 'pool-add', path: '/storage?new=1', shows: 'as with NFS' },
   { name: 'pool-volumes', path: '/storage?pool=shared', shows: 'by-hand.qcow2' },
-  { name: 'job-new', path: '/jobs', button: 'New job', shows: 'Enqueue' },
+  { name: 'job-new', path: '/jobs', button: 'Create job', shows: 'runs on any available worker' },
   { name: 'job-running', path: '/jobs?id=01jobofphase2runn', shows: 'halfway there' },
   { name: 'job-failed', path: '/jobs?id=01jobofphase5fail', shows: 'answered 503' },
   { name: 'job-hint', path: '/jobs?id=01jobofphase5fail', shows: 'Check that the receiver is running.' },
-  { name: 'job-retrying', path: '/jobs?id=01jobofphase3retr', shows: 'The next one is due at' },
+  { name: 'job-retrying', path: '/jobs?id=01jobofphase3retr', shows: 'The job will be retried at' },
   { name: 'job-succeeded', path: '/jobs?id=01jobofphase4succ', shows: 'Attempt 1 succeeded' },
   { name: 'job-quarantined', path: '/jobs?id=01jobofphase7quar', shows: 'Quarantined' },
-  { name: 'job-cancel', path: '/jobs?id=01jobofphase2runn', button: 'Cancel…', shows: 'It is told to stop' },
-  { name: 'queue-pause', path: '/jobs?tab=queues', button: 'Pause default…', shows: 'No worker takes another job of it' },
-  { name: 'schedule-new', path: '/jobs?tab=schedules', button: 'New schedule', shows: 'Cron expression' },
-  { name: 'snapshot', path: `/backups?name=${SNAPSHOT}`, shows: 'Records by kind' },
-  { name: 'snapshot-delete', path: `/backups?name=${SNAPSHOT}`, button: 'Delete…', shows: /for good/ },
-  { name: 'snapshot-import', path: '/backups?import=1', shows: 'Import a snapshot' },
-  { name: 'backup-policy', path: '/backups?policy=edit', shows: 'Save for the cluster' },
+  { name: 'job-cancel', path: '/jobs?id=01jobofphase2runn', button: 'Cancel…', shows: 'any processes that it started will be stopped' },
+  { name: 'queue-pause', path: '/jobs?tab=queues', button: 'Pause default…', shows: 'Workers will not start jobs from this queue' },
+  { name: 'schedule-new', path: '/jobs?tab=schedules', button: 'Create schedule', shows: 'Cron expression' },
+  { name: 'snapshot', path: `/backups?name=${SNAPSHOT}`, shows: 'Records by type' },
+  { name: 'snapshot-delete', path: `/backups?name=${SNAPSHOT}`, button: 'Delete…', shows: /permanently deleted from/ },
+  { name: 'snapshot-import', path: '/backups?import=1', shows: 'Import backup' },
+  { name: 'backup-policy', path: '/backups?policy=edit', shows: 'No restart is required.' },
   { name: 'restore', path: `/backups?restore=${SNAPSHOT}`, shows: 'same CA, keys and versions' },
   { name: 'browse', path: `/backups?browse=${SNAPSHOT}`, shows: 'schedules/nightly' },
-  { name: 'browse-record', path: `/backups?browse=${SNAPSHOT}&record=schedules%2Fnightly`, shows: 'Different in the live store' },
+  { name: 'browse-record', path: `/backups?browse=${SNAPSHOT}&record=schedules%2Fnightly`, shows: 'Different in the live data' },
   { name: 'browse-compare', path: `/backups?browse=${SNAPSHOT}&view=compare`, shows: 'schedules/gone' },
-  { name: 'restore-records', path: `/backups?browse=${SNAPSHOT}&prefix=schedules%2F`, button: /^Restore/, shows: '1 record will come back and 1 will change.' },
-  { name: 'invitation', path: '/join', button: 'Make the invitation', shows: 'Shown once' },
-  { name: 'upgrade', path: '/replicas', button: 'Plan an upgrade', shows: 'a snapshot is taken and verified first' },
-  { name: 'ca-rotation', path: '/certificates', button: /^Replace the CA/, shows: /Type/ },
+  {
+    name: 'restore-records',
+    path: `/backups?browse=${SNAPSHOT}&prefix=schedules%2F`,
+    button: /^Restore/,
+    shows: '1 record will be created and 1 record will be updated.',
+  },
+  { name: 'invitation', path: '/join', button: 'Create invitation', shows: 'Shown only once' },
+  { name: 'upgrade', path: '/replicas', button: 'Plan upgrade', shows: 'a snapshot is taken and verified first' },
+  { name: 'ca-rotation', path: '/certificates', button: /^Rotate CA/, shows: /Type/ },
 ];
 
 describe.runIf(hasBrowser)('what opens over the pages', () => {
@@ -137,7 +142,7 @@ describe.runIf(hasBrowser)('what opens over the pages', () => {
   it('recovery: is clean when a majority is lost', async () => {
     played.replica().setAway('quorate-1', 'quorate-2');
     await goAfresh(page, '/recovery');
-    await expectPage(page.getByRole('button', { name: 'Go on with quorate-0 alone' })).toBeVisible();
+    await expectPage(page.getByRole('button', { name: 'Recover from quorate-0' })).toBeVisible();
     await expectLooks(page, 'recovery-lost');
     played.replica().setAway();
   });

@@ -68,9 +68,9 @@ describe.runIf(executablePath !== null)('finding, and doing to many', () => {
     for (const _ of [1, 2])
       expectStatus('signing in', await home().call({ method: 'POST', path: '/v1/session', body: { userName: 'grace', password: PASSWORD } }), 201);
     await goAfresh(page, '/access?tab=sessions&search=grace');
-    await press('End 2 sessions…');
-    await press('End 2 sessions');
-    await expectPage(page.getByRole('alert')).toHaveText('2 of 2 sessions ended');
+    await press('Revoke 2 sessions…');
+    await press('Revoke 2 sessions');
+    await expectPage(page.getByRole('alert')).toHaveText('2 of 2 sessions revoked');
     expect(await call('GET /v1/sessions?all=true&search=grace')).toMatchObject({ total: 0 });
     await goAfresh(page, '/access?tab=tokens&search=script');
     await page.getByLabel('Select script two').check();
@@ -87,15 +87,15 @@ describe.runIf(executablePath !== null)('finding, and doing to many', () => {
     await call(`DELETE /v1/users/${graceId}`);
     await snapshot();
     await goAfresh(page, '/access');
-    await press('Removed…');
-    await page.getByRole('button', { name: 'Bring back grace…' }).waitFor(slow);
+    await press('Restore deleted user…');
+    await page.getByRole('button', { name: 'Restore grace…' }).waitFor(slow);
     await takePicture(page, 'removed-users');
     await expectAccessible(page);
     await expectPage(page.locator('body')).not.toContainText(graceId);
-    await press('Bring back grace…');
-    await expectPage(page.getByRole('alertdialog')).toContainText('with the role operator');
+    await press('Restore grace…');
+    await expectPage(page.getByRole('alertdialog')).toContainText('with the operator role');
     await expectPage(page.locator('body')).not.toContainText(graceId);
-    await press('Bring back');
+    await press('Restore');
     await expectPage(page.getByRole('row', { name: 'grace' })).toContainText('Operator');
     expectStatus('signing in', await home().call({ method: 'POST', path: '/v1/session', body: { userName: 'grace', password: PASSWORD } }), 201);
   });
@@ -104,10 +104,10 @@ describe.runIf(executablePath !== null)('finding, and doing to many', () => {
     const states = async () => ListSnapshotsOutputSchema.parse(await call('GET /v1/backups?search=on-demand')).snapshots.map(({ state }) => state);
     await expect.poll(states, slow).toEqual(['verified', 'verified']);
     await goAfresh(page, '/backups?search=on-demand');
-    await press('Delete 2 snapshots…');
+    await press('Delete 2 backups…');
     await page.getByLabel(/to confirm/).fill('delete');
-    await press('Delete 2 snapshots');
-    await expectPage(page.getByRole('alert')).toHaveText('1 of 2 snapshots deleted');
+    await press('Delete 2 backups');
+    await expectPage(page.getByRole('alert')).toHaveText('1 of 2 backups deleted');
     await expectPage(page.getByRole('list', { name: 'Failed' })).toContainText('is the newest verified snapshot');
     await takePicture(page, 'bulk-snapshots');
     await expectAccessible(page);
@@ -117,13 +117,13 @@ describe.runIf(executablePath !== null)('finding, and doing to many', () => {
   it('names 100 jobs that nobody can run, and cancels them in two clicks', slow, async () => {
     await expect.poll(() => jobs('stranded=true'), slow).toHaveLength(100);
     await goAfresh(page, '/jobs');
-    await page.getByLabel('Phase', { exact: true }).selectOption('No worker');
+    await page.getByLabel('Status', { exact: true }).selectOption('No worker');
     await expectPage(page.getByRole('list', { name: 'Jobs', exact: true }).getByRole('listitem').first()).toContainText('No worker');
     await takePicture(page, 'bulk-jobs');
     await press('Cancel 100 jobs…');
     await takePicture(page, 'bulk-jobs-asked');
     await press('Cancel 100 jobs');
-    await expectPage(page.getByRole('alert')).toHaveText('100 of 100 jobs cancelled', slow);
+    await expectPage(page.getByRole('alert')).toHaveText('100 of 100 jobs canceled', slow);
     expect([(await jobs('phase=cancelled')).length, (await jobs('phase=scheduled')).length]).toEqual([100, 1]);
   });
 });

@@ -24,7 +24,7 @@ describe.runIf(hasBrowser)('finding things', () => {
 
   it('shows all of the overview in one and a half screens, with findings and a learner', async () => {
     const height = () => page.evaluate(() => document.documentElement.scrollHeight);
-    for (const name of ['Jobs at a glance', 'Backups at a glance', 'Members', 'Findings']) await expectPage(page.getByRole('region', { name })).toBeVisible();
+    for (const name of ['Job summary', 'Backup summary', 'Members', 'Findings']) await expectPage(page.getByRole('region', { name })).toBeVisible();
     await expectPage(page.getByRole('button', { name: 'Join tokens' })).toBeVisible();
     await takePicture(page, 'overview-1440');
     expect(await height()).toBeLessThanOrEqual(SCREEN.height * 1.5);
@@ -45,14 +45,14 @@ describe.runIf(hasBrowser)('finding things', () => {
     await page.getByRole('button', { name: 'Revoke 2 tokens', exact: true }).click();
     await expectPage(page.getByRole('alert')).toHaveText('2 of 2 tokens revoked');
     await goAfresh(page, '/join');
-    await page.getByRole('button', { name: 'Show 2 used up, expired or revoked' }).click();
+    await page.getByRole('button', { name: 'Show 2 inactive tokens' }).click();
     await expectPage(page.getByRole('row', { name: 'first rack' })).toContainText('Revoked');
   });
 
   it('counts 10,000 users, finds the last by name, and opens it by a link', async () => {
     await goAfresh(page, '/access');
     const panel = page.getByRole('region', { name: 'Users', exact: true });
-    await expectPage(panel).toContainText(/10\s002 in all/);
+    await expectPage(panel).toContainText(/10\s002 total/);
     await page.getByRole('searchbox').fill('USER9999');
     await expectPage(panel).toContainText('1 found');
     await expectPage(panel.getByRole('rowheader')).toHaveText([/user9999/]);
@@ -60,7 +60,7 @@ describe.runIf(hasBrowser)('finding things', () => {
     await goAfresh(page, '/access?user=crowd9998');
     await expectPage(page.getByRole('dialog')).toContainText('user9998');
     await goAfresh(page, '/access?user=nobody');
-    await expectPage(page.getByText('That user is not there any more')).toBeVisible();
+    await expectPage(page.getByText('User not found')).toBeVisible();
     expect((await played.quorate(['user', 'list', '--search', 'user999', '--limit', '2'])).stdout).toMatch(/list --search user999 --cursor \S+\n11 found\.\n$/);
   });
 
@@ -71,13 +71,13 @@ describe.runIf(hasBrowser)('finding things', () => {
     await takePicture(page, 'palette-snap');
     await expectAccessible(page);
     await page.keyboard.press('Enter');
-    await expectPage(page.getByRole('alertdialog', { name: 'Take a snapshot?' })).toBeVisible();
+    await expectPage(page.getByRole('alertdialog', { name: 'Create a cluster backup?' })).toBeVisible();
     for (const [text, option, shown] of [
       ['user7777', /^user7777/, /user7777/],
       ['harbour', /^thumbnail.make/, /harbour.jpg/],
       ['drain quorate-1', /^Drain quorate-1/, /Reason/],
       ['new sched', /^New schedule/, /Cron expression/],
-      ['webhook', /^New alert channel/, /Quiet times/],
+      ['webhook', /^New alert channel/, /Quiet hours/],
     ] as const) {
       await ask(text);
       await page.getByRole('option', { name: option }).click();
@@ -109,7 +109,7 @@ describe.runIf(hasBrowser)('finding things', () => {
   it.each([
     { at: '/jobs?tab=workers', command: 'worker', search: 'THUMB', found: 'thumbnails', gone: 'quorate-1', region: 'Workers' },
     { at: '/jobs?tab=queues', command: 'queue', search: 'paused', found: 'images', gone: 'default', region: 'Queues' },
-    { at: '/alerts', command: 'alert channel', search: 'webhook hooks.', found: 'pager', gone: 'ops@example.net', region: 'Channels' },
+    { at: '/alerts', command: 'alert channel', search: 'webhook hooks.', found: 'pager', gone: 'ops@example.net', region: 'Notification channels' },
   ])('searches $region, on the page and by command', async ({ at, command, search, found, gone, region }) => {
     await goAfresh(page, at);
     const list = page.getByRole('region', { name: region, exact: true }).first();

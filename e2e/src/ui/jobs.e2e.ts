@@ -69,19 +69,19 @@ describe.runIf(executablePath !== null)('the page Jobs', () => {
     await page.keyboard.press('w');
     await expectPage(page.getByRole('heading', { level: 1, name: 'Jobs' })).toBeVisible();
     await expectPage(page.getByText('No jobs yet')).toBeVisible();
-    await expectPage(page.getByRole('group', { name: 'From anywhere' })).toContainText(`curl -X POST ${replica.publicUrl}/v1/jobs`);
+    await expectPage(page.getByRole('group', { name: 'REST API example' })).toContainText(`curl -X POST ${replica.publicUrl}/v1/jobs`);
     await lookAt('empty');
   });
 
   it('says what is wrong with the input before it is sent, and what the server refuses', { timeout: 120_000 }, async () => {
-    await page.getByRole('button', { name: 'New job' }).click();
-    const dialog = page.getByRole('dialog', { name: 'New job' });
+    await page.getByRole('button', { name: 'Create job' }).click();
+    const dialog = page.getByRole('dialog', { name: 'Create job' });
     await dialog.getByLabel('Payload (JSON)').fill('{"url": }');
-    await dialog.getByRole('button', { name: 'Enqueue' }).click();
+    await dialog.getByRole('button', { name: 'Create', exact: true }).click();
     await expectPage(dialog.getByLabel('Payload (JSON)')).toHaveAccessibleDescription(/This is not JSON/);
     await dialog.getByLabel('Payload (JSON)').fill('{"uri": "x"}');
-    await dialog.getByRole('button', { name: 'Enqueue' }).click();
-    await expectPage(dialog.getByRole('alert')).toContainText('No job was made');
+    await dialog.getByRole('button', { name: 'Create', exact: true }).click();
+    await expectPage(dialog.getByRole('alert')).toContainText('Failed to create the job');
     await page.keyboard.press('Escape');
     await expectPage(dialog).toHaveCount(0);
   });
@@ -93,9 +93,9 @@ describe.runIf(executablePath !== null)('the page Jobs', () => {
     await expectPage(jobs.log).toContainText('step 3', shown);
     await expectPage(jobs.attempts).toContainText('Attempt 1 succeeded');
     await expectPage(jobs.attempts).toContainText('on quorate-0, took');
-    await expectPage(jobs.drawer.getByRole('group', { name: 'Input' })).toContainText('"/bin/sh"');
-    await expectPage(jobs.drawer.getByRole('status', { name: 'State of the log' })).toContainText('Complete');
-    await jobs.drawer.getByRole('button', { name: 'Copy input' }).click();
+    await expectPage(jobs.drawer.getByRole('group', { name: 'Payload' })).toContainText('"/bin/sh"');
+    await expectPage(jobs.drawer.getByRole('status', { name: 'Log status' })).toContainText('Complete');
+    await jobs.drawer.getByRole('button', { name: 'Copy payload' }).click();
     expect(await page.evaluate(() => navigator.clipboard.readText())).toContain('"command": "/bin/sh"');
     await page.reload();
     await expectPage(jobs.drawer).toContainText('Succeeded', shown);
@@ -106,11 +106,11 @@ describe.runIf(executablePath !== null)('the page Jobs', () => {
 
   it('tells of a job that fails why each attempt did, and retries it when asked', { timeout: 120_000 }, async () => {
     await jobs.enqueue({ kind: 'http.request', payload: { url: hookUrl('/refuses') }, queue: 'hooks' });
-    await expectPage(jobs.drawer).toContainText('Given up after', shown);
+    await expectPage(jobs.drawer).toContainText('The job failed after', shown);
     await expectPage(jobs.attempts).toContainText('Attempt 1 failed');
     await expectPage(jobs.attempts).toContainText('answered with status 404: nobody here');
     await jobs.drawer.getByRole('button', { name: 'Retry…' }).click();
-    await expectPage(jobs.question.getByRole('list', { name: 'What will happen' })).toContainText('queued again with the same input');
+    await expectPage(jobs.question.getByRole('list', { name: 'Consequences' })).toContainText('queued again with the same payload');
     await jobs.question.getByRole('button', { name: 'Retry now' }).click();
     await expectPage(jobs.question).toHaveCount(0);
     await expectPage(jobs.attempts.getByRole('listitem').filter({ hasText: 'failed' })).toHaveCount(2, shown);
@@ -119,21 +119,21 @@ describe.runIf(executablePath !== null)('the page Jobs', () => {
 
   it('retries by itself, and says when', { timeout: 120_000 }, async () => {
     await jobs.enqueue(shell('echo trying; exit 3'));
-    await expectPage(jobs.drawer).toContainText('The next one is due at', shown);
+    await expectPage(jobs.drawer).toContainText('The job will be retried at', shown);
     await expectPage(jobs.attempts).toContainText('ended with status 3');
     await jobs.drawer.getByRole('button', { name: 'Cancel…' }).click();
-    await jobs.question.getByRole('button', { name: 'Cancel the job' }).click();
-    await expectPage(jobs.drawer).toContainText('It will not run, unless somebody retries it.', shown);
+    await jobs.question.getByRole('button', { name: 'Cancel job' }).click();
+    await expectPage(jobs.drawer).toContainText('The job was canceled and will not run unless you retry it.', shown);
     await jobs.close();
   });
 
   it('cancels a job that runs, after it said what that means, and deletes it with a word', { timeout: 120_000 }, async () => {
     await jobs.enqueue({ kind: 'command.run', payload: { command: '/bin/sleep', args: ['600'] } });
-    await expectPage(jobs.drawer).toContainText('Attempt 1 of 25 runs on quorate-0', shown);
+    await expectPage(jobs.drawer).toContainText('Attempt 1 of 25 is running on quorate-0', shown);
     await jobs.drawer.getByRole('button', { name: 'Cancel…' }).click();
-    await expectPage(jobs.question).toContainText('It is told to stop');
-    await jobs.question.getByRole('button', { name: 'Cancel the job' }).click();
-    await expectPage(jobs.drawer).toContainText('Cancelled', shown);
+    await expectPage(jobs.question).toContainText('any processes that it started will be stopped');
+    await jobs.question.getByRole('button', { name: 'Cancel job' }).click();
+    await expectPage(jobs.drawer).toContainText('Canceled', shown);
     await jobs.drawer.getByRole('button', { name: 'Delete…' }).click();
     await expectPage(jobs.question.getByRole('button', { name: 'Delete' })).toHaveAccessibleDescription('Type delete to confirm.');
     await jobs.question.getByRole('textbox').fill('delete');
@@ -152,8 +152,8 @@ describe.runIf(executablePath !== null)('the page Jobs', () => {
     await page.getByRole('combobox', { name: 'Queue' }).selectOption('hooks');
     await expectPage(jobs.row('/bin/sh')).toHaveCount(0);
     await page.getByLabel('Kind').fill('command.run');
-    await expectPage(page.getByText('No job fits')).toBeVisible();
-    await page.getByRole('button', { name: 'Clear' }).click();
+    await expectPage(page.getByText('No matching jobs')).toBeVisible();
+    await page.getByRole('button', { name: 'Clear', exact: true }).click();
     await expectPage(jobs.row('/bin/sh').first()).toBeVisible();
   });
 
@@ -164,43 +164,43 @@ describe.runIf(executablePath !== null)('the page Jobs', () => {
     await page.getByRole('link', { name: 'Queues' }).click();
     const queue = page.getByRole('list', { name: 'Queues' }).getByRole('listitem', { name: HELD });
     await queue.getByRole('button', { name: 'Pause' }).click();
-    await expectPage(jobs.question).toContainText('No worker takes another job of it');
-    await jobs.question.getByRole('button', { name: `Pause ${HELD}` }).click();
+    await expectPage(jobs.question).toContainText('Workers will not start jobs from this queue');
+    await jobs.question.getByRole('button', { name: 'Pause queue' }).click();
     await expectPage(queue).toContainText('Paused', shown);
-    await queue.getByRole('button', { name: 'Limits' }).click();
-    await page.getByRole('dialog').getByLabel('In the whole cluster').fill('3');
+    await queue.getByRole('button', { name: 'Set limits' }).click();
+    await page.getByRole('dialog').getByLabel('Cluster-wide limit').fill('3');
     await page.getByRole('dialog').getByRole('button', { name: 'Save' }).click();
-    await expectPage(queue).toContainText('at most 3 at once', shown);
+    await expectPage(queue).toContainText('Concurrency limit: 3 cluster-wide', shown);
     await jobs.goTo('/jobs');
     await jobs.enqueue({ ...shell('true'), queue: HELD });
-    await expectPage(jobs.drawer).toContainText(`Its queue ${HELD} is paused`, shown);
+    await expectPage(jobs.drawer).toContainText(`The queue ${HELD} is paused`, shown);
     await jobs.close();
     await jobs.goTo('/jobs?tab=queues');
     await queue.getByRole('button', { name: 'Resume' }).click();
-    await jobs.question.getByRole('button', { name: `Resume ${HELD}` }).click();
+    await jobs.question.getByRole('button', { name: 'Resume queue' }).click();
     await expectPage(queue).toContainText(/2\s*succeeded/, shown);
   });
 
   it('makes a schedule, shows when it runs, and lists what it made', { timeout: 120_000 }, async () => {
     await jobs.goTo('/jobs?tab=schedules');
     await expectPage(page.getByText('No schedules yet')).toBeVisible();
-    await page.getByRole('button', { name: 'New schedule' }).click();
-    const dialog = page.getByRole('dialog', { name: 'New schedule' });
+    await page.getByRole('button', { name: 'Create schedule' }).click();
+    const dialog = page.getByRole('dialog', { name: 'Create schedule' });
     await dialog.getByLabel('Name', { exact: true }).fill('often');
-    await expectPage(dialog.getByRole('list', { name: 'Next times' }).getByRole('listitem')).toHaveCount(5);
+    await expectPage(dialog.getByRole('list', { name: 'Next runs' }).getByRole('listitem')).toHaveCount(5);
     await dialog.getByLabel('Cron expression').fill('99 * * * *');
     await expectPage(dialog.getByLabel('Cron expression')).toHaveAttribute('aria-invalid', 'true');
-    await dialog.getByRole('radio', { name: 'At an interval' }).check();
+    await dialog.getByRole('radio', { name: 'Fixed interval' }).check();
     await dialog.getByRole('textbox', { name: 'Interval' }).fill('1s');
     await dialog.getByRole('combobox', { name: 'Kind' }).selectOption('command.run');
     await dialog.getByLabel('Payload (JSON)').fill('{"command":"/bin/sh","args":["-c","echo tick"]}');
-    await dialog.getByRole('button', { name: 'Create schedule' }).click();
+    await dialog.getByRole('button', { name: 'Create', exact: true }).click();
     const schedule = page.getByRole('list', { name: 'Schedules' }).getByRole('listitem', { name: 'often' });
     await expectPage(schedule).toContainText('Every second', shown);
     await expectPage(schedule.getByRole('link')).toBeVisible(shown);
     await schedule.getByRole('button', { name: 'Pause' }).click();
     await jobs.question.getByRole('button', { name: 'Pause' }).click();
-    await expectPage(schedule).toContainText('Does not run while it is paused.', shown);
+    await expectPage(schedule).toContainText('No runs are scheduled while paused.', shown);
     await schedule.getByRole('link').click();
     await expectPage(jobs.drawer).toContainText('echo tick', shown);
     await jobs.close();
@@ -226,18 +226,18 @@ describe.runIf(executablePath !== null)('the page Jobs', () => {
     expect(inPage).toBeLessThan(120);
     const last = await jobs.list.getByRole('listitem').last().textContent();
     expectStatus('enqueueing ten more', await post(bulk(10, 'reports')), 202);
-    await expectPage(page.getByRole('status', { name: 'List of jobs' })).toContainText('changes are held back', shown);
+    await expectPage(page.getByRole('status', { name: 'Job list status' })).toContainText('updates available', shown);
     expect(await jobs.list.getByRole('listitem').last().textContent()).toBe(last);
-    await page.getByRole('button', { name: 'Show the newest' }).click();
-    await expectPage(page.getByRole('status', { name: 'List of jobs' })).toContainText('Live');
+    await page.getByRole('button', { name: 'Show latest' }).click();
+    await expectPage(page.getByRole('status', { name: 'Job list status' })).toContainText('Live');
   });
 
   it('is seen at a glance on the overview', { timeout: 120_000 }, async () => {
     await jobs.goTo('/');
-    const glance = page.getByRole('region', { name: 'Jobs at a glance' });
-    await expectPage(glance.getByRole('link', { name: /^Failed in a day/ })).toContainText('1', shown);
+    const glance = page.getByRole('region', { name: 'Job summary' });
+    await expectPage(glance.getByRole('link', { name: /^Failed \(24 h\)/ })).toContainText('1', shown);
     await takePicture(page, 'jobs-glance-light');
-    await glance.getByRole('link', { name: /^Failed in a day/ }).click();
+    await glance.getByRole('link', { name: /^Failed \(24 h\)/ }).click();
     await expectPage(jobs.row('http.request')).toBeVisible(shown);
     // The input that was refused, and the job that was asked for once more while its deletion was under way.
     expect(problems.filter((text) => !/status of 40[04]/.test(text))).toEqual([]);

@@ -32,8 +32,7 @@ describe.runIf(executablePath !== null)('the join page', () => {
   }, 30_000);
   afterAll(() => browser?.close(), 30_000);
 
-  const arrival = (name: string): Locator =>
-    page.getByRole('list', { name: 'Hosts that came with this invitation' }).getByRole('listitem', { name, exact: true });
+  const arrival = (name: string): Locator => page.getByRole('list', { name: 'Hosts that used this invitation' }).getByRole('listitem', { name, exact: true });
   const shown = async (label: string): Promise<string> => (await page.getByRole('group', { name: label, exact: true }).locator('code').textContent()) ?? '';
   const token = (name: string): Locator => page.getByRole('table', { name: 'Join tokens' }).getByRole('row', { name });
   const way = (name: RegExp): Locator => page.getByRole('radio', { name });
@@ -42,11 +41,11 @@ describe.runIf(executablePath !== null)('the join page', () => {
     const first = await present().found();
     await page.goto(`${first.publicUrl}/join#token=${present().adminToken()}`);
     await expectPage(page.getByRole('heading', { level: 1, name: 'Join' })).toBeVisible();
-    await expectPage(page.getByText('Nobody can join until one is created')).toBeVisible();
-    await page.getByLabel('Note').fill(NOTE);
-    await page.getByLabel('Uses').fill('1');
-    await page.getByRole('button', { name: 'Make the invitation' }).click();
-    await expectPage(page.getByRole('status').filter({ hasText: 'Shown once' })).toBeVisible();
+    await expectPage(page.getByText('A host needs a join token to join the cluster')).toBeVisible();
+    await page.getByLabel('Description').fill(NOTE);
+    await page.getByLabel('Maximum uses').fill('1');
+    await page.getByRole('button', { name: 'Create invitation' }).click();
+    await expectPage(page.getByRole('status').filter({ hasText: 'Shown only once' })).toBeVisible();
     const command = await shown('Join command');
     expect(command).toContain('quorated join --invite qri_');
     await way(/^cloud-init$/).check({ force: true });
@@ -70,7 +69,7 @@ describe.runIf(executablePath !== null)('the join page', () => {
     expect(failed.code).not.toBe(0);
     await expectPage(arrival('quorate-0')).toContainText('Checks failed', { timeout: SHOWN_WITHIN_MS });
     await expectPage(arrival('quorate-0').getByRole('list', { name: 'Checks of quorate-0' })).toContainText('Choose another --name');
-    await expectPage(arrival('quorate-0')).toContainText('the invitation is not spent');
+    await expectPage(arrival('quorate-0')).toContainText('the invitation is still valid');
     await expectPage(token(NOTE)).toContainText('0 of 1');
     await takePicture(page, 'join-refused-light');
     await expectAccessible(page);
@@ -79,7 +78,7 @@ describe.runIf(executablePath !== null)('the join page', () => {
   it('goes on watching after a reload, and shows the host become a voter', { timeout: 120_000 }, async () => {
     const cluster = present();
     await page.reload();
-    await expectPage(page.getByText('The invitation was shown when it was made')).toBeVisible({ timeout: SHOWN_WITHIN_MS });
+    await expectPage(page.getByText('The invitation cannot be displayed again')).toBeVisible({ timeout: SHOWN_WITHIN_MS });
     await expect.poll(() => page.content()).not.toContain(invitation);
     const joiner = cluster.replica(1);
     expectSuccess('quorated join', await cluster.join(joiner, { invitation }));
@@ -101,45 +100,45 @@ describe.runIf(executablePath !== null)('the join page', () => {
     const cluster = present();
     const host = cluster.replica(2);
     await startFresh(host);
-    await page.getByRole('radio', { name: /Pull a host in/ }).click();
-    await expectPage(page.getByRole('radio', { name: /Pull a host in/ })).toBeChecked();
-    await page.getByRole('button', { name: 'Check both sides' }).click();
-    await expectPage(page.getByLabel('Address of the host')).toHaveAccessibleDescription(/An address like/);
-    await page.getByLabel('Address of the host').fill(secureUrl(host));
-    await page.getByLabel("Fingerprint of the host's own CA").fill(`sha256:${'5a'.repeat(32)}`);
-    await page.getByLabel('API token of an administrator of that host').fill(readApiToken(host));
-    await page.getByLabel('Name in this cluster').fill('quorate-0');
-    await page.getByRole('button', { name: 'Check both sides' }).click();
+    await page.getByRole('radio', { name: /Adopt a running host/ }).click();
+    await expectPage(page.getByRole('radio', { name: /Adopt a running host/ })).toBeChecked();
+    await page.getByRole('button', { name: 'Run checks' }).click();
+    await expectPage(page.getByLabel('Host URL')).toHaveAccessibleDescription(/Enter a URL without a path/);
+    await page.getByLabel('Host URL').fill(secureUrl(host));
+    await page.getByLabel('Host CA fingerprint').fill(`sha256:${'5a'.repeat(32)}`);
+    await page.getByLabel('Host administrator API token').fill(readApiToken(host));
+    await page.getByLabel('Replica name').fill('quorate-0');
+    await page.getByRole('button', { name: 'Run checks' }).click();
     await expectPage(page.getByRole('alert').filter({ hasText: 'HOST_FINGERPRINT_MISMATCH' })).toBeVisible({ timeout: SHOWN_WITHIN_MS });
     await takePicture(page, 'pull-mismatch-light');
-    await page.getByLabel("Fingerprint of the host's own CA").fill(await fingerprintOf(host));
-    await page.getByRole('button', { name: 'Check both sides' }).click();
+    await page.getByLabel('Host CA fingerprint').fill(await fingerprintOf(host));
+    await page.getByRole('button', { name: 'Run checks' }).click();
     await expectPage(
       page
         .getByText('JOIN_NAME_TAKEN')
-        .or(page.getByRole('list', { name: /^Checks/ }))
+        .or(page.getByRole('list', { name: /^(Preflight|Failed) checks/ }))
         .first(),
     ).toBeVisible({ timeout: 40_000 });
     await takePicture(page, 'pull-taken-light');
     await expectAccessible(page);
     expect(page.url()).toContain('name=quorate-0');
     expect(page.url()).not.toContain(readApiToken(host));
-    await expectPage(page.getByLabel('API token of an administrator of that host')).toHaveValue(readApiToken(host));
+    await expectPage(page.getByLabel('Host administrator API token')).toHaveValue(readApiToken(host));
   });
 
   it('checks both sides without changing anything, then pulls the host in and follows it', { timeout: 150_000 }, async () => {
     const cluster = present();
-    await page.getByLabel('Name in this cluster').fill('third');
-    await page.getByRole('button', { name: 'Check both sides' }).click();
+    await page.getByLabel('Replica name').fill('third');
+    await page.getByRole('button', { name: 'Run checks' }).click();
     await expectPage(page.getByRole('status').filter({ hasText: 'third can join' })).toBeVisible({ timeout: 40_000 });
-    await expectPage(page.getByRole('list', { name: 'Checks of both sides' })).toContainText('seen by the host');
+    await expectPage(page.getByRole('list', { name: 'Preflight checks' })).toContainText('seen by the host');
     await takePicture(page, 'pull-checked-light');
     await expectAccessible(page);
-    await page.getByRole('button', { name: 'Pull third in' }).click();
+    await page.getByRole('button', { name: 'Adopt third' }).click();
     await expectPage(page.getByRole('list', { name: 'Steps of third' })).toBeVisible({ timeout: 40_000 });
     await takePicture(page, 'pull-under-way-light');
     await page.reload();
-    await expectPage(page.getByText('is a voter of this cluster')).toBeVisible({ timeout: JOINED_WITHIN_MS });
+    await expectPage(page.getByText('is now a voter in this cluster')).toBeVisible({ timeout: JOINED_WITHIN_MS });
     await takePicture(page, 'pull-done-light');
     await cluster.waitVoters(cluster.replica(0), ['quorate-0', 'quorate-1', 'third'], 40_000);
   });
@@ -149,7 +148,7 @@ describe.runIf(executablePath !== null)('the join page', () => {
     await cluster.mint(cluster.replica(0), { name: 'to be revoked', maxUses: 3 });
     await page.reload();
     await page.getByRole('button', { name: 'Revoke to be revoked…' }).click();
-    await expectPage(page.getByRole('alertdialog')).toContainText('3 remaining uses are gone');
+    await expectPage(page.getByRole('alertdialog')).toContainText('3 remaining uses are revoked');
     await page.getByRole('button', { name: 'Revoke token' }).click();
     await expectPage(token('to be revoked')).toContainText('Revoked', { timeout: SHOWN_WITHIN_MS });
   });
@@ -158,7 +157,7 @@ describe.runIf(executablePath !== null)('the join page', () => {
     const cluster = present();
     await Promise.all([cluster.replica(1), cluster.replica(2)].map((replica) => replica.killAll()));
     await page.goto(`${cluster.replica(0).publicUrl}/join#token=${cluster.adminToken()}`);
-    const make = page.getByRole('button', { name: 'Make the invitation' });
+    const make = page.getByRole('button', { name: 'Create invitation' });
     await expectPage(make).toHaveAccessibleDescription(/No quorum/, { timeout: 30_000 });
     await expectPage(make).toBeDisabled();
     await takePicture(page, 'join-no-quorum-light');

@@ -95,7 +95,7 @@ describe.runIf(executablePath !== null)('the members page', () => {
     await cluster.waitVoters(cluster.replica(0), ['quorate-0', 'quorate-1']);
     await expectPage(there.getByRole('status').filter({ hasText: 'quorate-2 was removed: this page goes on at' })).toBeVisible(shown);
     await expectPage(tolerance).toContainText('Does not survive another failure', shown);
-    await expectPage(there.getByRole('alert').filter({ hasText: 'No replica answers' })).toBeHidden();
+    await expectPage(there.getByRole('alert').filter({ hasText: 'No replica is responding' })).toBeHidden();
     await takePicture(there, 'removed-host-light');
     await there.getByRole('link', { name: /^Go on at/ }).click();
     await there.waitForURL((url) => url.origin !== leaving.publicUrl && url.hash === '');

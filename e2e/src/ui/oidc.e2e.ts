@@ -88,7 +88,7 @@ describe.runIf(executablePath !== null)(`signing in at an identity provider, loo
     const page = await openPage();
     const door = createSignInPage(page);
     const account = page.getByRole('button', { name: `Account: ${ADMINISTRATOR}` });
-    const panel = page.getByRole('region', { name: 'Identity provider' });
+    const panel = page.getByRole('region', { name: 'Single sign-on' });
     await door.signIn(first.publicUrl, { name: ADMINISTRATOR, password: readPassword(first) });
     await expectPage(account).toBeVisible({ timeout: WITHIN_MS });
     await page.goto(`${first.publicUrl}/account`);
@@ -108,7 +108,7 @@ describe.runIf(executablePath !== null)(`signing in at an identity provider, loo
     await expectPage(account).toBeVisible({ timeout: WITHIN_MS });
     await door.signOut();
     const elsewhere = page.context().waitForEvent('page');
-    await page.getByRole('link', { name: 'Sign out at Example ID as well' }).click({ timeout: WITHIN_MS });
+    await page.getByRole('link', { name: 'Sign out of Example ID' }).click({ timeout: WITHIN_MS });
     await takePicture(page, 'oidc-signed-out-light');
     const there = await elsewhere;
     await there.getByRole('button', { name: 'Yes, sign me out' }).click();
@@ -125,7 +125,7 @@ describe.runIf(executablePath !== null)(`signing in at an identity provider, loo
     await consent(page);
     await expectPage(page.getByRole('alert').filter({ hasText: 'none of your groups has a role in this cluster' })).toBeVisible({ timeout: WITHIN_MS });
     await takePicture(page, 'oidc-refused-light');
-    await page.getByRole('button', { name: 'Begin again' }).click();
+    await page.getByRole('button', { name: 'Try again' }).click();
     await expectPage(createSignInPage(page).heading).toBeVisible();
   });
 

@@ -81,12 +81,12 @@ describe.runIf(hasBrowser)('every page of the dashboard', () => {
     const { url, viewer } = played.replica();
     const opened = await played.browser().openPage();
     await createSignInPage(opened.page).signIn(url, viewer);
-    await expectPage(opened.page.getByRole('heading', { level: 1, name: 'Choose a password' })).toBeVisible();
+    await expectPage(opened.page.getByRole('heading', { level: 1, name: 'Change your password' })).toBeVisible();
     await expectLooks(opened.page, 'password-change');
-    await opened.page.getByLabel('Present password').fill(viewer.password);
+    await opened.page.getByLabel('Current password').fill(viewer.password);
     await opened.page.getByLabel('New password').fill(NEW_PASSWORD);
-    await opened.page.getByLabel('Once more').fill(NEW_PASSWORD);
-    await opened.page.getByRole('button', { name: 'Change the password' }).click();
+    await opened.page.getByLabel('Confirm password').fill(NEW_PASSWORD);
+    await opened.page.getByRole('button', { name: 'Change password' }).click();
     await expectPage(createDashboardPage(opened.page).tolerance).toBeVisible();
     const before = opened.problems.length;
     for (const row of ALL_PAGES) {
@@ -143,10 +143,10 @@ describe.runIf(hasBrowser)('the dashboard of a new cluster', () => {
     await expectPage(page.getByRole('heading', { level: 1, name: 'Set up Quorate' })).toBeVisible();
     await expectLooks(page, 'set-up');
     await expectTabOrder(page);
-    await page.getByLabel('Set-up secret').fill(played.replica().setupSecret);
+    await page.getByLabel('Setup secret').fill(played.replica().setupSecret);
     await page.getByLabel('New password').fill(NEW_PASSWORD);
-    await page.getByLabel('Once more').fill(NEW_PASSWORD);
-    await page.getByRole('button', { name: 'Make the administrator' }).click();
+    await page.getByLabel('Confirm password').fill(NEW_PASSWORD);
+    await page.getByRole('button', { name: 'Create administrator' }).click();
     await expectPage(createDashboardPage(page).tolerance).toContainText('no redundancy');
     expect(problems).toEqual([]);
   });

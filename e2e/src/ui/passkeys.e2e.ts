@@ -32,7 +32,7 @@ describe.runIf(executablePath !== null)('passkeys', () => {
   const person = () => ({ name: ADMINISTRATOR, password: readPassword(present().replica(0)) });
   const signedIn = () => expectPage(page.getByRole('button', { name: `Account: ${ADMINISTRATOR}` })).toBeVisible(within);
   const add = async (name: string) => {
-    await press('Add a passkey…');
+    await press('Add passkey…');
     await page.getByRole('dialog').getByLabel('Name').fill(name);
     await page.getByRole('dialog').getByLabel('Password').fill(person().password);
     await press('Continue');
@@ -61,9 +61,9 @@ describe.runIf(executablePath !== null)('passkeys', () => {
 
     await createSignInPage(page).signIn(`${urlOf(first)}/account`, person());
     await add('laptop');
-    await expectPage(listed()).toHaveText([/laptop.*Works at cluster\.localhost; never used/], within);
+    await expectPage(listed()).toHaveText([/laptop.*Registered for cluster\.localhost\. Never used/], within);
     await add('the same again');
-    await expectPage(page.getByRole('dialog')).toContainText('holds a passkey of yours already', within);
+    await expectPage(page.getByRole('dialog')).toContainText('already has a passkey for your account', within);
     await expectAccessible(page);
     await takePicture(page, 'passkeys-twice');
     await press('Cancel');
@@ -109,8 +109,8 @@ describe.runIf(executablePath !== null)('passkeys', () => {
     await createSignInPage(page).signIn(`${urlOf(replica)}/account`, person());
     await expectPage(page.getByLabel('Code')).toBeVisible(within);
     await press('Use a passkey');
-    await expectPage(listed()).toHaveText([/old laptop.*last used/], within);
-    await expectPage(page.getByText(/password and second factor/)).toBeVisible();
+    await expectPage(listed()).toHaveText([/old laptop.*Last used/], within);
+    await expectPage(page.getByText(/password and 2FA/)).toBeVisible();
   });
 
   it('are listed by the command, and open nothing once they are removed', async () => {
@@ -121,10 +121,10 @@ describe.runIf(executablePath !== null)('passkeys', () => {
       stdin: person().password,
     });
     expect(expectSuccess('list', result).stdout).toMatch(/[0-9a-f]{12} +old laptop +cluster\.localhost +\d{4}-/);
-    await press('Remove old laptop');
+    await press('Delete old laptop');
     await page.getByRole('alertdialog').getByLabel('Password', { exact: true }).fill(person().password);
-    await press('Remove passkey');
-    await expectPage(page.getByText('You have none.')).toBeVisible(within);
+    await press('Delete passkey');
+    await expectPage(page.getByText('You have no passkeys.')).toBeVisible(within);
     await createSignInPage(page).signOut();
     await press('Use a passkey');
     await expectPage(page.getByRole('alert').filter({ hasText: 'This passkey opens no account here' })).toBeVisible(within);

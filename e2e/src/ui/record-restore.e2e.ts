@@ -80,18 +80,18 @@ describe.runIf(executablePath !== null)('restoring single records in the page', 
 
   it('shows what would happen, does it, and undoes it', { timeout: 120_000 }, async () => {
     await openAll();
-    await expectPage(dialog.getByText('1 record will come back and 1 will change.')).toBeVisible(shown);
-    await expectPage(dialog.getByRole('list', { name: 'Records of the plan' }).getByRole('listitem')).toHaveText([
-      /schedules\/gone.*Comes back/,
-      /nightly.*timing\.everyMs.*Changes/,
+    await expectPage(dialog.getByText('1 record will be created and 1 record will be updated.')).toBeVisible(shown);
+    await expectPage(dialog.getByRole('list', { name: 'Records to restore' }).getByRole('listitem')).toHaveText([
+      /schedules\/gone.*Create/,
+      /nightly.*timing\.everyMs.*Update/,
     ]);
     await dialog.getByRole('button', { name: 'Restore 2 records' }).click();
-    await expectPage(dialog.getByRole('status').filter({ hasText: '2 records are put back' })).toBeVisible(shown);
+    await expectPage(dialog.getByRole('status').filter({ hasText: '2 records restored' })).toBeVisible(shown);
     await lookAt('done');
     expect(JSON.stringify(await call('GET', '/v1/schedules/gone', 200))).toContain('7200000');
     expect(JSON.stringify(await call('GET', '/v1/schedules/nightly', 200))).toContain('3600000');
     await dialog.getByRole('button', { name: 'Undo' }).click();
-    await expectPage(dialog.getByText('2 records undone')).toBeVisible(shown);
+    await expectPage(dialog.getByText('Restore undone for 2 records')).toBeVisible(shown);
     await call('GET', '/v1/schedules/gone', 404);
     await dialog.getByRole('button', { name: 'Close' }).last().click();
   });
@@ -101,12 +101,12 @@ describe.runIf(executablePath !== null)('restoring single records in the page', 
     await expectPage(dialog.getByRole('button', { name: 'Restore 2 records' })).not.toHaveAttribute('aria-disabled', 'true', shown);
     await putSchedule('nightly', '5h');
     await dialog.getByRole('button', { name: 'Restore 2 records' }).click();
-    await expectPage(dialog.getByRole('alert')).toContainText('Nothing was written', shown);
+    await expectPage(dialog.getByRole('alert')).toContainText('Failed to restore the records', shown);
     await expectPage(dialog.getByRole('alert')).toContainText('schedules/nightly');
     await expectPage(dialog.getByRole('button', { name: 'Restore 2 records' })).toHaveAttribute('aria-disabled', 'true');
     await lookAt('changed-since', ['light', 'dark']);
     await call('GET', '/v1/schedules/gone', 404);
-    await dialog.getByRole('button', { name: 'Make the plan again' }).click();
+    await dialog.getByRole('button', { name: 'Refresh preview' }).click();
     await expectPage(dialog.getByRole('button', { name: 'Restore 2 records' })).not.toHaveAttribute('aria-disabled', 'true', shown);
     await dialog.getByRole('button', { name: 'Cancel' }).click();
   });
@@ -139,14 +139,14 @@ describe.runIf(executablePath !== null)('restoring single records in the page', 
     await dialog.getByRole('button', { name: 'Close' }).last().click();
     await page.setViewportSize({ width: 1280, height: 900 });
     await openAll();
-    await expectPage(dialog.getByText('2 are as in the snapshot.')).toBeVisible(shown);
+    await expectPage(dialog.getByText('2 records are unchanged.')).toBeVisible(shown);
     await expectPage(dialog.getByRole('button', { name: 'Restore', exact: true })).toHaveAttribute('aria-disabled', 'true');
     // What was put back before is still undone from here.
-    const earlier = dialog.getByRole('region', { name: 'Can be undone' });
-    await expectPage(earlier).toContainText('schedules/*: 2 records are put back', shown);
+    const earlier = dialog.getByRole('region', { name: 'Recent restores' });
+    await expectPage(earlier).toContainText('schedules/*: 2 records restored', shown);
     await earlier.getByRole('button', { name: 'Undo' }).click();
-    await expectPage(earlier.getByText('2 records undone')).toBeVisible(shown);
-    await expectPage(dialog.getByText('1 record will come back and 1 will change.')).toBeVisible(shown);
+    await expectPage(earlier.getByText('Restore undone for 2 records')).toBeVisible(shown);
+    await expectPage(dialog.getByText('1 record will be created and 1 record will be updated.')).toBeVisible(shown);
     await lookAt('undone-later');
   });
 });

@@ -64,7 +64,7 @@ describe.runIf(hasBrowser)('the records of a cluster', () => {
     await goTo(page, '/events?tab=timeline');
     await page.getByText('Show the timeline as tables').click();
     await expectPage(page.getByRole('table', { name: 'Leader history' }).getByRole('row')).not.toHaveCount(1);
-    await expectPage(page.getByRole('table', { name: 'What changed' })).toContainText('quorate-2 became a voter');
+    await expectPage(page.getByRole('table', { name: 'Membership changes' })).toContainText('quorate-2 became a voter');
     await expectPage(page.getByRole('region', { name: 'Membership and leadership' })).toContainText('4 changes of membership');
   });
 
@@ -72,7 +72,7 @@ describe.runIf(hasBrowser)('the records of a cluster', () => {
     const id = await mint('told in the audit');
     await goTo(page, '/events?tab=audit');
     const line = records.audit.getByRole('button', { name: new RegExp(`joinTokens.create.*${id}`) });
-    await expectPage(line).toContainText('Done');
+    await expectPage(line).toContainText('Succeeded');
     await line.click();
     const drawer = page.getByRole('dialog');
     await expectPage(drawer).toContainText('told in the audit');
@@ -81,10 +81,10 @@ describe.runIf(hasBrowser)('the records of a cluster', () => {
     await expectAccessible(page);
     await drawer.getByRole('button', { name: 'Close' }).click();
     await page.getByRole('button', { name: 'Verify' }).click();
-    await expectPage(page.getByRole('status').filter({ hasText: 'The audit log is intact' })).toContainText('none was altered');
-    await page.getByLabel('Action begins with').fill('access');
+    await expectPage(page.getByRole('status').filter({ hasText: 'The audit log is intact' })).toContainText('No entries are missing or modified');
+    await page.getByLabel('Action prefix').fill('access');
     await expectPage(line).toHaveCount(0);
-    await page.getByRole('button', { name: 'Clear' }).click();
+    await page.getByRole('button', { name: 'Clear', exact: true }).click();
     await expectPage(line).toBeVisible();
   });
 
@@ -100,13 +100,13 @@ describe.runIf(hasBrowser)('the records of a cluster', () => {
     await goTo(page, '/certificates');
     const table = page.getByRole('table', { name: 'Certificates' });
     await expectPage(table.getByRole('row', { name: 'Server of quorate-2' })).toContainText(/36\d days/);
-    await expectPage(page.getByRole('region', { name: 'Cluster CA' })).toContainText(/sha256:[0-9a-f]{64}/);
+    await expectPage(page.getByRole('region', { name: 'Cluster CA', exact: true })).toContainText(/sha256:[0-9a-f]{64}/);
     played.replica().setAway('quorate-2');
-    await page.getByRole('button', { name: 'Ask again' }).click();
-    await expectPage(page.getByText('quorate-2 did not answer')).toBeVisible();
+    await page.getByRole('button', { name: 'Refresh' }).click();
+    await expectPage(page.getByText('quorate-2 did not respond')).toBeVisible();
     played.replica().setAway();
-    await page.getByRole('button', { name: 'Ask again' }).click();
-    await expectPage(page.getByText('quorate-2 did not answer')).toHaveCount(0);
+    await page.getByRole('button', { name: 'Refresh' }).click();
+    await expectPage(page.getByText('quorate-2 did not respond')).toHaveCount(0);
     await expectPage(table.getByRole('row', { name: 'Server of quorate-1' })).toBeVisible();
   });
 

@@ -32,8 +32,8 @@ describe.runIf(executablePath !== null)('the page of the last survivor', () => {
 
   const survivor = () => present().replica(0);
   const generationOnDisk = (): unknown => JSON.parse(readFileSync(path.join(survivor().dataDir, 'identity.json'), 'utf8')).generation;
-  const steps = () => page.getByRole('list', { name: 'Steps of the recovery' });
-  const goOn = () => page.getByRole('button', { name: 'Go on with quorate-0 alone' });
+  const steps = () => page.getByRole('list', { name: 'Recovery steps' });
+  const goOn = () => page.getByRole('button', { name: 'Recover from quorate-0' });
 
   it('has nothing to offer while there is a quorum', { timeout: 120_000 }, async () => {
     const cluster = present();
@@ -46,7 +46,7 @@ describe.runIf(executablePath !== null)('the page of the last survivor', () => {
     survivor().start(dieAt('recover:clearing'));
     await survivor().waitReady();
     await page.goto(`${survivor().publicUrl}/recovery#token=${cluster.adminToken()}`);
-    await expectPage(page.getByRole('heading', { name: 'There is a quorum' })).toBeVisible();
+    await expectPage(page.getByRole('heading', { name: 'The cluster has quorum' })).toBeVisible();
     await takePicture(page, 'recovery-calm-light');
     const early = await survivor().quorate(['recover', 'apply', '--confirm', 'quorate-0-g2']);
     expect([early.code === 0, early.stderr]).toEqual([false, expect.stringContaining('RECOVERY_REFUSED')]);
@@ -59,9 +59,9 @@ describe.runIf(executablePath !== null)('the page of the last survivor', () => {
     for (const index of [1, 2]) cluster.replica(index).wipe();
     await page.getByRole('link', { name: 'They are gone for good' }).click({ timeout: LOST_WITHIN_MS });
     await expectPage(page.getByRole('heading', { level: 1, name: 'Recovery' })).toBeVisible();
-    const members = page.getByRole('list', { name: 'Members that may be left' });
+    const members = page.getByRole('list', { name: 'Replica status' });
     await expectPage(members.getByRole('listitem', { name: 'quorate-0' })).toContainText('This replica');
-    for (const name of ['quorate-1', 'quorate-2']) await expectPage(members.getByRole('listitem', { name })).toContainText('Does not answer');
+    for (const name of ['quorate-1', 'quorate-2']) await expectPage(members.getByRole('listitem', { name })).toContainText('Unreachable');
     await expectPage(page.getByText(/Writes that only quorate-1 and quorate-2 acknowledged after/)).toBeVisible();
     await expectPage(goOn()).toHaveAccessibleDescription(/Type quorate-0-g2 to confirm/, { timeout: LOST_WITHIN_MS });
   });
@@ -71,10 +71,10 @@ describe.runIf(executablePath !== null)('the page of the last survivor', () => {
     await goOn().click();
     await expectPage(steps()).toContainText('Asked for by', { timeout: DONE_WITHIN_MS });
     await expectKilled(survivor(), DONE_WITHIN_MS);
-    await expectPage(page.getByRole('status').filter({ hasText: 'this page goes on by itself' })).toBeVisible({ timeout: DONE_WITHIN_MS });
+    await expectPage(page.getByRole('status').filter({ hasText: 'The dashboard will reconnect automatically' })).toBeVisible({ timeout: DONE_WITHIN_MS });
     await takePicture(page, 'recovery-away-light');
     survivor().start();
-    await expectPage(page.getByRole('status').filter({ hasText: 'quorate-0 serves, alone' })).toBeVisible({ timeout: DONE_WITHIN_MS });
+    await expectPage(page.getByRole('status').filter({ hasText: 'quorate-0 is running as a single-replica cluster' })).toBeVisible({ timeout: DONE_WITHIN_MS });
     await expectPage(steps()).toContainText('Done');
     await takePicture(page, 'recovery-done-light');
     await expectAccessible(page);
@@ -94,14 +94,14 @@ describe.runIf(executablePath !== null)('the page of the last survivor', () => {
   });
 
   it('is taken back: the old data return, and wait for the old quorum', { timeout: 120_000 }, async () => {
-    await page.getByRole('button', { name: 'Take it back…' }).click();
+    await page.getByRole('button', { name: 'Undo recovery…' }).click();
     await page
       .getByRole('alertdialog')
       .getByLabel(/^Type quorate-0-g2/)
       .fill('quorate-0-g2');
     await takePicture(page, 'recovery-undo-light');
-    await page.getByRole('button', { name: 'Put the old data back' }).click();
-    await expectPage(page.getByText('The recovery was taken back')).toBeVisible({ timeout: DONE_WITHIN_MS });
+    await page.getByRole('button', { name: 'Undo recovery', exact: true }).click();
+    await expectPage(page.getByText('The recovery was undone')).toBeVisible({ timeout: DONE_WITHIN_MS });
     await takePicture(page, 'recovery-undone-light');
     expect(generationOnDisk()).toBe(1);
     const plan = await survivor().quorate(['recover', 'plan', '--json']);

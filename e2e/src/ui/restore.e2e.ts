@@ -45,9 +45,9 @@ describe.runIf(executablePath !== null)('a restore of the whole cluster from the
   }, 30_000);
   afterAll(() => browser?.close(), 30_000);
 
-  const panel = (): Locator => page.getByRole('region', { name: 'Restore of the whole cluster' });
+  const panel = (): Locator => page.getByRole('region', { name: 'Cluster restore' });
   const question = (): Locator => page.getByRole('alertdialog');
-  const ended = (): Locator => page.getByRole('status').filter({ hasText: 'Your session ended' });
+  const ended = (): Locator => page.getByRole('status').filter({ hasText: 'You were signed out because' });
   const planned = (): Promise<void> => expectPage(question().getByRole('textbox')).toBeVisible(restored);
   const administrator = () => ({ name: ADMINISTRATOR, password: readPassword(present().replica(0)) });
   const giveDirectory = (replica: Replica): void => {
@@ -98,10 +98,10 @@ describe.runIf(executablePath !== null)('a restore of the whole cluster from the
     await expectPage(page.getByRole('region', { name: 'Tolerance' })).toBeVisible();
     await backups.goTo('/backups');
     await backups.rows.first().getByRole('button').click();
-    await backups.drawer.getByRole('button', { name: 'Restore the whole cluster…' }).click();
+    await backups.drawer.getByRole('button', { name: 'Restore cluster…' }).click();
     await planned();
     await expectPage(question().getByRole('list', { name: 'Checks' })).toContainText('same CA, keys and versions');
-    await expectPage(question().getByRole('table', { name: 'What changes' })).toContainText('join-tokens');
+    await expectPage(question().getByRole('table', { name: 'Changes by record type' })).toContainText('join-tokens');
     await expectPage(question().getByRole('button', { name: 'Restore', exact: true })).toHaveAccessibleDescription(/^Type quorate-/);
   });
 
@@ -109,7 +109,7 @@ describe.runIf(executablePath !== null)('a restore of the whole cluster from the
     const name = new URL(page.url()).searchParams.get('restore') ?? '';
     await planned();
     await question().getByRole('textbox').fill(name);
-    await watchForWords(page, ['Failed to start restore', 'gone for good', 'No quorum']);
+    await watchForWords(page, ['Failed to start the restore', 'gone for good', 'No quorum']);
     await question().getByRole('button', { name: 'Restore', exact: true }).click();
     await expectPage(panel().or(ended()).first()).toBeVisible(restored);
     await takePicture(page, 'restore-running');
@@ -117,8 +117,8 @@ describe.runIf(executablePath !== null)('a restore of the whole cluster from the
     expect(new URL(page.url()).searchParams.get('restore')).toBeNull();
     present().replica(1).resume();
     await signInAgain();
-    await expectPage(panel()).toContainText('The whole cluster was restored from', restored);
-    await expectPage(panel().getByRole('list', { name: 'Report' })).toContainText('as many of each as in the snapshot');
+    await expectPage(panel()).toContainText('The cluster was restored from', restored);
+    await expectPage(panel().getByRole('list', { name: 'Report' })).toContainText('All record counts match the backup');
     await expectPage(question()).toHaveCount(0);
     expect(await page.evaluate(() => Reflect.get(window, 'untrue'))).toEqual([]);
     await lookAt('report');
@@ -131,9 +131,9 @@ describe.runIf(executablePath !== null)('a restore of the whole cluster from the
     await takePicture(page, 'restore-undo');
     const id = (await question().locator('code').textContent()) ?? '';
     await question().getByRole('textbox').fill(id);
-    await question().getByRole('button', { name: 'Take it back' }).click();
+    await question().getByRole('button', { name: 'Undo', exact: true }).click();
     await signInAgain();
-    await expectPage(panel()).toContainText('The restore was taken back', restored);
+    await expectPage(panel()).toContainText('The restore was undone', restored);
     expect([await missing(before), await missing(after)]).toEqual([0, 0]);
     // The audit log goes on over both.
     await waitFor(async () => (await audited()).join() === 'admin restore.undo done,admin restore.start done', {

@@ -10,7 +10,9 @@ import { hasBrowser, usePlayedReplica } from './testing/use-played-replica';
 /** The file that holds the dialog for new jobs, by what is written on it. */
 const dialogFile = (): string => {
   const chunks = path.join(repoRoot(), 'apps/web/out/_next/static/chunks');
-  const found = readdirSync(chunks).find((name) => name.endsWith('.js') && readFileSync(path.join(chunks, name), 'utf8').includes('runs on whichever is free'));
+  const found = readdirSync(chunks).find(
+    (name) => name.endsWith('.js') && readFileSync(path.join(chunks, name), 'utf8').includes('and then runs on any available worker'),
+  );
   if (found === undefined) throw new Error('no file holds the dialog for new jobs');
   return found;
 };
@@ -28,10 +30,10 @@ describe.runIf(hasBrowser)('a page whose own replica gives no more code', () => 
   };
   const press = (page: Page) =>
     page
-      .getByRole('button', { name: /^New job/ })
+      .getByRole('button', { name: /^Create job/ })
       .first()
       .click();
-  const dialog = (page: Page) => page.getByRole('dialog', { name: 'New job' });
+  const dialog = (page: Page) => page.getByRole('dialog', { name: 'Create job' });
 
   it.each([
     ['frozen', hang],

@@ -9,7 +9,7 @@ import { expectSuccess } from '../harness/run-command';
 import { expectAccessible } from '../pages/expect-accessible';
 import { hasBrowser, usePlayedReplica } from './testing/use-played-replica';
 
-const thenOn = (page: Page): Locator => page.getByRole('status', { name: 'Then' });
+const thenOn = (page: Page): Locator => page.getByRole('status', { name: 'Simulated state' });
 
 describe.runIf(hasBrowser)('the simulator of one replica', () => {
   const played = usePlayedReplica({ voters: 1, hasPast: false });
@@ -18,7 +18,7 @@ describe.runIf(hasBrowser)('the simulator of one replica', () => {
     const { page } = await played.signIn();
     await page.goto(`${played.replica().url}/simulator`);
     await expectPage(thenOn(page)).toContainText('no redundancy');
-    await page.getByRole('button', { name: 'Show 3 voters' }).click();
+    await page.getByRole('button', { name: 'Simulate 3 voters' }).click();
     await expectPage(thenOn(page)).toContainText('Survives 1 more failure');
     await takePicture(page, 'simulator-alone-light');
     await expectAccessible(page);
@@ -29,7 +29,7 @@ describe.runIf(hasBrowser)('the simulator of three replicas', () => {
   const played = usePlayedReplica({ hasPast: false });
   let page: Page;
   let problems: readonly string[];
-  const replica = (name: string): Locator => page.getByRole('list', { name: 'Replicas then' }).getByRole('listitem', { name, exact: true });
+  const replica = (name: string): Locator => page.getByRole('list', { name: 'Simulated replicas' }).getByRole('listitem', { name, exact: true });
 
   beforeAll(async () => {
     ({ page, problems } = await played.signIn());
@@ -37,9 +37,9 @@ describe.runIf(hasBrowser)('the simulator of three replicas', () => {
   });
 
   it('says who goes on when the leader is split off, and shares it by the address', async () => {
-    await page.getByRole('button', { name: 'Split 2 | 1, leader alone with the few' }).click();
-    await expectPage(thenOn(page)).toContainText('Goes on writing');
-    await expectPage(replica('quorate-0')).toContainText('Read only');
+    await page.getByRole('button', { name: 'Partition 2 | 1, leader in minority' }).click();
+    await expectPage(thenOn(page)).toContainText('Writes available');
+    await expectPage(replica('quorate-0')).toContainText('Read-only');
     await expectPage(replica('quorate-1')).toContainText('Keeps serving reads and writes, and can become the leader.');
     await page.reload();
     await expectPage(replica('quorate-0')).toContainText('refuses writes');

@@ -22,7 +22,7 @@ const TOLD_WITHIN_MS = 20_000;
 const JOINED_WITHIN_MS = 45_000;
 /** What buttons that change something begin with; all pages use the same verbs. */
 const CHANGES =
-  /^(Add|Change|Create|Demote|Disable|Enable|Evict|Invite|Issue|Make|Mint|New|Promote|Pull|Remove|Renew|Replace|Reset|Revoke|Rotate|Save|Set|Unlock)\b/;
+  /^(Add|Adopt|Change|Create|Delete|Demote|Disable|Enable|Evict|Invite|Issue|Make|Mint|New|Promote|Pull|Remove|Renew|Replace|Reset|Revoke|Rotate|Save|Set|Unlock)\b/;
 const PAGES = ['Overview', 'Members', 'Join', 'Access', 'Certificates', 'Settings'];
 const executablePath = chromiumPath();
 
@@ -89,7 +89,7 @@ describe.runIf(executablePath !== null)('work at the dashboard that replicas die
     await expectPage(dashboard.tolerance).toContainText('Survives 1 more failure');
     await page.evaluate(() => Object.assign(window, { notReloaded: true }));
     await page.getByRole('button', { name: 'Add a replica' }).first().click();
-    await dashboard.dialog.getByLabel('Note').fill('in flight');
+    await dashboard.dialog.getByLabel('Description').fill('in flight');
     const create = dashboard.dialog.getByRole('button', { name: 'Create token' });
     const killed = Promise.all(lost.map((replica) => replica.killAll()));
     // Behind the dialog it has no role.
@@ -122,14 +122,14 @@ describe.runIf(executablePath !== null)('work at the dashboard that replicas die
     const cluster = present();
     const [first, dying, joiner] = [cluster.replica(0), cluster.replica(1), cluster.replica(3)];
     const { page, surviving } = await open(`${dying.publicUrl}/join${asAdmin()}`);
-    await page.getByLabel('Note').fill('watched');
-    await page.getByRole('button', { name: 'Make the invitation' }).click();
+    await page.getByLabel('Description').fill('watched');
+    await page.getByRole('button', { name: 'Create invitation' }).click();
     const command = page.getByRole('group', { name: 'Join command', exact: true }).locator('code');
     const invitation = /qri_\S+/.exec((await command.textContent()) ?? '')?.[0] ?? '';
     expectSuccess('quorated join --invite', await cluster.join(joiner, { invitation, via: dying }));
     joiner.start(dieAt('joiner:installed'));
     await expectKilled(joiner);
-    const arrival = page.getByRole('list', { name: 'Hosts that came with this invitation' }).getByRole('listitem', { name: joiner.name, exact: true });
+    const arrival = page.getByRole('list', { name: 'Hosts that used this invitation' }).getByRole('listitem', { name: joiner.name, exact: true });
     await expectPage(arrival).toContainText('Joining', { timeout: TOLD_WITHIN_MS });
     await watchForGaps(page, joiner.name);
     await surviving.leave(dying, { what: 'killed while a join was watched', harm: dying.killAll });

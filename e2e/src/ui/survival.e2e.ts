@@ -102,10 +102,10 @@ describe.runIf(executablePath !== null)(`a page that outlives its replica, looke
   it('says with nobody there that nobody is there, and goes on by itself', { timeout: 120_000 }, async () => {
     const cluster = present();
     await Promise.all(cluster.replicas.map((replica) => replica.killAll()));
-    await expectPage(page.getByRole('alert').filter({ hasText: 'No replica answers' })).toBeVisible({ timeout: MOVED_WITHIN_MS });
+    await expectPage(page.getByRole('alert').filter({ hasText: 'No replica is responding' })).toBeVisible({ timeout: MOVED_WITHIN_MS });
     await takePicture(page, 'nobody-light');
     await page.goto(cluster.replica(0).publicUrl);
-    await expectPage(page.getByRole('heading', { name: 'No replica answers' })).toBeVisible({ timeout: MOVED_WITHIN_MS });
+    await expectPage(page.getByRole('heading', { name: 'No replica is responding' })).toBeVisible({ timeout: MOVED_WITHIN_MS });
     await takePicture(page, 'nobody-loaded-again-light');
     for (const replica of cluster.replicas) replica.start();
     for (const replica of cluster.replicas) await replica.waitReady();

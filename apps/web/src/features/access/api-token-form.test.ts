@@ -13,7 +13,7 @@ describe('a new API token', () => {
   it('names its scopes only where it is narrowed', () => {
     expect(toCreateInput({ name: 'a', role: 'viewer', scopes: null, lifetime: '1d' })).not.toHaveProperty('scopes');
     expect(toCreateInput({ name: 'a', role: 'viewer', scopes: ['events'], lifetime: '1d' }).scopes).toEqual(['events']);
-    expect(describeScopes(null)).toBe('everything of the role');
+    expect(describeScopes(null)).toBe('All scopes');
     expect(describeScopes(['events', 'jobs'])).toBe('Events, Jobs');
   });
 

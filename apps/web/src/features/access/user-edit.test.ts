@@ -32,9 +32,9 @@ describe('an edit of a user', () => {
   it('shows what somebody else changed meanwhile beside what it wants', () => {
     const [was, now] = [user('bob'), user('bob', { role: 'admin', state: 'disabled' })];
     expect(divergencesOf(was, now, { displayName: 'Bob', role: 'viewer' })).toEqual([
-      { what: 'Name', was: 'bob', now: 'bob', mine: 'Bob' },
+      { what: 'Display name', was: 'bob', now: 'bob', mine: 'Bob' },
       { what: 'Role', was: 'viewer', now: 'admin', mine: 'viewer' },
-      { what: 'Sign-in', was: 'allowed', now: 'disabled', mine: 'allowed' },
+      { what: 'Sign-in', was: 'Enabled', now: 'Disabled', mine: 'Enabled' },
     ]);
     expect(divergencesOf(was, was, { displayName: 'bob', role: 'viewer' })).toEqual([]);
   });
@@ -50,7 +50,7 @@ describe('an edit of a user', () => {
 describe('the last administrator', () => {
   const ada = user('ada', { role: 'admin' });
   it('is told before anything is tried', () => {
-    expect(lastAdminReason(ada, [ada, user('bob')], true)).toContain('ada is the last administrator');
+    expect(lastAdminReason(ada, [ada, user('bob')], true)).toContain('ada is the only enabled administrator');
     expect(lastAdminReason(ada, [ada, user('bob', { role: 'admin', state: 'disabled' })], true)).not.toBeNull();
     expect(lastAdminReason(ada, [ada, user('bob', { role: 'admin', state: 'locked' })], true)).toBeNull();
     expect(lastAdminReason(user('bob'), [ada, user('bob')], true)).toBeNull();

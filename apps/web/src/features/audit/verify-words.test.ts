@@ -5,14 +5,14 @@ const intact = { ok: true, entries: 12, firstSeq: 3, lastSeq: 14, lastHash: 'a',
 
 describe('what a check of the audit log found', () => {
   it('is told in words', () => {
-    expect(verifyWords(intact)).toMatchObject({ tone: 'ok', title: 'The audit log is intact', text: expect.stringContaining('12 entries, number 3 to 14') });
-    expect(verifyWords({ ...intact, entries: 1 }).text).toContain('1 entry,');
+    expect(verifyWords(intact)).toMatchObject({ tone: 'ok', title: 'The audit log is intact', text: expect.stringContaining('12 entries (3 to 14)') });
+    expect(verifyWords({ ...intact, entries: 1 }).text).toContain('1 entry (');
   });
 
   it('names the entry where it is broken, and what to do', () => {
     expect(verifyWords({ ...intact, ok: false, problem: { seq: 7, words: 'its hash does not fit' } })).toMatchObject({
       tone: 'critical',
-      title: 'The audit log is not intact: entry 7',
+      title: 'Audit log verification failed at entry 7',
       text: expect.stringContaining('its hash does not fit. Export'),
     });
   });

@@ -10,12 +10,12 @@ describe('newestVerifiedFigure', () => {
     expect(newestVerifiedFigure(statusOf())).toEqual({ value: '10 min old', note: 'target: under 12 h', tone: undefined });
     expect(newestVerifiedFigure(statusOf({ newestVerifiedAgeMs: 13 * HOUR_MS }))).toEqual({
       value: '13 h old',
-      note: 'late; target: under 12 h',
+      note: 'overdue (target: under 12 h)',
       tone: 'critical',
     });
     expect(newestVerifiedFigure(statusOf({ newestVerifiedAgeMs: null, targetAgeMs: null }))).toEqual({
       value: 'None',
-      note: 'no replica takes backups',
+      note: 'scheduled backups are disabled',
       tone: 'warning',
     });
   });
@@ -50,16 +50,16 @@ describe('restoreFigure', () => {
 describe('nextRunFigure', () => {
   it('names the replica whose turn is first', () => {
     const replicas = [replicaStatus('r1', { nextAt: '2026-11-21T10:15:00.000Z' }), replicaStatus('r2'), replicaStatus('r3', { nextAt: null })];
-    expect(nextRunFigure(statusOf({ replicas }), NOW)).toEqual({ value: 'in 1 h', note: 'by r2', tone: undefined });
+    expect(nextRunFigure(statusOf({ replicas }), NOW)).toEqual({ value: 'in 1 h', note: 'on r2', tone: undefined });
   });
 
   it('names all that take theirs at the same time', () => {
-    expect(nextRunFigure(statusOf({ replicas: [replicaStatus('r1'), replicaStatus('r2')] }), NOW).note).toBe('by r1 and r2');
+    expect(nextRunFigure(statusOf({ replicas: [replicaStatus('r1'), replicaStatus('r2')] }), NOW).note).toBe('on r1 and r2');
   });
 
   it('tells what is due from what is not planned, and from what is off', () => {
     expect(nextRunFigure(statusOf(), NOW + 2 * HOUR_MS).value).toBe('Due now');
-    expect(nextRunFigure(statusOf({ replicas: [replicaStatus('r1', { nextAt: null })] }), NOW)).toMatchObject({ value: 'Not planned', tone: 'warning' });
+    expect(nextRunFigure(statusOf({ replicas: [replicaStatus('r1', { nextAt: null })] }), NOW)).toMatchObject({ value: 'Not scheduled', tone: 'warning' });
     expect(nextRunFigure(statusOf({ replicas: [replicaStatus('r1', { nextAt: null, enabled: false })] }), NOW)).toMatchObject({ value: 'Never' });
   });
 });

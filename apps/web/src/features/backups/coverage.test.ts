@@ -41,7 +41,7 @@ describe('coverDays', () => {
       'verified',
       'none',
     ]);
-    expect(describeDay({ day: '2026-11-18', state: 'verified', taken: 0 })).toBe('2026-11-18: verified, nothing had changed');
+    expect(describeDay({ day: '2026-11-18', state: 'verified', taken: 0 })).toBe('2026-11-18: verified, no changes since the previous backup');
   });
 
   it('does not go through years for a snapshot that began before the calendar, or ends after now', () => {
@@ -53,15 +53,15 @@ describe('coverDays', () => {
 
 describe('the words of the calendar', () => {
   it('sums up in a sentence, leaving out what there is none of', () => {
-    expect(describeCoverage(coverDays([taken('2026-11-20T12:00:00.000Z')], NOW))).toBe('83 days: 1 with a verified snapshot, 82 with none.');
+    expect(describeCoverage(coverDays([taken('2026-11-20T12:00:00.000Z')], NOW))).toBe('Last 83 days: 1 with a verified backup, 82 without a backup.');
     expect(describeCoverage(coverDays([taken('2026-11-20T12:00:00.000Z', 'not-yet'), taken('2026-11-19T12:00:00.000Z', 'failed')], NOW))).toBe(
-      '83 days: 0 with a verified snapshot, 1 with one that is not verified, 1 with one that failed, 81 with none.',
+      'Last 83 days: 0 with a verified backup, 1 with an unverified backup, 1 with a backup that failed verification, 81 without a backup.',
     );
   });
 
   it('tells a day with its state and how many there are', () => {
-    expect(describeDay({ day: '2026-11-20', state: 'taken', taken: 1 })).toBe('2026-11-20: taken, not verified, 1 snapshot');
-    expect(describeDay({ day: '2026-11-20', state: 'none', taken: 0 })).toBe('2026-11-20: none kept');
+    expect(describeDay({ day: '2026-11-20', state: 'taken', taken: 1 })).toBe('2026-11-20: not verified, 1 backup');
+    expect(describeDay({ day: '2026-11-20', state: 'none', taken: 0 })).toBe('2026-11-20: no backup');
   });
 
   it('names a month above its first week, and one that is only begun not at all', () => {

@@ -18,7 +18,7 @@ const jobIn = (part: Partial<Part>): Part => ({
 
 describe('nameOperation', () => {
   it('names what is verified', () => {
-    expect(nameOperation({ kind: 'backup.snapshot', payload: {} })).toBe('Snapshot');
+    expect(nameOperation({ kind: 'backup.snapshot', payload: {} })).toBe('Backup');
     expect(nameOperation({ kind: 'backup.verify', payload: { name: NAME } })).toBe(`Verification of ${NAME}`);
     expect(nameOperation({ kind: 'backup.verify', payload: {} })).toBe('Verification');
   });
@@ -26,15 +26,15 @@ describe('nameOperation', () => {
 
 describe('describeOperation', () => {
   it.each([
-    [jobIn({}), 'Runs on r2.'],
-    [jobIn({ progress: { percent: 40, words: 'streamed 12 MiB' } }), 'Runs on r2. Streamed 12 MiB.'],
-    [jobIn({ phase: 'queued', history: [] }), 'Waits for a free worker.'],
-    [jobIn({ phase: 'queued', history: [], replica: 'r3' }), 'Waits for a free worker on r3.'],
-    [jobIn({ phase: 'succeeded' }), 'Done on r2.'],
+    [jobIn({}), 'Running on r2.'],
+    [jobIn({ progress: { percent: 40, words: 'streamed 12 MiB' } }), 'Running on r2. Streamed 12 MiB.'],
+    [jobIn({ phase: 'queued', history: [] }), 'Waiting for an available worker.'],
+    [jobIn({ phase: 'queued', history: [], replica: 'r3' }), 'Waiting for an available worker on r3.'],
+    [jobIn({ phase: 'succeeded' }), 'Completed on r2.'],
     [jobIn({ phase: 'failed', error: { code: 'INTERNAL', message: 'disk full' } }), 'disk full'],
-    [jobIn({ phase: 'failed' }), 'Did not succeed on r2.'],
-    [jobIn({ phase: 'retrying', error: { code: 'INTERNAL', message: 'disk full' } }), 'Did not succeed on r2, and is tried again: disk full'],
-    [jobIn({ phase: 'cancelled' }), 'Cancelled.'],
+    [jobIn({ phase: 'failed' }), 'Failed on r2.'],
+    [jobIn({ phase: 'retrying', error: { code: 'INTERNAL', message: 'disk full' } }), 'Failed on r2 and will be retried: disk full'],
+    [jobIn({ phase: 'cancelled' }), 'Canceled.'],
   ])('tells %j as %s', (job, words) => {
     expect(describeOperation(job)).toBe(words);
   });
@@ -49,14 +49,16 @@ describe('findingOf', () => {
     restoreMs: null,
   };
   it('says what a verification found, although the job succeeded', () => {
-    expect(findingOf({ kind: 'backup.verify', result: broken })).toBe('Do not rely on it: its content does not have the SHA-256 that its last 32 bytes tell.');
-    expect(describeOperation(jobIn({ kind: 'backup.verify', phase: 'succeeded', result: broken }))).toMatch(/^Do not rely on it/);
+    expect(findingOf({ kind: 'backup.verify', result: broken })).toBe(
+      'The backup failed verification: its content does not have the SHA-256 that its last 32 bytes tell.',
+    );
+    expect(describeOperation(jobIn({ kind: 'backup.verify', phase: 'succeeded', result: broken }))).toMatch(/^The backup failed verification/);
   });
   it('finds nothing in what is verified, in other jobs, and in results of another form', () => {
     expect(findingOf({ kind: 'backup.verify', result: { ...broken, verified: true } })).toBeNull();
     expect(findingOf({ kind: 'backup.snapshot', result: broken })).toBeNull();
     expect(findingOf({ kind: 'backup.verify', result: null })).toBeNull();
-    expect(findingOf({ kind: 'backup.verify', result: { verified: false } })).toBe('Do not rely on it: a check failed.');
+    expect(findingOf({ kind: 'backup.verify', result: { verified: false } })).toBe('The backup failed verification: a check failed.');
   });
 });
 

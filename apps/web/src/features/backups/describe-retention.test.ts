@@ -5,10 +5,10 @@ const none = { newest: 7, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
 
 describe('describeRetention', () => {
   it.each([
-    [none, 'the newest 7'],
-    [{ ...none, newest: 1 }, 'the newest'],
-    [{ ...none, daily: 14 }, 'the newest 7, and the newest of each of 14 days'],
-    [{ newest: 3, hourly: 24, daily: 7, weekly: 4, monthly: 1 }, 'the newest 3, and the newest of each of 24 hours, 7 days, 4 weeks and 1 month'],
+    [none, 'the last 7 backups'],
+    [{ ...none, newest: 1 }, 'the latest backup'],
+    [{ ...none, daily: 14 }, 'the last 7 backups, plus 14 daily'],
+    [{ newest: 3, hourly: 24, daily: 7, weekly: 4, monthly: 1 }, 'the last 3 backups, plus 24 hourly, 7 daily, 4 weekly and 1 monthly'],
   ])('tells %j in words', (retention, words) => {
     expect(describeRetention(retention)).toBe(words);
   });

@@ -14,13 +14,13 @@ describe('judgeBackups', () => {
   it('says what it means that no replica takes any', () => {
     const verdict = judgeBackups(statusOf({ replicas: [OFF], newestVerifiedAgeMs: null, newestOffHostAgeMs: null, targetAgeMs: null }));
     expect(verdict).toMatchObject({ kind: 'off', tone: 'warning' });
-    expect(verdict.sentences).toContain('If the data is lost now, nothing can bring it back.');
+    expect(verdict.sentences).toContain('There is no verified backup to restore if the cluster data is lost.');
   });
 
   it('says how old the last one is where backups were turned off', () => {
     const verdict = judgeBackups(statusOf({ replicas: [OFF, OFF], newestVerifiedAgeMs: 50 * HOUR_MS }));
-    expect(verdict.sentences).toContain('The newest verified snapshot is 2 d old, and no new one will come.');
-    expect(verdict.sentences).toContain('No replica takes snapshots by itself.');
+    expect(verdict.sentences).toContain('The latest verified backup is 2 d old.');
+    expect(verdict.sentences).toContain('No replica creates backups automatically.');
   });
 
   it('names the replicas that fail, with the reason of each, and is loud only where nothing young is left', () => {
@@ -30,7 +30,7 @@ describe('judgeBackups', () => {
       replicaStatus('r3', { lastFailure: { ...failure, message: 'disk full' } }),
     ];
     const young = judgeBackups(statusOf({ replicas }));
-    expect(young).toMatchObject({ kind: 'failing', tone: 'warning', title: 'Snapshots fail on r1 and r3' });
+    expect(young).toMatchObject({ kind: 'failing', tone: 'warning', title: 'Backups are failing on r1 and r3' });
     expect(young.sentences.slice(0, 2)).toEqual(['r1: permission denied: /var/backups/quorate', 'r3: disk full']);
     expect(judgeBackups(statusOf({ replicas, newestVerifiedAgeMs: 13 * HOUR_MS }))).toMatchObject({ kind: 'failing', tone: 'critical' });
     expect(judgeBackups(statusOf({ replicas, newestVerifiedAgeMs: null }))).toMatchObject({ kind: 'failing', tone: 'critical' });
@@ -51,8 +51,8 @@ describe('judgeBackups', () => {
 
   it('is critical where the newest proven one is older than was promised, and says by which setting', () => {
     const verdict = judgeBackups(statusOf({ newestVerifiedAgeMs: 13 * HOUR_MS }));
-    expect(verdict).toMatchObject({ kind: 'stale', tone: 'critical', title: 'The newest verified snapshot is 13 h old' });
-    expect(verdict.sentences[0]).toBe('It should never be older than 12 h (target age in the policy).');
+    expect(verdict).toMatchObject({ kind: 'stale', tone: 'critical', title: 'The latest verified backup is 13 h old' });
+    expect(verdict.sentences[0]).toBe('The target age in the backup policy is 12 h.');
     expect(judgeBackups(statusOf({ newestVerifiedAgeMs: 12 * HOUR_MS })).kind).toBe('fine');
   });
 });

@@ -16,13 +16,13 @@ describe('the form of the policy', () => {
   });
 
   it.each(['', 'ten', '-1', '1.5'])('says that %j is no number', (text) => {
-    expect(readPolicyDraft({ ...policyDraftOf(rules), keep_weekly: text })).toEqual({ ok: false, problems: { keep_weekly: 'A whole number.' } });
+    expect(readPolicyDraft({ ...policyDraftOf(rules), keep_weekly: text })).toEqual({ ok: false, problems: { keep_weekly: 'Enter a whole number.' } });
   });
 
   it('puts what the replica refuses beside the rule it is about', () => {
     const refused = SetBackupPolicyInputSchema.safeParse({ ...rules, retention: 0 });
     const issues = refused.error?.issues.map(({ path, message }) => ({ path: path.join('.'), message }));
-    expect(problemsOfIssues(issues)).toEqual({ retention: 'It must be at least 1.' });
+    expect(problemsOfIssues(issues)).toEqual({ retention: 'The value must be at least 1.' });
     expect(
       problemsOfIssues([
         { path: 'interval', message: 'a duration is a number and a unit' },
@@ -36,9 +36,9 @@ describe('the form of the policy', () => {
     const mine = { ...rules, retention: 3, each: true, rate_limit: 52_428_800 };
     expect(isSameRules(rules, { ...rules })).toBe(true);
     expect(ruleChanges(rules, mine)).toEqual([
-      { rule: 'retention', name: 'Newest kept', now: '7', mine: '3' },
-      { rule: 'each', name: 'Taken by', now: 'one for the cluster', mine: 'each replica' },
-      { rule: 'rate_limit', name: 'Bytes a second, at most', now: 'no limit', mine: '50 MiB' },
+      { rule: 'retention', name: 'Keep last', now: '7', mine: '3' },
+      { rule: 'each', name: 'Run on', now: 'one replica', mine: 'every replica' },
+      { rule: 'rate_limit', name: 'Bandwidth limit (bytes/s)', now: 'no limit', mine: '50 MiB' },
     ]);
   });
 });

@@ -18,7 +18,7 @@ describe('snapshotCommands', () => {
   it('restores from the directory of a replica that has the file', () => {
     const replicas = [replicaStatus('r1'), replicaStatus('r2', { dir: '/srv/snapshots/' })];
     expect(restoreOf(replicas)?.text).toContain('sudo quorated restore --from /srv/snapshots/quorate-20261121T031500Z.db\n');
-    expect(restoreOf(replicas)?.hint).toBe('the file lies on r2');
+    expect(restoreOf(replicas)?.hint).toBe('the file is stored on r2');
   });
 
   it('says how to decode one that is compressed or encrypted, and only then', () => {
@@ -31,6 +31,6 @@ describe('snapshotCommands', () => {
   });
 
   it('says that the file must be there where nobody tells its directory', () => {
-    expect(restoreOf([replicaStatus('r1')])).toMatchObject({ hint: 'on a host that has the file' });
+    expect(restoreOf([replicaStatus('r1')])).toMatchObject({ hint: 'run on a host that has the backup file' });
   });
 });

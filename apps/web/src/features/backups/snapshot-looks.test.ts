@@ -6,8 +6,8 @@ const AT = '2026-11-21T03:15:00.000Z';
 
 describe('reasonOf', () => {
   it('says how many copies are proven', () => {
-    expect(reasonOf(snapshotAt(AT))).toBe('restored and compared');
-    expect(reasonOf(snapshotAt(AT, { copies: [copyOf('r1'), copyOf('r2', {}, 'not-yet')] }))).toBe('1 of 2 copies restored and compared');
+    expect(reasonOf(snapshotAt(AT))).toBe('passed a test restore');
+    expect(reasonOf(snapshotAt(AT, { copies: [copyOf('r1'), copyOf('r2', {}, 'not-yet')] }))).toBe('1 of 2 copies passed a test restore');
   });
 
   it('gives the finding of the check that failed', () => {
@@ -15,8 +15,10 @@ describe('reasonOf', () => {
   });
 
   it('tells waiting from being away', () => {
-    expect(reasonOf(snapshotAt(AT, { state: 'not-yet' }))).toBe('waits to be restored in a throwaway etcd');
-    expect(reasonOf(snapshotAt(AT, { state: 'not-yet', copies: [copyOf('r1', { isReachable: false }, 'not-yet')] }))).toBe('every replica that has it is away');
+    expect(reasonOf(snapshotAt(AT, { state: 'not-yet' }))).toBe('waiting for a test restore');
+    expect(reasonOf(snapshotAt(AT, { state: 'not-yet', copies: [copyOf('r1', { isReachable: false }, 'not-yet')] }))).toBe(
+      'all replicas with a copy are offline',
+    );
   });
 });
 

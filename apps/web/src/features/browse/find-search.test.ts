@@ -16,12 +16,12 @@ const answer = (name: string, part: Partial<LastSeenOutput> = {}): LastSeenOutpu
 describe('the search for the newest snapshot with a record', () => {
   it('goes on to older ones until one has it', () => {
     const begun = withStart(noSearch, A);
-    expect(findWords(begun)).toBe(`Looking into ${A}…`);
+    expect(findWords(begun)).toBe(`Searching ${A}…`);
     const second = withAnswer(begun, answer(A, { nextName: B }));
     expect(second).toMatchObject({ phase: 'searching', nextName: B });
     const found = withAnswer(second, answer(B, { searched: [{ name: B, outcome: 'there' }], found: { name: B, record }, nextName: C }));
     expect(found).toMatchObject({ phase: 'found', searched: [{ name: A }, { name: B }] });
-    expect(findWords(found)).toBe(`The newest snapshot that has it: ${B}.`);
+    expect(findWords(found)).toBe(`The latest backup that contains this record is ${B}.`);
   });
 
   it('says how many were looked into, and how many could not be', () => {
@@ -32,12 +32,12 @@ describe('the search for the newest snapshot with a record', () => {
     ];
     const over = withAnswer(withStart(noSearch, A), { found: null, searched, nextName: null });
     expect(over.phase).toBe('over');
-    expect(findWords(over)).toBe('None of the 1 that were looked into has it. 2 could not be looked into here.');
+    expect(findWords(over)).toBe('The record was not found in 1 searched backup. 2 backups could not be searched on this replica.');
   });
 
   it('stops where the reader stops it, and goes on from there', () => {
     const stopped = withStop(withAnswer(withStart(noSearch, A), answer(A, { nextName: B })));
-    expect(findWords(stopped)).toBe('Stopped after 1.');
+    expect(findWords(stopped)).toBe('Search stopped after 1 backup.');
     expect(withAnswer(stopped, answer(B))).toBe(stopped);
     expect(withStart(stopped, stopped.nextName ?? '')).toMatchObject({ phase: 'searching', searched: [{ name: A }], nextName: B });
     expect(withStop(noSearch)).toBe(noSearch);

@@ -12,7 +12,7 @@ describe('what cannot be restored by itself', () => {
   });
 
   it('is a prefix with nothing below it that could be', () => {
-    expect(restoreRefusal({ prefix: 'events/' })).toBe('Nothing below this can be restored by itself.');
+    expect(restoreRefusal({ prefix: 'events/' })).toBe('Records with this prefix cannot be restored individually.');
     expect(restoreRefusal({ prefix: 'access/' })).toBeNull();
     expect(restoreRefusal({ prefix: 'schedules/night' })).toBeNull();
   });

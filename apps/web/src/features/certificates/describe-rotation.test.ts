@@ -21,11 +21,7 @@ describe('the steps of a rotation', () => {
       [null, { phase: 'issue' as const }, { phase: 'take-back' as const }, { phase: 'done' as const }, { phase: 'aborted' as const }].map(
         (one) => caMark(one).mark,
       ),
-    ).toEqual(['never replaced', 'is being replaced', 'is taken back', 'replaced', 'taken back']);
-    expect([null, { phase: 'use' as const }, { phase: 'done' as const }].map((one) => keyMark(one).mark)).toEqual([
-      'never replaced',
-      'is being replaced',
-      'replaced',
-    ]);
+    ).toEqual(['Never rotated', 'In progress', 'Rolling back', 'Rotated', 'Rolled back']);
+    expect([null, { phase: 'use' as const }, { phase: 'done' as const }].map((one) => keyMark(one).mark)).toEqual(['Never rotated', 'In progress', 'Rotated']);
   });
 });

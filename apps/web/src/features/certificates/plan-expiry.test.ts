@@ -22,7 +22,7 @@ describe('the time that a certificate has left', () => {
     [2 * DAY - 1, '47 hours'],
     [HOUR, '60 minutes'],
     [60_000, '1 minute'],
-    [-3 * DAY, 'ended 3 days ago'],
+    [-3 * DAY, 'expired 3 days ago'],
   ])('%d ms is told as %s', (leftMs, words) => {
     expect(countDown(leftMs)).toBe(words);
   });
@@ -36,18 +36,18 @@ describe('the time that a certificate has left', () => {
   });
 
   it('says who renews it and what to do', () => {
-    expect(renewalWords({ use: 'peer', isRenewed: true })).toBe('its replica, by itself');
-    expect(renewalWords({ use: 'public', isRenewed: false })).toBe('you');
+    expect(renewalWords({ use: 'peer', isRenewed: true })).toBe('Automatic');
+    expect(renewalWords({ use: 'public', isRenewed: false })).toBe('Manual');
     const year = { notBefore: '2026-01-01T00:00:00.000Z', notAfter: '2027-01-01T00:00:00.000Z' };
-    expect(endWords({ use: 'peer', isRenewed: true, ...year }, -1)).toContain('join it again');
+    expect(endWords({ use: 'peer', isRenewed: true, ...year }, -1)).toContain('rejoin it');
     expect(endWords({ use: 'public', isRenewed: false, ...year }, DAY)).toContain('key_file');
     expect(endWords({ use: 'cluster-ca', isRenewed: false, ...year }, 3_000 * DAY)).toContain('ten years');
   });
 
   it('says when it is renewed as its replica does it: with a third of its life left', () => {
     const peer = { use: 'peer', isRenewed: true, notBefore: '2025-12-02T00:00:00.000Z', notAfter: '2026-10-28T00:00:00.000Z' } as const;
-    expect(endWords(peer, 250 * DAY)).toBe('Issued anew in 150 days, without a restart.');
-    expect(endWords(peer, 90 * DAY)).toBe('Issued anew within the hour, without a restart.');
+    expect(endWords(peer, 250 * DAY)).toBe('Renews in 150 days. No restart is required.');
+    expect(endWords(peer, 90 * DAY)).toBe('Renews within an hour. No restart is required.');
   });
 });
 

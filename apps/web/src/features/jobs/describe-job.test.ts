@@ -36,31 +36,35 @@ describe('describeNext', () => {
   });
 
   it('says that a paused queue holds the job', () => {
-    expect(describeNext(job, { isQueuePaused: true })).toBe('Ready to run. Its queue default is paused: it waits until somebody resumes it.');
+    expect(describeNext(job, { isQueuePaused: true })).toBe(
+      'The job is queued. The queue default is paused, so the job will not start until the queue is resumed.',
+    );
   });
 
   it('names the replica that alone may run it', () => {
-    expect(describeNext({ ...job, replica: 'r2' }, open)).toContain('a worker of r2 takes it');
+    expect(describeNext({ ...job, replica: 'r2' }, open)).toContain('a worker on r2 is available');
   });
 
   it('says when the next attempt is due, and where the present one runs', () => {
-    expect(describeNext({ ...job, phase: 'retrying', attempts: 2, runAt: LATER }, open)).toBe(`Attempt 2 of 25 failed. The next one is due at ${LATER}.`);
+    expect(describeNext({ ...job, phase: 'retrying', attempts: 2, runAt: LATER }, open)).toBe(`Attempt 2 of 25 failed. The job will be retried at ${LATER}.`);
     const history = [{ number: 3, replica: 'r1', worker: 'r1-x', startedAt: AT, endedAt: null, outcome: 'running' as const, error: null }];
-    expect(describeNext({ ...job, phase: 'running', attempts: 25, history }, open)).toBe('Attempt 25 of 25 runs on r1. When it fails, no attempt is left.');
+    expect(describeNext({ ...job, phase: 'running', attempts: 25, history }, open)).toBe(
+      'Attempt 25 of 25 is running on r1. If it fails, the job will not be retried.',
+    );
   });
 
   it('tells waiting for a time from waiting for other jobs', () => {
-    expect(describeNext({ ...job, phase: 'scheduled', runAt: LATER }, open)).toBe(`Becomes ready at ${LATER}.`);
-    expect(describeNext({ ...job, phase: 'scheduled', after: ['x', 'y'] }, open)).toContain('Waits until 2 other jobs have succeeded.');
+    expect(describeNext({ ...job, phase: 'scheduled', runAt: LATER }, open)).toBe(`The job is scheduled to run at ${LATER}.`);
+    expect(describeNext({ ...job, phase: 'scheduled', after: ['x', 'y'] }, open)).toContain('waiting for 2 other jobs to succeed.');
   });
 });
 
 describe('timeOf', () => {
   it('tells the time that matters in the phase', () => {
-    expect(timeOf(job)).toEqual({ word: 'made', at: AT });
-    expect(timeOf({ ...job, phase: 'running', startedAt: LATER })).toEqual({ word: 'since', at: LATER });
+    expect(timeOf(job)).toEqual({ word: 'created', at: AT });
+    expect(timeOf({ ...job, phase: 'running', startedAt: LATER })).toEqual({ word: 'started', at: LATER });
     expect(timeOf({ ...job, phase: 'retrying', runAt: LATER })).toEqual({ word: 'due', at: LATER });
-    expect(timeOf({ ...job, phase: 'failed', endedAt: LATER })).toEqual({ word: 'ended', at: LATER });
+    expect(timeOf({ ...job, phase: 'failed', endedAt: LATER })).toEqual({ word: 'finished', at: LATER });
   });
 });
 

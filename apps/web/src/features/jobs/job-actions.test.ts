@@ -24,8 +24,8 @@ describe('the actions on a job', () => {
   });
 
   it('says of a running job that it stops only when it hears of it', () => {
-    expect(planAction({ ...job, phase: 'running' }, 'cancel').consequences[0]).toContain('told to stop');
-    expect(planAction({ ...job, phase: 'queued' }, 'cancel').consequences[0]).toBe('It will not run. You can retry it later.');
+    expect(planAction({ ...job, phase: 'running' }, 'cancel').consequences[0]).toContain('will be stopped');
+    expect(planAction({ ...job, phase: 'queued' }, 'cancel').consequences[0]).toBe('The job will not run. You can retry it later.');
   });
 
   it.each(JOB_PHASES.flatMap((phase) => actionsOf({ ...job, phase }).map((action) => [action, phase] as const)))(

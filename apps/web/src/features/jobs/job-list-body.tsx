@@ -87,8 +87,8 @@ const FirstJob = ({ origin }: { /** Of the replica that serves the page. */ read
       </p>
     </Empty>
     <div className="grid grid-cols-1 gap-4 xl:grid-cols-2">
-      <CopyBlock label="With the CLI on a replica" hint="no token required" text={cliCommand} />
-      <CopyBlock label="With the REST API" hint="requires an API token with the operator role" text={curlCommand(origin)} />
+      <CopyBlock label="CLI example" hint="run on a replica; no token required" text={cliCommand} />
+      <CopyBlock label="REST API example" hint="requires an API token with the operator role" text={curlCommand(origin)} />
     </div>
   </div>
 );

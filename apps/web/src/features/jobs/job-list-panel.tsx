@@ -55,7 +55,7 @@ export const JobListPanel = ({ list, queues, onOpen }: JobListPanelProps) => {
 };
 
 const HoldMark = ({ list: { isPaused, isHeld, isBehind } }: { readonly list: JobList }) => (
-  <span role="status" aria-label="Live updates" className="flex flex-wrap items-center gap-x-3">
+  <span role="status" aria-label="Job list status" className="flex flex-wrap items-center gap-x-3">
     <ToneMark tone={isHeld ? 'neutral' : 'ok'}>{isPaused ? 'Paused' : isHeld ? 'Paused while you browse' : 'Live'}</ToneMark>
     {isBehind && <span>updates available</span>}
   </span>

@@ -101,8 +101,8 @@ export const PullInForm = ({ id, draft, refusals, onDraft, onSettled, onSubmit }
             Run these commands as root on the host, over a trusted connection. If a provisioning tool set up the host, the tool may already have both values.
             The fingerprint also appears in the host's startup log.
           </p>
-          <CopyBlock label="Print the fingerprint" text="quorated ca fingerprint" />
-          <CopyBlock label="Create an API token and save it to the file host-secret" text="quorated init --user admin --api-token host-secret" />
+          <CopyBlock label="Command to print the fingerprint" text="quorated ca fingerprint" />
+          <CopyBlock label="Command to create an API token in the file host-secret" text="quorated init --user admin --api-token host-secret" />
         </div>
       </details>
       <div className="lg:col-span-full">

@@ -47,12 +47,12 @@ describe('buildCharts', () => {
 describe('summarise', () => {
   it('tells what is, what was worst and how much is missing', () => {
     const { read } = buildCharts(history([point(0, { confirmedReadMs: 40 }), point(5, { confirmedReadMs: null }), point(10, { confirmedReadMs: 2 })]), []);
-    expect(summarise(read, when)).toBe('Confirmed read now 2.0 ms, at most 40 ms at 0 s. 1 gap where nothing was measured.');
+    expect(summarise(read, when)).toBe('Read latency: current 2.0 ms, maximum 40 ms at 0 s. The data has 1 gap.');
   });
   it('says when there is nothing yet, or nothing last', () => {
-    expect(summarise(buildCharts(history([]), []).write, when)).toBe('Nothing has been measured yet.');
+    expect(summarise(buildCharts(history([]), []).write, when)).toBe('No data yet.');
     const { read } = buildCharts(history([point(0), point(5, { confirmedReadMs: null })]), []);
-    expect(summarise(read, when)).toContain('not measured last, at most 1.0 ms at 0 s');
+    expect(summarise(read, when)).toContain('no recent data, maximum 1.0 ms at 0 s');
   });
 });
 

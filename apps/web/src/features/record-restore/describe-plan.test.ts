@@ -27,14 +27,18 @@ describe('a plan to put records back', () => {
   it('asks for paths or for a prefix', () => {
     expect(inputOf({ snapshot: SNAPSHOT, paths: ['schedules/a'] })).toEqual({ name: SNAPSHOT, paths: ['schedules/a'] });
     expect(inputOf({ snapshot: SNAPSHOT, paths: { prefix: 'schedules/' } })).toEqual({ name: SNAPSHOT, prefix: 'schedules/' });
-    expect([['a'], ['a', 'b'], { prefix: 'a/' }].map((paths) => wishWords({ snapshot: SNAPSHOT, paths }))).toEqual(['a', '2 records', 'everything below a/']);
+    expect([['a'], ['a', 'b'], { prefix: 'a/' }].map((paths) => wishWords({ snapshot: SNAPSHOT, paths }))).toEqual([
+      'a',
+      '2 records',
+      'all records with the prefix a/',
+    ]);
   });
 
   it('says what happens to what', () => {
-    expect(planWords(plan({ create: 1, change: 2, equal: 1 }))).toBe('1 record will come back, 2 will change and 1 is as in the snapshot.');
+    expect(planWords(plan({ create: 1, change: 2, equal: 1 }))).toBe('1 record will be created, 2 records will be updated and 1 record is unchanged.');
     const kinds = { refusedKinds: [{ kind: 'access/sessions', records: 3, reason: 'x' }], onlyLive: 2 };
-    expect(planWords(plan({ refused: 1 }, kinds))).toBe('4 are never put back and 2 are not in the snapshot and stay.');
-    expect(planWords(plan({}))).toBe('The snapshot has no such record.');
+    expect(planWords(plan({ refused: 1 }, kinds))).toBe('4 records cannot be restored and 2 newer records will be kept.');
+    expect(planWords(plan({}))).toBe('The backup contains no matching records.');
     expect(writesOf(plan({ create: 1, change: 2, equal: 5 }))).toBe(3);
   });
 
@@ -45,8 +49,8 @@ describe('a plan to put records back', () => {
   });
 
   it('tells how far it came', () => {
-    expect(restoredWords({ written: 1, planned: 1 })).toBe('1 record is put back');
-    expect(restoredWords({ written: 3, planned: 9 })).toBe('3 of 9 records are put back');
-    expect(earlierWords({ selection: 'schedules/*', by: 'ada', written: 2, planned: 2 })).toBe('schedules/*: 2 records are put back, by ada');
+    expect(restoredWords({ written: 1, planned: 1 })).toBe('1 record restored');
+    expect(restoredWords({ written: 3, planned: 9 })).toBe('3 of 9 records restored');
+    expect(earlierWords({ selection: 'schedules/*', by: 'ada', written: 2, planned: 2 })).toBe('schedules/*: 2 records restored by ada');
   });
 });

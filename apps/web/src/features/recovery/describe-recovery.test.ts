@@ -98,12 +98,17 @@ describe('where the wizard is', () => {
 describe('what is said of a member', () => {
   it.each([
     ['this replica', { isSelf: true, name: 'n1' }, 'This replica', null],
-    ['this replica behind another one', { isSelf: true, name: 'n9' }, 'This replica', 'n1 has the newer log.'],
-    ['one that is gone', {}, 'Does not answer', null],
-    ['one that runs', { report, answersAt: ['https://n2:8443'] }, 'Runs', 'It will be stopped, and joins again afterwards.'],
-    ['one that sees a quorum', { report, answersAt: ['https://n2:8443'], refusal: 'there is a quorum' }, 'Answers', 'there is a quorum'],
-    ['one of which only a port answers', { answersAt: ['https://n2:2380'] }, 'Answers', 'It has to be stopped first.'],
-    ['one of a later generation', { generation: 2, answersAt: ['https://n2:8443'] }, 'Generation 2', 'The cluster went on without this replica.'],
+    ['this replica behind another one', { isSelf: true, name: 'n9' }, 'This replica', 'n1 has a more recent Raft log.'],
+    ['one that is gone', {}, 'Unreachable', null],
+    ['one that runs', { report, answersAt: ['https://n2:8443'] }, 'Running', 'This replica will be stopped and must rejoin after the recovery.'],
+    ['one that sees a quorum', { report, answersAt: ['https://n2:8443'], refusal: 'there is a quorum' }, 'Reachable', 'there is a quorum'],
+    ['one of which only a port answers', { answersAt: ['https://n2:2380'] }, 'Reachable', 'Stop this replica before you start the recovery.'],
+    [
+      'one of a later generation',
+      { generation: 2, answersAt: ['https://n2:8443'] },
+      'Generation 2',
+      'The cluster has already been recovered without this replica.',
+    ],
   ] as const)('%s', (_title, part, words, detail) => {
     expect(describeSurvivor(survivor({ ...part, answersAt: [...('answersAt' in part ? part.answersAt : [])] }), plan)).toMatchObject({ words, detail });
   });
@@ -112,8 +117,8 @@ describe('what is said of a member', () => {
 describe('the button', () => {
   const blocker = { text: 'n2 has the newer log', fix: 'Run the recovery on n2 instead.', canAccept: true };
   it.each([
-    ['waits for the quorum', status({ lostForMs: 19_500 }), {}, /another 1 s/],
-    ['says what else is under way', status({ refusal: 'a restore is under way' }), {}, /Not now: a restore/],
+    ['waits for the quorum', status({ lostForMs: 19_500 }), {}, /recovery in 1 s/],
+    ['says what else is under way', status({ refusal: 'a restore is under way' }), {}, /cannot start: a restore/],
     ['names what is in the way', status(), { plan: { ...plan, blockers: [blocker] } }, /newer log/],
     ['names what cannot be accepted', status(), { acceptLoss: true, plan: { ...plan, blockers: [{ ...blocker, canAccept: false }] } }, /newer log/],
     ['wants the word', status(), { typed: 'n1' }, /Type n1-g2/],

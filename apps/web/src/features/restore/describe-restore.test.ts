@@ -22,28 +22,28 @@ describe('stageOf', () => {
 
 describe('describeReplica', () => {
   it('takes silence for a restart only while all change over', () => {
-    expect(describeReplica({ isReachable: false, phase: null }, 'change').words).toBe('Restarts');
-    expect(describeReplica({ isReachable: false, phase: null }, 'prepare')).toEqual({ tone: 'warning', words: 'Does not answer' });
-    expect(describeReplica({ isReachable: false, phase: null }, 'given-up').words).toBe('Does not answer');
+    expect(describeReplica({ isReachable: false, phase: null }, 'change').words).toBe('Restarting');
+    expect(describeReplica({ isReachable: false, phase: null }, 'prepare')).toEqual({ tone: 'warning', words: 'Unreachable' });
+    expect(describeReplica({ isReachable: false, phase: null }, 'given-up').words).toBe('Unreachable');
   });
   it('says how far it is', () => {
-    expect(describeReplica({ isReachable: true, phase: null }, 'prepare').words).toBe('Not asked yet');
-    expect(describeReplica({ isReachable: true, phase: 'done' }, 'change')).toEqual({ tone: 'ok', words: 'Serves' });
-    expect(describeReplica({ isReachable: true, phase: 'aborted' }, 'given-up').words).toBe('As before');
+    expect(describeReplica({ isReachable: true, phase: null }, 'prepare').words).toBe('Pending');
+    expect(describeReplica({ isReachable: true, phase: 'done' }, 'change')).toEqual({ tone: 'ok', words: 'Running' });
+    expect(describeReplica({ isReachable: true, phase: 'aborted' }, 'given-up').words).toBe('Unchanged');
   });
 });
 
 describe('titleOf', () => {
   it('tells a restore at each stage', () => {
-    expect(titleOf(restoreOf('preparing', []))).toBe(`A cluster restore from ${SNAPSHOT}`);
-    expect(titleOf(restoreOf('done', []))).toBe(`The whole cluster was restored from ${SNAPSHOT}`);
-    expect(titleOf(restoreOf('aborted', []))).toBe('The restore was given up: nothing has changed');
+    expect(titleOf(restoreOf('preparing', []))).toBe(`Restoring the cluster from ${SNAPSHOT}`);
+    expect(titleOf(restoreOf('done', []))).toBe(`The cluster was restored from ${SNAPSHOT}`);
+    expect(titleOf(restoreOf('aborted', []))).toBe('The restore was aborted, and no data was changed');
   });
   it('tells an undo at each stage', () => {
     const undo = { kind: 'undo', name: null } as const;
-    expect(titleOf(restoreOf('committed', [], undo))).toBe('The restore is being taken back');
-    expect(titleOf(restoreOf('done', [], undo))).toBe('The restore was taken back');
-    expect(titleOf(restoreOf('aborted', [], undo))).toBe('The restore was not taken back: nothing has changed');
+    expect(titleOf(restoreOf('committed', [], undo))).toBe('Undoing the restore');
+    expect(titleOf(restoreOf('done', [], undo))).toBe('The restore was undone');
+    expect(titleOf(restoreOf('aborted', [], undo))).toBe('The undo was aborted, and no data was changed');
   });
 });
 
@@ -55,9 +55,9 @@ describe('what came of it', () => {
   it('says what was counted', () => {
     const counts = { kinds: 1, records: 3, differences: [] };
     expect(describeCounted({ counts: null })).toBeNull();
-    expect(describeCounted({ counts })).toBe('Counted before anybody wrote: 3 records of 1 kind, as many of each as in the snapshot.');
+    expect(describeCounted({ counts })).toBe('Restored 3 records of 1 type. All record counts match the backup.');
     const odd = { ...counts, differences: [{ kind: 'jobs', inSnapshot: 4, restored: 3 }] };
-    expect(describeCounted({ counts: odd })).toBe('Counted before anybody wrote: 3 records of 1 kind. Of 1 kind there are not as many as in the snapshot.');
+    expect(describeCounted({ counts: odd })).toBe('Restored 3 records of 1 type. The record count differs from the backup for 1 type.');
   });
 });
 

@@ -89,7 +89,7 @@ describe('previewTicks', () => {
 
   it('counts an interval from now, and says when nothing ever comes', () => {
     expect(previewTicks({ ...draft, way: 'every', every: '1h' }, NOW).at[0]).toBe(NOW + 3_600_000);
-    expect(previewTicks({ ...draft, cron: '0 0 30 2 *' }, NOW).problem).toBe('It never comes: no day fits the expression.');
+    expect(previewTicks({ ...draft, cron: '0 0 30 2 *' }, NOW).problem).toBe('This cron expression does not match any date.');
   });
 });
 

@@ -39,7 +39,7 @@ export const NewPasswordFields = ({ userName, value, onValue, isChecked }: NewPa
       onValue={(next) => onValue({ ...value, next })}
     />
     <TextField
-      label="Confirm new password"
+      label="Confirm password"
       error={isChecked ? repeatProblem(value) : null}
       type="password"
       name="new-password-again"

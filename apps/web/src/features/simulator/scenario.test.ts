@@ -43,15 +43,15 @@ describe('simulateScenario', () => {
 describe('presetsOf', () => {
   it('lose the leader, split the cluster both ways, and lose a rack', () => {
     expect(presetsOf(status).map(({ label, scenario }) => [label, formatScenario({ ...scenario, added: 0 })])).toEqual([
-      ['Lose the leader', 'down=a1'],
-      ['Split 2 | 1, leader alone with the few', 'cut=a1-a2,a1-a3'],
-      ['Split 2 | 1, leader with the many', 'cut=a3-a1,a3-a2'],
-      ['Lose 10.0.1.x', 'down=a1,a2'],
+      ['Fail the leader', 'down=a1'],
+      ['Partition 2 | 1, leader in minority', 'cut=a1-a2,a1-a3'],
+      ['Partition 2 | 1, leader in majority', 'cut=a3-a1,a3-a2'],
+      ['Fail subnet 10.0.1.x', 'down=a1,a2'],
     ]);
   });
   it('are none for one replica, and know no rack where all stand in one', () => {
     expect(presetsOf(clusterOf(members.slice(0, 1)))).toEqual([]);
     const together = clusterOf(members.map((member) => ({ ...member, peerUrls: ['https://10.0.1.9:2380'] })));
-    expect(presetsOf(together).map(({ label }) => label)).not.toContain('Lose 10.0.1.x');
+    expect(presetsOf(together).map(({ label }) => label)).not.toContain('Fail subnet 10.0.1.x');
   });
 });

@@ -132,7 +132,7 @@ const OwnWorker = () => (
         jobs are reassigned. To start, register the worker with an API token that has the operator role:
       </p>
       <CopyBlock
-        label="Register a worker"
+        label="Registration request"
         text={`curl -X POST ${homeAddress()}/v1/workers \\\n  -H 'authorization: Bearer qrt_…' \\\n  -H 'content-type: application/json' \\\n  -d '{"name":"mailer-1"}'`}
       />
     </div>
