@@ -1,5 +1,5 @@
 import type { VerifyAuditOutput } from '@quorate/core/api/audit';
-import { formatCount, formatPlural } from '../../lib/format';
+import { formatCount } from '../../lib/format';
 import type { Tone } from '../../ui/tone';
 
 export type Verdict = { readonly tone: Tone; readonly title: string; readonly text: string };

@@ -1,6 +1,6 @@
 /** What is to be said about the backups as a whole: whether one could restore now, and what to do when not. Pure. */
 import type { BackupStatus } from '@quorate/core/api/backups';
-import { formatList, formatPlural, formatSpan } from '../../lib/format';
+import { formatList, formatSpan } from '../../lib/format';
 import type { Tone } from '../../ui/tone';
 
 export type BackupVerdict = {
