@@ -51,6 +51,16 @@ describe.runIf(hasBrowser)('below a path of another site', () => {
     expect(astray.filter((url) => url !== '/favicon.ico')).toEqual([]);
   });
 
+  it('the documentation and its search stay below the path prefix', async () => {
+    const { page, problems } = await browser().openPage();
+    await page.goto(`${site}${BELOW}/docs`);
+    await page.getByRole('searchbox').fill('architecture');
+    await page.keyboard.press('Enter');
+    await page.waitForURL(`${site}${BELOW}/docs/concepts/architecture`);
+    expect(problems).toEqual([]);
+    expect(astray.filter((url) => url !== '/favicon.ico')).toEqual([]);
+  });
+
   it('commands find it by that address', async () => {
     const args = [process.execPath, executable('quorate'), '--endpoint', site + BELOW, 'whoami'];
     expect(await runCommand(args, { env: childEnv({ QUORATE_TOKEN: replica().apiToken }) })).toMatchObject({ code: 0 });
