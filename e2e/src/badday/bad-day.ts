@@ -13,7 +13,7 @@ export type Row = {
   readonly injected: string;
   readonly promised: string;
   /** Who brings it back: nobody, or a person with this one command, which works in that state. */
-  readonly by: 'nobody' | `"${string}"${string}`;
+  readonly by: 'nobody' | `Run "${string}"${string}`;
 };
 
 export type BadDay = Row & {

@@ -18,7 +18,7 @@ export const clusterTopic = (topic: {
   name: topic.name,
   about: topic.about,
   rows: topic.days,
-  obstacle: async () => ((await hasNamespaces()) ? (topic.needs?.() ?? null) : 'it needs root and network namespaces'),
+  obstacle: async () => ((await hasNamespaces()) ? (topic.needs?.() ?? null) : 'these scenarios require root and network namespaces'),
   run: async function* ({ isAsked, dir, say, onInterrupt }): AsyncIterable<Seen> {
     let stage: Stage | null = null;
     const close = async (keepFiles = false) => {

@@ -1,37 +1,48 @@
-import type { Seen, Topic } from './bad-day';
+import type { Row, Seen, Topic } from './bad-day';
 
 const cell = (text: string): string => text.replaceAll('|', '\\|').replaceAll('<', '&lt;').replaceAll('\n', ' ');
 
-/** The page docs/concepts/failure-scenarios.md: every topic with its rows. */
+/** Messages show commands in double quotes. This converts those commands to Markdown code spans. */
+export const formatCommands = (text: string): string =>
+  text.replaceAll(/"((?:sudo|quorated?|journalctl|systemctl|timedatectl|chronyc|dmesg|date|ip address)\b[^"]*)"/g, '`$1`');
+
+const renderRow = ({ name, injected, promised, by }: Row): string => {
+  const action = by === 'nobody' ? 'None' : formatCommands(by);
+  return `| ${cell(injected)} | ${cell(promised)} | ${cell(action)} | \`${name}\` |`;
+};
+
+/** Renders docs/concepts/failure-scenarios.md, with one table for each topic. */
 export const renderBadDays = (topics: readonly Topic[]): string => {
-  const parts = topics.map(({ name, about, rows }) => {
-    const lines = rows.map((row) => `| ${cell(row.injected)} | ${cell(row.promised)} | ${cell(row.by)} | \`${row.name}\` |`);
-    return [
+  const sections = topics.map(({ name, about, rows }) =>
+    [
       `## ${about}`,
       '',
-      '| What happens | What is promised | Who brings it back | `npm run badday --` |',
+      '| Scenario | Expected behavior | Manual action | Test name |',
       '|---|---|---|---|',
-      ...lines,
+      ...rows.map(renderRow),
       '',
-      `All of them: \`npm run badday -- ${name}\`.`,
-    ].join('\n');
-  });
+      `To run all tests in this section, use \`npm run badday -- ${name}\`.`,
+    ].join('\n'),
+  );
   const count = topics.reduce((sum, { rows }) => sum + rows.length, 0);
-  return `${INTRODUCTION}\n\n${count} days; each row is played on real replicas by \`npm run badday\`, and by the name in its last column alone.\n\n${parts.join('\n\n')}\n`;
+  const testing = `Each of the ${count} scenarios is an automated test that runs against real replicas. To run one test from a source checkout,
+use \`npm run badday -- NAME\`.`;
+  return `${[INTRODUCTION, testing, ...sections].join('\n\n')}\n`;
 };
 
 const INTRODUCTION = `# Failure scenarios
 
-<!-- Generated from e2e/src/badday/days by the test e2e/src/badday/table.test.ts. Do not edit: change the rows and run it with UPDATE_DOCS=1. -->
+<!-- Generated from e2e/src/badday/days. Do not edit. Change the sources and run e2e/src/badday/table.test.ts with UPDATE_DOCS=1. -->
 
-What ordinary misfortunes of hosts do to a cluster, and what brings it back. The rule behind all of them: a living quorum outranks any single replica, file,
-answer or moment. Why a replica ends, or stops its etcd, is listed in [endings](../reference/exit-reasons.md).`;
+This page describes how a three-replica cluster responds to common failures, and whether an operator must act. As a
+rule, a replica whose local state conflicts with a working quorum defers to that quorum.
+[Exit reasons](../reference/exit-reasons.md) lists the situations in which a replica exits or stops its etcd member.`;
 
-/** What was seen, for a terminal. */
+/** Formats the result of one scenario for the terminal. */
 export const renderSeen = ({ row, outcome, seen, seconds }: Seen): string =>
   [
-    `${outcome === 'kept' ? 'kept  ' : 'BROKEN'}  ${row.name}  (${seconds.toFixed(1)} s)`,
-    `  injected  ${row.injected}`,
-    `  promised  ${row.promised}`,
-    `  seen      ${seen}`,
+    `${outcome === 'kept' ? 'passed' : 'FAILED'}  ${row.name}  (${seconds.toFixed(1)} s)`,
+    `  scenario  ${row.injected}`,
+    `  expected  ${row.promised}`,
+    `  observed  ${seen}`,
   ].join('\n');

@@ -7,11 +7,11 @@ import { renderSeen } from '../badday/table';
 import { TOPICS } from '../badday/topics';
 import { testDir } from '../harness/paths';
 
-const HELP = `npm run badday [-- OPTIONS] [NAME…]: plays bad days on real replicas
+const HELP = `npm run badday [-- OPTIONS] [NAME…]: Run failure scenarios against real replicas.
 
-  NAME         of a day or a topic, or a part of one; without any, all are played
-  --list       what there is
-  --json FILE  what was seen, as JSON
+  NAME         A topic, or all or part of a scenario name. Default: all scenarios.
+  --list       List the scenarios without running them.
+  --json FILE  Write the results to FILE as JSON.
 
 Topics: ${TOPICS.map(({ name, rows }) => `${name} (${rows.length})`).join(', ')}
 `;
@@ -28,7 +28,7 @@ const main = async (): Promise<number> => {
   const isAsked = (topic: Topic) => (row: Row) => positionals.length === 0 || positionals.some((name) => topic.name === name || row.name.includes(name));
   const topics = TOPICS.filter((topic) => topic.rows.some(isAsked(topic)));
   if (topics.length === 0) {
-    process.stderr.write(`no day is called ${positionals.join(' or ')}\n\n${HELP}`);
+    process.stderr.write(`no scenario or topic matches ${positionals.join(' or ')}\n\n${HELP}`);
     return 64;
   }
   if (values.list) {
@@ -46,7 +46,7 @@ const main = async (): Promise<number> => {
     const obstacle = await topic.obstacle();
     if (obstacle !== null) {
       missing += topic.rows.filter(isAsked(topic)).length;
-      process.stdout.write(`not played  ${topic.name}: ${obstacle}\n`);
+      process.stdout.write(`skipped  ${topic.name}: ${obstacle}\n`);
       continue;
     }
     const say = (line: string) => process.stderr.write(`${line}\n`);
@@ -60,9 +60,7 @@ const main = async (): Promise<number> => {
     writeFileSync(values.json, `${JSON.stringify(seen, null, 2)}\n`);
   }
   const broken = seen.filter(({ outcome }) => outcome === 'broken');
-  process.stdout.write(
-    `\n${seen.length} played, ${broken.length} broken, ${missing} not played here${broken.map(({ row }) => `\n  broken: ${row.name}`).join('')}\n`,
-  );
+  process.stdout.write(`\n${seen.length} run, ${broken.length} failed, ${missing} skipped${broken.map(({ row }) => `\n  failed: ${row.name}`).join('')}\n`);
   return broken.length > 0 || missing > 0 ? 1 : 0;
 };
 

@@ -1,11 +1,12 @@
-/** The page docs/troubleshooting/README.md: what somebody sees, its cause, the command that helps. Findings and bad days come from their own tables. */
+/** Generates docs/troubleshooting/README.md from the symptoms below, the health check catalog and the failure scenarios. */
 import { buildCondition } from '@quorate/core/health/catalogue';
 import { CONDITION_CODES, type ConditionCode } from '@quorate/core/health/condition';
 import { conditionDocuments } from '@quorate/core/health/documents';
 import { exampleFacts } from '@quorate/core/health/example-facts';
 import type { Topic } from '../badday/bad-day';
+import { formatCommands } from '../badday/table';
 
-/** `read`: a document below docs/ and the chapter in it. */
+/** `read` is the path of a page below docs/, without the extension and with an optional anchor. */
 type Symptom = { readonly seen: string; readonly cause: string; readonly help: string; readonly read: string };
 type SymptomGroup = { readonly title: string; readonly symptoms: readonly Symptom[] };
 
@@ -14,164 +15,174 @@ const GROUPS: readonly SymptomGroup[] = [
     title: 'Cluster',
     symptoms: [
       {
-        seen: 'Nothing can be saved; the page says *No quorum*; programs get 503 `NO_QUORUM`',
-        cause: 'half of the voters or more are down',
-        help: 'Start them: `sudo systemctl start quorated` on each. Delete nothing, remove nobody. Only when they will never come back: `quorate recover plan`',
+        seen: 'All writes fail with NO_QUORUM',
+        cause: 'Half or more of the voters are down or unreachable, so the cluster has lost quorum.',
+        help: 'Run `sudo systemctl start quorated` on each stopped replica. Do not delete data or remove members. If the missing replicas are permanently lost, run `quorate recover plan`.',
         read: 'troubleshooting/lost-quorum',
       },
       {
-        seen: 'Writes wait for a second or two, then go on',
-        cause: 'the leader was lost, and another one was elected',
-        help: '`quorate cluster events` says when and who. If it happens again and again, look at disks and network',
+        seen: 'Writes pause for one or two seconds',
+        cause: 'The etcd leader failed, and the remaining voters elected a new leader.',
+        help: 'Run `quorate cluster events` to see the leader changes. If the leader changes often, check the disk and network latency of the replicas.',
         read: 'getting-started/requirements#timers',
       },
       {
-        seen: 'One host is dead',
-        cause: 'the others go on, and survive one failure less',
-        help: 'Bring it back; or `quorate cluster member remove NAME`, then let another host join',
+        seen: 'One replica is down',
+        cause: 'The host or its daemon has failed. The cluster keeps working while it has a quorum, but tolerates one less failure.',
+        help: 'Restart the replica. If the host is permanently lost, run `quorate cluster member remove NAME` and add a new replica.',
         read: 'guides/replace-a-replica',
       },
       {
-        seen: 'Nothing can be saved, although all are up; `NO_SPACE`',
-        cause: 'the database is full',
-        help: '`quorate cluster defrag`',
+        seen: 'All writes fail with NO_SPACE',
+        cause: 'The etcd database has reached its size limit.',
+        help: 'Run `quorate cluster defrag` to compact and defragment the database.',
         read: 'troubleshooting/full-or-corrupt-database#it-is-full',
       },
       {
-        seen: 'After a power cut, or a move to another network',
-        cause: 'replicas wait for each other',
-        help: 'Start all, in any order. When `quorate cluster status` says that addresses have moved: `sudo quorated address set NAME=ADDRESS`',
+        seen: 'The cluster does not resume after a power failure or a network change',
+        cause: 'The replicas are waiting for each other, or their IP addresses have changed.',
+        help: 'Start all replicas, in any order. If `quorate status` reports changed addresses, run `sudo quorated address set NAME=ADDRESS`.',
         read: 'guides/change-ip-addresses',
       },
     ],
   },
   {
-    title: 'A host',
+    title: 'Replicas',
     symptoms: [
       {
-        seen: '`quorated` does not start, or is not started again',
-        cause: 'something on this host has to be changed by a person: configuration, a port, another process on the same data',
-        help: '`journalctl -p err -u quorated` names it, with the cure; `sudo quorated config check` finds all that is wrong in the configuration',
+        seen: 'The daemon does not start',
+        cause: 'The host has a problem that the daemon cannot fix, such as an invalid configuration, a port conflict or a locked data directory.',
+        help: 'Run `journalctl -p err -u quorated` to see the error and its fix. Run `sudo quorated config check` to list all configuration errors.',
         read: 'getting-started/install#if-it-does-not-start',
       },
       {
-        seen: '`quorate` says `DAEMON_UNREACHABLE` on a replica',
-        cause: 'the daemon does not run, or you are not root',
-        help: '`systemctl status quorated`, and the same command with `sudo`',
+        seen: 'The CLI fails with DAEMON_UNREACHABLE on a replica',
+        cause: 'The daemon is not running, or your user cannot access the admin socket.',
+        help: 'Check the daemon with `systemctl status quorated`. If the daemon is running, repeat the command with `sudo`.',
         read: 'guides/restart-a-replica#if-it-does-not-come-back',
       },
       {
-        seen: 'A new host is refused, or hangs while it joins',
-        cause: 'one of the checks: token, name, ports, clock, versions',
-        help: 'The line that begins with `fail` has the fix. The same command again is always right',
+        seen: 'A new host cannot join the cluster',
+        cause: 'A preflight check failed, for example the check of the token, name, ports, clock or versions.',
+        help: 'Find the output line that starts with `fail`, and apply the suggested fix. You can safely run the same join command again.',
         read: 'troubleshooting/failed-join',
       },
       {
-        seen: 'A host that was away does not come back by itself',
-        cause: 'its member was removed, the cluster went on as another generation, or its data are damaged',
-        help: '`quorate cluster rejoin list` on another replica, then `quorate cluster rejoin approve NAME`',
+        seen: 'A replica does not rejoin after an outage',
+        cause: 'The replica was removed, its data is corrupt, or the cluster was restored or recovered while the replica was offline.',
+        help: 'On another replica, run `quorate cluster rejoin list` and then `quorate cluster rejoin approve NAME`.',
         read: 'troubleshooting/lost-quorum#an-old-replica-comes-back',
       },
     ],
   },
   {
-    title: 'People and programs',
+    title: 'Sign-in and API access',
     symptoms: [
       {
-        seen: 'Nobody can sign in',
-        cause: 'a lost password or authenticator; or no quorum, as signing in needs a write',
-        help: '`quorate cluster status` as root on a replica; then `sudo quorated user reset-password NAME`',
+        seen: 'Users cannot sign in',
+        cause: 'The user has lost a password or an authenticator app, or the cluster has no quorum. Signing in requires a quorum.',
+        help: 'Run `sudo quorate status` on a replica to check the quorum. To reset a password, run `sudo quorated user reset-password NAME`.',
         read: 'guides/authentication#somebody-cannot-sign-in',
       },
       {
-        seen: 'The browser warns of the certificate',
-        cause: 'it does not know the authority of this cluster',
-        help: 'Compare with `sudo quorated ca fingerprint`; then import it, or give the page a certificate of your own',
+        seen: 'The browser shows a certificate warning',
+        cause: 'The browser does not trust the certificate authority (CA) of the cluster.',
+        help: 'Compare the CA fingerprint with the output of `sudo quorated ca fingerprint`, and import the CA certificate. Alternatively, install a custom TLS certificate.',
         read: 'guides/tls-certificates',
       },
       {
-        seen: 'The page does not open at all',
-        cause: 'wrong port or `http` in place of `https`; a firewall; the replica is down',
-        help: '`https://HOST:8080` of any other replica shows the same page',
+        seen: 'The dashboard does not load',
+        cause: 'The URL has the wrong port or uses `http` instead of `https`, a firewall blocks the port, or the replica is down.',
+        help: 'Open `https://HOST:8080` on another replica. Every replica serves the same dashboard.',
         read: 'getting-started/requirements#ports',
       },
       {
-        seen: 'A program gets 401 or 403',
-        cause: 'its token has expired, was revoked, or lacks a role or a scope',
-        help: '`quorate token list`, then `quorate token create --name NAME --role ROLE --to FILE`',
+        seen: 'An API request fails with status 401 or 403',
+        cause: 'The API token has expired, was revoked, or lacks the required role or scope.',
+        help: 'Check the token with `quorate token list`. To create a new token, run `quorate token create --name NAME --role ROLE --to FILE`.',
         read: 'guides/authentication#roles',
       },
     ],
   },
   {
-    title: 'Work and data',
+    title: 'Jobs and data',
     symptoms: [
       {
-        seen: 'A job does not run',
-        cause: 'its queue is paused, no worker takes its kind, or the cluster is a copy that does nothing outwards',
-        help: '`quorate job show ID`, `quorate queue list`, `quorate worker list`',
+        seen: 'A job does not start',
+        cause: 'The queue is paused, no worker handles that kind of job, or jobs are suspended because the cluster was restored or cloned.',
+        help: 'Check the output of `quorate job show ID`, `quorate queue list` and `quorate worker list`.',
         read: 'guides/jobs#if-a-job-does-not-run',
       },
       {
-        seen: 'Something was deleted by mistake',
-        cause: 'a person or a program did it: `quorate audit list` says who',
-        help: '`quorate backup restore-records SNAPSHOT --path PATH` puts that alone back',
+        seen: 'A user, schedule or other record was deleted by mistake',
+        cause: 'A user or an API client deleted the record. `quorate audit list` shows who made the change.',
+        help: 'Run `quorate backup restore-records BACKUP --path PATH` to restore only that record from a cluster backup.',
         read: 'guides/browse-backups',
       },
       {
-        seen: 'Everything is wrong since yesterday',
-        cause: 'a bad import, a program gone wild',
-        help: '`quorate restore plan SNAPSHOT`, then `quorate restore apply SNAPSHOT`; it can be undone',
+        seen: 'Much of the cluster state is wrong',
+        cause: 'A faulty script or a bulk operation changed many records.',
+        help: 'Preview a restore with `quorate restore plan BACKUP`, and then run `quorate restore apply BACKUP`. You can undo the restore.',
         read: 'guides/restore-a-cluster',
       },
       {
-        seen: 'All hosts are lost, with their disks',
-        cause: 'what is left is a snapshot in another place, and the recovery kit',
-        help: '`sudo quorated restore --from SNAPSHOT --kit KIT --take-over` on a new one',
+        seen: 'All replicas and their disks are lost',
+        cause: 'No live copy of the cluster state remains. You need an off-site cluster backup and the recovery kit.',
+        help: 'On a new host, run `sudo quorated restore --from BACKUP --kit KIT --take-over`.',
         read: 'guides/disaster-recovery',
       },
     ],
   },
 ];
 
-const cell = (text: string): string => text.replaceAll('|', '\\|').replaceAll('<', '&lt;').replaceAll('\n', ' ');
-const row = (cells: readonly string[]): string => `| ${cells.map(cell).join(' | ')} |`;
-/** What is typed stands in quotes in the texts of the product. */
-const withCommands = (text: string): string =>
-  text.replaceAll(/"((?:quorated?|journalctl|systemctl|timedatectl|chronyc|dmesg|date|ip address)\b[^"]*)"/g, '`$1`');
+/** Formats a plain-text message of the product as Markdown. Markdown does not decode entities inside code spans. */
+const toMarkdown = (text: string): string => formatCommands(text.replaceAll('\n', ' ')).replaceAll(/`[^`]*`|</g, (match) => (match === '<' ? '&lt;' : match));
 
-/** `titleOf`: the heading of a document. */
+const renderEntry = (heading: string, fields: Readonly<Record<string, string>>): string => {
+  const items = Object.entries(fields).map(([label, text]) => `- **${label}:** ${text}`);
+  return `### ${heading}\n\n${items.join('\n')}`;
+};
+
+/** Renders the page as Markdown. `titleOf` returns the title of the page at a path below docs/. */
 export const renderSymptoms = (topics: readonly Topic[], titleOf: (document: string) => string): string => {
   const link = (read: string): string => {
-    const [document = '', chapter] = read.split('#');
-    return `[${titleOf(document)}](../${document}.md${chapter === undefined ? '' : `#${chapter}`})`;
+    const [document = '', anchor] = read.split('#');
+    return `[${titleOf(document)}](../${document}.md${anchor === undefined ? '' : `#${anchor}`})`;
   };
   const groups = GROUPS.flatMap(({ title, symptoms }) => [
     `## ${title}`,
-    ['| You see | Because | Do | |', '|---|---|---|---|', ...symptoms.map(({ seen, cause, help, read }) => row([seen, cause, help, link(read)]))].join('\n'),
+    ...symptoms.map(({ seen, cause, help, read }) => renderEntry(seen, { Cause: cause, Fix: help, Guide: link(read) })),
   ]);
-  const finding = (code: ConditionCode): string => {
+  const renderHealthCheck = (code: ConditionCode): string => {
     const { severity, title, why, remedy } = buildCondition(code, exampleFacts[code]);
-    return row([`\`${code}\`, ${severity}: ${title}`, withCommands(why), withCommands(remedy), link(conditionDocuments[code])]);
+    return renderEntry(code, {
+      [`Example (${severity})`]: toMarkdown(title),
+      Details: toMarkdown(why),
+      Fix: toMarkdown(remedy),
+      Guide: link(conditionDocuments[code]),
+    });
   };
-  const days = topics.flatMap(({ rows }) => rows.filter(({ by }) => by !== 'nobody'));
+  const manualScenarios = topics.flatMap(({ rows }) => rows.filter(({ by }) => by !== 'nobody'));
   return `${[
     INTRODUCTION,
     ...groups,
-    '## Findings',
-    'What the page and `quorate cluster status` list as wrong, with names as examples. Several are about the replica that answers: ask each one.',
-    ['| Finding | Why it matters | Do | |', '|---|---|---|---|', ...CONDITION_CODES.map(finding)].join('\n'),
-    '## After a bad day',
-    'All else that ordinary misfortunes do [heals by itself](../concepts/failure-scenarios.md). Here a person has to decide:',
-    ['| What happened | Do |', '|---|---|', ...days.map(({ injected, by }) => row([injected, withCommands(by)]))].join('\n'),
-    '## An error with a code',
-    'Each is listed with its cure under [errors](../reference/errors.md).',
+    '## Failures that require manual action',
+    'The cluster [recovers from most failures automatically](../concepts/failure-scenarios.md). The following situations require an operator.',
+    ['| Situation | Action |', '|---|---|', ...manualScenarios.map(({ injected, by }) => `| ${injected} | ${toMarkdown(by)} |`)].join('\n'),
+    '## Health checks',
+    HEALTH_CHECKS_INTRODUCTION,
+    ...CONDITION_CODES.map(renderHealthCheck),
   ].join('\n\n')}\n`;
 };
 
 const INTRODUCTION = `# Troubleshooting
 
-<!-- Generated from e2e/src/documents/symptoms.ts, packages/core/src/health and e2e/src/badday/days by the test e2e/src/documents/symptoms.test.ts.
-     Do not edit: change them and run it with UPDATE_DOCS=1. -->
+<!-- Generated from e2e/src/documents/symptoms.ts, packages/core/src/health and e2e/src/badday/days.
+     Do not edit. Change the sources and run e2e/src/documents/symptoms.test.ts with UPDATE_DOCS=1. -->
 
-Find what you see; read what it means; type what stands there. Nothing here deletes data without asking first.`;
+This page lists common symptoms with their causes and fixes. Start by running \`sudo quorate status\` on a replica, which
+shows the quorum and any failing [health checks](#health-checks). To look up an error code, see
+[Error codes](../reference/errors.md).`;
+
+const HEALTH_CHECKS_INTRODUCTION = `The dashboard and \`quorate status\` list the health checks that are failing. Some checks cover only the replica that
+handles your request, so query each replica. The names and numbers in the following messages are examples.`;

@@ -51,13 +51,13 @@ const secondsSince = (startedAt: number): string => `${Math.round((performance.n
 
 export const addresses = clusterTopic({
   name: 'addresses',
-  about: 'Addresses that come late, change or are lost',
+  about: 'IP address changes',
   cluster: { block: 24, config: { isMobile: true } },
   days: [
     {
       name: 'late-addresses',
-      injected: 'a power cut; all hosts boot before the network gives them an address',
-      promised: 'every replica waits and says so; none tells the cluster a loopback address',
+      injected: 'After a power failure, all hosts boot before the network assigns their IP addresses.',
+      promised: 'Each replica reports that it is waiting for an address. No replica advertises a loopback address.',
       by: 'nobody',
       play: async (stage) => {
         const hosts = await listedAt(stage, 0);
@@ -72,13 +72,13 @@ export const addresses = clusterTopic({
         const startedAt = performance.now();
         for (const index of ALL) await give(stage, index, `${hosts[index]}/24`);
         await untilListed(stage, hosts);
-        return `all three waited with etcd running, and were a cluster ${secondsSince(startedAt)} after the addresses came`;
+        return `All three replicas waited with etcd running. The cluster resumed ${secondsSince(startedAt)} after the addresses were assigned.`;
       },
     },
     {
       name: 'address-lost-and-back',
-      injected: 'a running replica loses its address, and gets it back later',
-      promised: 'it waits; nothing changes in the cluster',
+      injected: 'A running replica loses its IP address and later gets the same address back.',
+      promised: 'The replica waits for the address. The cluster membership does not change.',
       by: 'nobody',
       play: async (stage) => {
         const { cluster } = stage;
@@ -92,13 +92,13 @@ export const addresses = clusterTopic({
         await give(stage, 1, `${hosts[1]}/24`);
         await stage.settle();
         await untilListed(stage, hosts);
-        return `it said so, and served again ${secondsSince(startedAt)} after the address was back`;
+        return `The replica reported the missing address, and resumed ${secondsSince(startedAt)} after the address returned.`;
       },
     },
     {
       name: 'new-lease',
-      injected: 'DHCP gives a running replica another address',
-      promised: 'the cluster looks for it there, without a restart',
+      injected: 'DHCP assigns a different IP address to a running replica.',
+      promised: 'The cluster switches to the new address without a restart.',
       by: 'nobody',
       play: async (stage) => {
         const hosts = await listedAt(stage, 0);
@@ -106,13 +106,13 @@ export const addresses = clusterTopic({
         const startedAt = performance.now();
         await give(stage, 1, `${next}/24`);
         await untilListed(stage, changed(hosts, { 1: next }));
-        return `listed at ${next} after ${secondsSince(startedAt)}`;
+        return `The member list showed ${next} after ${secondsSince(startedAt)}.`;
       },
     },
     {
       name: 'addresses-swapped',
-      injected: 'two of three hosts boot with each other’s address',
-      promised: 'both are voters again, each listed at the address that it has',
+      injected: 'Two of three hosts boot with their IP addresses swapped.',
+      promised: 'Both replicas resume as voters, and the member list shows their new addresses.',
       by: 'nobody',
       play: async (stage) => {
         const hosts = await listedAt(stage, 0);
@@ -124,13 +124,13 @@ export const addresses = clusterTopic({
         const startedAt = performance.now();
         for (const one of pair) one.start();
         await untilListed(stage, changed(hosts, { 1: third, 2: second }));
-        return `the list was right after ${secondsSince(startedAt)}`;
+        return `The member list was correct after ${secondsSince(startedAt)}.`;
       },
     },
     {
       name: 'address-of-a-dead-one',
-      injected: 'a host gets the address of one that is down; later that one comes back with another',
-      promised: 'two of three go on; the third joins them by itself',
+      injected: 'A host gets the IP address of another host that is down. The second host later boots with a different address.',
+      promised: 'The two running replicas keep the quorum. The third replica reconnects automatically.',
       by: 'nobody',
       play: async (stage) => {
         const { cluster } = stage;
@@ -148,13 +148,13 @@ export const addresses = clusterTopic({
         await give(stage, 1, `${next}/24`);
         dead.start();
         await untilListed(stage, changed(hosts, { 1: next, 2: hosts[1] ?? '' }));
-        return 'writes went on with two; the third was listed at its new address when it came back';
+        return 'Two replicas kept accepting writes. The third replica was listed at its new address after it returned.';
       },
     },
     {
       name: 'virtual-address-first',
-      injected: 'a host boots with virtual addresses on its interface before its own; then they move to another host',
-      promised: 'the replica keeps its own address',
+      injected: 'A host boots with virtual IPs listed before its own address on the network interface. The virtual IPs later move to another host.',
+      promised: 'The replica keeps advertising its own address.',
       by: 'nobody',
       play: async (stage) => {
         const hosts = await listedAt(stage, 0);
@@ -171,13 +171,13 @@ export const addresses = clusterTopic({
         await untilListed(stage, hosts);
         // The next day gives out the same addresses.
         await give(stage, 2, `${hosts[2]}/24`);
-        return 'the member list did not change, neither at the boot nor when they moved';
+        return 'The member list did not change at boot or when the virtual IPs moved.';
       },
     },
     {
       name: 'away-while-all-moved',
-      injected: 'while one host is off, the others get new addresses',
-      promised: 'it finds them when it comes back',
+      injected: 'While one host is powered off, the other hosts get new IP addresses.',
+      promised: 'The replica finds the other replicas when its host boots again.',
       by: 'nobody',
       play: async (stage) => {
         const hosts = await listedAt(stage, 0);
@@ -191,13 +191,13 @@ export const addresses = clusterTopic({
         }
         one.start();
         await untilListed(stage, now);
-        return 'it came back with the old list and was given the new one';
+        return 'The replica started with the old member list and received the new list.';
       },
     },
     {
       name: 'new-subnet-one-by-one',
-      injected: 'one host after the other moves to another subnet, while running',
-      promised: 'writes go on all the time',
+      injected: 'The hosts move to another subnet one at a time, without a restart.',
+      promised: 'The cluster accepts writes throughout the move.',
       by: 'nobody',
       play: async (stage) => {
         let hosts = await listedAt(stage, 0);
@@ -211,13 +211,13 @@ export const addresses = clusterTopic({
           const written = await stage.writes.write(stage.cluster.replica(index));
           if (written.kind !== 'acknowledged') throw new Error(`after the move of ${index} a write was ${JSON.stringify(written)}`);
         }
-        return `all are in ${target[0]}/24`;
+        return `All replicas are in ${target[0]}/24.`;
       },
     },
     {
       name: 'new-subnet-all-at-once',
-      injected: 'all hosts are off, and boot in another subnet with the last part of their addresses unchanged',
-      promised: 'they find each other there, although no list of members names the new addresses',
+      injected: 'All hosts are powered off and then boot in another subnet. The last part of each IP address stays the same.',
+      promised: 'The replicas find each other in the new subnet, although the member list still contains the old addresses.',
       by: 'nobody',
       play: async (stage) => {
         const target = inNetwork(await listedAt(stage, 0), '10.97.24');
@@ -226,14 +226,14 @@ export const addresses = clusterTopic({
         const startedAt = performance.now();
         startAll(stage);
         await untilListed(stage, target);
-        return `a quorum at the new addresses, and the list right, after ${secondsSince(startedAt)}`;
+        return `The cluster had a quorum and a correct member list after ${secondsSince(startedAt)}.`;
       },
     },
     {
       name: 'all-addresses-new',
-      injected: 'all hosts boot with addresses that have nothing in common with the old ones',
-      promised: 'each says old and new address, and the command that brings them together; nothing is lost',
-      by: '"quorated address set NAME=ADDRESS …" on one host',
+      injected: 'All hosts boot with new IP addresses that are unrelated to the old addresses.',
+      promised: 'Each replica reports its old and new address, and the command that reconnects the cluster. No data is lost.',
+      by: 'Run "quorated address set NAME=ADDRESS …" on one host.',
       play: async (stage) => {
         const { cluster } = stage;
         const target = ['10.96.24.31', '10.96.24.52', '10.96.24.73'];
@@ -248,14 +248,14 @@ export const addresses = clusterTopic({
         const places = [`${cluster.replica(0).name}=${target[0]}`, `${cluster.replica(2).name}=https://${target[2]}:2380`];
         expectSuccess('quorated address set', await at.quorated(['address', 'set', ...places, '--config', at.configFile], WAIT));
         await untilListed(stage, target);
-        return `told on one host, all had the new list ${secondsSince(startedAt)} later`;
+        return `All replicas had the new member list ${secondsSince(startedAt)} after the command ran on one host.`;
       },
     },
     {
       name: 'ipv6-only',
-      injected: 'all hosts boot in a network without IPv4',
-      promised: 'each takes its IPv6 address, and they are a cluster again once one is told where the others are',
-      by: '"quorated address set NAME=ADDRESS …" on one host',
+      injected: 'All hosts boot in an IPv6-only network.',
+      promised: 'Each replica switches to its IPv6 address. The cluster resumes after you give one replica the addresses of the other replicas.',
+      by: 'Run "quorated address set NAME=ADDRESS …" on one host.',
       play: async (stage) => {
         const { cluster } = stage;
         const target = ALL.map((index) => `fd77::${index + 21}`);
@@ -271,7 +271,7 @@ export const addresses = clusterTopic({
           stage,
           target.map((host) => `[${host}]`),
         );
-        return `listed at ${target.join(', ')}`;
+        return `The member list shows ${target.join(', ')}.`;
       },
     },
   ],

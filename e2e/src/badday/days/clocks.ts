@@ -63,14 +63,14 @@ const assertHourly = async (at: Replica, name: string): Promise<void> => {
 
 const topic = clusterTopic({
   name: 'clocks',
-  about: 'Clocks that are wrong',
+  about: 'Clock errors',
   cluster: { block: 23, config: { rejoin: 'approval' } },
   days: [
     {
       name: 'clock-ahead',
-      injected: 'one of three hosts comes back from a restart with its clock three hours ahead',
+      injected: 'One of three hosts restarts with its clock three hours ahead.',
       promised:
-        'no schedule fires early or is skipped, tokens hold at every replica, and all say whose clock it is; nothing of it stays when the clock is right',
+        'Schedules run on time, tokens stay valid on every replica, and every replica reports which clock is wrong. The warning clears when the clock is corrected.',
       by: 'nobody',
       play: async (stage) => {
         const { cluster } = stage;
@@ -88,13 +88,13 @@ const topic = clusterTopic({
         clock.set('+0');
         await waitSkew(stage, null);
         await assertHourly(ahead, 'hourly');
-        return 'told by all three; the ticks were those of the right time; gone with the clock, without a restart';
+        return 'All three replicas reported the skew, and schedules ran on time. The warning cleared without a restart.';
       },
     },
     {
       name: 'clock-jumps',
-      injected: 'the clock of a running host jumps more than a year ahead for some seconds, past the end of all certificates, then a day back',
-      promised: 'schedules go on with the right time, and none is put off by a year',
+      injected: 'The clock of a running host briefly jumps more than a year ahead, past the expiry of all certificates. The clock then jumps to one day behind.',
+      promised: 'Schedules keep running at the correct time. No scheduled run is postponed.',
       by: 'nobody',
       play: async (stage) => {
         const [first, jumping] = [stage.cluster.replica(0), stage.cluster.replica(1)];
@@ -114,13 +114,13 @@ const topic = clusterTopic({
         clock.set('+0');
         await waitSkew(stage, null);
         await assertHourly(first, 'hourly-2');
-        return 'every jump was named; ticks went on; the hourly schedule ticks at the next hour';
+        return 'Every jump was reported, and schedules kept running. The hourly schedule is due at the next full hour.';
       },
     },
     {
       name: 'certificates-of-another-time',
-      injected: 'a host without a clock battery boots 500 days back, makes its certificates anew for then, and NTP comes when the daemon runs',
-      promised: 'it renews them as soon as its clock is set, and is a voter in contact without a restart',
+      injected: 'A host without a clock battery boots with its clock 500 days behind, and issues certificates for that date. NTP corrects the clock after the daemon has started.',
+      promised: 'The replica renews its certificates as soon as the clock is corrected, and resumes as a voter without a restart.',
       by: 'nobody',
       play: async (stage) => {
         const late = stage.cluster.replica(2);
@@ -132,13 +132,13 @@ const topic = clusterTopic({
         await late.waitReady(WAIT);
         await stage.settle();
         if (late.pid() !== pid) throw new Error('the daemon was started anew');
-        return `a voter in contact ${Math.round((performance.now() - began) / 1_000)} s after its clock was set, same process`;
+        return `The replica was a reachable voter ${Math.round((performance.now() - began) / 1_000)} s after its clock was corrected, without a restart.`;
       },
     },
     {
       name: 'joins-before-ntp',
-      injected: 'a host starts as a joiner while its clock is 90 minutes behind',
-      promised: 'it says so, waits, and joins when the clock is right',
+      injected: 'A host tries to join while its clock is 90 minutes behind.',
+      promised: 'The host reports the clock skew, waits, and joins when the clock is corrected.',
       by: 'nobody',
       play: async ({ cluster }) => {
         const [first, joiner] = [cluster.replica(0), cluster.replica(2)];
@@ -151,7 +151,7 @@ const topic = clusterTopic({
         await waitFor(() => joiner.output().includes('JOIN_CLOCK_OFF'), { ...WAIT, what: 'the joiner to name its clock' });
         clock.set('+0');
         await joiner.waitReady({ timeoutMs: 120_000 });
-        return 'named JOIN_CLOCK_OFF, waited, and became a voter by itself';
+        return 'The host reported the clock skew, waited, and became a voter automatically.';
       },
     },
   ],
@@ -159,5 +159,5 @@ const topic = clusterTopic({
 
 export const clocks: Topic = {
   ...topic,
-  obstacle: async () => (hasHostClocks() ? topic.obstacle() : 'it needs libfaketime (the Debian package of that name)'),
+  obstacle: async () => (hasHostClocks() ? topic.obstacle() : 'these scenarios require the libfaketime package'),
 };

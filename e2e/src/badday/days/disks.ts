@@ -103,13 +103,13 @@ const write = async (stage: Stage, count: number): Promise<void> => {
 
 export const disks = clusterTopic({
   name: 'disks',
-  about: 'Full, read-only and restored disks',
+  about: 'Full, read-only and rolled-back disks',
   cluster: { block: 26, config: { rejoin: 'approval' } },
   days: [
     {
       name: 'polite-stop-under-writes',
-      injected: 'each replica is stopped in its turn while clients write to all three',
-      promised: 'it says so at once, and finishes what runs; no write hangs',
+      injected: 'The replicas are stopped one at a time while clients write to all three.',
+      promised: 'A replica that is stopping rejects new requests immediately and completes the requests in progress. No write hangs.',
       by: 'nobody',
       play: async ({ cluster, whileWriting }) => {
         let slowestMs = 0;
@@ -126,13 +126,14 @@ export const disks = clusterTopic({
         }
         const wrong = [...codes].filter((code) => code !== 'STOPPING');
         if (wrong.length > 0 || slowestMs > 3_000) throw new Error(`refused with ${wrong.join(', ')}; the slowest write took ${Math.round(slowestMs)} ms`);
-        return `refused with STOPPING alone; the slowest write took ${Math.round(slowestMs)} ms`;
+        return `All rejected writes had the code STOPPING. The slowest write took ${Math.round(slowestMs)} ms.`;
       },
     },
     {
       name: 'disk-full',
-      injected: 'the disk of one replica runs full while it serves',
-      promised: 'every replica names it before and after its etcd has died; the others go on, and it comes back when there is room',
+      injected: 'The disk of a running replica fills up.',
+      promised:
+        'Every replica reports the full disk, both before and after the affected etcd member exits. The cluster keeps working, and the replica resumes when disk space is freed.',
       by: 'nobody',
       play: async (stage) => {
         const [first, one] = [stage.cluster.replica(0), stage.cluster.replica(2)];
@@ -155,8 +156,8 @@ export const disks = clusterTopic({
     },
     {
       name: 'disk-full-at-boot',
-      injected: 'a host boots with a full disk',
-      promised: 'its daemon waits and says why; it serves when there is room',
+      injected: 'A host boots with a full disk.',
+      promised: 'The daemon reports the full disk, and waits until disk space is freed.',
       by: 'nobody',
       play: async (stage) => {
         const one = stage.cluster.replica(1);
@@ -167,14 +168,14 @@ export const disks = clusterTopic({
           const reason = /"chain":\["([^"]*disk[^"]*)/.exec(one.output())?.[1] ?? 'named in its log';
           rmSync(fillOf(one));
           await one.waitReady(WAIT);
-          return `it said "${reason}", and served once there was room`;
+          return `The daemon reported "${reason}", and resumed when disk space was freed.`;
         });
       },
     },
     {
       name: 'read-only-at-boot',
-      injected: 'a host boots with its data on a file system that is read-only',
-      promised: 'its daemon waits and says why; it serves when the file system takes writes again',
+      injected: 'A host boots with its data directory on a read-only file system.',
+      promised: 'The daemon reports the read-only file system, and waits until the file system is writable.',
       by: 'nobody',
       play: async (stage) => {
         const one = stage.cluster.replica(1);
@@ -184,14 +185,14 @@ export const disks = clusterTopic({
           await waitFor(() => one.output().includes('read-only'), { ...WAIT, what: 'it to say that the file system is read-only' });
           await system('mount', '-o', `remount,rw,${DISK}`, one.dataDir);
           await one.waitReady(WAIT);
-          return 'it said so, waited, and served';
+          return 'The daemon reported the read-only file system, waited, and resumed.';
         });
       },
     },
     {
       name: 'all-went-back',
-      injected: 'all three hosts are restored from snapshots of one moment',
-      promised: 'they go on together from there',
+      injected: 'All three hosts are restored from disk snapshots that were taken at the same time.',
+      promised: 'The cluster resumes with the data from the time of the snapshots.',
       by: 'nobody',
       play: async (stage) => {
         const { replicas } = stage.cluster;
@@ -202,14 +203,15 @@ export const disks = clusterTopic({
         );
         for (const one of replicas) one.start();
         await Promise.all(replicas.map((one) => one.waitReady(WAIT)));
-        return 'a quorum of three again, with what there was at that moment';
+        return 'All three voters resumed with the data from the time of the snapshots.';
       },
     },
     {
       name: 'one-went-back',
-      injected: 'one replica comes up with the etcd data of an earlier moment (a restored machine, a copied directory); the others have restarted since',
-      promised: 'it does not vote with them: what it confirmed since would count as kept, and be lost with the next failure',
-      by: '"quorate cluster rejoin approve quorate-2"',
+      injected:
+        'One replica starts with outdated etcd data, for example from a restored disk image. The other replicas have restarted since that data was saved.',
+      promised: 'The replica does not vote, because it has lost writes that it previously acknowledged. The replica requests to rejoin the cluster.',
+      by: 'Run "quorate cluster rejoin approve NAME" on another replica.',
       play: async (stage) => {
         const { cluster } = stage;
         const [first, one] = [cluster.replica(0), cluster.replica(2)];
@@ -232,7 +234,9 @@ export const disks = clusterTopic({
         const approve = async () => (await first.quorate(['cluster', 'rejoin', 'approve', one.name])).code === 0;
         await waitFor(approve, { ...WAIT, what: 'its wish to be let in again', everyMs: 500 });
         await cluster.waitVoters(first, ALL, WAIT.timeoutMs);
-        return /log ends at entry \d+, and it had entry \d+ before/.exec(one.output())?.[0] ?? 'noticed, and a voter again';
+        return (
+          /log ends at entry \d+, and it had entry \d+ before/.exec(one.output())?.[0] ?? 'The replica detected the outdated data and rejoined as a voter.'
+        );
       },
     },
   ],

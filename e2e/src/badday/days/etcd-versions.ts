@@ -21,27 +21,27 @@ const versionsOf = async ({ cluster }: Stage): Promise<string> =>
 
 export const etcdVersions = clusterTopic({
   name: 'etcd-versions',
-  about: 'Another version of etcd on the hosts',
+  about: 'Unexpected etcd version changes',
   needs: () => missingEtcd('3.5') ?? missingEtcd('3.6') ?? missingEtcd('3.7'),
   cluster: { block: 28, programs: withEtcd(OWN_PROGRAMS, etcd.dir), prepare: () => void etcd.install('3.5') },
   days: [
     {
       name: 'newer-etcd-after-power-cut',
-      injected: 'a power cut; all hosts come back with the next minor version of etcd',
-      promised: 'they are a cluster again, with all data',
+      injected: 'After a power failure, all hosts boot with the next minor version of etcd.',
+      promised: 'The cluster resumes with all data.',
       by: 'nobody',
       play: async (stage) => {
         etcd.install('3.6');
         await powerCut(stage);
         await stage.settle();
-        return `all serve with etcd ${await versionsOf(stage)}`;
+        return `All replicas run etcd ${await versionsOf(stage)}.`;
       },
     },
     {
       name: 'older-etcd-on-one-host',
-      injected: 'one host is reinstalled with an older etcd than its data were written by',
-      promised: 'the data stay as they are, the others go on, and it says which etcd it waits for',
-      by: '"quorate cluster status" on that host names the version; once that is installed it comes back by itself',
+      injected: 'One host is reinstalled with an etcd version that is older than the version that wrote its data.',
+      promised: 'The replica leaves its data unchanged and reports the etcd version that it requires. The other replicas keep working.',
+      by: 'Run "quorate status" on that host, and install the etcd version that the command reports. The replica then resumes automatically.',
       play: async (stage) => {
         const one = stage.cluster.replica(2);
         etcd.install('3.5');
@@ -57,13 +57,13 @@ export const etcdVersions = clusterTopic({
         }
         etcd.install('3.6');
         await stage.settle();
-        return 'it waited while 20 writes went through the others, and came back without a restart';
+        return 'The replica waited while the other replicas accepted 20 writes, and then resumed without a restart.';
       },
     },
     {
       name: 'newest-etcd-one-by-one',
-      injected: 'a package update restarts one replica after the other with a newer etcd',
-      promised: 'the others serve meanwhile, and nothing that was written is lost',
+      injected: 'A package update restarts the replicas one at a time with a newer etcd version.',
+      promised: 'The cluster stays available, and no data is lost.',
       by: 'nobody',
       play: async (stage) => {
         etcd.install('3.7');
@@ -73,7 +73,7 @@ export const etcdVersions = clusterTopic({
           await replica.waitReady({ timeoutMs: WAIT.timeoutMs });
         }
         await stage.settle();
-        return `all serve with etcd ${await versionsOf(stage)}`;
+        return `All replicas run etcd ${await versionsOf(stage)}.`;
       },
     },
   ],

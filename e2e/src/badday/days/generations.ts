@@ -30,13 +30,13 @@ const restoreOne = async (stage: Stage, ...args: string[]) => {
 
 export const generations = clusterTopic({
   name: 'generations',
-  about: 'A restore or a recovery beside others',
+  about: 'Restores and recoveries that conflict with other replicas',
   cluster: { block: 20, config: { rejoin: 'approval', workers: { backup: { dir: BACKUPS } } } },
   days: [
     {
       name: 'one-replica-restored',
-      injected: 'somebody repairs one replica of three by restoring a snapshot on it',
-      promised: 'it is refused while the others are a quorum, and the way that repairs one replica is named',
+      injected: 'An operator tries to repair one of three replicas by restoring a cluster backup on that replica.',
+      promised: 'The restore is rejected while the other replicas have a quorum. The error explains how to repair a single replica.',
       by: 'nobody',
       play: async (stage) => {
         const one = stage.cluster.replica(2);
@@ -45,14 +45,14 @@ export const generations = clusterTopic({
         if (refused.code === 0 || !refused.stderr.includes('quorated join --invite')) throw new Error(`not refused: ${refused.stdout}${refused.stderr}`);
         one.start();
         await one.waitReady(WAIT);
-        return `refused with status ${refused.code}; started again it is a voter as before`;
+        return `The restore failed with exit status ${refused.code}. After a restart, the replica resumed as a voter.`;
       },
     },
     {
       name: 'restored-beside-the-living',
-      injected: 'a replica is restored from a snapshot all the same (--drill) and started; then the two others restart',
-      promised: 'the two go on as the cluster, also after their restart; both sides say that there are two clusters',
-      by: '"quorated join --invite … --force" on the host that is not to stay',
+      injected: 'An operator forces a restore on one replica with `--drill` and starts that replica. The other two replicas then restart.',
+      promised: 'The other two replicas continue as the original cluster, even after their restart. Both sides report that two clusters are running.',
+      by: 'Run "quorated join --invite … --force" on the host whose data you want to discard.',
       play: async (stage) => {
         const { cluster } = stage;
         const [first, second, restored] = [cluster.replica(0), cluster.replica(1), cluster.replica(2)];
@@ -78,14 +78,14 @@ export const generations = clusterTopic({
         expectSuccess('quorated join --force', await cluster.join(restored, { extraArgs: ['--force'] }));
         restored.start();
         await cluster.waitVoters(first, ALL, 60_000);
-        return 'both named each other; writes went on through two restarts; the restored host is a voter again';
+        return 'Both sides reported the conflict, and writes continued through two restarts. The restored host rejoined as a voter.';
       },
     },
     {
       name: 'left-behind',
-      injected: 'two of three are lost, the third goes on alone by "quorated recover apply", then both come back with their old data',
-      promised: 'neither becomes a quorum with the other: both wait, and are let in again when somebody approves it',
-      by: '"quorate cluster rejoin approve NAME" on the survivor',
+      injected: 'Two of three replicas are lost, and the cluster is recovered from the third replica. The two lost replicas then return with their old data.',
+      promised: 'The two returning replicas do not form a quorum of their own. Both wait for approval to rejoin.',
+      by: 'Run "quorate cluster rejoin approve NAME" on the recovered replica.',
       usesUp: true,
       play: async (stage) => {
         const { cluster } = stage;
@@ -108,7 +108,7 @@ export const generations = clusterTopic({
         }
         await cluster.waitVoters(survivor, ALL, 90_000);
         await stage.settle();
-        return 'both waited without starting etcd; approved, they are voters with everything that was acknowledged';
+        return 'Both replicas waited without starting etcd. After approval, they rejoined as voters with all acknowledged writes.';
       },
     },
   ],

@@ -33,14 +33,14 @@ const loseAndRecover = async ({ cluster }: Stage, generation: number): Promise<v
 
 export const pages = clusterTopic({
   name: 'pages',
-  about: 'The host that serves the page goes',
+  about: 'Replica removal, repeated recovery and CA rotation',
   cluster: { block: 28, config: { rejoin: 'automatic' } },
   days: [
     {
       name: 'lost-twice',
-      injected: 'two of three replicas are lost; the third goes on alone and the others join again; then the two are lost once more',
-      promised: 'the second loss is another one: the same replica goes on alone again, by the same steps',
-      by: '"quorate recover apply", or the page Recovery',
+      injected: 'Two of three replicas are lost, the cluster is recovered, and both replicas rejoin. The same two replicas are then lost again.',
+      promised: 'The cluster can be recovered from the same replica a second time, with the same steps.',
+      by: 'Run "quorate recover apply", or open Disaster recovery in the dashboard.',
       play: async (stage) => {
         await loseAndRecover(stage, 2);
         const left = stage.cluster.replica(0);
@@ -51,9 +51,10 @@ export const pages = clusterTopic({
     },
     {
       name: 'ca-held-for-clients',
-      injected: 'the CA is replaced, and there are clients that pin the old one',
-      promised: 'it is held where every replica trusts both; both are handed out meanwhile; who pins the old one afterwards is told which came after it',
-      by: '"quorate ca rotate resume"',
+      injected: 'The cluster CA is rotated while some clients still pin the old CA.',
+      promised:
+        'The rotation can be paused while the replicas trust and publish both CAs. After the rotation, a client that pins the old CA can look up the new CA.',
+      by: 'Run "quorate ca rotate resume" after you have updated the clients.',
       play: async ({ cluster }) => {
         const at = cluster.replica(0);
         await ask(at, ['ca', 'rotate', 'start', '--pause', '--yes', '--no-wait']);
@@ -68,13 +69,13 @@ export const pages = clusterTopic({
         await at.waitReady(WAIT);
         const { text } = await at.call({ path: `/v1/ca/successor?of=${from}` });
         if (JSON.parse(text).successor !== to) throw new Error(`whoever pins ${from} hears ${text}`);
-        return 'held with two CAs handed out; the old one names its successor';
+        return 'The paused rotation published both CAs. A lookup of the old CA returned the new CA.';
       },
     },
     {
       name: 'host-removed-under-its-page',
-      injected: 'a host is removed while somebody is signed in at the page that it served',
-      promised: 'that page may go on at every other replica, and its session with it',
+      injected: 'A replica is removed while a user is signed in to the dashboard on that replica.',
+      promised: 'The dashboard can switch to any other replica, and the user stays signed in.',
       by: 'nobody',
       usesUp: true,
       play: async ({ cluster }) => {
@@ -91,14 +92,14 @@ export const pages = clusterTopic({
         }
         const handedOver = await left.call({ method: 'POST', path: '/v1/session/hand-over', body: { code: handOverCode } });
         if (handedOver.status !== 200) throw new Error(`the session does not go on: ${handedOver.text}`);
-        return 'allowed at both others, signed in';
+        return 'Both other replicas accepted the dashboard, and the user stayed signed in.';
       },
     },
     {
       name: 'work-for-a-host-that-is-gone',
-      injected: 'a host is removed that a schedule names as the only one to run its jobs',
-      promised: 'the plan of the removal names the schedule; a condition holds until somebody changes it; no jobs pile up',
-      by: '"quorate schedule set NAME --replica …"',
+      injected: 'A replica is removed while a schedule is configured to run its jobs only on that replica.',
+      promised: 'The removal plan lists the schedule, and a health check fails until the schedule is changed. Jobs do not accumulate.',
+      by: 'Run "quorate schedule set NAME --replica …" to choose another replica.',
       usesUp: true,
       play: async (stage) => {
         const { cluster } = stage;
@@ -114,7 +115,7 @@ export const pages = clusterTopic({
         await waitFor(holds, { ...WAIT, what: 'the condition' });
         expectSuccess('quorate schedule set', await set('--replica', left.name));
         await waitFor(async () => !(await holds()), { ...WAIT, what: 'the condition to end' });
-        return 'named in the plan, told, and mended by the command';
+        return 'The removal plan listed the schedule. The health check failed until the schedule was changed.';
       },
     },
   ],

@@ -22,7 +22,7 @@ const gapAtOthers = async (stage: Stage, one: Replica, act: () => Promise<void>)
   const { outcomes, longestGapMs } = await stage.whileWriting(othersOf(stage, one), act);
   const acknowledged = outcomes.filter(({ kind }) => kind === 'acknowledged').length;
   if (acknowledged === 0) throw new Error('the others acknowledged nothing meanwhile');
-  return `${acknowledged} writes acknowledged by the others meanwhile, longest gap ${longestGapMs} ms`;
+  return `The other replicas acknowledged ${acknowledged} writes during the failure. The longest gap was ${longestGapMs} ms.`;
 };
 
 /** Resolves to how long it took, milliseconds. */
@@ -36,13 +36,13 @@ const shutDown = async (one: Replica): Promise<number> => {
 
 export const processes = clusterTopic({
   name: 'processes',
-  about: 'Processes, cables and files',
+  about: 'Process crashes, network partitions and startup problems',
   cluster: { block: 25, config: { rejoin: 'approval' } },
   days: [
     {
       name: 'leader-killed',
-      injected: 'the kernel kills daemon and etcd of the leader (out of memory)',
-      promised: 'the others elect a new one; started again, it is a voter as before',
+      injected: 'The out-of-memory killer terminates the daemon and etcd on the leader.',
+      promised: 'The other voters elect a new leader. After a restart, the former leader resumes as a voter.',
       by: 'nobody',
       play: async (stage) => {
         const leader = await leaderOf(stage);
@@ -55,8 +55,8 @@ export const processes = clusterTopic({
     },
     {
       name: 'etcd-killed',
-      injected: 'etcd alone is killed, on one host after the other',
-      promised: 'each daemon starts it again at once',
+      injected: 'The etcd process is killed on each host in turn.',
+      promised: 'Each daemon restarts its etcd process immediately.',
       by: 'nobody',
       play: async (stage) => {
         for (const replica of stage.cluster.replicas) {
@@ -66,13 +66,13 @@ export const processes = clusterTopic({
           await waitFor(() => replica.etcdPid() !== null && replica.etcdPid() !== before, { ...WAIT, what: `a new etcd of ${replica.name}` });
           await stage.settle();
         }
-        return 'started again by each daemon, which never ended';
+        return 'Each daemon kept running and restarted its etcd process.';
       },
     },
     {
       name: 'leader-frozen',
-      injected: 'the hypervisor stops the leader’s host for 20 seconds and lets it go on',
-      promised: 'the others go on without it; it finds its place again, and nothing old is read there',
+      injected: "A hypervisor pauses the leader's host for 20 seconds.",
+      promised: 'The other voters elect a new leader. When the host resumes, its replica catches up and does not serve stale data.',
       by: 'nobody',
       play: async (stage) => {
         const leader = await leaderOf(stage);
@@ -85,8 +85,8 @@ export const processes = clusterTopic({
     },
     {
       name: 'cable-pulled',
-      injected: 'the cable of the leader is pulled for ten seconds',
-      promised: 'the others go on; it refuses writes meanwhile, and no second election disturbs them when it is back',
+      injected: 'The leader is disconnected from the network for 10 seconds.',
+      promised: 'The other voters elect a new leader. The disconnected replica rejects writes, and does not trigger another election when it reconnects.',
       by: 'nobody',
       play: async (stage) => {
         const leader = await leaderOf(stage);
@@ -100,8 +100,8 @@ export const processes = clusterTopic({
     },
     {
       name: 'all-killed',
-      injected: 'all three are killed in the same moment and started together',
-      promised: 'they serve again by themselves',
+      injected: 'All three replicas are killed at the same time and then started together.',
+      promised: 'The cluster resumes automatically.',
       by: 'nobody',
       play: async (stage) => {
         const { replicas } = stage.cluster;
@@ -109,13 +109,13 @@ export const processes = clusterTopic({
         const startedAt = performance.now();
         for (const one of replicas) one.start();
         await Promise.all(replicas.map((one) => one.waitReady({ timeoutMs: 120_000 })));
-        return `all ready after ${((performance.now() - startedAt) / 1_000).toFixed(1)} s`;
+        return `All replicas were ready after ${((performance.now() - startedAt) / 1_000).toFixed(1)} s.`;
       },
     },
     {
       name: 'all-shut-down',
-      injected: 'a UPS runs out: all three are shut down, once one after the other and once in the same moment',
-      promised: 'none waits for a quorum that has gone, unless it holds a job (8 s at most); started again, they have everything',
+      injected: 'A UPS shuts down all three hosts, either one at a time or simultaneously.',
+      promised: 'The replicas stop without waiting for a quorum. A replica that is running a job waits for up to 8 seconds. No data is lost.',
       by: 'nobody',
       play: async (stage) => {
         const { replicas } = stage.cluster;
@@ -129,13 +129,13 @@ export const processes = clusterTopic({
         await stage.settle();
         const together = await Promise.all(replicas.map(shutDown));
         for (const one of replicas) one.start();
-        return `stopped after ${inTurn.join(', ')} ms in turn, ${together.join(', ')} ms together`;
+        return `The replicas stopped after ${inTurn.join(', ')} ms one at a time, and after ${together.join(', ')} ms simultaneously.`;
       },
     },
     {
       name: 'alone-for-a-while',
-      injected: 'two of three are off; the third is started alone, and the others come half a minute later',
-      promised: 'it waits for them and says so; nobody has to start it again',
+      injected: 'One replica starts while the other two are powered off. The other two start 30 seconds later.',
+      promised: 'The first replica reports that it is waiting for the other replicas. The cluster resumes without another restart.',
       by: 'nobody',
       play: async (stage) => {
         const [one, ...others] = stage.cluster.replicas;
@@ -146,13 +146,13 @@ export const processes = clusterTopic({
         if (!one.isRunning()) throw new Error(`it ended: ${one.output().slice(-500)}`);
         for (const other of others) other.start();
         await one.waitReady(WAIT);
-        return 'it waited 30 s, and served when the first of the others was there';
+        return 'The replica waited for 30 s, and resumed when a second replica started.';
       },
     },
     {
       name: 'data-mounted-late',
-      injected: 'the volume with etcd’s data is mounted 15 seconds after the daemon starts',
-      promised: 'the replica waits for its data, keeps its member, and begins no new cluster in the empty directory',
+      injected: 'The etcd data volume is mounted 15 seconds after the daemon starts.',
+      promised: 'The replica waits for its data and keeps its membership. The replica does not create a new cluster in the empty directory.',
       by: 'nobody',
       play: async (stage) => {
         const one = stage.cluster.replica(2);
@@ -166,13 +166,13 @@ export const processes = clusterTopic({
         rmSync(etcd, { recursive: true });
         renameSync(`${etcd}.volume`, etcd);
         await one.waitReady(WAIT);
-        return 'it said that its data are away, and served as the same member once they were there';
+        return 'The replica reported the missing data, and resumed as the same member after the volume was mounted.';
       },
     },
     {
       name: 'port-taken',
-      injected: 'at the start another program holds a port of the replica, and lets it go ten seconds later',
-      promised: 'the replica says which, tries again, and serves',
+      injected: "Another process is using one of the replica's ports at startup, and releases the port later.",
+      promised: 'The replica reports which port is in use, and retries until the port is free.',
       by: 'nobody',
       play: async (stage) => {
         const one = stage.cluster.replica(1);
@@ -186,13 +186,13 @@ export const processes = clusterTopic({
         await untilWaits(one, 'LISTEN_FAILED');
         await holder;
         await one.waitReady(WAIT);
-        return 'LISTEN_FAILED, then served by itself';
+        return 'The replica reported LISTEN_FAILED and then started automatically.';
       },
     },
     {
       name: 'configuration-half-written',
-      injected: 'somebody saves a broken quorate.yaml while the replica runs, and a step of a CA rotation restarts it',
-      promised: 'it goes on with the configuration that it had, and says so',
+      injected: 'An operator saves an invalid `quorate.yaml` on a running replica. A CA rotation then restarts the replica.',
+      promised: 'The replica reports the invalid file and continues with its previous configuration.',
       by: 'nobody',
       play: async (stage) => {
         const one = stage.cluster.replica(2);
@@ -205,7 +205,7 @@ export const processes = clusterTopic({
         } finally {
           writeFileSync(one.configFile, good);
         }
-        return 'the rotation went through all three replicas';
+        return 'The rotation completed on all three replicas.';
       },
     },
   ],

@@ -20,8 +20,8 @@ const untilHealthy = (hosts: Hosts) =>
 const days: readonly HostDay[] = [
   {
     name: 'start-then-ask',
-    injected: 'the last line of a script starts the unit, the next one asks how the cluster is',
-    promised: 'systemctl start returns when there is an answer',
+    injected: 'A script starts the systemd service and immediately queries the cluster status.',
+    promised: '`systemctl start` returns only when the daemon can respond to requests.',
     by: 'nobody',
     play: async ([first]) => {
       await first.must('systemctl stop quorated');
@@ -31,8 +31,8 @@ const days: readonly HostDay[] = [
   },
   {
     name: 'power-cut',
-    injected: 'the power of all three hosts fails at once, and they boot together',
-    promised: 'the cluster serves again by itself, with everything that was acknowledged',
+    injected: 'All three hosts lose power at the same time and then boot together.',
+    promised: 'The cluster resumes automatically with all acknowledged writes.',
     by: 'nobody',
     play: async (hosts) => {
       const [first] = hosts;
@@ -42,13 +42,13 @@ const days: readonly HostDay[] = [
       await untilHealthy(hosts);
       const listed = await first.must('quorate cluster join-token list');
       if (!listed.includes('before-the-cut')) throw new Error(`a join token that was acknowledged is gone: ${minted}\n${listed}`);
-      return 'three voters again; a join token that was minted just before is there';
+      return 'All three voters resumed. A join token that was created just before the power failure still exists.';
     },
   },
   {
     name: 'network-late',
-    injected: 'a host boots eight seconds before its interface has an address',
-    promised: 'the replica waits for it, and is a voter under its own address',
+    injected: 'A host boots 8 seconds before its network interface gets an IP address.',
+    promised: 'The replica waits for the address and then resumes as a voter.',
     by: 'nobody',
     play: async (hosts) => {
       const late = hosts[2];
@@ -63,13 +63,13 @@ const days: readonly HostDay[] = [
       await untilHealthy(hosts);
       const members = await hosts[0].must('quorate cluster member list');
       if (members.includes('127.0.0.1')) throw new Error(`it announced a loopback address:\n${members}`);
-      return 'a voter again, under the address that it got late';
+      return 'The replica resumed as a voter with the address that was assigned late.';
     },
   },
   {
     name: 'backup-dir-unusable',
-    injected: 'backups are turned on with a directory that nobody can write to, and the replicas restart one after the other',
-    promised: 'every replica serves; that backups fail is a finding',
+    injected: 'Backups are configured with a directory that is not writable, and the replicas restart one at a time.',
+    promised: 'Every replica starts normally, and a health check reports the failing backups.',
     by: 'nobody',
     play: async (hosts) => {
       for (const host of hosts) {
@@ -80,13 +80,13 @@ const days: readonly HostDay[] = [
       }
       await untilHealthy(hosts);
       await waitFor(async () => (await status(hosts[0])).includes('BACKUP_FAILING'), { timeoutMs: WAIT_MS, everyMs: 1_000, what: 'the finding' });
-      return 'three voters, and BACKUP_FAILING';
+      return 'All three voters started, and the health check BACKUP_FAILING was reported.';
     },
   },
   {
     name: 'errors-in-the-journal',
-    injected: 'somebody looks for errors with "journalctl -p err" after etcd was killed',
-    promised: 'the errors of the daemon are there, and nothing else of it',
+    injected: 'An operator runs `journalctl -p err` after etcd was killed.',
+    promised: "The output contains the daemon's errors, and none of the daemon's other log messages.",
     by: 'nobody',
     play: async (hosts) => {
       const [first] = hosts;
@@ -96,7 +96,7 @@ const days: readonly HostDay[] = [
       const lines = errors.split('\n').filter((line) => line.startsWith('{'));
       if (!errors.includes('etcd ended unexpectedly') || lines.some((line) => !line.includes('"level":"error"')))
         throw new Error(`found: ${errors.slice(0, 500)}`);
-      return `${lines.length} lines, all of level error`;
+      return `The journal returned ${lines.length} lines, all at the error level.`;
     },
   },
 ];
@@ -121,7 +121,7 @@ const tellLogs = async (hosts: readonly SystemdHost[], say: (line: string) => vo
 
 export const systemd: Topic = {
   name: 'systemd',
-  about: 'Boots, power cuts and the unit',
+  about: 'Reboots, power failures and systemd',
   rows: days,
   obstacle: systemdHostsObstacle,
   run: async function* ({ isAsked, say, onInterrupt }): AsyncIterable<Seen> {

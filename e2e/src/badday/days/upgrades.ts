@@ -34,13 +34,14 @@ const versionsOf = ({ replicas }: UpgradeStatus): string => replicas.map(({ name
 
 export const upgrades = clusterTopic({
   name: 'upgrades',
-  about: 'Upgrades that go wrong',
+  about: 'Failed upgrades',
   cluster: { block: 27 },
   days: [
     {
       name: 'new-etcd-does-not-come-up',
-      injected: 'the etcd that an upgrade leads to ends as soon as it is started',
-      promised: 'the replica runs the etcd again that it had, the others stay as they are, and the upgrade says why it stopped',
+      injected: 'During an upgrade, the new etcd binary exits immediately after it starts.',
+      promised:
+        'The replica rolls back to its previous etcd binary, and the other replicas are not upgraded. The upgrade status shows why the upgrade stopped.',
       by: 'nobody',
       play: async (stage) => {
         const broken = path.join(testDir('badday-broken-etcd'), 'etcd');
@@ -58,8 +59,8 @@ export const upgrades = clusterTopic({
     },
     {
       name: 'killed-while-upgrading',
-      injected: 'a host dies at the moment at which its replica has chosen the new etcd, and boots again',
-      promised: 'the upgrade goes on where it was, and everybody runs the new one in the end',
+      injected: 'A host crashes just after its replica has switched to the new etcd binary, and then reboots.',
+      promised: 'The upgrade resumes, and all replicas finish on the new version.',
       by: 'nobody',
       play: async (stage) => {
         const { cluster } = stage;
@@ -74,14 +75,14 @@ export const upgrades = clusterTopic({
         victim.start();
         const seen = await untilStill(stage);
         if (seen.state !== 'done' || seen.replicas.some(({ etcd }) => etcd !== version)) throw new Error(`it is not there: ${JSON.stringify(seen)}`);
-        return `done: ${versionsOf(seen)}`;
+        return `The upgrade completed: ${versionsOf(seen)}`;
       },
     },
     {
       name: 'back-to-the-older-etcd',
-      injected: 'the new etcd turns out not to be wanted after all have gone over to it',
-      promised: 'the cluster is led back to the version before, and loses nothing',
-      by: '"quorate upgrade start --downgrade --etcd FILE"',
+      injected: 'An operator wants to return to the previous etcd version after all replicas were upgraded.',
+      promised: 'The cluster is downgraded without data loss.',
+      by: 'Run "quorate upgrade start --downgrade --etcd FILE".',
       usesUp: true,
       play: async (stage) => {
         const { version, dir } = otherEtcd('3.5');
@@ -89,7 +90,7 @@ export const upgrades = clusterTopic({
         const seen = await untilStill(stage);
         if (seen.state !== 'done' || seen.replicas.some(({ etcd }) => etcd !== version)) throw new Error(`it is not there: ${JSON.stringify(seen)}`);
         await stage.settle();
-        return `done: ${versionsOf(seen)}`;
+        return `The upgrade completed: ${versionsOf(seen)}`;
       },
     },
   ],
