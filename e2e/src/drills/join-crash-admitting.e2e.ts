@@ -49,7 +49,7 @@ describe('an admitting replica that dies', () => {
     await expectKilled(joiner);
     await first.killAll();
     joiner.start();
-    const waits = () => joiner.log().some((line) => line['code'] === 'ETCD_START_FAILED' && line['ending'] === 'waiting');
+    const waits = () => joiner.log().some((line) => line['code'] === 'ETCD_START_FAILED' && line['exitReason'] === 'waiting');
     await waitFor(waits, { timeoutMs: 30_000, what: 'the joiner to say why it waits' });
     first.start();
     await first.waitReady();

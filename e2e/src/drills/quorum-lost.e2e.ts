@@ -35,7 +35,7 @@ describe('a cluster that lost its quorum for good', () => {
     return [cluster.replica(1), cluster.replica(2)] as const;
   };
   const waitFenced = async (old: Replica) => {
-    const isWaiting = () => old.log().some((line) => line['code'] === 'GENERATION_FENCED' && line['ending'] === 'left-behind');
+    const isWaiting = () => old.log().some((line) => line['code'] === 'GENERATION_FENCED' && line['exitReason'] === 'left-behind');
     await waitFor(isWaiting, { timeoutMs: 30_000, what: `${old.name} to stop its etcd` });
     expect(old.output()).toContain('this replica is of generation 1,');
     expect([old.isRunning(), old.etcdPid()]).toEqual([true, null]);
@@ -106,7 +106,7 @@ describe('a cluster that lost its quorum for good', () => {
       if (step !== 'recover:clearing') continue;
       const survivor = cluster.replica(0);
       survivor.start();
-      const waits = () => survivor.log().some((line) => line['code'] === 'RECOVERY_UNFINISHED' && line['ending'] === 'waiting');
+      const waits = () => survivor.log().some((line) => line['code'] === 'RECOVERY_UNFINISHED' && line['exitReason'] === 'waiting');
       await waitFor(waits, { timeoutMs: 20_000, what: 'the replica to wait for the end of its recovery' });
       await survivor.stop();
     }

@@ -28,7 +28,7 @@ export const createAgentStatusWriter = (dir: string, logger: Logger): ((status: 
       await writeFileAtomic(fileIn(dir), text);
       written = text;
     } catch (error) {
-      logger.debug({ err: error }, 'could not write the status file');
+      logger.debug({ err: error }, 'failed to write the agent status file');
     }
   };
 };

@@ -1,4 +1,5 @@
 /** What a node does for backups of machines: it copies the disks of one at an instant, and proves a copy by a start. Where they go is the cluster's matter. */
+import { formatBytes } from '@quorate/core/text/format';
 import { createHash, randomUUID } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { mkdir, readdir, rm } from 'node:fs/promises';
@@ -62,7 +63,7 @@ const take = async (
 ) => {
   const { spec, qmp, runName } = machine;
   const { signal } = run;
-  if (volumes.length !== spec.disks.length) throw new AppError('CONFLICT', { message: `the disks of ${spec.name} were changed meanwhile` });
+  if (volumes.length !== spec.disks.length) throw new AppError('CONFLICT', { message: `the disks of VM ${spec.name} changed while the backup was starting` });
   const onPercent = (percent: number) => run.progress({ percent, words: `copying the disks of ${spec.name}` });
   const copy = async (targets: readonly string[]): Promise<void> => {
     const sizes = qmp && (await heldDisks(qmp, targets.length).look()).map((image) => image['virtual-size']);
@@ -73,7 +74,7 @@ const take = async (
       else await pools.tool.convert({ from: { path: pools.pathOf(volume), format: volume.format }, to, base: null }, { signal, onPercent });
     }
     if (qmp === null || runName === null) return;
-    if (qemu === null) throw new AppError('QEMU_MISSING', { message: 'this node has no QEMU' });
+    if (qemu === null) throw new AppError('QEMU_MISSING', { message: 'QEMU is not installed on this node' });
     await copyLive({ ...machine, qmp, runName, launcher, targets, program: qemu.system }, { signal, onPercent });
   };
   /** One within the other: none gets its name before all are whole. */
@@ -88,16 +89,16 @@ const take = async (
 };
 
 const flawOf = async ({ pools }: Deps, { volume, sha256 }: Proving['disks'][number], signal: AbortSignal): Promise<string | null> => {
-  if ((await pools.driverOf(volume.pool).lengthOf(volume.name)) === null) return 'is gone';
+  if ((await pools.driverOf(volume.pool).lengthOf(volume.name)) === null) return 'is missing';
   const hash = createHash('sha256');
   for await (const piece of createReadStream(pools.pathOf(volume), { highWaterMark: 2 ** 20, signal })) hash.update(piece);
-  return hash.digest('hex') === sha256 ? flawOfStandalone(pools.tool, pools.pathOf(volume), signal) : 'does not have its SHA-256';
+  return hash.digest('hex') === sha256 ? flawOfStandalone(pools.tool, pools.pathOf(volume), signal) : 'does not match its SHA-256 checksum';
 };
 
 const prove = async (deps: Deps, { cpus, memoryBytes, disks, seed }: Proving, { signal, progress }: Run): Promise<Started> => {
   const { qemu, launcher, pools, proofs } = deps;
-  if (qemu === null) throw new AppError('QEMU_MISSING', { message: 'this node has no QEMU to start a backup with' });
-  progress({ percent: null, words: 'comparing and checking its disks' });
+  if (qemu === null) throw new AppError('QEMU_MISSING', { message: 'cannot run the boot test because QEMU is not installed on this node' });
+  progress({ percent: null, words: 'verifying disk checksums and integrity' });
   for (const [index, disk] of disks.entries()) {
     const flaw = await flawOf(deps, disk, signal);
     if (flaw !== null) return { isGood: false, words: `disk ${index} ${flaw}`, consoleText: '' };
@@ -105,7 +106,9 @@ const prove = async (deps: Deps, { cpus, memoryBytes, disks, seed }: Proving, { 
   const seedFlaw = seed === undefined ? null : await flawOf(deps, seed, signal);
   if (seedFlaw !== null) return { isGood: false, words: `the cloud-init seed ${seedFlaw}`, consoleText: '' };
   if (freemem() < memoryBytes)
-    throw new AppError('NODE_UNFIT', { message: `a start takes ${memoryBytes} bytes of memory, and this node has ${freemem()} to spare` });
+    throw new AppError('NODE_UNFIT', {
+      message: `the boot test requires ${formatBytes(memoryBytes)} of memory, but this node has only ${formatBytes(freemem())} free`,
+    });
   const id = randomUUID();
   const dir = join(proofs, id);
   // As for machines: QEMU may be another user, and nobody else gets to its directory.
@@ -121,9 +124,9 @@ const prove = async (deps: Deps, { cpus, memoryBytes, disks, seed }: Proving, { 
     }
     const nothing = { iso: null, seed: null, nics: [], ha: false, startOrder: 0, snapshots: [], createdAt: '', createdBy: '' };
     const spec: VmSpec = { ...nothing, id, name: 'proof', cpus, memoryBytes, disks: overlays };
-    progress({ percent: null, words: 'starting it, without a network' });
+    progress({ percent: null, words: 'running the boot test without a network' });
     const started = await startOnTrial({ qemu, launcher, spec, dir, pathOf }, signal);
-    return { ...started, words: `its disks have their SHA-256 and are sound; ${started.words}` };
+    return { ...started, words: `the disks passed the checksum and integrity checks; ${started.words}` };
   } finally {
     await rm(dir, { recursive: true, force: true });
   }

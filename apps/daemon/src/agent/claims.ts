@@ -85,7 +85,8 @@ const createKeeping = ({ ask, clock, logger }: Here, { launcher, files }: { read
     if (guard !== null && (await isAlive(guard))) return;
     holding.guard = await startGuard(launcher, { process, file: files.pathOf(spec.id), logPath: join(process.dir, FILES.log) });
     over.signal.throwIfAborted();
-    if (holding.guard === null) throw new AppError('NODE_UNFIT', { message: `the guard of ${spec.name} has ended at once` });
+    if (holding.guard === null)
+      throw new AppError('NODE_UNFIT', { message: `the self-fencing watchdog of VM ${spec.name} exited immediately after it started` });
     files.write(holding);
   };
 
@@ -95,7 +96,7 @@ const createKeeping = ({ ask, clock, logger }: Here, { launcher, files }: { read
       await renew(holding, signal).catch((error: unknown) => {
         if (isAppError(error, 'VM_BUSY') && clock.monotonic() < untilMs) return clock.sleep(AGAIN_MS, signal);
         if (signal.aborted || !isTimeout(error)) throw error;
-        throw new AppError('NO_QUORUM', { message: `no replica has given the claim of ${holding.spec.name}`, cause: error });
+        throw new AppError('NO_QUORUM', { message: `no replica granted the HA lease for VM ${holding.spec.name}`, cause: error });
       });
     }
     try {
@@ -125,8 +126,8 @@ const createKeeping = ({ ask, clock, logger }: Here, { launcher, files }: { read
         });
     }
     if (over.signal.aborted) return;
-    logger.warn({ vm: spec.name, chain: errorChain(failure) }, 'the claim of a machine has run out: it is ended');
-    if (await isAlive(process)) await launcher.kill(process).catch((err: unknown) => logger.error({ vm: spec.name, err }, 'a machine could not be killed'));
+    logger.warn({ vm: spec.name, chain: errorChain(failure) }, 'HA lease expired; powering off the VM');
+    if (await isAlive(process)) await launcher.kill(process).catch((err: unknown) => logger.error({ vm: spec.name, err }, 'failed to kill the VM process'));
   };
   return { take, keep };
 };
@@ -154,4 +155,4 @@ const openFiles = (dir: string) => {
   };
 };
 
-const ranOut = (): AppError => new AppError('CLAIM_LOST', { message: 'the claim was not renewed in time' });
+const ranOut = (): AppError => new AppError('CLAIM_LOST', { message: 'the HA lease was not renewed in time' });

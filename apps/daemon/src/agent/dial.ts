@@ -83,7 +83,7 @@ export const createDialler = (here: Pick<AgentHere, 'clock' | 'logger' | 'signal
   const returnIfUndone = async (url: string, credentials: Credentials): Promise<void> => {
     const { generation, undoneGeneration } = await askGeneration(url, credentials, signal);
     if (undoneGeneration === null || undoneGeneration < Math.max(newest, credentials.generation) || links.get().length > 0) return;
-    logger.warn({ url, generation, undoneGeneration }, 'a recovery was undone, so this node follows the earlier generation again');
+    logger.warn({ url, generation, undoneGeneration }, 'a cluster recovery was undone; this node is returning to the previous generation');
     newest = generation;
     await membership.returnTo(generation);
   };
@@ -112,11 +112,11 @@ export const createDialler = (here: Pick<AgentHere, 'clock' | 'logger' | 'signal
         await membership.hear({ ...briefing, replicaUrls: [...dialled].filter(isWanted) }, ask);
         return {};
       };
-      const broken = (cause: unknown) => new AppError('DAEMON_UNREACHABLE', { message: `the link with ${url} has ended`, cause });
+      const broken = (cause: unknown) => new AppError('DAEMON_UNREACHABLE', { message: `the connection to ${url} was closed`, cause });
       const link: Link = { url, generation, serial, told: null, wire: openWire(socket, { hasDialled: true, serve, broken }) };
       links.set([...links.get(), link]);
-      logger.info({ url }, 'linked with a replica');
-      logger.info({ url, err: (await raceAbort(link.wire.closed, signal)).cause }, 'the link with a replica has ended');
+      logger.info({ url }, 'connected to a replica');
+      logger.info({ url, err: (await raceAbort(link.wire.closed, signal)).cause }, 'disconnected from a replica');
     } finally {
       socket.destroy();
       links.set(links.get().filter((link) => link.url !== url));
@@ -125,7 +125,7 @@ export const createDialler = (here: Pick<AgentHere, 'clock' | 'logger' | 'signal
 
   const keep = async (url: string): Promise<void> => {
     const backoff = createBackoff(AGAIN);
-    const failures = createFailureLog(logger, `link with ${url}`, clock);
+    const failures = createFailureLog(logger, `connection to ${url}`, clock);
     for (let inVain = 0; !signal.aborted && (inVain === 0 || isWanted(url)); ) {
       const beganMs = clock.monotonic();
       try {
@@ -191,8 +191,8 @@ const removed = (url: string): AppError => new AppError('CERTIFICATE_ENDED', { m
 
 const outdated = (url: string, its: number, obeyed: number): AppError =>
   new AppError('GENERATION_FENCED', {
-    message: `${url} is of generation ${its}, and this node has been with generation ${obeyed}`,
-    hint: 'If that generation is gone for good, join this node again: "quorate node token create" prints the command.',
+    message: `the replica at ${url} is at generation ${its}, but this node has already connected to generation ${obeyed}`,
+    hint: 'If the newer generation is permanently gone, join this node again. Run "quorate node token create" to get the command.',
   });
 
 /** Asks the replica that answered last; the next one when that fails, and beside it when it is slow. */
@@ -219,7 +219,7 @@ const createAsk = ({ clock, signal: life }: Pick<AgentHere, 'clock' | 'signal'>,
     };
     try {
       for (;;) {
-        if (outcomes[0] !== undefined) return parseMessage(output, await outcomes[0](), `the answer to ${name}`);
+        if (outcomes[0] !== undefined) return parseMessage(output, await outcomes[0](), `the response to ${name}`);
         signal.throwIfAborted();
         life.throwIfAborted();
         const open = links.get().filter((link) => !asking.has(link) && !refused.has(link));

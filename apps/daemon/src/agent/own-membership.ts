@@ -46,7 +46,10 @@ export const readJoined = async (dir: string): Promise<Joined | null> => {
     return text === null ? null : JoinedSchema.parse(JSON.parse(text));
   } catch {
     // biome-ignore lint/style/useErrorCause: what the parser says may quote the key.
-    throw new AppError('RECORD_UNREADABLE', { message: `${fileIn(dir)} cannot be read`, hint: 'Remove the file and the node, and join it again.' });
+    throw new AppError('RECORD_UNREADABLE', {
+      message: `cannot read ${fileIn(dir)}`,
+      hint: 'Delete the file, delete the node from the cluster, and join the node again.',
+    });
   }
 };
 
@@ -79,7 +82,10 @@ const joinAt = async (url: string, { dir, name, invitation }: Joining, signal: A
   const { clusterId } = parseClusterCa({ certPem: caCertPem, keyPem: null });
   const before = await readJoined(dir);
   if (before !== null && before.clusterId !== clusterId)
-    throw new AppError('CONFLICT', { message: 'this host is a node of another cluster', hint: `Remove it there, delete ${fileIn(dir)}, and repeat.` });
+    throw new AppError('CONFLICT', {
+      message: 'this host is already a node of another cluster',
+      hint: `Delete the node from the other cluster, delete ${fileIn(dir)}, and retry.`,
+    });
   // On disk before it is shown: a join whose answer is lost is repeated with it.
   const pendingFile = join(dir, 'joining.key');
   const pendingKey = async (): Promise<string> => {
@@ -127,8 +133,8 @@ export const ownMembership = (here: Pick<AgentHere, 'clock' | 'dir' | 'logger' |
     if (chain[0] !== undefined && isFit() && here.clock.now() < renewsAtMs({ from: chain[0].validFrom, to: chain[0].validTo })) return;
     const { certPem } = await ask(nodeAsks.renew, {}, signal);
     await change(() => ({ certPem }));
-    if (!isFit()) throw new AppError('CERT_INVALID', { message: 'the replica that answered does not sign with the present CA yet' });
-    here.logger.info('the certificate of this node was renewed');
+    if (!isFit()) throw new AppError('CERT_INVALID', { message: 'the replica that renewed the certificate does not use the current CA yet' });
+    here.logger.info('renewed the node certificate');
   };
   return {
     credentials: async () => joined,

@@ -25,7 +25,7 @@ export const agentDirOf = (dataDir: string): string => join(dataDir, 'node');
 export const lockAgentDir = async ({ dir, closer }: Pick<AgentHere, 'closer' | 'dir'>): Promise<void> => {
   await mkdir(dir, { recursive: true, mode: 0o700 });
   const lock = await acquireLock(join(dir, 'agent.lock'));
-  closer.push('lock of the agent', () => lock.release());
+  closer.push('agent lock', () => lock.release());
 };
 
 /** What is known of this host before its QEMU is. */

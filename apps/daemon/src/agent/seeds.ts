@@ -20,7 +20,7 @@ export const openSeeds = async (here: Pick<AgentHere, 'dir' | 'handle'>, { img, 
   await mkdir(scratch, { recursive: true, mode: 0o700 });
 
   const imageAt = (path: string, { format }: Volume) => {
-    if (img === null) throw new AppError('QEMU_MISSING', { message: 'this node has no qemu-img' });
+    if (img === null) throw new AppError('QEMU_MISSING', { message: 'qemu-img is not installed on this node' });
     return { img, path, format, scratch };
   };
 

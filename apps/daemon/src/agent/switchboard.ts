@@ -25,18 +25,22 @@ export const createSwitchboard = (here: Pick<AgentHere, 'clock' | 'logger' | 'si
   const handle: AgentHere['handle'] = ({ name, input, output }, work) =>
     void works.set(name, async (given, run) => {
       const answer = await work(parseMessage(input, given, `the input of ${name}`), run);
-      return parseMessage(output, answer, `the answer to ${name}`);
+      return parseMessage(output, answer, `the response to ${name}`);
     });
   const serve: AgentHere['serve'] = ({ name, input }, open) =>
     void works.set(name, async (given, { signal }) => open(parseMessage(input, given, `the input of ${name}`), signal));
   const answer = async ({ name, input, operation }: WireRequest, serving: Serving): Promise<unknown> => {
     const work = works.get(name);
     if (work === undefined)
-      throw new AppError('NODE_UNFIT', { message: `this node cannot do ${name}`, hint: 'Upgrade Quorate on it.', data: { isFinal: true } });
+      throw new AppError('NODE_UNFIT', {
+        message: `this node does not support the operation ${name}`,
+        hint: 'Upgrade Quorate on that node.',
+        data: { isFinal: true },
+      });
     try {
       return await (operation === undefined ? work(input, serving) : attend(`${name} ${operation}`, (run) => work(input, run), serving));
     } catch (error) {
-      if (toAppError(error).code === 'INTERNAL') here.logger.warn({ call: name, chain: errorChain(error) }, 'a call failed');
+      if (toAppError(error).code === 'INTERNAL') here.logger.warn({ call: name, chain: errorChain(error) }, 'failed to handle a request from a replica');
       throw error;
     }
   };
@@ -90,7 +94,7 @@ const createOperations = ({ clock, signal }: Pick<AgentHere, 'clock' | 'signal'>
       else if (isLeft) {
         operation.unattended = new AbortController();
         clock.sleep(UNATTENDED_MS, AbortSignal.any([operation.unattended.signal, operation.ending.signal])).then(
-          () => end(key, operation, new AppError('CANCELLED', { message: 'no replica has asked for this work for a minute' })),
+          () => end(key, operation, new AppError('CANCELLED', { message: 'the operation was canceled because no replica has polled it for a minute' })),
           () => undefined,
         );
       }

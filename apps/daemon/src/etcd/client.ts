@@ -45,7 +45,7 @@ const createLeases = (deps: { readonly transport: Transport }): Pick<EtcdClient,
     const stream = deps.transport.stream(Lease.method.leaseKeepAlive, writeCall(call));
     stream.send({ ID: lease });
     for await (const answer of stream.messages) return { ttlSeconds: Number(answer.TTL) };
-    throw new AppError('ETCD_UNAVAILABLE', { message: 'etcd ended the keep-alive without an answer', data: { outcome: 'unknown' } });
+    throw new AppError('ETCD_UNAVAILABLE', { message: 'etcd closed the lease keep-alive stream without a response', data: { outcome: 'unknown' } });
   },
 
   leaseRevoke: async (lease, call) => {
@@ -104,7 +104,7 @@ const createMembers = (deps: { readonly transport: Pick<Transport, 'unary'> }): 
 
   memberAddLearner: async (peerUrl, call) => {
     const answer = await deps.transport.unary(Cluster.method.memberAdd, { peerURLs: [peerUrl], isLearner: true }, writeCall(call));
-    if (!answer.member) throw new AppError('INTERNAL', { message: 'etcd added a member without naming it' });
+    if (!answer.member) throw new AppError('INTERNAL', { message: 'etcd added a member but did not return it in the response' });
     return toMember(answer.member);
   },
 

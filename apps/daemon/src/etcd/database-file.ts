@@ -33,7 +33,7 @@ export const readBuckets = async (file: string, names: readonly string[]): Promi
   try {
     for (let attempt = 1; ; attempt += 1) {
       const head = await readHead(read, file);
-      if ((await handle.stat()).size < Number(head.pages) * head.pageSize) throw damaged(file, 'it ends before its last page');
+      if ((await handle.stat()).size < Number(head.pages) * head.pageSize) throw damaged(file, 'the file is truncated');
       const found = await readTree(whileSteady(read, head, file), head, names).then(
         (buckets) => ({ buckets }),
         (cause: unknown) => ({ cause }),
@@ -41,7 +41,7 @@ export const readBuckets = async (file: string, names: readonly string[]): Promi
       // etcd writes over pages of this tree with the second change after it, at the earliest; and does so before the head tells of that change.
       const isSteady = (await readHead(read, file)).change - head.change < (attempt === TRIES ? 2n : 1n);
       if (isSteady && 'buckets' in found) return found.buckets;
-      if (isSteady || attempt === TRIES) throw damaged(file, 'its pages do not fit each other', 'cause' in found ? found.cause : undefined);
+      if (isSteady || attempt === TRIES) throw damaged(file, 'the database pages are inconsistent', 'cause' in found ? found.cause : undefined);
     }
   } finally {
     await handle.close();
@@ -55,7 +55,8 @@ const whileSteady = (read: Read, head: Head, file: string): Read => {
   let reads = 0;
   return async (position, length) => {
     reads += 1;
-    if (reads % PAGES_UNCHECKED === 0 && (await readHead(read, file)).change >= head.change + 2n) throw new RangeError('etcd has written meanwhile');
+    if (reads % PAGES_UNCHECKED === 0 && (await readHead(read, file)).change >= head.change + 2n)
+      throw new RangeError('etcd modified the database during the read');
     return read(position, length);
   };
 };
@@ -82,7 +83,7 @@ export async function* readNewestFirst(file: string, isWanted: (key: string) => 
       if (isWanted(key)) yield { key, value: revision.length > REVISION_BYTES ? null : fromBinary(KeyValueSchema, value).value };
     }
   } catch (cause) {
-    throw cause instanceof RangeError ? damaged(file, 'its pages do not fit each other', cause) : cause;
+    throw cause instanceof RangeError ? damaged(file, 'the database pages are inconsistent', cause) : cause;
   } finally {
     await handle.close();
   }
@@ -119,7 +120,7 @@ const readHead = async (read: Read, file: string): Promise<Head> => {
     const second = parseHead(await read(pageSize, PAGE_HEAD + 64));
     if (second !== null && (first === null || second.change > first.change)) return second;
   }
-  if (first === null) throw damaged(file, 'neither of its head pages is whole');
+  if (first === null) throw damaged(file, 'both meta pages are invalid');
   return first;
 };
 
@@ -167,7 +168,7 @@ async function* walk(read: Read, { head, page, isReversed = false }: Walking): A
     const [kind, position, keyBytes, valueBytes] = [0, 4, 8, 12].map((offset) => page.readUInt32LE(at + offset)) as [number, number, number, number];
     const start = at + position;
     const end = start + keyBytes + valueBytes;
-    if (end > page.length) throw new RangeError('an element reaches beyond its page');
+    if (end > page.length) throw new RangeError('a database element extends beyond its page');
     yield { isBucket: (kind & IS_BUCKET) !== 0, key: page.subarray(start, start + keyBytes), value: page.subarray(start + keyBytes, end) };
   }
 }
@@ -175,7 +176,7 @@ async function* walk(read: Read, { head, page, isReversed = false }: Walking): A
 const readPage = async (read: Read, { pageSize }: Head, number: bigint): Promise<Buffer> => {
   const at = Number(number) * pageSize;
   const page = await read(at, pageSize);
-  if (page.length < pageSize || page.readBigUInt64LE(0) !== number) throw new RangeError(`there is no page ${number}`);
+  if (page.length < pageSize || page.readBigUInt64LE(0) !== number) throw new RangeError(`database page ${number} is missing`);
   const more = page.readUInt32LE(12);
   return more === 0 ? page : read(at, (more + 1) * pageSize);
 };
@@ -217,4 +218,4 @@ const fnv1a = (bytes: Uint8Array): bigint => {
 };
 
 const damaged = (file: string, why: string, cause?: unknown): AppError =>
-  new AppError('DATA_DIR_DAMAGED', { message: `${file}: ${why}`, ...(cause === undefined ? {} : { cause }), data: { file } });
+  new AppError('DATA_DIR_DAMAGED', { message: `${file} is corrupt: ${why}`, ...(cause === undefined ? {} : { cause }), data: { file } });

@@ -1,3 +1,4 @@
+import { formatBytes } from '@quorate/core/text/format';
 import { rename, rm, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -19,16 +20,16 @@ export const decodeSnapshotFile = async (
   if (form.kind === 'plain')
     throw new AppError('INVALID_INPUT', {
       message: `${file} is neither compressed nor encrypted by Quorate`,
-      hint: 'If it is a snapshot, etcdutl reads it as it is; "quorated backup verify FILE" tells whether it is.',
+      hint: 'etcdutl can read a plain etcd snapshot directly. To check the file, run "quorated backup verify FILE".',
     });
   if ((await stat(to).catch(() => null)) !== null)
-    throw new AppError('CONFLICT', { message: `there is a file ${to} already`, hint: 'Remove it, or name another one with --to.' });
+    throw new AppError('CONFLICT', { message: `the file ${to} already exists`, hint: 'Delete the file, or choose another path with --to.' });
   const directory = dirname(resolve(to));
   const [needed, free] = [await plainBytesOf(file, form), await freeBytes(directory)];
   if (free < needed)
     throw new AppError('NO_SPACE', {
-      message: `${to} will have ${needed} bytes, and ${free} are free there`,
-      hint: 'Free space there, or write it elsewhere.',
+      message: `${to} requires ${formatBytes(needed)}, but only ${formatBytes(free)} is free on that disk`,
+      hint: 'Free up disk space, or write the file to another disk.',
     });
   const part = `${to}.part`;
   try {

@@ -27,10 +27,10 @@ type Row = {
 /** First match wins: longer texts stand before the texts they contain. */
 const rows = [
   // --- leader and quorum
-  { text: 'etcdserver: no leader', kind: 'no-leader', code: 'NO_LEADER', outcome: 'not-applied', message: 'the cluster has no leader at the moment' },
-  { text: 'raft: no leader', kind: 'no-leader', code: 'NO_LEADER', outcome: 'not-applied', message: 'the cluster has no leader at the moment' },
-  { text: 'etcdserver: leader changed', kind: 'leader-changed', code: 'NO_LEADER', outcome: 'not-applied', message: 'the leader changed during the call' },
-  { text: 'raft proposal dropped', kind: 'proposal-dropped', code: 'NO_LEADER', outcome: 'not-applied', message: 'the leader dropped the proposal' },
+  { text: 'etcdserver: no leader', kind: 'no-leader', code: 'NO_LEADER', outcome: 'not-applied', message: 'the cluster currently has no leader' },
+  { text: 'raft: no leader', kind: 'no-leader', code: 'NO_LEADER', outcome: 'not-applied', message: 'the cluster currently has no leader' },
+  { text: 'etcdserver: leader changed', kind: 'leader-changed', code: 'NO_LEADER', outcome: 'not-applied', message: 'the leader changed during the request' },
+  { text: 'raft proposal dropped', kind: 'proposal-dropped', code: 'NO_LEADER', outcome: 'not-applied', message: 'the leader dropped the Raft proposal' },
   { text: 'etcdserver: not leader', kind: 'not-leader', code: 'NO_LEADER', outcome: 'not-applied', message: 'this member is not the leader' },
   {
     text: 'etcdserver: bad leader transferee',
@@ -52,30 +52,42 @@ const rows = [
     kind: 'leader-failed',
     code: 'TIMEOUT',
     outcome: 'unknown',
-    message: 'the leader failed during the call',
+    message: 'the leader failed during the request',
   },
   {
     text: 'request timed out, waiting for the applied index took too long',
     kind: 'apply-slow',
     code: 'TIMEOUT',
     outcome: 'unknown',
-    message: 'this member is too far behind to answer',
+    message: 'this member is too far behind the leader to serve the request',
   },
-  { text: 'leader transfer', kind: 'transfer-timeout', code: 'TIMEOUT', outcome: 'unknown', message: 'the leader could not hand over in time' },
-  { text: 'request timed out', kind: 'request-timeout', code: 'TIMEOUT', outcome: 'unknown', message: 'etcd did not finish in its own time' },
+  { text: 'leader transfer', kind: 'transfer-timeout', code: 'TIMEOUT', outcome: 'unknown', message: 'the leadership transfer timed out' },
+  { text: 'request timed out', kind: 'request-timeout', code: 'TIMEOUT', outcome: 'unknown', message: 'the request timed out in etcd' },
 
   // --- the state of the member
-  { text: 'database space exceeded', kind: 'no-space', code: 'NO_SPACE', outcome: 'not-applied', message: 'the database quota is used up' },
-  { text: 'corrupt cluster', kind: 'corrupt', code: 'ETCD_CORRUPT', outcome: 'not-applied', message: 'etcd raised the CORRUPT alarm and stopped serving' },
-  { text: 'rpc not supported for learner', kind: 'learner', code: 'LEARNER_READ_ONLY', outcome: 'not-applied', message: 'this member is a learner' },
-  { text: 'etcdserver: server stopped', kind: 'stopped', code: 'ETCD_UNAVAILABLE', outcome: 'unknown', message: 'etcd is stopping' },
-  { text: 'raft: stopped', kind: 'stopped', code: 'ETCD_UNAVAILABLE', outcome: 'unknown', message: 'etcd is stopping' },
+  { text: 'database space exceeded', kind: 'no-space', code: 'NO_SPACE', outcome: 'not-applied', message: 'the etcd database has reached its quota' },
+  {
+    text: 'corrupt cluster',
+    kind: 'corrupt',
+    code: 'ETCD_CORRUPT',
+    outcome: 'not-applied',
+    message: 'etcd raised the CORRUPT alarm and is rejecting requests',
+  },
+  {
+    text: 'rpc not supported for learner',
+    kind: 'learner',
+    code: 'LEARNER_READ_ONLY',
+    outcome: 'not-applied',
+    message: 'this member is a learner and cannot serve the request',
+  },
+  { text: 'etcdserver: server stopped', kind: 'stopped', code: 'ETCD_UNAVAILABLE', outcome: 'unknown', message: 'etcd is shutting down' },
+  { text: 'raft: stopped', kind: 'stopped', code: 'ETCD_UNAVAILABLE', outcome: 'unknown', message: 'etcd is shutting down' },
   {
     text: 'etcdserver: too many requests',
     kind: 'overloaded',
     code: 'ETCD_UNAVAILABLE',
     outcome: 'not-applied',
-    message: 'etcd has too many unfinished requests',
+    message: 'etcd has too many pending requests',
   },
 
   // --- versions
@@ -84,14 +96,14 @@ const rows = [
     kind: 'downgrading',
     code: 'CONFLICT',
     outcome: 'not-applied',
-    message: 'the cluster is on its way to an older version already',
+    message: 'an etcd downgrade is already in progress',
   },
   {
     text: 'invalid downgrade target version',
     kind: 'bad-downgrade',
     code: 'CONFLICT',
     outcome: 'not-applied',
-    message: 'etcd goes down one minor version at a time',
+    message: 'etcd can be downgraded only one minor version at a time',
   },
 
   // --- membership
@@ -100,45 +112,51 @@ const rows = [
     kind: 'unhealthy',
     code: 'CLUSTER_UNSETTLED',
     outcome: 'not-applied',
-    message: 'not all members have been connected for long enough',
+    message: 'etcd rejected the membership change because not all members have been connected for long enough',
   },
   {
     text: 'not enough started members',
     kind: 'not-enough-started',
     code: 'CLUSTER_UNSETTLED',
     outcome: 'not-applied',
-    message: 'the change would leave too few started voters',
+    message: 'the membership change would leave too few running voters',
   },
   {
     text: 'too many learner members in cluster',
     kind: 'too-many-learners',
     code: 'JOIN_QUEUED',
     outcome: 'not-applied',
-    message: 'another learner is in the cluster',
+    message: 'the cluster already has the maximum number of learners',
   },
   {
     text: 'can only promote a learner member which is in sync with leader',
     kind: 'learner-behind',
     code: 'CLUSTER_UNSETTLED',
     outcome: 'not-applied',
-    message: 'the learner has not caught up',
+    message: 'the learner has not caught up with the leader',
   },
-  { text: 'can only promote a learner member', kind: 'not-a-learner', code: 'CONFLICT', outcome: 'not-applied', message: 'the member is a voter already' },
+  { text: 'can only promote a learner member', kind: 'not-a-learner', code: 'CONFLICT', outcome: 'not-applied', message: 'the member is already a voter' },
   {
     text: 'Peer URLs already exists',
     kind: 'peer-url-taken',
     code: 'JOIN_PEER_URL_TAKEN',
     outcome: 'not-applied',
-    message: 'another member has this peer URL',
+    message: 'another member already uses this peer URL',
   },
-  { text: 'member ID already exist', kind: 'peer-url-taken', code: 'JOIN_PEER_URL_TAKEN', outcome: 'not-applied', message: 'another member has this peer URL' },
-  { text: 'given member URLs are invalid', kind: 'bad-urls', code: 'INVALID_INPUT', outcome: 'not-applied', message: 'etcd does not accept this peer URL' },
+  {
+    text: 'member ID already exist',
+    kind: 'peer-url-taken',
+    code: 'JOIN_PEER_URL_TAKEN',
+    outcome: 'not-applied',
+    message: 'another member already uses this peer URL',
+  },
+  { text: 'given member URLs are invalid', kind: 'bad-urls', code: 'INVALID_INPUT', outcome: 'not-applied', message: 'etcd rejected the peer URL as invalid' },
   {
     text: 'etcdserver: member not found',
     kind: 'member-not-found',
     code: 'MEMBER_NOT_FOUND',
     outcome: 'not-applied',
-    message: 'the cluster has no member with this id',
+    message: 'the cluster has no member with this ID',
   },
 
   // --- keys and leases
@@ -147,27 +165,27 @@ const rows = [
     kind: 'compacted',
     code: 'TIMEOUT',
     outcome: 'not-applied',
-    message: 'the history that was asked for is compacted',
+    message: 'the requested revision has been compacted',
   },
   {
     text: 'required revision is a future revision',
     kind: 'future-revision',
     code: 'CONFLICT',
     outcome: 'not-applied',
-    message: 'the revision that was asked for does not exist yet',
+    message: 'the requested revision does not exist yet',
   },
-  { text: 'requested lease not found', kind: 'lease-not-found', code: 'NOT_FOUND', outcome: 'not-applied', message: 'the lease has ended' },
-  { text: 'request is too large', kind: 'too-large', code: 'PAYLOAD_TOO_LARGE', outcome: 'not-applied', message: 'the request is larger than etcd accepts' },
-  { text: 'message larger than max', kind: 'too-large', code: 'PAYLOAD_TOO_LARGE', outcome: 'not-applied', message: 'the request is larger than etcd accepts' },
+  { text: 'requested lease not found', kind: 'lease-not-found', code: 'NOT_FOUND', outcome: 'not-applied', message: 'the lease has expired' },
+  { text: 'request is too large', kind: 'too-large', code: 'PAYLOAD_TOO_LARGE', outcome: 'not-applied', message: "the request exceeds etcd's size limit" },
+  { text: 'message larger than max', kind: 'too-large', code: 'PAYLOAD_TOO_LARGE', outcome: 'not-applied', message: "the request exceeds etcd's size limit" },
 
   // --- the connection, before anything was sent
-  { text: 'No connection established', kind: 'not-connected', code: 'ETCD_UNAVAILABLE', outcome: 'not-applied', message: 'etcd does not accept connections' },
+  { text: 'No connection established', kind: 'not-connected', code: 'ETCD_UNAVAILABLE', outcome: 'not-applied', message: 'etcd is not accepting connections' },
   {
     text: 'Channel has been shut down',
     kind: 'closed',
     code: 'ETCD_UNAVAILABLE',
     outcome: 'not-applied',
-    message: 'this replica is stopping or restarting: ask again in some seconds, or another one',
+    message: 'this replica is stopping or restarting; retry in a few seconds or use another replica',
   },
 ] as const satisfies readonly Row[];
 
@@ -189,9 +207,9 @@ export const etcdError = (failed: FailedCall): AppError => {
 };
 
 const byStatus = (status: number): Row => {
-  if (status === DEADLINE_EXCEEDED) return { text: '', kind: 'deadline', code: 'TIMEOUT', outcome: 'unknown', message: 'etcd did not answer in time' };
-  if (REFUSALS.has(status)) return { text: '', kind: 'refused', code: 'INTERNAL', outcome: 'not-applied', message: 'etcd refused the request' };
-  return { text: '', kind: 'unavailable', code: 'ETCD_UNAVAILABLE', outcome: 'unknown', message: 'the connection to etcd broke during the call' };
+  if (status === DEADLINE_EXCEEDED) return { text: '', kind: 'deadline', code: 'TIMEOUT', outcome: 'unknown', message: 'etcd did not respond in time' };
+  if (REFUSALS.has(status)) return { text: '', kind: 'refused', code: 'INTERNAL', outcome: 'not-applied', message: 'etcd rejected the request' };
+  return { text: '', kind: 'unavailable', code: 'ETCD_UNAVAILABLE', outcome: 'unknown', message: 'the connection to etcd was lost during the request' };
 };
 
 /** True when the error is one of these failures of etcd. */
@@ -211,5 +229,5 @@ const TRANSIENT: ReadonlySet<ErrorCode> = new Set<ErrorCode>(['ETCD_UNAVAILABLE'
 export const cancelError = (signal: AbortSignal): AppError => {
   const error = toAppError(signal.reason);
   if (error.code !== 'INTERNAL') return error;
-  return new AppError('CANCELLED', { message: 'the call to etcd was cancelled', cause: signal.reason });
+  return new AppError('CANCELLED', { message: 'the request to etcd was canceled', cause: signal.reason });
 };

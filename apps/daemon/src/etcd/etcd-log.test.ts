@@ -78,8 +78,8 @@ describe('the log of an etcd', () => {
     log.add('{"level":"warn","msg":"slow","took":"1s"}');
     log.add('{"level":"fatal","msg":"over"}');
     expect(lines).toEqual([
-      ['debug', { etcd: { level: 'warn', message: 'slow', took: '1s' } }, 'etcd says'],
-      ['warn', { etcd: { level: 'fatal', message: 'over' } }, 'etcd reports an error'],
+      ['debug', { etcd: { level: 'warn', message: 'slow', took: '1s' } }, 'etcd log output'],
+      ['warn', { etcd: { level: 'fatal', message: 'over' } }, 'etcd reported an error'],
     ]);
   });
 });

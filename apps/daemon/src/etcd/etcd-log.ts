@@ -34,7 +34,7 @@ export const createEtcdLog = (deps: { readonly logger: Pick<Logger, 'debug' | 'w
       const line = parseZapLine(text);
       // The stack of a Go panic would push out the line that says what happened.
       inTrace = line.level === 'raw' && (inTrace || GO_STACK.test(text));
-      if (inTrace) return deps.logger.debug({ line: text }, 'etcd prints its stack');
+      if (inTrace) return deps.logger.debug({ line: text }, 'etcd stack trace');
       tail.add(text, line.level !== 'info' && line.level !== 'debug');
       kept.push({ text: readableLine(line), atMs: clock.monotonic() });
       if (kept.length > KEPT_LINES) kept.shift();
@@ -56,8 +56,8 @@ const isClosedListener = ({ message, fields }: ZapLine): boolean =>
 
 const passOn = (logger: Pick<Logger, 'debug' | 'warn'>, line: ZapLine): void => {
   const fields = { level: line.level, message: line.message, ...line.fields };
-  if (FATAL.has(line.level) && !isClosedListener(line)) logger.warn({ etcd: fields }, 'etcd reports an error');
-  else logger.debug({ etcd: fields }, 'etcd says');
+  if (FATAL.has(line.level) && !isClosedListener(line)) logger.warn({ etcd: fields }, 'etcd reported an error');
+  else logger.debug({ etcd: fields }, 'etcd log output');
 };
 
 /** The raft index that a line proves to be applied; null for all other lines. */

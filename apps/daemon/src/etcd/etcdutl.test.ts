@@ -7,12 +7,12 @@ describe('restoreFailure', () => {
   it('tells what etcdutl said last, without its log and its trace', () => {
     const stderr = '2026-06-06T03:15:00Z\tinfo\tsnapshot/v3_snapshot.go:248\trestoring snapshot\nError: snapshot missing hash but --skip-hash-check=false\n';
     const error = restoreFailure(at, stderr);
-    expect(error).toMatchObject({ code: 'SNAPSHOT_BROKEN', message: 'etcdutl refuses /b/a.db: snapshot missing hash but --skip-hash-check=false' });
+    expect(error).toMatchObject({ code: 'SNAPSHOT_BROKEN', message: 'etcdutl failed to restore /b/a.db: snapshot missing hash but --skip-hash-check=false' });
   });
 
   it('finds the reason of a panic before its trace', () => {
     const stderr = 'panic: invalid page type: 0: 0\n\ngoroutine 1 [running]:\nmain.main()\n\t/x/main.go:1\n';
-    expect(restoreFailure(at, stderr).message).toBe('etcdutl refuses /b/a.db: invalid page type: 0: 0');
+    expect(restoreFailure(at, stderr).message).toBe('etcdutl failed to restore /b/a.db: invalid page type: 0: 0');
   });
 
   it('does not blame the file for a full disk or a directory that cannot be written', () => {
@@ -22,6 +22,6 @@ describe('restoreFailure', () => {
   });
 
   it('has words for silence', () => {
-    expect(restoreFailure(at, '').message).toContain('it does not say why');
+    expect(restoreFailure(at, '').message).toContain('no error message');
   });
 });

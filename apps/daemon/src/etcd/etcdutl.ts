@@ -32,12 +32,12 @@ export const restoreSnapshot = async (etcdutl: Etcdutl, target: RestoreTarget, s
   const command = await endingWithUs({ file: etcdutl.binary, args: restoreArguments(target) }, { ...etcdutl, by: 'SIGKILL' });
   const result = await exec(command.file, command.args, { signal, timeoutMs: TIMEOUT_MS, env: { PATH: etcdutl.path } }).catch((error: unknown) => {
     if (error instanceof AppError && error.code === 'UNSUPPORTED')
-      throw new AppError('ETCD_NOT_FOUND', { message: `${etcdutl.binary} cannot be run`, cause: error });
+      throw new AppError('ETCD_NOT_FOUND', { message: `cannot run ${etcdutl.binary}`, cause: error });
     throw error;
   });
   if (result.code === 0) return;
   // setpriv was there, etcdutl was not.
-  if (result.code === NOT_EXECUTED) throw new AppError('ETCD_NOT_FOUND', { message: `${etcdutl.binary} cannot be run` });
+  if (result.code === NOT_EXECUTED) throw new AppError('ETCD_NOT_FOUND', { message: `cannot run ${etcdutl.binary}` });
   throw restoreFailure(target, result.stderr);
 };
 
@@ -60,17 +60,17 @@ export const restoreFailure = ({ file, dataDir }: Pick<RestoreTarget, 'file' | '
   const data = { file, words };
   if (/no space left on device/.test(stderr))
     return new AppError('NO_SPACE', {
-      message: `the disk of ${dataDir} is full`,
-      hint: 'Free space there: a restore needs as much as the snapshot, and 130 MB more.',
+      message: `the disk containing ${dataDir} is full`,
+      hint: 'Free up disk space. A restore requires the size of the etcd snapshot plus 130 MB.',
       data,
     });
   if (/permission denied|read-only file system|data-dir .* not empty|already exists/.test(stderr))
-    return new AppError('FILE_DENIED', { message: `etcdutl cannot write ${dataDir}: ${words}`, data });
-  return new AppError('SNAPSHOT_BROKEN', { message: `etcdutl refuses ${file}: ${words}`, data });
+    return new AppError('FILE_DENIED', { message: `etcdutl cannot write to ${dataDir}: ${words}`, data });
+  return new AppError('SNAPSHOT_BROKEN', { message: `etcdutl failed to restore ${file}: ${words}`, data });
 };
 
 const wordsOf = (stderr: string): string => {
   const lines = stderr.split('\n').filter((line) => line.trim() !== '');
-  const telling = lines.find((line) => /^(Error|panic): /.test(line)) ?? lines.at(-1) ?? 'it does not say why';
+  const telling = lines.find((line) => /^(Error|panic): /.test(line)) ?? lines.at(-1) ?? 'no error message';
   return telling.replace(/^(Error|panic): /, '').slice(0, 300);
 };

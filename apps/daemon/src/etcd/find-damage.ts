@@ -24,7 +24,7 @@ export const findDamage = async (etcdDir: string): Promise<string | null> => {
 export const findLostLog = async (etcdDir: string): Promise<string | null> => {
   const applied = await appliedIndex(etcdDir);
   const { lastIndex } = await readWal(etcdDir);
-  return applied > lastIndex ? `its log ends at entry ${lastIndex}, but its database holds ${applied}` : null;
+  return applied > lastIndex ? `the write-ahead log ends at index ${lastIndex}, but the database has applied index ${applied}` : null;
 };
 
 /** The same at a glance. That one takes seconds in which the daemon answers nobody: it is for where this has doubts. */

@@ -209,7 +209,7 @@ const begin = (wire: Wire, method: MethodName, call: StreamCall): Call => {
       if (status !== undefined) return status === '0' ? null : refusal({ status: Number(status), details: textOf(heard['grpc-message']) });
       // etcd knows the deadline too, and resets the call without a status: that may be heard before the timer is.
       if (isSent(rpc) && performance.now() >= lateAtMs) return refusal(LATE);
-      const why = broken === null ? `it ended without a status (HTTP ${heard[':status'] ?? 'without an answer'})` : String(broken);
+      const why = broken === null ? `the request ended without a gRPC status (HTTP status: ${heard[':status'] ?? 'none'})` : String(broken);
       return refusal({ status: UNAVAILABLE, details: isSent(rpc) ? why : `No connection established: ${why}` });
     },
   };

@@ -22,7 +22,7 @@ export const createMetricsReader = ({ url, caPem, certPem, keyPem }: MetricsTarg
         return parseEtcdMetrics(await getText(new URL('/metrics', url), { agent, signal, ...(socketPath === null ? {} : { socketPath }) }));
       } catch (error) {
         signal.throwIfAborted();
-        throw new AppError('ETCD_UNAVAILABLE', { message: "this replica's etcd does not tell its metrics", cause: error });
+        throw new AppError('ETCD_UNAVAILABLE', { message: "failed to fetch metrics from this replica's etcd", cause: error });
       }
     },
     close: () => agent.destroy(),
@@ -36,7 +36,7 @@ const getText = (url: URL, options: RequestOptions): Promise<string> =>
       let size = 0;
       answer.on('data', (chunk: Buffer) => {
         size += chunk.length;
-        if (size > MAX_BYTES) request.destroy(new Error('the answer is too large'));
+        if (size > MAX_BYTES) request.destroy(new Error('the metrics response is too large'));
         chunks.push(chunk);
       });
       answer.once('error', reject);

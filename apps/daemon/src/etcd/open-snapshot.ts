@@ -2,6 +2,7 @@
  * Opens snapshots: each is restored into a throwaway directory of this process and served by an etcd of its own. Whatever way the process ends, its
  * etcd ends with it; a directory that a killed process left behind is removed by the next one.
  */
+import { formatBytes } from '@quorate/core/text/format';
 import { randomBytes } from 'node:crypto';
 import { mkdir, readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -75,14 +76,14 @@ const openIn = async (deps: OpenerDeps, { file, skipHashCheck, isBackground = fa
       closed ??= etcd
         .stop()
         .then(remove)
-        .catch((error: unknown) => deps.logger.warn({ directory, error: String(error) }, 'an opened snapshot was not removed'));
+        .catch((error: unknown) => deps.logger.warn({ directory, error: String(error) }, 'failed to delete the temporary copy of an etcd snapshot'));
       return closed;
     };
     return { client: etcd.client, restoreMs, close };
   } catch (error) {
     await remove().catch(() => undefined);
     throw error instanceof AppError && error.code === 'DATA_DIR_DAMAGED'
-      ? new AppError('SNAPSHOT_BROKEN', { message: `etcd cannot start with ${file}: ${error.message}`, cause: error, data: { file } })
+      ? new AppError('SNAPSHOT_BROKEN', { message: `etcd failed to start from ${file}: ${error.message}`, cause: error, data: { file } })
       : error;
   }
 };
@@ -92,13 +93,11 @@ const checkSpace = async ({ directory, freeBytes }: OpenerDeps, file: string): P
   const free = await freeBytes(directory);
   if (free >= needed) return;
   throw new AppError('NO_SPACE', {
-    message: `to restore ${file} takes ${megabytes(needed)} on the disk of ${directory}, where ${megabytes(free)} are free`,
-    hint: 'Free space there.',
+    message: `restoring ${file} requires ${formatBytes(needed)} in ${directory}, but only ${formatBytes(free)} is free`,
+    hint: 'Free up space on that disk.',
     data: { file, needed, free },
   });
 };
-
-const megabytes = (bytes: number): string => `${Math.ceil(bytes / 1_000_000)} MB`;
 
 const PREFIX = 'open-';
 const ownerFile = (directory: string): string => join(directory, 'owner.json');
@@ -119,9 +118,9 @@ export const removeLeftOpen = async ({ directory, logger }: Pick<OpenerDeps, 'di
       if (await isOwned(left)) continue;
       await reapOrphan(join(left, 'etcd'));
       await rm(left, { recursive: true, force: true });
-      logger.debug({ directory: left }, 'removed a snapshot that an earlier run had opened');
+      logger.debug({ directory: left }, 'deleted a leftover temporary copy of an etcd snapshot');
     } catch (error) {
-      logger.warn({ directory: left, error: String(error) }, 'a snapshot that an earlier run had opened cannot be removed');
+      logger.warn({ directory: left, error: String(error) }, 'failed to delete a leftover temporary copy of an etcd snapshot');
     }
   }
 };

@@ -43,8 +43,8 @@ export const reapOrphan = async (dataDir: string, options: { readonly graceMs?: 
   const { pid } = record;
   if (!(await endedBy('SIGTERM', record, options.graceMs ?? DEFAULT_GRACE_MS)) && !(await endedBy('SIGKILL', record, GONE_WITHIN_MS)))
     throw new AppError('ETCD_START_FAILED', {
-      message: `etcd of an earlier run (process ${pid}) still uses ${dataDir} and does not end`,
-      hint: `End process ${pid} and start again.`,
+      message: `a leftover etcd process (PID ${pid}) is still using ${dataDir} and could not be stopped`,
+      hint: `Kill process ${pid}, then start quorated again.`,
       data: { pid },
     });
   await removeFile(pidFile(dataDir));

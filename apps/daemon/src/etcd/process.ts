@@ -55,11 +55,11 @@ export const runEtcd = async (options: RunEtcdOptions): Promise<EtcdProcess> => 
   const { binary, dataDir, logger, signal } = options;
   signal.throwIfAborted();
   await access(binary, constants.X_OK).catch((cause: unknown) => {
-    throw new AppError('ETCD_NOT_FOUND', { message: `${binary} cannot be executed`, cause });
+    throw new AppError('ETCD_NOT_FOUND', { message: `cannot execute ${binary}`, cause });
   });
   await prepareDataDir(dataDir);
   const orphan = await reapOrphan(dataDir);
-  if (orphan.kind === 'ended') logger.warn({ etcdPid: orphan.pid }, 'ended an etcd that an earlier run left behind');
+  if (orphan.kind === 'ended') logger.warn({ etcdPid: orphan.pid }, 'stopped a leftover etcd process');
   signal.throwIfAborted();
 
   const command = await endingWithUs({ file: binary, args: options.args }, { path: options.path, by: 'SIGTERM', isBackground: options.isBackground });
@@ -94,7 +94,7 @@ const prepareDataDir = async (dataDir: string): Promise<void> => {
     await chmod(dataDir, 0o700);
   } catch (cause) {
     throw new AppError('ETCD_START_FAILED', {
-      message: `the data directory ${dataDir} cannot be prepared`,
+      message: `failed to prepare the data directory ${dataDir}`,
       hint: 'Make the directory writable for the user that runs quorated.',
       cause,
     });
@@ -103,9 +103,9 @@ const prepareDataDir = async (dataDir: string): Promise<void> => {
 
 const spawnedPid = (child: Child, binary: string): Promise<number> =>
   new Promise((resolve, reject) => {
-    const fail = (cause: unknown) => reject(new AppError('ETCD_START_FAILED', { message: `${binary} cannot be started`, cause }));
+    const fail = (cause: unknown) => reject(new AppError('ETCD_START_FAILED', { message: `failed to start ${binary}`, cause }));
     child.on('error', fail);
-    child.once('spawn', () => (child.pid === undefined ? fail(new Error('no pid')) : resolve(child.pid)));
+    child.once('spawn', () => (child.pid === undefined ? fail(new Error('the process has no PID')) : resolve(child.pid)));
   });
 
 type RawExit = { readonly code: number | null; readonly signal: string | null };

@@ -59,8 +59,8 @@ const brokenAt = (key: Uint8Array, numbered: NumberedChunk): AppError => {
   const { chunk, at, isLast } = numbered;
   const isCut = isLast && (chunk.length < TAG_BYTES || openChunk(key, { ...numbered, isLast: false }) !== null);
   const message = isCut
-    ? `the encrypted file is truncated: it ends behind chunk ${at}, which is not the last`
-    : `chunk ${at} of the encrypted file was changed, moved or truncated, or it was encrypted with another key`;
+    ? `the encrypted file is truncated after chunk ${at}`
+    : `chunk ${at} of the encrypted file was modified, reordered or truncated, or was encrypted with a different key`;
   return new AppError('SNAPSHOT_BROKEN', { message, data: { chunk: at } });
 };
 

@@ -101,8 +101,7 @@ async function* gunzipped(stored: AsyncIterable<Uint8Array>): AsyncGenerator<Uin
   } catch (cause) {
     const code = cause instanceof Error && 'code' in cause ? String(cause.code) : '';
     if (!code.startsWith('Z_')) throw cause;
-    const message =
-      code === 'Z_BUF_ERROR' ? 'the compressed file is truncated: it ends in the middle' : 'the compressed file was changed: it cannot be decompressed';
+    const message = code === 'Z_BUF_ERROR' ? 'the compressed file is truncated' : 'the compressed file is corrupt and cannot be decompressed';
     throw new AppError('SNAPSHOT_BROKEN', { message, cause });
   }
 }
@@ -141,18 +140,22 @@ export const formOf = (head: Buffer): SnapshotForm => {
   const end = head.indexOf('\n');
   const header = HeaderSchema.safeParse(parseJson(head.subarray(MAGIC.length, Math.max(end, 0)).toString('utf8')));
   if (end !== -1 && header.success) return { kind: 'sealed', header: header.data, line: Buffer.from(head.subarray(0, end + 1)) };
-  throw new AppError('SNAPSHOT_BROKEN', { message: 'the first line of the encrypted file cannot be read: it was changed, or the file is truncated' });
+  throw new AppError('SNAPSHOT_BROKEN', { message: 'the header of the encrypted file is corrupt or truncated' });
 };
 
 /** The form of a file. Throws NOT_FOUND, INVALID_INPUT for what is no file, SNAPSHOT_BROKEN, and what the file system throws. */
 export const readForm = async (file: string): Promise<SnapshotForm> => {
   const handle = await open(file, 'r').catch((cause: unknown) => {
-    if (isMissing(cause)) throw new AppError('NOT_FOUND', { message: `there is no file ${file}`, hint: 'Name a snapshot that is here.', cause });
+    if (isMissing(cause))
+      throw new AppError('NOT_FOUND', { message: `the file ${file} does not exist`, hint: 'Specify the path of a backup file on this host.', cause });
     throw cause;
   });
   try {
     if (!(await handle.stat()).isFile())
-      throw new AppError('INVALID_INPUT', { message: `${file} is no file`, hint: 'Name the file of a snapshot, for example quorate-20260606T031500Z.db.' });
+      throw new AppError('INVALID_INPUT', {
+        message: `${file} is not a regular file`,
+        hint: 'Specify a backup file, for example quorate-20260606T031500Z.db.',
+      });
     const head = Buffer.alloc(HEAD_BYTES);
     const { bytesRead } = await handle.read(head, 0, HEAD_BYTES, 0);
     return formOf(head.subarray(0, bytesRead));

@@ -56,6 +56,6 @@ export const createSnapshotGate = ({ patienceMs = PATIENCE_MS }: { readonly pati
 
 const stillRead = (): AppError =>
   new AppError('CONFLICT', {
-    message: 'a snapshot of this member is being taken, and until that is done it cannot be defragmented',
-    hint: 'Begin again when the snapshot is there ("quorate backup list"), or cancel its job.',
+    message: 'cannot defragment this member while it is creating an etcd snapshot',
+    hint: 'Retry after the backup appears in "quorate backup list", or cancel the backup job.',
   });

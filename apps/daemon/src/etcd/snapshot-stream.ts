@@ -5,6 +5,8 @@
  * again (`Tx.WriteTo` of bbolt). It keeps it open until the call is over. So a process on the same host begins the call, lets it stand, and reads the same
  * bytes from the file itself: etcd neither reads nor hashes nor encrypts them, and whoever writes to it meanwhile notices little.
  */
+import { formatDuration } from '@quorate/core/config/duration';
+import { formatBytes } from '@quorate/core/text/format';
 import { type FileHandle, open } from 'node:fs/promises';
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants, type IncomingHttpHeaders } from 'node:http2';
 import { join } from 'node:path';
@@ -86,7 +88,7 @@ async function* copied(file: FileHandle, { call, sum, signal, from, isUrgent }: 
       const begunAt = performance.now();
       const buffer = buffers[turn % 2 === 0 ? 0 : 1];
       const { bytesRead } = await file.read(buffer, 0, Math.min(batchBytes, end - at), at);
-      if (bytesRead === 0) throw new AppError('ETCD_UNAVAILABLE', { message: `the database file ends ${end - at} bytes too early` });
+      if (bytesRead === 0) throw new AppError('ETCD_UNAVAILABLE', { message: `the database file is truncated (${formatBytes(end - at)} missing)` });
       const batch = buffer.subarray(0, bytesRead);
       sum.add(batch);
       const restMs = Math.min(2 * (performance.now() - begunAt), LONGEST_REST_MS);
@@ -167,13 +169,16 @@ const openSnapshotCall = (member: TlsMember, stalledMs = STALLED_MS): SnapshotCa
       if (code !== 0) throw failure(code, details);
       // etcd ends the stream in good order when it is stopped in the middle.
       const remaining = reader.remaining();
-      if (remaining !== 0) throw new AppError('ETCD_UNAVAILABLE', { message: `the snapshot ended ${remaining ?? 'all'} bytes too early` });
+      if (remaining !== 0)
+        throw new AppError('ETCD_UNAVAILABLE', {
+          message: `the etcd snapshot stream ended early (${remaining == null ? 'all data' : formatBytes(remaining)} missing)`,
+        });
       return [];
     },
     databaseBytes: () => reader.databaseBytes() ?? 0,
     requireOpen: async () => {
       await answered(session, stalledMs);
-      if (call.closed || call.destroyed) throw failure(UNAVAILABLE, 'etcd has let go of the snapshot');
+      if (call.closed || call.destroyed) throw failure(UNAVAILABLE, 'etcd closed the snapshot stream');
     },
     close: () => {
       destroySoon(call);
@@ -185,13 +190,13 @@ const openSnapshotCall = (member: TlsMember, stalledMs = STALLED_MS): SnapshotCa
 /** Whoever is asked answers in order: what has ended before is known then. */
 const answered = (session: ClientHttp2Session, withinMs: number): Promise<void> =>
   new Promise((resolve, reject) => {
-    const late = setTimeout(() => reject(failure(UNAVAILABLE, `no answer for ${withinMs} ms`)), withinMs);
+    const late = setTimeout(() => reject(failure(UNAVAILABLE, `no response for ${formatDuration(withinMs)}`)), withinMs);
     const hear = (error: Error | null): void => {
       clearTimeout(late);
       if (error === null) resolve();
       else reject(failure(UNAVAILABLE, String(error)));
     };
-    if (session.destroyed || !session.ping(hear)) hear(new Error('the connection is gone'));
+    if (session.destroyed || !session.ping(hear)) hear(new Error('the connection was closed'));
   });
 
 const openConnection = (member: TlsMember): ClientHttp2Session => {
@@ -223,7 +228,7 @@ const statusOf = (call: ClientHttp2Stream) => {
   };
   call.on('response', hear);
   call.on('trailers', hear);
-  return () => ({ code: Number(last['grpc-status'] ?? UNAVAILABLE), details: String(last['grpc-message'] ?? 'the call ended without a status') });
+  return () => ({ code: Number(last['grpc-status'] ?? UNAVAILABLE), details: String(last['grpc-message'] ?? 'the request ended without a gRPC status') });
 };
 
 /**
@@ -246,7 +251,7 @@ const createIntake = (call: ClientHttp2Stream, stalledMs: number) => {
   });
   finished(call, { writable: false }).then(() => ended(null), ended);
   const something = async (): Promise<void> => {
-    const stalled = setTimeout(() => call.destroy(new Error(`nothing came for ${stalledMs} ms`)), stalledMs);
+    const stalled = setTimeout(() => call.destroy(new Error(`no data received for ${formatDuration(stalledMs)}`)), stalledMs);
     await new Promise<void>((resolve) => {
       wake = resolve;
     });

@@ -28,8 +28,8 @@ export const makeServable = async ({ dataDir, file, binary }: Made, make: () => 
   const form = await formOfSnapshot(databaseFileOf(dataDir));
   if (!isTooNew(form, text)) return;
   throw new AppError('ETCD_CHANGE_REFUSED', {
-    message: `${basename(file)} holds data of etcd ${form}, which etcd ${text} cannot read`,
-    hint: `Install etcd ${form} on every replica first, or use a snapshot that is older than the upgrade to it.`,
+    message: `${basename(file)} was created by etcd ${form}, and etcd ${text} cannot read it`,
+    hint: `Install etcd ${form} on every replica first, or use a backup from before the upgrade to that version.`,
     data: { file, form, version: text, isFinal: true },
   });
 };

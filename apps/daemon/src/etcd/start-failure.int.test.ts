@@ -60,7 +60,7 @@ describe('an etcd that cannot start says why, at once,', () => {
     await writeFile(member.flags.dataDir, '');
     await expect(readiness(member)).rejects.toMatchObject({
       code: 'ETCD_START_FAILED',
-      message: `the data directory ${member.flags.dataDir} cannot be prepared`,
+      message: `failed to prepare the data directory ${member.flags.dataDir}`,
     });
   });
 

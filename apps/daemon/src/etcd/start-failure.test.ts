@@ -52,9 +52,9 @@ describe('the meaning of the last words of etcd', () => {
   });
 
   it('names the status or the signal when there is nothing else to say', () => {
-    expect(startFailure(exit()).message).toBe('etcd ended with status 1');
+    expect(startFailure(exit()).message).toBe('etcd exited with status 1');
     expect(startFailure(exit('fatal discovery failed error=something new', routine)).message).toBe(
-      'etcd ended with status 1: fatal discovery failed error=something new',
+      'etcd exited with status 1: fatal discovery failed error=something new',
     );
     expect(startFailure({ ...exit(), code: null, signal: 'SIGKILL' }).message).toBe('etcd was ended by SIGKILL');
   });

@@ -2,6 +2,7 @@
  * What etcd's last words mean. etcd says why it cannot start in its log and nowhere else; like errors.ts for answers, this is
  * the only file that matches on those texts.
  */
+import { formatDuration } from '@quorate/core/config/duration';
 import { SOUND_ETCD } from '@quorate/core/cluster/etcd-change';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
@@ -29,43 +30,43 @@ const causes = [
     text: /invalid downgrade; server version is lower|version "[\d.]+" is not supported/,
     reason: 'older-etcd',
     code: 'ETCD_CHANGE_REFUSED',
-    message: 'the data are those of a newer etcd than this one',
-    hint: 'Install the version of etcd again that served these data last, or one that is newer.',
+    message: 'the data was written by a newer etcd version than the installed one',
+    hint: 'Install the etcd version that last used this data, or a newer version.',
   },
   {
     text: /incompatible with current running cluster/,
     reason: 'other-etcd',
     code: 'ETCD_CHANGE_REFUSED',
-    message: 'the other members run another version of etcd than this one can join',
-    hint: 'Install the version of etcd that the other replicas run.',
+    message: 'the installed etcd version is incompatible with the version of the other members',
+    hint: 'Install the etcd version that the other replicas run.',
   },
   {
     text: /could not retrieve cluster information from the given URLs/,
     reason: 'others-away',
     code: 'ETCD_START_FAILED',
-    message: 'none of the other members answers, and a new one has to ask them',
-    hint: 'Start the other replicas: this one goes on by itself then.',
+    message: 'a new etcd member must contact an existing member to start, but none is reachable',
+    hint: 'Start the other replicas. This replica then starts automatically.',
   },
   {
     text: /too many learner members in cluster/,
     reason: 'stale-records',
     isLast: true,
     code: 'ETCD_CHANGE_REFUSED',
-    message: 'the data come from an etcd that did not record who was promoted, and this one goes by the records',
-    hint: `Install etcd ${SOUND_ETCD} or a newer 3.5 on every replica first, one after the other. It corrects that within seconds; then a newer one can follow.`,
+    message: 'the data contains outdated membership records from an older etcd version, and the installed version cannot start with them',
+    hint: `Install etcd ${SOUND_ETCD} or a newer 3.5 release on every replica first, one at a time. That version corrects the records within seconds. Then upgrade further.`,
   },
   {
     text: /address already in use/,
     reason: 'address-in-use',
     code: 'ETCD_START_FAILED',
-    message: 'etcd cannot listen: another process has the address',
-    hint: 'Stop the process that listens there (ss -ltnp shows it), or set other ports in etcd.peer_url and etcd.client_url.',
+    message: 'etcd cannot listen because the address is already in use',
+    hint: 'Stop the process that uses the port (find it with "ss -ltnp"), or set different ports in etcd.peer_url and etcd.client_url.',
   },
   {
     text: /cannot assign requested address/,
     reason: 'address-not-here',
     code: 'ETCD_START_FAILED',
-    message: 'etcd cannot listen: the address is not one of this host',
+    message: 'etcd cannot listen because the address is not assigned to this host',
     hint: 'Correct the host in etcd.peer_url and etcd.client_url.',
   },
   {
@@ -73,29 +74,29 @@ const causes = [
     reason: 'removed-from-cluster',
     code: 'MEMBER_REMOVED',
     message: 'this member was removed from its cluster',
-    hint: 'It cannot come back with its old data. Join again: "quorated join …" sets the data aside.',
+    hint: 'A removed member cannot reuse its old data. Run "quorated join …", which moves the old data to a backup directory.',
     permanent: true,
   },
   {
     text: /flocked by another process|holding the file lock|file already locked/,
     reason: 'data-dir-in-use',
     code: 'ETCD_START_FAILED',
-    message: 'another etcd uses the same data directory',
-    hint: 'Stop the other etcd, or set another data_dir.',
+    message: 'another etcd process is using the same data directory',
+    hint: 'Stop the other etcd process, or set a different data_dir.',
   },
   {
     text: /cluster ID mismatch|mismatch cluster ID|cluster-id-mismatch/i,
     reason: 'cluster-id-mismatch',
     code: 'ETCD_START_FAILED',
-    message: 'the data of this member belongs to another cluster than its peers',
-    hint: 'Compare etcd.cluster_token and etcd.initial_cluster on all hosts; to move this host to the other cluster, join it again.',
+    message: 'the cluster ID of this member does not match that of its peers',
+    hint: 'Check that etcd.cluster_token and etcd.initial_cluster are the same on all hosts. To move this host to the other cluster, run "quorated join".',
     permanent: true,
   },
   {
     text: /crc mismatch|walpb: |wal: (max entry size|file not found|slice bounds)|invalid database|snap: no available snapshot|failed to recover v3 backend|checksum error|page \d+ already freed|found data inconsistency with peers|failed initial corrupt|unexpected EOF.*wal|freepages: failed|assertion failed|cannot use none as id|raft log corrupted, truncated, or lost/,
     reason: DATA_DAMAGED,
     code: 'DATA_DIR_DAMAGED',
-    message: 'the data directory of etcd is damaged',
+    message: 'the etcd data directory is corrupt',
     permanent: true,
   },
   {
@@ -103,55 +104,55 @@ const causes = [
     reason: 'disk-full',
     code: 'ETCD_START_FAILED',
     message: 'etcd cannot write: the disk is full',
-    hint: 'Make room on the disk of data_dir. etcd starts again by itself.',
+    hint: 'Free up space on the disk that contains data_dir. etcd restarts automatically.',
   },
   {
     text: /read-only file system/,
     reason: 'read-only',
     code: 'ETCD_START_FAILED',
     message: 'etcd cannot write: the file system is read-only',
-    hint: 'See why ("dmesg": often the disk fails), and mount it writable again. etcd starts again by itself.',
+    hint: 'Run "dmesg" to check for disk errors, then remount the file system read-write. etcd restarts automatically.',
   },
   {
     text: /too many open files/,
     reason: 'file-limit',
     code: 'ETCD_START_FAILED',
-    message: 'etcd may not open as many files as it needs',
-    hint: 'Raise the limit of open files (LimitNOFILE= in the unit, ulimit -n in a shell).',
+    message: 'etcd reached the limit of open files',
+    hint: 'Raise the open file limit with LimitNOFILE= in the systemd unit, or with "ulimit -n" in a shell.',
   },
   {
     text: /permission denied|operation not permitted/,
     reason: 'permission',
     code: 'ETCD_START_FAILED',
-    message: 'etcd may not use one of its files or ports',
-    hint: 'Give data_dir to the user that runs quorated; ports below 1024 need a privilege.',
+    message: 'etcd does not have permission to use one of its files or ports',
+    hint: 'Make the user that runs quorated the owner of data_dir. Ports below 1024 require the CAP_NET_BIND_SERVICE capability.',
   },
   {
     text: /member count is unequal|unmatched member while checking PeerURLs|has not been bootstrapped|couldn't find local name|has already been bootstrapped|missing from --initial-advertise-peer-urls/,
     reason: 'initial-cluster',
     code: 'ETCD_START_FAILED',
-    message: 'the list of first members does not fit the cluster',
-    hint: 'Give every host the same etcd.initial_cluster, with exactly the peer URLs that the members use.',
+    message: 'etcd.initial_cluster does not match the members of the cluster',
+    hint: 'Set the same etcd.initial_cluster on every host, with the exact peer URLs that the members use.',
   },
   {
     text: /x509|tls: |bad certificate|could not load cert|open \S+\.(crt|key|pem): /,
     reason: 'certificate',
     code: 'CERT_INVALID',
-    message: 'etcd cannot use its certificates',
+    message: 'etcd cannot load its TLS certificates',
   },
   {
     text: /--election-timeout\[|--heartbeat-interval\[|election timeout .* too/,
     reason: 'timers',
     code: 'ETCD_START_FAILED',
-    message: 'etcd refuses its timers',
-    hint: 'The election timeout must be at least five heartbeats and at most 50,000 ms.',
+    message: 'etcd rejected the heartbeat interval or election timeout',
+    hint: 'The election timeout must be at least five times the heartbeat interval, and at most 50 seconds.',
   },
 ] as const satisfies readonly Cause[];
 
 /** Of an etcd whose data are found to be damaged, whatever it said itself. */
 export const damagedData = (why: string, lastLines: readonly string[]): AppError =>
   new AppError('DATA_DIR_DAMAGED', {
-    message: `the data directory of etcd is damaged: ${why}`,
+    message: `the etcd data directory is corrupt: ${why}`,
     data: { reason: DATA_DAMAGED, permanent: true, lastLines: lastLines.slice(-SHOWN_LINES) },
   });
 
@@ -168,7 +169,8 @@ export const startFailure = (exit: EtcdExit): AppError => {
   const evidence = isKilled ? exit.lastLines.filter((line) => rank(line) === 0) : exit.lastLines;
   const cause = findCause(evidence);
   return new AppError(cause?.code ?? 'ETCD_START_FAILED', {
-    message: cause?.message ?? `${exit.signal === null ? `etcd ended with status ${exit.code}` : `etcd was ended by ${exit.signal}`}${lastWords(evidence)}`,
+    message:
+      cause?.message ?? `${exit.signal === null ? `etcd exited with status ${exit.code}` : `etcd was terminated by ${exit.signal}`}${lastWords(evidence)}`,
     ...(cause?.hint === undefined ? {} : { hint: cause.hint }),
     data: {
       reason: cause?.reason ?? 'unknown',
@@ -192,10 +194,10 @@ const lastWords = (lines: readonly string[]): string => {
 export const startDelay = (waitedMs: number, lastLines: readonly string[]): AppError => {
   const cause = findCause(lastLines);
   return new AppError('ETCD_START_FAILED', {
-    message: `etcd runs but did not serve within ${waitedMs} ms${cause ? `: ${cause.message}` : ''}`,
+    message: `etcd started but did not become ready within ${formatDuration(waitedMs)}${cause ? `: ${cause.message}` : ''}`,
     hint:
       cause?.hint ??
-      'A member of a new cluster serves once a majority of its first members runs and can be reached. Start the others; compare addresses, cluster tokens and certificates.',
+      'A new cluster becomes ready when a majority of its initial members is running and reachable. Start the other members, and check their addresses, cluster tokens and certificates.',
     data: { reason: cause?.reason ?? 'not-in-time', lastLines },
   });
 };

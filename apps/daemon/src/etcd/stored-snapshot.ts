@@ -2,6 +2,7 @@
  * The one place where a stored snapshot becomes etcd's plain file again, whatever lies on the disk: looked at, decoded beside where it is needed, restored.
  * A plain file that is made for it has mode 0600 and is gone afterwards; what a killed process leaves lies where its owner cleans up.
  */
+import { formatBytes } from '@quorate/core/text/format';
 import { createHash, type Hash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { type FileHandle, open, rm, stat } from 'node:fs/promises';
@@ -76,7 +77,7 @@ const encodingOf = (form: SnapshotForm, { sizeBytes, sha256 }: FooterSum): Snaps
 });
 
 const footerProblem = ({ sizeBytes }: FooterSum): string =>
-  `the ${sizeBytes} bytes that it holds are no whole snapshot: they do not end with the SHA-256 of what precedes them`;
+  `the decoded content (${formatBytes(sizeBytes)}) is not a complete etcd snapshot, because it does not end with a matching SHA-256 checksum`;
 
 /**
  * Gives `use` the snapshot as a plain file: the file itself, or one that is decoded to `at` and removed afterwards. Throws SNAPSHOT_BROKEN,
@@ -142,8 +143,8 @@ const requireRoom = async (
   const free = await freeBytes(directory);
   if (free >= needed) return;
   throw new AppError('NO_SPACE', {
-    message: `to decode and restore ${file} takes ${megabytes(needed)} on the disk of ${directory}, where ${megabytes(free)} are free`,
-    hint: 'Free space there.',
+    message: `decoding and restoring ${file} requires ${formatBytes(needed)} in ${directory}, but only ${formatBytes(free)} is free`,
+    hint: 'Free up space on that disk.',
     data: { file, needed, free },
   });
 };
@@ -179,10 +180,8 @@ async function* tapped(stream: AsyncIterable<Uint8Array>, see: (piece: Uint8Arra
 
 const toNoSpace = (cause: unknown, to: string): unknown =>
   cause instanceof Error && 'code' in cause && (cause.code === 'ENOSPC' || cause.code === 'EDQUOT')
-    ? new AppError('NO_SPACE', { message: `the disk of ${to} is full`, hint: 'Free space there.', cause })
+    ? new AppError('NO_SPACE', { message: `the disk containing ${to} is full`, hint: 'Free up space on that disk.', cause })
     : cause;
-
-const megabytes = (bytes: number): string => `${Math.ceil(bytes / 1_000_000)} MB`;
 
 /** The SHA-256 of everything before it ends the file. */
 const FOOTER_BYTES = 32;
@@ -199,13 +198,17 @@ type SnapshotFile = {
 /** Before anything is done with a file: `etcdutl snapshot status` panics on a truncated one. Reads it once, to its end, and compares its footer. Throws NOT_FOUND, what the file system throws, or the signal's reason. */
 export const inspectSnapshotFile = async (file: string, signal: AbortSignal): Promise<SnapshotFile> => {
   const handle = await open(file, 'r').catch((cause: unknown) => {
-    if (isMissing(cause)) throw new AppError('NOT_FOUND', { message: `there is no file ${file}`, hint: 'Name a snapshot that is here.', cause });
+    if (isMissing(cause))
+      throw new AppError('NOT_FOUND', { message: `the file ${file} does not exist`, hint: 'Specify the path of a backup file on this host.', cause });
     throw cause;
   });
   try {
     const stats = await handle.stat();
     if (!stats.isFile())
-      throw new AppError('INVALID_INPUT', { message: `${file} is no file`, hint: 'Name the file of a snapshot, for example quorate-20260606T031500Z.db.' });
+      throw new AppError('INVALID_INPUT', {
+        message: `${file} is not a regular file`,
+        hint: 'Specify a backup file, for example quorate-20260606T031500Z.db.',
+      });
     const sizeBytes = stats.size;
     const contentBytes = Math.max(0, sizeBytes - FOOTER_BYTES);
     const hash = createHash('sha256');
@@ -220,10 +223,10 @@ export const inspectSnapshotFile = async (file: string, signal: AbortSignal): Pr
 };
 
 const problemOf = ({ sizeBytes, content, footer }: { readonly sizeBytes: number; readonly content: Buffer; readonly footer: Buffer }): string | null => {
-  if (sizeBytes <= FOOTER_BYTES) return `${sizeBytes} bytes are no snapshot`;
+  if (sizeBytes <= FOOTER_BYTES) return `the file is too small to be an etcd snapshot (${formatBytes(sizeBytes)})`;
   if (content.equals(footer)) return null;
-  if (sizeBytes % PAGE_BYTES === FOOTER_BYTES) return 'its content does not have the SHA-256 that its last 32 bytes tell: something in it was changed';
-  return 'it does not end with the SHA-256 of its content: it is truncated, or a copy of a database file and no snapshot';
+  if (sizeBytes % PAGE_BYTES === FOOTER_BYTES) return 'the file is corrupt: its content does not match the SHA-256 checksum at its end';
+  return 'the file does not end with a SHA-256 checksum, so it is either truncated or a copy of a database file instead of an etcd snapshot';
 };
 
 type Part = { readonly handle: FileHandle; readonly from: number; readonly to: number; readonly signal: AbortSignal };

@@ -41,7 +41,7 @@ export const throughLeader = (own: Transport): ThroughLeader => {
     have = status.header?.revision ?? 0n;
     if (!status.isLearner) open = null;
     if (open === null || (status.leader !== 0n && status.leader !== (tunnel?.leaderId ?? status.leader)))
-      tunnel?.end.destroy(new Error('another member leads'));
+      tunnel?.end.destroy(new Error('the leader has changed'));
     return status;
   };
   const ownStatus = async (call: Pick<UnaryCall, 'signal' | 'timeoutMs'>) =>
@@ -52,7 +52,7 @@ export const throughLeader = (own: Transport): ThroughLeader => {
       tunnel = dig(async (noteLeader) => {
         const { leader } = await ownStatus({ signal: undefined, timeoutMs: OWN_WRITES_MS });
         noteLeader(leader);
-        if (open === null || leader === 0n) throw new Error('there is no leader');
+        if (open === null || leader === 0n) throw new Error('the cluster has no leader');
         return open(leader.toString(16));
       });
       return tunnel.end;
@@ -74,7 +74,7 @@ export const throughLeader = (own: Transport): ThroughLeader => {
   const range = async (request: Uint8Array, call: UnaryCall): Promise<Uint8Array> => {
     if (!call.requireLeader && !(await hasWithin(heard, { ...call, timeoutMs: OWN_WRITES_MS }))) heard = have;
     if (call.requireLeader && !(await hasWithin(revisionOf(await far.bytes(KV.method.range, nothing(), call)), call)))
-      throw new AppError('TIMEOUT', { message: 'this standby is behind the cluster', data: { outcome: 'not-applied' } });
+      throw new AppError('TIMEOUT', { message: 'this standby has not caught up with the leader', data: { outcome: 'not-applied' } });
     return own.bytes(KV.method.range, Buffer.concat([request, SERIALIZABLE]), { ...call, requireLeader: false });
   };
   const unary: Transport['unary'] = async (method, input, call) => {
@@ -134,7 +134,7 @@ const overTunnel = (present: () => Tunnel | null, connect: () => Duplex): Transp
     const taken = present();
     return answer.catch((cause: unknown) => {
       if (taken?.isOpen !== false || !isAppError(cause, 'ETCD_UNAVAILABLE')) throw cause;
-      throw new AppError('NO_LEADER', { message: 'this standby reaches no leader at the moment', cause, data: { outcome: 'not-applied' } });
+      throw new AppError('NO_LEADER', { message: 'this standby cannot currently reach the leader', cause, data: { outcome: 'not-applied' } });
     });
   };
   return { ...far, unary: (...call) => told(far.unary(...call)), bytes: (...call) => told(far.bytes(...call)) };

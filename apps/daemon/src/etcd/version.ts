@@ -12,13 +12,17 @@ const MINIMUM = { major: 3, minor: 5 };
 export const etcdVersion = async (binary: string, options: { readonly signal?: AbortSignal } = {}): Promise<EtcdVersion> => {
   const result = await exec(binary, ['--version'], { env: {}, ...options }).catch((cause: unknown) => {
     options.signal?.throwIfAborted();
-    throw new AppError('ETCD_NOT_FOUND', { message: `${binary} cannot be run`, cause });
+    throw new AppError('ETCD_NOT_FOUND', { message: `cannot run ${binary}`, cause });
   });
   const match = /^etcd Version: ((\d+)\.(\d+)\.(\d+)\S*)/m.exec(result.stdout);
-  if (match === null) throw new AppError('ETCD_NOT_FOUND', { message: `${binary} is not etcd: it does not tell its version`, data: { exitCode: result.code } });
+  if (match === null)
+    throw new AppError('ETCD_NOT_FOUND', {
+      message: `${binary} is not an etcd binary: "--version" did not print an etcd version`,
+      data: { exitCode: result.code },
+    });
   const [, text = '', major, minor, patch] = match;
   const version = { text, major: Number(major), minor: Number(minor), patch: Number(patch) };
   if (version.major < MINIMUM.major || (version.major === MINIMUM.major && version.minor < MINIMUM.minor))
-    throw new AppError('ETCD_VERSION_UNSUPPORTED', { message: `${binary} is etcd ${text}`, data: { version: text } });
+    throw new AppError('ETCD_VERSION_UNSUPPORTED', { message: `${binary} is etcd ${text}, which is too old`, data: { version: text } });
   return version;
 };

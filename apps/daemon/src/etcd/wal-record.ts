@@ -30,7 +30,7 @@ export const scanWalFile = (file: Uint8Array, crc: number, onRecord: (type: numb
     const record = readRecord(bytes.subarray(start, start + frame.length));
     if (record === null || sumWith(record, sum) !== record.crc) {
       if (isTornAt(bytes.subarray(offset, end), offset)) return { offset, crc: sum, isTorn: true };
-      throw new AppError('DATA_DIR_DAMAGED', { message: `the write-ahead log is damaged at byte ${offset}` });
+      throw new AppError('DATA_DIR_DAMAGED', { message: `the write-ahead log is corrupt at offset ${offset}` });
     }
     sum = record.crc;
     if (record.type !== WAL_RECORD.crc) onRecord(record.type, record.data);

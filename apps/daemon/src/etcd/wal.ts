@@ -38,13 +38,13 @@ export const readWal = async (etcdDir: string): Promise<WalFacts> => {
   let lastWriteAtMs = 0;
   for (const name of files) {
     const file = join(directory, name);
-    if (end.isTorn) throw damaged(end.file, 'a file that is followed by another ends in the middle of a record');
+    if (end.isTorn) throw damaged(end.file, 'a segment other than the last one ends with a partial record');
     end = { file, ...scan(await readFile(file), { file, crc: end.crc, facts }) };
     // Files are preallocated: only their times tell when they were written.
     lastWriteAtMs = Math.max(lastWriteAtMs, (await stat(file)).mtimeMs);
   }
-  if (files.length === 0) throw damaged(directory, 'there is no write-ahead log');
-  if (facts.memberId === 0n) throw damaged(directory, 'it does not say whose log it is');
+  if (files.length === 0) throw damaged(directory, 'the write-ahead log is missing');
+  if (facts.memberId === 0n) throw damaged(directory, 'the write-ahead log does not contain a member ID');
   return { ...facts, lastWriteAtMs: Math.round(lastWriteAtMs), end };
 };
 
@@ -125,12 +125,12 @@ const scan = (bytes: Uint8Array, { file, crc, facts }: { file: string; crc: numb
   try {
     return scanWalFile(bytes, crc, (type, data) => note(facts, type, readNumbers(data)));
   } catch (cause) {
-    throw damaged(file, 'a record does not fit its checksum', cause);
+    throw damaged(file, 'a record does not match its checksum', cause);
   }
 };
 
 const note = (facts: Draft, type: number, numbers: Numbers): void => {
-  if (numbers === null) throw new AppError('DATA_DIR_DAMAGED', { message: `a record of type ${type} cannot be read` });
+  if (numbers === null) throw new AppError('DATA_DIR_DAMAGED', { message: `cannot parse a write-ahead log record of type ${type}` });
   const number = (field: number): bigint => numbers.get(field) ?? 0n;
   if (type === WAL_RECORD.metadata) Object.assign(facts, { memberId: number(1), clusterId: number(2) });
   if (type === WAL_RECORD.state) Object.assign(facts, { term: number(1), vote: number(2), commitIndex: number(3) });
@@ -140,4 +140,4 @@ const note = (facts: Draft, type: number, numbers: Numbers): void => {
 };
 
 const damaged = (file: string, why: string, cause?: unknown): AppError =>
-  new AppError('DATA_DIR_DAMAGED', { message: `${file}: ${why}`, ...(cause === undefined ? {} : { cause }), data: { file } });
+  new AppError('DATA_DIR_DAMAGED', { message: `${file} is corrupt: ${why}`, ...(cause === undefined ? {} : { cause }), data: { file } });

@@ -94,7 +94,7 @@ const advance = (cursor: Cursor, delivered: bigint): void => {
 const canceledError = (response: WatchMessage): AppError => {
   if (response.compactRevision > 0n)
     return new AppError('TIMEOUT', {
-      message: 'the history that the watch asked for is compacted',
+      message: 'the start revision of the watch has been compacted',
       data: { etcd: 'compacted', outcome: 'not-applied', compactRevision: String(response.compactRevision) },
     });
   return etcdError({ status: FAILED_PRECONDITION, details: response.cancelReason, method: 'Watch', effect: 'read' });

@@ -111,7 +111,7 @@ class BufferReader implements WireReader {
   bytes(): Uint8Array {
     this.#type = -1;
     const length = this.#small();
-    if (this.#at + length > this.#buffer.length) throw new RangeError('the message ends in the middle of a field');
+    if (this.#at + length > this.#buffer.length) throw new RangeError('the protobuf message is truncated inside a field');
     this.#at += length;
     return this.#buffer.subarray(this.#at - length, this.#at);
   }
@@ -120,7 +120,7 @@ class BufferReader implements WireReader {
     let value = 0;
     for (let scale = 1; ; scale *= 0x80) {
       const byte = this.#buffer[this.#at++];
-      if (byte === undefined) throw new RangeError('the message ends in the middle of a number');
+      if (byte === undefined) throw new RangeError('the protobuf message is truncated inside a varint');
       value += (byte & 0x7f) * scale;
       if (byte < 0x80) return value;
     }
@@ -131,6 +131,6 @@ class BufferReader implements WireReader {
     else if (this.#type === WIRE.bytes) this.bytes();
     else if (this.#type === WIRE.fixed64) this.#at += 8;
     else if (this.#type === WIRE.fixed32) this.#at += 4;
-    else if (this.#type !== -1) throw new RangeError(`the message has a field of the unknown type ${this.#type}`);
+    else if (this.#type !== -1) throw new RangeError(`the protobuf message has a field with the unknown wire type ${this.#type}`);
   }
 }

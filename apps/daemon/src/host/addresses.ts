@@ -110,7 +110,7 @@ export type Endpoint = { readonly host: string; readonly port: number };
 export const parseEndpointUrl = (text: string, defaultPort = 443): Endpoint => {
   const url = URL.canParse(text) ? new URL(text) : null;
   if (url === null || url.protocol !== 'https:' || url.pathname !== '/' || url.search !== '' || url.hash !== '' || url.username !== '' || url.hostname === '')
-    throw new AppError('INVALID_INPUT', { message: `"${text}" is not of the form https://host:port`, data: { url: text } });
+    throw new AppError('INVALID_INPUT', { message: `"${text}" must have the form https://host:port`, data: { url: text } });
   return { host: url.hostname.replace(/^\[(.*)\]$/, '$1'), port: url.port === '' ? defaultPort : Number(url.port) };
 };
 

@@ -22,8 +22,8 @@ export const refuseAwayVolume = async ({ configFile, paths: { dataDir } }: Place
   if (text === null || VolumeSchema.safeParse(parse(text)).data?.dataDir !== dataDir) return;
   if ((await isOnOwn(dataDir)) || (await readFileIfExists(join(dataDir, 'identity.json')).catch(() => '')) !== null) return;
   throw new AppError('DATA_DIR_DAMAGED', {
-    message: `${dataDir} is empty and lies on the disk of the system; the data of this replica lay on another one, which is not mounted`,
-    hint: `Mount it: this replica goes on by itself. To begin anew without these data, remove ${noteOf(configFile)}.`,
+    message: `${dataDir} is empty and is on the system disk, but this replica stored its data on a separate volume that is not mounted`,
+    hint: `Mount the volume, and the replica starts automatically. To start over without that data, delete ${noteOf(configFile)}.`,
     data: { reason: DATA_AWAY },
   });
 };

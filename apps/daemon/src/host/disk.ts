@@ -32,7 +32,7 @@ export const measureFsync = async (dir: string, options: { readonly samples?: nu
   } catch (error) {
     signal?.throwIfAborted();
     throw new AppError('DATA_DIR_DAMAGED', {
-      message: `cannot write in ${dir}`,
+      message: `cannot write to ${dir}`,
       hint: 'Check that the directory exists, is writable and has free space.',
       cause: error,
       data: { dir },

@@ -8,7 +8,7 @@ export const findEtcd = async (name: string, searchPath: string): Promise<string
   const found = await firstExecutable(candidates);
   if (found !== null) return found;
   throw new AppError('ETCD_NOT_FOUND', {
-    message: name.includes('/') ? `${name} cannot be executed` : `there is no executable named ${name} on PATH`,
+    message: name.includes('/') ? `cannot execute ${name}` : `${name} was not found in PATH`,
   });
 };
 
@@ -17,8 +17,8 @@ export const findEtcdutl = async (etcdBinary: string, searchPath: string): Promi
   const found = await firstExecutable([join(dirname(etcdBinary), 'etcdutl'), ...inSearchPath('etcdutl', searchPath)]);
   if (found !== null) return found;
   throw new AppError('ETCD_NOT_FOUND', {
-    message: `there is no etcdutl beside ${etcdBinary} or on PATH: snapshots can be taken, but neither verified, opened nor restored`,
-    hint: 'Install it in the version of etcd (Debian 13: "apt install etcd-client"; releases of etcd hold it beside etcd).',
+    message: `etcdutl was not found next to ${etcdBinary} or in PATH, so backups can be created but not verified, browsed or restored`,
+    hint: 'Install the same version of etcdutl as etcd. On Debian 13, run "apt install etcd-client". The official etcd releases also include etcdutl.',
   });
 };
 

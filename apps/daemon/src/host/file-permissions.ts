@@ -74,7 +74,7 @@ export const checkFilePermissions = async (files: CheckedFiles, logger: Pick<Log
     else problems.push({ path: rule.path, problem: `has mode ${octal(found.mode)}`, command: `${chgrp}chmod ${octal(wanted)} ${quote(rule.path)}` });
   }
   if (repaired.length > 0)
-    logger.warn({ count: repaired.length, repaired: repaired.slice(0, 20) }, 'other users had access to keys or data; the modes were repaired');
+    logger.warn({ count: repaired.length, repaired: repaired.slice(0, 20) }, 'fixed file permissions that gave other users access to keys or data');
   return problems;
 };
 

@@ -8,20 +8,20 @@ const answer = (name: string, httpStatusCode: number, message = 'as the store sa
 
 describe('what an object store refuses', () => {
   it.each([
-    ['InvalidAccessKeyId', 403, 'OBJECT_STORE_DENIED', 's3.example.com does not let this key do that in bucket backups: InvalidAccessKeyId'],
-    ['SomethingOfItsOwn', 401, 'OBJECT_STORE_DENIED', 's3.example.com does not let this key do that in bucket backups: SomethingOfItsOwn'],
-    ['RequestTimeTooSkewed', 403, 'OBJECT_STORE_DENIED', expect.stringContaining('the clock of this host and that of the store differ')],
+    ['InvalidAccessKeyId', 403, 'OBJECT_STORE_DENIED', 's3.example.com denied access to bucket backups: InvalidAccessKeyId'],
+    ['SomethingOfItsOwn', 401, 'OBJECT_STORE_DENIED', 's3.example.com denied access to bucket backups: SomethingOfItsOwn'],
+    ['RequestTimeTooSkewed', 403, 'OBJECT_STORE_DENIED', expect.stringContaining('the clocks of this host and the object store differ')],
     [
       'AuthorizationHeaderMalformed',
       400,
       'OBJECT_STORE_DENIED',
-      expect.stringContaining('workers.backup.s3.region is us-east-1, which the store does not accept'),
+      expect.stringContaining('workers.backup.s3.region is us-east-1, which the object store does not accept'),
     ],
-    ['NoSuchBucket', 404, 'BUCKET_MISSING', 's3.example.com has no bucket backups for us: NoSuchBucket'],
-    ['QuotaExceeded', 403, 'OBJECT_STORE_FULL', 'bucket backups of s3.example.com is full: QuotaExceeded'],
-    ['XMinioStorageFull', 507, 'OBJECT_STORE_FULL', 'bucket backups of s3.example.com is full: XMinioStorageFull'],
-    ['Whatever', 507, 'OBJECT_STORE_FULL', 'bucket backups of s3.example.com is full: Whatever'],
-    ['SlowDown', 503, 'OBJECT_STORE_UNREACHABLE', 's3.example.com cannot do its work now: status 503, SlowDown'],
+    ['NoSuchBucket', 404, 'BUCKET_MISSING', 'bucket backups was not found on s3.example.com: NoSuchBucket'],
+    ['QuotaExceeded', 403, 'OBJECT_STORE_FULL', 'bucket backups on s3.example.com is full: QuotaExceeded'],
+    ['XMinioStorageFull', 507, 'OBJECT_STORE_FULL', 'bucket backups on s3.example.com is full: XMinioStorageFull'],
+    ['Whatever', 507, 'OBJECT_STORE_FULL', 'bucket backups on s3.example.com is full: Whatever'],
+    ['SlowDown', 503, 'OBJECT_STORE_UNREACHABLE', 's3.example.com is temporarily unavailable (status 503, SlowDown)'],
     ['BadDigest', 400, 'OBJECT_STORE_REFUSED', 's3.example.com refuses it: BadDigest, as the store says'],
   ])('%s (%i) is %s', (name, status, code, message) => {
     expect(toStoreFailure(answer(name, status), at)).toMatchObject({ code, message });
@@ -31,9 +31,9 @@ describe('what an object store refuses', () => {
     const refused = Object.assign(new Error('connect ECONNREFUSED 10.0.0.1:9000'), { code: 'ECONNREFUSED' });
     expect(toStoreFailure(refused, at)).toMatchObject({
       code: 'OBJECT_STORE_UNREACHABLE',
-      message: 's3.example.com did not answer: ECONNREFUSED, connect ECONNREFUSED 10.0.0.1:9000',
+      message: 's3.example.com did not respond: ECONNREFUSED, connect ECONNREFUSED 10.0.0.1:9000',
     });
-    expect(toStoreFailure(null, at)).toMatchObject({ code: 'OBJECT_STORE_UNREACHABLE', message: 's3.example.com did not answer: no connection' });
+    expect(toStoreFailure(null, at)).toMatchObject({ code: 'OBJECT_STORE_UNREACHABLE', message: 's3.example.com did not respond: no connection' });
   });
 
   it('stays what it is when it is ours', () => {

@@ -1,5 +1,6 @@
 /** What an object store refuses, as codes of ours. Stores of many makers answer with the names that S3 gave them, and some with names of their own. */
 
+import { formatTime } from '@quorate/core/text/format';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
 import { z } from 'zod';
@@ -81,14 +82,14 @@ export const toStoreFailure = (error: unknown, store: Store): AppError => {
   const destination = proxy === null ? host : `${host} through ${describeProxy(proxy)}`;
   const certificate = describeCertificateFailure(error, { key: 'workers.backup.s3.ca_file', isSet: store.hasCaFile });
   if (certificate !== null) return make('OBJECT_STORE_UNREACHABLE', `cannot verify ${destination}: ${certificate}`);
-  if (status === null) return make('OBJECT_STORE_UNREACHABLE', `${destination} did not answer: ${(word ?? name) || 'no connection'}${brief(message)}`);
-  if (status >= 500 || BUSY.has(status)) return make('OBJECT_STORE_UNREACHABLE', `${host} cannot do its work now: status ${status}, ${name}`);
-  return make('OBJECT_STORE_REFUSED', `${host} refuses it: ${name}${brief(message)}`);
+  if (status === null) return make('OBJECT_STORE_UNREACHABLE', `${destination} did not respond: ${(word ?? name) || 'no connection'}${brief(message)}`);
+  if (status >= 500 || BUSY.has(status)) return make('OBJECT_STORE_UNREACHABLE', `${host} is temporarily unavailable (status ${status}, ${name})`);
+  return make('OBJECT_STORE_REFUSED', `${host} rejected the request: ${name}${brief(message)}`);
 };
 
 const HINTS: Readonly<Record<string, string>> = {
-  InvalidAccessKeyId: 'The store does not know this access key. Check workers.backup.s3.access_key_id and workers.backup.s3.endpoint.',
-  SignatureDoesNotMatch: 'The secret key does not belong to the access key. Check workers.backup.s3.secret_access_key or secret_access_key_path.',
+  InvalidAccessKeyId: 'The object store does not recognize this access key. Check workers.backup.s3.access_key_id and workers.backup.s3.endpoint.',
+  SignatureDoesNotMatch: 'The secret key does not match the access key. Check workers.backup.s3.secret_access_key or secret_access_key_path.',
 };
 
 type Failure = z.output<typeof FailureSchema>;
@@ -98,11 +99,14 @@ const findClockSkew = ({ name, $response }: Failure): Mismatch | null => {
   if (name !== 'RequestTimeTooSkewed') return null;
   const hint = 'Synchronize the clocks of this host and of the object store, for example with chrony.';
   const storeTime = new Date(String($response?.headers['date']));
-  if (Number.isNaN(storeTime.getTime())) return { reason: 'the clock of this host and that of the store differ', hint };
+  if (Number.isNaN(storeTime.getTime())) return { reason: 'the clocks of this host and the object store differ', hint };
   const now = new Date();
   const seconds = Math.round((now.getTime() - storeTime.getTime()) / 1_000);
   const difference = `${Math.abs(seconds)} s ${seconds > 0 ? 'ahead of' : 'behind'}`;
-  return { reason: `the clock of this host (${now.toISOString()}) is ${difference} the clock of the store (${storeTime.toISOString()})`, hint };
+  return {
+    reason: `the clock of this host (${formatTime(now.getTime())}) is ${difference} the clock of the object store (${formatTime(storeTime.getTime())})`,
+    hint,
+  };
 };
 
 /** AWS names the bucket's region in a header, even in a response without a body. Other stores name it in the body. */
@@ -116,15 +120,15 @@ const findRegionMismatch = ({ name, message, Region, $response, $metadata }: Fai
     };
   if (name !== 'AuthorizationHeaderMalformed') return null;
   return {
-    reason: `workers.backup.s3.region is ${configured}, which the store does not accept${brief(message)}`,
+    reason: `workers.backup.s3.region is ${configured}, which the object store does not accept${brief(message)}`,
     hint: 'Set workers.backup.s3.region to the region of the bucket.',
   };
 };
 
 const words: Partial<Record<ErrorCode, (at: { readonly host: string; readonly bucket: string; readonly why: string }) => string>> = {
-  OBJECT_STORE_DENIED: ({ host, bucket, why }) => `${host} does not let this key do that in bucket ${bucket}: ${why}`,
-  BUCKET_MISSING: ({ host, bucket, why }) => `${host} has no bucket ${bucket} for us: ${why}`,
-  OBJECT_STORE_FULL: ({ host, bucket, why }) => `bucket ${bucket} of ${host} is full: ${why}`,
+  OBJECT_STORE_DENIED: ({ host, bucket, why }) => `${host} denied access to bucket ${bucket}: ${why}`,
+  BUCKET_MISSING: ({ host, bucket, why }) => `bucket ${bucket} was not found on ${host}: ${why}`,
+  OBJECT_STORE_FULL: ({ host, bucket, why }) => `bucket ${bucket} on ${host} is full: ${why}`,
 };
 
 const brief = (message: string): string => (message === '' ? '' : `, ${message.replaceAll(/\s+/g, ' ').slice(0, 200)}`);

@@ -185,7 +185,7 @@ const withRetryAfter = (handler: RequestHandler, host: string): RequestHandler =
     handle: async (request, options?: object) => {
       const retryAfterMs = Math.ceil(notBeforeMs - systemClock.monotonic());
       if (retryAfterMs > MAX_WAIT_MS) {
-        const message = `${host} is busy and asks to wait ${Math.ceil(retryAfterMs / 1_000)} s (Retry-After)`;
+        const message = `${host} is busy and requested a retry after ${Math.ceil(retryAfterMs / 1_000)} s (Retry-After)`;
         throw new AppError('OBJECT_STORE_UNREACHABLE', { message, data: { retryAfterMs } });
       }
       const signal = options && 'abortSignal' in options && options.abortSignal instanceof AbortSignal ? options.abortSignal : undefined;
@@ -200,11 +200,11 @@ const withRetryAfter = (handler: RequestHandler, host: string): RequestHandler =
 };
 
 const missing = (key: string, { host, bucket }: { readonly host: string; readonly bucket: string }): AppError =>
-  new AppError('NOT_FOUND', { message: `there is no ${key} in bucket ${bucket} of ${host}`, data: { isFinal: true } });
+  new AppError('NOT_FOUND', { message: `object ${key} does not exist in bucket ${bucket} on ${host}`, data: { isFinal: true } });
 
 /** Ends with an error when nothing comes for a while: a connection that was cut may never say so. */
 async function* piecesOf(body: Readable, signal: AbortSignal): AsyncGenerator<Uint8Array> {
-  const silence = setTimeout(() => body.destroy(Object.assign(new Error(`nothing came for ${SILENCE_MS / 1_000} s`), { code: 'ETIMEDOUT' })), SILENCE_MS);
+  const silence = setTimeout(() => body.destroy(Object.assign(new Error(`no data received for ${SILENCE_MS / 1_000} s`), { code: 'ETIMEDOUT' })), SILENCE_MS);
   const stop = (): void => void body.destroy();
   signal.addEventListener('abort', stop, { once: true });
   try {

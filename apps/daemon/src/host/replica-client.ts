@@ -72,7 +72,7 @@ export const createReplicaClient = (given: TlsOptions): ReplicaClient => {
       if (response.status >= 300) throw refusal(call.url, response);
       const parsed = call.schema.safeParse(response.json);
       if (parsed.success) return parsed.data;
-      throw new AppError('RECORD_UNREADABLE', { message: `${call.url} answered in a form this version does not know`, cause: parsed.error });
+      throw new AppError('RECORD_UNREADABLE', { message: `${call.url} sent a response that this version of Quorate cannot parse`, cause: parsed.error });
     },
     clockOf: async (url, signal) => {
       try {
@@ -122,7 +122,7 @@ export const upgradeAt = (url: string, { path, protocol, tls }: Upgrade): Promis
       (answer) => void readProblem(answer).then((json) => reject(refusal(url, { status: answer.statusCode ?? 0, json, headers: {} })), reject),
     );
     asked.on('timeout', () => asked.destroy());
-    asked.on('error', (cause) => reject(new AppError('DAEMON_UNREACHABLE', { message: `no answer from ${url} (${socketFailure(cause)})`, cause })));
+    asked.on('error', (cause) => reject(new AppError('DAEMON_UNREACHABLE', { message: `no response from ${url} (${socketFailure(cause)})`, cause })));
     asked.end();
   });
 
@@ -142,7 +142,7 @@ async function* streamFrom({ url, path, signal }: StreamFile, over: TlsOptions &
     signal.throwIfAborted();
     if (cause instanceof AppError) throw cause;
     const reason = silence.signal.aborted ? 'timeout' : socketFailure(cause);
-    throw new AppError('DAEMON_UNREACHABLE', { message: `no whole answer from ${url} (${reason})`, cause, data: { reason, url } });
+    throw new AppError('DAEMON_UNREACHABLE', { message: `incomplete response from ${url} (${reason})`, cause, data: { reason, url } });
   } finally {
     clearTimeout(timer);
   }
@@ -169,7 +169,7 @@ const refusal = (url: string, response: JsonResponse): AppError => {
   const problem = ProblemSchema.safeParse(response.json);
   if (!problem.success || !isErrorCode(problem.data.code))
     return new AppError('DAEMON_UNREACHABLE', {
-      message: `${url} answered with status ${response.status}; is it a Quorate replica listener?`,
+      message: `${url} responded with status ${response.status} and may not be a Quorate replica listener`,
       data: { status: response.status, sent: true },
     });
   const { code, detail, hint, data } = problem.data;

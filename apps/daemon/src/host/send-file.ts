@@ -1,4 +1,5 @@
 /** Sends one file to an object store: at once when it is small, else part by part, so that no more than one part is in memory. */
+import { formatBytes } from '@quorate/core/text/format';
 import { createHash } from 'node:crypto';
 import { type FileHandle, open } from 'node:fs/promises';
 import type { CompletedPart, S3Client } from '@aws-sdk/client-s3';
@@ -46,7 +47,7 @@ export const sendFile = (at: At) => ({
 
 /** The disk is to blame then, not the store. */
 const unreadable = ({ path }: FileToSend, cause: unknown): never => {
-  throw new AppError('BACKUP_DIR_UNUSABLE', { message: `${path} cannot be read`, cause });
+  throw new AppError('BACKUP_DIR_UNUSABLE', { message: `cannot read ${path}`, cause });
 };
 
 /** `next` fills the buffer as far as there is something. */
@@ -77,7 +78,7 @@ const streamReader = (pieces: AsyncIterator<Uint8Array>, sizeBytes: number): Rea
   };
   const requireWhole = async (): Promise<void> => {
     await next(Buffer.alloc(1));
-    if (given !== sizeBytes) throw new AppError('FILE_DAMAGED', { message: `what was to be sent does not have ${sizeBytes} bytes` });
+    if (given !== sizeBytes) throw new AppError('FILE_DAMAGED', { message: `the data to upload does not have the expected size of ${formatBytes(sizeBytes)}` });
   };
   return { next, requireWhole };
 };
@@ -102,8 +103,8 @@ const createReader = (handle: FileHandle, file: FileToSend): Reader => {
     requireWhole: (): void => {
       if (at === file.sizeBytes && sum.digest('hex') === file.sha256) return;
       throw new AppError('SNAPSHOT_BROKEN', {
-        message: `${file.path} is not the file that was verified: its SHA-256 differs`,
-        hint: 'Verify it again ("quorate backup verify"); delete it where that fails, and a good copy of another replica takes its place.',
+        message: `${file.path} has changed since it was verified (SHA-256 mismatch)`,
+        hint: 'Run "quorate backup verify". If verification fails, delete this copy, and it is replaced with a verified copy from another replica.',
       });
     },
   };
@@ -132,7 +133,7 @@ const sendParts = async (at: At, { key: Key, file, reader }: Sending, options: S
   const { UploadId } = await client.send(new sdk.CreateMultipartUploadCommand({ Bucket, Key, ContentType: TYPE, Metadata: metadataOf(file) }), {
     abortSignal,
   });
-  if (UploadId === undefined) throw new AppError('OBJECT_STORE_REFUSED', { message: 'the store gave no id for an upload in parts' });
+  if (UploadId === undefined) throw new AppError('OBJECT_STORE_REFUSED', { message: 'the object store did not return an ID for the multipart upload' });
   const upload = { Bucket, Key, UploadId };
   try {
     const { parts, sums } = await sendEach(at, { upload, file, reader }, options);
@@ -183,8 +184,8 @@ const compare = async (
   const isOwnSum = head.ServerSideEncryption?.startsWith('aws:') !== true && head.SSECustomerAlgorithm === undefined && /^[0-9a-f]{32}(-\d+)?$/.test(shown);
   if (head.ContentLength === file.sizeBytes && (!isOwnSum || sums.includes(shown))) return;
   throw new AppError('SNAPSHOT_BROKEN', {
-    message: `what the object store has of ${Key} is not what was sent: ${head.ContentLength} bytes, checksum ${shown}; sent were ${file.sizeBytes}, ${sums[0]}`,
-    hint: 'It is sent again by itself. When that goes on, look at the object store.',
+    message: `the stored object ${Key} (${head.ContentLength} bytes, checksum ${shown}) does not match the uploaded file (${file.sizeBytes} bytes, checksum ${sums[0]})`,
+    hint: 'The upload is retried automatically. If the problem persists, check the object store.',
   });
 };
 

@@ -40,7 +40,7 @@ export const restartUnit = async (options: Options & { readonly unit?: string } 
   if (result.code === 0) return;
   throw new AppError('UNSUPPORTED', {
     message: `systemctl could not restart ${unit}: ${result.stderr.trim() || `status ${result.code}`}`,
-    hint: `Look at it: "systemctl status ${unit}" and "journalctl -u ${unit} -n 50".`,
+    hint: `Check "systemctl status ${unit}" and "journalctl -u ${unit} -n 50".`,
   });
 };
 

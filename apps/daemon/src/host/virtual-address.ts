@@ -55,7 +55,7 @@ export const createKernelHands = ({ addresses, device, searchPath }: Place, name
   const ownOn = () => (networkInterfaces()[device] ?? []).filter(({ address }) => !addresses.includes(address));
   return {
     arm: async () => {
-      if (ownOn().length === 0) throw cannot(`the interface ${device} is down, or has no address of its own`);
+      if (ownOn().length === 0) throw cannot(`interface ${device} is down or has no IP address`);
       const { code, stderr } = await ip([`address replace ${guard} valid_lft ${GUARD_SECONDS} preferred_lft ${GUARD_SECONDS}`]);
       if (code !== 0) throw refused(stderr);
     },
@@ -92,7 +92,7 @@ export const createKernelHands = ({ addresses, device, searchPath }: Place, name
     doubt: async () => {
       const isOn = async (setting: string) => (await readFile(`/proc/sys/net/ipv6/conf/${setting}/ndisc_notify`, 'utf8').catch(() => '1')).trim() !== '0';
       if (!addresses.some(isV6) || (await isOn(device)) || (await isOn('all'))) return null;
-      return `nobody would be told that the IPv6 address has moved: net.ipv6.conf.${device}.ndisc_notify is 0`;
+      return `other hosts would not be notified when the IPv6 virtual IP fails over, because net.ipv6.conf.${device}.ndisc_notify is 0`;
     },
   };
 };
@@ -100,7 +100,7 @@ export const createKernelHands = ({ addresses, device, searchPath }: Place, name
 const isV6 = (address: string): boolean => address.includes(':');
 const cannot = (message: string): AppError => new AppError('UNSUPPORTED', { message });
 const refused = (stderr: string): AppError =>
-  cannot(`"ip address" says: ${stderr.split('\n')[0]}${stderr.includes('not permitted') ? '; the daemon needs CAP_NET_ADMIN' : ''}`);
+  cannot(`"ip address" failed: ${stderr.split('\n')[0]}${stderr.includes('not permitted') ? '; the daemon needs CAP_NET_ADMIN' : ''}`);
 
 /**
  * A host drops in silence what comes for an address that it does not have, and a client sends its first packet again only after a second. So the firewall answers with a reset.

@@ -1,4 +1,5 @@
 /** Small words around AbortSignal. Every listener set here is removed when the wait ends. */
+import { formatDuration } from '@quorate/core/config/duration';
 
 /** True when an error (or one of its causes) says that the work was cancelled, not that it failed. */
 export const isAbort = (error: unknown): boolean => hasName(error, 'AbortError');
@@ -20,7 +21,7 @@ export const withTimeout = (signal: AbortSignal | undefined, ms: number): AbortS
   };
   const timer = setTimeout(() => {
     signal?.removeEventListener('abort', onAbort);
-    controller.abort(new DOMException(`not done within ${ms} ms`, 'TimeoutError'));
+    controller.abort(new DOMException(`timed out after ${formatDuration(ms)}`, 'TimeoutError'));
   }, ms);
   timer.unref();
   signal?.addEventListener('abort', onAbort, { once: true });

@@ -1,4 +1,5 @@
 /** OpenSSL's verification errors for a chain that ends at no trusted CA. */
+import { formatTime } from '@quorate/core/text/format';
 const UNTRUSTED = new Set([
   'DEPTH_ZERO_SELF_SIGNED_CERT',
   'SELF_SIGNED_CERT_IN_CHAIN',
@@ -25,15 +26,15 @@ export const describeCertificateFailure = (error: unknown, caFile?: { readonly k
     if (UNTRUSTED.has(code) || UNTRUSTED_TEXT.test(current.message)) return `its TLS certificate is not signed by a trusted CA; ${adviceFor(caFile)}`;
     if (code === 'CERT_HAS_EXPIRED' || code === 'CERT_NOT_YET_VALID') {
       const state = code === 'CERT_HAS_EXPIRED' ? 'has expired' : 'is not valid yet';
-      return `its TLS certificate ${state} according to the clock of this host (${new Date().toISOString()})`;
+      return `its TLS certificate ${state} according to the clock of this host (${formatTime(Date.now())})`;
     }
-    if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') return `its TLS certificate is for another name (${current.message.slice(0, 300)})`;
+    if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') return `its TLS certificate does not match the host name (${current.message.slice(0, 300)})`;
   }
   return null;
 };
 
 const adviceFor = (caFile: { readonly key: string; readonly isSet: boolean } | undefined): string => {
-  if (caFile?.isSet) return `add the CA certificate to the file that ${caFile.key} names`;
+  if (caFile?.isSet) return `add the CA certificate to the file set in ${caFile.key}`;
   const variable = 'NODE_EXTRA_CA_CERTS in the environment of quorated';
   return `set ${caFile === undefined ? variable : `${caFile.key} or ${variable}`} to a PEM file with the CA certificate`;
 };

@@ -1,3 +1,4 @@
+import { formatDuration } from '@quorate/core/config/duration';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type Clock, systemClock } from './clock';
 
@@ -40,7 +41,7 @@ export const createCloser = (deps: { readonly clock: Clock } = { clock: systemCl
 
   return Object.freeze({
     push: (name: string, undo: Step['undo'], options: { readonly deadlineMs?: number } = {}) => {
-      if (closed) throw new AppError('STOPPING', { message: `${name} started after everything was closed` });
+      if (closed) throw new AppError('STOPPING', { message: `cannot start "${name}" because the daemon is shutting down` });
       steps.push({ name, undo, deadlineMs: options.deadlineMs ?? DEFAULT_DEADLINE_MS });
     },
     close: () => {
@@ -55,7 +56,10 @@ const undoStep = async (step: Step, clock: Clock): Promise<void> => {
   const sleeping = new AbortController();
   const late = clock.sleep(step.deadlineMs, sleeping.signal).then(
     () => {
-      const error = new AppError('TIMEOUT', { message: `${step.name} did not stop within ${step.deadlineMs} ms`, data: { step: step.name } });
+      const error = new AppError('TIMEOUT', {
+        message: `shutdown step "${step.name}" did not finish within ${formatDuration(step.deadlineMs)}`,
+        data: { step: step.name },
+      });
       deadline.abort(error);
       throw error;
     },

@@ -1,3 +1,4 @@
+import { formatDuration } from '@quorate/core/config/duration';
 import { spawn } from 'node:child_process';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from './abort';
@@ -85,7 +86,7 @@ export const exec = async (file: string, args: readonly string[], options: ExecO
     limit.removeEventListener('abort', kill);
   }
   options.signal?.throwIfAborted();
-  throw new AppError('TIMEOUT', { message: `${file} did not end within ${timeoutMs} ms`, cause: limit.reason, data: { file, timeoutMs } });
+  throw new AppError('TIMEOUT', { message: `${file} did not exit within ${formatDuration(timeoutMs)}`, cause: limit.reason, data: { file, timeoutMs } });
 };
 
 const killGroup = (leaderPid: number): void => {

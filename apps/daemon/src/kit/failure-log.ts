@@ -25,12 +25,12 @@ export const createFailureLog = (logger: Pick<Logger, 'warn' | 'info'>, loop: st
     failed: (error: unknown, consecutive: number) => {
       if (isLearnerRefusal(error) || (loggedAt !== null && clock.monotonic() - loggedAt < REPEAT_LOG_MS)) return;
       loggedAt = clock.monotonic();
-      logger.warn({ loop, consecutive, err: error }, 'loop failed');
+      logger.warn({ task: loop, consecutive, err: error }, 'background task failed; retrying');
     },
     succeeded: (consecutive: number) => {
-      if (loggedAt !== null) logger.info({ loop, consecutive }, 'loop recovered');
+      if (loggedAt !== null) logger.info({ task: loop, consecutive }, 'background task recovered');
       loggedAt = null;
     },
-    wakeFailed: (error: unknown) => logger.warn({ loop, err: error }, 'loop lost its wake source'),
+    wakeFailed: (error: unknown) => logger.warn({ task: loop, err: error }, 'background task stopped receiving change notifications'),
   });
 };

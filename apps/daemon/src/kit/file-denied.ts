@@ -7,15 +7,15 @@ export const toFileDenied = (error: unknown): AppError | null => {
     const { code, path } = at as NodeJS.ErrnoException;
     const reason = REASONS[code ?? ''];
     if (reason !== undefined && path !== undefined)
-      return new AppError('FILE_DENIED', { message: `${path} cannot be used: ${reason}`, data: { path }, cause: error });
+      return new AppError('FILE_DENIED', { message: `cannot access ${path}: ${reason}`, data: { path }, cause: error });
   }
   return null;
 };
 
 /** What the system says, in words; anything else is no matter of permissions. */
 const REASONS: Readonly<Record<string, string>> = {
-  EACCES: 'this user may not do that there',
-  EPERM: 'this user may not do that there',
-  ENOTDIR: 'a part of the path is a file',
-  EEXIST: 'there is a file of that name',
+  EACCES: 'permission denied',
+  EPERM: 'permission denied',
+  ENOTDIR: 'a component of the path is not a directory',
+  EEXIST: 'a file with that name already exists',
 };

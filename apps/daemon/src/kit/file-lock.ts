@@ -43,7 +43,7 @@ export const acquireLock = async (path: string, holder?: LockHolder): Promise<Fi
       if (found.holder !== null && (await isProcessAlive(found.holder.pid, found.holder.startTime))) throw lockedBy(path, found.holder.pid);
       await unlink(join(path, found.name)).catch(ignoreMissing);
     }
-    throw new AppError('DATA_DIR_LOCKED', { message: `the lock ${path} keeps changing hands`, data: { path } });
+    throw new AppError('DATA_DIR_LOCKED', { message: `failed to acquire the lock ${path} because other processes keep acquiring it`, data: { path } });
   } catch (error) {
     await rm(prepared, { recursive: true, force: true });
     throw error;
@@ -97,7 +97,8 @@ const parseJson = (text: string): unknown => {
   }
 };
 
-const lockedBy = (path: string, pid: number): AppError => new AppError('DATA_DIR_LOCKED', { message: `process ${pid} holds ${path}`, data: { path, pid } });
+const lockedBy = (path: string, pid: number): AppError =>
+  new AppError('DATA_DIR_LOCKED', { message: `process ${pid} holds the lock ${path}`, data: { path, pid } });
 
 const hasCode = (error: unknown, ...codes: string[]): boolean => error instanceof Error && 'code' in error && codes.includes(String(error.code));
 

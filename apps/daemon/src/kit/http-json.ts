@@ -110,5 +110,5 @@ type Silence = { readonly reason: SocketFailure | 'not-json' | 'too-large'; read
 
 const unreachable = (request: JsonRequest, { reason, sent, cause }: Silence): AppError => {
   const url = request.socketPath ?? new URL(request.url).origin;
-  return new AppError('DAEMON_UNREACHABLE', { message: `no answer from ${url} (${reason})`, cause, data: { reason, sent, url } });
+  return new AppError('DAEMON_UNREACHABLE', { message: `no response from ${url} (${reason})`, cause, data: { reason, sent, url } });
 };

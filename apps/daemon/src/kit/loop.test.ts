@@ -129,14 +129,14 @@ describe('runLoop', () => {
   });
 
   it('logs nothing while it fails only because this replica is a learner, and logs the first other failure at once', async () => {
-    let error: Error = new Error('wrapped', { cause: new AppError('LEARNER_READ_ONLY', { message: 'this member is a learner' }) });
+    let error: Error = new Error('wrapped', { cause: new AppError('LEARNER_READ_ONLY', { message: 'this member is a learner and cannot serve the request' }) });
     const { clock, loop, lines, stop } = start({ run: () => Promise.reject(error) });
     await clock.settle();
     await clock.advance(1_000);
     expect(lines).toEqual([]);
     error = new Error('disk is gone');
     await clock.advance(2_000);
-    expect(lines).toMatchObject([{ message: 'loop failed' }]);
+    expect(lines).toMatchObject([{ message: 'background task failed; retrying' }]);
     stop.abort();
     await loop.done;
   });
@@ -161,7 +161,7 @@ describe('runLoop', () => {
     expect(lines.map((line) => line.level)).toEqual(['warn', 'warn', 'warn']);
     broken = false;
     await clock.advance(30_000);
-    expect(lines.at(-1)).toMatchObject({ level: 'info', message: 'loop recovered' });
+    expect(lines.at(-1)).toMatchObject({ level: 'info', message: 'background task recovered' });
     expect(loop.status()).toMatchObject({ lastResult: 'ok', consecutive: 0, lastError: null });
     stop.abort();
     await loop.done;

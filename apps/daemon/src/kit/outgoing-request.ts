@@ -112,11 +112,11 @@ export const openDownload = async ({ url: first, ...destination }: Destination &
     const next = status >= 300 && status < 400 && headers.location !== undefined && URL.canParse(headers.location, url.href) && new URL(headers.location, url);
     const source = describeRoute(url, proxy);
     const { retryAfterMs } = parseRetryAfter(headers);
-    const delay = retryAfterMs === undefined ? '' : ` and asks to wait ${Math.ceil(retryAfterMs / 1_000)} s`;
+    const delay = retryAfterMs === undefined ? '' : ` and requested a retry after ${Math.ceil(retryAfterMs / 1_000)} s`;
     if (!next || !/^https?:$/.test(next.protocol) || redirects === REDIRECTS_MAX)
       throw new AppError('HOST_REFUSED', {
-        message: status === 200 ? `${source} does not say how long the file is` : `${source} answered with status ${status}${delay}`,
-        hint: 'Check the address, or fetch the file yourself and upload it.',
+        message: status === 200 ? `${source} did not send the file size (Content-Length)` : `${source} responded with status ${status}${delay}`,
+        hint: 'Check the URL, or download the file manually and upload it.',
         data: { isFinal: !isTemporaryStatus(status), status, retryAfterMs },
       });
     url = next;
@@ -137,7 +137,7 @@ const chooseRoute = async (url: URL, { allowLocal, proxySettings, signal }: Dest
   const proxy = proxySettings.proxyFor(url);
   if (proxy !== null) {
     if (allowLocal) return { proxy, options: {} };
-    if (LOCAL_NAME.test(host)) throw forbidden(`${host} is a local name`);
+    if (LOCAL_NAME.test(host)) throw forbidden(`${host} is a local host name`);
     await rejectLocal(host, await raceAbort(resolve(host), withTimeout(signal, PROXIED_LOOKUP_MS)).catch(() => []));
     signal.throwIfAborted();
     return { proxy, options: {} };
@@ -145,7 +145,7 @@ const chooseRoute = async (url: URL, { allowLocal, proxySettings, signal }: Dest
   const addresses = await resolve(host);
   if (!allowLocal) await rejectLocal(host, addresses);
   const [first] = addresses;
-  if (first === undefined) throw new AppError('HOST_UNREACHABLE', { message: `${host} has no address` });
+  if (first === undefined) throw new AppError('HOST_UNREACHABLE', { message: `${host} does not resolve to any IP address` });
   const pinned: LookupFunction = (_name, { all }, done) =>
     process.nextTick(() => (all === true ? done(null, addresses) : done(null, first.address, first.family)));
   const options = { lookup: pinned, autoSelectFamilyAttemptTimeout: NEXT_ADDRESS_MS };
@@ -155,18 +155,18 @@ const chooseRoute = async (url: URL, { allowLocal, proxySettings, signal }: Dest
 const resolve = async (host: string): Promise<LookupAddress[]> => {
   if (isIP(host) !== 0) return [{ address: host, family: isIP(host) }];
   return lookup(host, { all: true }).catch((cause: unknown) => {
-    throw new AppError('HOST_UNREACHABLE', { message: `the name ${host} is not known`, hint: UNREACHABLE_HINT, cause });
+    throw new AppError('HOST_UNREACHABLE', { message: `cannot resolve the host name ${host}`, hint: UNREACHABLE_HINT, cause });
   });
 };
 
 const rejectLocal = async (host: string, addresses: readonly LookupAddress[]): Promise<void> => {
-  for (const { address } of addresses) if (await isLocalAddress(address)) throw forbidden(`${host} is ${address}`);
+  for (const { address } of addresses) if (await isLocalAddress(address)) throw forbidden(`${host} resolves to ${address}`);
 };
 
 const forbidden = (reason: string): AppError =>
   new AppError('FORBIDDEN', {
-    message: `${reason}: jobs may not speak to addresses of this host or its link`,
-    hint: 'Allow it with workers.http_allow_local in the configuration of the replicas.',
+    message: `${reason}, and jobs are not allowed to connect to this host or to link-local addresses`,
+    hint: 'To allow such requests, set workers.http_allow_local in the configuration of the replicas.',
     data: { isFinal: true },
   });
 
@@ -185,7 +185,7 @@ const toUnreachable = (cause: unknown, { url, proxy }: { readonly url: URL; read
       cause,
     });
   const hint = proxy === null ? UNREACHABLE_HINT : 'Check the URL and the log of the proxy.';
-  return new AppError('HOST_UNREACHABLE', { message: `${destination} did not answer, or closed the connection`, hint, cause });
+  return new AppError('HOST_UNREACHABLE', { message: `${destination} did not respond, or closed the connection`, hint, cause });
 };
 
 /** HMAC-SHA-256 of time and body: the receiver computes it anew, and refuses what is old. */

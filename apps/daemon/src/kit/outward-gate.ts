@@ -63,7 +63,7 @@ export const createOutwardGate = (): OutwardGate => {
       const over = new AbortController();
       const either = AbortSignal.any([signal, over.signal]);
       opened(either).then(
-        () => over.abort(new AppError('CANCELLED', { message: 'this cluster acts outside of itself now' })),
+        () => over.abort(new AppError('CANCELLED', { message: 'the cluster is no longer suspended' })),
         () => undefined,
       );
       try {
@@ -86,4 +86,7 @@ export const bounded = (leave: OutwardPass, ms: number): OutwardPass => AbortSig
 /** The error for a request that arrives before the replica has read whether the cluster is held as a copy. */
 export const stateUnknown = (): AppError => new AppError('STARTING', { message: 'this replica is still reading the state of the cluster' });
 
-const held = (): AppError => new AppError('OUTWARD_HELD', { message: 'this cluster is held as a copy of another one: it does nothing outwards' });
+const held = (): AppError =>
+  new AppError('OUTWARD_HELD', {
+    message: 'this cluster was restored or cloned from another cluster, so jobs, schedules, alerts and S3 uploads are suspended',
+  });

@@ -35,8 +35,8 @@ export const createTransferTickets = ({ clock, secret, askAt = (what, name) => `
       const expected = macOf(what, name, Number(expires));
       if (given.length === expected.length && timingSafeEqual(given, expected) && Number(expires) > clock.now()) return;
       throw new AppError('FORBIDDEN', {
-        message: `this address is no longer good for the ${what} of ${name}`,
-        hint: `Ask for a new one: ${askAt(what, name)}.`,
+        message: `the ${what} URL for ${name} is invalid or has expired`,
+        hint: `Request a new URL with ${askAt(what, name)}.`,
       });
     },
   };

@@ -1,4 +1,5 @@
 /** Frames on one connection: a type, the number of the exchange that they belong to, a length, and so many bytes. Notices when the other end is gone. */
+import { formatBytes } from '@quorate/core/text/format';
 import type { Duplex } from 'node:stream';
 
 const TYPES = ['ping', 'open', 'progress', 'answer', 'fail', 'cancel', 'leave', 'data', 'end', 'credit'] as const;
@@ -26,12 +27,12 @@ export const exchangeFrames = (socket: Duplex, onFrame: (frame: Frame) => void):
     head.writeUInt32BE(id, 1);
     head.writeUInt32BE(body.length, 5);
     socket.write(Buffer.concat([head, body]));
-    if (socket.writableLength > UNSENT_MAX_BYTES) socket.destroy(new Error('the other end does not read'));
+    if (socket.writableLength > UNSENT_MAX_BYTES) socket.destroy(new Error('the peer is not reading from the connection'));
   };
   let silent = 0;
   const pings = setTimeout(() => {
     silent += 1;
-    if (silent > SILENT_PINGS) return void socket.destroy(new Error('the other end has fallen silent'));
+    if (silent > SILENT_PINGS) return void socket.destroy(new Error('the peer stopped responding to pings'));
     send('ping', 0);
     pings.refresh();
   }, PING_MS).unref();
@@ -41,7 +42,7 @@ export const exchangeFrames = (socket: Duplex, onFrame: (frame: Frame) => void):
     try {
       take(chunk);
     } catch (cause) {
-      socket.destroy(new Error('the other end does not keep to the protocol', { cause }));
+      socket.destroy(new Error('the peer violated the protocol', { cause }));
     }
   });
   socket.once('end', () => socket.destroy());
@@ -61,7 +62,7 @@ const readFrames = (onFrame: (frame: Frame) => void): ((chunk: Buffer) => void) 
     let rest = chunks.length === 1 ? chunk : Buffer.concat(chunks);
     for (;;) {
       needed = HEAD_BYTES + (rest.length < HEAD_BYTES ? 0 : rest.readUInt32BE(5));
-      if (needed > HEAD_BYTES + FRAME_MAX_BYTES) throw new RangeError(`a frame of ${needed} bytes`);
+      if (needed > HEAD_BYTES + FRAME_MAX_BYTES) throw new RangeError(`a frame of ${formatBytes(needed)} exceeds the size limit`);
       if (rest.length < needed) break;
       // One that is not known is of a newer version.
       const type = TYPES[rest.readUInt8(0)] ?? 'ping';

@@ -59,7 +59,7 @@ export const createWireStream = ({ send, onClosed }: Ends) => {
   const receive = (type: FrameType, body: Buffer): void => {
     if (type === 'data') {
       owed += body.length;
-      if (owed > WINDOW_BYTES || hasEnded) throw new RangeError('more bytes than were granted');
+      if (owed > WINDOW_BYTES || hasEnded) throw new RangeError('the peer exceeded the flow control window');
       if (body.length > 0) stream.push(alone(body));
     } else if (type === 'credit') {
       credit = Math.min(WINDOW_BYTES, credit + (Number(body.toString()) || 0));
@@ -82,7 +82,7 @@ export const createWireStream = ({ send, onClosed }: Ends) => {
 /** A few bytes must not keep all that they came with in memory. */
 const alone = (body: Buffer): Buffer => (body.length * 4 < body.buffer.byteLength ? Buffer.from(Uint8Array.from(body).buffer) : body);
 
-const left = (): AppError => new AppError('CANCELLED', { message: 'the other end has closed the stream' });
+const left = (): AppError => new AppError('CANCELLED', { message: 'the peer closed the stream' });
 
 /** Joins two streams both ways. When one is over the other follows: at once after a failure, else when it has written what it was given. */
 export const joinStreams = (one: Duplex, other: Duplex): void => {

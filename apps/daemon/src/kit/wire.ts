@@ -2,6 +2,7 @@
  * Many exchanges over one connection, begun by either end: a request, progress, and an answer or a stream. It knows no names and no schemas of them.
  * Why not HTTP/2: docs/decisions/0013.
  */
+import { formatBytes } from '@quorate/core/text/format';
 import { Duplex } from 'node:stream';
 import type { Progress } from '@quorate/core/compute/link';
 import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
@@ -61,10 +62,9 @@ export const openWire = (socket: Duplex, { hasDialled, serve, broken }: WireOpti
     const { type, id, body } = frame;
     if (type === 'fail') return exchanges.get(id)?.fail(failureIn(body));
     if (type !== 'open') return exchanges.get(id)?.receive(frame);
-    if (id % 2 === ownParity || exchanges.has(id)) throw new RangeError(`exchange ${id} is not the other end's to begin`);
-    if (!hasDialled && body.length > ASK_MAX_BYTES)
-      return send('fail', id, failureOf(new AppError('INVALID_INPUT', { message: 'this is too long to be asked' })));
-    if (isCrowded()) return send('fail', id, failureOf(new AppError('RATE_LIMITED', { message: 'too much is under way on this link' })));
+    if (id % 2 === ownParity || exchanges.has(id)) throw new RangeError(`the peer opened a request with the invalid ID ${id}`);
+    if (!hasDialled && body.length > ASK_MAX_BYTES) return send('fail', id, failureOf(new AppError('INVALID_INPUT', { message: 'the request is too large' })));
+    if (isCrowded()) return send('fail', id, failureOf(new AppError('RATE_LIMITED', { message: 'too many requests are in progress on this connection' })));
     const request = RequestSchema.parse(JSON.parse(body.toString()));
     void answer({ send, exchanges }, id, (serving) => serve(request, serving));
   });
@@ -126,8 +126,8 @@ const answer = async (line: Line, id: number, work: (serving: Serving) => Promis
     over.abort(error);
   };
   const receive = ({ type }: Frame): void => {
-    if (type === 'cancel') fail(new AppError('CANCELLED', { message: 'the work was cancelled' }));
-    if (type === 'leave') fail(new AppError('STOPPING', { message: 'whoever asked for it has gone' }));
+    if (type === 'cancel') fail(new AppError('CANCELLED', { message: 'the operation was canceled' }));
+    if (type === 'leave') fail(new AppError('STOPPING', { message: 'the caller disconnected' }));
   };
   line.exchanges.set(id, { receive, fail });
   try {
@@ -138,7 +138,7 @@ const answer = async (line: Line, id: number, work: (serving: Serving) => Promis
     const stream = streamOf(line, id, null);
     line.send('answer', id, encode({ isStream: true }));
     joinStreams(stream, output);
-    output.once('close', () => over.abort(new AppError('CANCELLED', { message: 'the stream is over' })));
+    output.once('close', () => over.abort(new AppError('CANCELLED', { message: 'the stream was closed' })));
   } catch (error) {
     if (signal.aborted) return;
     line.exchanges.delete(id);
@@ -175,7 +175,8 @@ const streamOf = ({ send, exchanges }: Line, id: number, signal: AbortSignal | n
 
 const encode = (value: unknown): Buffer => {
   const body = Buffer.from(JSON.stringify(value));
-  if (body.length > FRAME_MAX_BYTES) throw new AppError('INVALID_INPUT', { message: `${body.length} bytes are too many for one message to or from a node` });
+  if (body.length > FRAME_MAX_BYTES)
+    throw new AppError('INVALID_INPUT', { message: `a message of ${formatBytes(body.length)} exceeds the size limit for messages between replicas and nodes` });
   return body;
 };
 
@@ -200,7 +201,7 @@ export const parseMessage = <S extends z.ZodType>(schema: S, value: unknown, wha
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;
   throw new AppError('INVALID_INPUT', {
-    message: `${what} does not have the expected form: ${issue?.path.join('.')}: ${issue?.message}`,
+    message: `${what} is invalid: ${issue?.path.join('.')}: ${issue?.message}`,
     data: { isFinal: true },
   });
 };

@@ -53,8 +53,16 @@ export const createComeback = (): ((failed: Failed) => Promise<Comeback>) => {
       pauses.reset();
     }
     const pauseMs = pauses.next();
-    const facts = { ending, code: failure.code, chain: errorChain(failure), hint: failure.hint, data: failure.data, backBy: endings[ending].backBy, pauseMs };
-    logger.error(facts, 'this replica cannot run now; it waits and tries again');
+    const facts = {
+      exitReason: ending,
+      code: failure.code,
+      chain: errorChain(failure),
+      hint: failure.hint,
+      data: failure.data,
+      recovery: endings[ending].backBy,
+      retryInMs: pauseMs,
+    };
+    logger.error(facts, 'failed to run the replica; retrying');
     failed.onWait?.();
     const room = await openWaitingRoom(failed, failure);
     try {
@@ -91,13 +99,13 @@ const untilAgain = async (failed: Failed, { ending, pauseMs, sinceMs, signal }: 
           return 'again';
         }
         if (answer?.verdict === 'refused' && ending === 'removed') {
-          logger.warn({ why: answer.why }, 'the cluster does not let this host in again');
+          logger.warn({ reason: answer.why }, 'the cluster denied the rejoin request of this host');
           return 'end';
         }
         if (answer?.verdict === 'waiting' && !isWaiting) {
           isWaiting = true;
           const approve = `quorate cluster rejoin approve ${failed.config.etcd.name}`;
-          logger.warn({ approve }, 'waiting to be let in again; somebody must approve it on a replica of the cluster');
+          logger.warn({ approve }, 'waiting for an administrator to approve the rejoin request on another replica');
         }
       }
       if (await isDue()) return 'again';
@@ -106,7 +114,7 @@ const untilAgain = async (failed: Failed, { ending, pauseMs, sinceMs, signal }: 
     return stop.aborted ? 'stopped' : 'again';
   } catch (error) {
     if (stop.aborted) return 'stopped';
-    logger.warn({ chain: errorChain(error) }, 'this host could not ask to join again');
+    logger.warn({ chain: errorChain(error) }, 'failed to send the rejoin request');
     return 'again';
   } finally {
     asker?.close();
@@ -132,9 +140,9 @@ const openWaitingRoom = async ({ config, paths, logger }: Pick<RunOptions, 'conf
     log: [],
     error: { code, message, hint },
   });
-  const obstacle = new AppError('STARTING', { message: `this replica waits, and tries again by itself: ${message}`, hint });
+  const obstacle = new AppError('STARTING', { message: `this replica failed to start and is retrying automatically: ${message}`, hint });
   const local = { state, restart: () => woken.abort() };
   const socket = await createAdminSocket({ services: () => null, local, obstacle, logger: logger.child({ room: 'admin-socket' }) });
-  await socket.listen(paths.adminSocket).catch((error: unknown) => logger.debug({ err: error }, 'there is no admin socket while this replica waits'));
+  await socket.listen(paths.adminSocket).catch((error: unknown) => logger.debug({ err: error }, 'failed to open the admin socket while waiting to retry'));
   return { woken: woken.signal, close: () => socket.close() };
 };

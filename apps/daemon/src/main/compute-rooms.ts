@@ -26,7 +26,7 @@ type Before = Pick<Parameters<typeof openNodesRoom>[1], 'proveToken' | 'trusted'
 export const openComputeRooms = (context: ReplicaContext, { fencing, files, policy, ...before }: Before) => {
   let started: Queue | null = null;
   const queue = (): Queue => {
-    if (started === null) throw new AppError('STARTING', { message: 'the queue of jobs is not open yet' });
+    if (started === null) throw new AppError('STARTING', { message: 'the job queue is still starting' });
     return started;
   };
   const nodes = openNodesRoom(context, {

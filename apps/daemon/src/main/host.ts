@@ -131,7 +131,7 @@ export const toJoinHost = (config: Config, paths: ReplicaPaths, host: Host): Joi
 export const toJoinRequest = (config: Config): JoinRequest => {
   const block = config.cluster_join;
   if (!block?.ca_fingerprint)
-    throw new AppError('CONFIG_INVALID', { message: 'mode join needs a cluster_join block with cp_url, token_path and ca_fingerprint' });
+    throw new AppError('CONFIG_INVALID', { message: 'etcd.mode "join" requires a cluster_join section with cp_url, token_path and ca_fingerprint' });
   return {
     urls: block.cp_url.split(',').map((url) => url.trim()),
     caFingerprint: block.ca_fingerprint,

@@ -59,7 +59,7 @@ export const watchEtcdVersions = (context: ReplicaContext, { versionOf }: Pick<H
     judged = { binary: before.binary, mark: await markOf(before.binary) };
     if (judged.mark !== before.mark) loop.wake();
   };
-  runLoop({ ...common, name: 'etcd program', run: lookAtProgram });
+  runLoop({ ...common, name: 'etcd binary check', run: lookAtProgram });
 };
 
 /** The quota that etcd is started with, by the size of its database. For each start. */

@@ -11,7 +11,7 @@ export const refuseLocalData = async (paths: ReplicaPaths, options: { readonly f
   const others = (await readMemberCache(paths.dataDir)).filter((member) => member.name !== identity.memberName);
   if (others.length === 0) return;
   throw new AppError('JOIN_LOCAL_DATA', {
-    message: `this host is ${identity.memberName} of cluster ${identity.clusterId}, together with ${others.map((member) => member.name || member.id).join(', ')}`,
+    message: `this host is already member ${identity.memberName} of cluster ${identity.clusterId}, together with ${others.map((member) => member.name || member.id).join(', ')}`,
     data: { clusterId: identity.clusterId, memberName: identity.memberName },
   });
 };

@@ -2,6 +2,7 @@
  * Whether this replica would come back from a restart. etcd and the listeners read their certificates when a connection begins: a replica whose
  * certificate has expired goes on with the connections it has, and is locked out the moment it restarts.
  */
+import { formatTime } from '@quorate/core/text/format';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ReplicaPaths } from '../config/paths';
@@ -22,8 +23,8 @@ export const requireComeback = async (paths: Pick<ReplicaPaths, 'dataDir' | 'caC
   const over = (await leafExpiry(pkiDir)).find(({ file, notAfter }) => own.includes(file) && notAfter.getTime() - nowMs < START_MS);
   if (over === undefined) return;
   throw new AppError('CERT_INVALID', {
-    message: `${over.file} ends at ${over.notAfter.toISOString()}, and this replica holds no CA key to renew it: it would not come back from a restart`,
-    hint: 'Keep it running. Bring another voter up, so that this one receives the CA key and renews its certificates by itself; then restart it.',
+    message: `this replica would fail to restart, because ${over.file} is valid only until ${formatTime(over.notAfter.getTime())} and the replica has no CA key to renew it`,
+    hint: 'Keep this replica running and start another voter. This replica then downloads the CA key and renews its certificates automatically. Restart it afterward.',
     data: { file: over.file },
   });
 };

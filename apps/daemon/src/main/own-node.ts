@@ -43,7 +43,7 @@ export const openOwnNode = (options: RunOptions, run: { readonly closer: Closer;
   const live = async (outer: AbortSignal): Promise<void> => {
     const closer = createCloser();
     const over = new AbortController();
-    const end = (): void => over.abort(new AppError('STOPPING', { message: 'this agent is stopping' }));
+    const end = (): void => over.abort(new AppError('STOPPING', { message: 'the node agent is shutting down' }));
     outer.addEventListener('abort', end, { once: true });
     setMaxListeners(0, over.signal);
     try {
@@ -55,7 +55,7 @@ export const openOwnNode = (options: RunOptions, run: { readonly closer: Closer;
     } finally {
       outer.removeEventListener('abort', end);
       end();
-      for (const { name, error } of await closer.close()) logger.warn({ step: name, chain: errorChain(error) }, 'a step did not close cleanly');
+      for (const { name, error } of await closer.close()) logger.warn({ step: name, chain: errorChain(error) }, 'a shutdown step failed');
     }
   };
   const loop = runLoop({ name: 'agent', everyMs: AGAIN_MS, signal: run.signal, logger, run: live });

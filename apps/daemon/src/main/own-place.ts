@@ -77,7 +77,7 @@ const LOOK_EVERY_MS = 1_000;
 /** Resolves when this host has an address that others can reach: nobody can let in a host that cannot be reached. */
 export const untilReachable = async (place: OwnPlace, { report, signal }: { readonly report: (line: string) => void; readonly signal: AbortSignal }) => {
   if (place.isThere()) return;
-  report('the join waits for an address of this host');
+  report('the join is waiting for this host to get an IP address');
   while (!place.isThere()) {
     await systemClock.sleep(LOOK_EVERY_MS, signal);
     await place.look();

@@ -24,7 +24,7 @@ describe('a start', () => {
     const act = failing([code, code]);
     await expect(patience.until('its row', act)).resolves.toBe('done');
     expect(act).toHaveBeenCalledTimes(3);
-    expect(report).toHaveBeenCalledExactlyOnceWith(`waiting for the cluster to take its row: ${code}`);
+    expect(report).toHaveBeenCalledExactlyOnceWith(`waiting for the cluster in order to its row: ${code}`);
   });
 
   it('ends for what waiting cannot change', async () => {

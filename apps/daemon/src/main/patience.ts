@@ -34,7 +34,7 @@ export const createPatience = ({ signal, background, logger, report }: PatienceD
       } catch (error) {
         signal.throwIfAborted();
         if (!isTransient(error)) throw error;
-        if (tries === 1) report(`waiting for the cluster to take ${what}: ${errorChain(error)[0]}`);
+        if (tries === 1) report(`waiting for the cluster in order to ${what}: ${errorChain(error)[0]}`);
         await systemClock.sleep(backoff.next(), signal);
       }
     }
@@ -54,7 +54,7 @@ export const createPatience = ({ signal, background, logger, report }: PatienceD
         return await until(what, act);
       } catch (error) {
         if (!isAppError(error, 'NO_SPACE')) throw error;
-        report(`the database is full: ${what} follows when it takes writes again`);
+        report(`cannot ${what} because the database is full; retrying when writes are accepted again`);
         later(what, act);
         return null;
       }

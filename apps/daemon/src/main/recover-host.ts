@@ -57,14 +57,14 @@ export const planHost = async (host: RecoverHost, reportFiles: readonly string[]
 /** Throws INVALID_INPUT. */
 const readReport = async (file: string): Promise<SurvivorReport> => {
   const text = await readFile(file, 'utf8').catch((cause: unknown) => {
-    throw new AppError('INVALID_INPUT', { message: `--report: ${file} cannot be read`, cause });
+    throw new AppError('INVALID_INPUT', { message: `--report: cannot read ${file}`, cause });
   });
   try {
     return SurvivorReportSchema.parse(JSON.parse(text));
   } catch (cause) {
     throw new AppError('INVALID_INPUT', {
-      message: `--report: ${file} is not a report`,
-      hint: 'Make it on that host: "quorated recover report --json".',
+      message: `--report: ${file} is not a recovery report`,
+      hint: 'Create the report by running "quorated recover report --json" on that host.',
       cause,
     });
   }

@@ -11,8 +11,8 @@ export const refuseBesideLiving = async (host: Pick<Seeker, 'config' | 'paths'>)
     const living = answers.filter(({ answer }) => answer?.hasQuorum === true).map(({ url }) => url);
     if (living.length === 0) return;
     throw new AppError('RESTORE_REFUSED', {
-      message: `the cluster of this host lives: ${living.join(' and ')} ${living.length === 1 ? 'says' : 'say'} that it has a quorum. A restore here would be a second cluster beside it`,
-      hint: 'To repair this one replica: "quorate cluster join-token create" on another one, then here "quorated join --invite qri_… --force". To put the whole cluster back: "quorate restore plan". For a drill: the same command with --drill.',
+      message: `the cluster of this host is still running (${living.join(' and ')} ${living.length === 1 ? 'reports' : 'report'} quorum), so restoring here would create a second cluster`,
+      hint: 'To repair only this replica, run "quorate cluster join-token create" on another replica, then run "quorated join --invite qri_… --force" here. To restore the whole cluster, start with "quorate restore plan". To test a restore, add --drill.',
       data: { living },
     });
   } finally {

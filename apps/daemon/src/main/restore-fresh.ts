@@ -1,5 +1,6 @@
 /** Restores a snapshot into this host as its configuration describes it: proven first, then put in place. */
 
+import { formatTime } from '@quorate/core/text/format';
 import { basename } from 'node:path';
 import { snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
 import { isVerified, type Verification } from '@quorate/core/backup/verification';
@@ -101,7 +102,9 @@ export const restoreAtBoot = async (options: Omit<RestoreOptions, 'file' | 'forc
   const file = options.config.etcd.restore_from;
   if (file === undefined || (await hasData(places))) return;
   const { generation, revision } = await restoreHere({ ...options, file, force: false, kit: null, takesOverBy: null }, signal);
-  options.report(`restored ${file}: generation ${generation}, revision ${revision}; held as a copy until "quorate cluster take-over"`);
+  options.report(
+    `restored ${file} (generation ${generation}, revision ${revision}); jobs, schedules, alerts and S3 uploads are suspended until you run "quorate cluster take-over"`,
+  );
 };
 
 /** An encrypted file that no key at hand opens is whole: the key is what lacks. Throws CLUSTER_KEY_MISSING, CLUSTER_KEY_DIVERGED. */
@@ -114,10 +117,10 @@ const requireKeyOf = async ({ file, kit, paths }: RestoreOptions, takenAt: strin
   const [first] = held;
   if (kit !== null && first !== undefined)
     throw otherKit('CLUSTER_KEY_DIVERGED', { what: 'cluster key', has: first.key.keyId, needs, createdAt: kit.createdAt, takenAt, canDrop: false });
-  const later = takenAt === null ? '' : ` that was made after ${takenAt}`;
+  const later = takenAt === null ? '' : ` created after ${formatTime(takenAt)}`;
   throw new AppError(first === undefined ? 'CLUSTER_KEY_MISSING' : 'CLUSTER_KEY_DIVERGED', {
-    message: `the snapshot is encrypted with the cluster key ${needs}, and ${first === undefined ? 'there is none' : `another one (${first.key.keyId}) is`} at ${paths.clusterKeyFile}`,
-    hint: `Bring it with a recovery kit${later}: --kit FILE. Or put the cluster.key of any voter of that cluster there.`,
+    message: `the backup is encrypted with cluster key ${needs}, but ${paths.clusterKeyFile} ${first === undefined ? 'does not exist' : `contains a different key (${first.key.keyId})`}`,
+    hint: `Use --kit FILE with a recovery kit${later}, or copy cluster.key from any voter of the original cluster to that path.`,
     data: { needs },
   });
 };
@@ -125,7 +128,9 @@ const requireKeyOf = async ({ file, kit, paths }: RestoreOptions, takenAt: strin
 /** Replicas compare it when they join: better known now. */
 const tellClusterToken = ({ config, kit, report }: RestoreOptions): void => {
   if (kit === null || kit.clusterToken === config.etcd.cluster_token) return;
-  report(`note: the cluster had etcd.cluster_token ${kit.clusterToken}, here it is ${config.etcd.cluster_token}: set the same on every host that joins`);
+  report(
+    `note: the original cluster used etcd.cluster_token ${kit.clusterToken}, but this host uses ${config.etcd.cluster_token}; use the value of this host on every host that joins`,
+  );
 };
 
 /** Which key a recovery kit brings: it is not on disk yet. */
@@ -143,7 +148,7 @@ const requireProven = (verification: Verification, file: string): void => {
   if (isVerified(verification)) return;
   const failed = verification.checks.find(({ outcome }) => outcome === 'failed');
   throw new AppError('SNAPSHOT_BROKEN', {
-    message: `${file} fails the check "${failed?.check ?? 'restore'}": ${failed?.detail ?? ''}`,
+    message: `${file} failed the "${failed?.check ?? 'restore'}" check: ${failed?.detail ?? ''}`,
     data: { file, checks: verification.checks },
   });
 };

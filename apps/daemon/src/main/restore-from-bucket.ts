@@ -27,8 +27,8 @@ export const restoreFromBucket = async (options: Options, signal: AbortSignal): 
   const { s3 } = options.config.workers.backup;
   if (kit === null || s3 === undefined)
     throw new AppError('INVALID_INPUT', {
-      message: `--from-bucket needs ${kit === null ? 'the recovery kit of the cluster' : 'to be told the object store'}`,
-      hint: 'Give --kit FILE, and --set workers.backup.s3.KEY=… for endpoint, bucket, access_key_id, secret_access_key_path and, where there is one, prefix.',
+      message: `--from-bucket requires ${kit === null ? 'the recovery kit of the cluster' : 'the object store settings'}`,
+      hint: 'Pass --kit FILE, and use --set workers.backup.s3.KEY=… to set endpoint, bucket, access_key_id, secret_access_key_path and, if used, prefix.',
     });
   await requireRoom(restorePlaces(paths), { replacesData: options.force, keys: kit });
   const { key } = parseClusterKey(kit.clusterKey, 'the recovery kit');
@@ -38,8 +38,8 @@ export const restoreFromBucket = async (options: Options, signal: AbortSignal): 
   try {
     const { candidates, ...known } = await lookInto(objects, root, signal);
     let failure: unknown = new AppError('NOT_FOUND', {
-      message: `there is no snapshot ${options.name === null ? '' : `${options.name} `}below ${root} in the bucket ${s3.bucket}`,
-      hint: 'See whether bucket and prefix are those of the policy, and the kit is of that cluster.',
+      message: `no backup ${options.name === null ? '' : `named ${options.name} `}was found under ${root} in bucket ${s3.bucket}`,
+      hint: 'Check that the bucket and prefix match the backup policy, and that the recovery kit belongs to that cluster.',
     });
     if (options.name === null) requireOneLatest(candidates);
     const tries = candidates.filter(({ name }) => (options.name ?? name) === name).map((one) => ({ ...one, keepsKeys: false }));
@@ -47,16 +47,17 @@ export const restoreFromBucket = async (options: Options, signal: AbortSignal): 
       const { folder, generation, keepsKeys } = one;
       let changes: Replayed = { segments: 0, upToRevision: '0', completeAt: null, stopped: null };
       const replay: FreshRestore['replay'] = async (onto, at) => {
-        report('replaying the continuous copy');
+        report('replaying the continuous backup');
         changes = await replaySegments({ objects, key, folder: changesFolderOf(folder, root), generation, keepsKeys }, onto, at);
       };
       try {
-        report(`fetching ${one.folder}${one.name}`);
+        report(`downloading ${one.folder}${one.name}`);
         const restored = await restoreHere(
           { ...options, file: await fetchSnapshot(objects, { ...one, scratch }, signal), later: { ...known, replay } },
           signal,
         );
-        const later = one.generation < known.generation ? `the cluster went on to generation ${known.generation}, this snapshot is of ${one.generation}` : null;
+        const later =
+          one.generation < known.generation ? `the cluster reached generation ${known.generation}, but this backup is from generation ${one.generation}` : null;
         const completeAt = changes.completeAt ?? new Date(one.manifest.takenAtMs).toISOString();
         return { ...restored, snapshot: one.name, changes: { ...changes, completeAt, stopped: changes.stopped ?? later } };
       } catch (error) {
@@ -65,7 +66,7 @@ export const restoreFromBucket = async (options: Options, signal: AbortSignal): 
           continue;
         }
         if (!isAppError(error, 'SNAPSHOT_BROKEN')) throw error;
-        report(`${one.name} cannot be used: ${error.message}`);
+        report(`cannot use ${one.name}: ${error.message}`);
         failure = error;
       }
     }
@@ -86,8 +87,8 @@ export const requireOneLatest = (
   const [newest] = candidates.toSorted((one, other) => other.manifest.takenAtMs - one.manifest.takenAtMs);
   if (furthest === undefined || newest === undefined || newest.generation === furthest.generation) return;
   throw new AppError('CONFLICT', {
-    message: `it is not clear which state is the last: ${newest.name} is the newest snapshot, of generation ${newest.generation}; ${furthest.name} is older, and of generation ${furthest.generation}`,
-    hint: 'Name the one that is meant with --from.',
+    message: `cannot determine which backup to restore: ${newest.name} (generation ${newest.generation}) is the latest, but the older ${furthest.name} has a higher generation (${furthest.generation})`,
+    hint: 'Choose a backup with --from.',
   });
 };
 

@@ -234,7 +234,7 @@ export const startRooms = (context: ReplicaContext, rooms: Rooms, { host, isStop
   const once = openOnceRoom(context, audit);
   audit.keep(once.sweep);
   const historyId = createHistoryId(context);
-  const refusal = () => (restore.isSettling() ? new AppError('STARTING', { message: 'the restored data are being put in order' }) : null);
+  const refusal = () => (restore.isSettling() ? new AppError('STARTING', { message: 'this replica is still finalizing a restore' }) : null);
   return {
     ...accessRoom,
     ...compute.start(queue),
@@ -322,9 +322,9 @@ const createSettings = ({ clock, config, configFile, observer, paths, self }: Re
 /** What else is under way here that forbids going on alone; null: nothing. */
 const obstacleOf = ({ corrupt, journal }: ReplicaContext, runLog: Pick<RunLog, 'stage'>): string | null => {
   const restore = journal.current();
-  if (restore !== null && isUnderWay(restore)) return `the restore ${restore.operation.id} is under way on this replica`;
-  if (corrupt.fence() !== null) return 'the data of this replica were found to differ from those of a majority';
-  return runLog.stage() === 'joining' ? 'this replica is joining' : null;
+  if (restore !== null && isUnderWay(restore)) return `restore ${restore.operation.id} is in progress on this replica`;
+  if (corrupt.fence() !== null) return 'the data of this replica is corrupt (it differs from the majority)';
+  return runLog.stage() === 'joining' ? 'this replica is still joining the cluster' : null;
 };
 
 /** So many starts in a row that failed are no accident. */
@@ -339,7 +339,7 @@ const whyNotServing = (state: KeeperState | null): string | null => {
 /** What others are told in place of the state of this member. */
 const troubleOf = (state: KeeperState | null): AppError | null =>
   state?.phase === 'restarting'
-    ? new AppError('ETCD_UNAVAILABLE', { message: `its etcd keeps stopping: ${state.reason}`, hint: state.remedy ?? undefined })
+    ? new AppError('ETCD_UNAVAILABLE', { message: `etcd is crashing repeatedly: ${state.reason}`, hint: state.remedy ?? undefined })
     : null;
 
 /** Whether etcd ended because its member was removed; null: it has not ended. */

@@ -77,7 +77,7 @@ export const runReplica = async (options: RunOptions): Promise<RunEnd> => {
   setMaxListeners(0, ending.signal);
   const runLog = createRunLog(options.logger, options.onStep);
   let end: RunEnd = 'stopped';
-  const onStop = () => ending.abort(new AppError('STOPPING', { message: 'this replica is stopping' }));
+  const onStop = () => ending.abort(new AppError('STOPPING', { message: 'this replica is shutting down' }));
   const first: (() => Promise<void>)[] = [];
   const onAsked = (): void => {
     if (first.length > 0) void Promise.race([Promise.allSettled(first.map((step) => step())), systemClock.sleep(FIRST_MS, ending.signal)]).then(onStop, onStop);
@@ -88,7 +88,7 @@ export const runReplica = async (options: RunOptions): Promise<RunEnd> => {
   const restart: Here['restart'] = (why, afterMs) => {
     const begin = () => {
       end = why === 'renewed' ? 'renew' : 'restart';
-      options.logger.info({ why, when: endings[why].when }, 'this run ends, and another begins');
+      options.logger.info({ exitReason: why, trigger: endings[why].when }, 'restarting the replica');
       onStop();
     };
     // At once means before the caller goes on: what it throws then is no failure.
@@ -102,7 +102,7 @@ export const runReplica = async (options: RunOptions): Promise<RunEnd> => {
     if (ending.signal.aborted) return end;
     const failure = toAppError(error);
     if (await takeBackTrial(options.paths.dataDir, failure)) {
-      options.logger.warn({ chain: errorChain(failure) }, 'the new etcd did not come up');
+      options.logger.warn({ chain: errorChain(failure) }, 'the new etcd version failed to start; rolling back');
       restart('upgrade-taken-back');
       return end;
     }
@@ -115,7 +115,7 @@ export const runReplica = async (options: RunOptions): Promise<RunEnd> => {
     // Also after a failure: what still asks other replicas in the background ends with this run.
     if (!ending.signal.aborted) onStop();
     runLog.setStage(runLog.stage() === 'failed' ? 'failed' : 'stopping');
-    for (const failed of await closer.close()) options.logger.warn({ step: failed.name, chain: errorChain(failed.error) }, 'a step did not close cleanly');
+    for (const failed of await closer.close()) options.logger.warn({ step: failed.name, chain: errorChain(failed.error) }, 'a shutdown step failed');
   }
 };
 
@@ -137,14 +137,18 @@ const startAndServe = async (given: RunOptions, run: Run): Promise<void> => {
   const tellNode = given.config.node.enabled ? (await import('./own-node')).openOwnNode(given, run) : null;
   // An etcd of a killed run holds ports and data: it goes before anything looks at them.
   const orphan = await reapOrphan(paths.etcdDataDir);
-  if (orphan.kind === 'ended') given.logger.warn({ etcdPid: orphan.pid }, 'etcd of an earlier run was still there and was ended');
+  if (orphan.kind === 'ended') given.logger.warn({ etcdPid: orphan.pid }, 'stopped a leftover etcd process');
   const options = await withPush(given, run.runLog);
   const report = run.runLog.step;
   await settleRecovery(options, asked, { failpoint: options.failpoint, report, signal });
   const journal = await beginWithRestore({ ...options, report, setGeneration: (...of) => setGeneration(paths.dataDir, of) });
   const remembered = await readMemberCache(paths.dataDir);
   const host = await resolveHost(options.config, { paths, searchPath: options.searchPath, peers: remembered }, signal);
-  if (host.timersDoubt !== null) options.logger.warn({ why: host.timersDoubt }, 'the timers of etcd are not safe as measured now; they are kept');
+  if (host.timersDoubt !== null)
+    options.logger.warn(
+      { reason: host.timersDoubt },
+      'the etcd heartbeat interval and election timeout are too short for the measured latency; keeping them unchanged',
+    );
   await restoreAtBoot({ ...options, host, report }, signal);
   const failedJoin = createFailedJoin({
     ...options,
@@ -250,7 +254,7 @@ const joinAndServe = async (options: RunOptions, run: Run, opened: Opened): Prom
   void spawned.then(() => etcdFirst.resolve(true));
   closer.push('etcd', () => stopEtcd(keeper, paths), { deadlineMs: 15_000 });
   // What runs is finished, and what asks etcd again and again has ended, before etcd goes: whoever waited for it would hear of nothing but its end.
-  closer.push('what asks etcd', context.stopAsking);
+  closer.push('etcd requests', context.stopAsking);
   if (isEtcdFirst) await Promise.race([spawned, systemClock.sleep(SPAWN_MS, signal)]);
   const servers = await listen();
   // Of data that are replaced nobody has to hear how a change to them ended.

@@ -106,7 +106,7 @@ export const serveReplica = async (serving: Serving): Promise<void> => {
     run: () => renewLeaves(serving),
   });
   context.clock.whenSet((byMs) => {
-    logger.warn({ byMs }, 'the clock of this host was set');
+    logger.warn({ offsetMs: byMs }, 'the system clock was changed');
     certificates.wake();
   });
   const addresses = openAddresses({
@@ -142,9 +142,9 @@ export const serveReplica = async (serving: Serving): Promise<void> => {
   } finally {
     // First of all on the way down: the leader gives leadership away while everything still works, unless all replicas end together.
     if (signal.aborted && restore.isSwitching())
-      context.closer.push('the data that are replaced', () => leavePresentData(context, () => keeper.stop('run-over', { graceMs: 0 })));
+      context.closer.push('archive data before restore', () => leavePresentData(context, () => keeper.stop('run-over', { graceMs: 0 })));
     else if (signal.aborted && !recovery.isSwitching())
-      context.closer.push('hand over', () => handOverLeadership({ etcd: context.etcd, logger }, successors(context)));
+      context.closer.push('leadership transfer', () => handOverLeadership({ etcd: context.etcd, logger }, successors(context)));
   }
 };
 
@@ -208,24 +208,24 @@ const bringUp = async (serving: Serving): Promise<void> => {
   runLog.step('waiting for etcd');
   await keeper.ready(signal);
   const { until, untilOrLater } = createPatience({ signal, background: context.signal, logger, report: runLog.step });
-  const status = await until('a question', () => context.etcd.status({ signal }));
+  const status = await until('read the etcd status', () => context.etcd.status({ signal }));
   context.setMemberId(status.memberId.toString(16));
   await writeIdentity(paths.dataDir, { ...prepared.identity, hasServed: true, servedBy: status.version });
   if (status.isLearner) await standBy(context, signal);
-  if (context.ca().keyPem === null) await until('a question for its key', () => takeCaKey(serving));
-  const isNewCluster = await untilOrLater('its CA', () => settleCa(context, signal));
+  if (context.ca().keyPem === null) await until('download the CA key', () => takeCaKey(serving));
+  const isNewCluster = await untilOrLater('register the cluster CA', () => settleCa(context, signal));
   if (isNewCluster === true) context.events.record({ type: 'cluster.created', subject: context.ca().clusterId, detail: `by ${context.self().name}` });
   await startClusterKey(context, (keyId, at) => fetchClusterKey(followDeps(serving, []), keyId, at), signal);
   const isRecovered = recoveredSince(asked, generation) !== null;
-  await untilOrLater('whether it acts outwards', async () =>
+  await untilOrLater('check whether the cluster is a clone', async () =>
     settleOutward(context, { isRecovered, isRestoredInPlace: await isRestoredInPlace(context, signal) }, signal),
   );
-  await untilOrLater('what a restore left to do', () => settleRestoredData(context, signal));
-  await untilOrLater('the set-up secret', () => context.accessRoom.ensureSetup(signal));
-  await untilOrLater('the row of this replica', () => writeOwnRow(context, status.version, signal));
+  await untilOrLater('clean up the restored data', () => settleRestoredData(context, signal));
+  await untilOrLater('create the setup secret', () => context.accessRoom.ensureSetup(signal));
+  await untilOrLater('register this replica', () => writeOwnRow(context, status.version, signal));
   await context.observer.look(signal);
-  await untilOrLater('the end of a restore', () => endRestore(context));
-  await untilOrLater('the end of a recovery', async () => {
+  await untilOrLater('finish a pending restore', () => endRestore(context));
+  await untilOrLater('finish a pending recovery', async () => {
     await settleUndoneRecovery(context, signal);
     await tellOfRecovery(context, (entry) => context.auditLog.append(entry, undefined, { signal: context.signal }));
   });
@@ -238,7 +238,7 @@ const standBy = async ({ client, etcd, longWay, observer, self, stores }: Replic
   for (const untilMs = systemClock.monotonic() + LAST_WORD_MS; !(await isKept()); await systemClock.sleep(KEPT_LOOK_MS, signal)) {
     if (!(await etcd.status({ signal })).isLearner) return;
     if (systemClock.monotonic() > untilMs)
-      throw new AppError('PARTIAL_JOIN', { message: 'this replica is a learner, but there is no record of its join', hint: 'Run "quorated join …" again.' });
+      throw new AppError('PARTIAL_JOIN', { message: 'this replica is a learner, but its join record is missing', hint: 'Run "quorated join …" again.' });
   }
   longWay.begin(async (leaderId) => {
     const known = observer.members().find(({ id }) => id === leaderId)?.replicaUrl;
@@ -326,8 +326,8 @@ const renewLeaves = async ({ prepared, context, host, servers }: Serving): Promi
 const followEnded = ({ context, keeper, prepared, renewEtcd }: Serving): void => {
   const { etcd, logger, signal } = context;
   const wake = watchEndedCertificates(etcd, signal);
-  runLoop({ name: 'ended certificates', everyMs: LOOK_AT_ENDED_MS, calm: context.observer.calm, wake, signal, logger, run: context.ended.follow });
-  runLoop({ name: 'file of ended certificates', everyMs: LOOK_AT_ENDED_MS, signal, logger, run: context.ended.mend });
+  runLoop({ name: 'revoked certificates', everyMs: LOOK_AT_ENDED_MS, calm: context.observer.calm, wake, signal, logger, run: context.ended.follow });
+  runLoop({ name: 'certificate revocation list', everyMs: LOOK_AT_ENDED_MS, signal, logger, run: context.ended.mend });
   void cutFormerMembers({
     ...context,
     peerListener: parsePeerUrl(prepared.flags.listenPeerUrl),

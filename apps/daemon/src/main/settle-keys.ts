@@ -22,7 +22,7 @@ export const settleCa = async ({ ca, paths, stores, trust }: ReplicaContext, sig
 /** Keeps what another voter gave while there is no key here; true when it was kept. It is compared with the row in etcd before it is used. */
 export const keepReceivedKey = async (file: string, text: string): Promise<boolean> => {
   if ((await readClusterKey(file)) !== null) return false;
-  await saveClusterKey(file, parseClusterKey(text, 'the answer of another voter'));
+  await saveClusterKey(file, parseClusterKey(text, 'the response from another voter'));
   return true;
 };
 
@@ -39,7 +39,7 @@ export const startClusterKey = async (context: ReplicaContext, fetch: SettleClus
     const settled = await settleClusterKey(deps, local, at);
     if (settled === null) return false;
     context.setClusterKey(settled);
-    if (local === null) logger.info({ keyId: settled.key.keyId, file }, 'cluster key is here now');
+    if (local === null) logger.info({ keyId: settled.key.keyId, file }, 'the cluster key is now available');
     return true;
   };
   const isSettled = await settle(signal).catch((error: unknown) => {
@@ -48,7 +48,7 @@ export const startClusterKey = async (context: ReplicaContext, fetch: SettleClus
     return false;
   });
   if (isSettled) return;
-  logger.warn({ file }, 'cluster key is not here yet');
+  logger.warn({ file }, 'the cluster key is not available on this replica yet');
   const held = new AbortController();
   runLoop({
     name: 'cluster key',

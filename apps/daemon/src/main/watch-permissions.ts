@@ -21,7 +21,7 @@ export const watchFilePermissions = async (options: RunOptions, signal: AbortSig
   };
   let problems = await check();
   if (problems.length === 0) return () => [];
-  logger.warn({ problems }, 'other users have access to keys or data; run the commands to fix this');
+  logger.warn({ problems }, 'other users have access to keys or data; run the listed commands to fix the permissions');
   const run = async (): Promise<void> => {
     if (problems.length > 0) problems = await check();
   };

@@ -29,7 +29,7 @@ export type Asn1 = Awaited<ReturnType<typeof loadAsn1>>;
 /** How a key (PEM of either half) signs: SHA-256. Throws CERT_INVALID for one that is neither RSA nor P-256. */
 export const algorithmOf = (asn1: Asn1, keyPem: string): AlgorithmIdentifier => {
   const type = keyTypeOf(keyPem);
-  if (type === null) throw new AppError('CERT_INVALID', { message: 'the key is neither RSA nor on the curve P-256' });
+  if (type === null) throw new AppError('CERT_INVALID', { message: 'the key must be an RSA or ECDSA P-256 key' });
   return new asn1.AlgorithmIdentifier(SIGNED_BY[type]);
 };
 

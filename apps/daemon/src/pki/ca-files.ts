@@ -37,8 +37,8 @@ export const readClusterCa = async (files: CaFiles): Promise<ClusterCa | null> =
     return parseClusterCa({ certPem, keyPem });
   } catch (cause) {
     throw new AppError('CERT_INVALID', {
-      message: `the cluster CA in ${files.certFile} cannot be used`,
-      hint: `Put back the ${files.certFile} and ${files.keyFile} that belong together. Do not create new ones: the cluster trusts only its own.`,
+      message: `the cluster CA in ${files.certFile} is invalid`,
+      hint: `Restore the matching pair of ${files.certFile} and ${files.keyFile}. Do not create a new CA, because the cluster would not trust it.`,
       cause,
       data: { file: files.certFile, keyFile: files.keyFile },
     });
@@ -54,7 +54,7 @@ export const writeClusterCa = async (files: CaFiles, ca: ClusterCa): Promise<voi
 
 /** Puts another CA in place of the one that is here, in steps of which each leaves a pair that belongs together. Needs its key. */
 export const replaceClusterCa = async (files: CaFiles, ca: ClusterCa): Promise<void> => {
-  if (ca.keyPem === null) throw new AppError('CA_KEY_MISSING', { message: 'a CA without its key replaces none' });
+  if (ca.keyPem === null) throw new AppError('CA_KEY_MISSING', { message: 'cannot replace the CA without the private key of the new CA' });
   await writePrivate(pendingFile(files), ca.keyPem);
   await writePrivate(files.certFile, ca.certPem);
   await adoptPendingKey(files);
@@ -69,7 +69,7 @@ export const removeClusterCa = async (files: CaFiles): Promise<void> => {
 /** Adds the key to a certificate that is here already: what a new voter does. Throws CA_MISSING, CERT_INVALID when it is another CA's. */
 export const saveCaKey = async (files: CaFiles, keyPem: string): Promise<ClusterCa> => {
   const certPem = await readFileIfExists(files.certFile);
-  if (certPem === null) throw new AppError('CA_MISSING', { message: `there is no CA certificate in ${files.certFile}` });
+  if (certPem === null) throw new AppError('CA_MISSING', { message: `the CA certificate ${files.certFile} does not exist` });
   const ca = parseClusterCa({ certPem, keyPem });
   await writePrivate(files.keyFile, keyPem);
   return ca;
@@ -96,7 +96,7 @@ const adoptPendingKey = async (files: CaFiles): Promise<void> => {
 
 const keyAlone = (files: CaFiles): AppError =>
   new AppError('CERT_INVALID', {
-    message: `${files.keyFile} has no certificate beside it`,
-    hint: `Put back ${files.certFile}, or remove the key if this host shall begin a new cluster.`,
+    message: `the CA key ${files.keyFile} exists, but its certificate is missing`,
+    hint: `Restore ${files.certFile}. To start a new cluster on this host instead, delete the key.`,
     data: { file: files.certFile, keyFile: files.keyFile },
   });

@@ -42,11 +42,12 @@ export const parseClusterCa = (pems: { readonly certPem: string; readonly keyPem
   const certificate = parseCertificate(pems.certPem);
   if (!certificate.ca || !certificate.checkIssued(certificate) || !certificate.verify(certificate.publicKey))
     throw new AppError('CERT_INVALID', { message: 'the certificate is not a self-signed CA' });
-  if (keyTypeOf(pems.certPem) === null) throw new AppError('CERT_INVALID', { message: 'the key of the CA is neither RSA nor on the curve P-256' });
+  if (keyTypeOf(pems.certPem) === null) throw new AppError('CERT_INVALID', { message: 'the CA key must be an RSA or ECDSA P-256 key' });
   const clusterId = clusterIdOf(certificate);
-  if (clusterId === null) throw new AppError('CERT_INVALID', { message: 'the CA certificate names no Quorate cluster (O=quorate-<16 hex digits>)' });
+  if (clusterId === null)
+    throw new AppError('CERT_INVALID', { message: 'the CA certificate does not contain a Quorate cluster ID (O=quorate-<16 hex digits>)' });
   if (pems.keyPem !== null && !ownsKey(certificate, pems.keyPem))
-    throw new AppError('CERT_INVALID', { message: 'the private key does not belong to the CA certificate' });
+    throw new AppError('CERT_INVALID', { message: 'the private key does not match the CA certificate' });
   return Object.freeze({
     certPem: certificate.toString(),
     keyPem: pems.keyPem,
@@ -62,7 +63,7 @@ export const parseCertificate = (pem: string): X509Certificate => {
   try {
     return new X509Certificate(pem);
   } catch (cause) {
-    throw new AppError('CERT_INVALID', { message: 'the text holds no readable certificate', cause });
+    throw new AppError('CERT_INVALID', { message: 'failed to parse the certificate', cause });
   }
 };
 

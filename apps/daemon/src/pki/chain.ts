@@ -57,7 +57,7 @@ export const publicKeySha256 = (keyOrCertPem: string): string => {
   try {
     return hashPublicKey(createPublicKey(keyOrCertPem));
   } catch (cause) {
-    throw new AppError('CERT_INVALID', { message: 'the text holds neither a key nor a certificate', cause });
+    throw new AppError('CERT_INVALID', { message: 'the PEM data contains neither a key nor a certificate', cause });
   }
 };
 

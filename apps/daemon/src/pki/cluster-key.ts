@@ -33,7 +33,7 @@ export const parseClusterKey = (text: string, source: string): StoredClusterKey 
   const keys = lines.map((line) => bytesIn(line));
   const [current, ...former] = keys.filter((bytes) => bytes !== null);
   if (current === undefined || keys.includes(null))
-    throw new AppError('CLUSTER_KEY_INVALID', { message: `${source} does not hold a cluster key, or a damaged one`, data: { source } });
+    throw new AppError('CLUSTER_KEY_INVALID', { message: `${source} does not contain a valid cluster key`, data: { source } });
   return {
     key: openClusterKey(
       current,

@@ -52,6 +52,7 @@ describe('readCsr', () => {
 
   it('refuses text that is no request, and one that nests deeper than any request does', async () => {
     const nested = Array.from({ length: 60 }).reduce<Buffer>((inner) => Buffer.concat([Buffer.from([0x30, inner.length]), inner]), Buffer.alloc(0));
-    for (const text of ['', 'x', `${HEAD}\nAAAA\n${FOOT}`, toPem(nested)]) await expect(readCsr(text), text).rejects.toEqual(refused('it cannot be read'));
+    for (const text of ['', 'x', `${HEAD}\nAAAA\n${FOOT}`, toPem(nested)])
+      await expect(readCsr(text), text).rejects.toEqual(refused('the request cannot be parsed'));
   });
 });

@@ -35,9 +35,10 @@ export const readCsr = async (csrPem: string): Promise<CsrContent> => {
   const asn1 = await loadAsn1();
   const { csr, publicKeyPem } = parse(asn1, csrPem);
   // Before the signature is looked at: a huge key or exponent would make that expensive.
-  if (!isFitForLeaf(publicKeyPem)) throw refused('the key must be on the curve P-256, or RSA of 2048 to 4096 bits');
+  if (!isFitForLeaf(publicKeyPem)) throw refused('the key must be ECDSA P-256, or RSA with 2048 to 4096 bits');
   const { certificationRequestInfoRaw: content, signatureAlgorithm: algorithm, signature } = csr;
-  if (content === undefined || !isSignature(asn1, { content, algorithm, signature }, publicKeyPem)) throw refused('the request is not signed with its own key');
+  if (content === undefined || !isSignature(asn1, { content, algorithm, signature }, publicKeyPem))
+    throw refused('the signature does not match the public key');
   return { publicKeyPem, publicKeySha256: publicKeySha256(publicKeyPem) };
 };
 
@@ -48,8 +49,8 @@ const parse = (asn1: Asn1, csrPem: string): { readonly csr: CertificationRequest
     const info = Buffer.from(asn1.AsnConvert.serialize(csr.certificationRequestInfo.subjectPKInfo)).toString('base64');
     return { csr, publicKeyPem: publicKeyOf(`-----BEGIN PUBLIC KEY-----\n${info}\n-----END PUBLIC KEY-----\n`) };
   } catch (cause) {
-    throw refused('it cannot be read', cause);
+    throw refused('the request cannot be parsed', cause);
   }
 };
 
-const refused = (why: string, cause?: unknown): AppError => new AppError('INVALID_INPUT', { message: `the certificate request is refused: ${why}`, cause });
+const refused = (why: string, cause?: unknown): AppError => new AppError('INVALID_INPUT', { message: `invalid certificate signing request: ${why}`, cause });

@@ -6,7 +6,7 @@ export const fingerprintOf = (certPem: string): string => {
   try {
     return fingerprintOfDer(new X509Certificate(certPem).raw);
   } catch (cause) {
-    throw new AppError('CERT_INVALID', { message: 'this is not a certificate', cause });
+    throw new AppError('CERT_INVALID', { message: 'failed to parse the certificate', cause });
   }
 };
 
@@ -21,8 +21,8 @@ export const normalizeFingerprint = (text: string): string => {
     .toLowerCase();
   if (!/^[0-9a-f]{64}$/.test(hex))
     throw new AppError('INVALID_INPUT', {
-      message: 'a CA fingerprint is "sha256:" and 64 hex digits',
-      hint: 'Print it on a replica of the cluster: "quorated ca fingerprint".',
+      message: 'a CA fingerprint must be "sha256:" followed by 64 hex digits',
+      hint: 'Run "quorated ca fingerprint" on a replica of the cluster to get the fingerprint.',
     });
   return `sha256:${hex}`;
 };

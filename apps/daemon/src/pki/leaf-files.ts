@@ -99,12 +99,12 @@ const judge = (pair: Pair, wanted: LeafSubject & Pick<EnsureLeaves, 'ca' | 'repl
   if (certificate === null || pair.keyPem === null) return { state: 'unusable', why: 'is missing or unreadable' };
   if (!ownsKey(certificate, pair.keyPem)) return { state: 'unusable', why: 'does not match its key' };
   const identity = identifyPeer(chain, wanted.ca.certPem, nowMs);
-  if (identity === null) return { state: 'unusable', why: 'is not a valid certificate of the cluster CA, has expired, or begins later' };
+  if (identity === null) return { state: 'unusable', why: 'is expired, not valid yet, or not signed by the cluster CA' };
   if (identity.kind !== wanted.kind || identity.generation !== wanted.generation || identity.memberName !== wanted.memberName)
-    return { state: 'unusable', why: `is for ${identity.kind} ${identity.memberName} of generation ${identity.generation}` };
-  if (!hostsOf(wanted).every((host) => covers(certificate, host))) return { state: 'stale', why: 'lacks an address of this replica' };
-  if (reusableKey(pair.keyPem, wanted) === null) return { state: 'stale', why: 'has a key of another type than the CA' };
-  if (nowMs > renewsAtMs({ from: certificate.validFrom, to: certificate.validTo }, wanted.rotateEveryMs)) return { state: 'stale', why: 'ends soon' };
+    return { state: 'unusable', why: `was issued for ${identity.kind} ${identity.memberName} in generation ${identity.generation}` };
+  if (!hostsOf(wanted).every((host) => covers(certificate, host))) return { state: 'stale', why: 'does not include all addresses of this replica' };
+  if (reusableKey(pair.keyPem, wanted) === null) return { state: 'stale', why: 'has a different key type than the CA' };
+  if (nowMs > renewsAtMs({ from: certificate.validFrom, to: certificate.validTo }, wanted.rotateEveryMs)) return { state: 'stale', why: 'expires soon' };
   return { state: 'fresh' };
 };
 
@@ -129,7 +129,7 @@ const reusableKey = (keyPem: string | null, { ca, replaceKeys = false }: Pick<En
 
 const unusable = (file: string, why: string): AppError =>
   new AppError('CERT_INVALID', {
-    message: `${file} ${why}, and this replica holds no CA key to replace it`,
-    hint: 'Join this replica again: "quorated join … --force".',
+    message: `${file} ${why}, and this replica has no CA key to reissue it`,
+    hint: 'Join this replica to the cluster again with "quorated join … --force".',
     data: { file },
   });

@@ -16,9 +16,9 @@ export type LeafRequest = LeafSubject & { readonly nowMs?: number; readonly vali
 
 /** Signs a leaf for a public key. Throws CA_KEY_MISSING without the CA key, INVALID_INPUT for a bad host or another cluster's id. */
 export const issueLeaf = async (ca: ClusterCa, request: LeafRequest, publicKeyPem: string): Promise<string> => {
-  if (ca.keyPem === null) throw new AppError('CA_KEY_MISSING', { message: 'this replica cannot sign certificates' });
+  if (ca.keyPem === null) throw new AppError('CA_KEY_MISSING', { message: 'this replica cannot sign certificates because it does not have the CA key' });
   if (request.clusterId !== ca.clusterId)
-    throw new AppError('INVALID_INPUT', { message: `the CA of cluster ${ca.clusterId} signs nothing for cluster ${request.clusterId}` });
+    throw new AppError('INVALID_INPUT', { message: `the CA of cluster ${ca.clusterId} cannot sign a certificate for cluster ${request.clusterId}` });
   return buildCertificate({
     subject: subjectFor(request),
     publicKeyPem,

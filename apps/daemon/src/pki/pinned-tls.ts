@@ -4,6 +4,7 @@
  * `fetchPinnedCa` does a TLS handshake and looks at what the other side presents; it sends nothing but, to a host with another CA, the pin, so nothing
  * secret can reach a wrong host. Everything after that goes through `pinnedTlsOptions`, which trusts that one CA.
  */
+import { formatTime } from '@quorate/core/text/format';
 import type { X509Certificate } from 'node:crypto';
 import https from 'node:https';
 import { isIP } from 'node:net';
@@ -74,7 +75,7 @@ export const pinnedTlsOptions = (caCertPem: string): Required<Pick<TlsOptions, '
     const unit: unknown = certificate.subject.OU;
     if (typeof unit === 'string' && unitIn(unit)?.kind === 'server') return undefined;
     return new AppError('JOIN_FINGERPRINT_MISMATCH', {
-      message: `${host} holds a certificate of the cluster, but not that of a replica listener`,
+      message: `${host} presented a cluster certificate that was not issued for a replica listener`,
       data: { host },
     });
   },
@@ -128,21 +129,21 @@ const assertValidNow = async (chain: readonly X509Certificate[], request: PinReq
   const validity = validityAt(found, nowMs);
   const where = formatAddress(request);
   const [since, until] = [new Date(found.validFrom).toISOString(), new Date(found.validTo).toISOString()];
-  const what = `${found.ca ? 'the CA of the cluster' : `the certificate of ${where}`} ${validity === 'expired' ? `expired on ${until}` : `is not valid before ${since}`}`;
+  const what = `${found.ca ? 'the cluster CA' : `the certificate of ${where}`} ${validity === 'expired' ? `expired at ${formatTime(until)}` : `is not valid before ${formatTime(since)}`}`;
   const theirsMs = await askTime(request);
   const [here, there] = [new Date(nowMs).toISOString(), theirsMs === null ? null : new Date(theirsMs).toISOString()];
   const data = { validity, validFrom: since, validTo: until, localTime: here, clusterTime: there };
   if (theirsMs !== null && Math.abs(theirsMs - nowMs) <= CLOCK_FAIL_MS)
     throw new AppError('JOIN_CERTIFICATE_DATES', {
-      message: `${what}; the clocks of this host and of ${where} agree`,
+      message: `${what}, and the clocks of this host and ${where} agree`,
       hint: found.ca
-        ? 'Replace the CA on a replica of the cluster: "quorate ca rotate start". Then join with a new invitation.'
-        : `That replica renews it by itself when it holds the CA key: see "quorate cluster status" there, or join by another replica.`,
+        ? 'Run "quorate ca rotate start" on a replica of the cluster, then join with a new invitation.'
+        : `That replica renews its certificate automatically if it has the CA key. Check "quorate cluster status" on that replica, or join through another replica.`,
       data,
     });
   throw new AppError('JOIN_CLOCK_OFF', {
-    message: `${what}; the clock of this host says ${here}${there === null ? '' : `, that of ${where} ${there}`}`,
-    hint: 'Set the clock that is wrong (NTP). A replica that starts by joining tries again by itself; a command is run again.',
+    message: `${what}; the time is ${formatTime(here)} on this host${there === null ? '' : ` and ${formatTime(there)} on ${where}`}`,
+    hint: 'Synchronize the wrong clock with NTP. A replica that joins at startup retries automatically. If you ran "quorated join", run it again.',
     data,
   });
 };
@@ -168,35 +169,35 @@ const otherCa = async (request: PinRequest, expected: string, chain: readonly X5
   request.signal?.throwIfAborted();
   if (successor !== null)
     return new AppError('JOIN_FINGERPRINT_MISMATCH', {
-      message: `${request.host}:${request.port} says that the CA of its cluster was replaced: the pinned one is a former one, ${successor} the present one`,
-      hint: 'Compare that with "quorated ca fingerprint" on a replica. If it is the same, pin the new one (--ca-fingerprint), and make invitations anew.',
+      message: `${request.host}:${request.port} reports that the pinned CA has been rotated, and that the current CA is ${successor}`,
+      hint: 'Compare that fingerprint with the output of "quorated ca fingerprint" on a replica. If they match, pass it with --ca-fingerprint, or create a new invitation.',
       data: { expected, presented, successor },
     });
   return new AppError('JOIN_FINGERPRINT_MISMATCH', {
-    message: `${formatAddress(request)} presents another CA than the pinned one`,
+    message: `${formatAddress(request)} presented a CA that does not match the pinned fingerprint`,
     data: { expected, presented },
   });
 };
 
 const notSigned = (request: PinRequest, expected: string, leaf: X509Certificate): AppError =>
   new AppError('JOIN_FINGERPRINT_MISMATCH', {
-    message: `${formatAddress(request)} shows the pinned CA, but its own certificate is not one of that CA for a replica`,
+    message: `${formatAddress(request)} presented the pinned CA, but its own certificate is not a replica certificate signed by that CA`,
     data: { expected, presented: fingerprintOfDer(leaf.raw) },
   });
 
 const WORDS: Readonly<Partial<Record<SocketFailure | 'wrong-port', string>>> = {
-  refused: 'refuses the connection',
-  timeout: 'does not answer in time',
-  dns: 'is not a known host name',
-  'no-route': 'cannot be reached from this network',
-  tls: 'answers, but not with TLS 1.3',
+  refused: 'refused the connection',
+  timeout: 'did not respond in time',
+  dns: 'cannot be resolved',
+  'no-route': 'is unreachable from this network',
+  tls: 'responded, but does not support TLS 1.3',
   reset: 'closed the connection during the TLS handshake',
-  'wrong-port': "is another port of a replica (such as etcd's), not its replica listener",
+  'wrong-port': 'is not the replica listener, but another port of a replica (such as an etcd port)',
 };
 
 const unreachable = (request: PinRequest, reason: SocketFailure | 'wrong-port', cause: unknown): AppError =>
   new AppError('JOIN_UNREACHABLE', {
-    message: `${formatAddress(request)} ${WORDS[reason] ?? 'cannot be reached'}`,
+    message: `${formatAddress(request)} ${WORDS[reason] ?? 'is unreachable'}`,
     cause,
     data: { host: request.host, port: request.port, reason },
   });

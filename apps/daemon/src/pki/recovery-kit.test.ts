@@ -69,15 +69,15 @@ describe('what is refused', () => {
     ];
     const failures = await Promise.all(changed.map(([one, passphrase]) => failure(openKit(one, passphrase))));
     expect(new Set(failures.map((one) => JSON.stringify(one)))).toEqual(
-      new Set([JSON.stringify({ code: 'RECOVERY_KIT_REFUSED', message: 'the passphrase is wrong, or the file was changed' })]),
+      new Set([JSON.stringify({ code: 'RECOVERY_KIT_REFUSED', message: 'the passphrase is wrong, or the recovery kit was modified' })]),
     );
   });
 
   it('a file that is no kit, a cut one, a huge one, one of a later version', () => {
     const text = JSON.stringify(kit);
     for (const other of ['', 'null', '[]', text.slice(0, -30), `${text.slice(0, -1)},"x":"${'x'.repeat(1024 * 1024)}"}`])
-      expect(() => parseKit(other, 'k.json')).toThrow('k.json is no recovery kit, or a damaged one');
-    expect(() => parseKit(JSON.stringify({ ...kit, v: 2 }), 'k.json')).toThrow('k.json is of version 2, which only a newer Quorate opens');
+      expect(() => parseKit(other, 'k.json')).toThrow('k.json is not a recovery kit, or is corrupt');
+    expect(() => parseKit(JSON.stringify({ ...kit, v: 2 }), 'k.json')).toThrow('k.json uses format version 2, which requires a newer Quorate release');
     expect(() => parseKit(JSON.stringify({ ...kit, kdf: { ...kit.kdf, ln: 30 } }), 'k.json')).toThrow('damaged');
   });
 

@@ -48,7 +48,7 @@ export const parseKit = (text: string, source: string): RecoveryKit => {
   const kit = RecoveryKitSchema.safeParse(json);
   if (kit.success) return kit.data;
   const { v } = typeof json === 'object' && json !== null && 'v' in json ? json : { v: null };
-  const why = typeof v === 'number' && v > 1 ? `is of version ${v}, which only a newer Quorate opens` : 'is no recovery kit, or a damaged one';
+  const why = typeof v === 'number' && v > 1 ? `uses format version ${v}, which requires a newer Quorate release` : 'is not a recovery kit, or is corrupt';
   throw new AppError('RECOVERY_KIT_UNREADABLE', { message: `${source} ${why}`, data: { source } });
 };
 
@@ -69,7 +69,7 @@ export const openKit = async (kit: RecoveryKit, passphrase: string): Promise<Rec
 
 /** Without a cause: what exactly failed would tell a guesser apart from a damaged file. */
 const refuse = (): never => {
-  throw new AppError('RECOVERY_KIT_REFUSED', { message: 'the passphrase is wrong, or the file was changed' });
+  throw new AppError('RECOVERY_KIT_REFUSED', { message: 'the passphrase is wrong, or the recovery kit was modified' });
 };
 
 /** That what is in it can be used: the key belongs to the CA, the cluster key is whole. Throws CERT_INVALID, CLUSTER_KEY_INVALID. */

@@ -95,7 +95,7 @@ export const readRevocationList = async (der: Uint8Array, trustPem: string | nul
   const { tbsCertListRaw: content, signatureAlgorithm: algorithm, signature, tbsCertList } = list;
   const isTrusted =
     trustPem === null || certificatesIn(trustPem).some((pem) => content !== undefined && isSignature(asn1, { content, algorithm, signature }, pem));
-  if (!isTrusted) throw new AppError('CERT_INVALID', { message: 'the list of ended certificates is not signed by the CA of this cluster' });
+  if (!isTrusted) throw new AppError('CERT_INVALID', { message: 'the certificate revocation list is not signed by the cluster CA' });
   return (tbsCertList.revokedCertificates ?? []).map(({ userCertificate, revocationDate }) => ({
     serial: plainSerial(Buffer.from(userCertificate).toString('hex')),
     atMs: revocationDate.getTime().getTime(),
@@ -106,7 +106,7 @@ const parse = (asn1: Asn1, der: Uint8Array) => {
   try {
     return asn1.AsnConvert.parse(der, asn1.CertificateList, { berOptions: LIMITS });
   } catch (cause) {
-    throw new AppError('CERT_INVALID', { message: 'the list of ended certificates cannot be read', cause });
+    throw new AppError('CERT_INVALID', { message: 'failed to parse the certificate revocation list', cause });
   }
 };
 

@@ -58,7 +58,11 @@ export const createSealer = (key: Buffer): Sealer => {
       try {
         return Buffer.concat([decipher.update(body.subarray(NONCE_BYTES, -TAG_BYTES)), decipher.final()]);
       } catch (cause) {
-        throw new AppError('SEAL_BROKEN', { message: 'a sealed secret was changed, or was sealed for another use', cause, data: { keyId } });
+        throw new AppError('SEAL_BROKEN', {
+          message: 'failed to decrypt a secret: it was modified, or was encrypted for a different purpose',
+          cause,
+          data: { keyId },
+        });
       }
     },
   };
@@ -83,10 +87,10 @@ const bodyOf = (sealed: string, keyId: string): Buffer => {
   const body = Buffer.from(text, 'base64url');
   // Compared with its own encoding, so that there is exactly one text for these bytes.
   if (prefix !== PREFIX || rest.length > 0 || body.length < NONCE_BYTES + TAG_BYTES || body.toString('base64url') !== text)
-    throw new AppError('SEAL_BROKEN', { message: 'a sealed secret does not have the expected form' });
+    throw new AppError('SEAL_BROKEN', { message: 'an encrypted secret has an invalid format' });
   if (sealedWith !== keyId)
     throw new AppError('SEAL_BROKEN', {
-      message: 'a secret was sealed with another cluster key',
+      message: 'a secret was encrypted with a different cluster key',
       data: { keyId, sealedWith: (sealedWith ?? '').slice(0, 16) },
     });
   return body;

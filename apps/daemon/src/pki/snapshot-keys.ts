@@ -32,13 +32,13 @@ export const createSnapshotKeys = (ring: () => Promise<ClusterKeyring>): Snapsho
     const keys = [...(current === null ? [] : [current]), ...former].map(({ key }) => key);
     if (keys.length === 0)
       throw new AppError('CLUSTER_KEY_MISSING', {
-        message: `the snapshot is encrypted with the cluster key ${keyId}, and there is no cluster key on this host`,
+        message: `the backup is encrypted with cluster key ${keyId}, but this host has no cluster key`,
         data: { keyId },
       });
     const found = keys.find((key) => key.keyId === keyId);
     if (found === undefined)
       throw new AppError('SNAPSHOT_KEY_UNKNOWN', {
-        message: `the snapshot is encrypted with the cluster key ${keyId}, which this cluster does not have or has no longer; here is ${keys.map((key) => key.keyId).join(', ')}`,
+        message: `the backup is encrypted with cluster key ${keyId}, which this cluster does not have (available keys: ${keys.map((key) => key.keyId).join(', ')})`,
         data: { keyId, here: keys.map((key) => key.keyId) },
       });
     return unseal(found, wrapped);
@@ -52,5 +52,5 @@ const unseal = ({ sealer }: ClusterKey, wrapped: string): Buffer => {
   } catch (cause) {
     if (!isAppError(cause, 'SEAL_BROKEN')) throw cause;
   }
-  throw new AppError('SNAPSHOT_BROKEN', { message: 'the beginning of the encrypted file was changed: its key cannot be opened' });
+  throw new AppError('SNAPSHOT_BROKEN', { message: 'the header of the encrypted file was modified, so the file key cannot be decrypted' });
 };

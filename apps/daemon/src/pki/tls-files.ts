@@ -11,16 +11,16 @@ export type TlsPair = { readonly certPem: string; readonly keyPem: string; reado
 export const readTlsFiles = async ({ certFile, keyFile }: TlsFiles): Promise<TlsPair> => {
   const certPem = await readPem(certFile);
   const keyPem = await readPem(keyFile);
-  const leaf = attempt(`${certFile} holds no certificate in PEM form`, () => new X509Certificate(certPem));
-  const key = attempt(`${keyFile} holds no private key in PEM form, or one with a passphrase`, () => createPrivateKey(keyPem));
-  if (!leaf.checkPrivateKey(key)) throw broken(`${keyFile} is not the key of the first certificate in ${certFile}`);
+  const leaf = attempt(`${certFile} does not contain a PEM certificate`, () => new X509Certificate(certPem));
+  const key = attempt(`${keyFile} does not contain an unencrypted PEM private key`, () => createPrivateKey(keyPem));
+  if (!leaf.checkPrivateKey(key)) throw broken(`${keyFile} does not match the first certificate in ${certFile}`);
   attempt(`${certFile} and ${keyFile} cannot be used for TLS`, () => createSecureContext({ cert: certPem, key: keyPem, ca: [] }));
   return { certPem, keyPem, notAfter: new Date(leaf.validTo) };
 };
 
 const readPem = (file: string): Promise<string> =>
   readFile(file, 'utf8').catch((cause: NodeJS.ErrnoException) => {
-    throw broken(`${file} cannot be read (${cause.code ?? cause.message})`, cause);
+    throw broken(`cannot read ${file} (${cause.code ?? cause.message})`, cause);
   });
 
 const attempt = <T>(message: string, run: () => T): T => {

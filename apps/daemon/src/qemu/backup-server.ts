@@ -75,7 +75,7 @@ export const startBackupServer = async ({ launcher, spec, dir: vmDir }: BackupSo
     others: [{ name: runName, startOrder: spec.startOrder + 1 }],
     signal,
   });
-  const failure = async () => diskFailure(`the backup server of ${spec.name} failed: ${(await lastOutput(dir)) ?? 'its process has exited'}`);
+  const failure = async () => diskFailure(`the backup helper process for VM ${spec.name} failed: ${(await lastOutput(dir)) ?? 'it exited without output'}`);
   const qmp = process && (await connectMonitor(dir, process, signal));
   if (process === null || qmp === null) throw await failure();
   try {
@@ -91,7 +91,7 @@ export const startBackupServer = async ({ launcher, spec, dir: vmDir }: BackupSo
       // The VM has flushed its copies. An answer proves that the server was still running then.
       if ((await qmp.run('query-status', {}, { signal, timeoutMs: null }).catch(() => null)) === null) throw await failure();
       await qmp.run('quit').catch(() => undefined);
-      if (!(await isGoneWithin(process, EXIT_MS))) throw new AppError('TIMEOUT', { message: `the backup server of ${spec.name} did not exit` });
+      if (!(await isGoneWithin(process, EXIT_MS))) throw new AppError('TIMEOUT', { message: `the backup helper process for VM ${spec.name} did not exit` });
       if (/Failed to flush/.test((await lastOutput(dir)) ?? '')) throw await failure();
     },
   };

@@ -8,10 +8,10 @@ export const basesOf = async ({ disks, seed, iso }: VmSpec, pathOf: (volume: Vol
   const baseOf = async ({ volume, image }: Pick<VmDisk, 'volume' | 'image'>): Promise<Volume | null> => {
     const { name, pool } = volume;
     const base = await requireHarmless({ ...volume, path: pathOf(volume) }).catch((error: Error) => {
-      throw isAppError(error) ? error : new AppError('POOL_UNUSABLE', { message: `${name} in the pool ${pool.name} cannot be read: ${error.message}` });
+      throw isAppError(error) ? error : new AppError('POOL_UNUSABLE', { message: `cannot read volume ${name} in storage pool ${pool.name}: ${error.message}` });
     });
     if (base === null || (image !== null && base.name.startsWith(`image-${image}@`))) return base && { pool, ...base };
-    throw new AppError('IMAGE_INVALID', { message: `${name} reads from ${base.name}, which is not its image` });
+    throw new AppError('IMAGE_INVALID', { message: `volume ${name} has the backing file ${base.name}, which is not the image of this disk` });
   };
   const others = [seed, iso?.volume].flatMap((volume) => (volume ? [{ volume, image: null }] : []));
   return (await Promise.all([...disks, ...others].map(baseOf))).slice(0, disks.length);

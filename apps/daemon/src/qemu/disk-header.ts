@@ -29,24 +29,25 @@ const headOf = async (path: string): Promise<Buffer | null> => {
 /** What keeps a qcow2 file from standing alone, as far as its header tells; null: nothing. */
 export const flawOfAlone = async (path: string): Promise<string | null> => {
   const header = readQcow2Header((await headOf(path)) ?? new Uint8Array());
-  return header === null ? 'is no qcow2 file' : flawOfHeader(header);
+  return header === null ? 'is not a qcow2 file' : flawOfHeader(header);
 };
 
 /** Resolves to the base that it reads from; null: none. Throws IMAGE_INVALID when it, or that base, leads to any other file, and as `open` does. */
 export const requireHarmless = async ({ path, name, format }: Disk): Promise<Base> => {
-  const invalid = (why: string) => new AppError('IMAGE_INVALID', { message: `${name} ${why}`, hint: 'Quorate has not made it so: find out who has.' });
+  const invalid = (why: string) =>
+    new AppError('IMAGE_INVALID', { message: `${name} ${why}`, hint: 'Quorate did not create the file this way. Check whether it has been tampered with.' });
   const head = await headOf(path);
-  if (head === null) throw invalid('is no plain file');
+  if (head === null) throw invalid('is not a regular file');
   if (format === 'raw') return null;
   const header = readQcow2Header(head);
-  if (header === null) throw invalid('is no qcow2 file');
-  if (header.hasDataFile) throw invalid('names a data file');
+  if (header === null) throw invalid('is not a qcow2 file');
+  if (header.hasDataFile) throw invalid('has an external data file');
   if (header.backing === null) return null;
   const base = baseIn(head, header);
-  if (base === null) throw invalid('names a backing file that is no image of its pool');
+  if (base === null) throw invalid('has a backing file that is not an image in its storage pool');
   const there = join(dirname(path), base.name);
-  const flaw = base.format === 'qcow2' ? await flawOfAlone(there) : (await headOf(there)) === null ? 'is no plain file' : null;
-  if (flaw !== null) throw invalid(`reads from ${base.name}, which ${flaw}`);
+  const flaw = base.format === 'qcow2' ? await flawOfAlone(there) : (await headOf(there)) === null ? 'is not a regular file' : null;
+  if (flaw !== null) throw invalid(`has the backing file ${base.name}, which ${flaw}`);
   return base;
 };
 

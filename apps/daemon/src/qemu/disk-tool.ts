@@ -53,11 +53,12 @@ export const createDiskTool = (searchPath: string) => {
     /** What is wrong with a qcow2 file that should stand alone; null: nothing. */
     flawOf: async (path: string, signal: AbortSignal): Promise<string | null> => {
       const told = await info({ path, format: 'qcow2' }, signal);
-      if (told.code !== 0) return `cannot be opened: ${firstLine(told).replaceAll(path, 'it')}`;
+      if (told.code !== 0) return `cannot be opened: ${firstLine(told).replaceAll(path, 'the file')}`;
       const seen = InfoSchema.parse(JSON.parse(told.stdout));
-      if (seen['backing-filename'] !== undefined || seen['format-specific']?.data['data-file'] !== undefined) return 'names another file';
+      if (seen['backing-filename'] !== undefined || seen['format-specific']?.data['data-file'] !== undefined)
+        return 'has a backing file or an external data file';
       const checked = await start('qemu-img', ['check', '-q', '-f', 'qcow2', path], { signal, timeoutMs: LONG_MS });
-      return checked.code === 0 || checked.code === ONLY_LEAKS ? null : `is damaged: ${firstLine(checked).replaceAll(path, 'it')}`;
+      return checked.code === 0 || checked.code === ONLY_LEAKS ? null : `is corrupt: ${firstLine(checked).replaceAll(path, 'the file')}`;
     },
     /** Resolves when a qcow2 file is locked as by a machine; `released` when that is over: with the signal, or after a minute. */
     hold: (path: string, signal: AbortSignal): Promise<{ readonly released: Promise<void> }> =>
@@ -75,7 +76,7 @@ const firstLine = ({ stderr, code }: ExecResult): string => (stderr.trim().split
 
 const failureOf = (result: ExecResult): AppError => {
   const said = firstLine(result);
-  if (/No space left|quota exceeded/.test(result.stderr)) return new AppError('POOL_FULL', { message: `the pool is full: ${said}` });
-  if (IS_LOCKED.test(said)) return new AppError('IN_USE', { message: `a process has ${basename(/'(.*?)'/.exec(said)?.[1] ?? 'the volume')} open` });
+  if (/No space left|quota exceeded/.test(result.stderr)) return new AppError('POOL_FULL', { message: `the storage pool is full: ${said}` });
+  if (IS_LOCKED.test(said)) return new AppError('IN_USE', { message: `${basename(/'(.*?)'/.exec(said)?.[1] ?? 'the volume')} is in use by another process` });
   return new AppError('QEMU_FAILED', { message: said });
 };

@@ -87,7 +87,7 @@ const runJob = async (qmp: Qmp, command: string, args: Readonly<Record<string, u
   await finishJob(qmp, 'snapshot');
   await qmp.run(command, { 'job-id': 'snapshot', ...args }, { timeoutMs: null });
   const error = await finishJob(qmp, 'snapshot');
-  if (error !== null) throw diskFailure(`QEMU failed at "${command}": ${error}`);
+  if (error !== null) throw diskFailure(`the QEMU command "${command}" failed: ${error}`);
 };
 
 /** Waits for the end of a job, if there is one of that name, and dismisses it. Resolves to why it failed; null when it did not. */

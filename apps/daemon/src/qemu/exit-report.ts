@@ -48,13 +48,14 @@ export const lastOutput = async (dir: string): Promise<string | null> => outputO
 export const describeExit = async (dir: string, { run, aliveAtBytes }: { readonly run: string; readonly aliveAtBytes: number | null }): Promise<string> => {
   const exit = await waitForExit(dir, run);
   const tail = await readLines(dir, 0);
-  if (tail.includes(GUARD_MESSAGE)) return 'QEMU was killed because the high-availability lease of the VM was not renewed in time.';
+  if (tail.includes(GUARD_MESSAGE)) return 'QEMU was killed because the HA lease of the VM was not renewed in time.';
   if (exit?.result === 'oom-kill') return "QEMU was killed by the kernel's out-of-memory killer.";
   // SIGKILL gives QEMU no chance to write anything.
-  if (exit?.status === 'KILL') return 'QEMU was killed by SIGKILL. If nobody killed it, check the kernel log of its host for the out-of-memory killer.';
+  if (exit?.status === 'KILL')
+    return 'QEMU was killed by SIGKILL. If it was not killed manually, check the kernel log of the node for the out-of-memory killer.';
 
   const output = outputOf(aliveAtBytes === null ? tail.slice(-1).filter(isFatal) : await readLines(dir, aliveAtBytes));
-  const summary = exit === null ? 'QEMU ended unexpectedly, and its exit status is unknown.' : summaryOf(exit);
+  const summary = exit === null ? 'QEMU exited unexpectedly, and its exit status is unknown.' : summaryOf(exit);
   return output === null ? summary : `${summary} Last output: ${output}`;
 };
 

@@ -43,7 +43,7 @@ export const copyLive = async (wish: Wish, { signal, onPercent }: Run): Promise<
     await qmp.until(() => isConcluded(qmp, { names, onPercent }), { signal, everyMs: 1_000 });
     // A job that has failed ends like any other.
     const why = await endJobs(qmp, names);
-    if (why !== null) throw new AppError(/No space left|quota/i.test(why) ? 'POOL_FULL' : 'QEMU_FAILED', { message: `the copy of a disk failed: ${why}` });
+    if (why !== null) throw new AppError(/No space left|quota/i.test(why) ? 'POOL_FULL' : 'QEMU_FAILED', { message: `failed to copy a disk: ${why}` });
     await server.finish();
   } finally {
     server?.detach();
@@ -61,7 +61,7 @@ export const endLeftOver = async ({ qmp, diskNodes, ...source }: BackupSource & 
 
 const isConcluded = async (qmp: Qmp, { names, onPercent }: Pick<Run, 'onPercent'> & { readonly names: readonly string[] }): Promise<true | null> => {
   const jobs = JobsSchema.parse(await qmp.run('query-jobs', {}, { timeoutMs: null })).filter(({ id }) => names.includes(id));
-  if (jobs.length < names.length) throw new AppError('QEMU_FAILED', { message: 'somebody else has ended the copy of a disk' });
+  if (jobs.length < names.length) throw new AppError('QEMU_FAILED', { message: 'the QEMU job that copies a disk was canceled externally' });
   const sum = (key: 'current-progress' | 'total-progress'): number => jobs.reduce((bytes, job) => bytes + job[key], 0);
   onPercent(Math.min(100, Math.floor((100 * sum('current-progress')) / Math.max(1, sum('total-progress')))));
   return jobs.every(({ status }) => status === 'concluded') || null;

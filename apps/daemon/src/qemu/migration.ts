@@ -85,7 +85,7 @@ export const mirrorDisks = async (qmp: Qmp, { disks, signal, onPercent }: How): 
   await qmp.until(look, { signal, everyMs: EVERY_MS });
 };
 
-const copyFailure = (words: string | null): AppError => diskFailure(`the copy of a disk failed: ${words ?? 'it ended too early'}`);
+const copyFailure = (words: string | null): AppError => diskFailure(`failed to copy a disk: ${words ?? 'the copy stopped before it was complete'}`);
 
 /** Of the source: resolves when the guest stands still and all of it is sent. After a failure it runs on. */
 export const sendGuest = async (qmp: Qmp, { disks, signal, onPercent }: How): Promise<void> => {
@@ -94,7 +94,7 @@ export const sendGuest = async (qmp: Qmp, { disks, signal, onPercent }: How): Pr
       async () => {
         const { status, ram, 'error-desc': words } = await migrationOf(qmp, signal);
         if (status === wanted) return true;
-        if (OVER.includes(status)) throw new AppError('QEMU_FAILED', { message: `the memory could not be sent: ${words ?? status}` });
+        if (OVER.includes(status)) throw new AppError('QEMU_FAILED', { message: `failed to transfer the memory of the VM: ${words ?? status}` });
         if (ram !== undefined && ram.total > 0) onPercent(Math.max(0, Math.floor(100 - (100 * ram.remaining) / ram.total)));
         return null;
       },

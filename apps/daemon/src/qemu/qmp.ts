@@ -33,7 +33,7 @@ export type Qmp = {
   readonly close: () => void;
 };
 
-const ended = (): AppError => new AppError('QEMU_FAILED', { message: 'QEMU has ended' });
+const ended = (): AppError => new AppError('QEMU_FAILED', { message: 'QEMU has exited' });
 
 /**
  * Nothing is written before the greeting: a monitor that somebody else holds would carry it out when that one leaves, whenever that is. So a command that gives
@@ -70,13 +70,14 @@ export const openQmp = (socket: Socket): Qmp => {
     let timer: NodeJS.Timeout | undefined;
     const answered = new Promise<Message | null>((settle, reject) => {
       waiting.set(id, { line, settle });
-      if (timeoutMs !== null) timer = setTimeout(() => reject(new AppError('TIMEOUT', { message: `QEMU does not answer "${command}"` })), timeoutMs);
+      if (timeoutMs !== null)
+        timer = setTimeout(() => reject(new AppError('TIMEOUT', { message: `QEMU did not respond to the command "${command}"` })), timeoutMs);
     });
     if (isGreeted) socket.write(line);
     try {
       const answer = await (signal === undefined ? answered : raceAbort(answered, signal));
       if (answer === null) throw ended();
-      if (answer.error !== undefined) throw new AppError('QEMU_FAILED', { message: `QEMU refused "${command}": ${answer.error.desc}` });
+      if (answer.error !== undefined) throw new AppError('QEMU_FAILED', { message: `QEMU rejected the command "${command}": ${answer.error.desc}` });
       return answer.return;
     } finally {
       clearTimeout(timer);

@@ -16,7 +16,7 @@ export const LOG_BYTES = 512 * 1_024;
 const FIRST_BYTES = 32 * 1_024;
 /** A viewer that has not taken this much is passed over until it has. */
 const BEHIND_BYTES = 128 * 1_024;
-const SKIPPED = Buffer.from('\r\n[some output was left out: this connection is too slow]\r\n');
+const SKIPPED = Buffer.from('\r\n[some output was skipped because this connection is too slow]\r\n');
 
 export type Serial = {
   readonly view: () => Duplex;

@@ -11,7 +11,7 @@ const O_PATH = 0o10_000_000;
 export const connectSocket = async (path: string): Promise<Socket> => {
   const fd = openSync(path, O_PATH | constants.O_NOFOLLOW);
   try {
-    if (!fstatSync(fd).isSocket()) throw new Error(`${path} is no socket`);
+    if (!fstatSync(fd).isSocket()) throw new Error(`${path} is not a socket`);
     const socket = createConnection(`/proc/self/fd/${fd}`);
     await once(socket, 'connect');
     // Whoever reads it learns of a failure by its closing.

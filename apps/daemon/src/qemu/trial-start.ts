@@ -44,7 +44,7 @@ export const startOnTrial = async ({ qemu, launcher, spec, dir, pathOf }: Wish, 
   try {
     qmp = process && (await connectMonitor(dir, process, signal));
     if (qmp === null || (await qmp.run('cont', {}, { signal }).catch(() => null)) === null)
-      throw new AppError('QEMU_FAILED', { message: `no machine could be started on the backup: ${await describeExit(dir, { run: name, aliveAtBytes: 0 })}` });
+      throw new AppError('QEMU_FAILED', { message: `failed to start a test VM from the backup: ${await describeExit(dir, { run: name, aliveAtBytes: 0 })}` });
     return await watch(qmp, dir, signal);
   } finally {
     qmp?.close();
@@ -63,12 +63,14 @@ const watch = (qmp: Qmp, dir: string, signal: AbortSignal): Promise<Started> => 
     const consoleText = stripVTControlCharacters(await tailOf(join(dir, FILES.consoleLog))).replaceAll(/[^\P{Cc}\n]/gu, '');
     const seen = (isGood: boolean, words: string): Started => ({ isGood, words, consoleText });
     const hasEnded = status !== 'running';
-    if (bootedAt === null) return hasEnded || performance.now() - startedAt > FIRMWARE_MS ? seen(false, 'the firmware found nothing to boot on it') : null;
-    if (hasEnded) return seen(false, `it booted, and then ${status === 'shutdown' ? 'reset or powered off' : `stopped: ${status}`}`);
-    if (consoleText.includes(TINY_GREETING)) return seen(true, 'it booted, and greeted on its console');
-    if (/ login: *$/m.test(consoleText)) return seen(true, 'it booted, and asked for a login on its console');
+    if (bootedAt === null) return hasEnded || performance.now() - startedAt > FIRMWARE_MS ? seen(false, 'the firmware found no bootable disk') : null;
+    if (hasEnded) return seen(false, `the test VM booted, but then ${status === 'shutdown' ? 'reset or powered off' : `stopped (${status})`}`);
+    if (consoleText.includes(TINY_GREETING)) return seen(true, 'the test VM booted and printed its startup message on the serial console');
+    if (/ login: *$/m.test(consoleText)) return seen(true, 'the test VM booted and showed a login prompt on the serial console');
     const isOver = performance.now() - bootedAt > WATCH_SECONDS * 1_000;
-    return isOver ? seen(true, `it booted, and neither panicked nor reset within ${WATCH_SECONDS} s; no login was seen on its console`) : null;
+    return isOver
+      ? seen(true, `the test VM booted and ran for ${WATCH_SECONDS} s without a panic or reset, but showed no login prompt on the serial console`)
+      : null;
   };
   return qmp.until(look, { signal, everyMs: 200 });
 };

@@ -96,9 +96,9 @@ const createUnits = ({ searchPath, agentDir, signal: agentSignal }: Host) => {
       const { name } = unit;
       const { code, stderr } = await exec('systemd-run', argumentsOf(unit), { timeoutMs: START_MS, env, signal });
       if (code !== 0)
-        throw new AppError('NODE_UNFIT', { message: `systemd could not start ${name}: ${stderr.trim()}`, hint: `Look at it there: "journalctl -u ${name}".` });
+        throw new AppError('NODE_UNFIT', { message: `systemd could not start ${name}: ${stderr.trim()}`, hint: `Run "journalctl -u ${name}" on that node.` });
       const shown = await request('systemctl', ['show', '--value', '--property=MainPID', name]);
-      if (shown.code !== 0) throw new AppError('TIMEOUT', { message: `systemd does not tell the process of ${name}: ${shown.stderr.trim()}` });
+      if (shown.code !== 0) throw new AppError('TIMEOUT', { message: `failed to get the PID of ${name} from systemd: ${shown.stderr.trim()}` });
       return Number(shown.stdout);
     },
     /** Queues the unit's start without waiting for it. Has no effect if the unit already exists. */
@@ -184,7 +184,7 @@ const unitOf = ({ spec, name, dir, command, disks, others }: Launch, { version, 
     log: join(dir, FILES.log),
     command: [...command, ...confinementArguments(users?.ofVm(spec.id) ?? null, version), '-chardev', 'pipe,id=host,path=host', '-mon', 'host,mode=control'],
     properties: [
-      ...[`Description=Quorate machine ${spec.name}`, 'Slice=machine.slice', ...writable(disks), 'DeviceAllow=/dev/kvm rw', 'DeviceAllow=/dev/net/tun rw'],
+      ...[`Description=Quorate VM ${spec.name}`, 'Slice=machine.slice', ...writable(disks), 'DeviceAllow=/dev/kvm rw', 'DeviceAllow=/dev/net/tun rw'],
       // The last is for forwards of low ports. All go with the change of user.
       'CapabilityBoundingSet=CAP_SETUID CAP_SETGID CAP_NET_BIND_SERVICE',
       ...networkAccessOf(spec),

@@ -12,7 +12,7 @@ export type Active = { readonly name: string; readonly claim: string; readonly l
 
 /** Of a change that came in at the address of the cluster where that does not belong: a paused machine keeps it for some seconds. */
 export const notActive = (name: string): AppError =>
-  new AppError('NOT_ACTIVE', { message: `${name} cannot confirm that it holds the address of the cluster`, data: { outcome: 'not-applied' } });
+  new AppError('NOT_ACTIVE', { message: `${name} cannot confirm that it still holds the virtual IP`, data: { outcome: 'not-applied' } });
 
 /** Which replica is active: one key on its lease. */
 export const createActiveStore = (etcd: HoldingEtcd & Pick<EtcdClient, 'watch'>) => {

@@ -106,7 +106,7 @@ const createAppender = (etcd: RecordsEtcd) => {
       if (!other.holds(reads)) return { ok: false, reads };
     }
     known = null;
-    throw new AppError('CONFLICT', { message: 'the audit log is written to by too many at once' });
+    throw new AppError('CONFLICT', { message: 'failed to write to the audit log because of too many concurrent writes' });
   };
 
   const work = async (): Promise<void> => {

@@ -48,7 +48,7 @@ export const carryTraces = async (etcd: Etcd, { read, unused }: Carrying, write:
     if (guard === null ? await addMissing({ etcd, guard, write }, found) : await takeOver({ etcd, guard, write }, found)) return first;
     await systemClock.sleep(PAUSE_MS, write.signal ?? new AbortController().signal);
   }
-  throw new AppError('CONFLICT', { message: 'events and audit log are written to by too many at once' });
+  throw new AppError('CONFLICT', { message: 'failed to write events and audit log entries because of too many concurrent writes' });
 };
 
 /** As it was stored. */

@@ -77,7 +77,7 @@ export const createLane = (etcd: LaneEtcd, name: string): Lane => {
 
   return {
     write: async (write, { signal, untilSure }) => {
-      if (isBusy) throw new AppError('INTERNAL', { message: 'a lane takes one write at a time' });
+      if (isBusy) throw new AppError('INTERNAL', { message: 'a job writer received a second write before the first one finished' });
       isBusy = true;
       writes += 1;
       // The same for all copies: whichever of them applied, it is known again.

@@ -75,7 +75,7 @@ export const checkPage = ({ key, value }: KeyValue): void => {
     .slice(1, -1)
     .every((line, slot) => fieldsOf(line, slot)?.length === 1 || jobIn(page.head, lineOf(page.lines, slot), slot) !== null);
   if (page.head === null || page.lines.at(-1) !== CLOSES || !isWhole)
-    throw new AppError('RECORD_UNREADABLE', { message: `the page ${key} is damaged`, data: { key } });
+    throw new AppError('RECORD_UNREADABLE', { message: `the stored job batch ${key} is corrupt`, data: { key } });
 };
 
 /** The page with nothing of this job but its slot; null: nothing is left of any. */

@@ -41,7 +41,7 @@ export const ensureQueue = async (etcd: Pick<JobsEtcd, 'txn' | 'status' | 'get'>
   const made = await commit({ etcd }, { compares: [absent(key)], then: [{ kind: 'put', key, value: queueCodec.encode(record) }], reads: [key] }, { signal });
   const found = made.ok ? null : (made.reads[0] ?? null);
   if (found !== null && !isSameClass(classOf(queueCodec.decode(found).value), wished))
-    throw new AppError('CONFLICT', { message: `the queue name ${queue} cannot be told from another one`, hint: 'Choose another name for the queue.' });
+    throw new AppError('CONFLICT', { message: `the queue name ${queue} has the same hash as an existing queue`, hint: 'Choose another name for the queue.' });
   return queueId;
 };
 

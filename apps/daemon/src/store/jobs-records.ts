@@ -46,8 +46,8 @@ const see = <R extends JobRecord>(kv: KeyValue, decode: (kv: KeyValue) => Stored
     return { record: decode(kv).value, isReadable: true };
   } catch (error) {
     if (!isAppError(error, 'RECORD_UNREADABLE')) throw error;
-    const why = isAppError(error.cause) ? error.cause.message : 'it does not have the expected form';
-    return { record: { ...rescue(), error: { code: error.code, message: `its record cannot be read, so it cannot run: ${why}` } }, isReadable: false };
+    const why = isAppError(error.cause) ? error.cause.message : 'invalid format';
+    return { record: { ...rescue(), error: { code: error.code, message: `the job cannot run because its record is unreadable: ${why}` } }, isReadable: false };
   }
 };
 

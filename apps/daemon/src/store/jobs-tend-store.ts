@@ -114,7 +114,7 @@ export const sweepPages = async (
       ]);
       const { gets, revision } = await etcd.txn({ compares: [], then }, { signal });
       const { claims, isWhole } = await readClaims(etcd, { revision }, signal);
-      if (!isWhole) throw new AppError('RECORD_UNREADABLE', { message: `no page is swept while a claim below ${keys.jobs.claims} cannot be read` });
+      if (!isWhole) throw new AppError('RECORD_UNREADABLE', { message: `job cleanup is paused because a record under ${keys.jobs.claims} is unreadable` });
       const claimed = new Set(claims.flatMap(({ jobs }) => jobs.map(({ id }) => pageOf(id))));
       const unnamed = pages.filter((page, index) => !gets[2 * index] && !gets[2 * index + 1] && !claimed.has(page));
       if (unnamed.length > 0) await at.write(joinWrites([{ ops: unnamed.map((page) => drop(keys.jobs.page(page))) }]));

@@ -25,7 +25,7 @@ const movedRows = createCodec(MovedSchema);
 const marks = createCodec(MarksSchema);
 
 /** What cannot be read holds everything: one word mends it. */
-const UNREADABLE: OutwardRow = { ...ORIGINAL, hold: { why: 'restored', what: 'what is stored about it cannot be read by this version', sinceMs: 0 } };
+const UNREADABLE: OutwardRow = { ...ORIGINAL, hold: { why: 'restored', what: 'this version of Quorate cannot read the stored suspension state', sinceMs: 0 } };
 
 export const createOutwardStore = (etcd: Etcd) => ({
   find: async (signal: AbortSignal): Promise<OutwardRow> => rowOf(await confirmedRead(etcd, () => etcd.get(keys.outwardState, { signal }))),

@@ -27,6 +27,6 @@ export async function* watchRecent(
   });
   if (now === null) return;
   if (now.revision - fromRevision >= MAX_RESUME_REVISIONS)
-    throw new AppError('TIMEOUT', { message: 'the watch would start too far in the past', data: { etcd: 'compacted', outcome: 'not-applied' } });
+    throw new AppError('TIMEOUT', { message: 'the start revision of the watch is too old', data: { etcd: 'compacted', outcome: 'not-applied' } });
   yield* etcd.watch(options);
 }

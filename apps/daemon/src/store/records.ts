@@ -143,7 +143,7 @@ const readJson = (kv: KeyValue): unknown => {
 };
 
 const unreadable = (key: string, cause: unknown): AppError =>
-  new AppError('RECORD_UNREADABLE', { message: `the record ${key} does not have the expected form`, cause, data: { key } });
+  new AppError('RECORD_UNREADABLE', { message: `the record ${key} has an invalid format`, cause, data: { key } });
 
 type Below = {
   readonly prefix: string;

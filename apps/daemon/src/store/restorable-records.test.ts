@@ -63,7 +63,7 @@ describe('a schedule that is put back', () => {
     expect(await judge(kv(keys.schedule('a'), '{"v":9}'), null)).toMatchObject({ action: 'refused', reason: expect.stringContaining('form') });
     expect(await judge(kv(keys.schedule('b'), scheduleCodec.encode(scheduleRow('a'))), null)).toEqual({
       action: 'refused',
-      reason: 'is the record of another name',
+      reason: 'contains a name that does not match its key',
     });
   });
 
@@ -140,7 +140,7 @@ describe('a user who is put back', () => {
   it('is refused when the name is taken, or what proves who it is is missing', async () => {
     const taken = contextOf([credentials('u1')], [kv(keys.userName('name-u1'), '{"v":1,"id":"u2"}')]);
     expect(await judge(user('u1'), null, taken)).toMatchObject({ action: 'refused', reason: expect.stringContaining('name-u1') });
-    expect(await judge(user('u1'), null)).toEqual({ action: 'refused', reason: 'has no credentials in the snapshot' });
+    expect(await judge(user('u1'), null)).toEqual({ action: 'refused', reason: 'has no credentials in the backup' });
     expect(await judge(user('u1'), null, contextOf([kv(keys.credentials('u1'), 'torn')]))).toMatchObject({ action: 'refused' });
     expect(await judge(kv(keys.user('u2'), userCodec.encode(userRow('u1'))), null)).toMatchObject({ action: 'refused' });
   });

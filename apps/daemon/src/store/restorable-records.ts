@@ -89,7 +89,7 @@ const saidOf = ({ timing, job, missed, overlap, isPaused }: ScheduleRow) => ({ t
 /** Ticks between then and now are not made up for: a schedule that comes back goes on from now. */
 const judgeSchedule: Judge = ({ snapshot, live }, { nowMs, mark }) => {
   const { value: wanted } = scheduleCodec.decode(snapshot);
-  if (keys.schedule(wanted.name) !== snapshot.key) return refused('is the record of another name');
+  if (keys.schedule(wanted.name) !== snapshot.key) return refused('contains a name that does not match its key');
   const old = live && readable(scheduleCodec, live);
   const fields = changedFields(live, old && saidOf(old), saidOf(wanted));
   if (fields === null) return { action: 'equal' };
@@ -110,8 +110,8 @@ const judgeSchedule: Judge = ({ snapshot, live }, { nowMs, mark }) => {
 /** Pause and limits. The records of classes hold nothing that people said. */
 const judgeQueue: Judge = ({ snapshot, live }, { mark }) => {
   const { value: wanted } = queueCodec.decode(snapshot);
-  if (wanted.kind !== undefined || wanted.replica !== undefined) return refused('is made by the first job of its kind');
-  if (keys.jobs.queue(queueIdOfName(wanted.name)) !== snapshot.key) return refused('is the record of another name');
+  if (wanted.kind !== undefined || wanted.replica !== undefined) return refused('is created automatically with the first job of its kind');
+  if (keys.jobs.queue(queueIdOfName(wanted.name)) !== snapshot.key) return refused('contains a name that does not match its key');
   const rules = { isPaused: wanted.isPaused, replicaLimit: wanted.replicaLimit, clusterLimit: wanted.clusterLimit };
   const old = live && readable(queueCodec, live);
   const fields = changedFields(live, old && { isPaused: old.isPaused, replicaLimit: old.replicaLimit, clusterLimit: old.clusterLimit }, rules);

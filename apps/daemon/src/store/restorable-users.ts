@@ -10,7 +10,7 @@ import { type CredentialsRow, credentialsCodec, idCodec, pointersOf, type UserRo
 
 export const judgeUser = async ({ snapshot, live }: RecordPair, context: JudgeContext): Promise<Judged> => {
   const { value: wanted } = userCodec.decode(snapshot);
-  if (keys.user(wanted.id) !== snapshot.key) return { action: 'refused', reason: 'is the record of another id' };
+  if (keys.user(wanted.id) !== snapshot.key) return { action: 'refused', reason: 'contains a user ID that does not match its key' };
   return live === null ? comeBack(wanted, context) : change(wanted, live);
 };
 
@@ -20,7 +20,7 @@ const saidOf = ({ displayName, role }: UserRow) => ({ displayName, role });
 const change = (wanted: UserRow, live: KeyValue): Judged => {
   const { value: old } = userCodec.decode(live);
   if (old.userName !== wanted.userName || old.oidcSubject !== wanted.oidcSubject)
-    return { action: 'refused', reason: `has another name or another account at the identity provider now (${old.userName})` };
+    return { action: 'refused', reason: `now has a different user name or SSO identity (${old.userName})` };
   const fields = compareFields(saidOf(old), saidOf(wanted)).map(({ field }) => field);
   if (fields.length === 0) return { action: 'equal' };
   const row: UserRow = { ...old, ...saidOf(wanted) };
@@ -34,10 +34,11 @@ const change = (wanted: UserRow, live: KeyValue): Judged => {
 
 const comeBack = async (wanted: UserRow, { inSnapshot, inLive }: JudgeContext): Promise<Judged> => {
   const credentials = await inSnapshot(keys.credentials(wanted.id));
-  if (credentials === null) return { action: 'refused', reason: 'has no credentials in the snapshot' };
+  if (credentials === null) return { action: 'refused', reason: 'has no credentials in the backup' };
   const pointers = pointersOf(wanted);
   for (const key of [keys.credentials(wanted.id), ...pointers])
-    if ((await inLive(key)) !== null) return { action: 'refused', reason: `its name ${wanted.userName}, or its account, belongs to another user now` };
+    if ((await inLive(key)) !== null)
+      return { action: 'refused', reason: `has a user name (${wanted.userName}) or SSO identity that now belongs to another user` };
   const made = (key: string, value: Uint8Array): KeyWrite => ({ key, expected: 0n, value, before: null });
   return {
     action: 'create',

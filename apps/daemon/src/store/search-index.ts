@@ -108,7 +108,7 @@ export const createSearchIndex = (deps: IndexDeps, log: Log): SearchIndex<(prefi
     const over = new AbortController();
     const signal = AbortSignal.any([deps.signal, over.signal]);
     await Promise.race([keep(signal), untilUnused(signal)]).catch((err: unknown) => {
-      if (!signal.aborted) logger.warn({ err, below: log.watched }, 'the index for searches is given up');
+      if (!signal.aborted) logger.warn({ err, prefix: log.watched }, 'failed to update the search index; discarding it');
     });
     over.abort();
     [ready, isKept] = [null, false];

@@ -34,7 +34,7 @@ describe('a write that is not answered', () => {
   });
 
   it.each([
-    ['another member leads', { leaderId: 2n }],
+    ['the leader has changed', { leaderId: 2n }],
     ['the same one was elected anew', { raftTerm: 3n }],
   ])('is sent again with the next look when %s', async (_, change) => {
     const { write, answer, sent, member } = createSilentEtcd();

@@ -220,20 +220,20 @@ const explainSilence = async (deps: { readonly etcd: Pick<EtcdClient, 'status' |
   const data = { outcome: mayBeApplied ? 'unknown' : 'not-applied' };
   for (let tries = 0; tries < CONFIRM_TRIES && !silence.signal?.aborted; tries += 1) {
     const status = await deps.etcd.status({ timeoutMs: 500 }).catch(() => null);
-    if (status === null) return new AppError('ETCD_UNAVAILABLE', { message: "this replica's etcd does not answer in time", cause, data });
+    if (status === null) return new AppError('ETCD_UNAVAILABLE', { message: "this replica's etcd did not respond in time", cause, data });
     if (status.leaderId === 0n) {
-      const message = 'nothing can be written: too few voters are reachable';
+      const message = 'the cluster cannot accept writes: too few voters are reachable';
       return new AppError('NO_QUORUM', { message, hint: mayBeApplied ? HINT_UNKNOWN : HINT_NOT_APPLIED, cause, data });
     }
     if (await confirmsReads(deps, silence.signal)) break;
   }
-  const message = `the cluster has a leader but did not confirm the write in time; it ${mayBeApplied ? 'may have been' : 'was not'} written`;
+  const message = `the cluster has a leader but did not confirm the write in time; the write ${mayBeApplied ? 'may have been' : 'was not'} applied`;
   return new AppError('TIMEOUT', { message, cause, data });
 };
 
 const HINT_UNKNOWN =
-  'Start the replicas that are down. Quorum was lost while the write was on its way: whether it took place shows when quorum is back; it may be repeated then.';
-const HINT_NOT_APPLIED = 'Start the replicas that are down. Nothing was written; repeat it when a majority of voters is back.';
+  'Start the replicas that are down. Quorum was lost during the write, so it may or may not have been applied. When quorum is restored, check the result and retry if needed.';
+const HINT_NOT_APPLIED = 'Start the replicas that are down. Nothing was written. Retry when a majority of voters is available.';
 
 const confirmsReads = (deps: { readonly etcd: Pick<EtcdClient, 'get'> }, signal: AbortSignal | undefined): Promise<boolean> =>
   deps.etcd.get(keys.ca, { timeoutMs: CONFIRM_MS, ...(signal ? { signal } : {}) }).then(

@@ -190,7 +190,7 @@ const oidcKey = (subject: string): string => keys.oidcSubject(createHash('sha256
 
 const changeAdmins = (change: AdminsChange | undefined): { compares: Compare[]; then: Op[] } => {
   if (!change) return { compares: [], then: [] };
-  if (change.ids.length === 0) throw new AppError('INTERNAL', { message: 'a cluster without administrators was about to be written' });
+  if (change.ids.length === 0) throw new AppError('INTERNAL', { message: 'refusing a change that would leave the cluster without an administrator' });
   return {
     compares: [modRevision(keys.admins, change.stored?.modRevision ?? 0n)],
     then: [put(keys.admins, adminsCodec.encode({ ...change.stored?.value, v: 1, ids: [...change.ids] }))],

@@ -28,7 +28,7 @@ export const isPoolFull = async ({ around }: Vm, volume: Volume): Promise<boolea
 export const poolFullError = ({ record }: Vm, message: string): AppError =>
   new AppError('POOL_FULL', {
     message,
-    hint: `Free up space in the pool and try again, or migrate the VM to another pool: "quorate vm move ${record.spec.name} --pool NAME".`,
+    hint: `Free up space in the storage pool and retry, or migrate the VM to another pool with "quorate vm migrate ${record.spec.name} --pool NAME".`,
   });
 
 /**
@@ -41,7 +41,7 @@ export const reportingFullPool = async <T>(vm: Vm, operation: () => Promise<T>):
   } catch (error) {
     if (!isAppError(error, 'QEMU_FAILED')) throw error;
     for (const { volume } of vm.record.spec.disks)
-      if (await isPoolFull(vm, volume).catch(() => false)) throw poolFullError(vm, `the pool ${volume.pool.name} is full: ${error.message}`);
+      if (await isPoolFull(vm, volume).catch(() => false)) throw poolFullError(vm, `storage pool ${volume.pool.name} is full: ${error.message}`);
     throw error;
   }
 };

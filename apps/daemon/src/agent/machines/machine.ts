@@ -95,12 +95,13 @@ export class Machine {
 
   /** Throws VM_STATE, saying what it is and what `wish` takes. */
   refuse(wish: string): never {
-    throw new AppError('VM_STATE', { message: `${this.record.spec.name} is ${this.status().state}: ${wish}` });
+    throw new AppError('VM_STATE', { message: `VM ${this.record.spec.name} is in the ${this.status().state} state: ${wish}` });
   }
 
   /** Throws CLAIM_LOST for a fence below the highest. */
   admit(fence: string): void {
-    if (BigInt(fence) < BigInt(this.record.fence)) throw new AppError('CLAIM_LOST', { message: `a later attempt has worked on ${this.record.spec.name}` });
+    if (BigInt(fence) < BigInt(this.record.fence))
+      throw new AppError('CLAIM_LOST', { message: `a newer job attempt has already modified VM ${this.record.spec.name}` });
     if (fence !== this.record.fence) this.record = { ...this.record, fence };
   }
 
@@ -130,7 +131,7 @@ export class Machine {
 
   /** Ends what works on it now, and what waits to. */
   interrupt(why: string): void {
-    for (const one of this.pending) one.abort(new AppError('CANCELLED', { message: `${this.record.spec.name} ${why}` }));
+    for (const one of this.pending) one.abort(new AppError('CANCELLED', { message: `VM ${this.record.spec.name} ${why}` }));
   }
 
   /** Changes the record, on disk too; when that fails it is as it was. `first`: how, if it has none yet. */
@@ -148,7 +149,7 @@ export class Machine {
   /** Changes the record, and writes it if that can be done: a full disk must not keep a machine from being stopped. */
   async note(change?: Partial<MachineRecord>): Promise<void> {
     if (change !== undefined) this.record = { ...this.record, ...change };
-    await this.write(null).catch((err: unknown) => this.around.logger.warn({ vm: this.record.spec.name, err }, 'the state of a machine could not be written'));
+    await this.write(null).catch((err: unknown) => this.around.logger.warn({ vm: this.record.spec.name, err }, 'failed to save the VM state'));
   }
 
   private write(first: 'write' | 'draft' | null): Promise<void> {
@@ -176,7 +177,7 @@ export class Machine {
   }
 
   async become(seen: Seen, more: Partial<MachineRecord> = {}): Promise<void> {
-    this.around.logger.info({ vm: this.record.spec.name, state: seen.state, detail: seen.detail }, 'a machine changed its state');
+    this.around.logger.info({ vm: this.record.spec.name, state: seen.state, detail: seen.detail }, 'VM state changed');
     const written = this.note({ ...this.stated(seen), ...more });
     this.tell();
     await written;
@@ -212,7 +213,7 @@ export class Machine {
 
   /** The actual memory size of the VM's process in bytes. Throws VM_STATE if the VM has no process. */
   processMemoryBytes(): number {
-    return (this.live && memoryBytesOf(this.live.process)) ?? this.refuse('its process has exited');
+    return (this.live && memoryBytesOf(this.live.process)) ?? this.refuse('the QEMU process has exited');
   }
 
   /** Follows a process until it is gone. Resolves once its monitor is connected, which proves nothing yet; to null when it ended first. */
@@ -238,13 +239,13 @@ export class Machine {
   }
 
   lookSoon(): void {
-    void this.look().catch((err: unknown) => this.around.logger.debug({ vm: this.record.spec.name, err }, 'no look at a machine'));
+    void this.look().catch((err: unknown) => this.around.logger.debug({ vm: this.record.spec.name, err }, 'failed to query the VM status'));
   }
 
   /** Asks the process what it does, and resolves to QEMU's word for it. Events only say when to ask: they are lost while nobody listens, and have many causes. */
   async look(signal: AbortSignal = NEVER): Promise<string> {
     const { live } = this;
-    const qmp = this.monitor('it has no process');
+    const qmp = this.monitor('the QEMU process is not running');
     const { status } = StatusSchema.parse(await qmp.run('query-status', {}, { timeoutMs: null, ...(signal === NEVER ? {} : { signal }) }));
     const seen = status === 'io-error' ? await this.diskTrouble(qmp) : { state: STATES[status], isNews: STATES[status] === 'panicked' };
     if (live === null || this.live !== live || live.gone !== null) return status;
@@ -257,9 +258,9 @@ export class Machine {
   private async diskTrouble(qmp: Qmp): Promise<Seen> {
     const { index, isFull } = await failedDisk(qmp);
     const volume = this.live?.run.spec.disks[index]?.volume;
-    if (volume === undefined) return { state: 'io-error', detail: 'a file of the machine cannot be read', isNews: true };
-    if (isFull) return { state: 'out-of-space', detail: `the pool ${volume.pool.name} is full`, isNews: true };
-    return { state: 'io-error', detail: `${volume.name} in the pool ${volume.pool.name} cannot be read or written`, isNews: true };
+    if (volume === undefined) return { state: 'io-error', detail: 'a file of the VM cannot be read', isNews: true };
+    if (isFull) return { state: 'out-of-space', detail: `storage pool ${volume.pool.name} is full`, isNews: true };
+    return { state: 'io-error', detail: `I/O error on volume ${volume.name} in storage pool ${volume.pool.name}`, isNews: true };
   }
 
   /** Takes a sample now and then, until its process is gone. That is also how one is found out that has frozen. */
@@ -267,7 +268,7 @@ export class Machine {
     const { live } = this;
     if (live === null) return;
     const { clock, logger } = this.around;
-    const missed = (err: unknown): void => logger.debug({ vm: this.record.spec.name, err }, 'no sample of a machine');
+    const missed = (err: unknown): void => logger.debug({ vm: this.record.spec.name, err }, 'failed to collect VM metrics');
     let sampling: Promise<void> | null = null;
     const all = async (): Promise<void> => {
       for (;;) {
@@ -324,7 +325,7 @@ export class Machine {
       if (await isAlive(live.process)) await this.around.launcher.kill({ name: live.run.name, pid: live.process.pid });
       if (!(await isGoneWithin(live.process, KILL_MS)))
         throw new AppError('TIMEOUT', {
-          message: `the process of ${live.run.spec.name} was killed and is still there: it may wait for a disk that does not answer`,
+          message: `the QEMU process of VM ${live.run.spec.name} was killed but has not exited; it may be blocked on unresponsive storage`,
         });
     }
     await this.bury(live);
@@ -359,7 +360,7 @@ export class Machine {
 
   /** Records that the run is over; but one that the host ended as it went down stays, and begins again after the boot. */
   async afterRun(seen: Seen): Promise<void> {
-    if (existsSync(join(this.dir, FILES.hostStops))) return this.become({ state: 'stopped', detail: 'it was shut down by its host' });
+    if (existsSync(join(this.dir, FILES.hostStops))) return this.become({ state: 'stopped', detail: 'the VM was stopped because its node shut down' });
     await this.become(seen, { run: null });
   }
 
@@ -375,7 +376,8 @@ export class Machine {
           rmSync(join(this.dir, file), { force: true });
       },
     ];
-    for (const step of steps) await (async () => step())().catch((err: unknown) => logger.warn({ vm: spec.name, err }, 'a machine left something behind'));
+    for (const step of steps)
+      await (async () => step())().catch((err: unknown) => logger.warn({ vm: spec.name, err }, 'failed to clean up after the VM stopped'));
   }
 
   /** The agent ends; the process goes on. */

@@ -42,7 +42,7 @@ type Mark = NonNullable<MachineRecord['move']>;
 type OfMove = { readonly id: string; readonly fence: string; readonly attempt: string };
 type Here = Pick<AgentHere, 'handle' | 'serve'>;
 
-const monitorOf = (machine: Machine): Qmp => machine.monitor('its process has ended while it was moved');
+const monitorOf = (machine: Machine): Qmp => machine.monitor('the QEMU process exited during the migration');
 
 export const handleMoves = ({ handle, serve }: Here, around: Surroundings, table: Table): void => {
   const { get, find, change } = table;
@@ -65,7 +65,7 @@ export const handleMoves = ({ handle, serve }: Here, around: Surroundings, table
   });
   handle(moveCalls.expect, (input, run) =>
     change(input, run.signal, async (machine) => {
-      if (machine.live !== null) machine.refuse('it has a process on the node that it is to go to');
+      if (machine.live !== null) machine.refuse('a QEMU process for this VM is already running on the target node');
       await markAs(machine, { ...input.mark, isRunning: false, isPaused: false }, { spec: input.spec, run: null });
       return {};
     }),
@@ -86,14 +86,16 @@ export const handleMoves = ({ handle, serve }: Here, around: Surroundings, table
     }),
   );
   handle(moveCalls.mirror, (input, run) =>
-    step(input, run, (machine, signal) => mirrorDisks(monitorOf(machine), { ...input, signal, onPercent: telling(run, 'copying its disks while it runs') })),
+    step(input, run, (machine, signal) =>
+      mirrorDisks(monitorOf(machine), { ...input, signal, onPercent: telling(run, 'copying disks while the VM is running') }),
+    ),
   );
   handle(moveCalls.send, (input, run) =>
     step(input, run, async (machine, signal) => {
       const qmp = monitorOf(machine);
       // If the migration fails, `goOn` resumes the guest, also after a restart of the agent.
       if (await mustPauseGuest(qmp, machine.processMemoryBytes())) await qmp.run('stop', {}, { signal, timeoutMs: null });
-      const words = (await machine.look(signal)) === 'running' ? 'sending its memory while it runs' : 'sending its memory while the VM is paused';
+      const words = (await machine.look(signal)) === 'running' ? 'transferring memory while the VM is running' : 'transferring memory while the VM is paused';
       await reportingFullPool(machine, () => sendGuest(qmp, { ...input, signal, onPercent: telling(run, words) }));
     }),
   );
@@ -130,7 +132,7 @@ const leave = async (machine: Machine, { mark, isLive, waitMs, ...input }: z.out
   if (process !== undefined && process.memoryBytes !== (input.memoryBytes ?? machine.record.spec.memoryBytes))
     throw new AppError('NODE_UNFIT', {
       message: `the replica that runs this job needs Quorate 0.4.0 to migrate ${name}`,
-      hint: 'Finish the upgrade of the replicas ("quorate upgrade plan"), then try again.',
+      hint: 'Finish upgrading the replicas (see "quorate upgrade plan"), then retry.',
       data: { isFinal: false },
     });
   const isPaused = isLive && state === 'paused';
@@ -163,7 +165,7 @@ const awaitQemu = async (path: string): Promise<Duplex> => {
 /** Aborts when the move is decided. Throws CLAIM_LOST for one that is, or that the machine is not marked for. */
 const undecided = (machine: Machine, attempt: string): AbortSignal => {
   if (machine.record.move?.attempt !== attempt || machine.moving.signal.aborted)
-    throw new AppError('CLAIM_LOST', { message: `this move of ${machine.record.spec.name} is over` });
+    throw new AppError('CLAIM_LOST', { message: `this migration attempt for VM ${machine.record.spec.name} is no longer active` });
   return machine.moving.signal;
 };
 
@@ -180,7 +182,9 @@ export const keepAsking = (machine: Machine, firstMs: number): void => {
   const all = async (): Promise<void> => {
     await clock.sleep(firstMs, signal);
     while (machine.record.move?.attempt === attempt) {
-      await settle(machine, signal).catch((err: unknown) => logger.debug({ vm: machine.record.spec.name, err }, 'a move is not settled yet'));
+      await settle(machine, signal).catch((err: unknown) =>
+        logger.debug({ vm: machine.record.spec.name, err }, 'the outcome of the VM migration is not known yet'),
+      );
       await clock.sleep(ASK_EVERY_MS, signal);
     }
   };
@@ -196,7 +200,7 @@ export const settle = async (machine: Machine, outer: AbortSignal): Promise<void
   const verdict = await ask(moveAsks.verdict, { id: spec.id, mark }, withTimeout(outer, ASK_MS));
   const isStillMarked = (): boolean => machine.record.move?.attempt === move.attempt;
   if (verdict.is === 'open' || !isStillMarked()) return;
-  machine.moving.abort(new AppError('CANCELLED', { message: `the move of ${spec.name} is over` }));
+  machine.moving.abort(new AppError('CANCELLED', { message: `the migration of VM ${spec.name} is no longer active` }));
   // Whoever asked may go: a guest that stands still is not left so.
   await machine.inTurn(null, agent, async (signal) => {
     if (!isStillMarked()) return;
@@ -211,7 +215,9 @@ export const settle = async (machine: Machine, outer: AbortSignal): Promise<void
 
 const removeAll = async ({ around }: Machine, volumes: readonly Volume[]): Promise<void> => {
   for (const volume of volumes)
-    await around.removeVolume(volume).catch((err: unknown) => around.logger.warn({ volume: volume.name, err }, 'a move left a volume behind'));
+    await around
+      .removeVolume(volume)
+      .catch((err: unknown) => around.logger.warn({ volume: volume.name, err }, 'failed to delete a leftover volume after a migration'));
 };
 
 const keep = async (machine: Machine, { spec, isStale }: Extract<MoveVerdict, { is: 'here' }>, signal: AbortSignal): Promise<void> => {
@@ -222,7 +228,7 @@ const keep = async (machine: Machine, { spec, isStale }: Extract<MoveVerdict, { 
   const recordCrash = (error: unknown): Promise<void> => {
     if (machine.around.signal.aborted) throw error;
     failure = error;
-    return machine.become({ state: 'crashed', detail: `it could not start after its move: ${errorChain(error)[0]}`, isNews: true });
+    return machine.become({ state: 'crashed', detail: `the VM failed to start after the migration: ${errorChain(error)[0]}`, isNews: true });
   };
   if (isStale === true) await machine.end({ state: 'stopped' });
   else {
@@ -262,7 +268,7 @@ const switchToNewPool = async (machine: Machine, onFailure: (error: unknown) => 
 };
 
 const goOn = async (machine: Machine, { role, isPaused }: Mark, signal: AbortSignal): Promise<void> => {
-  const qmp = machine.monitor('its process does not answer');
+  const qmp = machine.monitor('the QEMU process is not responding');
   if (role !== 'target') {
     await callOff(qmp, signal);
     // A guest that resumes in a full pool would take the space that the next migration needs.

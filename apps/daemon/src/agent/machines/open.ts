@@ -52,7 +52,7 @@ export const openMachines = async (here: Here, needs: MachineNeeds): Promise<Mac
 
   const all = [...machines.values()].sort((one, other) => one.record.spec.startOrder - other.record.spec.startOrder);
   const isDue = await Promise.all(all.map(adopt));
-  if (all.length > 0) logger.info({ adopted: all.filter(({ live }) => live !== null).length, kept: all.length }, 'machines adopted');
+  if (all.length > 0) logger.info({ running: all.filter(({ live }) => live !== null).length, total: all.length }, 'reattached to existing VMs');
   for (const machine of all) machine.tell();
   for (const machine of all) keepAsking(machine, 0);
   const due = all.filter((_, index) => isDue[index]);
@@ -85,7 +85,7 @@ const handleChanges = ({ handle }: Here, { find, get, change }: Table): void => 
     if (input.isForced) {
       const machine = get(input.id);
       machine.admit(input.fence);
-      machine.interrupt('was stopped by force');
+      machine.interrupt('was powered off');
       const { move } = machine.record;
       if (move !== null) machine.record = { ...machine.record, move: { ...move, isRunning: false } };
       // Out of turn: what has the turn may wait for a QEMU that never answers.
@@ -105,7 +105,7 @@ const handleChanges = ({ handle }: Here, { find, get, change }: Table): void => 
   });
   handle(vmCalls.undefine, async (input, run) => {
     if (find(input.id) !== undefined)
-      await change(input, run.signal, (machine) => (machine.live === null ? machine.forget() : machine.refuse('stop it first')));
+      await change(input, run.signal, (machine) => (machine.live === null ? machine.forget() : machine.refuse('stop the VM first')));
     return {};
   });
 };
@@ -130,6 +130,6 @@ const handleLooks = ({ handle, serve }: Here, { get, kept }: Table): void => {
   serve(vmStreams.serial, async ({ id }) => get(id).serial.view());
   serve(vmStreams.screen, async ({ id }) => {
     const machine = get(id);
-    return connectSocket(join(machine.dir, FILES.screen)).catch(() => machine.refuse('it has no screen to show'));
+    return connectSocket(join(machine.dir, FILES.screen)).catch(() => machine.refuse('the VNC console is not available'));
   });
 };

@@ -91,7 +91,7 @@ describe.skipIf(qemuHere === null)('a machine', () => {
       // A launcher that ends with its agent writes no exit record.
       writeFileSync(join(vm.dir, 'qemu.log'), 'an earlier error that QEMU survived\n');
     });
-    expect(await node.status(vm)).toMatchObject({ state: 'crashed', detail: 'QEMU ended unexpectedly, and its exit status is unknown.' });
+    expect(await node.status(vm)).toMatchObject({ state: 'crashed', detail: 'QEMU exited unexpectedly, and its exit status is unknown.' });
   });
 
   it('that fails to start before QEMU is launched does not report the log of its previous run', async () => {
@@ -152,7 +152,7 @@ describe.skipIf(qemuHere === null)('a machine', () => {
     const create = (...args: string[]) => execFileSync(qemuHere?.img ?? '', ['create', '-q', '-f', 'qcow2', ...args, '1M'], { cwd: node.dir });
     const tricks: Record<string, (disk: string) => unknown> = {
       'no image of its pool': (disk) => create('-b', '../secret', '-F', 'raw', disk),
-      'names a data file': (disk) => create('-o', 'data_file=data', disk),
+      'has an external data file': (disk) => create('-o', 'data_file=data', disk),
       'no plain file': (disk) => symlinkSync(secret, disk),
       'names a backing file$': (disk) => {
         create('-b', '../secret', '-F', 'raw', 'local/image-tiny@ffffffffffffffff.qcow2');
@@ -201,7 +201,7 @@ describe.skipIf(qemuHere === null)('a machine', () => {
     const vm = await node.boot({}, 'small');
     expect(() => writeFileSync(join(pool, 'ballast'), Buffer.alloc(12 * 2 ** 20))).toThrow(/ENOSPC/);
     await vm.terminal.type('CW', 'count 1');
-    await expect.poll(() => node.told).toMatchObject([{ state: 'out-of-space', detail: 'the pool small is full' }]);
+    await expect.poll(() => node.told).toMatchObject([{ state: 'out-of-space', detail: 'storage pool small is full' }]);
     await expect(node.call(vmCalls.resume, vm)).rejects.toMatchObject({ code: 'POOL_FULL' });
     rmSync(join(pool, 'ballast'));
     expect(await node.call(vmCalls.resume, vm)).toMatchObject({ state: 'running' });

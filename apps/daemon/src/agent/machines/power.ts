@@ -28,7 +28,7 @@ const AGAIN_FOR_MS = 600_000;
 
 /** Throws QEMU_MISSING. */
 export const qemuOf = ({ qemu }: Surroundings): Qemu => {
-  if (qemu === null) throw new AppError('QEMU_MISSING', { message: 'this node has no QEMU' });
+  if (qemu === null) throw new AppError('QEMU_MISSING', { message: 'QEMU is not installed on this node' });
   return qemu;
 };
 
@@ -46,7 +46,7 @@ type How = {
 export const launch = async (machine: Machine, spec: VmSpec, { signal, board = null, memoryBytes, isIncoming = false, andThen }: How): Promise<void> => {
   const { around, dir } = machine;
   const { system, accel, version } = qemuOf(around);
-  if (spec.ha && around.claims === undefined) throw new AppError('NODE_UNFIT', { message: `this node cannot hold the claim that ${spec.name} needs for ha` });
+  if (spec.ha && around.claims === undefined) throw new AppError('NODE_UNFIT', { message: `this node cannot hold the HA lease that VM ${spec.name} requires` });
   const run = { name: `quorate-vm-${spec.name}-${randomBytes(3).toString('hex')}`, boot: around.boot, spec };
   const [disks, others] = [spec.disks.map(({ volume }) => around.pathOf(volume)), around.runs()];
   machine.passing = 'starting';
@@ -69,7 +69,7 @@ export const launch = async (machine: Machine, spec: VmSpec, { signal, board = n
     isLaunched = true;
     // The disk takes the record of a new one while QEMU begins.
     const [qmp] = await Promise.all([found && answering(machine.follow(found, run), signal), isNew && machine.save({})]);
-    if (qmp === null) throw new AppError('QEMU_FAILED', { message: 'QEMU has ended' });
+    if (qmp === null) throw new AppError('QEMU_FAILED', { message: 'QEMU has exited' });
     if (!runsAtOnce) await (andThen === undefined ? letRun(machine, signal) : andThen(qmp));
     machine.keepWatch();
   } catch (error) {
@@ -96,7 +96,7 @@ const explainFailure = async ({ live, dir }: Machine, run: { readonly name: stri
   // If it is ending by itself, it may not have said why yet.
   const hasEnded = live === null || (await isGoneWithin(live.process, 200));
   const reason = hasEnded ? await describeExit(dir, { run: run.name, aliveAtBytes: 0 }) : await lastOutput(dir);
-  return reason === null ? error : new AppError('QEMU_FAILED', { message: `${run.spec.name} could not start: ${reason}` });
+  return reason === null ? error : new AppError('QEMU_FAILED', { message: `VM ${run.spec.name} failed to start: ${reason}` });
 };
 
 const takeBack = async (machine: Machine, spec: VmSpec, error: unknown): Promise<unknown> => {
@@ -109,7 +109,7 @@ const takeBack = async (machine: Machine, spec: VmSpec, error: unknown): Promise
 
 /** Lets the guest of a new process run, under its claim if it needs one. */
 const letRun = async (machine: Machine, signal: AbortSignal): Promise<void> => {
-  const qmp = machine.monitor('its process has ended');
+  const qmp = machine.monitor('the QEMU process has exited');
   await claim(machine, signal);
   await resumeGuest(qmp, signal);
 };
@@ -132,7 +132,7 @@ export const adopt = async (machine: Machine): Promise<boolean> => {
     // Its record stays as it is, in case the power fails again.
     if (isDue) machine.passing = 'starting';
     else if (isSameBoot) await machine.afterRun(await machine.death(run.name, null));
-    else await machine.become({ state: 'stopped', detail: 'its host went down' }, { run: null });
+    else await machine.become({ state: 'stopped', detail: 'the VM stopped because its node went down' }, { run: null });
     return isDue;
   }
   machine.passing = 'unresponsive';
@@ -144,7 +144,7 @@ export const adopt = async (machine: Machine): Promise<boolean> => {
     machine.keepWatch();
     if ((await machine.look()) !== 'prelaunch' || machine.record.move !== null) return;
     // The agent died in the middle of a start. Nobody knows whether it had got the claim.
-    await (run.spec.ha ? machine.end({ state: 'stopped', detail: 'its start was interrupted', isNews: true }) : qmp.run('cont'));
+    await (run.spec.ha ? machine.end({ state: 'stopped', detail: 'the VM was interrupted while starting', isNews: true }) : qmp.run('cont'));
   };
   await raceAbort(look(), withTimeout(undefined, ADOPT_MS)).catch(() => undefined);
   return false;
@@ -168,12 +168,12 @@ const startAgain = async (machine: Machine, isLast: boolean, signal: AbortSignal
   if (run === null || machine.live !== null) return true;
   try {
     await launch(machine, spec, { signal });
-    await machine.note({ detail: 'it was started again after its host had gone down', isNews: true });
+    await machine.note({ detail: 'the VM was restarted after its node rebooted', isNews: true });
     machine.tell();
     return true;
   } catch (error) {
     machine.passing = null;
-    const detail = `it could not start after its host had gone down${isLast ? '' : ', and is tried again'}: ${errorChain(error)[0]}`;
+    const detail = `the VM failed to start after its node rebooted${isLast ? '' : ' (retrying)'}: ${errorChain(error)[0]}`;
     if (isLast && !signal.aborted) await machine.become({ state: 'crashed', detail, isNews: true }, { run: null });
     else await machine.note({ ...machine.stated({ state: 'stopped', detail }), run });
     return isLast;
@@ -185,7 +185,7 @@ export const start = async (machine: Machine, spec: VmSpec, signal: AbortSignal)
   if (state === 'running') return machine.save({ spec });
   // QEMU would let a panicked guest go on where it was.
   if (state === 'panicked') await machine.end({ state: 'stopped' });
-  if (machine.live?.gone === null) machine.refuse('resume it, or stop it first');
+  if (machine.live?.gone === null) machine.refuse('resume the VM, or stop it first');
   await machine.live?.gone;
   await launch(machine, spec, { signal });
 };
@@ -197,9 +197,9 @@ export const stop = async (machine: Machine, { waitMs, isForced, state = machine
   const canHear = state === 'running' || state === 'paused';
   if (canHear && waitMs > 0) await pressButton(machine, waitMs, signal);
   if (machine.live !== null && !isForced && state !== 'panicked') {
-    if (!canHear) machine.refuse('its guest cannot shut down, so it can only be stopped by force');
+    if (!canHear) machine.refuse('a graceful shutdown is not possible, so the VM can only be powered off');
     throw new AppError('VM_IGNORES_STOP', {
-      message: `${machine.record.spec.name} still runs ${Math.round(waitMs / 1_000)} s after its power button was pressed`,
+      message: `VM ${machine.record.spec.name} is still running ${Math.round(waitMs / 1_000)} s after the ACPI shutdown request`,
     });
   }
   await machine.end({ state: 'stopped' });
@@ -235,7 +235,7 @@ const monitorIf = (machine: Machine, states: readonly string[], wish: string): Q
   states.includes(machine.status().state) ? machine.monitor(wish) : machine.refuse(wish);
 
 export const reset = async (machine: Machine, signal: AbortSignal): Promise<void> => {
-  const qmp = monitorIf(machine, ['running', 'paused', 'panicked'], 'only one that runs, is paused or has panicked can be reset');
+  const qmp = monitorIf(machine, ['running', 'paused', 'panicked'], 'only a running, paused or panicked VM can be reset');
   let isReset = false;
   const unlisten = qmp.listen((event) => {
     isReset ||= event === 'RESET';
@@ -252,15 +252,15 @@ export const reset = async (machine: Machine, signal: AbortSignal): Promise<void
 };
 
 export const pause = async (machine: Machine, signal: AbortSignal): Promise<void> => {
-  await monitorIf(machine, ['running', 'paused'], 'only one that runs can be paused').run('stop', {}, { signal });
+  await monitorIf(machine, ['running', 'paused'], 'only a running VM can be paused').run('stop', {}, { signal });
   await machine.look(signal);
 };
 
 export const resume = async (machine: Machine, signal: AbortSignal): Promise<void> => {
-  const wish = machine.status().state === 'panicked' ? 'reset it, or stop it' : 'only one that is paused, or held for its disk, can be resumed';
+  const wish = machine.status().state === 'panicked' ? 'reset or stop the VM instead' : 'only a VM that was paused manually or by a disk error can be resumed';
   const qmp = monitorIf(machine, ['running', 'paused', 'out-of-space', 'io-error'], wish);
   const volume = machine.record.state === 'out-of-space' ? machine.live?.run.spec.disks[(await failedDisk(qmp)).index]?.volume : undefined;
-  if (volume !== undefined && (await isPoolFull(machine, volume))) throw poolFullError(machine, `the pool ${volume.pool.name} is still full`);
+  if (volume !== undefined && (await isPoolFull(machine, volume))) throw poolFullError(machine, `storage pool ${volume.pool.name} is still full`);
   await resumeGuest(qmp, signal);
   await machine.look(signal);
 };

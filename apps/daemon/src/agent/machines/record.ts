@@ -48,7 +48,7 @@ export const openRecords = async (root: string, logger: Logger) => {
       // Empty: a draft that a power cut has overtaken.
       return text === null || text === '' ? null : schema.parse(JSON.parse(text));
     } catch (err) {
-      logger.error({ file, err }, 'a file about machines cannot be read');
+      logger.error({ file, err }, 'failed to read a VM state file');
       return null;
     }
   };
@@ -77,7 +77,7 @@ export const openRecords = async (root: string, logger: Logger) => {
       forgotten = [...forgotten.filter(([one]) => one !== id), [id, fence] as [string, string]].slice(-FORGOTTEN_KEPT);
       // Deleting is how room is made on a full disk.
       await inTurn(() => writeFileAtomic(forgottenFile, JSON.stringify(forgotten)), new AbortController().signal).catch((err: unknown) =>
-        logger.warn({ id, err }, 'the fence of a machine is kept in memory only'),
+        logger.warn({ id, err }, 'failed to save the fencing token of a deleted VM; keeping it in memory'),
       );
       await removeFile(join(dirOf(id), FILE));
       await rm(dirOf(id), { recursive: true, force: true });

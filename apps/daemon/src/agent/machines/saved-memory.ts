@@ -49,7 +49,7 @@ export const loadSavedMemory = (machine: Machine, { volume, board, memoryBytes }
     await expectGuest(qmp, []);
     await copyToQemu().catch((cause: unknown) => {
       signal.throwIfAborted();
-      throw new AppError('QEMU_FAILED', { message: `the saved memory of ${machine.record.spec.name} could not be loaded`, cause });
+      throw new AppError('QEMU_FAILED', { message: `failed to load the saved memory of VM ${machine.record.spec.name}`, cause });
     });
     await receiveGuest(qmp, { disks: [], signal });
   };

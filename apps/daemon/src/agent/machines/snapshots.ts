@@ -1,4 +1,5 @@
 /** What changes the disks of a machine: growing them, and snapshots within them. Each is called in the machine's turn. */
+import { formatBytes } from '@quorate/core/text/format';
 import { isDeepStrictEqual } from 'node:util';
 import { possibleMemorySizes } from '@quorate/core/compute/guest-memory';
 import { nicAddressesOf, type VmSnapshot, type VmSpec } from '@quorate/core/compute/vm';
@@ -20,8 +21,8 @@ const disksOf = async (machine: Machine): Promise<Disks> => {
     await basesOf(record.spec, around.pathOf);
     return restingDisks(qemuOf(around).img, files, around.signal);
   }
-  if (machine.status().state === 'unresponsive') machine.refuse('its disks cannot be reached');
-  return heldDisks(machine.monitor('its disks cannot be reached'), live.run.spec.disks.length);
+  if (machine.status().state === 'unresponsive') machine.refuse('the disks are not accessible because QEMU is not responding');
+  return heldDisks(machine.monitor('the disks are not accessible because QEMU is not responding'), live.run.spec.disks.length);
 };
 
 /** The exact version of the board that a process emulates, as "pc-i440fx-7.2". */
@@ -31,8 +32,9 @@ export const grow = async (machine: Machine, { disk, sizeBytes }: { readonly dis
   const disks = await disksOf(machine);
   const { spec } = machine.record;
   const size = (await disks.look())[disk]?.['virtual-size'];
-  if (size === undefined) throw new AppError('NOT_FOUND', { message: `${spec.name} has no disk ${disk}` });
-  if (size > sizeBytes) throw new AppError('VM_STATE', { message: `disk ${disk} of ${spec.name} has ${size} bytes already, and cannot shrink` });
+  if (size === undefined) throw new AppError('NOT_FOUND', { message: `VM ${spec.name} has no disk ${disk}` });
+  if (size > sizeBytes)
+    throw new AppError('VM_STATE', { message: `disk ${disk} of VM ${spec.name} is already ${formatBytes(size)}, and disks cannot be shrunk` });
   if (size < sizeBytes) await reportingFullPool(machine, () => disks.resize(disk, sizeBytes));
   await machine.note({ spec: { ...spec, disks: spec.disks.map((one, index) => (index === disk ? { ...one, sizeBytes } : one)) } });
 };
@@ -43,9 +45,9 @@ export const snapshot = async (machine: Machine, name: string, signal: AbortSign
   const disks = await disksOf(machine);
   if (known !== undefined && (await disks.look()).every((image) => snapshotIn(image, name) !== undefined)) return known;
   if (record.spec.disks.length === 0 || record.spec.disks.some(({ volume }) => volume.format !== 'qcow2'))
-    throw new AppError('VM_STATE', { message: `a snapshot of ${record.spec.name} takes disks that are all qcow2` });
-  if (record.state === 'out-of-space') throw poolFullError(machine, `cannot create a snapshot of ${record.spec.name}: ${record.detail}`);
-  if (live !== null && record.state !== 'running' && record.state !== 'paused') machine.refuse('a snapshot takes one that runs, is paused or is stopped');
+    throw new AppError('VM_STATE', { message: `cannot create a snapshot of VM ${record.spec.name}: snapshots require all disks to be in qcow2 format` });
+  if (record.state === 'out-of-space') throw poolFullError(machine, `cannot create a snapshot of VM ${record.spec.name}: ${record.detail}`);
+  if (live !== null && record.state !== 'running' && record.state !== 'paused') machine.refuse('a snapshot requires a running, paused or stopped VM');
   // One that no spec names is what an attempt left behind, of any age.
   await deleteSnapshot(machine, name);
   // The actual memory size is part of `hardware`, which 0.3.2 passes on unchanged and checks before it reverts any disk.
@@ -74,10 +76,13 @@ export const deleteSnapshot = async (machine: Machine, name: string): Promise<vo
 const snapshotMemoryBytes = (spec: VmSpec, { name, hardware }: { readonly name: string; readonly hardware: string }): number => {
   const size = possibleMemorySizes(spec.memoryBytes).find((memoryBytes) => hardwareOf({ ...spec, memoryBytes }) === hardware);
   if (size !== undefined) return size;
-  const configuredHardware = hardware.replace(/\.\d+ MiB/, ' MiB');
+  const configuredHardware = hardware
+    .replace(/\.\d+ MiB/, ' MiB')
+    .replace('processors', 'vCPUs')
+    .replace('network cards', 'NICs');
   throw new AppError('VM_STATE', {
-    message: `the memory in ${name} fits ${spec.name} only as it was then (${configuredHardware})`,
-    hint: 'Edit the machine to be like that, and repeat.',
+    message: `snapshot ${name} includes memory, so VM ${spec.name} must have the same hardware as when the snapshot was created (${configuredHardware})`,
+    hint: 'Change the VM to that configuration with "quorate vm set", then retry.',
   });
 };
 
@@ -86,7 +91,7 @@ export const revert = async (machine: Machine, { name, hasMemory }: { readonly n
   const { spec } = machine.record;
   const images = await (await disksOf(machine)).look();
   if (images.length === 0 || images.some((image) => snapshotIn(image, name) === undefined))
-    throw new AppError('NOT_FOUND', { message: `the disks of ${spec.name} hold no snapshot ${name}` });
+    throw new AppError('NOT_FOUND', { message: `the disks of VM ${spec.name} do not contain snapshot ${name}` });
   const saved = spec.snapshots.find((one) => one.name === name);
   // Memory that was saved with other NICs is discarded. The guest in it is configured for the old network, and QEMU
   // cannot load the state of a NIC that was on a bridge into a NIC in a NAT network.
@@ -111,7 +116,9 @@ export const revert = async (machine: Machine, { name, hasMemory }: { readonly n
     await machine.become({ state: 'stopped' }, { run: null });
     if (!hasMemory) return;
     await launch(machine, spec, { signal });
-    return machine.note({ detail: `The VM booted from the disks of the snapshot ${name}, without its memory, because its network has changed since then.` });
+    return machine.note({
+      detail: `The VM booted from the disks of snapshot ${name} without the saved memory, because its network configuration has changed.`,
+    });
   }
   const andThen = async (qmp: Qmp): Promise<void> => {
     // It writes the disks.

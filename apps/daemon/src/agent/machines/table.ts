@@ -11,7 +11,7 @@ export type Table = ReturnType<typeof createTable>;
 
 /** `settle`: asks what came of the move that a machine is marked for. */
 export const createTable = (around: Surroundings, machines: Map<string, Machine>, settle: (machine: Machine, signal: AbortSignal) => Promise<void>) => {
-  const unknown = (id: string): AppError => new AppError('NOT_FOUND', { message: `this node has no machine ${id}` });
+  const unknown = (id: string): AppError => new AppError('NOT_FOUND', { message: `VM ${id} does not exist on this node` });
   const find = (id: string): Machine | undefined => (machines.get(id)?.isKept === true ? machines.get(id) : undefined);
   const get = (id: string): Machine => {
     const machine = find(id);
@@ -24,7 +24,8 @@ export const createTable = (around: Surroundings, machines: Map<string, Machine>
     signal: AbortSignal,
     work: (machine: Machine, signal: AbortSignal) => Promise<T>,
   ) => {
-    if (spec !== undefined && spec.id !== id) throw new AppError('INTERNAL', { message: `the spec of ${spec.name} is not that of ${id}` });
+    if (spec !== undefined && spec.id !== id)
+      throw new AppError('INTERNAL', { message: `the specification of VM ${spec.name} does not match the VM ID ${id}` });
     const known = find(id);
     if (known?.record.move) await settle(known, signal).catch(() => undefined);
     if (spec !== undefined && !machines.has(id)) {
@@ -37,7 +38,7 @@ export const createTable = (around: Surroundings, machines: Map<string, Machine>
       return await machine.inTurn(fence, signal, (mine) => {
         if (spec === undefined && !machine.isKept) throw unknown(id);
         if (machine.record.move !== null)
-          throw new AppError('VM_BUSY', { message: `the move of ${machine.record.spec.name} is not settled yet`, data: { isFinal: false } });
+          throw new AppError('VM_BUSY', { message: `the migration of VM ${machine.record.spec.name} has not finished yet`, data: { isFinal: false } });
         return work(machine, mine);
       });
     } finally {

@@ -40,7 +40,7 @@ export const openFilter = async ({ clock, logger }: Pick<AgentHere, 'clock' | 'l
     else if (!existsSync(filterFile)) writeForSwitch(filterFile, JSON.stringify(compileFilter([BEFORE_FIRST_REPORT], [])));
   } catch (err) {
     // The last filter stays in force. Without one, the switch lets no guest out.
-    logger.warn({ file: reportsFile, err }, 'the network filter cannot be updated until a replica sends it again');
+    logger.warn({ file: reportsFile, err }, 'failed to update the network filter; waiting for a replica to send it again');
   }
 
   const resolve = async (endpoints: Endpoints, signal: AbortSignal): Promise<Endpoints> => {

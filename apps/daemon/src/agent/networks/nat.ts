@@ -28,7 +28,8 @@ type Place = { readonly index: number; readonly dir: string; readonly forwardAdd
 
 /** The arguments that make the netdev `net<index>`, and what the switch must know to serve it. */
 export const planNat = (spec: VmSpec, { network, mac, address, forwards }: VmNic, { index, dir, forwardAddress }: Place): { args: string[]; plug: Plug } => {
-  if (network.cidr === null || address === null) throw new AppError('INVALID_INPUT', { message: `${spec.name} has no address in ${network.name}` });
+  if (network.cidr === null || address === null)
+    throw new AppError('INVALID_INPUT', { message: `VM ${spec.name} has no IP address in network ${network.name}` });
   const [{ gateway, dns }, { base, top }] = [natAddressesOf(network.cidr), blockOf(network.cidr)];
   const listening = (id: string) => `stream,id=${id},server=on,addr.type=unix,addr.path=${id}.sock`;
   const netdevs = [
@@ -56,15 +57,15 @@ export const requireFreePort = async ({ protocol, hostPort }: Forward, { forward
   // A machine would keep the port of a service that is down just then, and be asked in its place.
   if (!ranges.some(([first = 0, last = first]) => hostPort >= first && hostPort <= last))
     throw new AppError('NODE_UNFIT', {
-      message: `this node does not forward port ${hostPort}, only ${ports || 'none'}`,
-      hint: 'Choose one of these, or have node.forward_ports changed on that host.',
+      message: `this node does not allow forwarding port ${hostPort} (allowed ports: ${ports || 'none'})`,
+      hint: 'Choose an allowed port, or change node.forward_ports on that node.',
     });
   const trial = protocol === 'tcp' ? createServer((socket) => socket.destroy()).listen(hostPort, address) : createSocket('udp4').bind(hostPort, address);
   try {
     await once(trial, 'listening');
   } catch (cause) {
-    const why = (cause as NodeJS.ErrnoException).code === 'EADDRINUSE' ? 'another program has it' : `it cannot be opened at ${address}`;
-    throw new AppError('NODE_UNFIT', { message: `port ${hostPort}/${protocol} of this node cannot be forwarded: ${why}`, hint: 'Choose another port.', cause });
+    const why = (cause as NodeJS.ErrnoException).code === 'EADDRINUSE' ? 'the port is in use by another process' : `cannot listen on ${address}`;
+    throw new AppError('NODE_UNFIT', { message: `cannot forward port ${hostPort}/${protocol} on this node: ${why}`, hint: 'Choose another port.', cause });
   } finally {
     await new Promise((closed) => trial.close(() => closed(null)));
   }
@@ -88,7 +89,8 @@ export const createSwitchKeeper = ({ clock, logger, dir }: Pick<AgentHere, 'cloc
       socket.write(wish);
       return SaidSchema.parse(JSON.parse(await text(socket)));
     } catch (cause) {
-      if (isSilent) throw new AppError('TIMEOUT', { message: `the switch of this node does not answer: end the process that runs ${programFile}`, cause });
+      if (isSilent)
+        throw new AppError('TIMEOUT', { message: `the virtual switch on this node is not responding; kill the process that runs ${programFile}`, cause });
       return null;
     }
   };
@@ -111,10 +113,10 @@ export const createSwitchKeeper = ({ clock, logger, dir }: Pick<AgentHere, 'cloc
     for (const untilMs = clock.monotonic() + START_MS; clock.monotonic() < untilMs; await clock.sleep(20, signal)) {
       const said = await say('look');
       if (said === null) continue;
-      logger.info({ pid: said.pid }, 'switch of the nat networks started');
+      logger.info({ pid: said.pid }, 'started the virtual switch for NAT networks');
       return said;
     }
-    throw new AppError('NODE_UNFIT', { message: `the switch of this node does not start: ${(await readFileIfExists(logFile))?.slice(-500) ?? ''}` });
+    throw new AppError('NODE_UNFIT', { message: `the virtual switch on this node failed to start: ${(await readFileIfExists(logFile))?.slice(-500) ?? ''}` });
   };
 
   return {

@@ -47,7 +47,7 @@ const NAT_QEMU = '7.2.0';
 const requireNat = ({ nics }: VmSpec, qemuVersion = NAT_QEMU): void => {
   if (inNaturalOrder(qemuVersion, NAT_QEMU) >= 0 || nics.every(({ network }) => network.bridge !== null)) return;
   throw new AppError('NODE_UNFIT', {
-    message: `a nat network takes QEMU ${NAT_QEMU} or newer, and this node has ${qemuVersion}: use a bridge, or another node`,
+    message: `NAT networks require QEMU ${NAT_QEMU} or newer, but this node has ${qemuVersion}; use a bridge network or another node`,
   });
 };
 
@@ -60,7 +60,7 @@ export const openNetworks = async (here: NetworksHere, { qemuVersion, forwarding
   const inTurn = createOneAtATime();
   const sweep = () => inTurn(() => taps.reconcile(cards.taps(), signal), signal);
   const warn = (err: unknown): null => {
-    if (!signal.aborted) logger.warn({ err }, 'networks of the machines are not as they should be');
+    if (!signal.aborted) logger.warn({ err }, 'failed to reconcile the VM networks');
     return null;
   };
 
@@ -88,7 +88,7 @@ export const openNetworks = async (here: NetworksHere, { qemuVersion, forwarding
     if (cards.hasPlugs()) await keeper.tell(run.signal);
     return {};
   });
-  here.closer.push('switch without machines', async () => {
+  here.closer.push('unused virtual switch', async () => {
     if (!cards.hasPlugs()) await keeper.end(withTimeout(undefined, 2_000));
   });
 

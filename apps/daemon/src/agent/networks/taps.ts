@@ -29,12 +29,16 @@ export const createTaps = ({ dir, searchPath }: Pick<AgentHere, 'dir' | 'searchP
     const env = { PATH: `${searchPath}:/usr/sbin:/sbin`, LC_ALL: 'C' };
     const { code, stdout, stderr } = await exec('ip', args, { input, env, signal, maxBytes: 2 ** 24 }).catch((cause: unknown) => {
       if (!isAppError(cause, 'UNSUPPORTED')) throw cause;
-      throw new AppError('NODE_UNFIT', { message: 'a bridge takes the program "ip"', hint: 'Install it on that host: "apt install iproute2".', cause });
+      throw new AppError('NODE_UNFIT', {
+        message: 'bridge networks require the "ip" command, which is not installed on this node',
+        hint: 'Run "apt install iproute2" on that node.',
+        cause,
+      });
     });
     if (code === 0) return stdout;
     throw new AppError('NODE_UNFIT', {
-      message: `this node cannot put a machine on a bridge: ${stderr.trim().split('\n')[0]}`,
-      hint: 'That takes /dev/net/tun and the capability CAP_NET_ADMIN. A nat network takes neither.',
+      message: `failed to attach the VM to a bridge on this node: ${stderr.trim().split('\n')[0]}`,
+      hint: 'Bridge networks require /dev/net/tun and the CAP_NET_ADMIN capability. NAT networks require neither.',
     });
   };
   const run = async (lines: readonly string[], signal: AbortSignal): Promise<void> => {
@@ -58,7 +62,11 @@ export const createTaps = ({ dir, searchPath }: Pick<AgentHere, 'dir' | 'searchP
       const found = await links(signal);
       const lines = taps.flatMap(({ name, bridge }) => {
         const master = found.find((link) => link.ifname === bridge && isBridge(link));
-        if (!master) throw new AppError('NODE_UNFIT', { message: `this node has no bridge ${bridge}`, hint: 'Make it on that host, or move the machine.' });
+        if (!master)
+          throw new AppError('NODE_UNFIT', {
+            message: `bridge ${bridge} does not exist on this node`,
+            hint: 'Create the bridge on that node, or migrate the VM to another node.',
+          });
         const old = found.some(({ ifname }) => ifname === name) ? [`link delete dev ${name}`] : [];
         return [...old, `tuntap add dev ${name} mode tap user ${process.getuid?.()}`, ...joining(name, master)];
       });

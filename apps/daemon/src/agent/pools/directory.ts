@@ -2,6 +2,7 @@
  * A pool that is a directory, behind what every type of pool has to do. It is known by a mark that lies in it: a mount that is away shows an empty directory
  * without one, and that is never written to. What is being made has a name that begins with a dot, until it is whole.
  */
+import { formatBytes } from '@quorate/core/text/format';
 import { constants } from 'node:fs';
 import { link, lstat, mkdir, open, readdir, rename, rm, stat, statfs, unlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -66,7 +67,9 @@ export const directoryPool = (pool: PoolPlace, { dir, nowMs, sinceMs, promised }
     told(async () => {
       if (pool.path === null) await mkdir(root, { recursive: true, mode: 0o700 });
       else if ((await owner()) !== pool.name)
-        throw new AppError('POOL_UNUSABLE', { message: `${root} is not the pool ${pool.name}: it lacks its ${MARK}, as when its mount is away` });
+        throw new AppError('POOL_UNUSABLE', {
+          message: `${root} does not contain the marker file ${MARK} of storage pool ${pool.name}; its file system may not be mounted`,
+        });
       return work();
     });
   const space = async () => {
@@ -87,7 +90,10 @@ export const directoryPool = (pool: PoolPlace, { dir, nowMs, sinceMs, promised }
     const { freeBytes, totalBytes } = await space();
     const spare = pool.path === null ? Math.max(RESERVE_BYTES, Math.min(OWN_RESERVE.bytes, Math.floor(totalBytes * OWN_RESERVE.part))) : RESERVE_BYTES;
     const takes = needsBytes === 0 ? RESERVE_BYTES : needsBytes + spare + (promised.get(pool.name) ?? 0);
-    if (freeBytes < takes) throw new AppError('POOL_FULL', { message: `the pool ${pool.name} has ${freeBytes} bytes free, and this takes ${takes}` });
+    if (freeBytes < takes)
+      throw new AppError('POOL_FULL', {
+        message: `storage pool ${pool.name} has ${formatBytes(freeBytes)} free, but this operation requires ${formatBytes(takes)}`,
+      });
     promise(needsBytes);
     const path = pathOf(UNFINISHED + randomHex(8));
     try {
@@ -102,12 +108,12 @@ export const directoryPool = (pool: PoolPlace, { dir, nowMs, sinceMs, promised }
     pathOf,
     mark: () =>
       told(async () => {
-        if (!(await unlessMissing(stat(root)))?.isDirectory()) throw new AppError('POOL_UNUSABLE', { message: `there is no directory ${root}` });
+        if (!(await unlessMissing(stat(root)))?.isDirectory()) throw new AppError('POOL_UNUSABLE', { message: `directory ${root} does not exist` });
         const before = await owner();
         if (before !== null && before !== pool.name)
           throw new AppError('CONFLICT', {
-            message: `${root} is the pool ${before.slice(0, 40)}`,
-            hint: `Choose another directory, or remove ${MARK} from this one if that pool is no more.`,
+            message: `${root} is already used by storage pool ${before.slice(0, 40)}`,
+            hint: `Choose another directory. If that pool no longer exists, delete ${MARK} from the directory.`,
           });
         // Also one that is marked must take a file.
         await (before === null ? writeFileAtomic(pathOf(MARK), `${pool.name}\n`, { mode: 0o644 }) : writeFile(pathOf(MARK), '', { flag: 'a' }));
@@ -120,7 +126,10 @@ export const directoryPool = (pool: PoolPlace, { dir, nowMs, sinceMs, promised }
       within(async () => {
         const found = await unlessMissing(lstat(pathOf(name)));
         if (found === null || found.isFile()) return found?.size ?? null;
-        throw new AppError('POOL_UNUSABLE', { message: `${pathOf(name)} is no plain file`, hint: 'Remove it by hand: no link is followed in a pool.' });
+        throw new AppError('POOL_UNUSABLE', {
+          message: `${pathOf(name)} is not a regular file`,
+          hint: 'Delete it manually. Quorate does not follow symbolic links in a storage pool.',
+        });
       }),
     describe: (name) => describeFile(pathOf(name), name),
     make: (name, fill, needsBytes) =>
@@ -183,7 +192,7 @@ const describeFile = async (path: string, name: string): Promise<FoundVolume | n
 /** What the system refuses is a matter of the pool. */
 const troubleOf = (error: unknown, pool: string): unknown => {
   if (isAppError(error) || !(error instanceof Error) || !('syscall' in error)) return error;
-  if (codeOf(error) === 'ENOSPC' || codeOf(error) === 'EDQUOT') return new AppError('POOL_FULL', { message: `the pool ${pool} is full`, cause: error });
-  const hint = 'Under systemd Quorate writes only where its unit lets it: add "ReadWritePaths=" with this directory by "systemctl edit", and restart it.';
-  return new AppError('POOL_UNUSABLE', { message: `the pool ${pool} cannot be used: ${error.message}`, ...(codeOf(error) === 'EROFS' ? { hint } : {}) });
+  if (codeOf(error) === 'ENOSPC' || codeOf(error) === 'EDQUOT') return new AppError('POOL_FULL', { message: `storage pool ${pool} is full`, cause: error });
+  const hint = 'The systemd unit restricts where Quorate can write. Use "systemctl edit" to add this directory to ReadWritePaths=, then restart the service.';
+  return new AppError('POOL_UNUSABLE', { message: `cannot use storage pool ${pool}: ${error.message}`, ...(codeOf(error) === 'EROFS' ? { hint } : {}) });
 };

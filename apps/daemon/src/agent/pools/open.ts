@@ -36,7 +36,7 @@ export const openPools = (here: PoolsHere) => {
     const isLocked = await tool
       .isLocked({ path: pathOf(volume), format: volume.format }, signal)
       .catch((error: unknown) => (isAppError(error, 'QEMU_MISSING') ? false : Promise.reject(error)));
-    if (isLocked) throw new AppError('IN_USE', { message: `a process has the volume ${volume.name} open` });
+    if (isLocked) throw new AppError('IN_USE', { message: `volume ${volume.name} is in use by another process` });
   };
   handlePools(here, hands);
   serveVolumes(here, { ...hands, requireIdle });
@@ -125,8 +125,8 @@ const handlePools = ({ handle, serve }: PoolsHere, { driverOf, tool }: Hands): v
     for (const name of (await driver.names()).filter((one) => one.startsWith(prefixOf(trial)))) {
       if ((await driver.describe(name))?.format !== 'qcow2')
         throw new AppError('POOL_UNUSABLE', {
-          message: `what another node writes to the pool ${pool.name} cannot be read here`,
-          hint: 'Give the user of Quorate the same number on all these hosts.',
+          message: `this node cannot read files that another node wrote to storage pool ${pool.name}`,
+          hint: 'Run Quorate with the same user ID (UID) on all nodes that share the pool.',
         });
       seen.push({ part: Number(name.slice(prefixOf(trial).length)), isLocked: await tool.isLocked({ path: driver.pathOf(name), format: 'qcow2' }, signal) });
     }
@@ -146,7 +146,8 @@ const describeAll = async (driver: PoolDriver, names: readonly string[], signal:
 const copy = async ({ driverOf, tool }: Hands, { from, to }: { readonly from: Volume; readonly to: Volume }, { signal, progress }: Run) => {
   const source = driverOf(from.pool);
   const fill = async (path: string): Promise<void> => {
-    if ((await source.lengthOf(from.name)) === null) throw new AppError('NOT_FOUND', { message: `the pool ${from.pool.name} has no volume ${from.name}` });
+    if ((await source.lengthOf(from.name)) === null)
+      throw new AppError('NOT_FOUND', { message: `volume ${from.name} does not exist in storage pool ${from.pool.name}` });
     const base = await requireHarmless({ ...from, path: source.pathOf(from.name) });
     const onPercent = (percent: number) => progress({ percent, words: `copying ${from.name}` });
     await tool.convert({ from: { path: source.pathOf(from.name), format: from.format }, to: { path, format: to.format }, base }, { signal, onPercent });

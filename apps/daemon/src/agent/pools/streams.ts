@@ -1,4 +1,5 @@
 /** The bytes of a volume, out of this node and into it. Their SHA-256 follows them, so that nobody takes a part for the whole. */
+import { formatBytes } from '@quorate/core/text/format';
 import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { chmod, type FileHandle, open } from 'node:fs/promises';
@@ -32,8 +33,9 @@ export const serveVolumes = ({ serve }: Pick<AgentHere, 'serve'>, deps: StreamsD
   serve(volumeStreams.read, async ({ volume, sizeBytes }, signal) => {
     const driver = deps.driverOf(volume.pool);
     const length = await driver.lengthOf(volume.name);
-    if (length === null) throw new AppError('NOT_FOUND', { message: `the pool ${volume.pool.name} has no volume ${volume.name}` });
-    if (length !== sizeBytes) throw new AppError('FILE_DAMAGED', { message: `the volume ${volume.name} has ${length} bytes, not ${sizeBytes}` });
+    if (length === null) throw new AppError('NOT_FOUND', { message: `volume ${volume.name} does not exist in storage pool ${volume.pool.name}` });
+    if (length !== sizeBytes)
+      throw new AppError('FILE_DAMAGED', { message: `volume ${volume.name} has the wrong size (${length} bytes instead of ${sizeBytes})` });
     await deps.requireIdle(volume, signal);
     const file = await open(driver.pathOf(volume.name), constants.O_RDONLY | constants.O_NOFOLLOW);
     const { stream, input, output } = duplexOf();
@@ -101,7 +103,11 @@ const takeIn = async (file: FileHandle, { volume, sizeBytes, content }: Written 
     digest = Buffer.concat([digest, piece.subarray(data.length)]);
     if (digest.length >= DIGEST_BYTES) break;
   }
-  if (digest.length < DIGEST_BYTES) throw new AppError('NODE_UNREACHABLE', { message: `the bytes of ${volume.name} ended after ${at} of ${sizeBytes}` });
-  if (!digest.equals(hash.digest())) throw new AppError('FILE_DAMAGED', { message: `the bytes of ${volume.name} do not have the SHA-256 that they should` });
+  if (digest.length < DIGEST_BYTES)
+    throw new AppError('NODE_UNREACHABLE', {
+      message: `the transfer of volume ${volume.name} was interrupted after ${formatBytes(at)} of ${formatBytes(sizeBytes)}`,
+    });
+  if (!digest.equals(hash.digest()))
+    throw new AppError('FILE_DAMAGED', { message: `the received copy of volume ${volume.name} does not match its SHA-256 checksum` });
   await file.truncate(sizeBytes);
 };

@@ -40,7 +40,7 @@ export const fakePools = (hasPast = false, job = anyJob): ApiServices['pools'] =
   const plain = { type: 'dir', isShared: false, locksHold: null, nodes: onNodes(NODES), machines: [], lastScan: null } satisfies Partial<Pool>;
   const pools = new Map<string, Pool>([['local', { ...plain, name: 'local', path: null, createdAt: null, createdBy: null }]]);
   if (hasPast) {
-    const problem = '/mnt/vms is not the pool shared: it lacks its .quorate-pool, as when its mount is away';
+    const problem = '/mnt/vms does not contain the marker file .quorate-pool of storage pool shared; its file system may not be mounted';
     const away = { node: 'quorate-2', state: 'unusable', problem, freeBytes: null, totalBytes: null, volumes: null } as const;
     const lastScan = { at: new Date().toISOString(), appeared: 1, missing: 1 };
     const shared = { name: 'shared', path: '/mnt/vms', isShared: true, locksHold: false, machines: ['web1'], lastScan };
@@ -100,7 +100,7 @@ export const fakeImages = (hasPast = false, job = anyJob): ApiServices['images']
 export const fakeVmBackups = (hasPast = false, job = anyJob): ApiServices['vmBackups'] => {
   const backups = new Map<string, VmBackup>();
   const proof = (isGood: boolean, words: string) => ({ at: new Date().toISOString(), isGood, words, consoleText: isGood ? 'web1 login: ' : '' });
-  const good = () => proof(true, 'its disks have their SHA-256 and are sound; it booted, and asked for a login on its console');
+  const good = () => proof(true, 'the disks passed the checksum and integrity checks; the test VM booted and showed a login prompt on the serial console');
   const keep = (vm: string, more: Partial<VmBackup> = {}): string => {
     const id = `backup${String(backups.size).padStart(6, '0')}`;
     const disks = [{ sizeBytes: GIB / 2, virtualBytes: 8 * GIB, sha256: '5f1c2d3e4a5b6c7d'.repeat(4) }];
@@ -110,7 +110,7 @@ export const fakeVmBackups = (hasPast = false, job = anyJob): ApiServices['vmBac
   };
   if (hasPast) {
     keep('gone', { place: { kind: 'object-store', isSealed: true }, proof: null });
-    keep('web1', { proof: proof(false, 'disk 0 does not have its SHA-256') });
+    keep('web1', { proof: proof(false, 'disk 0 does not match its SHA-256 checksum') });
     keep('web1');
     keep('unsigned', { place: { kind: 'object-store', isSealed: false }, proof: null, isAuthenticated: false });
   }

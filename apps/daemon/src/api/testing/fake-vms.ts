@@ -36,7 +36,7 @@ const pastVms = (): readonly Vm[] => [
     ha: true,
     snapshots: [{ name: 'before-upgrade', createdAt: new Date().toISOString(), hasMemory: true }],
   }),
-  vmOf('logs', 1, { state: 'out-of-space', detail: 'the pool local is full' }),
+  vmOf('logs', 1, { state: 'out-of-space', detail: 'storage pool local is full' }),
   vmOf('old', 2, { state: 'stopped', pid: null, failure: { jobId: JOB, kind: 'vm.start', code: 'QEMU_FAILED', message: 'port 2222 is taken' } }),
   vmOf('web1', 3),
 ];

@@ -118,7 +118,7 @@ describe('a sign of life', () => {
     statuses = [403, 403, 403];
     const one = replica(`http://ada:p%40ss@${addressOf()}/secret-path`);
     one.proven(2_000);
-    await expect(one.turn()).rejects.toThrow(`${addressOf()} answered with status 403`);
+    await expect(one.turn()).rejects.toThrow(`${addressOf()} responded with status 403`);
     expect(asked[0]?.headers.authorization).toBe(`Basic ${Buffer.from('ada:p@ss').toString('base64')}`);
     expect(JSON.stringify(one.kept())).not.toMatch(/secret-path|ada|p%40ss/);
   });

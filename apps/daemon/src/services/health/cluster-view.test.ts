@@ -116,7 +116,10 @@ describe('the quorum', () => {
     expect(draw({ ...alone, slow: new Set(['a']) }).quorum.hasQuorum).toBe(true);
     const status = draw({ ...alone, etcd: null });
     expect(status.quorum.words).toBe('cannot write: the etcd process of this replica does not respond');
-    expect(status.conditions.map(({ title }) => title)).toEqual(['The cluster cannot accept writes because etcd does not respond.', 'etcd on n-a does not respond.']);
+    expect(status.conditions.map(({ title }) => title)).toEqual([
+      'The cluster cannot accept writes because etcd does not respond.',
+      'etcd on n-a does not respond.',
+    ]);
   });
 });
 
@@ -241,7 +244,7 @@ describe('findings about this replica', () => {
       { certificates: [{ file: 'peer.crt', notAfter: new Date(NOON_MS + 86_400_000), isRenewed: true }] },
       'CERTIFICATE_EXPIRING',
     ],
-    ['TLS files that cannot be used', { tlsFilesProblem: 'own.key cannot be read (ENOENT)' }, 'TLS_FILES_BROKEN'],
+    ['TLS files that cannot be used', { tlsFilesProblem: 'cannot read own.key (ENOENT)' }, 'TLS_FILES_BROKEN'],
     ['records that cannot be read', { unreadableKeys: ['/quorate/v1/joins/x'] }, 'RECORD_UNREADABLE'],
     ['a database that is nearly full', { quotaBytes: 24_000 }, 'DATABASE_NEARLY_FULL'],
     ['an alarm of etcd', { etcd: makeEtcdStatus({ errors: ['memberID:10 alarm:NOSPACE '] }) }, 'ALARM_NOSPACE'],

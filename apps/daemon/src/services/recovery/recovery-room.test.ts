@@ -72,7 +72,7 @@ describe('who may go on alone', () => {
   it.each([
     ['a replica that sees a quorum', { lost: lostFor(null) }, /there is a quorum/],
     ['one that has missed it for a moment only', { lost: lostFor(7_400) }, /for 7 s only/],
-    ['one on which something else is under way', { obstacle: () => 'the restore 5f is under way on this replica' }, /restore 5f/],
+    ['one on which something else is under way', { obstacle: () => 'restore 5f is in progress on this replica' }, /restore 5f/],
     ['one that a majority just answered', { confirmsReads: async () => true }, /confirmed a read/],
   ] as const)('is not %s', async (_title, part, why) => {
     const { room, journal } = await open(part);

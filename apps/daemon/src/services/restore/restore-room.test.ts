@@ -189,8 +189,8 @@ describe('why a run ends that never served what was restored', () => {
 
   it('is told to the others first', async () => {
     const { journal, room } = await placed();
-    const ended = room.verdictOn(new AppError('ETCD_START_FAILED', { message: 'etcd ended with status 1' }), signal);
-    await vi.waitFor(() => expect(journal.current()).toMatchObject({ phase: 'failed', reason: 'etcd ended with status 1' }));
+    const ended = room.verdictOn(new AppError('ETCD_START_FAILED', { message: 'etcd exited with status 1' }), signal);
+    await vi.waitFor(() => expect(journal.current()).toMatchObject({ phase: 'failed', reason: 'etcd exited with status 1' }));
     run.abort();
     expect(await ended).toMatchObject({ code: 'ETCD_START_FAILED' });
   });

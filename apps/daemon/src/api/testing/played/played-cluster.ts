@@ -61,7 +61,7 @@ export const playCluster = ({ voters, hasDiedJoin, publicUrlOf }: ClusterWishes)
   const present = () => feed.get().members;
   const mustWrite = (): void => {
     if (feed.get().quorum.hasQuorum) return;
-    throw new AppError('NO_QUORUM', { message: 'nothing can be written: too few voters are reachable' });
+    throw new AppError('NO_QUORUM', { message: 'the cluster cannot accept writes: too few voters are reachable' });
   };
   return {
     port: {

@@ -41,10 +41,10 @@ describe('a snapshot on the terminal', () => {
   });
 
   it('shows a record, what is left out of it, and what is wrong with it', () => {
-    const view = recordView({ snapshot, record: record({ isRedacted: true, problem: 'it does not have the expected form' }) });
+    const view = recordView({ snapshot, record: record({ isRedacted: true, problem: 'invalid format' }) });
     expect(view).toContain('"name": "nightly"');
     expect(view).toContain('left out; administrators add --secrets');
-    expect(view).toContain('it does not have the expected form');
+    expect(view).toContain('invalid format');
     expect(recordView({ snapshot, record: record() })).not.toContain('secrets');
   });
 
