@@ -30,7 +30,7 @@ describe('the node of a replica', () => {
     await waitFor(() => Date.now() - Date.parse(joined.time) > 10_000, { ...WAIT, what: 'the learner to run its services' });
     first.resume();
     await joiner.waitReady(WAIT);
-    expect(joiner.log().filter((line) => /LEARNER_READ_ONLY|loop failed/.test(JSON.stringify(line)))).toEqual([]);
+    expect(joiner.log().filter((line) => /LEARNER_READ_ONLY|background task failed/.test(JSON.stringify(line)))).toEqual([]);
     await untilNodes(first.name, joiner.name);
   });
 

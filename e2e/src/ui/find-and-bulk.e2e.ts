@@ -108,7 +108,7 @@ describe.runIf(executablePath !== null)('finding, and doing to many', () => {
     await page.getByLabel(/to confirm/).fill('delete');
     await press('Delete 2 backups');
     await expectPage(page.getByRole('alert')).toHaveText('1 of 2 backups deleted');
-    await expectPage(page.getByRole('list', { name: 'Failed' })).toContainText('is the newest verified snapshot');
+    await expectPage(page.getByRole('list', { name: 'Failed' })).toContainText('is the latest verified backup');
     await takePicture(page, 'bulk-snapshots');
     await expectAccessible(page);
     expect(await states()).toEqual(['verified']);

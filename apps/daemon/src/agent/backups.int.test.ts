@@ -57,7 +57,7 @@ describe.skipIf(qemuHere === null)('a backup of a machine that runs', () => {
     const before = volumes.map(({ name }) => readFileSync(join(path, name)));
     expect(before[1]?.length).toBeLessThan(16 * MIB);
     expect(await prove(volumes)).toMatchObject({ isGood: true, consoleText: expect.stringContaining(TINY_GREETING) });
-    expect(await prove(volumes.slice(1))).toMatchObject({ isGood: false, words: expect.stringContaining('nothing to boot') });
+    expect(await prove(volumes.slice(1))).toMatchObject({ isGood: false, words: expect.stringContaining('no bootable disk') });
     expect(volumes.every(({ name }, at) => before[at]?.equals(readFileSync(join(path, name))))).toBe(true);
     writeFileSync(join(path, 'a.qcow2'), before[0]?.subarray(0, 200_000) ?? '');
     expect(await prove(volumes)).toMatchObject({ isGood: false, words: expect.stringContaining('disk 0') });
@@ -95,7 +95,7 @@ describe.skipIf(qemuHere === null)('a backup of a machine that runs', () => {
     const { inPool, node, path, take, terminal, vm } = await arrange('40M');
     if (spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=20m', 'tmpfs', path]).status !== 0) skip('no tmpfs may be mounted');
     onTestFinished(() => void spawnSync('umount', ['-l', path]));
-    await expect(take()).rejects.toMatchObject({ code: 'POOL_FULL', message: expect.stringContaining('the copy of a disk failed') });
+    await expect(take()).rejects.toMatchObject({ code: 'POOL_FULL', message: expect.stringContaining('failed to copy a disk') });
     expect(inPool()).toEqual([]);
 
     execFileSync('mount', ['-o', 'remount,size=100m', path]);

@@ -126,7 +126,7 @@ describe('a proxy', { timeout: TIMEOUT_MS }, () => {
 
   it.each(['other.test', '192.0.2.2'])('does not weaken the check that the certificate is for %s', async (host) => {
     const results = await runClients(host, { ...trusting(), HTTPS_PROXY: proxyUrl() });
-    for (const name of HTTP_CLIENTS) expect(results[name], name).toContain('its TLS certificate is for another name');
+    for (const name of HTTP_CLIENTS) expect(results[name], name).toContain('its TLS certificate does not match the host name');
   });
 
   it('can have an https URL', async () => {

@@ -101,7 +101,10 @@ describe('opening a snapshot', () => {
     await expect(opener().open(broken, signal)).rejects.toMatchObject({ code: 'SNAPSHOT_BROKEN' });
     bytes[5_000] = (bytes[5_000] ?? 0) ^ 1;
     await writeFile(broken, bytes);
-    await expect(opener().open(broken, signal)).rejects.toMatchObject({ code: 'SNAPSHOT_BROKEN', message: expect.stringContaining('etcdutl refuses') });
+    await expect(opener().open(broken, signal)).rejects.toMatchObject({
+      code: 'SNAPSHOT_BROKEN',
+      message: expect.stringContaining('etcdutl failed to restore'),
+    });
     expect(await leftOver()).toEqual([]);
   });
 

@@ -170,7 +170,7 @@ describe('inspectSnapshotFile', () => {
     const changed = Buffer.from(whole);
     changed[at] = (changed[at] ?? 0) ^ 1;
     await writeFile(file, changed);
-    expect((await inspectSnapshotFile(file, signal)).problem).toContain('something in it was changed');
+    expect((await inspectSnapshotFile(file, signal)).problem).toContain('the file is corrupt');
   });
 
   it.each([whole.length - 1, content.length, content.length - 512, 1_000, 33])('sees that it was cut at %i', async (length) => {
@@ -180,7 +180,7 @@ describe('inspectSnapshotFile', () => {
 
   it.each([0, 1, 31, 32])('takes %i bytes for no snapshot', async (length) => {
     await truncate(file, length);
-    expect((await inspectSnapshotFile(file, signal)).problem).toBe(`${length} bytes are no snapshot`);
+    expect((await inspectSnapshotFile(file, signal)).problem).toBe(`too small to be an etcd snapshot (${length} B)`);
   });
 
   it('says that there is no such file', async () => {

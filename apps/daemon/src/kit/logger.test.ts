@@ -11,9 +11,9 @@ const capture = (level: LogLevel = 'debug') => {
 describe('createLogger', () => {
   it('writes level, time, message and facts as one JSON object a line', () => {
     const { logger, lines } = capture();
-    logger.child({ room: 'test' }).info({ memberId: 2n ** 60n, port: 8443 }, 'listening');
+    logger.child({ component: 'test' }).info({ memberId: 2n ** 60n, port: 8443 }, 'listening');
     logger.debug('plain');
-    expect(lines[0]).toMatchObject({ level: 'info', room: 'test', memberId: '1152921504606846976', port: 8443, msg: 'listening' });
+    expect(lines[0]).toMatchObject({ level: 'info', component: 'test', memberId: '1152921504606846976', port: 8443, msg: 'listening' });
     expect(lines[0]?.time).toMatch(/^\d{4}-\d\d-\d\dT.*Z$/);
     expect(lines[1]).toMatchObject({ level: 'debug', msg: 'plain' });
   });
@@ -68,6 +68,6 @@ describe('createLogger', () => {
 
 describe('silentLogger', () => {
   it('has children that are as silent', () => {
-    expect(() => silentLogger.child({ room: 'x' }).error({ err: new Error('e') }, 'm')).not.toThrow();
+    expect(() => silentLogger.child({ component: 'x' }).error({ err: new Error('e') }, 'm')).not.toThrow();
   });
 });

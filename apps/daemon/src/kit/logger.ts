@@ -16,7 +16,7 @@ export type Logger = {
   readonly info: LogMethod;
   readonly warn: LogMethod;
   readonly error: LogMethod;
-  /** A logger that adds these fields to each line, such as `{ room: 'membership' }`. */
+  /** A logger that adds these fields to each line, such as `{ component: 'membership' }`. */
   readonly child: (fields: LogFields) => Logger;
 };
 

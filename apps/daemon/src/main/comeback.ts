@@ -142,7 +142,7 @@ const openWaitingRoom = async ({ config, paths, logger }: Pick<RunOptions, 'conf
   });
   const obstacle = new AppError('STARTING', { message: `this replica failed to start and is retrying automatically: ${message}`, hint });
   const local = { state, restart: () => woken.abort() };
-  const socket = await createAdminSocket({ services: () => null, local, obstacle, logger: logger.child({ room: 'admin-socket' }) });
+  const socket = await createAdminSocket({ services: () => null, local, obstacle, logger: logger.child({ component: 'admin-socket' }) });
   await socket.listen(paths.adminSocket).catch((error: unknown) => logger.debug({ err: error }, 'failed to open the admin socket while waiting to retry'));
   return { woken: woken.signal, close: () => socket.close() };
 };

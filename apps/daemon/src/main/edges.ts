@@ -38,7 +38,7 @@ export type Door = {
 
 /** Opens the admin socket: first of all, so that commands on this host can watch a start that takes long or fails. */
 export const openAdminSocket = async ({ options, edges, closer }: Omit<Door, 'signal'>, local: LocalPort): Promise<void> => {
-  const socket = await createAdminSocket({ services: () => edges.services, local, logger: options.logger.child({ room: 'admin-socket' }) });
+  const socket = await createAdminSocket({ services: () => edges.services, local, logger: options.logger.child({ component: 'admin-socket' }) });
   closer.push('admin socket', () => socket.close());
   await socket.listen(options.paths.adminSocket);
 };
@@ -82,7 +82,7 @@ const openPublicListener = async (
   const { public: listener } = options.config.listeners;
   const server = await createPublicServer({
     services: () => edges.services,
-    logger: options.logger.child({ room: 'public' }),
+    logger: options.logger.child({ component: 'public-listener' }),
     stopping: signal,
     certificate: given.tls.certificate,
     dashboardDir: options.dashboardDir,
@@ -112,7 +112,7 @@ const openReplicaListener = async (
     nodes: () => edges.nodes ?? null,
     restore: () => edges.restore,
     recovery: () => edges.recovery,
-    logger: options.logger.child({ room: 'replica-listener' }),
+    logger: options.logger.child({ component: 'replica-listener' }),
     stopping: signal,
     certificate: () => readServerCertificate(identity.pkiDir),
     identify: (chain) => identifyByAny(chain, identity.trustPem),

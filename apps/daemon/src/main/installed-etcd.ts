@@ -41,7 +41,7 @@ export const flagsOfInstalled = async (here: Here): Promise<Pick<EtcdFlags, 'bin
 
 /** While a replica serves: its database is kept fit for newer versions, and one that was installed and is not fit for it is a condition. */
 export const watchEtcdVersions = (context: ReplicaContext, { versionOf }: Pick<Host, 'versionOf'>): void => {
-  const logger = context.logger.child({ room: 'membership' });
+  const logger = context.logger.child({ component: 'membership' });
   const here = { ...context, versionOf };
   let judged: { readonly binary: string; readonly mark: string | null } | null = null;
   const look = async (signal: AbortSignal): Promise<void> => {

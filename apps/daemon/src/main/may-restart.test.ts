@@ -33,7 +33,7 @@ describe('a restart', () => {
     for (const days of [400, 92])
       await expect(requireComeback(paths, Date.now() + days * DAY)).rejects.toMatchObject({
         code: 'CERT_INVALID',
-        message: expect.stringContaining('would not come back'),
+        message: expect.stringContaining('would fail to restart'),
       });
   });
 

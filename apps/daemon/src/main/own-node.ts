@@ -26,7 +26,7 @@ const CLOSE_MS = 55_000;
 /** Never holds up the replica, nor fails it: what goes wrong is tried again. Gives what tells it that the replica has its certificates. */
 export const openOwnNode = (options: RunOptions, run: { readonly closer: Closer; readonly signal: AbortSignal }): ((prepared: Prepared) => void) => {
   const { config, paths, searchPath } = options;
-  const logger = options.logger.child({ room: 'agent' });
+  const logger = options.logger.child({ component: 'agent' });
   const prepared = createLatch<Prepared>();
   const membership: Membership = {
     credentials: async () => {

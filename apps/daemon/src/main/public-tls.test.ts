@@ -70,7 +70,7 @@ it('shows the cluster certificate until own files are there, then each new pair,
     await expect.poll(async () => (await connect(url)).name).toBe(name);
   }
   await writeFile(path.join(directory, own[1]), 'no key at all');
-  await expect.poll(tls.problem).toMatch(/own\.key holds no private key/);
+  await expect.poll(tls.problem).toMatch(/own\.key does not contain an unencrypted PEM private key/);
   expect((await connect(url)).name).toBe('second');
   expect(tls.certificates()).toMatchObject([{ file: path.join(directory, 'own.pem'), isRenewed: false }]);
   stop.abort();

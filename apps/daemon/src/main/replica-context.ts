@@ -192,7 +192,7 @@ const createBasis = (options: RunOptions, given: Given, looks: Looks) => {
       store: stores.events,
       index: createEventsIndex({ etcd, logger, signal }),
       clock,
-      logger: logger.child({ room: 'events' }),
+      logger: logger.child({ component: 'events' }),
       memberName,
       signal,
     }),

@@ -21,7 +21,7 @@ const READY_PATIENCE_MS = 2 ** 31 - 1;
 
 /** Starts the keeper of this replica's etcd. `spawned` resolves when its first try to start the process is over, whatever came of it. */
 export const startKeeper = (options: RunOptions, { prepared, host, etcd, wait }: Keeping): { readonly keeper: EtcdKeeper; readonly spawned: Promise<void> } => {
-  const logger = options.logger.child({ room: 'supervisor' });
+  const logger = options.logger.child({ component: 'supervisor' });
   let tried = (): void => undefined;
   const spawned = new Promise<void>((resolve) => {
     tried = resolve;

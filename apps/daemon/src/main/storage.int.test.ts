@@ -69,7 +69,7 @@ describe.skipIf(qemuHere === null)('pools and images of a replica that is a node
     await expect(tell('pools.create', { ...wish, nodes: ['n9'] })).rejects.toThrow(/NOT_FOUND/);
     expect(await tell('pools.create', wish)).toMatchObject({ isShared: false, nodes: [{ node: 'n1', state: 'ready', volumes: 0 }] });
     await expect(tell('pools.create', wish)).rejects.toThrow(/CONFLICT/);
-    await expect(tell('pools.create', { ...wish, name: 'other' })).rejects.toThrow(/is the pool fast/);
+    await expect(tell('pools.create', { ...wish, name: 'other' })).rejects.toThrow(/is already used by storage pool fast/);
   });
 
   it('finds by a scan what was put there by hand and what is gone, and tells of each once', async () => {

@@ -57,12 +57,12 @@ describe('parseClusterCa', () => {
       key: generateKeyPairSync('ec', { namedCurve: 'P-384' }).privateKey.export({ type: 'pkcs8', format: 'pem' }).toString(),
     });
     const refusals: [string, { certPem: string; keyPem: string | null }][] = [
-      ['no readable certificate', { certPem: 'x', keyPem: null }],
+      ['failed to parse the certificate', { certPem: 'x', keyPem: null }],
       ['not a self-signed CA', { certPem: leaf.certPem, keyPem: null }],
       ['does not belong', { certPem: ca.certPem, keyPem: leaf.keyPem }],
       ['does not belong', { certPem: ca.certPem, keyPem: 'x' }],
-      ['neither RSA nor on the curve P-256', { certPem: otherCurve, keyPem: null }],
-      ['names no Quorate cluster', { certPem: foreign, keyPem: null }],
+      ['must be an RSA or ECDSA P-256 key', { certPem: otherCurve, keyPem: null }],
+      ['does not contain a Quorate cluster ID', { certPem: foreign, keyPem: null }],
     ];
     for (const [message, pems] of refusals)
       expect(() => parseClusterCa(pems)).toThrow(expect.objectContaining({ code: 'CERT_INVALID', message: expect.stringContaining(message) }));

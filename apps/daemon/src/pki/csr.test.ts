@@ -33,7 +33,7 @@ describe.each(['ec', 'rsa'] as const)('a request for a key of type %s', (type) =
     const at = csr.indexOf(publicKey);
     expect(at).toBeGreaterThan(0);
     const mixed = Buffer.concat([csr.subarray(0, at), foreign, csr.subarray(at + publicKey.length)]);
-    await expect(readCsr(toPem(mixed))).rejects.toEqual(refused('not signed with its own key'));
+    await expect(readCsr(toPem(mixed))).rejects.toEqual(refused('signature does not match the public key'));
   });
 });
 
@@ -46,7 +46,7 @@ describe('readCsr', () => {
     ];
     for (const { privateKey } of keys) {
       const csr = await openssl(['req', '-new', '-key', '@key', '-subj', '/CN=n3'], { key: privateKey.export({ type: 'pkcs8', format: 'pem' }).toString() });
-      await expect(readCsr(csr)).rejects.toEqual(refused('the key must be on the curve P-256, or RSA'));
+      await expect(readCsr(csr)).rejects.toEqual(refused('the key must be ECDSA P-256, or RSA'));
     }
   });
 

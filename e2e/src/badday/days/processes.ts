@@ -15,7 +15,10 @@ const othersOf = ({ cluster }: Stage, one: Replica): readonly number[] => cluste
 const indexOf = ({ cluster }: Stage, one: Replica): number => cluster.replicas.indexOf(one);
 /** The daemon has said that it waits, with this code. */
 const untilWaits = (one: Replica, code: string) =>
-  waitFor(() => one.log().some((line) => line['code'] === code && line['pauseMs'] !== undefined), { ...WAIT, what: `${one.name} to wait because of ${code}` });
+  waitFor(() => one.log().some((line) => line['code'] === code && line['retryInMs'] !== undefined), {
+    ...WAIT,
+    what: `${one.name} to wait because of ${code}`,
+  });
 
 /** Writes at the others go on while something happens to one. */
 const gapAtOthers = async (stage: Stage, one: Replica, act: () => Promise<void>): Promise<string> => {

@@ -22,8 +22,8 @@ describe('planKeyRotation', () => {
   it('lets nobody seal with the new key before all hold it', () => {
     const plan = (reports: KeyRotationReport[]) => planKeyRotation({ rotation: rotation('hand-out'), members, reports });
     expect(plan([])).toEqual({ kind: 'wait', why: 'waiting for n1, 2' });
-    expect(plan([report('1'), report('2', { holdsNew: false })])).toEqual({ kind: 'wait', why: 'waits for 2' });
-    expect(plan([report('1'), report('2', { rotationId: 'ffffffffffffffff' })])).toEqual({ kind: 'wait', why: 'waits for 2' });
+    expect(plan([report('1'), report('2', { holdsNew: false })])).toEqual({ kind: 'wait', why: 'waiting for 2' });
+    expect(plan([report('1'), report('2', { rotationId: 'ffffffffffffffff' })])).toEqual({ kind: 'wait', why: 'waiting for 2' });
     expect(plan([report('1'), report('2')])).toEqual({ kind: 'advance', phase: 'use' });
   });
 

@@ -135,7 +135,7 @@ describe('while voters are slow', () => {
   });
 
   it('is as careful with removals and restarts as if they were down, without calling them down', () => {
-    const reason = expect.stringContaining('responding slowly');
+    const reason = expect.stringMatching(/respond(ing)? slowly/);
     expect(memberActions([leader, slow('b'), slow('c')], leader).remove).toMatchObject({ allowed: false, reason });
     expect(memberActions([leader, follower, slow('c')], follower).restart).toMatchObject({ needsForce: true, reason });
     expect(memberActions([leader, follower, shown('c'), shown('d'), slow('e')], follower).remove).toMatchObject({ needsForce: true, reason });

@@ -30,7 +30,7 @@ describe('the way from one etcd to another', () => {
     expect(way(everywhere('3.5.16', '3.6.17'))).toEqual([]);
     expect(missing(everywhere('3.5.16', '3.6.17'))).toContain('3.5.26 or a newer 3.5 release');
     expect(way(everywhere('3.5.36', '3.7.4'))).toEqual([]);
-    expect(missing(everywhere('3.5.36', '3.7.4'))).toContain('etcd 3.6, any release');
+    expect(missing(everywhere('3.5.36', '3.7.4'))).toContain('etcd 3.6 (any release)');
     expect(missing(everywhere('3.5.16', '3.5.20', '3.6.17'))).toContain('3.5.26 or a newer 3.5 release');
   });
 

@@ -42,7 +42,7 @@ describe('placing a machine', () => {
     expect(() => placeVm(wish({ pools, node: 'n1' }), { nodes: three, vms: [] })).toThrow(refusal('POOL_FULL', '1 MiB free in storage pool fast'));
     expect(() => placeVm(wish({ pools }), { nodes: three, vms: [] })).toThrow(refusal('NODE_UNFIT', 'n2 does not have storage pool fast'));
     expect(placeVm(wish({ pools: [{ pool, bytes: null }] }), { nodes: three, vms: [] })).toBe('n1');
-    expect(() => placeVm(wish({ node: 'n9' }), { nodes: three, vms: [] })).toThrow(refusal('NOT_FOUND', 'no node n9'));
+    expect(() => placeVm(wish({ node: 'n9' }), { nodes: three, vms: [] })).toThrow(refusal('NOT_FOUND', 'node n9 does not exist'));
     expect(() => placeVm(wish({ notOn: ['n1'] }), { nodes: [node('n1')], vms: [] })).toThrow(refusal('NODE_UNFIT', 'no other node'));
   });
 });

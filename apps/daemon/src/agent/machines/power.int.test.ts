@@ -68,7 +68,7 @@ describe.skipIf(qemuHere === null)('a machine', () => {
   });
 
   it.each([
-    ['SIGKILL', /^QEMU was killed by SIGKILL\. If nobody killed it, check .* out-of-memory killer\.$/],
+    ['SIGKILL', /^QEMU was killed by SIGKILL\. If it was not killed manually, check .* out-of-memory killer\.$/],
     ['SIGVTALRM', /^QEMU was terminated by SIGVTALRM\.$/],
     ['SIGTERM', /^QEMU exited with status 0\. Last output: terminating on signal 15 from pid \d+ \(.*\)$/],
   ] as const)('that is ended by %s reports that, and not an earlier line of its log', async (signal, detail) => {
@@ -151,10 +151,10 @@ describe.skipIf(qemuHere === null)('a machine', () => {
     writeFileSync(secret, Buffer.alloc(2 ** 20));
     const create = (...args: string[]) => execFileSync(qemuHere?.img ?? '', ['create', '-q', '-f', 'qcow2', ...args, '1M'], { cwd: node.dir });
     const tricks: Record<string, (disk: string) => unknown> = {
-      'no image of its pool': (disk) => create('-b', '../secret', '-F', 'raw', disk),
+      'not an image in its storage pool': (disk) => create('-b', '../secret', '-F', 'raw', disk),
       'has an external data file': (disk) => create('-o', 'data_file=data', disk),
-      'no plain file': (disk) => symlinkSync(secret, disk),
-      'names a backing file$': (disk) => {
+      'not a regular file': (disk) => symlinkSync(secret, disk),
+      'has a backing file$': (disk) => {
         create('-b', '../secret', '-F', 'raw', 'local/image-tiny@ffffffffffffffff.qcow2');
         create('-b', 'image-tiny@ffffffffffffffff.qcow2', '-F', 'qcow2', disk);
       },

@@ -23,7 +23,7 @@ describe.skipIf(qemuHere === null)('snapshots', () => {
     await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, snapshots, nics: [nic, { ...nic, mac: '52:54:00:00:00:02' }] } });
 
     const status = await node.call(vmCalls.revert, { ...vm, name: 'before', hasMemory: true });
-    expect(status).toMatchObject({ state: 'running', detail: expect.stringContaining('its network has changed') });
+    expect(status).toMatchObject({ state: 'running', detail: expect.stringContaining('its network configuration has changed') });
     await vm.terminal.shows(TINY_GREETING);
     await vm.terminal.type('D', 'disk 1');
     expect(node.told).toEqual([]);

@@ -250,9 +250,9 @@ describe.skipIf(qemuHere === null || !existsSync(IMAGE))('guests in networks', {
   });
 
   it('are told which port cannot be forwarded', async () => {
-    await expect(agent.networks.connect({ ...WEB, id: randomUUID() }, { dir }, signal)).rejects.toThrow('port 18081/tcp of this node cannot be forwarded');
+    await expect(agent.networks.connect({ ...WEB, id: randomUUID() }, { dir }, signal)).rejects.toThrow('cannot forward port 18081/tcp on this node');
     const nics = WEB.nics.map((nic) => ({ ...nic, forwards: [{ protocol: 'tcp', hostPort: 2_380, guestPort: 80 } as const] }));
-    await expect(agent.networks.connect({ ...WEB, id: randomUUID(), nics }, { dir }, signal)).rejects.toThrow('does not forward port 2380');
+    await expect(agent.networks.connect({ ...WEB, id: randomUUID(), nics }, { dir }, signal)).rejects.toThrow('does not allow forwarding port 2380');
   });
 
   it.skipIf(!hasNamespaces)('are on a bridge, which keeps its MAC, by a tap that is put back when it is lost', async () => {

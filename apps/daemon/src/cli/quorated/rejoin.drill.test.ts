@@ -129,7 +129,7 @@ describe('a replica that was removed', { timeout: 240_000 }, () => {
     await first.call('mutation', 'cluster.approveRejoin', { name: 'n1' });
     const back = quorated.serve(second.configFile);
     await back.ready();
-    expect(back.stdout()).not.toContain('waiting to be let in');
+    expect(back.stdout()).not.toContain('waiting for an administrator to approve the rejoin');
     await expect.poll(voters, WAIT).toEqual(['n0', 'n1']);
     expect(await second.call('query', 'cluster.status')).toMatchObject({ generation: 2 });
   });

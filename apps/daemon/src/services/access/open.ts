@@ -18,7 +18,7 @@ export const openAccessRoom = (
     passkeyDomain: here.config.access.passkey_domain,
     clusterId: here.observer.feed.get().clusterId,
     clock: here.clock,
-    logger: here.logger.child({ room: 'access' }),
+    logger: here.logger.child({ component: 'access' }),
     dataDir: here.paths.dataDir,
     replicas: () => here.observer.feed.get().members.flatMap(({ name, publicUrl, isSelf }) => (name === '' ? [] : [{ name, publicUrl, isSelf }])),
   });

@@ -107,7 +107,7 @@ export const openActiveRoom = (here: ActiveHere) => {
         backoff: { baseMs: TURN_MS.retry, maxMs: TURN_MS.retry },
         wake: store.changes(signal),
         signal,
-        logger: here.logger.child({ room: 'active' }),
+        logger: here.logger.child({ component: 'virtual-ip' }),
         run,
       });
       let leaving: Promise<void> | null = null;

@@ -54,7 +54,7 @@ export type AddressesRoom = {
 
 export const openAddresses = (here: AddressesHere): AddressesRoom => {
   const { observer, place, addressBook: book } = here;
-  const logger = here.logger.child({ room: 'addresses' });
+  const logger = here.logger.child({ component: 'addresses' });
   const self = (): Whereabouts => {
     const { memberId: id, name, replicaUrl, publicUrl } = here.self();
     return { id, name, peerUrl: place.isThere() ? place.urls().peer : null, replicaUrl, publicUrl };

@@ -28,7 +28,7 @@ const MAX_RETRY_AFTER_MS = 600_000;
 
 export const watchFindings = (here: WatchHere, { store, tell }: Given): void => {
   const { clock, observer, signal } = here;
-  const logger = here.logger.child({ room: 'alerts' });
+  const logger = here.logger.child({ component: 'alerts' });
   const journal = createJournal(here, store);
   const seen = createSeen(clock);
   const post = createPost(here, { journal, tell, wake: () => loop.wake() });

@@ -26,7 +26,7 @@ type Given = {
 export const openAuditRoom = (here: Pick<Here, 'clock' | 'logger' | 'self' | 'signal' | 'stores'>, { log, mayWrite, secrets }: Given) => {
   const { clock, signal } = here;
   const store = here.stores.audit;
-  const logger = here.logger.child({ room: 'audit' });
+  const logger = here.logger.child({ component: 'audit' });
   const settleOwed = async (at: AbortSignal): Promise<void> => {
     if (mayWrite()) await store.settleOwed({ signal: at });
   };

@@ -43,7 +43,7 @@ export const startFollowUps = (here: BackupHere, { state, place, ...given }: Fol
   const store = here.stores.backups;
   const { backup, ready, signal } = place;
   const replicas = () => replicasNow(here);
-  const logger = here.logger.child({ room: 'backup' });
+  const logger = here.logger.child({ component: 'backup' });
   const follow = (name: string, turn: (at: OutwardPass) => Promise<void>) =>
     runLoop({
       name,
@@ -182,7 +182,7 @@ const bucketOf = (here: BackupHere, s3: S3Config) => ({
   replica: here.self().name,
   bytesPerSecond: here.backupPolicy.now().rate_limit,
   clock: here.clock,
-  logger: here.logger.child({ room: 'backup' }),
+  logger: here.logger.child({ component: 'backup' }),
 });
 
 /** Several clusters may share a bucket, and several lineages of one cluster: none touches what another one has there. */

@@ -114,7 +114,7 @@ export const snapshotsHere = (host: Host, brought: StoredClusterKey | null = nul
     tools: async () => ({ etcd: host.binary, etcdutl: await findEtcdutl(host.binary, host.searchPath) }),
     path: host.searchPath,
     ...stored,
-    logger: host.logger.child({ room: 'opened snapshots' }),
+    logger: host.logger.child({ component: 'backup-browser' }),
   });
   return { ...stored, ...opener };
 };

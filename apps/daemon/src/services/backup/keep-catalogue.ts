@@ -34,7 +34,7 @@ export const keepCatalogue = (here: BackupHere, keeping: Keeping): void => {
   const store = here.stores.backups;
   const wakeCopies = coalesce(startCopies(here, keeping).wake, { everyMs: PLAN_EVERY_MS, signal });
   const replica = here.self().name;
-  const logger = here.logger.child({ room: 'backup' });
+  const logger = here.logger.child({ component: 'backup' });
   const inspect = (file: string, at: AbortSignal) => describeStored(file, here.snapshots.keys, at);
   const deps = { store, dir, inspect, replica, clock: here.clock, logger, agreed: new Set<string>() };
   const run = async (at: AbortSignal): Promise<void> => {
@@ -78,7 +78,7 @@ const startCopies = (here: BackupHere, { place, verify }: Keeping): Loop => {
   const { backupPolicy: policy, clock } = here;
   const { ready, signal, backup } = place;
   const store = here.stores.backups;
-  const logger = here.logger.child({ room: 'backup' });
+  const logger = here.logger.child({ component: 'backup' });
   const look = createSnapshotsLook({ store, view: () => lineageNow(here), replicas: () => replicasNow(here) }, store.known);
   let known = 0;
   const deps = {

@@ -42,7 +42,7 @@ const RESTORED_SOON_MS = 500;
 export const openBackupRoom = (here: BackupHere) => {
   const { backupPolicy: policy, clock } = here;
   const replica = here.self().name;
-  const logger = here.logger.child({ room: 'backup' });
+  const logger = here.logger.child({ component: 'backup' });
   const store = here.stores.backups;
   const policies = createBackupPolicyStore(here.etcd);
   // While the backup disk is unmounted, the directory would seem to be on the data disk.
@@ -130,7 +130,7 @@ const createForPeople = (here: BackupHere, enqueue: EnqueueOne) => {
     replicas: () => replicasNow(here),
     fetch: fetchFromReplica(here),
     onImported: (name, signal) => enqueue(verifyJob(name, replica), { by: 'quorate', identity: 'backup', idempotencyKey: null, signal }),
-    logger: here.logger.child({ room: 'backup' }),
+    logger: here.logger.child({ component: 'backup' }),
   });
   const status = async (signal: AbortSignal): Promise<BackupStatus> => ({ ...(await backups.status(signal)), ...(await continuousNow(here, signal)) });
   return { ...backups, ...transfers, status };
@@ -152,7 +152,7 @@ const createEditorHere = (here: BackupHere, policies: BackupPolicyStore) => {
 
 /** Verifies a snapshot of this replica; removes on the way what a killed run had open. What others find they tell as an event; here it is a condition soon after. */
 const createVerify = (here: BackupHere) => {
-  const logger = here.logger.child({ room: 'backup' });
+  const logger = here.logger.child({ component: 'backup' });
   const cleaned = removeOpened({ paths: here.paths, logger });
   const replica = here.self().name;
   const look = runLoop({ name: 'broken snapshots', everyMs: LOOK_MS.max, signal: here.signal, logger, run: here.brokenSnapshots.look });
@@ -187,7 +187,7 @@ const startPeriodic = (here: BackupHere, { ready, signal }: PlaceNow, taking: Ta
     store: here.stores.backups,
     stillness: createStillness(here.etcd, () => replicas().map(({ name }) => name)),
     clock: here.clock,
-    logger: here.logger.child({ room: 'backup' }),
+    logger: here.logger.child({ component: 'backup' }),
     replicas,
     cluster: () => lineageNow(here),
   });
@@ -216,7 +216,7 @@ const followPolicy = (here: BackupHere, { policies, state }: { readonly policies
     name: 'backup policy',
     everyMs: POLICY_AGAIN_MS,
     signal: here.signal,
-    logger: here.logger.child({ room: 'backup' }),
+    logger: here.logger.child({ component: 'backup' }),
     run: async (signal) => {
       for await (const found of policies.follow(signal)) {
         policy.heard(found);
@@ -231,7 +231,7 @@ const followPolicy = (here: BackupHere, { policies, state }: { readonly policies
 const followBackups = (here: BackupHere, state: OwnState): Loop => {
   const deps = { store: here.stores.backups, view: () => lineageNow(here), replicas: () => replicasNow(here) };
   const [look, statusOf] = [createSnapshotsLook(deps, deps.store.known), createStatusOf()];
-  const common = { everyMs: LOOK_MS.max, signal: here.signal, logger: here.logger.child({ room: 'backup' }) };
+  const common = { everyMs: LOOK_MS.max, signal: here.signal, logger: here.logger.child({ component: 'backup' }) };
   runLoop({ ...common, name: 'backup records', run: (signal) => here.untilServing(signal).then(() => deps.store.follow(signal)) });
   return runLoop({
     ...common,

@@ -36,7 +36,7 @@ export const inEachPlace = (here: BackupHere, state: OwnState, work: (place: Pla
     name: 'backup place',
     everyMs: AGAIN_MS.first,
     signal: life,
-    logger: here.logger.child({ room: 'backup' }),
+    logger: here.logger.child({ component: 'backup' }),
     run: async (at) => {
       let before: Partial<BackupConfig> | null = null;
       let over = new AbortController();
@@ -64,7 +64,7 @@ export const inEachPlace = (here: BackupHere, state: OwnState, work: (place: Pla
 const prepare = async (here: BackupHere, { state, dir }: { readonly state: OwnState; readonly dir: string }, signal: AbortSignal): Promise<void> => {
   const { backupPolicy: policy } = here;
   const replica = here.self().name;
-  const logger = here.logger.child({ room: 'backup' });
+  const logger = here.logger.child({ component: 'backup' });
   for (let isFirst = true; ; isFirst = false) {
     try {
       await policy.requireMounted(dir);
@@ -108,7 +108,7 @@ const watchMount = (here: BackupHere, state: OwnState, { backup, ready, signal }
     name: 'backup disk',
     everyMs: CHECK_MOUNT_MS,
     signal,
-    logger: here.logger.child({ room: 'backup' }),
+    logger: here.logger.child({ component: 'backup' }),
     run: async (at) => {
       await ready;
       const problem = await here.backupPolicy.requireMounted(backup.dir).then(() => null, toAppError);

@@ -185,7 +185,7 @@ export const openPolicyHere = ({ config, paths, logger, sources, ...given }: Ope
     file: { ...backup, dir: backup.dir === '' ? paths.backups : backup.dir },
     said: saidIn(sources, backup),
     remember: (memory) => writeBackupMemory(paths.dataDir, memory),
-    logger: logger.child({ room: 'backup' }),
+    logger: logger.child({ component: 'backup' }),
   });
 };
 

@@ -256,13 +256,13 @@ describe('a ticket', () => {
     now = Date.parse(expiresAt) - 1;
     tickets.require('download', 'a', ticket);
     now += 1;
-    expect(() => tickets.require('download', 'a', ticket)).toThrow('no longer good');
+    expect(() => tickets.require('download', 'a', ticket)).toThrow('invalid or has expired');
   });
 
   it('is good at every replica that signs alike, and at no other', () => {
     const { ticket } = createTransferTickets({ clock: systemClock, secret: () => SECRET }).give('upload', 'a');
     createTransferTickets({ clock: systemClock, secret: () => SECRET }).require('upload', 'a', ticket);
     const stranger = createTransferTickets({ clock: systemClock, secret: () => randomBytes(32) });
-    expect(() => stranger.require('upload', 'a', ticket)).toThrow('no longer good');
+    expect(() => stranger.require('upload', 'a', ticket)).toThrow('invalid or has expired');
   });
 });

@@ -21,7 +21,10 @@ export const openBrowseRoom = (here: BrowseHere) => {
   const { clock, closer, counted, snapshots } = here;
   const store = here.stores.backups;
   // Checked anew, however often it was verified: records are put back from it, and disks forget.
-  const opened = createOpenedSnapshots({ open: snapshots.open, clock, logger: here.logger.child({ room: 'browse' }) }, { idleMs: IDLE_MS, max: OPEN_MAX });
+  const opened = createOpenedSnapshots(
+    { open: snapshots.open, clock, logger: here.logger.child({ component: 'backup-browser' }) },
+    { idleMs: IDLE_MS, max: OPEN_MAX },
+  );
   closer.push('opened snapshots', opened.close);
   const own = here.self().name;
   const find: FindSnapshot = async (name, signal) => {

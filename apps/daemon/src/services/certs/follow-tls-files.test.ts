@@ -57,9 +57,9 @@ describe('TLS files of an operator', () => {
     const followed = create();
     await followed.look();
     for (const [broken, reason] of [
-      [{ ...first, keyPem: second.keyPem }, /key\.pem is not the key of the first certificate in .*cert\.pem/],
-      [{ ...first, certPem: 'nothing' }, /cert\.pem holds no certificate in PEM form/],
-      [{ ...first, keyPem: '' }, /key\.pem holds no private key/],
+      [{ ...first, keyPem: second.keyPem }, /key\.pem does not match the first certificate in .*cert\.pem/],
+      [{ ...first, certPem: 'nothing' }, /cert\.pem does not contain a PEM certificate/],
+      [{ ...first, keyPem: '' }, /key\.pem does not contain an unencrypted PEM private key/],
     ] as const) {
       await put(broken);
       expect(await followed.look()).toBe(false);

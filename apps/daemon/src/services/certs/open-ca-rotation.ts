@@ -62,7 +62,7 @@ export type CaRoom = {
 };
 
 export const openCaRotation = (here: CaHere, { keyLine, ...underWay }: Given): CaRoom => {
-  const logger = here.logger.child({ room: 'ca-rotation' });
+  const logger = here.logger.child({ component: 'ca-rotation' });
   const files = { certFile: here.paths.caCertFile, keyFile: here.paths.caKeyFile };
   const store = createCaRotationStore(here.etcd);
   const room = createCaRotation({ ...leadDeps(here), ...underWay, store, logger });

@@ -29,7 +29,7 @@ export type ClusterKeyRoom = Pick<KeyRotationRoom, 'lineOf'> & {
 };
 
 export const openKeyRotation = (here: KeyHere, { contexts }: Pick<KeyRotationDeps, 'contexts'>): ClusterKeyRoom => {
-  const logger = here.logger.child({ room: 'key-rotation' });
+  const logger = here.logger.child({ component: 'key-rotation' });
   const room = createKeyRotation({
     store: createKeyRotationStore(here.etcd),
     file: here.paths.clusterKeyFile,

@@ -26,7 +26,7 @@ export const openPublicTls = async ({ config, logger }: Pick<Here, 'config' | 'l
   const own = { certificates: () => [], problem: () => null, follow: () => undefined };
   if (tls === 'off') return { ...own, certificate: null };
   if (tls === 'auto' || certFile === undefined || keyFile === undefined) return { ...own, certificate: () => readServerCertificate(pkiDir) };
-  const files = createTlsFiles({ files: { certFile, keyFile }, logger: logger.child({ room: 'tls-files' }), clock: systemClock });
+  const files = createTlsFiles({ files: { certFile, keyFile }, logger: logger.child({ component: 'tls-files' }), clock: systemClock });
   await files.look();
   return {
     certificate: () => files.pair() ?? readServerCertificate(pkiDir),

@@ -37,7 +37,7 @@ export type CorruptionRoom = ReturnType<typeof openCorruptionRoom>;
 type Watching = { readonly store: ReturnType<typeof createCorruptStore>; readonly stopEtcd: (fence: Fence) => Promise<void> };
 
 const watch = (here: CorruptionHere, { store, stopEtcd }: Watching): void => {
-  const logger = here.logger.child({ room: 'corruption' });
+  const logger = here.logger.child({ component: 'corruption-check' });
   const { dataDir } = here.paths;
   let lookedAt: bigint | null = null;
   const look = async (signal: AbortSignal): Promise<void> => {

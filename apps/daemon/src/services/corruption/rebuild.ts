@@ -57,7 +57,7 @@ type Rebuilding = Omit<RebuildGiven, 'joinAnew'> & { readonly store: Pick<Corrup
 /** The cluster's side, on any replica. */
 export const createRebuild = (here: CorruptionHere, { createToken, removeMember, store }: Rebuilding) => {
   const { observer, signal: life } = here;
-  const logger = here.logger.child({ room: 'corruption' });
+  const logger = here.logger.child({ component: 'corruption-check' });
   const ask = (url: string, ticket: RebuildRequest['ticket'], signal: AbortSignal) =>
     here.client().call({ url, method: 'POST', path: '/v1/replica/rebuild', body: { ticket }, schema: RebuildResponseSchema, signal, timeoutMs: ASK_MS });
 

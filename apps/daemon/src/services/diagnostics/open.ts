@@ -113,7 +113,7 @@ const openTrends = ({ clock, closer, disks, logger, paths, recorder, self }: Dia
   const trends = createTrends({
     file: join(paths.dataDir, 'trends'),
     clock,
-    logger: logger.child({ room: 'diagnostics' }),
+    logger: logger.child({ component: 'diagnostics' }),
     memberId: () => self().memberId,
     hostUse: readHostUse,
     diskFreeBytes: () => disks.now().find(({ use }) => use === 'data')?.freeBytes ?? null,

@@ -14,7 +14,7 @@ const messages = (tail: LogTail, query?: object) => read(tail, query).lines.map(
 describe('the end of a log', () => {
   it('is narrowed by level and text, to the newest lines, and goes on behind its cursor', () => {
     const { tail, logger } = begin();
-    logger.info({ room: 'jobs', held: 11 }, 'one');
+    logger.info({ component: 'jobs', held: 11 }, 'one');
     logger.warn({ chain: ['no room'] }, 'two');
     logger.error('three');
     expect(read(tail).lines[1]).toMatchObject({ level: 'warn', message: 'two', facts: 'chain=["no room"]', at: expect.stringMatching(/Z$/) });

@@ -58,7 +58,7 @@ export const startSteering = (here: SteerHere, { fitness, handOver }: SteerGiven
     everyMs: () => (isReluctant(selfNow()) ? LOOK_MS.reluctant : paces.restMs()),
     backoff: { baseMs: LOOK_MS.reluctant, maxMs: 5_000 },
     signal: here.signal,
-    logger: here.logger.child({ room: 'duties' }),
+    logger: here.logger.child({ component: 'replica-maintenance' }),
     run,
   });
 };

@@ -28,7 +28,7 @@ const AGAIN_MS = { baseMs: 500, maxMs: 30_000 };
 /** `isRestoring`: the records are about to be others. */
 export const openFilesRoom = (here: FilesHere, { isRestoring }: { readonly isRestoring: () => boolean }) => {
   const { clock, config, observer, signal } = here;
-  const logger = here.logger.child({ room: 'files' });
+  const logger = here.logger.child({ component: 'files' });
   const store = createFilesStore(here.etcd, here.generation);
   const wake = (): void => loop.wake();
   // A host that joins another cluster does not give it the files of this one.

@@ -75,7 +75,7 @@ export const openJobsRoom = (here: JobsHere, backups: Backups, others: readonly 
     {
       etcd,
       clock,
-      logger: here.logger.child({ room: 'jobs' }),
+      logger: here.logger.child({ component: 'jobs' }),
       random: Math.random,
       signal,
       notes: here.jobNotes,

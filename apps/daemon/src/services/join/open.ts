@@ -53,7 +53,7 @@ export const openJoinRoom = (here: JoinHere, given: Given) => {
   const { ca, clock, config, etcd, observer, replicaUrls, self, stores } = here;
   const { timers } = given;
   const { cluster_token: clusterToken } = config.etcd;
-  const logger = here.logger.child({ room: 'join' });
+  const logger = here.logger.child({ component: 'join' });
   const side = {
     etcd,
     joins: stores.joins,

@@ -53,7 +53,7 @@ export type ReclaimAsked = { readonly actor: AuditDraft['actor']; readonly from:
 export const openMaintenanceRoom = (here: MaintenanceHere, given: Given) => {
   const { clock, config, etcd, observer, self, signal } = here;
   const { quota_backend_bytes: quotaBytes } = config.etcd;
-  const logger = here.logger.child({ room: 'maintenance' });
+  const logger = here.logger.child({ component: 'database-maintenance' });
   const members = () => observer.feed.get().members;
   const own = createOwnDefragment({
     etcd: { ...etcd, defragment: (call) => defragmentOwn(here, given, call) },

@@ -37,7 +37,7 @@ type By = { readonly name: string };
 export const openMembershipRoom = (here: MembershipHere, given: Given) => {
   const { clock, etcd, events, observer, stores } = here;
   const { onChange, undoJoin } = given;
-  const logger = here.logger.child({ room: 'membership' });
+  const logger = here.logger.child({ component: 'membership' });
   const members = () => observer.feed.get().members;
   const leadership: LeadershipDeps = {
     etcd,
@@ -128,7 +128,7 @@ const roundDeps = (here: MembershipHere, { onChange, reportOf, undoJoin }: Given
     etcd: here.etcd,
     joins: here.stores.joins,
     clock,
-    logger: here.logger.child({ room: 'membership' }),
+    logger: here.logger.child({ component: 'membership' }),
     recordEvent: here.events.record,
     failpoint: here.failpoint,
     policy: { maxLagEntries: config.membership.promote_max_lag, evictAfterMs: config.membership.evict_after },
@@ -163,7 +163,7 @@ const openRejoins = (here: MembershipHere, { createToken, removeMember }: Rejoin
     store: here.stores.rejoins,
     etcd: here.etcd,
     clock: here.clock,
-    logger: here.logger.child({ room: 'membership' }),
+    logger: here.logger.child({ component: 'membership' }),
     policy: here.config.membership.rejoin,
     events: async (subject, signal) => (await here.events.list({ limit: EVENTS, ...(subject === null ? {} : { subject }) }, signal)).events,
     isInContact: (memberId) => here.observer.isResponding(memberId),

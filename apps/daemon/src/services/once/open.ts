@@ -43,7 +43,7 @@ type Audit = { readonly append: OnceDeps['appendAudit']; readonly owe: OnceDeps[
 export const openOnceRoom = (here: Pick<Here, 'clock' | 'clusterKey' | 'etcd' | 'failpoint' | 'logger' | 'self'>, { append, owe, onOwed }: Audit) => {
   const { clock, clusterKey, failpoint } = here;
   const store = createOnceStore(here.etcd, clock);
-  const logger = here.logger.child({ room: 'audit' });
+  const logger = here.logger.child({ component: 'audit' });
   const audit = { appendAudit: append, oweAudit: owe, onAuditOwed: onOwed };
   const { run, isAtWork } = createOnce({ store, ...audit, clusterKey, clock, logger, replica: here.self().name, failpoint });
   return { run, sweep: createSweep({ store, appendAudit: append, clock, isAtWork }) };

@@ -28,7 +28,7 @@ export const openOutwardRoom = (
     clusterId: here.clusterId,
     generation: here.generation,
     dataDir: here.paths.dataDir,
-    logger: here.logger.child({ room: 'outward' }),
+    logger: here.logger.child({ component: 'clone-detection' }),
   });
 
 type Looking = Pick<Here, 'client' | 'self'> & {

@@ -56,7 +56,7 @@ export const openRecoveryRoom = (here: RecoveryHere, given: Given): RecoveryRoom
   void followQuorum(here, lost);
   return createRecoveryRoom({
     clock: systemClock,
-    logger: here.logger.child({ room: 'recovery' }),
+    logger: here.logger.child({ component: 'recovery' }),
     signal: life,
     selfName: here.self().name,
     generation: here.generation,

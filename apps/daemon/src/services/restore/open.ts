@@ -83,7 +83,7 @@ type Given = Pick<RoomDeps, 'etcdTrouble' | 'takeSafety'> & {
 /** Its loop asks what became of an operation; it ends with this run. */
 export const openRestoreRoom = (here: RestoreHere, given: Given): RestoreRoom => {
   const { client, config, journal, observer, paths, searchPath, snapshots, stores } = here;
-  const logger = here.logger.child({ room: 'restore' });
+  const logger = here.logger.child({ component: 'restore' });
   const call = { timeoutMs: ASK_MS };
   const { backups, restores: store } = stores;
   const room = createRestoreRoom({
@@ -228,7 +228,7 @@ const finishDeps = (here: Finishing) => ({
   etcdDir: here.paths.etcdDataDir,
   selfName: here.self().name,
   clock: here.clock,
-  logger: here.logger.child({ room: 'restore' }),
+  logger: here.logger.child({ component: 'restore' }),
   report: here.report,
 });
 

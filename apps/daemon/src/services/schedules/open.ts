@@ -16,7 +16,7 @@ type Queue = { readonly maker: JobMaker; readonly requireReplica: RequireReplica
 export const openSchedulesRoom = (here: SchedulesHere, { maker: jobs, requireReplica }: Queue): Schedules => {
   const { clock, etcd } = here;
   const store = here.stores.schedules;
-  const logger = here.logger.child({ room: 'schedules' });
+  const logger = here.logger.child({ component: 'schedules' });
   if (here.config.workers.enabled) {
     const stopping = new AbortController();
     const signal = AbortSignal.any([stopping.signal, here.signal]);

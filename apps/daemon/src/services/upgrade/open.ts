@@ -137,7 +137,7 @@ const findHere = ({ config, paths, searchPath }: UpgradeHere): OwnUpgradeDeps['f
 };
 
 const start = (here: UpgradeHere, own: Own) => {
-  const logger = here.logger.child({ room: 'upgrade' });
+  const logger = here.logger.child({ component: 'upgrade' });
   const room = createUpgradeRoom({ ...leadDeps(here, own), store: own.store, logger, hasRoot: () => isRoot(parseCertificate(here.ca().certPem)) });
   const status = async (signal: AbortSignal): Promise<UpgradeOutput> => ({ upgrade: await room.status(signal) });
   follow(here, { ...own, logger, lead: room.lead, status });

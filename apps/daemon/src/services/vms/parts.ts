@@ -25,7 +25,7 @@ export const createParts = (here: VmsHere, neighbours: Neighbours) => {
   const deps: VmsDeps = {
     ...here,
     ...neighbours,
-    logger: here.logger.child({ room: 'vms' }),
+    logger: here.logger.child({ component: 'vms' }),
     store,
     claims,
     lastLook: followLook(here.etcd, here.signal),
