@@ -59,9 +59,9 @@ export const reportQuorum = (members: readonly QuorumMember[]): QuorumReport => 
  * The quorum that a replica reports in its status. etcd decides whether there is one; the status polls only supply the count.
  *
  * A leader steps down when it has not heard from a majority for an election timeout (Raft's CheckQuorum: Ongaro, "Consensus:
- * Bridging Theory and Practice", 6.2). So an etcd member that has a leader is part of a quorum, whatever the polls say.
+ * Bridging Theory and Practice", 6.2). So a voter that has a leader is part of a quorum, whatever the polls say.
  *
- * @param etcd - Of the local member. `isLeaderOverdue`: it has been without a leader for longer than an election takes.
+ * @param etcd - Of the local member. `hasLeader` must be false for a learner. `isLeaderOverdue`: it has been without a leader for longer than an election takes.
  */
 export const reportLiveQuorum = (members: readonly Member[], etcd: { readonly hasLeader: boolean; readonly isLeaderOverdue: boolean }): QuorumReport => {
   const counted = reportQuorum(members.map(toQuorumMember));

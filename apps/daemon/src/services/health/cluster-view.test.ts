@@ -100,6 +100,15 @@ describe('the quorum', () => {
     expect(codes(status)).not.toContain('NO_QUORUM');
   });
 
+  it('is lost on a standby that reaches no voter, although its etcd still names the last leader', () => {
+    const status = draw({
+      members: [makeMember('a', { role: 'standby' }), ...['b', 'c', 'd'].map((id) => makeMember(id))],
+      etcd: makeEtcdStatus({ isLearner: true, leaderId: 0xbn }),
+      heard: new Map(['b', 'c', 'd'].map((id) => silent(id, 60_000))),
+    });
+    expect(status.quorum).toMatchObject({ hasQuorum: false, reachable: 0 });
+  });
+
   it('survives an election, and is lost when etcd stays without a leader although all replicas answer polls', () => {
     expect(draw({ etcd: noLeader }).quorum.hasQuorum).toBe(true);
     const status = draw({ etcd: noLeader, isLeaderOverdue: true });

@@ -23,7 +23,9 @@ export const drawCluster = (facts: ClusterFacts): ClusterStatus => {
   const members = [...facts.members]
     .sort((a, b) => inNaturalOrder(a.name, b.name))
     .map((member) => describeMember(facts, member, { leaderId, leaderIndex, join: joins.find((join) => join.memberId === member.id) ?? null }));
-  const quorum = reportLiveQuorum(members, { hasLeader: facts.etcd !== null && leaderId !== null, isLeaderOverdue: facts.isLeaderOverdue });
+  // A learner never starts an election, so its etcd keeps naming the last leader after that leader is gone.
+  const isVoter = facts.etcd?.isLearner === false;
+  const quorum = reportLiveQuorum(members, { hasLeader: isVoter && leaderId !== null, isLeaderOverdue: facts.isLeaderOverdue });
   const self = members.find((member) => member.isSelf);
   return {
     clusterId: facts.clusterId,

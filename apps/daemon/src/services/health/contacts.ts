@@ -64,7 +64,8 @@ export const createContacts = (deps: ContactsDeps) => {
       // No other member can take over from the only voter, so nothing is gained by giving it up early.
       own.judge({ ...round, isLikelyUp: voters.length === 1 });
       const status = etcdStatus();
-      const leaderId = status === null || status.leaderId === 0n || own.isSlow() ? null : status.leaderId.toString(16);
+      // A learner keeps naming the last leader after that leader is gone, so only a voter's view counts.
+      const leaderId = status === null || status.isLearner || status.leaderId === 0n || own.isSlow() ? null : status.leaderId.toString(16);
       // A leader proves that its own etcd runs, and that a majority does. If fewer voters respond, some of the silent ones are only slow.
       const silentVoters = voters.filter(({ id }) => peers.get(id)?.isSilent()).length;
       const isContradicted = leaderId !== null && voters.length - silentVoters < votesNeeded(voters.length);
