@@ -62,7 +62,7 @@ describe.runIf(executablePath !== null)('the page of the last survivor', () => {
     const members = page.getByRole('list', { name: 'Replica status' });
     await expectPage(members.getByRole('listitem', { name: 'quorate-0' })).toContainText('This replica');
     for (const name of ['quorate-1', 'quorate-2']) await expectPage(members.getByRole('listitem', { name })).toContainText('Unreachable');
-    await expectPage(page.getByText(/Writes that only quorate-1 and quorate-2 acknowledged after/)).toBeVisible();
+    await expectPage(page.getByText(/Writes acknowledged only by quorate-1 and quorate-2 after/)).toBeVisible();
     await expectPage(goOn()).toHaveAccessibleDescription(/Type quorate-0-g2 to confirm/, { timeout: LOST_WITHIN_MS });
   });
 

@@ -56,7 +56,7 @@ describe('Retry-After from an object store', { timeout: 60_000 }, () => {
 describe('a rejection by an object store', { timeout: 60_000 }, () => {
   it('reports both clocks', async () => {
     const store = await openStore(() => ({ status: 403, headers: { date: 'Wed, 01 Jan 2020 00:00:00 GMT' }, body: errorBody('RequestTimeTooSkewed') }));
-    await expect(store.putText('a', 'b', signal)).rejects.toThrow(/this host \(.+\) is \d+ s ahead of the clock of the store \(2020-01-01T00:00:00/);
+    await expect(store.putText('a', 'b', signal)).rejects.toThrow(/this host \(.+\) is \d+ s ahead of the clock of the object store \(2020-01-01 00:00:00/);
   });
 
   it.each<Reply>([

@@ -93,7 +93,7 @@ describe('a change of the own account whose answer is lost', () => {
     const askThrice = async <T>(ask: (once: { context: { idempotencyKey: string } }) => Promise<T>, key: string): Promise<T> => {
       const once = { context: { idempotencyKey: key } };
       losesAnswer = true;
-      await expect(ask(once)).rejects.toMatchObject({ message: 'something unexpected went wrong' });
+      await expect(ask(once)).rejects.toMatchObject({ message: 'an unexpected internal error occurred' });
       const answer = await ask(once);
       expect(await ask(once)).toEqual(answer);
       return answer;

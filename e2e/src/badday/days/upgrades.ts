@@ -53,7 +53,7 @@ export const upgrades = clusterTopic({
         chmodSync(broken, 0o755);
         await start(stage, broken);
         const seen = await untilStill(stage);
-        if (seen.state !== 'stopped' || !seen.now?.includes('did not come up')) throw new Error(`it did not stop: ${JSON.stringify(seen)}`);
+        if (seen.state !== 'stopped' || !seen.now?.includes('failed to start')) throw new Error(`it did not stop: ${JSON.stringify(seen)}`);
         return `${seen.now}; ${versionsOf(seen)}`;
       },
     },

@@ -102,7 +102,7 @@ describe('a preview of a hand-over', () => {
       { id: 'b', name: 'n-b', lagEntries: 3, reason: null },
       { id: 'c', name: 'n-c', lagEntries: 0, reason: expect.stringContaining('unreachable') },
     ]);
-    expect(preview.consequences.join(' ')).toMatch(/n-a hands leadership to n-b.*3 entries behind.*does not survive another failure/);
+    expect(preview.consequences.join(' ')).toMatch(/transferred from n-a to n-b.*3 log entries behind.*does not survive another failure/);
   });
 
   it.each([

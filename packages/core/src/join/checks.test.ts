@@ -139,7 +139,7 @@ const cases: readonly [title: string, check: JoinCheck, verdict: JoinCheck['verd
     'a byte too little space',
     evaluateFreeSpace({ places: [{ place: '/var/lib/quorate', freeBytes: 456 * MiB - 1 }], dbSizeBytes: 100 * MiB }),
     'fail',
-    /456 MiB needed/,
+    /requires 456 MiB/,
     'JOIN_CHECK_FAILED',
   ],
   ['an address that answers', dial(ok), 'pass', /https:\/\/10\.0\.0\.10:2380 responded in 0\.4 ms/],

@@ -37,7 +37,7 @@ export const recoveryPlan = (part: Partial<RecoveryPlanOutput> = {}): RecoveryPl
   survivors: [{ ...survivorReport(), entriesBehind: '0' }],
   freshest: 'n1',
   missing: ['n2', 'n3'],
-  losses: ['writes that only n2 and n3 acknowledged after 2026-05-28T20:26:40.000Z, when n1 last wrote its log'],
+  losses: ['writes acknowledged only by n2 and n3 after 2026-05-28 20:26:40 UTC, the time of the last log write on n1'],
   blockers: [],
   standAside: [],
   confirmation: 'n1-g2',

@@ -68,7 +68,7 @@ describe('quorate recover report and plan', () => {
     const { out, status } = await recover(['plan']);
     expect(status).toBe(0);
     expect(out).toContain('n1 of cluster c0ffee00c0ffee00 goes on alone, as generation 2 (now 1)');
-    expect(out).toContain('- writes that only n2 and n3 acknowledged');
+    expect(out).toContain('- writes acknowledged only by n2 and n3');
     expect(out).not.toContain('In the way');
   });
 
@@ -115,7 +115,7 @@ describe('quorate recover apply', () => {
   });
 
   it('stops at what is in the way; what can be accepted is accepted by --accept-loss', async () => {
-    plan = recoveryPlan({ blockers: [{ text: 'n2 has the newer log', fix: 'Run the recovery on n2 instead.', canAccept: true }] });
+    plan = recoveryPlan({ blockers: [{ text: 'n2 has a more recent Raft log', fix: 'Run the recovery on n2 instead.', canAccept: true }] });
     const refused = await recover(['apply', '--confirm', 'n1-g2']);
     expect([refused.status, refused.err]).toEqual([errorRow('RECOVERY_REFUSED').exit, expect.stringContaining('Run the recovery on n2 instead.')]);
     statuses = [done];

@@ -66,9 +66,9 @@ describe('quorate upgrade start', () => {
   });
 
   it('ends with what is wrong when the upgrade stops', async () => {
-    answer({ status: async () => ({ upgrade: upgradeStatus({ state: 'stopped', now: 'n2: etcd 3.6.17 did not come up' }) }) });
+    answer({ status: async () => ({ upgrade: upgradeStatus({ state: 'stopped', now: 'etcd 3.6.17 failed to start on n2' }) }) });
     const { status, err } = await quorate(['start', '--yes']);
-    expect(err).toContain('the upgrade stopped: n2: etcd 3.6.17 did not come up');
+    expect(err).toContain('the upgrade stopped: etcd 3.6.17 failed to start on n2');
     expect(status).not.toBe(0);
   });
 });

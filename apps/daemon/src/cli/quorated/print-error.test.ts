@@ -24,7 +24,9 @@ describe('an error on the terminal', () => {
   });
 
   it('keeps the inside of a defect to itself: that goes to the log', () => {
-    expect(describeError(new AppError('INTERNAL', { message: 'something unexpected went wrong', cause: new Error('a secret') }))).not.toContain('a secret');
+    expect(describeError(new AppError('INTERNAL', { message: 'an unexpected internal error occurred', cause: new Error('a secret') }))).not.toContain(
+      'a secret',
+    );
   });
 });
 

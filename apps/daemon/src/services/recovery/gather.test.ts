@@ -45,7 +45,7 @@ describe('the plan of a survivor that runs', () => {
   it('says that another one has the newer log, also when that one would stand aside', () => {
     const { blockers, freshest } = planFrom(makeGathered([makeRunning('n2', { report: makeReport('n2', { lastIndex: '140' }) })]));
     expect(freshest).toBe('n2');
-    expect(blockers).toEqual([expect.objectContaining({ text: expect.stringContaining('n2 has the newer log'), canAccept: true })]);
+    expect(blockers).toEqual([expect.objectContaining({ text: expect.stringContaining('n2 has a more recent Raft log'), canAccept: true })]);
   });
 });
 

@@ -195,7 +195,7 @@ describe('what etcd cannot serve', () => {
     await own.turn();
     expect(own.record()).toMatchObject({ phase: 'failed', reason: 'etcd ended', failures: 1 });
     await own.turn();
-    expect(own.record()).toMatchObject({ phase: 'returning', reason: 'n1 cannot serve it, n0 failed to start with the restored data' });
+    expect(own.record()).toMatchObject({ phase: 'returning', reason: 'n1 failed to start with the restored data, n0 failed to start with the restored data' });
   });
 
   it('is tried again while the others serve it, and then this replica needs their data', async () => {

@@ -176,7 +176,7 @@ describe('failover', () => {
     await expect.poll(() => rowOf(spec), PATIENT).toMatchObject({ node: 'n1', wanted: 'running', isStranded: true });
     n2.memoryBytes = 2 ** 32;
     await untilRestartedOn('n2', spec);
-    expect(await eventsOf('vm.failed')).toEqual([expect.stringMatching(/waits for a node: .*n1 is not ready; n2 has 384 MiB of memory left/)]);
+    expect(await eventsOf('vm.failed')).toEqual([expect.stringMatching(/waits for a node: .*n1 is not ready; n2 has 384 MiB of unallocated memory/)]);
   });
 
   it('gives up on a VM that keeps crashing', async () => {

@@ -115,12 +115,12 @@ describe('what is said of a member', () => {
 });
 
 describe('the button', () => {
-  const blocker = { text: 'n2 has the newer log', fix: 'Run the recovery on n2 instead.', canAccept: true };
+  const blocker = { text: 'n2 has a more recent Raft log', fix: 'Run the recovery on n2 instead.', canAccept: true };
   it.each([
     ['waits for the quorum', status({ lostForMs: 19_500 }), {}, /recovery in 1 s/],
     ['says what else is under way', status({ refusal: 'a restore is under way' }), {}, /cannot start: a restore/],
-    ['names what is in the way', status(), { plan: { ...plan, blockers: [blocker] } }, /newer log/],
-    ['names what cannot be accepted', status(), { acceptLoss: true, plan: { ...plan, blockers: [{ ...blocker, canAccept: false }] } }, /newer log/],
+    ['names what is in the way', status(), { plan: { ...plan, blockers: [blocker] } }, /more recent Raft log/],
+    ['names what cannot be accepted', status(), { acceptLoss: true, plan: { ...plan, blockers: [{ ...blocker, canAccept: false }] } }, /more recent Raft log/],
     ['wants the word', status(), { typed: 'n1' }, /Type n1-g2/],
   ] as const)('%s', (_title, now, part, reason) => {
     const wish = { plan, acceptLoss: false, typed: 'n1-g2', ...part };

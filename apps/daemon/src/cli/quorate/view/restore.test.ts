@@ -18,7 +18,7 @@ describe('a plan on the terminal', () => {
 
 describe('the state of a restore on the terminal', () => {
   it('tells what was counted', () => {
-    expect(restoreStatusView(restoreStatus({ counts: { kinds: 2, records: 5, differences: [] } }))).toMatch(/records +5 records of 2 kinds, as many/);
+    expect(restoreStatusView(restoreStatus({ counts: { kinds: 2, records: 5, differences: [] } }))).toMatch(/records +5 records of 2 kinds; all counts match/);
     const differences = [{ kind: 'jobs', inSnapshot: 3, restored: 2 }];
     expect(restoreStatusView(restoreStatus({ counts: { kinds: 2, records: 4, differences } }))).toContain('jobs: 2 restored, 3 in the backup');
     expect(restoreStatusView(restoreStatus())).not.toMatch(/^records/m);
