@@ -65,7 +65,9 @@ describe('keys of one’s own, and a look into the hosts', () => {
     await present().replica(2).stop();
     expect(statSync(path.join(present().replica(2).dataDir, 'trends')).size).toBeGreaterThan(0);
     await Promise.all([said(0, 'kv put seen/b 2'), said(1, 'kv delete seen/a --yes'), hosts.says(/quorate-2 does not answer/)]);
-    expect(await said(0, 'metrics --span 30d')).toMatch(/60 steps of 12h[\s\S]*Memory free +quorate-0 .*·[▁-█]+\n +quorate-1 [\s\S]*quorate-2 does not answer/);
+    expect(await said(0, 'metrics --span 30d')).toMatch(
+      /60 steps of 12h[\s\S]*Available memory +quorate-0 .*·[▁-█]+\n +quorate-1 [\s\S]*quorate-2 does not answer/,
+    );
     present().replica(2).start();
     await Promise.all([log.says(/ ready [\s\S]* ready /), hosts.says(/does not answer[\s\S]*quorate-2 +\d+ %/), keys.says(/^(?:.+\n){3}$/)]);
     await present().replica(2).waitReady();

@@ -99,7 +99,7 @@ describe.runIf(hasBrowser)('caring for the cluster', () => {
     await goAfresh(page, '/diagnostics?tab=trends');
     await page.getByRole('radio', { name: '30 d' }).click();
     await expectPage(page.getByText(/^120 min resolution/)).toBeVisible();
-    const chart = page.getByRole('figure', { name: 'Memory free' });
+    const chart = page.getByRole('figure', { name: 'Available memory' });
     await expectPage(chart.getByRole('listitem')).toHaveText([/quorate-0.*GiB/, /quorate-1.*GiB/, /quorate-2.*GiB/, /quorate-3/]);
     await expectPage(chart.getByText(/minimum .* at \d{4}-/)).toBeVisible();
     await takePicture(page, 'trends');

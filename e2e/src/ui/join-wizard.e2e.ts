@@ -68,7 +68,7 @@ describe.runIf(executablePath !== null)('the join page', () => {
     const failed = await cluster.join(cluster.replica(1), { invitation, name: 'quorate-0' });
     expect(failed.code).not.toBe(0);
     await expectPage(arrival('quorate-0')).toContainText('Checks failed', { timeout: SHOWN_WITHIN_MS });
-    await expectPage(arrival('quorate-0').getByRole('list', { name: 'Checks of quorate-0' })).toContainText('Choose another --name');
+    await expectPage(arrival('quorate-0').getByRole('list', { name: 'Checks of quorate-0' })).toContainText('Choose a different --name');
     await expectPage(arrival('quorate-0')).toContainText('the invitation is still valid');
     await expectPage(token(NOTE)).toContainText('0 of 1');
     await takePicture(page, 'join-refused-light');

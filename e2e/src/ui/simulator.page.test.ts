@@ -42,7 +42,7 @@ describe.runIf(hasBrowser)('the simulator of three replicas', () => {
     await expectPage(replica('quorate-0')).toContainText('Read-only');
     await expectPage(replica('quorate-1')).toContainText('Keeps serving reads and writes, and can become the leader.');
     await page.reload();
-    await expectPage(replica('quorate-0')).toContainText('refuses writes');
+    await expectPage(replica('quorate-0')).toContainText('Rejects writes');
     await takePicture(page, 'simulator-split-light');
     await expectAccessible(page);
   });

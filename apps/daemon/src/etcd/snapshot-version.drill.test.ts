@@ -46,7 +46,7 @@ describe('a snapshot of etcd 3.7', () => {
   it.each(['3.5', '3.6'] as const)('is refused by %s with the version that can read it, not taken for broken', async (version) => {
     await expect(openWith(otherEtcd(version))).rejects.toMatchObject({
       code: 'ETCD_CHANGE_REFUSED',
-      message: expect.stringContaining('a.db holds data of etcd 3.7, which etcd 3.'),
+      message: expect.stringContaining('a.db was created by etcd 3.7, and etcd 3.'),
     });
   });
 

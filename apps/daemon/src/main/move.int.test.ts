@@ -329,9 +329,9 @@ describe.skipIf(qemuHere === null || !CAN_MOUNT)('a VM that a full pool has paus
     await untilBooted(1);
     await done('snapshot', { snapshot: 'before' });
     fillH1();
-    expect(await run('snapshot', { snapshot: 'full' })).toMatch(/^failed: the pool local is full/);
+    expect(await run('snapshot', { snapshot: 'full' })).toMatch(/^failed: storage pool local is full/);
     await pauseByFullPool();
-    expect(await run('snapshot', { snapshot: 'full' })).toMatch(/the pool local is full/);
+    expect(await run('snapshot', { snapshot: 'full' })).toMatch(/storage pool local is full/);
     const { jobId } = z.object({ jobId: z.string() }).parse(await replica.call('mutation', 'vmBackups.take', { vm: 'web' }));
     await outcome(jobId);
     expect(JobSchema.parse(await replica.call('query', 'jobs.show', { id: jobId })).error).toMatchObject({ code: 'POOL_FULL' });

@@ -251,7 +251,7 @@ describe.skipIf(qemuHere === null)('an agent that begins anew', () => {
     });
     // Its pool comes later than the host.
     await expect
-      .poll(async () => (await node.call(vmCalls.list, {})).vms.filter(({ detail }) => detail?.includes('is tried again')), { interval: 5 })
+      .poll(async () => (await node.call(vmCalls.list, {})).vms.filter(({ detail }) => detail?.includes('(retrying)')), { interval: 5 })
       .toHaveLength(2);
     renameSync(join(node.dir, 'away'), join(node.dir, 'local'));
     await expect.poll(() => node.told.length).toBe(2);

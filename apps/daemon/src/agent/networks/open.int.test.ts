@@ -267,7 +267,7 @@ describe.skipIf(qemuHere === null || !existsSync(IMAGE))('guests in networks', {
     expect(ip('link show')).toContain('foreign');
     await (await agent.consoleOf(DB)).type('ping -c 1 -w 30 192.168.7.1\n', '1 packets received');
     const elsewhere = { ...DB, id: randomUUID(), nics: [{ ...ON_BRIDGE, network: { ...OFFICE, bridge: 'br1' } }] };
-    await expect(agent.networks.connect(elsewhere, { dir }, signal)).rejects.toThrow('has no bridge br1');
+    await expect(agent.networks.connect(elsewhere, { dir }, signal)).rejects.toThrow('bridge br1 does not exist');
   });
 
   it('obey the power button, and leave no tap, no card and no switch behind', async () => {

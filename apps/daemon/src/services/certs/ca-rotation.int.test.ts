@@ -150,7 +150,7 @@ describe('replacing the CA', () => {
       for (const replica of cluster.replicas) await replica.turn();
       await cluster.room.lead(NEVER);
     }
-    expect(await cluster.room.status(NEVER)).toMatchObject({ phase: 'issue', now: 'c does not answer', canAbort: false });
+    expect(await cluster.room.status(NEVER)).toMatchObject({ phase: 'issue', now: 'c is unreachable', canAbort: false });
     await cluster.replicas[2]?.start();
     await runUntil('done');
   });

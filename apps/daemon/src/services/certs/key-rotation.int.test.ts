@@ -206,7 +206,7 @@ describe('replacing the cluster key', () => {
       for (const voter of voters.filter(({ isUp }) => isUp)) await voter.room.follow(NEVER);
       await voters[0]?.room.lead(NEVER);
     }
-    expect(await statusOf()).toMatchObject({ phase: 'hand-out', now: 'waits for b' });
+    expect(await statusOf()).toMatchObject({ phase: 'hand-out', now: 'waiting for b' });
     expect(voters.map(({ held }) => held.key.keyId)).toEqual([first.key.keyId, first.key.keyId, first.key.keyId]);
   });
 

@@ -91,7 +91,7 @@ describe('a replica that asks to come back', () => {
   it('never takes the place of a member', async () => {
     expect(await ask(rejoins({ policy: 'automatic' }), peer({ memberName: member }))).toMatchObject({
       verdict: 'refused',
-      why: expect.stringContaining('remove it first'),
+      why: expect.stringContaining('must be removed first'),
     });
     expect(tickets).toEqual([]);
   });
