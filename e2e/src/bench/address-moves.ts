@@ -11,7 +11,7 @@ const LIMITS_MS = { stopped: 400, killed: 1_600, frozen: 5_000, unplugged: 7_000
 export const addressMoves: BenchPart = {
   name: 'address',
   run: async (context) => {
-    if (!(await hasNamespaces())) return [notMeasured('moves of the address of the cluster', 'needs root and network namespaces')];
+    if (!(await hasNamespaces())) return [notMeasured('moves of the virtual IP', 'needs root and network namespaces')];
     return withBenchCluster(context, { ...withAddresses(BLOCK), voters: 0 }, async (cluster) => {
       const addresses = Object.values(addressesOf(BLOCK));
       await prepareHosts(cluster, BLOCK);

@@ -93,7 +93,7 @@ describe('replicas with duties', () => {
 
     await waitFor(async () => (await phaseOf(bound)) === 'succeeded', { ...WAIT, what: 'its job to run once the time is over' });
     await untilLeads(one);
-    expect(await told('member.maintenance-ended')).toMatchObject([{ subject: one.name, detail: 'its time was over' }]);
+    expect(await told('member.maintenance-ended')).toMatchObject([{ subject: one.name, detail: 'The maintenance period expired' }]);
     await member('set', one.name, '--leadership', 'any');
   });
 
@@ -160,7 +160,7 @@ describe.each(Object.entries(slowness))('a leader whose %s is slow', (what, slow
     const [writes, over, beganMs] = [startClientWrites(present()), new AbortController(), Date.now()];
     const slowing = slowDown(slow.etcdPid() ?? Number.NaN, over.signal);
     try {
-      const hasGone = () => slow.log().find((line) => line.msg === 'leadership handed over');
+      const hasGone = () => slow.log().find((line) => line.msg === 'leadership transferred');
       const line = await waitFor(hasGone, { ...WAIT, what: 'it to hand over' });
       process.stderr.write(`handed over after ${Date.now() - beganMs} ms: ${line['reason']}\n`);
     } finally {

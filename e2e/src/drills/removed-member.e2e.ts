@@ -10,7 +10,7 @@ import { useCluster } from '../harness/test-cluster';
 import { startClientWrites } from '../traffic/client-writes';
 
 const SOON = { timeout: 90_000, interval: 200 };
-const ALL_CLOSED = 'no removed member is connected to etcd';
+const ALL_CLOSED = 'verified that no removed member is connected to etcd';
 
 /** Connects to the peer port of `target` with the certificate of `owner`, and keeps asking for etcd's version. */
 const holdPeerConnection = async (owner: Replica, target: Replica) => {

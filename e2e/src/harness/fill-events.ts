@@ -11,7 +11,7 @@ const KINDS: readonly (readonly [EventType, string])[] = [
   ['token.created', 'by the drill'],
   ['replica.started', 'version 0.1.0'],
   ['leader.changed', 'term 7'],
-  ['member.promoted', 'member 8e9e05c52164694d is a voter'],
+  ['member.promoted', 'Member 8e9e05c52164694d was promoted to voter'],
   ['join.undone', 'the host did not answer for 30 s'],
 ];
 

@@ -1,9 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { formatBytes, formatTime, pluralize } from './format';
+import { formatBytes, formatElapsed, formatTime, pluralize } from './format';
 
 describe('text formatters', () => {
   it('formats sizes with binary units', () => {
     expect([0, 1536, 16_056_320, 1024 ** 3 - 1].map(formatBytes)).toEqual(['0 B', '1.5 KiB', '15.3 MiB', '1 GiB']);
+  });
+
+  it('formats durations in a unit that fits', () => {
+    expect([250.4, 1_500, 60_000, 600_000, 9_000_000].map(formatElapsed)).toEqual(['250 ms', '1.5 s', '60 s', '10 min', '2.5 h']);
   });
 
   it('formats times in UTC without fractions, and keeps invalid values', () => {

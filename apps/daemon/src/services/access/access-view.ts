@@ -83,7 +83,7 @@ export const createAccessView = (deps: ViewDeps) => {
     warnUnreadable(changes.unreadable);
   };
   const warnUnreadable = (unreadable: readonly string[]): void => {
-    if (unreadable.length > 0) deps.logger.warn({ keys: unreadable }, 'records of access cannot be read and count as absent');
+    if (unreadable.length > 0) deps.logger.warn({ keys: unreadable }, 'ignoring unreadable access control records');
   };
 
   /** One turn: reads all, then follows until the watch ends. Throws what etcd refuses with; then it is time to read again. */
@@ -118,7 +118,7 @@ export const createAccessView = (deps: ViewDeps) => {
     /** Starts following; ends with the signal. */
     start: (signal: AbortSignal): Loop =>
       runLoop({
-        name: 'access view',
+        name: 'access control watch',
         everyMs: POLL_MS,
         backoff: { baseMs: 100, maxMs: POLL_MS },
         signal,

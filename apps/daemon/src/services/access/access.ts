@@ -135,18 +135,18 @@ const createSetupSecret = (deps: SetupSecretDeps) => {
       // Another replica was faster, or set-up was done in this very moment.
       if (row === null) return removeFile(file);
       if (!isDigestOf(row.sha256, secret)) {
-        const hint = 'Use the file setup-secret of that replica. If the file is lost, run "quorated init --user NAME" on any replica.';
-        logger.info({ createdBy: row.createdBy, hint }, 'set-up is still to be done, and the set-up secret is not on this host');
+        const hint = 'Use the setup-secret file on the replica that created the secret. If the file is lost, run "quorated init --user NAME" on any replica.';
+        logger.info({ createdBy: row.createdBy, hint }, 'initial setup is required, and the setup secret is stored on another replica');
         return removeFile(file);
       }
-      logger.info({ file }, 'set-up is still to be done; the set-up secret lies in this file');
+      logger.info({ file }, 'initial setup is required; the setup secret is in this file');
       deps.announce({ secret, file });
     },
     /** Removes the file once there is an administrator, made wherever it was. Ends with the signal. */
     removeWhenUsed: async (signal: AbortSignal): Promise<void> => {
       for await (const _ of deps.view.version.watch(signal)) {
         if (!deps.view.hasAdmin()) continue;
-        await removeFile(file).catch((error: unknown) => logger.warn({ err: error, file }, 'the used set-up secret could not be removed'));
+        await removeFile(file).catch((error: unknown) => logger.warn({ err: error, file }, 'failed to delete the setup secret file after setup'));
         return;
       }
     },

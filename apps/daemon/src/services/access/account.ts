@@ -48,7 +48,8 @@ export const createAccount = (deps: AccountDeps) => ({
     const stored = await ownOf(deps, change);
     const { userName } = stored.user.value;
     if (stored.credentials.value.password === null) return requireRecentSignIn(deps, change);
-    if (input.password === undefined) throw new AppError('INVALID_INPUT', { message: `this needs the password of ${userName}`, data: { field: 'password' } });
+    if (input.password === undefined)
+      throw new AppError('INVALID_INPUT', { message: `this operation requires the password of user ${userName}`, data: { field: 'password' } });
     await proveIdentity(deps, { stored, password: input.password }, change);
   },
 
@@ -61,7 +62,8 @@ export const createAccount = (deps: AccountDeps) => ({
       const { password } = stored.credentials.value;
       if (once.isRepeat && !stored.credentials.value.mustChangePassword && (await deps.hasher.verify(next, password))) return { revoked: 0 };
       await proveIdentity(deps, { stored, password: input.current }, change);
-      if (next === normalisePassword(input.current)) throw new AppError('PASSWORD_REFUSED', { message: 'the new password is the present one' });
+      if (next === normalisePassword(input.current))
+        throw new AppError('PASSWORD_REFUSED', { message: 'the new password must be different from the current password' });
       const credentials = { ...stored.credentials.value, password: await deps.hasher.hash(next), mustChangePassword: false, resetTag: null, passkeys: [] };
       const done = await saveWithNewEpoch(deps, { stored: stored.credentials, credentials, keep: actor.sessionId }, signal);
       if (done !== null) return done;
@@ -77,8 +79,8 @@ export const createAccount = (deps: AccountDeps) => ({
     await changeOwn(deps, change, (credentials) => {
       if (credentials.secondFactor !== null)
         throw new AppError('CONFLICT', {
-          message: 'there is a second factor already; remove it first',
-          hint: 'To get new recovery codes, run "quorate account second-factor recovery-codes". To use another app, run "quorate account second-factor disable" first.',
+          message: 'two-factor authentication is already enabled',
+          hint: 'To get new recovery codes, run "quorate account 2fa recovery-codes". To use another authenticator app, run "quorate account 2fa disable" first.',
         });
       return { ...credentials, pending: { sealed: requireKey(deps.key).sealer.seal(base32, sealContext(id)), atMs: deps.clock.now() } };
     });
@@ -97,12 +99,13 @@ export const createAccount = (deps: AccountDeps) => ({
       if (pending === null && credentials.secondFactor !== null)
         throw new AppError('CONFLICT', {
           message: 'two-factor authentication is already enabled, and its recovery codes cannot be shown again',
-          hint: 'Get new recovery codes on the page "Sign-in security", or with "quorate account second-factor recovery-codes".',
+          hint: 'Generate new recovery codes on the Account page, or with "quorate account 2fa recovery-codes".',
         });
-      if (pending === null || nowMs - pending.atMs > CONFIRM_WITHIN_MS) throw new AppError('CONFLICT', { message: 'no second factor was begun; begin again' });
+      if (pending === null || nowMs - pending.atMs > CONFIRM_WITHIN_MS)
+        throw new AppError('CONFLICT', { message: 'the setup of two-factor authentication was not started or has expired; start the setup again' });
       const base32 = requireKey(deps.key).sealer.open(pending.sealed, sealContext(id)).toString('utf8');
       const step = checkTotp(base32, input.code, { nowMs, lastStep: 0 });
-      if (step === null) throw new AppError('SECOND_FACTOR_REFUSED', { message: 'the code does not belong to the new secret' });
+      if (step === null) throw new AppError('SECOND_FACTOR_REFUSED', { message: 'the authentication code does not match the new TOTP secret' });
       return { ...credentials, pending: null, secondFactor: { sealed: pending.sealed, confirmedAtMs: nowMs, lastStep: step, recovery } };
     });
     return { recoveryCodes };
@@ -122,7 +125,7 @@ export const createAccount = (deps: AccountDeps) => ({
     const recoveryCodes = makeRecoveryCodes(change);
     const recovery = recoveryCodes.map(recoveryDigest);
     await changeOwn(deps, change, (credentials) => {
-      if (credentials.secondFactor === null) throw new AppError('CONFLICT', { message: 'there is no second factor' });
+      if (credentials.secondFactor === null) throw new AppError('CONFLICT', { message: 'two-factor authentication is not enabled' });
       return isTheSame(credentials, recovery) ? null : { ...credentials, secondFactor: { ...credentials.secondFactor, recovery } };
     });
     return { recoveryCodes };
@@ -139,7 +142,7 @@ const isTheSame = (credentials: CredentialsRow, recovery: readonly string[]): bo
 /** Throws FORBIDDEN for callers that are no people. */
 export const ownOf = async (deps: Pick<AccountDeps, 'users'>, { actor, signal }: Pick<ActorChange, 'actor' | 'signal'>): Promise<StoredUser> => {
   const stored = actor.kind === 'session' && actor.id !== null ? await deps.users.get(actor.id, signal) : null;
-  if (!stored) throw new AppError('FORBIDDEN', { message: 'only a signed-in user has an account' });
+  if (!stored) throw new AppError('FORBIDDEN', { message: 'account settings are available only to signed-in users' });
   return stored;
 };
 
@@ -149,7 +152,7 @@ export const proveIdentity = async (deps: ProofDeps, proof: { stored: StoredUser
   // A stolen session that is used from many addresses must not get free guesses at each of them.
   const charge = await deps.throttle.charge({ account: userName, from: actor.from, isTrusted: deps.isAtHome(userName, actor.from) }, signal);
   if (!(await deps.hasher.verify(normalisePassword(proof.password), proof.stored.credentials.value.password)))
-    throw new AppError('SIGN_IN_REFUSED', { message: 'the password is wrong', hint: 'Type the present password of this account again.' });
+    throw new AppError('SIGN_IN_REFUSED', { message: 'the password is incorrect', hint: 'Enter the current password of this account.' });
   await charge.clear(signal);
 };
 
@@ -157,8 +160,8 @@ const requireRecentSignIn = async ({ store, clock }: AccountDeps, { actor, signa
   const session = actor.sessionId === null ? null : await store.get(actor.sessionId, signal);
   if (session !== null && clock.now() - session.value.createdAtMs <= RECENT_SIGN_IN_MS) return;
   throw new AppError('FORBIDDEN', {
-    message: 'an account without a password may do this only within ten minutes of its sign-in',
-    hint: 'Sign out, sign in again, and repeat it.',
+    message: 'an account without a password can perform this operation only within 10 minutes of signing in',
+    hint: 'Sign out, sign in again, and retry.',
   });
 };
 

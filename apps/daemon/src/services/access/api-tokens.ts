@@ -65,7 +65,7 @@ export const createApiTokens = (deps: ApiTokensDeps) => {
         return { token: describe(row), plaintext };
       }
       const found = (await store.get(id, signal))?.value;
-      if (found?.sha256 !== row.sha256) throw new AppError('CONFLICT', { message: 'a token with this id exists already' });
+      if (found?.sha256 !== row.sha256) throw new AppError('CONFLICT', { message: 'an API token with this ID already exists' });
       return { token: describe(found), plaintext };
     },
 
@@ -73,7 +73,7 @@ export const createApiTokens = (deps: ApiTokensDeps) => {
     revoke: async (id: string, { actor, signal }: ActorChange): Promise<ApiToken> => {
       for (;;) {
         const stored = await store.get(id, signal);
-        if (!stored || !maySee(view, stored.value, actor)) throw new AppError('NOT_FOUND', { message: `there is no API token ${id}`, data: { id } });
+        if (!stored || !maySee(view, stored.value, actor)) throw new AppError('NOT_FOUND', { message: `API token ${id} does not exist`, data: { id } });
         if (stored.value.revokedAtMs !== null) return describe(stored.value);
         const row = { ...stored.value, revokedAtMs: deps.clock.now() };
         const result = await store.revoke(stored, row, { signal });
@@ -97,7 +97,7 @@ const parentOf = (view: AccessView, actor: Actor): ApiTokenRow | null => {
   const parent = view.apiTokens().get(actor.id)?.value ?? null;
   if (parent !== null && (makersOf(view, parent)?.length ?? MAKERS_LIMIT) < MAKERS_LIMIT) return parent;
   throw new AppError('FORBIDDEN', {
-    message: `the API token ${actor.name} may make no other: ${MAKERS_LIMIT} tokens stand behind it already, or it has ended`,
+    message: `API token ${actor.name} cannot create tokens, because it is no longer valid or already has the maximum of ${MAKERS_LIMIT} parent tokens`,
   });
 };
 
@@ -108,7 +108,7 @@ const maySee = (view: AccessView, row: ApiTokenRow, actor: Actor): boolean =>
 
 const requireWithin = (input: CreateApiTokenInput, actor: Actor): void => {
   if (ROLES.indexOf(input.role) > ROLES.indexOf(actor.role))
-    throw new AppError('FORBIDDEN', { message: `a token may have at most the role of whoever creates it: ${actor.role}` });
+    throw new AppError('FORBIDDEN', { message: `an API token cannot have a higher role than its creator (${actor.role})` });
   const tooWide = input.scopes?.filter((scope) => !scopeAllows(actor.scopes, scope)) ?? [];
-  if (tooWide.length > 0) throw new AppError('FORBIDDEN', { message: `the creator itself may not touch ${tooWide.join(', ')}` });
+  if (tooWide.length > 0) throw new AppError('FORBIDDEN', { message: `cannot grant scopes that the creating token does not have: ${tooWide.join(', ')}` });
 };

@@ -54,7 +54,7 @@ export const createAuthenticate = (deps: AuthenticateDeps) => {
     const isOfTheseData = payload.expiresAtMs - accessTokenMs >= dataSinceMs;
     if (!session && isOfTheseData && payload.revision > view.revision()) return sessionActor(deps, { id: payload.sessionId, userId: payload.userId }, origin);
     const actor = session ? bySession(session, origin) : null;
-    if (actor === null) throw ended('the session has ended', 'session-ended');
+    if (actor === null) throw ended('the session has expired or was signed out', 'session-ended');
     return actor;
   };
 

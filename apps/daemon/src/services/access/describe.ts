@@ -102,8 +102,8 @@ export const pageOf = <T>(
   const { cursor } = page;
   if (cursor !== undefined && !cursorForm.test(cursor))
     throw new AppError('INVALID_INPUT', {
-      message: 'cursor: is not the nextCursor of an earlier page of this list',
-      hint: 'Leave it out to begin with the first page.',
+      message: 'cursor: must be the nextCursor value from a previous page of this list',
+      hint: 'Omit the cursor to start at the first page.',
     });
   const begin = cursor === undefined ? 0 : firstWhere(rows, (row) => keyOf(row) > cursor);
   const shown = rows.slice(begin, begin + page.limit);

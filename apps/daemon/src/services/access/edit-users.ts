@@ -37,7 +37,7 @@ export const showUser = ({ view, clock }: Pick<EditDeps, 'view' | 'clock'>, id: 
 export const requireUnscoped = (actor: Pick<Actor, 'name' | 'scopes'>, role: Role): void => {
   if (actor.scopes === null || role === 'viewer') return;
   throw new AppError('FORBIDDEN', {
-    message: `the API token ${actor.name} is narrowed to ${actor.scopes.join(', ')}: it may not give anybody the role ${role}, which reaches further`,
+    message: `API token ${actor.name} is limited to the scopes ${actor.scopes.join(', ')}, so it cannot grant the broader role ${role}`,
     hint: 'Use a token without scopes, or sign in.',
     data: { role, scopes: actor.scopes },
   });
@@ -73,8 +73,8 @@ export const createUser = async (deps: EditDeps, input: CreateUserInput, change:
     if (found?.user.value.id === id) return { user: showUser(deps, id, found.user), password: made };
     if (found)
       throw new AppError('USER_NAME_TAKEN', {
-        message: `there is a user ${input.userName} already`,
-        hint: `Choose another name. If the password of ${input.userName} was lost, get a new one with "quorate user reset-password ${input.userName}".`,
+        message: `user ${input.userName} already exists`,
+        hint: `Choose a different name. To reset the password of the existing user, run "quorate user reset-password ${input.userName}".`,
       });
   }
 };
@@ -133,10 +133,10 @@ export const admitAdmin = async (
   const id = before?.id ?? after?.id ?? '';
   if (isAdmin(before) === isAdmin(after)) return {};
   const stored = await deps.users.admins(signal);
-  if (!stored) throw new AppError('SETUP_NEEDED', { message: 'the first administrator is made by set-up' });
+  if (!stored) throw new AppError('SETUP_NEEDED', { message: 'complete the initial setup first to create the first administrator' });
   const others = stored.value.ids.filter((each) => each !== id);
   const ids = isAdmin(after) ? [...others, id] : others;
-  if (ids.length === 0) throw new AppError('LAST_ADMIN', { message: 'this is the last administrator who may sign in' });
+  if (ids.length === 0) throw new AppError('LAST_ADMIN', { message: 'the last enabled administrator cannot be deleted, disabled or demoted' });
   return { admins: { stored, ids } };
 };
 
@@ -153,9 +153,9 @@ const isSame = (a: UserRow, b: UserRow): boolean => a.displayName === b.displayN
 
 const requireMatch = (stored: Stored<UserRow>, ifMatch: string | undefined): void => {
   if (ifMatch === undefined || ifMatch === stored.modRevision.toString()) return;
-  throw new AppError('STALE_EDIT', { message: `user ${stored.value.userName} was changed by somebody else`, data: { etag: stored.modRevision.toString() } });
+  throw new AppError('STALE_EDIT', { message: `user ${stored.value.userName} was modified by another request`, data: { etag: stored.modRevision.toString() } });
 };
 
 const storedAs = (value: UserRow, revision: bigint): Stored<UserRow> => ({ value, modRevision: revision, createRevision: revision, lease: 0n });
 
-export const unknownUser = (id: string): AppError => new AppError('NOT_FOUND', { message: `there is no user ${id}`, data: { id } });
+export const unknownUser = (id: string): AppError => new AppError('NOT_FOUND', { message: `user ${id} does not exist`, data: { id } });

@@ -52,7 +52,7 @@ export const createLastUsed = (deps: LastUsedDeps) => {
       await flushTokens(signal);
     } catch (error) {
       if (!isAppError(error) || error.code === 'INTERNAL') throw error;
-      deps.logger.debug({ err: error }, 'last uses are written later');
+      deps.logger.debug({ err: error }, 'failed to save the last-used times of sessions and API tokens; retrying later');
     }
   };
   return {
@@ -66,7 +66,8 @@ export const createLastUsed = (deps: LastUsedDeps) => {
       return { atMs: here.atMs - (here.atMs % TOKEN_EVERY_MS), from: here.from };
     },
     flush,
-    start: (signal: AbortSignal): Loop => runLoop({ name: 'last uses', everyMs: FLUSH_EVERY_MS, signal, clock, logger: deps.logger, run: flush }),
+    start: (signal: AbortSignal): Loop =>
+      runLoop({ name: 'credential usage tracking', everyMs: FLUSH_EVERY_MS, signal, clock, logger: deps.logger, run: flush }),
   };
 };
 export type LastUsed = ReturnType<typeof createLastUsed>;

@@ -72,7 +72,7 @@ const createQueue = (atOnce: number, maxWaiting: number) => {
   return async <T>(work: () => Promise<T>): Promise<T> => {
     if (running >= atOnce) {
       if (waiting.length >= maxWaiting)
-        throw new AppError('RATE_LIMITED', { message: 'too many people are signing in at this moment', data: { retryAfterSeconds: 5 } });
+        throw new AppError('RATE_LIMITED', { message: 'too many sign-in requests are in progress', data: { retryAfterSeconds: 5 } });
       // Whoever ends hands the place over, so `running` stays as it is.
       await new Promise<void>((resolve) => waiting.push(resolve));
     } else running += 1;

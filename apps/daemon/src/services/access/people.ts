@@ -89,7 +89,7 @@ const createList = (deps: SessionsDeps) => {
     return { rows, untilMs, textsOf: (row) => [view.users().get(row.userId)?.value.userName, row.from, row.agent, row.id] };
   });
   return (input: PageWish & { all: boolean }, actor: Actor): { sessions: Session[] } & PageEnd => {
-    if (input.all && actor.role !== 'admin') throw new AppError('FORBIDDEN', { message: 'only administrators see the sessions of others' });
+    if (input.all && actor.role !== 'admin') throw new AppError('FORBIDDEN', { message: "only administrators can list other users' sessions" });
     const found = input.all ? listed(input.search) : listed(input.search).filter((row) => isOwn(row, actor));
     const { rows: shown, ...end } = pageOf(found, input, newestFirst);
     return { sessions: shown.map((row) => describeSession(deps, row, actor.sessionId)), ...end };
@@ -103,7 +103,7 @@ const createSessions = (deps: SessionsDeps) => ({
   revoke: async (id: string, { actor, once, signal }: ActorChange): Promise<{ revoked: number }> => {
     const row = (deps.view.sessions().get(id) ?? (await deps.store.get(id, signal)))?.value;
     if (!row && once.isRepeat) return { revoked: 0 };
-    if (!row || !(actor.role === 'admin' || isOwn(row, actor))) throw new AppError('NOT_FOUND', { message: `there is no session ${id}`, data: { id } });
+    if (!row || !(actor.role === 'admin' || isOwn(row, actor))) throw new AppError('NOT_FOUND', { message: `session ${id} does not exist`, data: { id } });
     return removeOne(deps, id, signal);
   },
 

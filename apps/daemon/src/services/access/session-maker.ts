@@ -101,4 +101,5 @@ export const createSessionMaker = (deps: MakerDeps) => {
 };
 export type SessionMaker = ReturnType<typeof createSessionMaker>;
 
-export const noSession = (): AppError => new AppError('SESSION_ENDED', { message: 'the session has ended', data: { reason: 'session-ended' } });
+export const noSession = (): AppError =>
+  new AppError('SESSION_ENDED', { message: 'the session has expired or was signed out', data: { reason: 'session-ended' } });

@@ -38,7 +38,7 @@ export const createSetup = (deps: SetupDeps) => ({
     // Read in this order: a secret that is gone by now was used by somebody faster.
     if (!row && (await deps.users.admins(signal)) !== null) throw setupDone();
     if (!row || secret === null || !isDigestOf(row.value.sha256, secret))
-      throw new AppError('SETUP_SECRET_INVALID', { message: 'this is not the set-up secret of this cluster' });
+      throw new AppError('SETUP_SECRET_INVALID', { message: 'the setup secret is incorrect' });
     await charge.clear(signal);
     const password = requireGoodPassword(input.password, input.userName);
     const user = firstAdmin(newUserId(randomBytes(32)), { ...input, createdBy: 'set-up', nowMs: deps.clock.now() });
@@ -48,7 +48,8 @@ export const createSetup = (deps: SetupDeps) => ({
     await deps.view.settle(made.revision, signal);
     const stored = await deps.users.get(user.id, signal);
     const signedIn = stored && (await deps.maker.begin(stored, { credentials: stored.credentials.value, method: 'setup', origin }, signal));
-    if (!signedIn) throw new AppError('CONFLICT', { message: 'the administrator was made, and changed at once: sign in' });
+    if (!signedIn)
+      throw new AppError('CONFLICT', { message: 'the administrator account was created but then modified by another request; sign in to continue' });
     return signedIn;
   },
 
@@ -63,7 +64,7 @@ export const createSetup = (deps: SetupDeps) => ({
     const password = normalisePassword(input.password);
     if (!input.mustChange) requireGoodPassword(input.password, input.userName);
     const id = newUserId(input.seed);
-    const user = firstAdmin(id, { ...input, createdBy: 'the host itself', nowMs: deps.clock.now() });
+    const user = firstAdmin(id, { ...input, createdBy: 'local administrator', nowMs: deps.clock.now() });
     const admins = await deps.users.admins(signal);
     if (admins === null) {
       const row = await deps.setup.get({ signal });
@@ -94,4 +95,4 @@ const firstAdmin = (
   createdBy: of.createdBy,
 });
 
-const setupDone = (): AppError => new AppError('SETUP_DONE', { message: 'this cluster has an administrator already' });
+const setupDone = (): AppError => new AppError('SETUP_DONE', { message: 'this cluster already has an administrator' });

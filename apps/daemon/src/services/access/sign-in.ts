@@ -67,7 +67,9 @@ const charged = async (deps: SignInDeps, { attempt, signal }: { attempt: Attempt
   const charge = await deps.throttle.charge(attempt, signal);
   try {
     const signedIn = await prove();
-    await charge.clear(signal).catch((error: unknown) => deps.logger.warn({ err: error }, 'the wrong attempts before a good one stay counted'));
+    await charge
+      .clear(signal)
+      .catch((error: unknown) => deps.logger.warn({ err: error }, 'failed to reset the sign-in attempt counter after a successful sign-in'));
     return signedIn;
   } catch (error) {
     // Whatever else went wrong was no guess. The charge of a right password without a code is taken back, not cleared: whoever knows the
@@ -111,14 +113,14 @@ const passSecondFactor = (deps: SignInDeps, stored: StoredUser, code: string | u
   const credentials = stored.credentials.value;
   if (credentials.secondFactor === null) return credentials;
   const passkeys = (credentials.passkeys ?? []).map(({ credentialId }) => credentialId);
-  if (code === undefined) throw new AppError('SECOND_FACTOR_REQUIRED', { message: 'the second factor is asked for', data: { passkeys } });
+  if (code === undefined) throw new AppError('SECOND_FACTOR_REQUIRED', { message: 'a two-factor authentication code is required', data: { passkeys } });
   const secondFactor = useCode(requireKey(deps.key), credentials.secondFactor, { code, userId: credentials.id, nowMs: deps.clock.now() });
-  if (secondFactor === null) throw new AppError('SECOND_FACTOR_REFUSED', { message: 'the code is wrong or was used before' });
+  if (secondFactor === null) throw new AppError('SECOND_FACTOR_REFUSED', { message: 'the authentication code is incorrect or was already used' });
   return { ...credentials, secondFactor };
 };
 
 const rehash = async ({ hasher }: SignInDeps, credentials: CredentialsRow, password: string): Promise<CredentialsRow> =>
   credentials.password !== null && hasher.isWeak(credentials.password) ? { ...credentials, password: await hasher.hash(password) } : credentials;
 
-const refused = (): AppError => new AppError('SIGN_IN_REFUSED', { message: 'name or password is wrong' });
-const changedByOthers = (): AppError => new AppError('CONFLICT', { message: 'the account is being changed by others at this very moment' });
+const refused = (): AppError => new AppError('SIGN_IN_REFUSED', { message: 'the user name or password is incorrect' });
+const changedByOthers = (): AppError => new AppError('CONFLICT', { message: 'the account is being modified by another request; try again' });

@@ -42,7 +42,7 @@ const LABELS = { access: 'access-token', handover: 'hand-over-code' } as const s
 /** Throws LEARNER_READ_ONLY on a replica that does not hold the cluster key (yet): another one does. */
 export const requireKey = (key: AccessKeyPort): AccessKey => {
   const held = key();
-  if (held === null) throw new AppError('LEARNER_READ_ONLY', { message: 'this replica does not hold the key of the cluster yet' });
+  if (held === null) throw new AppError('LEARNER_READ_ONLY', { message: 'this replica does not have the cluster key yet' });
   return held;
 };
 

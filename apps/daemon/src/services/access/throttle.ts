@@ -54,7 +54,7 @@ export const createThrottle = ({ store, clock, logger }: ThrottleDeps) => {
       const before = await store.read(of, signal);
       if (await store.write(of, { before, ...decide(before) }, { signal })) return;
     }
-    throw new AppError('RATE_LIMITED', { message: 'too many attempts at the same moment', data: { retryAfterSeconds: 1 } });
+    throw new AppError('RATE_LIMITED', { message: 'too many concurrent sign-in attempts', data: { retryAfterSeconds: 1 } });
   };
   return {
     /** Charges one attempt. Throws SIGN_IN_LOCKED or RATE_LIMITED with data.retryAfterSeconds. */
@@ -77,7 +77,7 @@ export const createThrottle = ({ store, clock, logger }: ThrottleDeps) => {
         signal,
       );
       // Without the name: people type their password there by mistake.
-      if (pauseAfter(failuresOf(earlier) + 1) > 0) logger.warn({ from: attempt.from, failures: failuresOf(earlier) + 1 }, 'repeated wrong sign-ins');
+      if (pauseAfter(failuresOf(earlier) + 1) > 0) logger.warn({ from: attempt.from, failures: failuresOf(earlier) + 1 }, 'repeated failed sign-in attempts');
       const undo = (account: (now: AccountPauseRow | null) => AccountPauseRow | null) => (at: AbortSignal) =>
         change(
           of,
@@ -107,7 +107,7 @@ const refuseAccount = (row: AccountPauseRow | null, nowMs: number): void => {
   const leftMs = Math.min((row?.blockedUntilMs ?? 0) - nowMs, LONGEST_PAUSE_MS);
   if (leftMs <= 0) return;
   const retryAfterSeconds = Math.ceil(leftMs / 1_000);
-  throw new AppError('SIGN_IN_LOCKED', { message: `too many wrong attempts: the next one is taken in ${retryAfterSeconds} s`, data: { retryAfterSeconds } });
+  throw new AppError('SIGN_IN_LOCKED', { message: `too many failed sign-in attempts; try again in ${retryAfterSeconds} s`, data: { retryAfterSeconds } });
 };
 
 const refuseAddress = (row: AddressCountRow | null, nowMs: number): void => {
@@ -115,7 +115,7 @@ const refuseAddress = (row: AddressCountRow | null, nowMs: number): void => {
   const leftMs = Math.min(ADDRESS_WINDOW_MS, row.sinceMs + ADDRESS_WINDOW_MS - nowMs);
   const retryAfterSeconds = Math.ceil(leftMs / 1_000);
   throw new AppError('RATE_LIMITED', {
-    message: `too many wrong attempts from this address: the next one is taken in ${retryAfterSeconds} s`,
+    message: `too many failed sign-in attempts from this IP address; try again in ${retryAfterSeconds} s`,
     data: { retryAfterSeconds },
   });
 };

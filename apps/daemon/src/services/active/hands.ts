@@ -26,7 +26,8 @@ export const handsFor = (virtual: Virtual, { name, searchPath }: { readonly name
     inTurn(async () => {
       for (const address of addresses) {
         const { code, stderr } = await exec(script, [verb, device, address], { env: { PATH: searchPath }, timeoutMs: SCRIPT_MS, killsGroup: true });
-        if (code !== 0) throw new AppError('UNSUPPORTED', { message: `${script} ${verb} ended with status ${code}: ${stderr.trim().slice(-200)}` });
+        if (code !== 0)
+          throw new AppError('UNSUPPORTED', { message: `the virtual IP script "${script} ${verb}" exited with status ${code}: ${stderr.trim().slice(-200)}` });
       }
     }, never);
   let failure: unknown = null;
@@ -34,7 +35,8 @@ export const handsFor = (virtual: Virtual, { name, searchPath }: { readonly name
     ...NOTHING,
     // The lease is renewed while the script runs: that it failed shows with the next renewal.
     hold: async (isNew) => {
-      if (!isNew && failure !== null) throw new AppError('UNSUPPORTED', { message: failure instanceof Error ? failure.message : `${script} failed` });
+      if (!isNew && failure !== null)
+        throw new AppError('UNSUPPORTED', { message: failure instanceof Error ? failure.message : `the virtual IP script ${script} failed` });
       if (!isNew) return true;
       failure = null;
       call('add').catch((error: unknown) => {

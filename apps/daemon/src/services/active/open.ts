@@ -40,7 +40,8 @@ export const openActiveRoom = (here: ActiveHere) => {
   const addresses = [...virtualAddresses(virtual)];
   const { name } = here.self();
   const hands = virtual && handsFor(virtual, { name, searchPath: here.searchPath });
-  const onTaken = () => here.events.record({ type: 'replica.activated', subject: name, detail: addresses.join(', ') });
+  const detail = addresses.length === 0 ? 'This replica is now the active replica' : `This replica now holds the virtual IP ${addresses.join(', ')}`;
+  const onTaken = () => here.events.record({ type: 'replica.activated', subject: name, detail });
   const untilTurn = async (signal: AbortSignal): Promise<void> => {
     if (leavesItToOthers(here)) await systemClock.sleep(OTHERS_FIRST_MS, signal);
   };
@@ -102,7 +103,7 @@ export const openActiveRoom = (here: ActiveHere) => {
         }
       };
       const loop = runLoop({
-        name: 'address of the cluster',
+        name: 'virtual IP',
         everyMs: () => (holder.claim() !== null ? TURN_MS.holding : holder.seen().active === null ? TURN_MS.free : TURN_MS.waiting),
         backoff: { baseMs: TURN_MS.retry, maxMs: TURN_MS.retry },
         wake: store.changes(signal),
@@ -118,7 +119,7 @@ export const openActiveRoom = (here: ActiveHere) => {
       };
       // Else its clients would be refused until it has moved.
       here.beforeStop(leave);
-      here.closer.push('address of the cluster', leave);
+      here.closer.push('virtual IP', leave);
     },
   };
 };

@@ -123,7 +123,9 @@ export const openAddresses = (here: AddressesHere): AddressesRoom => {
       const before = observer.heard(told.id);
       // It answers at another address as well: one of the two is a copy of the other.
       if (before?.isFresh && before.status.replicaUrl !== told.replicaUrl)
-        throw new AppError('CONFLICT', { message: `${told.name} answers at ${before.status.replicaUrl}, and says from ${told.replicaUrl} that it is there` });
+        throw new AppError('CONFLICT', {
+          message: `replica ${told.name} announced the address ${told.replicaUrl}, but a replica with that name is still responding at ${before.status.replicaUrl}`,
+        });
       const known = hearWhereabouts(exchange, told, peer);
       const isListed = known.peerUrl !== null && mayWrite() && (await list(known.id, known.peerUrl, signal)) === null;
       return { self: self(), replicaUrls: [...here.otherReplicaUrls([])].slice(0, 64), isListed };
@@ -183,7 +185,7 @@ const watchHost = ({ place, report, renewEtcd, mayLoseConnections }: Watched): (
   return async () => {
     const hasChanged = await place.look();
     const peerUrl = place.urls().peer;
-    if (hasChanged) report(`the address of this replica has changed: ${peerUrl}, before ${known}`);
+    if (hasChanged) report(`the address of this replica changed from ${known} to ${peerUrl}`);
     known = peerUrl;
     const now = place.note();
     if (now !== null && now !== note) report(now);

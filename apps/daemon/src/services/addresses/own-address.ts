@@ -38,12 +38,14 @@ const patienceFor = (best: HostAddress, before: string): number =>
 /** What a choice rests on that is not plain; null when it is. */
 export const describeAddress = (own: OwnAddress, { addresses, sources }: SeenAddresses): string | null => {
   if (own.address === null)
-    return 'this host has no address that others can reach: 127.0.0.1 stands for it, and nobody can join, until there is one. It is then taken by itself.';
+    return 'this host has no routable IP address, so it uses 127.0.0.1 and other replicas cannot join. The replica switches to a routable address automatically when one is available.';
   if (own.goneSinceMs !== null)
-    return `waiting for an address: this host had ${own.address}, and does not have it now. It goes on by itself when it returns, or another one is there to stay.`;
+    return `waiting for an IP address: ${own.address} is no longer assigned to this host. The replica continues automatically when that address returns or another stable address is assigned.`;
   const names = new Set(addresses.map(({ interfaceName }) => interfaceName));
   const isPlain = names.size < 2 || addresses.some(({ address, interfaceName }) => address === own.address && isOnRoute(interfaceName, { addresses, sources }));
-  return isPlain ? null : `this host has several addresses and no default route among them: ${own.address} is used. Set etcd.peer_url to choose another.`;
+  return isPlain
+    ? null
+    : `using ${own.address}, because this host has several IP addresses and none is on the default route. Set etcd.peer_url to use a different address.`;
 };
 
 const isOnRoute = (name: string, { addresses, sources }: SeenAddresses): boolean =>

@@ -46,7 +46,7 @@ export const createPeerGuide = ({ addressBook, closer, observer, self, report, r
         return;
       }
       relay = { url: relay?.url ?? (await open()), direct: present.direct };
-      report('replicas are elsewhere than the member list says: etcd is started again and led to them');
+      report("other replicas have addresses that differ from etcd's member list; restarting etcd to connect to the new addresses");
       renewEtcd('members-elsewhere', relay);
     },
   };

@@ -14,7 +14,7 @@ export const replicaUrlAt = (given: string, formerUrl: string | null): string =>
   const host = /^https?:/.test(text) ? hostIn(text) : isIP(text) === 6 ? text : text.replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1');
   const url = `https://${formatAddress({ host, port: formerUrl === null ? DEFAULT_PORT : parseEndpointUrl(formerUrl).port })}`;
   if (URL.canParse(url)) return url;
-  throw new AppError('INVALID_INPUT', { message: `"${given}" is no address, host name or URL` });
+  throw new AppError('INVALID_INPUT', { message: `"${given}" is not a valid IP address, host name or URL` });
 };
 
 const hostIn = (url: string): string => (URL.canParse(url) ? new URL(url).hostname.replace(/^\[(.*)\]$/, '$1') : '');

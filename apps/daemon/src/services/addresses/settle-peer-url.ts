@@ -23,5 +23,5 @@ export const settlePeerUrl = async (deps: SettleDeps, wish: { readonly id: strin
     const { name, peerUrls } = members.find(({ id }) => id === change.id) ?? { name: '', peerUrls: [] };
     deps.logger.info({ member: name || change.id, from: peerUrls, to: change.peerUrl }, 'peer URL changed');
   }
-  return 'others change the member list at the same time';
+  return 'the etcd member list is being modified by another request';
 };

@@ -17,13 +17,13 @@ type Making = { readonly before: ChannelRow | undefined; readonly sealer: Sealer
 export const makeChannel = (input: PutChannelInput, { before, sealer, by, newSecret }: Making): ChannelRow => {
   const { name, kind, severity, quiet } = input;
   const former = before?.kind === kind ? readable(() => targetOf(before, sealer)) : null;
-  const address = input.url ?? former?.url ?? refuse('url: a new channel, and one of another kind, needs its URL');
+  const address = input.url ?? former?.url ?? refuse('url: a URL is required when you create a channel or change its kind');
   const url = new URL(address);
   const origin = `${url.protocol}//${url.host}`;
   requireFitting(input, url);
   // A secret is never sent to another host than the one that it was given for.
   const given = input.secret ?? (origin === before?.origin ? former?.secret : null) ?? null;
-  if (kind === 'mail' && url.username !== '' && given === null) refuse(`secret: the password of ${url.username} is missing`);
+  if (kind === 'mail' && url.username !== '' && given === null) refuse(`secret: the password of SMTP user ${url.username} is required`);
   const target: Target = { url: address, secret: given ?? (kind === 'webhook' ? newSecret : null) };
   const isSame = before !== undefined && former?.url === target.url && former.secret === target.secret;
   const kept = isSame
@@ -34,13 +34,14 @@ export const makeChannel = (input: PutChannelInput, { before, sealer, by, newSec
 
 const requireFitting = ({ kind, from, to, secret }: PutChannelInput, url: URL): void => {
   const isMail = kind === 'mail';
-  if (url.protocol.startsWith('smtp') !== isMail) refuse(`url: that of ${kind} begins with ${isMail ? 'smtp:// or smtps://' : 'https:// or http://'}`);
-  if (isMail && (from === undefined || to.length === 0)) refuse('from, to: mail needs a sender and somebody who gets it');
-  if (!isMail && (from !== undefined || to.length > 0)) refuse('from, to: only mail has them');
-  if (isMail && url.password !== '') refuse('url: give the password as the secret, not in the URL');
-  if (isMail && readable(() => decodeURIComponent(url.username)) === null) refuse('url: write a % in the name of the user as %25');
-  if (isMail && secret !== undefined && url.username === '') refuse('url: a password needs its user, smtp://USER@HOST:587');
-  if (kind === 'slack' && secret !== undefined) refuse('secret: the URL of such a hook is its secret, it takes no other');
+  if (url.protocol.startsWith('smtp') !== isMail)
+    refuse(`url: the URL of ${kind} channels must start with ${isMail ? 'smtp:// or smtps://' : 'https:// or http://'}`);
+  if (isMail && (from === undefined || to.length === 0)) refuse('from, to: a mail channel requires a sender and at least one recipient');
+  if (!isMail && (from !== undefined || to.length > 0)) refuse('from, to: these fields apply only to mail channels');
+  if (isMail && url.password !== '') refuse('url: pass the SMTP password as the secret instead of including it in the URL');
+  if (isMail && readable(() => decodeURIComponent(url.username)) === null) refuse('url: encode a % in the user name as %25');
+  if (isMail && secret !== undefined && url.username === '') refuse('url: a password requires a user name in the URL, as in smtp://USER@HOST:587');
+  if (kind === 'slack' && secret !== undefined) refuse('secret: a Slack channel does not use a secret, because its webhook URL contains the credentials');
 };
 
 const refuse = (message: string): never => {

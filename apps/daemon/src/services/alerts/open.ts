@@ -63,7 +63,12 @@ export const openAlertsRoom = (here: AlertsHere) => {
     /** From this replica, whatever severity and quiet times say. Throws NOT_FOUND, OUTWARD_HELD, HOST_UNREACHABLE, HOST_REFUSED. */
     testChannel: async ({ name }: Named, { actor, signal }: AuditedChange) => {
       const channel = (await store.read({ signal })).channels.find((one) => one.name === name) ?? noChannel(name);
-      const words = { title: 'This is a test.', why: `It shows that alerts reach ${name}.`, evidence: `${actor.name} asked for it`, remedy: 'Nothing.' };
+      const words = {
+        title: 'Test alert',
+        why: `This test confirms that alerts are delivered to the channel ${name}.`,
+        evidence: `Test requested by ${actor.name}`,
+        remedy: 'No action is required.',
+      };
       const since = new Date(clock.now()).toISOString();
       await tell(channel, { id: randomHex(10), state: 'test', code: 'TEST', severity: 'info', subject: null, ...words, since, until: null }, signal);
       return { channel: shownChannel({ ...channel, failure: null }) };
@@ -74,7 +79,10 @@ export const openAlertsRoom = (here: AlertsHere) => {
       const mute: MuteRow = { v: 1, code, subject: subject ?? null, untilMs: Math.round(clock.now() + forMs), reason, by: actor.name };
       const others = (await store.read({ signal })).mutes.filter((one) => findingKey(one) !== findingKey(mute) && one.untilMs > clock.now());
       if (others.length >= MUTES_MAX)
-        throw new AppError('CONFLICT', { message: `${MUTES_MAX} findings are muted already`, hint: 'Mute one without a subject, for all at once.' });
+        throw new AppError('CONFLICT', {
+          message: `the limit of ${MUTES_MAX} muted alerts has been reached`,
+          hint: 'Unmute an alert, or mute a health check without a subject to cover all of its alerts at once.',
+        });
       await store.mute(mute, Math.ceil(forMs / 1_000) + MUTE_SPARE_SECONDS, { signal });
       audit.change({ target: findingKey(mute) });
       return mutesNow(signal);
@@ -95,7 +103,11 @@ const editChannels = (here: AlertsHere, store: AlertsStore) => ({
   putChannel: async (input: PutChannelInput, { actor, audit, once, signal }: AuditedChange): Promise<PutChannelOutput> => {
     requireFeature('alerts', here.observer.feed.get().members);
     const others = (await store.read({ signal })).channels.filter(({ name }) => name !== input.name);
-    if (others.length >= CHANNELS_MAX) throw new AppError('CONFLICT', { message: `there are ${CHANNELS_MAX} channels already`, hint: 'Delete one first.' });
+    if (others.length >= CHANNELS_MAX)
+      throw new AppError('CONFLICT', {
+        message: `the limit of ${CHANNELS_MAX} alert channels has been reached`,
+        hint: 'Delete an unused alert channel first.',
+      });
     const making = { sealer: sealerOf(here), by: actor.name, newSecret: once.seed('webhook').toString('base64url') };
     const made: ChannelRow[] = [];
     const decide = (before: ChannelRow | undefined) => {
@@ -136,7 +148,7 @@ const createTell =
     try {
       await sendAlert({ channel, target: targetOf(channel, sealerOf(here)), message, nowMs: here.clock.now(), proxySettings: here.proxySettings }, pass);
     } catch (error) {
-      await note(`from ${sentBy}: ${toAppError(error).message}`);
+      await note(`sending from ${sentBy} failed: ${toAppError(error).message}`);
       throw error;
     }
     await note(null);
@@ -171,10 +183,10 @@ const shownMutes = (mutes: readonly MuteRow[], nowMs: number): Mute[] =>
 
 const sealerOf = ({ clusterKey }: AlertsHere) => {
   const key = clusterKey();
-  if (key === null) throw new AppError('CLUSTER_KEY_MISSING', { message: 'this replica does not hold the cluster key yet' });
+  if (key === null) throw new AppError('CLUSTER_KEY_MISSING', { message: 'this replica does not have the cluster key yet' });
   return key.sealer;
 };
 
 const noChannel = (name: string): never => {
-  throw new AppError('NOT_FOUND', { message: `there is no channel ${name}`, hint: '"quorate alert channel list" shows them.' });
+  throw new AppError('NOT_FOUND', { message: `alert channel ${name} does not exist`, hint: 'Run "quorate alert channel list" to list the alert channels.' });
 };

@@ -4,6 +4,7 @@ import type { Channel, Target } from '@quorate/core/alerts/channel';
 import type { AlertMessage } from '@quorate/core/api/alerts';
 import { isLoopbackHost } from '@quorate/core/config/address';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { formatTime } from '@quorate/core/text/format';
 import { raceAbort } from '../../kit/abort';
 import { describeCertificateFailure } from '../../kit/certificate-failure';
 import { describeDestination, sendOutgoing, signatureHeader } from '../../kit/outgoing-request';
@@ -33,11 +34,11 @@ export const sendAlert = async (sending: Sending, pass: OutwardPass): Promise<vo
     if (isAppError(error, 'HOST_REFUSED') || isProxyFailure(error)) throw error;
     const reason = describeCertificateFailure(error) ?? reasonOf(error);
     const hint = (isMail ? mailHintOf(error, sending) : null) ?? HINT;
-    throw new AppError('HOST_UNREACHABLE', { message: `${destination} was not reached: ${reason}`, hint, cause: error });
+    throw new AppError('HOST_UNREACHABLE', { message: `cannot reach ${destination}: ${reason}`, hint, cause: error });
   }
 };
 
-const HINT = 'Look at the address of the channel, and whether every replica may reach it.';
+const HINT = 'Check the URL of the alert channel, and make sure that every replica can reach it.';
 
 /** Says which setting of a mail channel to check, by the error code of nodemailer. The message has the server's response. */
 const mailHintOf = (error: unknown, { channel, target }: Sending): string | null => {
@@ -46,7 +47,7 @@ const mailHintOf = (error: unknown, { channel, target }: Sending): string | null
   if (error.code === 'EAUTH')
     return `The mail server rejected the user "${decodeURIComponent(username)}". Check the user in the URL and the secret of the channel.`;
   if (error.code === 'EENVELOPE')
-    return `The mail server rejected the sender ${channel.from} or the recipients ${channel.to.join(', ')}. If the server requires a login, use smtp://USER@HOST:587.`;
+    return `The mail server rejected the sender ${channel.from} or the recipients ${channel.to.join(', ')}. If the server requires authentication, use smtp://USER@HOST:587.`;
   const mode =
     protocol === 'smtps:'
       ? 'smtps:// starts with TLS (usually port 465); for STARTTLS use smtp://'
@@ -56,9 +57,9 @@ const mailHintOf = (error: unknown, { channel, target }: Sending): string | null
 
 /** The words of the innermost cause: those of the socket, of TLS, of the mail server. */
 const reasonOf = (error: unknown): string => {
-  if (!(error instanceof Error)) return 'no answer';
-  if (error.name === 'TimeoutError') return `no answer within ${SEND_MS / 1_000} s`;
-  return error.cause === undefined ? error.message.replaceAll(/\s+/g, ' ').slice(0, 200) || 'no answer' : reasonOf(error.cause);
+  if (!(error instanceof Error)) return 'no response';
+  if (error.name === 'TimeoutError') return `no response within ${SEND_MS / 1_000} s`;
+  return error.cause === undefined ? error.message.replaceAll(/\s+/g, ' ').slice(0, 200) || 'no response' : reasonOf(error.cause);
 };
 
 const headlineOf = ({ state, severity, title }: AlertMessage): string => `[${state === 'raised' ? severity : state}] ${title}`;
@@ -66,8 +67,15 @@ const headlineOf = ({ state, severity, title }: AlertMessage): string => `[${sta
 const textOf = (message: AlertMessage): string => {
   const { state, why, evidence, remedy, since, until, cluster, sentBy, id } = message;
   const told =
-    state === 'resolved' ? [`That has passed. It lasted from ${since} to ${until}.`] : [why, `Seen: ${evidence}`, `Do: ${remedy}`, `Since: ${since}`];
-  return [...told, `Cluster ${cluster.id}, as ${sentBy} sees it: ${cluster.quorum}`, ...(cluster.url === null ? [] : [cluster.url]), `Alert ${id}`].join('\n');
+    state === 'resolved'
+      ? [`This alert is resolved. It was firing from ${formatTime(since)} to ${formatTime(until ?? since)}.`]
+      : [why, `Details: ${evidence}`, `Suggested action: ${remedy}`, `Firing since: ${formatTime(since)}`];
+  return [
+    ...told,
+    `Status of cluster ${cluster.id}, as reported by ${sentBy}: ${cluster.quorum}`,
+    ...(cluster.url === null ? [] : [cluster.url]),
+    `Alert ID: ${id}`,
+  ].join('\n');
 };
 
 type Request = { readonly url: URL; readonly headers: Readonly<Record<string, string>>; readonly body: string };
@@ -112,7 +120,7 @@ const post = async (sending: Sending, signal: OutwardPass): Promise<void> => {
     signal,
   });
   if (status < 300) return;
-  const message = `${describeDestination(url, proxySettings)} answered with status ${status}`;
+  const message = `${describeDestination(url, proxySettings)} responded with HTTP status ${status}`;
   throw new AppError('HOST_REFUSED', { message, hint: HINT, data: { retryAfterMs } });
 };
 

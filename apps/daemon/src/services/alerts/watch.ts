@@ -66,7 +66,7 @@ export const watchFindings = (here: WatchHere, { store, tell }: Given): void => 
     };
     for await (const _ of store.changes(await read(), at)) await read();
   };
-  runLoop({ name: 'stored alerts', everyMs: 1_000, signal, logger, run: follow });
+  runLoop({ name: 'alert state watch', everyMs: 1_000, signal, logger, run: follow });
 };
 
 const leastOf = ({ channels }: StoredAlerts): Severity | null =>
@@ -107,14 +107,15 @@ const createPost = ({ clock, gate, logger, observer, signal }: WatchHere, { jour
       await tell(channel, told, signal);
       retries.delete(channel.sealed);
       journal.note([{ kind: 'tell', key: findingKey(incident), episode: incident.episode, channel: channel.name, state }], true);
-      logger.info({ channel: channel.name, finding: incident.code, subject: incident.subject, state }, 'alert sent');
+      logger.info({ channel: channel.name, check: incident.code, subject: incident.subject, state }, 'alert sent');
     } catch (error) {
       if (signal.aborted) return;
       const before = retries.get(channel.sealed);
       const afterMs = Math.min(RETRY_MS.longest, before === undefined ? RETRY_MS.first : 2 * before.afterMs);
       const requestedMs = Math.min(retryAfterMsOf(error), MAX_RETRY_AFTER_MS);
       retries.set(channel.sealed, { atMs: clock.monotonic() + Math.max(afterMs, requestedMs), afterMs });
-      if (before === undefined) logger.warn({ channel: channel.name, why: toAppError(error).message, hint: toAppError(error).hint }, 'alert could not be sent');
+      if (before === undefined)
+        logger.warn({ channel: channel.name, reason: toAppError(error).message, hint: toAppError(error).hint }, 'failed to send an alert');
     } finally {
       busy.delete(channel.name);
       wake();

@@ -124,14 +124,14 @@ const verifyEntries = async (store: AuditLogStore, signal: AbortSignal): Promise
       const { entries, unreadable } = await store.range(seq, Math.min(BATCH, (head?.seq ?? 0) - seq + 1), { signal });
       if (!entries.every(check.add)) break;
       seq += entries.length;
-      if (unreadable === seq) check.fail(seq, `entry ${seq} does not have the expected form`);
-      else if (unreadable !== null || entries.length === 0) check.fail(seq, `entry ${seq} is missing`);
+      if (unreadable === seq) check.fail(seq, `audit log entry ${seq} has an invalid format`);
+      else if (unreadable !== null || entries.length === 0) check.fail(seq, `audit log entry ${seq} is missing`);
       if (check.report().problem !== null) break;
     }
     const report = check.report();
     if (!report.ok && (await store.anchor({ signal })).start.firstSeq > start.firstSeq) continue;
     if (report.ok && head !== null && report.lastHash !== head.hash && report.entries > 0)
-      check.fail(head.seq, `the newest entry ${head.seq} is not the one that the log ended with`);
+      check.fail(head.seq, `the latest audit log entry (${head.seq}) does not match the recorded hash of the end of the log`);
     return check.report();
   }
 };

@@ -38,7 +38,7 @@ export const openAuditRoom = (here: Pick<Here, 'clock' | 'logger' | 'self' | 'si
     if (systemClock.monotonic() < trimAtMs) return;
     await clock.settled(at);
     const forgotten = await trimAudit({ store, clock, replica: here.self().name }, at);
-    if (forgotten > 0) logger.info({ forgotten }, 'oldest audit entries forgotten');
+    if (forgotten > 0) logger.info({ deleted: forgotten }, 'deleted the oldest audit log entries');
     trimAtMs = systemClock.monotonic() + (forgotten > 0 ? 0 : TRIM_EVERY_MS);
   };
   return {
@@ -58,7 +58,7 @@ export const openAuditRoom = (here: Pick<Here, 'clock' | 'logger' | 'self' | 'si
         if (!mayWrite()) return;
         await refusals.flush();
         const recorded = await sweep(at);
-        if (recorded > 0) logger.warn({ recorded }, 'changes of unknown outcome recorded');
+        if (recorded > 0) logger.warn({ recorded }, 'recorded audit log entries for changes whose outcome is unknown');
         await trim(at);
       };
       runLoop({ name: 'audit', everyMs: TURN_EVERY_MS, signal, logger, run });

@@ -137,7 +137,11 @@ const need = async (deps: BackupsDeps, name: string, signal: AbortSignal): Promi
   const ofName = async (at: AbortSignal) => (await deps.store.list(at)).filter((one) => one.name === name);
   const [found] = await createSnapshotsLook(deps, ofName)(signal);
   if (found !== undefined) return found;
-  throw new AppError('NOT_FOUND', { message: `no replica has a snapshot ${name}`, hint: '"quorate backup list" shows those that there are.', data: { name } });
+  throw new AppError('NOT_FOUND', {
+    message: `cluster backup ${name} was not found on any replica`,
+    hint: 'Run "quorate backup list" to list the cluster backups.',
+    data: { name },
+  });
 };
 
 const enqueue = async (
@@ -156,7 +160,7 @@ const removeSnapshot = async (deps: BackupsDeps, { name, replica, force }: Delet
   if (plan.refusal !== null && !force)
     throw new AppError('CONFLICT', {
       message: plan.refusal,
-      hint: 'Take and verify another one first, or delete it all the same with "force".',
+      hint: 'Create and verify another backup first, or use "force" to delete this backup anyway.',
       data: { name },
     });
   const isGone = goneTest(deps.replicas());
@@ -177,5 +181,8 @@ const removeSnapshot = async (deps: BackupsDeps, { name, replica, force }: Delet
 const missing = async (deps: BackupsDeps, { name, replica }: Omit<DeleteInput, 'force'>, signal: AbortSignal): Promise<never> => {
   const { copies } = await need(deps, name, signal);
   const at = copies.map((copy) => copy.replica);
-  throw new AppError('NOT_FOUND', { message: `replica ${replica} has no copy of ${name}; these have: ${at.join(', ')}`, data: { name, replicas: at } });
+  throw new AppError('NOT_FOUND', {
+    message: `replica ${replica} has no copy of backup ${name}; copies exist on: ${at.join(', ')}`,
+    data: { name, replicas: at },
+  });
 };

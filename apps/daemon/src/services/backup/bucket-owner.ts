@@ -4,6 +4,7 @@
  * whichever of the two comes second.
  */
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatTime } from '@quorate/core/text/format';
 import { z } from 'zod';
 import type { ObjectStore } from '../../host/object-store';
 import type { Clock } from '../../kit/clock';
@@ -50,9 +51,9 @@ export const renewOwnership = async (deps: OwnerDeps, pass: OutwardPass): Promis
   // One that cannot be read was cut off half-way: whoever else writes there leaves a whole one.
   if (owner === null || known.length === 0 || known.includes(owner.nonce)) return leave();
   const isOlder = owner.runsSinceMs < runsSinceMs;
-  const what = `${owner.replica} of another cluster with this identity, which runs since ${new Date(owner.runsSinceMs).toISOString()}, writes in ${own.place}`;
+  const what = `replica ${owner.replica} of another cluster with the same cluster ID (running since ${formatTime(owner.runsSinceMs)}) is writing backups to ${own.place}`;
   // The other one hears of it in the same way.
   if (!isOlder) await leave();
   await deps.onRival({ place: own.place, what, isOlder }, pass);
-  throw new AppError('CONFLICT', { message: what, hint: 'See the findings of this cluster: "quorate status".' });
+  throw new AppError('CONFLICT', { message: what, hint: 'Run "quorate status" to see the failing health checks.' });
 };

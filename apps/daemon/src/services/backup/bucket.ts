@@ -60,7 +60,7 @@ export const bringCopy = async (deps: BucketDeps, { name, sha256, sizeBytes }: U
   }
   const { manifest, verification, currentAtMs } = record;
   await store.change({ replica: place, name }, (before) => before ?? { v: 1, manifest, verification, copiedFrom: replica, currentAtMs }, { signal: pass });
-  logger.info({ name, place, bytes: sizeBytes, ms: Math.round(deps.clock.monotonic() - startedAt) }, 'copy of a snapshot brought to the object store');
+  logger.info({ name, place, bytes: sizeBytes, ms: Math.round(deps.clock.monotonic() - startedAt) }, 'uploaded a backup to the object store');
   return true;
 };
 
@@ -78,7 +78,7 @@ export const removeCopies = async (
   for (const { at, name } of copies) {
     if (snapshotTimeOf(name) !== null) await removeFrom(deps.objects, at.folder + name, pass);
     await deps.store.forget({ replica: at.place, name }, { signal: pass });
-    deps.logger.info({ name, place: at.place }, 'copy in the object store removed');
+    deps.logger.info({ name, place: at.place }, 'deleted a backup from the object store');
   }
 };
 
@@ -105,7 +105,7 @@ const agree = async ({ objects, store, logger }: BucketDeps, at: BucketPlace, si
   for (const [name, record] of records) {
     if (record !== null && found.get(name)?.sizeBytes === record.manifest.sizeBytes) continue;
     await store.change({ replica: place, name }, () => null, { signal });
-    logger.warn({ name, place }, 'copy of a snapshot is gone from the object store');
+    logger.warn({ name, place }, 'a backup is missing from the object store');
     records.delete(name);
   }
   for (const [name, object] of found) {
@@ -114,7 +114,7 @@ const agree = async ({ objects, store, logger }: BucketDeps, at: BucketPlace, si
     const record = await readCopy(objects, { at, name, object }, signal);
     if (record === null) continue;
     await store.change({ replica: place, name }, (before) => before ?? record, { signal });
-    logger.info({ name, place }, 'copy of a snapshot found in the object store');
+    logger.info({ name, place }, 'discovered a backup in the object store');
   }
   return found;
 };

@@ -77,7 +77,7 @@ const carryOutDeletions = async ({ store, dir, replica, logger }: CatalogueDeps,
     // Nothing but a snapshot of ours is ever deleted, whatever the wish says.
     if (snapshotTimeOf(name) !== null && (await readSnapshot(dir, name)) !== null) {
       await removeSnapshot(dir, name);
-      logger.info({ name, by: deletion?.by ?? null }, 'snapshot deleted, as was wished');
+      logger.info({ name, by: deletion?.by ?? null }, 'deleted a backup on request');
     }
     await store.forget({ replica, name }, { signal });
   }
@@ -86,7 +86,7 @@ const carryOutDeletions = async ({ store, dir, replica, logger }: CatalogueDeps,
 const dropRecord = async ({ store, dir, replica, logger }: CatalogueDeps, name: string, signal: AbortSignal): Promise<void> => {
   if ((await readSnapshot(dir, name)) !== null) return;
   await store.change({ replica, name }, () => null, { signal });
-  logger.info({ name }, 'snapshot is gone from the directory of backups');
+  logger.info({ name }, 'a backup file is missing from the backup directory');
 };
 
 type Entering = { readonly file: SnapshotOnDisk; readonly found: FoundSnapshot | null };
@@ -101,7 +101,7 @@ const enter = async (deps: CatalogueDeps, { file, found }: Entering, signal: Abo
     if (clock.now() - file.modifiedAtMs < SETTLED_MS) return false;
     const foreign = foreignManifest(file, await deps.inspect(join(deps.dir, file.name), signal));
     await store.change(at, (before) => agreeing(before, { file, manifest: foreign, replica }), { signal });
-    logger.info({ name: file.name }, 'snapshot without a manifest found in the directory of backups');
+    logger.info({ name: file.name }, 'discovered an etcd snapshot without a manifest in the backup directory');
     return true;
   }
   const agreed = agreeing(known, { file, manifest, replica });

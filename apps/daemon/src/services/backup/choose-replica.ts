@@ -18,7 +18,7 @@ export const chooseTaker = (
   const able = states.filter(({ policy }) => policy.dir !== '');
   if (wished !== null) {
     if (able.some(({ replica }) => replica === wished)) return wished;
-    throw notReady(`replica ${wished} has not said yet that it can take backups${ableWords(able)}`);
+    throw notReady(`replica ${wished} has not yet reported that it is ready to create backups${ableWords(able)}`);
   }
   const now = new Map(replicas.map((one) => [one.name, one]));
   const rank = ({ replica, policy }: BackupState): readonly number[] => [
@@ -30,7 +30,11 @@ export const chooseTaker = (
     .filter(({ replica }) => now.get(replica)?.isReachable === true)
     .toSorted((one, other) => compareRanks(rank(one), rank(other)) || (other.freeBytes ?? 0) - (one.freeBytes ?? 0))[0];
   if (best !== undefined) return best.replica;
-  throw notReady(able.length === 0 ? 'no replica has said yet that it can take backups' : `no replica that can take backups is there${ableWords(able)}`);
+  throw notReady(
+    able.length === 0
+      ? 'no replica has reported yet that it is ready to create backups'
+      : `none of the replicas that can create backups is reachable${ableWords(able)}`,
+  );
 };
 
 /** A replica that has a copy: the one that was asked for; else one that is there, whose copy is not verified yet if there is one. Throws NOT_FOUND. */
@@ -40,7 +44,7 @@ export const chooseCopy = ({ name, copies: all }: Snapshot, wished: string | nul
   const having = copies.map(({ replica }) => replica).join(', ');
   if (wished !== null) {
     if (copies.some(({ replica }) => replica === wished)) return wished;
-    throw new AppError('NOT_FOUND', { message: `replica ${wished} has no copy of ${name}; these have: ${having}`, data: { name } });
+    throw new AppError('NOT_FOUND', { message: `replica ${wished} has no copy of backup ${name}; copies exist on: ${having}`, data: { name } });
   }
   const there = copies.filter(({ isReachable }) => isReachable);
   const best = there.find(({ verification }) => verification.state === 'not-yet') ?? there[0] ?? copies[0];
@@ -55,7 +59,7 @@ export const chooseFetcher = (
   const place = copies.find(({ replica }) => isOffSite(replica))?.replica;
   if (place === undefined)
     throw new AppError('NOT_FOUND', {
-      message: `no object store has a copy of ${name}: only ${copies.map(({ replica }) => replica).join(', ')}`,
+      message: `backup ${name} is not in the object store; copies exist only on: ${copies.map(({ replica }) => replica).join(', ')}`,
       data: { name },
     });
   const line = lineFor(place, states, (replica) => replicas.some((one) => one.name === replica && one.isReachable));
@@ -63,8 +67,8 @@ export const chooseFetcher = (
   if (chosen !== undefined) return chosen.replica;
   const able = line.map(({ replica }) => replica).join(', ');
   throw new AppError('CONFLICT', {
-    message: `${wished === null ? 'no replica that is there has access' : `${wished} has no access`} to ${place}${able === '' ? '' : `; these have: ${able}`}`,
-    hint: 'Set the object store for the whole cluster: "quorate backup policy set --s3-endpoint …", or the page Backups.',
+    message: `${wished === null ? 'no reachable replica has access' : `replica ${wished} has no access`} to ${place}${able === '' ? '' : `; replicas with access: ${able}`}`,
+    hint: 'Configure the object store for the whole cluster with "quorate backup policy set --s3-endpoint …" or on the Cluster backups page.',
     data: { name },
   });
 };
@@ -72,15 +76,19 @@ export const chooseFetcher = (
 /** What to do with a snapshot that no replica has any more. */
 export const onlyOffSite = (name: string, copies: readonly { readonly replica: string }[]): AppError =>
   new AppError('NOT_FOUND', {
-    message: `no replica has a copy of ${name}: it lies in ${copies.map(({ replica }) => replica).join(', ')}`,
-    hint: `Bring it back first: quorate backup fetch ${name} --wait`,
+    message: `backup ${name} is not on any replica; it is stored only in ${copies.map(({ replica }) => replica).join(', ')}`,
+    hint: `Download the backup to a replica first: quorate backup fetch ${name} --wait`,
     data: { name },
   });
 
 const compareRanks = (one: readonly number[], other: readonly number[]): number =>
   one.reduce((decided, rank, at) => (decided === 0 ? rank - (other[at] ?? 0) : decided), 0);
 
-const ableWords = (able: readonly BackupState[]): string => (able.length === 0 ? '' : `; these can: ${able.map(({ replica }) => replica).join(', ')}`);
+const ableWords = (able: readonly BackupState[]): string =>
+  able.length === 0 ? '' : `; replicas that can create backups: ${able.map(({ replica }) => replica).join(', ')}`;
 
 const notReady = (message: string): AppError =>
-  new AppError('BACKUP_DIR_UNUSABLE', { message, hint: 'Each says so within moments of its start: repeat it, or see "quorate backup status".' });
+  new AppError('BACKUP_DIR_UNUSABLE', {
+    message,
+    hint: 'A replica is ready to create backups shortly after it starts. Retry, or check "quorate backup status".',
+  });

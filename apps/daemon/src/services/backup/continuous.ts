@@ -94,7 +94,7 @@ export const copyContinuously = async (deps: ContinuousDeps, given: OutwardPass)
     deps.onNews();
     throw error;
   } finally {
-    over.abort(new AppError('CANCELLED', { message: 'the turn at the continuous copy is over' }));
+    over.abort(new AppError('CANCELLED', { message: 'this replica is no longer responsible for continuous backup' }));
     await held.release();
     await Promise.allSettled(running);
     objects?.close();
@@ -130,7 +130,7 @@ const ship = async (turn: Turn): Promise<never> => {
       if (!isEtcdFailure(error, 'compacted')) throw error;
     });
     const now = String((await store.newest(pass)).revision);
-    logger.warn({ upTo: row.upTo, now }, 'history was gone before it was copied: the continuous copy begins anew, with another snapshot');
+    logger.warn({ upTo: row.upTo, now }, 'etcd history was compacted before it was backed up; restarting continuous backup from a new snapshot');
     Object.assign(row, { after: now, upTo: now, base: null });
   }
 };
@@ -182,7 +182,10 @@ const bringSegment = async (turn: Turn, { revisions, completeAtMs, leaseEnds }: 
   const { objects, store, clock, pass, generation } = turn;
   const [first, last, key] = [revisions[0]?.revision, revisions.at(-1)?.revision, turn.clusterKey()];
   if (first === undefined || last === undefined) return;
-  if (key === null) throw new AppError('CLUSTER_KEY_MISSING', { message: 'this replica does not have the cluster key that segments are sealed with' });
+  if (key === null)
+    throw new AppError('CLUSTER_KEY_MISSING', {
+      message: 'this replica does not have the cluster key, which is required to encrypt continuous backup segments',
+    });
   if (leaseEnds.size > LEASES_KEPT) leaseEnds.clear();
   const leases: Record<string, number> = {};
   let isAnswered = true;
@@ -227,7 +230,7 @@ const tell = async (turn: Turn): Promise<void> => {
     // Beside the copy: one that fails, or takes long, does not hold that up.
     void turn.takeSnapshot(pass).catch((error: unknown) => {
       if (isOfElection(error)) taken = { after: '', at: 0 };
-      else if (!pass.aborted) turn.logger.warn({ err: error }, 'the continuous copy got no new snapshot to begin with');
+      else if (!pass.aborted) turn.logger.warn({ err: error }, 'failed to create a new base snapshot for continuous backup');
     });
     return true;
   };
@@ -256,10 +259,10 @@ const prune = async (turn: Turn): Promise<never> => {
       if (known.length < lying.length) continue;
       const superfluous = (await listSegments(objects, at.changes, pass)).filter(createSuperfluousTest(known, row.generation));
       for (const segment of superfluous) await objects.remove(at.changes + segmentName(segment), pass);
-      if (superfluous.length > 0) logger.info({ segments: superfluous.length }, 'old segments of the continuous copy removed');
+      if (superfluous.length > 0) logger.info({ segments: superfluous.length }, 'deleted old continuous backup segments');
     } catch (error) {
       pass.throwIfAborted();
-      logger.warn({ chain: errorChain(error) }, 'old segments of the continuous copy could not be removed');
+      logger.warn({ chain: errorChain(error) }, 'failed to delete old continuous backup segments');
     }
   }
 };

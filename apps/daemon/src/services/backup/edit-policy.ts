@@ -43,8 +43,8 @@ export const createPolicyEditor = (deps: PolicyDeps) => ({
     const found = await deps.policies.find(signal);
     if (found?.row === null)
       throw new AppError('RECORD_UNREADABLE', {
-        message: 'the policy of backups cannot be read by this version',
-        hint: 'Go back to the files with "quorate backup policy reset", then set it anew.',
+        message: 'this version of Quorate cannot read the stored backup policy',
+        hint: 'Run "quorate backup policy reset" to revert to the configuration files, then set the policy again.',
       });
     return describePolicy(deps, found, signal);
   },
@@ -92,7 +92,7 @@ const placeAfter = (deps: PolicyDeps, before: BackupPlace, { dir, s3, ping_url: 
   const { secret_access_key: secret, ...rest } = s3;
   const sealed = secret === undefined ? before.s3?.secret_access_key : seal(deps, secret, 's3');
   if (sealed === undefined) {
-    const message = 'is required: none is set yet';
+    const message = 'is required, because no secret access key is stored yet';
     throw new AppError('INVALID_INPUT', { message: `s3.secret_access_key ${message}`, data: { issues: [{ path: 's3.secret_access_key', message }] } });
   }
   return { ...after, s3: { ...rest, secret_access_key: sealed } };
@@ -103,7 +103,9 @@ const contextOf = (use: 's3' | 'ping'): string => `backup policy ${use}`;
 const seal = ({ clusterKey }: PolicyDeps, secret: string, use: 's3' | 'ping'): string => {
   const key = clusterKey();
   if (key !== null) return key.sealer.seal(secret, contextOf(use));
-  throw new AppError('CLUSTER_KEY_MISSING', { message: 'this replica does not have the cluster key that a secret is sealed with: nothing was changed' });
+  throw new AppError('CLUSTER_KEY_MISSING', {
+    message: 'the backup policy was not changed, because this replica does not have the cluster key to encrypt its secrets',
+  });
 };
 
 /** What was sealed here; a text that is not sealed is as somebody wrote it into a configuration. Throws CLUSTER_KEY_MISSING, SEAL_BROKEN. */
@@ -111,7 +113,7 @@ export const openSecret = (clusterKey: () => ClusterKey | null, text: string, us
   if (!isSealed(text)) return text;
   const key = clusterKey();
   if (key !== null) return key.sealer.open(text, contextOf(use)).toString('utf8');
-  throw new AppError('CLUSTER_KEY_MISSING', { message: 'a setting of backups is sealed with the cluster key, which this replica does not have' });
+  throw new AppError('CLUSTER_KEY_MISSING', { message: 'cannot decrypt a backup setting, because this replica does not have the cluster key' });
 };
 
 const resetPolicy = async (deps: PolicyDeps, { ifMatch }: ResetBackupPolicy, { once, signal }: Change): Promise<PolicyChanged> => {
@@ -127,7 +129,7 @@ const resetPolicy = async (deps: PolicyDeps, { ifMatch }: ResetBackupPolicy, { o
 const requireMatch = (ifMatch: string | undefined, found: FoundBackupPolicy | null): void => {
   const etag = found === null ? NONE : (found.row?.edit ?? null);
   if (ifMatch === undefined || ifMatch === etag) return;
-  throw new AppError('STALE_EDIT', { message: 'the policy of backups was changed by somebody else', data: { etag } });
+  throw new AppError('STALE_EDIT', { message: 'the backup policy was modified by another request', data: { etag } });
 };
 
 const placeShown = ({ clusterKey }: PolicyDeps, { dir, s3, ping_url: pingUrl }: BackupPlace): BackupPolicy['place'] => {
@@ -144,7 +146,7 @@ const hostOf = (clusterKey: () => ClusterKey | null, sealed: string): string => 
   try {
     return new URL(openSecret(clusterKey, sealed, 'ping')).host;
   } catch {
-    return 'not known here';
+    return 'unknown on this replica';
   }
 };
 

@@ -27,8 +27,8 @@ export const fetchCopy = async (
   const found = await findCopy(deps, name, signal);
   if (found === null)
     throw new AppError('NOT_FOUND', {
-      message: `there is no copy of ${name} in ${places.map(({ place }) => place).join(' or ')}`,
-      hint: '"quorate backup show" tells where it is.',
+      message: `backup ${name} was not found in ${places.map(({ place }) => place).join(' or ')}`,
+      hint: 'Run "quorate backup show" to see where the backup is stored.',
       data: { isFinal: true },
     });
   const { place, folder, sizeBytes, sha256 } = found;
@@ -50,7 +50,8 @@ export const fetchCopy = async (
   }
   const keptUntilMs = deps.clock.now() + FETCHED_MS;
   await store.change({ replica, name }, (before) => (before === null ? undefined : { ...before, keptUntilMs }), { signal });
-  if (!(await isHere())) throw new AppError('CONFLICT', { message: `${name} was taken away again while it came`, hint: 'Fetch it again.' });
+  if (!(await isHere()))
+    throw new AppError('CONFLICT', { message: `backup ${name} was deleted from this replica during the download`, hint: 'Fetch the backup again.' });
   return { name, bytes: sizeBytes, isNew: true };
 };
 

@@ -61,7 +61,7 @@ export const startFollowUps = (here: BackupHere, { state, place, ...given }: Fol
   if (pingUrl !== undefined) {
     const onFailed = () => here.backupsNow.stuck('ping');
     const url = () => openSecret(clusterKey, pingUrl, 'ping');
-    follow('backup sign of life', createSuccessTeller({ store, state, clock, send: sendOutgoing, proxySettings: here.proxySettings, url, onFailed }));
+    follow('backup success ping', createSuccessTeller({ store, state, clock, send: sendOutgoing, proxySettings: here.proxySettings, url, onFailed }));
   }
   const { s3 } = backup;
   if (s3 === undefined) return;
@@ -78,9 +78,9 @@ export const startFollowUps = (here: BackupHere, { state, place, ...given }: Fol
     replicas,
     onFailed: () => here.backupsNow.stuck('off-site'),
   });
-  const loop = follow('backup off site', turn);
+  const loop = follow('backup upload', turn);
   runLoop({
-    name: 'backup off site wishes',
+    name: 'backup deletion in the object store',
     everyMs: WISHES_AGAIN_MS,
     signal,
     logger,
@@ -115,7 +115,7 @@ const startContinuous = (here: BackupHere, { s3, owner, signal, ...given }: Cont
     snapshots: createSnapshotsLook({ store: here.stores.backups, view: () => lineageNow(here), replicas: () => replicasNow(here) }),
   };
   runLoop({
-    name: 'continuous copy',
+    name: 'continuous backup',
     everyMs: CONTINUOUS_AGAIN_MS.baseMs,
     backoff: CONTINUOUS_AGAIN_MS,
     signal,
@@ -141,7 +141,7 @@ export const createFetch =
     const { s3, retention: newest } = here.backupPolicy.now();
     if (s3 === undefined)
       throw new AppError('CONFLICT', {
-        message: `${here.self().name} knows no object store: none is set for the cluster, nor in its configuration`,
+        message: `no object store is configured for the cluster or on replica ${here.self().name}`,
         data: { isFinal: true },
       });
     const retention = { newest, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
@@ -167,7 +167,11 @@ export const sharedWithMachines = (here: BackupHere) => {
       const beside = ({ place, folder }: typeof own) => ({ place, folder: `${root.slice(0, -1)}.machines/${folder.slice(root.length)}` });
       const owner = { marks: here.stores.outward, onRival: here.outward.meet, replica: here.self().name, clock: here.clock, runsSinceMs, own };
       const claim = async (objects: ObjectStore, pass: OutwardPass): Promise<void> => {
-        if (isContested) throw new AppError('CONFLICT', { message: `another cluster writes in ${own.place}`, hint: 'See "quorate status".' });
+        if (isContested)
+          throw new AppError('CONFLICT', {
+            message: `another cluster is writing backups to ${own.place}`,
+            hint: 'Run "quorate status" to see the failing health checks.',
+          });
         await renewOwnership({ ...owner, objects }, pass);
       };
       return { own: beside(own), former: former.map(beside), open: () => openStore(here, s3), claim };
@@ -213,8 +217,8 @@ export const openStore = async ({ clusterKey, proxySettings }: Pick<BackupHere, 
 const readKey = (key: keyof S3Config, path: string): Promise<string> =>
   readFile(path, 'utf8').catch((cause: unknown) => {
     throw new AppError('OBJECT_STORE_DENIED', {
-      message: `${path} cannot be read`,
-      hint: `See workers.backup.s3.${key} in the configuration of this replica.`,
+      message: `cannot read ${path}`,
+      hint: `Check workers.backup.s3.${key} in the configuration of this replica.`,
       cause,
     });
   });

@@ -42,7 +42,7 @@ export const keepCatalogue = (here: BackupHere, keeping: Keeping): void => {
     await here.backupPolicy.requireMounted(dir);
     while (!(await refreshCatalogue(deps, at))) await systemClock.sleep(LOOK_AGAIN_MS, at);
   };
-  const loop = runLoop({ name: 'backup catalogue', everyMs: LOOK_EVERY_MS, signal, logger, run });
+  const loop = runLoop({ name: 'backup catalog', everyMs: LOOK_EVERY_MS, signal, logger, run });
   runLoop({
     name: 'backup directory',
     everyMs: LOOK_EVERY_MS,
@@ -60,7 +60,7 @@ export const keepCatalogue = (here: BackupHere, keeping: Keeping): void => {
     },
   });
   runLoop({
-    name: 'backup wishes',
+    name: 'backup deletion requests',
     everyMs: LOOK_AGAIN_MS,
     signal,
     logger,
@@ -98,7 +98,7 @@ const startCopies = (here: BackupHere, { place, verify }: Keeping): Loop => {
     logger,
   };
   return runLoop({
-    name: 'backup copies',
+    name: 'backup replication',
     everyMs: LOOK_EVERY_MS,
     signal,
     logger,
@@ -124,5 +124,5 @@ export const fetchFromReplica =
 const replicaUrlOf = ({ observer }: BackupHere, name: string): string => {
   const url = observer.feed.get().members.find((member) => member.name === name)?.replicaUrl ?? null;
   if (url !== null) return url;
-  throw new AppError('DAEMON_UNREACHABLE', { message: `nobody knows where ${name} is reached` });
+  throw new AppError('DAEMON_UNREACHABLE', { message: `the address of replica ${name} is unknown` });
 };

@@ -20,10 +20,10 @@ export const moveSnapshots = async ({ from, to, replica, logger }: Moving, signa
     try {
       if (await moveOne({ from, to, name, temporary: join(to, temporaryNameOf(name, replica)) })) await removeSnapshot(from, name);
     } catch (error) {
-      logger.warn({ name, from, to, chain: errorChain(error) }, 'a snapshot could not be taken along to the new directory');
+      logger.warn({ name, from, to, chain: errorChain(error) }, 'failed to move a backup to the new backup directory');
     }
   }
-  if (names.length > 0) logger.info({ from, to, snapshots: names.length }, 'snapshots taken along to the new directory');
+  if (names.length > 0) logger.info({ from, to, snapshots: names.length }, 'moved backups to the new backup directory');
 };
 
 type One = { readonly from: string; readonly to: string; readonly name: string; readonly temporary: string };

@@ -129,7 +129,7 @@ const work = async (deps: OffSiteDeps, todo: Todo & { readonly places: OffSitePl
         if (await bringCopy(bucket, upload, signal)) brought += 1;
       } catch (error) {
         if (!isAppError(error, 'SNAPSHOT_BROKEN')) throw error;
-        deps.logger.warn({ name: upload.name, chain: errorChain(error) }, 'a snapshot could not be brought to the object store');
+        deps.logger.warn({ name: upload.name, chain: errorChain(error) }, 'failed to upload a backup to the object store');
         broken.push(error);
       }
     }

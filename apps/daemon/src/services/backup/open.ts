@@ -73,7 +73,10 @@ export const openBackupRoom = (here: BackupHere) => {
   const take = async ({ askedAtMs, ...wish }: TakeWish & { readonly askedAtMs: number }): Promise<Manifest> => {
     // A snapshot holds the job that takes it: restored, that would be done once more.
     if (askedAtMs < lineageNow(here).generationSinceMs)
-      throw new AppError('CONFLICT', { message: 'it was asked for before a restore, and came back with the data', data: { isFinal: true } });
+      throw new AppError('CONFLICT', {
+        message: 'this backup job is obsolete, because it was requested before the cluster was restored',
+        data: { isFinal: true },
+      });
     await policy.known(wish.signal);
     return taker.take(wish);
   };
@@ -155,7 +158,7 @@ const createVerify = (here: BackupHere) => {
   const logger = here.logger.child({ component: 'backup' });
   const cleaned = removeOpened({ paths: here.paths, logger });
   const replica = here.self().name;
-  const look = runLoop({ name: 'broken snapshots', everyMs: LOOK_MS.max, signal: here.signal, logger, run: here.brokenSnapshots.look });
+  const look = runLoop({ name: 'corrupt backup check', everyMs: LOOK_MS.max, signal: here.signal, logger, run: here.brokenSnapshots.look });
   const { openInBackground: open, keys } = here.snapshots;
   const deps = {
     get dir() {

@@ -89,7 +89,7 @@ export const createOwnState = (
         told = next;
         onTold();
       } catch (error) {
-        if (!signal.aborted) logger.warn({ chain: errorChain(error) }, 'the state of backups could not be written');
+        if (!signal.aborted) logger.warn({ chain: errorChain(error) }, 'failed to save the backup status');
       }
     },
   };

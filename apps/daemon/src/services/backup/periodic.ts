@@ -83,7 +83,7 @@ const inTurn = async ({ store, state, clock, logger }: PeriodicDeps, act: () => 
     held = await store.turn({ ttlSeconds: TURN.ttlSeconds, by: `${state.now().replica} ${clock.now()}` }, signal);
   } catch (error) {
     signal.throwIfAborted();
-    logger.warn({ chain: errorChain(error) }, 'nobody can say whose turn it is to take a backup: this replica takes one');
+    logger.warn({ chain: errorChain(error) }, 'failed to acquire the cluster-wide backup lock; creating the backup on this replica anyway');
     return act();
   }
   if (held === null) return state.tell(signal);
@@ -133,7 +133,7 @@ const stamp = async ({ store, state, clock, logger }: PeriodicDeps, { replica, n
   const stamped = await store.change({ replica, name }, (before) => (before === null ? undefined : { ...before, currentAtMs }), { signal });
   if (stamped === null) return false;
   state.succeeded();
-  logger.info({ name }, 'nothing has changed since the newest backup: it is still current');
+  logger.info({ name }, 'skipping the scheduled backup, because nothing has changed since the latest backup');
   return true;
 };
 

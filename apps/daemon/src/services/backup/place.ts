@@ -33,7 +33,7 @@ export const inEachPlace = (here: BackupHere, state: OwnState, work: (place: Pla
   const stopping = new AbortController();
   const life = AbortSignal.any([here.signal, stopping.signal]);
   runLoop({
-    name: 'backup place',
+    name: 'backup location',
     everyMs: AGAIN_MS.first,
     signal: life,
     logger: here.logger.child({ component: 'backup' }),
@@ -45,7 +45,7 @@ export const inEachPlace = (here: BackupHere, state: OwnState, work: (place: Pla
         const { dir, s3, ping_url } = backup;
         if (isDeepStrictEqual(before, { dir, s3, ping_url })) continue;
         before = { dir, s3, ping_url };
-        over.abort(new AppError('STOPPING', { message: 'backups go on in another place' }));
+        over.abort(new AppError('STOPPING', { message: 'the backup location has changed' }));
         over = new AbortController();
         const signal = AbortSignal.any([life, over.signal]);
         // Everything that waits listens on this one signal.
@@ -72,7 +72,7 @@ const prepare = async (here: BackupHere, { state, dir }: { readonly state: OwnSt
       const unused = (await readSnapshots(dir, UNUSED_AMONG)).filter(({ manifest }) => manifest !== null && isOfUnusedCluster(manifest, here.ca()));
       for (const { name } of unused) await removeSnapshot(dir, name);
       const removed = [...unused.map(({ name }) => name), ...(await removeLeftovers(dir, { replica, nowMs: here.clock.now() }))];
-      if (removed.length > 0) logger.info({ removed }, 'what an earlier run had left unfinished, or of a cluster that nobody had set up, is removed');
+      if (removed.length > 0) logger.info({ removed }, 'deleted incomplete backup files and backups of a cluster that was never set up');
       await policy.known(signal);
       await state.load(signal).catch(() => undefined);
       if (state.now().lastFailure?.code === 'BACKUP_DIR_UNUSABLE') state.cleared();
@@ -81,7 +81,7 @@ const prepare = async (here: BackupHere, { state, dir }: { readonly state: OwnSt
       return;
     } catch (error) {
       signal.throwIfAborted();
-      if (isFirst) logger.warn({ chain: errorChain(error), dir }, 'backups cannot be written now');
+      if (isFirst) logger.warn({ chain: errorChain(error), dir }, 'cannot write to the backup directory');
       state.failed(toAppError(error));
       await state.tell(signal);
       await systemClock.sleep(AGAIN_MS.then, signal);
@@ -96,7 +96,7 @@ const bringAlong = async (moving: Parameters<typeof moveSnapshots>[0], signal: A
     return true;
   } catch (error) {
     signal.throwIfAborted();
-    moving.logger.warn({ from: moving.from, chain: errorChain(error) }, 'snapshots stay in the former directory');
+    moving.logger.warn({ from: moving.from, chain: errorChain(error) }, 'failed to move backups; they remain in the previous backup directory');
     return !isAppError(error, 'DISK_FULL');
   }
 };

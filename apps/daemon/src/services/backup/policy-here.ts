@@ -77,7 +77,7 @@ export const createPolicyHere = (deps: PolicyDeps) => {
 
   const remember = async (): Promise<void> => {
     if (memory === null) return;
-    await deps.remember(memory).catch((error: unknown) => logger.warn({ chain: errorChain(error) }, 'what holds for backups could not be remembered'));
+    await deps.remember(memory).catch((error: unknown) => logger.warn({ chain: errorChain(error) }, 'failed to save a local copy of the backup policy'));
   };
   const isSaid = (key: string): boolean => Object.keys(said).some((one) => one === key || one.startsWith(`${key}.`));
   const laidBelow = ({ row }: FoundBackupPolicy): BackupConfig => {
@@ -89,7 +89,7 @@ export const createPolicyHere = (deps: PolicyDeps) => {
   /** What cannot be read changes nothing; at a start, when nothing is known yet, no snapshot goes until it can be. */
   const read = (found: FoundBackupPolicy | null): Held => {
     if (found !== null && found.row === null) {
-      logger.error({}, 'the policy of backups in the cluster cannot be read by this version');
+      logger.error({}, "this version of Quorate cannot read the cluster's backup policy");
       return held.get() ?? { config: { ...file, retention: Number.MAX_SAFE_INTEGER }, edit: UNREADABLE, wanted: null };
     }
     return guarded(found === null ? file : laidBelow(found), found?.row?.edit ?? null);
@@ -138,7 +138,7 @@ export const createPolicyHere = (deps: PolicyDeps) => {
       const after = read(found);
       held.set(after);
       if (before !== null || after.edit !== null)
-        logger.info({ by: found?.row?.setBy ?? null, source: after.edit === null ? 'file' : 'cluster' }, 'policy of backups taken up');
+        logger.info({ by: found?.row?.setBy ?? null, source: after.edit === null ? 'file' : 'cluster' }, 'applied the backup policy');
     },
     /** Where snapshots of this replica still lie that belong in another directory now; null: none do. */
     formerDir: (): string | null => (memory === null || memory.dir === now().dir ? null : memory.dir),

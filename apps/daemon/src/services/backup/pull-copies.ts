@@ -52,7 +52,7 @@ export const pullCopies = async (deps: PullDeps, signal: AbortSignal): Promise<v
       await pullOne(deps, source, signal);
     } catch (error) {
       signal.throwIfAborted();
-      deps.logger.warn({ name: source.name, from: source.from, chain: errorChain(error) }, 'a copy of a snapshot could not be pulled');
+      deps.logger.warn({ name: source.name, from: source.from, chain: errorChain(error) }, 'failed to copy a backup from another replica');
       failures.push(error);
     }
   }
@@ -75,7 +75,7 @@ export const pullOne = async (deps: PullDeps, source: CopySource, signal: AbortS
     const file = await writeSnapshotFile(temporary, deps.fetch(source.from, source.name, signal), pace);
     if (file.sha256 !== source.sha256)
       throw new AppError('SNAPSHOT_BROKEN', {
-        message: `what ${source.from} sent for ${source.name} is not the file that was taken: its SHA-256 differs`,
+        message: `the copy of backup ${source.name} received from ${source.from} is corrupt: SHA-256 checksum mismatch`,
         hint: `Verify the copy on ${source.from}: quorate backup verify ${source.name} --replica ${source.from}.`,
       });
     await keep(deps, { source, temporary }, signal);
@@ -109,7 +109,7 @@ const keep = async (deps: PullDeps, { source, temporary }: { readonly source: Co
   const { name, from } = source;
   const record = (await store.find(from, name, signal))?.record ?? null;
   if (record === null || record.manifest.sha256 !== source.sha256 || (await unwantedNames(deps, signal)).has(name)) {
-    logger.info({ name, from }, 'a copy of a snapshot came that nobody wants any more');
+    logger.info({ name, from }, 'discarding a copied backup that is no longer needed');
     return;
   }
   const { manifest } = record;
@@ -120,7 +120,7 @@ const keep = async (deps: PullDeps, { source, temporary }: { readonly source: Co
   await store.change({ replica, name }, (before) => ({ v: 1, manifest, verification: null, currentAtMs: record.currentAtMs, ...before, copiedFrom: from }), {
     signal,
   });
-  logger.info({ name, from, bytes: manifest.sizeBytes }, 'copy of a snapshot pulled');
+  logger.info({ name, from, bytes: manifest.sizeBytes }, 'copied a backup from another replica');
   await deps.verify(name, signal);
   deps.owed?.delete(name);
 };

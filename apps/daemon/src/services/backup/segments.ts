@@ -8,6 +8,7 @@ import { parseSegmentName, type Segment, segmentName } from '@quorate/core/backu
 import { type Manifest, ManifestSchema } from '@quorate/core/backup/manifest';
 import { snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
 import { isAppError } from '@quorate/core/errors/app-error';
+import { pluralize } from '@quorate/core/text/format';
 import { z } from 'zod';
 import type { EtcdClient } from '../../etcd/api';
 import type { ObjectStore } from '../../host/object-store';
@@ -118,12 +119,12 @@ export const replaySegments = async (from: Replaying, onto: { readonly etcd: Etc
     const taken = from.keepsKeys ? untilRotation(revisions) : revisions;
     await apply(taken.flat(), content);
     [at, segments] = [at + BigInt(taken.length), segments + 1];
-    damage = taken.length < revisions.length ? 'the keys of the cluster were replaced: what follows takes a later recovery kit' : null;
+    damage = taken.length < revisions.length ? "the cluster's keys were rotated, so later changes require a newer recovery kit" : null;
     if (damage !== null) break;
     completeAtMs = content.completeAtMs ?? completeAtMs;
   }
   const unused = all.filter(({ last }) => last > at).length;
-  const stopped = unused === 0 ? null : `${damage ?? `no segment holds revision ${at + 1n}`}; segments that are left out: ${unused}`;
+  const stopped = unused === 0 ? null : `${damage ?? `no segment contains revision ${at + 1n}`}; skipped ${pluralize(unused, 'segment')}`;
   return { segments, upToRevision: String(at), completeAt: completeAtMs === null ? null : new Date(completeAtMs).toISOString(), stopped };
 };
 
@@ -151,10 +152,10 @@ const readSegment = async ({ objects, key, folder }: Replaying, segment: Segment
     const pieces: Uint8Array[] = [];
     for await (const piece of objects.get(folder + name, signal)) pieces.push(piece);
     const plain = await promisify(gunzip)(key.sealer.open(Buffer.concat(pieces).toString('latin1'), contextOf(segment)));
-    return parsed(contentSchema(), plain.toString('utf8')) ?? `${name} has a form that this version does not know`;
+    return parsed(contentSchema(), plain.toString('utf8')) ?? `segment ${name} has a format that this version of Quorate cannot read`;
   } catch (error) {
-    if (isAppError(error, 'NOT_FOUND')) return `${name} is gone`;
+    if (isAppError(error, 'NOT_FOUND')) return `segment ${name} is missing`;
     if (!isAppError(error, 'SEAL_BROKEN')) throw error;
-    return error.data.sealedWith === undefined ? `${name} is damaged` : `${name} is damaged, or takes a later recovery kit`;
+    return error.data.sealedWith === undefined ? `segment ${name} is corrupt` : `segment ${name} is corrupt or requires a newer recovery kit`;
   }
 };

@@ -43,7 +43,7 @@ export const createSnapshotBeforeUpgrade = (here: Pick<BackupHere, 'observer' | 
     lookAtSnapshot: async (jobId: string, signal: AbortSignal): Promise<Looked> => {
       const { phase, result, error } = await showJob(jobId, signal);
       if (phase === 'failed' || phase === 'cancelled' || phase === 'quarantined')
-        return { state: 'failed', name: null, why: error?.message ?? `its job was ${phase}` };
+        return { state: 'failed', name: null, why: error?.message ?? `the backup job finished in the state ${phase}` };
       const name = nameIn(result);
       if (phase !== 'succeeded' || name === null) return { state: 'under-way', name: null, why: '' };
       const { state, copies } = await showSnapshot(name, signal);

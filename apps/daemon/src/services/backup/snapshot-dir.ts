@@ -10,6 +10,7 @@ import { manifestNameOf, snapshotTimeOf, verificationNameOf } from '@quorate/cor
 import { isVerified, type Verification, VerificationSchema, withoutKinds } from '@quorate/core/backup/verification';
 import { AppError } from '@quorate/core/errors/app-error';
 import { lowBytesOf } from '@quorate/core/health/disk';
+import { formatBytes } from '@quorate/core/text/format';
 import type { z } from 'zod';
 import { freeBytes, lookAtDisk, nearestDirectory } from '../../host/disk';
 import { readFileIfExists, syncDirectory } from '../../kit/atomic-file';
@@ -204,7 +205,7 @@ export const roomIn = async (dir: string, sizeBytes: number | null): Promise<num
   });
   const room = free - RESERVE_BYTES;
   if (room >= (sizeBytes ?? 1)) return room;
-  const message = `the file needs ${sizeBytes ?? 'some'} bytes in ${dir}, and ${Math.max(0, room)} are left beside the reserve`;
+  const message = `not enough disk space in ${dir}: ${formatBytes(Math.max(0, room))} available after the reserve${sizeBytes == null ? '' : `, ${formatBytes(sizeBytes)} required`}`;
   throw new AppError('DISK_FULL', { message, data: { dir, freeBytes: free } });
 };
 
@@ -219,7 +220,7 @@ export const requireRoom = async ({ dir, isBesideData = false }: Place, database
   const needed = Math.ceil(databaseBytes * GROWTH) + (isBesideData ? lowBytesOf(totalBytes) : RESERVE_BYTES);
   if (free >= needed) return;
   throw new AppError('DISK_FULL', {
-    message: `a snapshot needs ${mebibytes(needed)} on the disk of ${dir} and ${mebibytes(free)} are free`,
+    message: `not enough disk space for a backup in ${dir}: ${mebibytes(needed)} required, ${mebibytes(free)} free`,
     data: { dir, freeBytes: free, neededBytes: needed },
   });
 };
@@ -228,13 +229,13 @@ const mebibytes = (bytes: number): string => `${Math.ceil(bytes / 1_048_576)} Mi
 
 /** What the file system refuses, in words; anything else is a defect of ours, or etcd's. */
 const UNUSABLE: Readonly<Record<string, string>> = {
-  ENOENT: 'it is not there',
-  ENOTDIR: 'a part of the path is a file',
-  EACCES: 'this user may not write there',
-  EPERM: 'this user may not do that there',
+  ENOENT: 'the directory does not exist',
+  ENOTDIR: 'a component of the path is not a directory',
+  EACCES: 'permission denied',
+  EPERM: 'operation not permitted',
   EROFS: 'the file system is read-only',
-  EIO: 'the disk reports an error',
-  ESTALE: 'the file system is gone',
+  EIO: 'the disk reported an I/O error',
+  ESTALE: 'the file system is no longer available (stale file handle)',
   ENAMETOOLONG: 'the path is too long',
 };
 const FULL = new Set(['ENOSPC', 'EDQUOT', 'EFBIG']);
@@ -242,8 +243,8 @@ const FULL = new Set(['ENOSPC', 'EDQUOT', 'EFBIG']);
 /** DISK_FULL or BACKUP_DIR_UNUSABLE with the reason of the system, for what went wrong in the directory of backups; other errors as they are. */
 export const toDirFailure = (error: unknown, dir: string): unknown => {
   const code = error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : '';
-  if (FULL.has(code)) return new AppError('DISK_FULL', { message: `the disk of ${dir} is full`, cause: error, data: { dir } });
+  if (FULL.has(code)) return new AppError('DISK_FULL', { message: `the disk that contains ${dir} is full`, cause: error, data: { dir } });
   const reason = UNUSABLE[code];
   if (reason === undefined || error instanceof AppError) return error;
-  return new AppError('BACKUP_DIR_UNUSABLE', { message: `backups cannot be written in ${dir}: ${reason}`, cause: error, data: { dir } });
+  return new AppError('BACKUP_DIR_UNUSABLE', { message: `cannot write backups to ${dir}: ${reason}`, cause: error, data: { dir } });
 };

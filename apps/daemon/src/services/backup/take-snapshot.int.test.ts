@@ -125,7 +125,7 @@ describe('a snapshot that cannot be taken', () => {
   it('says so when the directory is gone or is a file, and never makes it', async () => {
     const missing = join(dir, 'unmounted');
     const error = await failing(takeSnapshot(takingFrom(etcd), { ...plain(), dir: missing }));
-    expect(error).toMatchObject({ code: 'BACKUP_DIR_UNUSABLE', message: `backups cannot be written in ${missing}: it is not there` });
+    expect(error).toMatchObject({ code: 'BACKUP_DIR_UNUSABLE', message: `cannot write backups to ${missing}: it is not there` });
     expect(await readdir(dir)).toEqual([]);
     await writeFile(join(dir, 'file'), '');
     expect((await failing(takeSnapshot(takingFrom(etcd), { ...plain(), dir: join(dir, 'file', 'x') }))).code).toBe('BACKUP_DIR_UNUSABLE');
@@ -150,7 +150,7 @@ describe('a snapshot that cannot be taken', () => {
     process.seteuid?.(65_534);
     try {
       const error = await failing(takeSnapshot(deps, plain()));
-      expect(error).toMatchObject({ code: 'BACKUP_DIR_UNUSABLE', message: expect.stringContaining('this user may not write there') });
+      expect(error).toMatchObject({ code: 'BACKUP_DIR_UNUSABLE', message: expect.stringContaining('permission denied') });
     } finally {
       process.seteuid?.(0);
     }

@@ -13,6 +13,7 @@ import { planPrune, type Retention } from '@quorate/core/backup/retention';
 import { manifestNameOf, snapshotNameAt } from '@quorate/core/backup/snapshot-name';
 import { AppError, errorChain, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
+import { formatBytes, formatElapsed } from '@quorate/core/text/format';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import type { EtcdClient, EtcdStatus } from '../../etcd/api';
 import type { StreamSnapshot } from '../../etcd/snapshot-api';
@@ -69,12 +70,12 @@ export const createBackupTaker = (deps: TakerDeps) => {
     state.succeeded();
     deps.notes.taken(manifest);
     const { name, sizeBytes: bytes, durationMs: ms } = manifest;
-    logger.info({ name, bytes, ms, origin: wish.origin }, 'backup taken');
-    deps.recordEvent({ type: 'backup.taken', subject: name, detail: `${bytes} bytes in ${ms} ms, by ${replica}` });
+    logger.info({ name, bytes, ms, origin: wish.origin }, 'backup created');
+    deps.recordEvent({ type: 'backup.taken', subject: name, detail: `Created on ${replica} in ${formatElapsed(ms)} (${formatBytes(bytes)})` });
     const isOfCopy = deps.isHeldAsCopy() ? { isOfCopy: true } : {};
     const enter = (before: CatalogueRecord | null) => ({ ...(before ?? recordOf(manifest)), ...isOfCopy });
-    await later('enter it in the catalogue', () => deps.store.change({ replica, name }, enter, { signal }));
-    await later('have it verified', () => deps.verify(name, signal));
+    await later('add the backup to the catalog', () => deps.store.change({ replica, name }, enter, { signal }));
+    await later('schedule verification of the backup', () => deps.verify(name, signal));
     await prune(signal, name);
     await state.tell(signal);
     return manifest;
@@ -103,7 +104,7 @@ export const createBackupTaker = (deps: TakerDeps) => {
     if (oldest === undefined) return false;
     await removeSnapshot(dir, oldest);
     await deps.store.forget({ replica, name: oldest }, { signal });
-    logger.warn({ name: oldest, dir }, 'an old backup made room for a new one');
+    logger.warn({ name: oldest, dir }, 'deleted an old backup to free disk space for a new backup');
     return true;
   };
 
@@ -130,10 +131,10 @@ export const createBackupTaker = (deps: TakerDeps) => {
       const removed = await pruneSnapshots({ dir, names: await listOwn(dir, signal), retention, held, nowMs }, (name) =>
         deps.store.forget({ replica, name }, { signal }),
       );
-      if (removed.length > 0) logger.info({ removed }, 'old backups removed');
+      if (removed.length > 0) logger.info({ removed }, 'deleted old backups');
     } catch (error) {
       if (signal.aborted) return;
-      if (state.troubled(toAppError(error))) logger.warn({ chain: errorChain(error) }, 'old backups could not be removed');
+      if (state.troubled(toAppError(error))) logger.warn({ chain: errorChain(error) }, 'failed to delete old backups');
     }
   };
 
@@ -141,7 +142,7 @@ export const createBackupTaker = (deps: TakerDeps) => {
     try {
       await run();
     } catch (error) {
-      logger.warn({ what, chain: errorChain(error) }, 'the backup is there, and one thing about it is not done');
+      logger.warn({ step: what, chain: errorChain(error) }, 'the backup was created, but a follow-up step failed');
     }
   };
 
@@ -170,7 +171,7 @@ const noteFailure = async ({ state, logger, recordEvent, notes }: TakerDeps, err
   const { replica, failuresInRow } = state.now();
   logger.error({ code: failure.code, chain: errorChain(error), failuresInRow }, 'backup failed');
   // One that fails again is no news.
-  if (failuresInRow === 1) recordEvent({ type: 'backup.failed', subject: replica, detail: `${failure.code}: ${failure.message}` });
+  if (failuresInRow === 1) recordEvent({ type: 'backup.failed', subject: replica, detail: `The backup failed with ${failure.code}: ${failure.message}` });
   await state.tell(signal);
 };
 

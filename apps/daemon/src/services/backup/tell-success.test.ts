@@ -118,7 +118,7 @@ describe('a sign of life', () => {
     statuses = [403, 403, 403];
     const one = replica(`http://ada:p%40ss@${addressOf()}/secret-path`);
     one.proven(2_000);
-    await expect(one.turn()).rejects.toThrow(`${addressOf()} responded with status 403`);
+    await expect(one.turn()).rejects.toThrow(`${addressOf()} responded to the backup success ping with HTTP status 403`);
     expect(asked[0]?.headers.authorization).toBe(`Basic ${Buffer.from('ada:p@ss').toString('base64')}`);
     expect(JSON.stringify(one.kept())).not.toMatch(/secret-path|ada|p%40ss/);
   });
@@ -127,7 +127,7 @@ describe('a sign of life', () => {
     const one = replica('http://127.0.105.1:1/secret-path');
     one.proven(2_000);
     const failed = await one.turn().catch((error: unknown) => error);
-    expect(failed).toMatchObject({ code: 'HOST_UNREACHABLE', message: '127.0.105.1:1 did not answer when it was told of a backup' });
+    expect(failed).toMatchObject({ code: 'HOST_UNREACHABLE', message: '127.0.105.1:1 did not respond to the backup success ping' });
     expect(JSON.stringify([failed, String((failed as Error).cause)])).not.toContain('secret-path');
   });
 });

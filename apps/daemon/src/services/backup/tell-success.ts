@@ -94,16 +94,16 @@ const ask = async ({ send, proxySettings, url }: TellDeps, signal: OutwardPass):
       // Only the message and the hint are stored, so an error that already names the proxy or the CA setting is kept.
       if (isProxyFailure(cause) || describeCertificateFailure(cause) !== null) throw cause;
       throw new AppError('HOST_UNREACHABLE', {
-        message: `${destination} did not answer${soon.aborted ? ` within ${ATTEMPT_MS / 1_000} s` : ''} when it was told of a backup`,
-        hint: 'Check the URL (ping_url), and that this host may reach it.',
+        message: `${destination} did not respond to the backup success ping${soon.aborted ? ` within ${ATTEMPT_MS / 1_000} s` : ''}`,
+        hint: 'Check the ping_url setting, and make sure that this host can reach the URL.',
         cause,
       });
     },
   );
   if (answer.status < 200 || answer.status > 299)
     throw new AppError('HOST_REFUSED', {
-      message: `${destination} answered with status ${answer.status} when it was told of a backup`,
-      hint: 'Check the URL (ping_url): copy it again from the service that listens. Redirects are not followed.',
+      message: `${destination} responded to the backup success ping with HTTP status ${answer.status}`,
+      hint: 'Check that ping_url matches the URL shown by your monitoring service. Redirects are not followed.',
       data: { retryAfterMs: answer.retryAfterMs },
     });
 };

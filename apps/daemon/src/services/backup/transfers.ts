@@ -7,6 +7,7 @@ import type { ImportedSnapshot, SnapshotDownload, SnapshotUpload } from '@quorat
 import type { Manifest } from '@quorate/core/backup/manifest';
 import { isOffSite } from '@quorate/core/backup/off-site-place';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
 import type { StoredSnapshot } from '../../etcd/stored-snapshot';
 import type { Logger } from '../../kit/logger';
 import type { ByteRange, TransferTickets } from '../../kit/transfer-tickets';
@@ -51,14 +52,14 @@ export const createTransfers = (deps: TransferDeps) => ({
     deps.tickets.require('download', name, ticket);
     const { sizeBytes, manifest, open } = await findSource(deps, name, new AbortController().signal);
     if (range !== null && range.first >= sizeBytes)
-      throw new AppError('INVALID_INPUT', { message: `the range begins at ${range.first}, ${name} has ${sizeBytes} bytes` });
+      throw new AppError('INVALID_INPUT', { message: `the requested range starts at byte ${range.first}, but ${name} is only ${sizeBytes} bytes long` });
     return { stream: open(range), sizeBytes, sha256: manifest?.sha256 ?? '' };
   },
   openManifest: async ({ name, ticket }: { readonly name: string; readonly ticket: string }): Promise<Manifest> => {
     deps.tickets.require('download', name, ticket);
     const signal = new AbortController().signal;
     const manifest = await manifestOf(deps, { name, source: await findSource(deps, name, signal) }, signal);
-    if (manifest === null) throw new AppError('NOT_FOUND', { message: `${name} has no manifest: it was not taken by Quorate` });
+    if (manifest === null) throw new AppError('NOT_FOUND', { message: `${name} has no manifest, because it was not created by Quorate` });
     return manifest;
   },
   receive: (
@@ -72,7 +73,7 @@ export const createTransfers = (deps: TransferDeps) => ({
 export const openForPeer = async (dir: string, name: string): Promise<{ readonly stream: Readable; readonly sizeBytes: number }> => {
   const file = await readSnapshot(dir, name);
   if (file !== null) return { stream: openHere(dir, file, null), sizeBytes: file.sizeBytes };
-  throw new AppError('NOT_FOUND', { message: `this replica has no copy of ${name}`, data: { name } });
+  throw new AppError('NOT_FOUND', { message: `this replica has no copy of backup ${name}`, data: { name } });
 };
 
 /** Each costs a turn of this process and one of a thread. */
@@ -92,7 +93,7 @@ const findSource = async ({ store, dir, replica, replicas, fetch }: TransferDeps
   const file = await readSnapshot(dir, name);
   if (file !== null) return { ...file, open: (range) => openHere(dir, file, range) };
   const copies = (await store.list(signal)).filter((found) => found.name === name && found.replica !== replica);
-  if (copies.length === 0) throw new AppError('NOT_FOUND', { message: `no replica has a snapshot ${name}`, data: { name } });
+  if (copies.length === 0) throw new AppError('NOT_FOUND', { message: `cluster backup ${name} was not found on any replica`, data: { name } });
   if (copies.every((copy) => isOffSite(copy.replica))) throw onlyOffSite(name, copies);
   const there = new Set(replicas().flatMap((one) => (one.isReachable ? [one.name] : [])));
   for (const { replica: from, record } of copies) {
@@ -103,7 +104,7 @@ const findSource = async ({ store, dir, replica, replicas, fetch }: TransferDeps
   }
   const having = copies.flatMap((copy) => (isOffSite(copy.replica) ? [] : [copy.replica]));
   throw new AppError('SNAPSHOT_ELSEWHERE', {
-    message: `${replica} has no copy of ${name}, and the replicas that have do not answer now: ${having.join(', ')}`,
+    message: `replica ${replica} has no copy of backup ${name}, and the replicas that have a copy are not responding: ${having.join(', ')}`,
     data: { name, replicas: having },
   });
 };
@@ -142,7 +143,7 @@ const receive = async (deps: TransferDeps, { name, ticket, sizeBytes, content }:
     const { encoding, problem, undecodable } = await deps.inspect(temporary, signal);
     if (problem !== null) throw undecodable ?? notWhole(name, null);
     if (!(await placeSnapshot(temporary, { dir, name }))) throw taken(deps, name);
-    deps.logger.info({ name, ...file }, 'snapshot imported');
+    deps.logger.info({ name, ...file }, 'imported an etcd snapshot');
     const manifest = foreignManifest({ name }, { ...file, encoding });
     const record = { v: 1, manifest, verification: null, copiedFrom: null, currentAtMs: manifest.takenAtMs } as const;
     await deps.store.change({ replica, name }, (before) => before ?? record, { signal });
@@ -150,7 +151,7 @@ const receive = async (deps: TransferDeps, { name, ticket, sizeBytes, content }:
     return { name, ...file, replica };
   } catch (error) {
     // It belongs to whoever made it.
-    if (isExisting(error)) throw new AppError('CONFLICT', { message: `${name} is coming to ${replica} already`, cause: error });
+    if (isExisting(error)) throw new AppError('CONFLICT', { message: `${name} is already being uploaded to replica ${replica}`, cause: error });
     await rm(temporary, { force: true }).catch(() => undefined);
     signal.throwIfAborted();
     throw toDirFailure(error, dir);
@@ -165,7 +166,7 @@ async function* bounded(
   for await (const chunk of content) {
     signal.throwIfAborted();
     left -= chunk.length;
-    if (left < 0) throw new AppError('DISK_FULL', { message: `more came than there is room for: ${limit} bytes` });
+    if (left < 0) throw new AppError('DISK_FULL', { message: `the upload exceeds the available disk space of ${formatBytes(limit)}` });
     yield chunk;
   }
 }
@@ -174,10 +175,14 @@ const isExisting = (error: unknown): boolean => error instanceof Error && 'code'
 
 const notWhole = (name: string, cause: unknown): AppError =>
   new AppError('SNAPSHOT_BROKEN', {
-    message: `what came for ${name} is no whole snapshot: its last 32 bytes are not the SHA-256 of what precedes them`,
-    hint: 'Send the very file that "etcdctl snapshot save" or Quorate wrote, whole. A file of "etcdctl snapshot restore" is none.',
+    message: `the uploaded file ${name} is not a complete etcd snapshot: its trailing SHA-256 checksum does not match`,
+    hint: 'Upload the complete, unmodified file written by Quorate or "etcdctl snapshot save". A database file produced by "etcdctl snapshot restore" is not a snapshot.',
     cause,
   });
 
 const taken = ({ replica }: TransferDeps, name: string): AppError =>
-  new AppError('CONFLICT', { message: `${replica} already has a snapshot ${name}`, hint: 'Delete it first, or import under another name.', data: { name } });
+  new AppError('CONFLICT', {
+    message: `replica ${replica} already has a backup named ${name}`,
+    hint: 'Delete the existing backup first, or import the file under a different name.',
+    data: { name },
+  });

@@ -9,6 +9,7 @@ import { verificationNameOf } from '@quorate/core/backup/snapshot-name';
 import { isVerified, type Verification, withoutKinds } from '@quorate/core/backup/verification';
 import { isAppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
+import { formatBytes, formatElapsed, pluralize } from '@quorate/core/text/format';
 import { isEtcdFailure } from '../../etcd/errors';
 import type { OpenedSnapshot, OpenSnapshot } from '../../etcd/snapshot-api';
 import type { OpenFileKey } from '../../etcd/snapshot-codec';
@@ -51,7 +52,7 @@ type VerifyHooks = {
 /** Throws NOT_FOUND, CLUSTER_KEY_MISSING, NO_SPACE, ETCD_NOT_FOUND, ETCD_START_FAILED, FILE_DENIED, TIMEOUT, or the signal's reason. */
 export const verifySnapshot = async (deps: VerifyDeps, file: string, options: VerifyHooks & { readonly signal: AbortSignal }): Promise<Verification> => {
   const run = startRun(deps, options);
-  options.onProgress?.({ percent: 0, words: 'reads the file, and restores it' });
+  options.onProgress?.({ percent: 0, words: 'reading and test-restoring the snapshot' });
   // Both at once: either takes one processor, and nearly every file is whole.
   const opening = startOpening(deps, file, options.signal);
   const end = (found: Verification['found'], restoreMs: number | null): Verification => {
@@ -64,7 +65,7 @@ export const verifySnapshot = async (deps: VerifyDeps, file: string, options: Ve
     if (isSigned) run.add('signature', signature);
     // What is not whole, or is another file, need not be restored.
     if (run.hasFailed()) return end(null, null);
-    options.onProgress?.({ percent: 40, words: 'restores it' });
+    options.onProgress?.({ percent: 40, words: 'test-restoring the snapshot' });
     const opened = await run.measure('restore', () => openOrTell(opening.opened));
     // The data say which key it was signed with: another one proves nothing against it.
     if (!isSigned) run.add('signature', (opened && (await otherKeyFinding(deps, opened, options.signal))) ?? signature);
@@ -138,31 +139,35 @@ const otherKeyFinding = async ({ clusterKey }: VerifyDeps, { client }: OpenedSna
   const { clusterKeyId } = await readRestored(client, signal).catch(() => ({ clusterKeyId: null }));
   const held = clusterKey === null ? [] : [clusterKey, ...(clusterKey.former ?? [])].map(({ keyId }) => keyId);
   if (clusterKeyId === null || held.includes(clusterKeyId)) return null;
-  return { outcome: 'skipped', detail: `signed with the cluster key ${clusterKeyId}, and here is ${held.join(', ')}: it cannot be compared` };
+  return {
+    outcome: 'skipped',
+    detail: `the signature cannot be verified: the manifest was signed with cluster key ${clusterKeyId}, but this host has ${held.join(', ')}`,
+  };
 };
 
 const manifestFindings = {
-  found: { outcome: 'passed', detail: 'lies beside the file and can be read' },
-  none: { outcome: 'skipped', detail: 'there is none: the file was not taken by Quorate, or came here alone' },
-  unreadable: { outcome: 'failed', detail: 'it lies beside the file and cannot be read' },
+  found: { outcome: 'passed', detail: 'the manifest is present and readable' },
+  none: { outcome: 'skipped', detail: 'no manifest was found: the snapshot was not created by Quorate, or was copied without its manifest' },
+  unreadable: { outcome: 'failed', detail: 'the manifest is present but cannot be read' },
 } as const satisfies Record<string, Finding>;
 
 const signatureFinding = ({ clusterKey, clusterId }: VerifyDeps, manifest: Manifest | null): Finding => {
-  if (manifest === null) return { outcome: 'skipped', detail: 'there is no manifest' };
-  if (manifest.cluster === null) return { outcome: 'skipped', detail: 'it was not taken by Quorate' };
+  if (manifest === null) return { outcome: 'skipped', detail: 'the snapshot has no manifest' };
+  if (manifest.cluster === null) return { outcome: 'skipped', detail: 'the snapshot was not created by Quorate' };
   if (clusterId !== null && clusterId !== manifest.cluster.clusterId)
-    return { outcome: 'skipped', detail: `it is of another cluster, ${manifest.cluster.clusterId}: its signature cannot be compared here` };
-  if (manifest.signature === null) return { outcome: 'skipped', detail: 'the manifest was never signed: the cluster key was not at hand' };
-  if (clusterKey === null) return { outcome: 'skipped', detail: 'the cluster key is not at hand' };
+    return { outcome: 'skipped', detail: `the signature cannot be verified, because the backup belongs to another cluster (${manifest.cluster.clusterId})` };
+  if (manifest.signature === null)
+    return { outcome: 'skipped', detail: 'the manifest is unsigned, because the cluster key was unavailable when the backup was created' };
+  if (clusterKey === null) return { outcome: 'skipped', detail: 'the signature cannot be verified, because the cluster key is unavailable' };
   return isSignedBy(manifest, clusterKey)
-    ? { outcome: 'passed', detail: 'signed by this cluster' }
-    : { outcome: 'failed', detail: 'the manifest was not signed by this cluster, or was changed since' };
+    ? { outcome: 'passed', detail: 'the manifest was signed by this cluster' }
+    : { outcome: 'failed', detail: 'the manifest was not signed by this cluster, or was modified after signing' };
 };
 
 const openOrTell = async (opened: Promise<OpenedSnapshot>): Promise<{ finding: Finding; value: OpenedSnapshot | null }> => {
   try {
     const value = await opened;
-    return { finding: { outcome: 'passed', detail: `restored, and etcd answers, after ${Math.round(value.restoreMs)} ms` }, value };
+    return { finding: { outcome: 'passed', detail: `the snapshot was restored into a temporary etcd in ${formatElapsed(value.restoreMs)}` }, value };
   } catch (error) {
     if (!isAppError(error, 'SNAPSHOT_BROKEN')) throw error;
     return { finding: { outcome: 'failed', detail: error.message }, value: null };
@@ -198,7 +203,7 @@ const checkData = async (run: Run, { opened, manifest, options }: Data): Promise
     const finding = await readRecords(client, {
       revision,
       signal,
-      onRead: (read) => onProgress?.({ percent: 60 + (40 * read) / Math.max(total, 1), words: `reads records: ${read} of ${total}` }),
+      onRead: (read) => onProgress?.({ percent: 60 + (40 * read) / Math.max(total, 1), words: `reading records: ${read} of ${total}` }),
     });
     return { finding, value: null };
   });
@@ -215,61 +220,73 @@ const compacted = (error: unknown): null => {
 type Finding = Omit<Verification['checks'][number], 'check'>;
 type Counts = Readonly<Record<string, number>>;
 
-const NO_MANIFEST: Finding = { outcome: 'skipped', detail: 'there is no manifest to compare it with' };
+const NO_MANIFEST: Finding = { outcome: 'skipped', detail: 'there is no manifest to compare with' };
 
 /** Null: it lies there as etcd wrote it. */
 export const decodeFinding = ({ encoding, undecodable, sizeBytes }: StoredSnapshot): Finding | null => {
   if (undecodable !== null) return { outcome: 'failed', detail: undecodable.message };
   if (encoding === null) return null;
-  return { outcome: 'passed', detail: `${encodingWords(encoding)}: ${sizeBytes} bytes hold ${encoding.plainSizeBytes}` };
+  return { outcome: 'passed', detail: `${encodingWords(encoding)}: ${formatBytes(sizeBytes)} stored, ${formatBytes(encoding.plainSizeBytes)} decoded` };
 };
 
 export const footerFinding = ({ problem, sizeBytes, encoding }: StoredSnapshot): Finding =>
   problem === null
-    ? { outcome: 'passed', detail: `${encoding?.plainSizeBytes ?? sizeBytes} bytes, and the SHA-256 at their end` }
+    ? { outcome: 'passed', detail: `the snapshot's embedded SHA-256 checksum is valid (${formatBytes(encoding?.plainSizeBytes ?? sizeBytes)})` }
     : { outcome: 'failed', detail: problem };
 
 export const compareSha256 = (file: Pick<StoredSnapshot, 'sha256' | 'sizeBytes' | 'encoding'>, manifest: Manifest | null): Finding => {
-  if (manifest === null) return { outcome: 'skipped', detail: `${file.sha256}; there is no manifest to compare it with` };
+  if (manifest === null) return { outcome: 'skipped', detail: `the file's SHA-256 is ${file.sha256}; there is no manifest to compare with` };
   const held = manifest.encoding?.plainSha256;
   if (file.sha256 === manifest.sha256 && file.encoding !== null && held !== undefined && held !== file.encoding.plainSha256)
-    return { outcome: 'failed', detail: `it holds a snapshot with ${file.encoding.plainSha256}, the manifest says ${held}` };
-  if (file.sha256 === manifest.sha256) return { outcome: 'passed', detail: 'the file is the one that was taken' };
-  const sizes = file.sizeBytes === manifest.sizeBytes ? '' : ` and ${file.sizeBytes} bytes instead of ${manifest.sizeBytes}`;
-  return { outcome: 'failed', detail: `the file has ${file.sha256}, the manifest says ${manifest.sha256}${sizes}` };
+    return { outcome: 'failed', detail: `the decoded snapshot has SHA-256 ${file.encoding.plainSha256}, but the manifest specifies ${held}` };
+  if (file.sha256 === manifest.sha256) return { outcome: 'passed', detail: "the file's SHA-256 matches the manifest" };
+  const sizes = file.sizeBytes === manifest.sizeBytes ? '' : `; the file size is ${file.sizeBytes} bytes instead of ${manifest.sizeBytes}`;
+  return { outcome: 'failed', detail: `the file has SHA-256 ${file.sha256}, but the manifest specifies ${manifest.sha256}${sizes}` };
 };
 
 /** Writes may have come between the asking and the first byte: it may be later, never earlier. */
 export const compareRevision = (found: bigint, manifest: Manifest | null): Finding => {
-  if (manifest === null || manifest.revision === null) return { ...NO_MANIFEST, detail: `${found}; it is not known which one it should have` };
-  if (found >= BigInt(manifest.revision)) return { outcome: 'passed', detail: `${found}` };
-  return { outcome: 'failed', detail: `it ends at revision ${found}, and the cluster was at ${manifest.revision} when it was taken` };
+  if (manifest === null || manifest.revision === null)
+    return { ...NO_MANIFEST, detail: `the snapshot is at revision ${found}; the expected revision is unknown` };
+  if (found >= BigInt(manifest.revision)) return { outcome: 'passed', detail: `the snapshot is at revision ${found}` };
+  return {
+    outcome: 'failed',
+    detail: `the snapshot ends at revision ${found}, but the cluster was at revision ${manifest.revision} when the backup was created`,
+  };
 };
 
 /** `then`: as of the revision of the manifest; null: that is not in the history. */
 export const compareKeys = ({ now, then }: { readonly now: Counts; readonly then: Counts | null }, manifest: Manifest | null): Finding => {
   const total = Object.values(now).reduce((sum, count) => sum + count, 0);
-  if (manifest === null || manifest.keys === null) return { ...NO_MANIFEST, detail: `${total} records; it is not known how many it should have` };
-  if (then === null) return { outcome: 'skipped', detail: `${total} records; the revision at which they were counted is not in its history` };
+  if (manifest === null || manifest.keys === null)
+    return { ...NO_MANIFEST, detail: `the snapshot contains ${pluralize(total, 'record')}; the expected count is unknown` };
+  if (then === null)
+    return {
+      outcome: 'skipped',
+      detail: `the snapshot contains ${pluralize(total, 'record')}; the count cannot be compared, because the manifest's revision was compacted`,
+    };
   const differing = [...new Set([...Object.keys(then), ...Object.keys(manifest.keys)])]
     .toSorted()
     .filter((family) => (then[family] ?? 0) !== (manifest.keys?.[family] ?? 0));
-  if (differing.length === 0) return { outcome: 'passed', detail: `${total} records of ${Object.keys(now).length} kinds` };
+  if (differing.length === 0) return { outcome: 'passed', detail: `${pluralize(total, 'record')} of ${pluralize(Object.keys(now).length, 'type')}` };
   const words = differing.map((family) => `${family} ${then[family] ?? 0} instead of ${manifest.keys?.[family] ?? 0}`);
-  return { outcome: 'failed', detail: `not the records that were counted when it was taken: ${words.join(', ')}` };
+  return { outcome: 'failed', detail: `the record counts do not match the manifest: ${words.join(', ')}` };
 };
 
 export const compareCa = (row: { readonly fingerprint: string } | 'unreadable' | null, manifest: Manifest | null): Finding => {
-  if (row === 'unreadable') return { outcome: 'failed', detail: 'its row of the cluster CA cannot be read' };
+  if (row === 'unreadable') return { outcome: 'failed', detail: 'the cluster CA record in the snapshot cannot be read' };
   const expected = manifest?.cluster?.caFingerprint ?? null;
   if (expected === null)
     return {
       outcome: 'skipped',
-      detail: row === null ? 'there is none in it: no data of Quorate' : `${row.fingerprint}; it is not known which one it should have`,
+      detail:
+        row === null
+          ? 'the snapshot contains no cluster CA, so it is not from a Quorate cluster'
+          : `the snapshot contains CA ${row.fingerprint}; the expected CA is unknown`,
     };
-  if (row === null) return { outcome: 'failed', detail: `it holds no row of the cluster CA, which was ${expected}` };
+  if (row === null) return { outcome: 'failed', detail: `the snapshot contains no cluster CA record, but the manifest specifies CA ${expected}` };
   if (row.fingerprint === expected) return { outcome: 'passed', detail: row.fingerprint };
-  return { outcome: 'failed', detail: `it holds the CA ${row.fingerprint}, the manifest says ${expected}` };
+  return { outcome: 'failed', detail: `the snapshot contains CA ${row.fingerprint}, but the manifest specifies ${expected}` };
 };
 
 /** So many are looked at before others get a turn. */
@@ -292,10 +309,11 @@ const readRecords = async (etcd: OpenedSnapshot['client'], { revision, signal, o
     read += page.length;
     onRead(read);
   }
-  if (broken === 0) return { outcome: 'passed', detail: read === 0 ? 'none in it is of Quorate' : `all ${read} of Quorate can be read` };
+  if (broken === 0)
+    return { outcome: 'passed', detail: read === 0 ? 'the snapshot contains no Quorate records' : `all Quorate records are readable (${read} checked)` };
   return {
     outcome: 'failed',
-    detail: `${broken} of ${read} do not have the form that they should have: ${named.join(', ')}${broken > named.length ? ' …' : ''}`,
+    detail: `invalid format in ${broken} of ${pluralize(read, 'record')}: ${named.join(', ')}${broken > named.length ? ' …' : ''}`,
   };
 };
 
@@ -324,13 +342,13 @@ export const verifyHeld = async (deps: VerifyHeldDeps, name: string, options: Ve
     signal: options.signal,
   });
   const failed = verification.checks.find(({ outcome }) => outcome === 'failed');
-  if (isVerified(verification)) deps.logger.info({ name, restoreMs: verification.restoreMs }, 'snapshot verified');
+  if (isVerified(verification)) deps.logger.info({ name, restoreMs: verification.restoreMs }, 'backup verified');
   else {
-    deps.logger.error({ name, check: failed?.check, detail: failed?.detail }, 'snapshot is broken');
+    deps.logger.error({ name, check: failed?.check, detail: failed?.detail }, 'backup failed verification');
     deps.recordEvent({
       type: 'backup.verification-failed',
       subject: name,
-      detail: `on ${deps.replica}: ${failed?.check ?? 'restore'}: ${failed?.detail ?? ''}`.slice(0, 500),
+      detail: `The ${failed?.check ?? 'restore'} check failed on ${deps.replica}: ${failed?.detail ?? ''}`.slice(0, 500),
     });
   }
   return verification;

@@ -8,6 +8,7 @@ import type { EncodingWish } from '@quorate/core/backup/encoding';
 import type { Manifest } from '@quorate/core/backup/manifest';
 import { snapshotNameAt } from '@quorate/core/backup/snapshot-name';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
 import { createFooterSum, type FooterSum, type RunningSum } from '../../etcd/footer-sum';
 import type { StreamSnapshot } from '../../etcd/snapshot-api';
 import { encodeSnapshot, kindOf } from '../../etcd/snapshot-codec';
@@ -95,7 +96,7 @@ export const fileKeyFor = (encoding: EncodingWish | undefined, clusterKey: () =>
   const key = clusterKey();
   if (key !== null) return createFileKey(key);
   throw new AppError('CLUSTER_KEY_MISSING', {
-    message: 'snapshots are to be encrypted with the cluster key, and this replica does not have it: nothing is written',
+    message: 'no backup was created, because backup encryption is enabled and this replica does not have the cluster key',
   });
 };
 
@@ -166,7 +167,7 @@ const requireWhole = (sum: FooterSum): FooterSum => {
 };
 
 const notWhole = (sizeBytes: number): AppError =>
-  new AppError('SNAPSHOT_BROKEN', { message: `what etcd sent is no whole snapshot: its last bytes are not the hash of the ${sizeBytes} before` });
+  new AppError('SNAPSHOT_BROKEN', { message: `etcd sent an incomplete snapshot (${formatBytes(sizeBytes)}): its trailing SHA-256 checksum does not match` });
 
 async function* tapped<T extends Uint8Array>(stream: AsyncIterable<T>, see: (chunk: T) => Promise<void>): AsyncGenerator<T> {
   for await (const chunk of stream) {

@@ -81,7 +81,7 @@ export const createBrowse = (deps: BrowseDeps) => {
     show: ({ name, path }: { name: string; path: string }, options: { secrets: boolean; signal: AbortSignal }): Promise<ShowRecordOutput> =>
       withSide(deps, { name, signal: options.signal }, async (side) => {
         const kv = await readRecord(side, path, options.signal);
-        if (kv === null) throw new AppError('NOT_FOUND', { message: `${name} has no record ${path}`, data: { name, path } });
+        if (kv === null) throw new AppError('NOT_FOUND', { message: `record ${path} does not exist in ${name}`, data: { name, path } });
         return { snapshot: shownSide(side), record: describeRecord(kv, options) };
       }),
 
@@ -101,7 +101,8 @@ export const createBrowse = (deps: BrowseDeps) => {
       withSides(deps, { names: [name, against], signal }, async ([before, after]) => {
         const sides = bothOf(before, after);
         const [one, other] = await Promise.all([readRecord(sides[0], path, signal), readRecord(sides[1], path, signal)]);
-        if (one === null && other === null) throw new AppError('NOT_FOUND', { message: `neither ${name} nor ${against} has a record ${path}`, data: { path } });
+        if (one === null && other === null)
+          throw new AppError('NOT_FOUND', { message: `record ${path} does not exist in ${name} or ${against}`, data: { path } });
         return { before: shownSide(sides[0]), after: shownSide(sides[1]), ...compareRecords(one, other) };
       }),
 
@@ -143,8 +144,8 @@ const compareRecords = (before: KeyValue | null, after: KeyValue | null): Pick<C
 const explainCompacted = (error: unknown): never => {
   if (isAppError(error) && error.data.etcd === 'compacted')
     throw new AppError('STALE_EDIT', {
-      message: 'the store no longer knows what it held when this comparison began',
-      hint: 'Begin the comparison again, without a cursor.',
+      message: 'this comparison has expired, because etcd has compacted the revision at which it started',
+      hint: 'Restart the comparison without a cursor.',
       cause: error,
     });
   throw error;

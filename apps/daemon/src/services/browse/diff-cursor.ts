@@ -12,6 +12,6 @@ export const parseDiffCursor = (cursor: string | undefined, isLive: boolean): Di
   if (cursor === undefined) return { after: undefined, liveRevision: null };
   const [, revision, after] = /^([0-9]{0,19})\.([\s\S]+)$/.exec(cursor) ?? [];
   if (after === undefined || (revision !== '') !== isLive)
-    throw new AppError('INVALID_INPUT', { message: 'cursor: not one of this comparison; use nextCursor of the page before' });
+    throw new AppError('INVALID_INPUT', { message: 'cursor: must be the nextCursor value from the previous page of this comparison' });
   return { after, liveRevision: isLive ? BigInt(revision ?? '') : null };
 };

@@ -116,7 +116,7 @@ export const createOpenedSnapshots = (deps: Deps, { idleMs, max }: Options): Ope
 
   return {
     use: async (wanted, act, signal) => {
-      if (wanted.length > max) throw new AppError('INTERNAL', { message: `at most ${max} snapshots are open at once` });
+      if (wanted.length > max) throw new AppError('INTERNAL', { message: `at most ${max} backups can be open for browsing at the same time` });
       const held = await seizeWhenFree(wanted, signal);
       try {
         const snapshots = await raceAbort(Promise.all(held.map(({ opening }) => opening)), signal);
@@ -127,7 +127,7 @@ export const createOpenedSnapshots = (deps: Deps, { idleMs, max }: Options): Ope
     },
     isOpen: (file) => places.get(file)?.isOpen === true,
     close: async () => {
-      stopping.abort(new AppError('CANCELLED', { message: 'this replica stops' }));
+      stopping.abort(new AppError('CANCELLED', { message: 'this replica is stopping' }));
       wake();
       for (const place of places.values()) {
         place.giveUp.abort(stopping.signal.reason);
@@ -145,14 +145,14 @@ const openOne = async ({ open, logger, clock }: Deps, { name, file }: SnapshotFi
     const opened = await open(file, signal);
     try {
       const { revision } = await opened.client.status();
-      logger.info({ snapshot: name, revision: String(revision), durationMs: Math.round(clock.monotonic() - startedAt) }, 'snapshot opened for reading');
+      logger.info({ snapshot: name, revision: String(revision), durationMs: Math.round(clock.monotonic() - startedAt) }, 'opened a backup for browsing');
       return { opened, snapshot: { name, client: opened.client, revision } };
     } catch (error) {
       await opened.close();
       throw error;
     }
   } catch (error) {
-    if (!isAppError(error, 'CANCELLED')) logger.warn({ snapshot: name, err: toAppError(error) }, 'snapshot could not be opened');
+    if (!isAppError(error, 'CANCELLED')) logger.warn({ snapshot: name, err: toAppError(error) }, 'failed to open a backup for browsing');
     throw error;
   }
 };

@@ -26,9 +26,9 @@ export const LIVE = 'live';
 export const fileOf = async (find: FindSnapshot, name: string, signal: AbortSignal): Promise<SnapshotFile> => {
   const { file, elsewhere } = await find(name, signal);
   if (file !== null) return { name, file };
-  if (elsewhere.length === 0) throw new AppError('NOT_FOUND', { message: `there is no snapshot ${name}`, data: { name } });
+  if (elsewhere.length === 0) throw new AppError('NOT_FOUND', { message: `cluster backup ${name} does not exist`, data: { name } });
   throw new AppError('SNAPSHOT_ELSEWHERE', {
-    message: `this replica has no copy of ${name}; ${elsewhere.join(', ')} ${elsewhere.length === 1 ? 'has' : 'have'} one`,
+    message: `this replica has no copy of backup ${name}; copies exist on: ${elsewhere.join(', ')}`,
     data: { name, replicas: elsewhere },
   });
 };
@@ -60,7 +60,7 @@ export const withSide = <T>(
 ): Promise<T> => withSides(deps, { names: [name], signal }, async ([side]) => act(openedSide(side)));
 
 export const openedSide = (side: ReadableSide | undefined): ReadableSide => {
-  if (side === undefined) throw new AppError('INTERNAL', { message: 'a side of a comparison was not opened' });
+  if (side === undefined) throw new AppError('INTERNAL', { message: 'one of the backups to compare was not opened' });
   return side;
 };
 

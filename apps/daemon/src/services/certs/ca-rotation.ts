@@ -16,6 +16,7 @@ import {
 } from '@quorate/core/cluster/ca-rotation';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
+import { formatTime } from '@quorate/core/text/format';
 import { without } from '@quorate/core/versions/features';
 import type { Clock } from '../../kit/clock';
 import type { Logger } from '../../kit/logger';
@@ -99,8 +100,12 @@ export const createCaRotation = (deps: CaRotationDeps) => {
           ...(hold ? { isHeld: true } : {}),
         };
         if (!(await deps.store.begin(rotation, before, { signal })))
-          throw new AppError('CONFLICT', { message: 'a replica began to join, or the CA is being replaced already; look again' });
-        deps.recordEvent({ type: 'ca.rotation-started', subject: id, detail: `by ${by}; ${next.fingerprint} replaces ${ca().fingerprint}` });
+          throw new AppError('CONFLICT', { message: 'cannot start the CA rotation, because a replica started joining or another rotation is in progress' });
+        deps.recordEvent({
+          type: 'ca.rotation-started',
+          subject: id,
+          detail: `Started by ${by}. The CA ${next.fingerprint} will replace ${ca().fingerprint}.`,
+        });
         return rotation;
       } finally {
         // From here on the record tells; until this member has heard of it, whoever tidies up asks the others.
@@ -118,17 +123,18 @@ export const createCaRotation = (deps: CaRotationDeps) => {
     /** Throws NOT_FOUND when none is under way, CONFLICT when it cannot be taken back any more. */
     abort: async (by: string, signal: AbortSignal): Promise<CaRotation> => {
       const found = await deps.store.get({ signal });
-      if (found === null || !isRotating(found.value)) throw new AppError('NOT_FOUND', { message: 'the CA is not being replaced' });
+      if (found === null || !isRotating(found.value)) throw new AppError('NOT_FOUND', { message: 'no CA rotation is in progress' });
       const rotation = found.value;
       if (rotation.phase === 'take-back') return rotation;
       if (rotation.phase !== 'trust-both')
         throw new AppError('CONFLICT', {
-          message: 'certificates of the new CA are in use: this cannot be taken back',
-          hint: 'It goes on by itself as soon as every replica is up. Remove a member that is gone for good: "quorate cluster member remove".',
+          message: 'the CA rotation cannot be aborted, because certificates from the new CA are already in use',
+          hint: 'The rotation continues automatically when all replicas are up. If a replica is permanently gone, remove it with "quorate cluster member remove".',
         });
       const next: CaRotation = { ...rotation, phase: 'take-back', turn: null, phaseAtMs: deps.clock.now() };
-      if (!(await deps.store.change(next, found, { signal }))) throw new AppError('CONFLICT', { message: 'the rotation has gone on meanwhile; look again' });
-      deps.recordEvent({ type: 'ca.rotation-aborted', subject: rotation.id, detail: `by ${by}` });
+      if (!(await deps.store.change(next, found, { signal })))
+        throw new AppError('CONFLICT', { message: 'the CA rotation advanced while the request was being processed; check its status and retry' });
+      deps.recordEvent({ type: 'ca.rotation-aborted', subject: rotation.id, detail: `Aborted by ${by}` });
       return next;
     },
 
@@ -137,8 +143,8 @@ export const createCaRotation = (deps: CaRotationDeps) => {
       const found = await deps.store.get({ signal });
       if (found === null || !isRotating(found.value)) return;
       throw new AppError('CONFLICT', {
-        message: 'the CA of this cluster is being replaced: nobody can join until that is done',
-        hint: 'Wait until "quorate ca rotate status" says done, then make a new invitation: those of before name the old CA.',
+        message: 'new hosts cannot join while a CA rotation is in progress',
+        hint: 'Wait until "quorate ca rotate status" shows that the rotation is done, then create a new join token. Existing invitations refer to the old CA.',
       });
     },
 
@@ -152,8 +158,8 @@ export const createCaRotation = (deps: CaRotationDeps) => {
       const next: CaRotation =
         step.kind === 'turn' ? { ...rotation, turn: step.to } : { ...rotation, phase: step.phase, turn: null, phaseAtMs: deps.clock.now() };
       if (!(await deps.store.change(next, found, { signal }))) return;
-      deps.logger.info({ id: rotation.id, phase: next.phase, turn: next.turn }, 'rotation of the CA goes on');
-      if (next.phase === 'done') deps.recordEvent({ type: 'ca.rotated', subject: rotation.id, detail: `to ${rotation.to.fingerprint}` });
+      deps.logger.info({ id: rotation.id, phase: next.phase, restarting: next.turn }, 'CA rotation advanced to the next step');
+      if (next.phase === 'done') deps.recordEvent({ type: 'ca.rotated', subject: rotation.id, detail: `The new CA is ${rotation.to.fingerprint}` });
     },
   };
 };
@@ -161,7 +167,7 @@ export const createCaRotation = (deps: CaRotationDeps) => {
 const resume = async ({ store, clock }: CaRotationDeps, signal: AbortSignal): Promise<CaRotation> => {
   for (;;) {
     const found = await store.get({ signal });
-    if (found === null || !isRotating(found.value)) throw new AppError('NOT_FOUND', { message: 'the CA is not being replaced' });
+    if (found === null || !isRotating(found.value)) throw new AppError('NOT_FOUND', { message: 'no CA rotation is in progress' });
     if (found.value.isHeld !== true) return found.value;
     const next: CaRotation = { ...found.value, isHeld: false, phaseAtMs: clock.now() };
     if (await store.change(next, found, { signal })) return next;
@@ -178,29 +184,29 @@ const requireStartable = (
 ): void => {
   if (confirm !== ca().fingerprint)
     throw new AppError('CONFIRMATION_REQUIRED', {
-      message: `the CA of this cluster is ${ca().fingerprint}, not ${confirm}`,
-      hint: 'Give the fingerprint of the CA that shall be replaced.',
+      message: `the confirmation ${confirm} does not match this cluster's CA fingerprint ${ca().fingerprint}`,
+      hint: 'Confirm with the fingerprint of the current CA.',
     });
-  if (ca().keyPem === null) throw new AppError('CA_KEY_MISSING', { message: 'this replica does not hold the CA key' });
+  if (ca().keyPem === null) throw new AppError('CA_KEY_MISSING', { message: 'this replica does not have the CA private key' });
   if (isRotating(present))
-    throw new AppError('CONFLICT', { message: `the CA is being replaced already, since ${new Date(present?.startedAtMs ?? 0).toISOString()}` });
-  if (isRestoring()) throw new AppError('CONFLICT', { message: 'a restore is under way' });
+    throw new AppError('CONFLICT', { message: `a CA rotation has already been in progress since ${formatTime(present?.startedAtMs ?? 0)}` });
+  if (isRestoring()) throw new AppError('CONFLICT', { message: 'cannot rotate the CA while a restore is in progress' });
   if (isUpgrading)
     throw new AppError('CONFLICT', {
-      message: 'an upgrade is under way: with both, two replicas could restart at once',
-      hint: 'Let it end ("quorate upgrade status"), or hold it ("quorate upgrade pause"), and repeat.',
+      message: 'cannot rotate the CA while an upgrade is in progress, because two replicas could restart at the same time',
+      hint: 'Wait for the upgrade to finish (see "quorate upgrade status") or pause it with "quorate upgrade pause", then retry.',
     });
   const wrong = members().filter(({ isVoter, isReady }) => !isVoter || !isReady);
   if (joins() > 0 || wrong.length > 0 || members().length === 0)
     throw new AppError('CONFLICT', {
-      message: `the CA can be replaced only while every member is a voter that answers, and nobody joins${wrong.length > 0 ? `: see ${wrong.map(({ name, id }) => name || id).join(', ')}` : ''}`,
-      hint: 'Bring every replica up, let joins end, and repeat.',
+      message: `the CA can be rotated only when all members are reachable voters and no replica is joining${wrong.length > 0 ? `; check ${wrong.map(({ name, id }) => name || id).join(', ')}` : ''}`,
+      hint: 'Start all replicas, wait for joins to finish, and retry.',
     });
   const old = without('issuing-cas', members());
   if (old.length > 0)
     throw new AppError('CONFLICT', {
-      message: `the CA cannot be replaced yet: ${old.map(({ name, id, version }) => `${name || id} runs Quorate ${version ?? 'of a version that is not known'}`).join(', ')}`,
-      hint: 'Upgrade every replica first: an older one would know nobody by a certificate of the new CA.',
+      message: `the CA cannot be rotated yet: ${old.map(({ name, id, version }) => `${name || id} runs Quorate ${version ?? '(unknown version)'}`).join(', ')}`,
+      hint: 'Upgrade all replicas first. Older versions cannot authenticate certificates issued by the new CA.',
     });
 };
 
@@ -236,5 +242,5 @@ const describe = ({ rotation, reports, members }: CaRotationView): CaRotationSta
 
 const nowOf = (step: ReturnType<typeof planCaRotation>): string | null => {
   if (step.kind === 'over') return null;
-  return step.kind === 'advance' ? `every replica is there; ${step.phase} is next` : step.why;
+  return step.kind === 'advance' ? `all replicas have completed this phase; the next phase is ${step.phase}` : step.why;
 };

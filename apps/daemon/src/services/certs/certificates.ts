@@ -1,4 +1,5 @@
 import { type Certificate, type ListCertificatesOutput, OwnCertificatesSchema } from '@quorate/core/api/certificates';
+import { formatTime } from '@quorate/core/text/format';
 import type { Here } from '../../here';
 import type { ReplicaClient } from '../../host/replica-client';
 import type { Clock } from '../../kit/clock';
@@ -42,5 +43,10 @@ const ask = async (deps: CertificatesDeps, replicaUrl: string | null, signal: Ab
 /** After certificates were renewed: an event, where they are of an issuing CA. */
 export const tellOfIssuer = async ({ events, paths, pkiDir, self }: Pick<Here, 'events' | 'paths' | 'self'> & { readonly pkiDir: string }): Promise<void> => {
   const issuer = (await describeCertificates({ pkiDir, caCertFile: paths.caCertFile, publicCertFile: null })).find(({ use }) => use === 'issuing-ca');
-  if (issuer) events.record({ type: 'certificates.rotated', subject: self().name, detail: `${issuer.fingerprint}, until ${issuer.notAfter}` });
+  if (issuer)
+    events.record({
+      type: 'certificates.rotated',
+      subject: self().name,
+      detail: `Issued by CA ${issuer.fingerprint}, which is valid until ${formatTime(issuer.notAfter)}`,
+    });
 };

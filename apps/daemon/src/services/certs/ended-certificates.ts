@@ -34,7 +34,7 @@ export const createEndedCertificates = (deps: EndedCertificatesDeps) => {
   /** Lists of others that hold nothing new; each signs its own. */
   const heard = new Set<string>();
   const revoked = createFeed(0);
-  if (found.isLost) logger.warn({ pkiDir }, 'the list of ended certificates could not be read; it is made anew from what others know');
+  if (found.isLost) logger.warn({ pkiDir }, 'failed to read the certificate revocation list; rebuilding the list from the other replicas');
 
   const isOver = ({ atMs }: EndedCertificate): boolean => clock.now() - atMs > ENDED_FOR_MS;
   const present = (): EndedCertificate[] => [...known].map(([serial, atMs]) => ({ serial, atMs })).filter((one) => !isOver(one));
@@ -57,7 +57,7 @@ export const createEndedCertificates = (deps: EndedCertificatesDeps) => {
     const fresh = ended.filter((one) => !known.has(one.serial) && !isOver(one));
     if (fresh.length === 0) return;
     for (const { serial, atMs } of fresh) known.set(serial, atMs);
-    logger.info({ certificates: fresh.length }, 'certificates of a former member have ended');
+    logger.info({ certificates: fresh.length }, 'revoked the certificates of a removed member');
     await settle();
   };
 
@@ -79,7 +79,7 @@ export const createEndedCertificates = (deps: EndedCertificatesDeps) => {
       if (heard.size >= HEARD_LIMIT) heard.clear();
       heard.add(list);
       const ended = await readRevocationList(Buffer.from(list, 'base64'), deps.trust.pem).catch(() => []);
-      await learn(ended).catch((error: unknown) => logger.warn({ err: error }, 'the list of ended certificates could not be written'));
+      await learn(ended).catch((error: unknown) => logger.warn({ err: error }, 'failed to write the certificate revocation list'));
     },
     /** Writes the file anew where it is not what it should be. */
     mend: settle,

@@ -45,7 +45,7 @@ export const createKeyRotation = (deps: KeyRotationDeps) => {
 
   const held = async (): Promise<StoredClusterKey> => {
     const found = await readClusterKey(file);
-    if (found === null) throw new AppError('CLUSTER_KEY_MISSING', { message: 'this replica does not hold the cluster key yet' });
+    if (found === null) throw new AppError('CLUSTER_KEY_MISSING', { message: 'this replica does not have the cluster key yet' });
     return found;
   };
   const save = async (keys: StoredClusterKey): Promise<StoredClusterKey> => {
@@ -72,7 +72,11 @@ export const createKeyRotation = (deps: KeyRotationDeps) => {
     // Until a look finds nothing more to do: what somebody changed meanwhile is met by the next one.
     if ((await store.resealAll(all, signal)) > 0) return;
     if (!(await store.change({ ...rotation, phase: 'done' }, found, { signal }))) return;
-    deps.recordEvent({ type: 'cluster-key.rotated', subject: rotation.to, detail: `from ${rotation.from}, by ${rotation.startedBy}` });
+    deps.recordEvent({
+      type: 'cluster-key.rotated',
+      subject: rotation.to,
+      detail: `Replaced cluster key ${rotation.from}, as requested by ${rotation.startedBy}`,
+    });
   };
 
   return {
@@ -82,9 +86,9 @@ export const createKeyRotation = (deps: KeyRotationDeps) => {
     start: async ({ by, id }: { readonly by: string; readonly id: string }, signal: AbortSignal): Promise<KeyRotation> => {
       const before = await store.get({ signal });
       if (before?.value.id === id) return before.value;
-      if (isKeyRotating(before?.value ?? null)) throw new AppError('CONFLICT', { message: 'the cluster key is being replaced already' });
+      if (isKeyRotating(before?.value ?? null)) throw new AppError('CONFLICT', { message: 'a cluster key rotation is already in progress' });
       if (deps.members().some(({ isVoter }) => !isVoter))
-        throw new AppError('CONFLICT', { message: 'a replica is joining: wait until it is a voter, and repeat' });
+        throw new AppError('CONFLICT', { message: 'cannot rotate the cluster key while a replica is joining; retry after the replica has become a voter' });
       const present = await held();
       const next = createClusterKey();
       // On disk before anybody hears of it: it is nobody's yet, and does no harm if that is where it ends.
@@ -92,7 +96,7 @@ export const createKeyRotation = (deps: KeyRotationDeps) => {
       const rotation: KeyRotation = { v: 1, id, phase: 'hand-out', from: present.key.keyId, to: next.key.keyId, startedAtMs: deps.clock.now(), startedBy: by };
       if (await store.begin(rotation, before, { signal })) return rotation;
       await save(present);
-      throw new AppError('CONFLICT', { message: 'the cluster key is being replaced already' });
+      throw new AppError('CONFLICT', { message: 'a cluster key rotation is already in progress' });
     },
 
     /** One turn of every voter. Resolves to whether one is under way. */
@@ -102,12 +106,12 @@ export const createKeyRotation = (deps: KeyRotationDeps) => {
       let keys = await held();
       if (!idsOf(keys).includes(rotation.to)) {
         const line = await deps.fetchKey(rotation.to, signal);
-        if (line !== null) keys = await save(withKey(keys, parseClusterKey(line, 'the answer of another voter')));
+        if (line !== null) keys = await save(withKey(keys, parseClusterKey(line, 'the response from another voter')));
       }
       if (rotation.phase !== 'hand-out' && keys.key.keyId !== rotation.to) {
         const next = withCurrent(keys, rotation.to);
         if (next !== null) keys = await save(next);
-        deps.logger.info({ keyId: keys.key.keyId }, 'cluster key in use');
+        deps.logger.info({ keyId: keys.key.keyId }, 'activated the cluster key');
       }
       const report = { v: 1 as const, rotationId: rotation.id, ...deps.self(), holdsNew: idsOf(keys).includes(rotation.to), uses: keys.key.keyId };
       await store.report(report, { signal });
@@ -147,7 +151,7 @@ const describe = (
     to: rotation.to,
     startedAt: new Date(rotation.startedAtMs).toISOString(),
     startedBy: rotation.startedBy,
-    now: step.kind === 'wait' ? step.why : step.kind === 'over' ? null : 'goes on',
+    now: step.kind === 'wait' ? step.why : step.kind === 'over' ? null : 'in progress',
     replicas: now.members.map((member) => {
       const report = now.reports.find(({ memberId, rotationId }) => memberId === member.id && rotationId === rotation.id);
       return {

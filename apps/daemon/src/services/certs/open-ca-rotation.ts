@@ -117,7 +117,7 @@ export const openCaRotation = (here: CaHere, { keyLine, ...underWay }: Given): C
         here.setCaRotation(isOver ? null : { phase: status.phase, now: status.now, isHeld: status.isHeld, phaseAtMs: Date.parse(status.phaseSince) });
       };
       runLoop({
-        name: 'ca rotation',
+        name: 'CA rotation',
         everyMs: () => (isUnderWay ? TURN_EVERY_MS.busy : TURN_EVERY_MS.idle),
         calm: () => (isUnderWay ? null : here.observer.calm()),
         wake: watchCaRotation(here.etcd, here.signal),
@@ -130,7 +130,7 @@ export const openCaRotation = (here: CaHere, { keyLine, ...underWay }: Given): C
     keyFor: async (request, peer, signal) => {
       await requireVoter(here.etcd, peer.memberName, signal);
       const key = request.kind === 'ca' ? await readCaKey({ files, ca: here.ca }, request.fingerprint) : await keyLine(request.keyId);
-      if (key !== null) logger.info({ to: peer.memberName, kind: request.kind }, 'key given to a voter');
+      if (key !== null) logger.info({ to: peer.memberName, kind: request.kind }, 'sent a rotated key to a voter');
       return { key };
     },
   };

@@ -58,7 +58,7 @@ export const followCaRotation = async (deps: OwnCaRotationDeps, signal: AbortSig
   await deps.store.report(report, { signal });
   deps.failpoint(`ca-rotation:${rotation.phase}`);
   if (rotation.turn !== memberId || isSameTrust(report.trusts, target.trusts) || !isSameTrust(willTrust, target.trusts)) return rotation;
-  deps.logger.info({ phase: rotation.phase, trusts: target.trusts }, 'restarting with the CAs to trust');
+  deps.logger.info({ phase: rotation.phase, trusts: target.trusts }, 'restarting to load the updated list of trusted CAs');
   deps.restart();
   return rotation;
 };
@@ -98,12 +98,12 @@ const changeIssuer = async (deps: OwnCaRotationDeps, rotation: CaRotation): Prom
   const next = await waiting(deps, rotation);
   if (next === null || caTarget(rotation).issuer !== next.fingerprint) return;
   // Nobody may be shown a certificate that somebody does not trust; the plan sees to it, and so does this.
-  if (!deps.trusted.includes(next.fingerprint)) throw new AppError('CONFLICT', { message: 'this run does not trust the new CA yet' });
+  if (!deps.trusted.includes(next.fingerprint)) throw new AppError('CONFLICT', { message: 'this replica does not trust the new CA until it restarts' });
   await addFormerCas(deps.files.certFile, [rotation.from.fingerprint]);
   await replaceClusterCa(deps.files, next);
   deps.failpoint('ca-rotation:replaced');
   await deps.takeUp(next);
-  deps.logger.info({ from: rotation.from.fingerprint, to: next.fingerprint }, 'certificates are of the new CA');
+  deps.logger.info({ from: rotation.from.fingerprint, to: next.fingerprint }, 'switched to certificates issued by the new CA');
 };
 
 /** Nothing is under way: what a rotation left on disk goes. */

@@ -39,7 +39,10 @@ export const createRecoveryKits = (deps: RecoveryKitDeps) => {
     const [oldest] = made;
     const waitMs = isSealing ? 1_000 : made.length < LIMIT.kits || oldest === undefined ? 0 : oldest + LIMIT.withinMs - clock.now();
     if (waitMs > 0)
-      throw new AppError('RATE_LIMITED', { message: 'too many recovery kits are being made', data: { retryAfterSeconds: Math.ceil(waitMs / 1_000) } });
+      throw new AppError('RATE_LIMITED', {
+        message: 'too many recovery kits were requested in a short time',
+        data: { retryAfterSeconds: Math.ceil(waitMs / 1_000) },
+      });
     isSealing = true;
     made.push(clock.now());
   };
@@ -47,7 +50,7 @@ export const createRecoveryKits = (deps: RecoveryKitDeps) => {
     /** Throws PASSWORD_REFUSED for a weak passphrase, RATE_LIMITED, CA_KEY_MISSING or CLUSTER_KEY_MISSING where this replica does not hold them. */
     create: async ({ passphrase }: { readonly passphrase: string }, by: string, signal: AbortSignal): Promise<RecoveryKit> => {
       const verdict = checkPassword(passphrase, { userName: '' });
-      if (!verdict.ok) throw new AppError('PASSWORD_REFUSED', { message: `the passphrase ${verdict.reason}`, hint: 'Take five or more words at random.' });
+      if (!verdict.ok) throw new AppError('PASSWORD_REFUSED', { message: `the passphrase ${verdict.reason}`, hint: 'Use five or more randomly chosen words.' });
       const { ca, clusterKeyId, content } = await collect(deps);
       enter();
       try {
@@ -82,8 +85,9 @@ type Collected = { readonly ca: ClusterCa; readonly clusterKeyId: string; readon
 const collect = async ({ files, cluster }: RecoveryKitDeps): Promise<Collected> => {
   const [ca, clusterKey] = [await readClusterCa(files.ca), await readClusterKey(files.clusterKeyFile)];
   if (ca === null || ca.keyPem === null)
-    throw new AppError('CA_KEY_MISSING', { message: 'this replica does not hold the key of the cluster CA, so it can make no recovery kit' });
-  if (clusterKey === null) throw new AppError('CLUSTER_KEY_MISSING', { message: 'this replica does not hold the cluster key, so it can make no recovery kit' });
+    throw new AppError('CA_KEY_MISSING', { message: 'cannot create a recovery kit, because this replica does not have the CA private key' });
+  if (clusterKey === null)
+    throw new AppError('CLUSTER_KEY_MISSING', { message: 'cannot create a recovery kit, because this replica does not have the cluster key' });
   const caCert = await readFile(files.ca.certFile, 'utf8');
   const formerCas = [...(await readFormerCas(files.ca.certFile))];
   const content = { v: 1 as const, clusterId: ca.clusterId, ...cluster(), caCert, caKey: ca.keyPem, clusterKey: clusterKey.text, formerCas };

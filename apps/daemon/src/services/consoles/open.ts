@@ -36,14 +36,17 @@ export const createConsoles = ({ links, machine }: ConsolesDeps): Consoles => {
   const requireSeat = ({ id, name }: Machine): void => {
     const isCrowded = [...viewers].filter((one) => one.id === id).length >= VIEWERS_OF_ONE;
     if (!isCrowded && viewers.size < VIEWERS_OF_ALL) return;
-    const message = isCrowded ? `${VIEWERS_OF_ONE} consoles of ${name} are open at this replica` : `${VIEWERS_OF_ALL} consoles are open at this replica`;
-    throw new AppError('RATE_LIMITED', { message, hint: 'Close one of them, or ask another replica.' });
+    const message = isCrowded
+      ? `this replica has reached the limit of ${VIEWERS_OF_ONE} open consoles for VM ${name}`
+      : `this replica has reached the limit of ${VIEWERS_OF_ALL} open VM consoles`;
+    throw new AppError('RATE_LIMITED', { message, hint: 'Close a console, or connect through another replica.' });
   };
   return {
     find: async (name, signal) => {
       const found = await machine(name, signal);
-      if (found === null) throw new AppError('NOT_FOUND', { message: `there is no machine ${name}`, hint: 'See "quorate vm list".' });
-      if (!links.linked().includes(found.node)) throw new AppError('NODE_UNREACHABLE', { message: `${found.node}, the node of ${name}, does not answer` });
+      if (found === null) throw new AppError('NOT_FOUND', { message: `VM ${name} does not exist`, hint: 'Run "quorate vm list" to list the VMs.' });
+      if (!links.linked().includes(found.node))
+        throw new AppError('NODE_UNREACHABLE', { message: `node ${found.node}, which hosts VM ${name}, is not responding` });
       requireSeat(found);
       return found;
     },

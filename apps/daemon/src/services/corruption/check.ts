@@ -51,7 +51,10 @@ export const checkHashes = async (deps: CheckDeps, signal: AbortSignal): Promise
   } while (rounds.at(-1)?.kind !== 'same' && rounds.length < ROUNDS);
   const verdict = confirmVerdicts(rounds);
   if (verdict.kind === 'split')
-    deps.logger.error({ revision: revision.toString(), hashes: textsOf(verdict.hashes) }, 'members hold different data, and no majority says whose are right');
+    deps.logger.error(
+      { revision: revision.toString(), hashes: textsOf(verdict.hashes) },
+      'etcd members have inconsistent data, and no majority agrees on one hash',
+    );
   if (verdict.kind === 'minority') for (const wrong of verdict.wrong) await name(deps, { wrong, right: verdict.right, revision }, signal);
   return verdict;
 };
@@ -73,7 +76,7 @@ const hashOf = async (deps: CheckDeps, { member, revision }: { member: Member; r
       signal.throwIfAborted();
       if (attempt < TRIES) await deps.clock.sleep(TRY_PAUSE_MS, signal);
       else {
-        deps.logger.info({ err: error, name: member.name }, 'the records of a member could not be hashed');
+        deps.logger.info({ err: error, name: member.name }, "failed to compute the hash of an etcd member's data");
         return null;
       }
     }
@@ -95,8 +98,8 @@ const name = async (deps: CheckDeps, { wrong, right, revision }: Finding, signal
     foundBy: deps.replica,
   };
   if (!(await deps.store.mark(row, { signal }))) return;
-  deps.logger.error(row, 'a member holds other data than the majority');
-  const detail = `hash ${row.hash} at revision ${row.revision}; ${row.majority.join(', ')} have ${row.majorityHash}`;
+  deps.logger.error(row, "an etcd member's data is inconsistent with the majority");
+  const detail = `The member's data hash at revision ${row.revision} is ${row.hash}, but the hash on ${row.majority.join(', ')} is ${row.majorityHash}`;
   deps.recordEvent({ type: 'member.corrupt', subject: wrong.name, detail });
 };
 

@@ -34,4 +34,4 @@ export const removeFence = (dataDir: string): Promise<void> => removeFile(fileOf
 
 /** For whoever watches the start. */
 export const describeFence = ({ found }: Fence): string =>
-  `fenced: a majority found other data here (hash ${found.hash} at revision ${found.revision}, ${found.majorityHash} elsewhere); etcd stays stopped`;
+  `this replica is fenced and etcd will not start, because its data is inconsistent with the majority (hash ${found.hash} instead of ${found.majorityHash} at revision ${found.revision})`;

@@ -49,7 +49,7 @@ const watch = (here: CorruptionHere, { store, stopEtcd }: Watching): void => {
     lookedAt = index;
     const own = rows.find(({ memberId }) => memberId === here.self().memberId);
     if (own === undefined || (await readFence(dataDir)) !== null) return;
-    logger.error(own, 'a majority holds other data than this member: its etcd is stopped');
+    logger.error(own, "stopping etcd because this member's data is inconsistent with the majority");
     await stopEtcd(await writeFence(dataDir, own, here.clock.now()));
   };
   runLoop({ name: 'fence', everyMs: LOOK_EVERY_MS, signal: here.signal, logger, run: look });

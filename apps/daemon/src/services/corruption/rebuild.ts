@@ -43,8 +43,8 @@ export const createPeerRebuild =
     if (asking === undefined || asking.role === 'learner') throw new AppError('FORBIDDEN', { message: `${peer.memberName} is not a voter of this cluster` });
     if (corrupt.fence() === null)
       throw new AppError('CONFLICT', {
-        message: `${name} is not fenced: its data are not touched`,
-        hint: 'Remove it first if it shall be replaced all the same.',
+        message: `replica ${name} was not rebuilt, because it has not been fenced for data corruption`,
+        hint: 'To replace the replica anyway, remove it from the cluster first.',
       });
     if (ticket === null) return { name };
     await joinAnew(ticket);
@@ -65,19 +65,21 @@ export const createRebuild = (here: CorruptionHere, { createToken, removeMember,
   const rebuild = async ({ id }: { readonly id: string }, change: AuditedChange): Promise<RebuildMemberOutput> => {
     const { actor, signal } = change;
     const member = observer.feed.get().members.find((one) => one.id === id);
-    if (member === undefined) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the id ${id}`, data: { id } });
+    if (member === undefined) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${id}`, data: { id } });
     if (!here.corrupt.rows().some(({ memberId }) => memberId === id) || member.isSelf || member.replicaUrl === null)
       throw new AppError('CONFLICT', {
-        message: member.isSelf ? 'a replica cannot rebuild itself' : `no majority found ${member.name || id} to hold other data`,
-        hint: member.isSelf ? 'Ask another replica.' : 'Only such a member is rebuilt. Remove any other one, and join it again.',
+        message: member.isSelf ? 'a replica cannot rebuild itself' : `no data corruption has been detected on ${member.name || id}`,
+        hint: member.isSelf
+          ? 'Send the request to another replica.'
+          : 'Only corrupt members can be rebuilt. To replace a healthy member, remove it and join it again.',
       });
     // Before anything changes: it is there, and its etcd is stopped.
     const { name } = await ask(member.replicaUrl, null, signal);
-    const made = await createToken({ kind: 'cluster', name: `rebuilds ${name}`.slice(0, 63), ttl: TOKEN_TTL_MS }, change);
+    const made = await createToken({ kind: 'cluster', name: `rebuild of ${name}`.slice(0, 63), ttl: TOKEN_TTL_MS }, change);
     const cpUrls = here.replicaUrls().filter((url) => url !== member.replicaUrl);
     await removeMember({ id, force: true }, actor, signal);
     await ask(member.replicaUrl, { token: made.plaintext, tokenId: made.token.id, cpUrls, caFingerprint: made.caFingerprint }, signal);
-    logger.warn({ name, removed: id, by: actor.name }, 'member removed; it sets its data aside and joins again');
+    logger.warn({ name, removed: id, by: actor.name }, 'removed a corrupt member; it will move its data to a backup directory and rejoin');
     return { name, removedId: id, tokenId: made.token.id };
   };
 

@@ -53,14 +53,19 @@ export const openDiagnosticsRoom = (here: DiagnosticsHere, { logTail, etcdProces
 
   const ask = async <S extends z.ZodType>({ name, replicaUrl }: Member, call: { path: string; body: unknown; schema: S; signal: AbortSignal }) => {
     try {
-      if (replicaUrl === null) throw new AppError('DAEMON_UNREACHABLE', { message: 'its address is not known' });
+      if (replicaUrl === null) throw new AppError('DAEMON_UNREACHABLE', { message: "the replica's address is unknown" });
       return await client().call({ ...call, url: replicaUrl, method: 'POST', timeoutMs: ASK_MS });
     } catch (error) {
       call.signal.throwIfAborted();
-      const hint = 'On its host: journalctl -u quorated.';
-      if (isAppError(error, 'NOT_FOUND')) throw new AppError('UNSUPPORTED', { message: `${name} runs a version that does not tell this`, hint, cause: error });
+      const hint = 'Run "journalctl -u quorated" on the host of that replica.';
+      if (isAppError(error, 'NOT_FOUND'))
+        throw new AppError('UNSUPPORTED', {
+          message: `replica ${name} runs a version of Quorate that does not support remote diagnostics`,
+          hint,
+          cause: error,
+        });
       // Not the code of a replica that was asked itself: clients would leave the one that tells them.
-      throw new AppError('HOST_UNREACHABLE', { message: `${name} does not answer: ${toAppError(error).message}`, hint, cause: error });
+      throw new AppError('HOST_UNREACHABLE', { message: `replica ${name} is not responding: ${toAppError(error).message}`, hint, cause: error });
     }
   };
 
@@ -102,7 +107,7 @@ export const openDiagnosticsRoom = (here: DiagnosticsHere, { logTail, etcdProces
     /** Throws MEMBER_NOT_FOUND, HOST_UNREACHABLE, UNSUPPORTED. */
     log: async ({ replica, ...query }: LogQuery & { readonly replica: string }, signal: AbortSignal): Promise<ReadLogOutput> => {
       const member = members().find(({ name }) => name === replica);
-      if (member === undefined) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the name ${replica}`, data: { wanted: replica } });
+      if (member === undefined) throw new AppError('MEMBER_NOT_FOUND', { message: `no member is named ${replica}`, data: { wanted: replica } });
       return member.isSelf ? ownLog(query) : ask(member, { path: '/v1/replica/log', body: query, schema: ReadLogOutputSchema, signal });
     },
   };

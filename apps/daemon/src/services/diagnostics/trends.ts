@@ -30,10 +30,10 @@ export const createTrends = (deps: TrendsDeps) => {
   const write = async (row: TrendRow): Promise<void> => {
     try {
       await writeTrendRow(deps.file, row);
-      if (isFailing) deps.logger.info('figures over weeks are kept again');
+      if (isFailing) deps.logger.info('resumed saving the metrics history');
       isFailing = false;
     } catch (error) {
-      if (!isFailing) deps.logger.warn({ err: error }, 'figures over weeks cannot be kept');
+      if (!isFailing) deps.logger.warn({ err: error }, 'failed to save the metrics history');
       isFailing = true;
     }
     writing = null;

@@ -10,6 +10,7 @@ import type { Leadership, Member } from '@quorate/core/cluster/member';
 import { describeReplacing, withStandby } from '@quorate/core/cluster/standby';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EventType } from '@quorate/core/events/event';
+import { formatTime } from '@quorate/core/text/format';
 import { requireFeature } from '@quorate/core/versions/features';
 import type { Here } from '../../here';
 import type { AuditedChange } from '../../store/txn';
@@ -26,7 +27,7 @@ type Given = Pick<SteerGiven, 'handOver'> &
     readonly onChange: () => void;
   };
 
-const LEADERSHIP_WORDS = { any: 'leads when it is elected', preferred: 'is the preferred leader', never: 'is a witness' } as const satisfies Record<
+const LEADERSHIP_WORDS = { any: 'can be elected leader', preferred: 'is the preferred leader', never: 'is a witness' } as const satisfies Record<
   Leadership,
   string
 >;
@@ -66,7 +67,7 @@ export const openDutiesRoom = (here: DutiesHere, { handOver, isStopping, mayRest
       const decide = (before: Duties): Told | null => {
         const { duties, words } = withWish(before, input, { member, members: members() });
         const isSame = isDeepStrictEqual(dutiesOf(before, member.name, 0), dutiesOf(duties, member.name, 0));
-        return isSame ? null : { duties, type: 'member.changed', detail: `it ${words}; by ${asked.actor.name}` };
+        return isSame ? null : { duties, type: 'member.changed', detail: `Changed by ${asked.actor.name}: the replica ${words}` };
       };
       return change(member, decide, asked);
     },
@@ -74,7 +75,7 @@ export const openDutiesRoom = (here: DutiesHere, { handOver, isStopping, mayRest
     beginMaintenance: async ({ id, for: forMs, reason = '' }: BeginMaintenanceInput, asked: AuditedChange): Promise<MemberOutput> => {
       const member = requireAble(members(), id);
       const mark = { untilMs: Math.round(clock.now() + forMs), reason, by: asked.actor.name };
-      const detail = `${reason === '' ? '' : `${reason}; `}by ${mark.by}, until ${new Date(mark.untilMs).toISOString()}`;
+      const detail = `Started by ${mark.by}, until ${formatTime(mark.untilMs)}${reason === '' ? '' : `. Reason: ${reason}`}`;
       return change(member, (before) => ({ duties: withMaintenance(before, member.name, mark), type: 'member.maintenance-began', detail }), asked);
     },
     /** That it has no mark is no error. Throws MEMBER_NOT_FOUND. */
@@ -82,7 +83,7 @@ export const openDutiesRoom = (here: DutiesHere, { handOver, isStopping, mayRest
       const member = findMember(members(), id);
       const decide = (before: Duties): Told | null =>
         before.maintenance.some(({ name }) => name === member.name)
-          ? { duties: withMaintenance(before, member.name, null), type: 'member.maintenance-ended', detail: `by ${asked.actor.name}` }
+          ? { duties: withMaintenance(before, member.name, null), type: 'member.maintenance-ended', detail: `Ended by ${asked.actor.name}` }
           : null;
       return change(member, decide, asked);
     },
@@ -92,7 +93,8 @@ export type DutiesRoom = ReturnType<typeof openDutiesRoom>;
 
 const requireAble = (members: readonly Member[], id: string): Member => {
   const member = findMember(members, id);
-  if (member.role === 'learner') throw new AppError('MEMBER_NOT_READY', { message: `${member.name || id} is a learner: that is for voters` });
+  if (member.role === 'learner')
+    throw new AppError('MEMBER_NOT_READY', { message: `${member.name || id} is a learner, and this operation applies only to voters` });
   requireFeature('duties', members);
   return member;
 };
@@ -105,6 +107,6 @@ const withWish = (duties: Duties, { leadership, replacesAfter }: SetMemberInput,
   if (role === 'standby' && replacesAfter !== undefined && leadership === undefined)
     return { duties: withStandby(duties, name, { replacesAfterMs: replacesAfter }), words: describeReplacing(replacesAfter) };
   throw new AppError('INVALID_INPUT', {
-    message: `${name} is a ${role}: say ${role === 'voter' ? 'whether it leads ("leadership")' : 'when it takes the place of a voter ("replacesAfter")'}, and nothing else`,
+    message: `${name} is a ${role}, so you can set only ${role === 'voter' ? 'its leader preference ("leadership")' : 'the delay before it replaces a failed voter ("replacesAfter")'}`,
   });
 };

@@ -27,7 +27,7 @@ const RESTART_AFTER_MS = 300;
 /** Throws MEMBER_NOT_FOUND. */
 export const findMember = (members: readonly Member[], id: string): Member => {
   const found = members.find((member) => member.id === id);
-  if (found === undefined) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the id ${id}`, data: { id } });
+  if (found === undefined) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${id}`, data: { id } });
   return found;
 };
 
@@ -74,8 +74,8 @@ export const createSafety = (here: SafetyHere, { fitness, mayRestart }: SafetyGi
       const safety = await judge({ id: here.self().memberId, waitMs: 0 }, signal);
       const { reasons } = safety;
       if (!safety.isSafe && !force)
-        throw new AppError('NOT_SAFE', { message: `${here.self().name} is not restarted. ${reasons.join(' ')}`, data: { reasons } });
-      here.logger.info({ by, force }, 'restart was asked for');
+        throw new AppError('NOT_SAFE', { message: `It is not safe to restart ${here.self().name}. ${reasons.join(' ')}`, data: { reasons } });
+      here.logger.info({ by, force }, 'restart requested');
       here.restart('restart-wished', RESTART_AFTER_MS);
       return safety;
     } catch (error) {
@@ -99,7 +99,8 @@ export const createSafety = (here: SafetyHere, { fitness, mayRestart }: SafetyGi
     restartMember: async ({ id, force }: RestartMemberInput, { actor, audit, signal }: AuditedChange): Promise<Safety> => {
       const { name, isSelf, replicaUrl, role } = findMember(observer.feed.get().members, id);
       audit.change({ target: name });
-      if (role === 'learner' || replicaUrl === null) throw new AppError('MEMBER_NOT_READY', { message: `${name || id} is no voter that serves` });
+      if (role === 'learner' || replicaUrl === null)
+        throw new AppError('MEMBER_NOT_READY', { message: `${name || id} cannot be restarted, because it is not a running voter` });
       const body = { force, by: actor.name };
       if (isSelf) return restartHere(body, signal);
       return here

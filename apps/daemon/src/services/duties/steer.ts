@@ -132,7 +132,7 @@ const endOverdue = async ({ clock, events, observer, stores }: SteerHere, signal
   await stores.duties.change(async (duties) => {
     const over = duties.maintenance.filter(isOver);
     if (over.length === 0) return null;
-    const told = over.map(({ name }) => events.toPut({ type: 'member.maintenance-ended', subject: name, detail: 'its time was over' }, signal));
+    const told = over.map(({ name }) => events.toPut({ type: 'member.maintenance-ended', subject: name, detail: 'The maintenance period expired' }, signal));
     return { duties: { ...duties, maintenance: duties.maintenance.filter((mark) => !over.includes(mark)) }, besides: await Promise.all(told) };
   }, signal);
 };

@@ -105,7 +105,7 @@ describe('things that happened', () => {
       .poll(() => logged)
       .toEqual([
         { level: 'info', message: 'event' },
-        { level: 'warn', message: 'event could not be stored' },
+        { level: 'warn', message: 'failed to store an event' },
       ]);
   });
 

@@ -29,7 +29,7 @@ export const createEventLog = (deps: EventLogDeps) => {
     const event = compose({ type, subject, detail });
     deps.logger.info({ type, subject, detail }, 'event');
     deps.store.append(event, { signal: deps.signal }).catch((error: unknown) => {
-      if (!deps.signal.aborted) deps.logger.warn({ type, subject, chain: errorChain(error) }, 'event could not be stored');
+      if (!deps.signal.aborted) deps.logger.warn({ type, subject, chain: errorChain(error) }, 'failed to store an event');
     });
   };
   return {

@@ -66,14 +66,14 @@ export const openFencing = (here: FencingHere): Fencing => {
     const { revision } = await refresh();
     for await (const _ of watchFenceOffset(etcd, revision, signal)) await refresh();
   };
-  runLoop({ name: 'fencing offset', everyMs: RETRY.baseMs, backoff: RETRY, signal, logger, run: follow });
+  runLoop({ name: 'fencing token offset', everyMs: RETRY.baseMs, backoff: RETRY, signal, logger, run: follow });
 
   const enableAfterUpgrade = async (): Promise<void> => {
     await ready.wait(signal);
     for await (const _ of observer.feed.watch(signal)) {
       if (!isStart) return;
       // A failed attempt is repeated with the next status of the cluster.
-      if (isSupported()) await refresh().catch((err: unknown) => logger.debug({ err }, 'the fencing offset could not be stored'));
+      if (isSupported()) await refresh().catch((err: unknown) => logger.debug({ err }, 'failed to store the fencing token offset'));
     }
   };
   void enableAfterUpgrade().catch(() => undefined);
@@ -98,7 +98,7 @@ const createFloorFile = ({ logger, paths }: Pick<FencingHere, 'logger' | 'paths'
     if (to <= (await read())) return;
     floor = to;
     // The file only protects against a wrong clock, so a full disk must not stop the job queue.
-    await writeFileAtomic(file, `${to}\n`).catch((err: unknown) => logger.warn({ err, file }, 'the fencing floor could not be saved'));
+    await writeFileAtomic(file, `${to}\n`).catch((err: unknown) => logger.warn({ err, file }, 'failed to save the minimum fencing token to disk'));
   };
   return { read, raise };
 };

@@ -2,6 +2,7 @@
 import { Readable } from 'node:stream';
 import type { DeleteFileInput, FileContent, FileUpload, GetFileOutput, ListFilesOutput, StoredFile } from '@quorate/core/api/files';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
 import { requireFeature } from '@quorate/core/versions/features';
 import type { Here } from '../../here';
 import { raceAbort } from '../../kit/abort';
@@ -52,7 +53,7 @@ export const createFiles = (deps: FilesDeps) => {
       const file = await admit(deps, { what: 'download', leave }, signal);
       const { sha256, sizeBytes } = file;
       if (range !== null && range.first >= sizeBytes)
-        throw new AppError('INVALID_INPUT', { message: `the range begins at ${range.first}, ${file.name} has ${sizeBytes} bytes` });
+        throw new AppError('INVALID_INPUT', { message: `the requested range starts at byte ${range.first}, but ${file.name} is only ${sizeBytes} bytes long` });
       const part = { sha256, from: range?.first ?? 0, to: Math.min((range?.last ?? sizeBytes) + 1, sizeBytes) };
       return { stream: await streamOf(readPart(deps, { file, part }, signal)), sizeBytes, sha256 };
     },
@@ -64,10 +65,13 @@ export const createFiles = (deps: FilesDeps) => {
         const modRevision = file?.modRevision ?? unreadable.get(name);
         if (modRevision === undefined && once.isRepeat) return { name };
         if (modRevision === undefined) throw unknown(name);
-        if (sha256 !== undefined && file?.sha256 !== sha256) throw new AppError('STALE_EDIT', { message: `${name} has another content by now` });
+        if (sha256 !== undefined && file?.sha256 !== sha256) throw new AppError('STALE_EDIT', { message: `the content of file ${name} has changed` });
         const [image] = await deps.imagesOf(name, signal);
         if (image !== undefined)
-          throw new AppError('IN_USE', { message: `${name} is the image ${image}`, hint: `Delete that: "quorate image delete ${image}".` });
+          throw new AppError('IN_USE', {
+            message: `file ${name} is in use by image ${image}`,
+            hint: `Delete the image instead: "quorate image delete ${image}".`,
+          });
         audit.change({ target: name, before: file?.row });
         if (await store.remove(file ?? { name, modRevision }, { signal })) return { name };
       }
@@ -89,7 +93,7 @@ export const filesForRooms = (deps: FilesDeps) => {
     put: async (wanted: FileContent, { by, content }: { readonly by: string; readonly content: AsyncIterable<Uint8Array> }, signal: AbortSignal) => {
       await beginUpload(deps, wanted, { actor: { name: by }, audit: { change: () => undefined }, signal });
       const { isSafe } = await receive(deps, { file: await find(deps, wanted, signal), offset: 0, content: content[Symbol.asyncIterator]() }, signal);
-      if (!isSafe) throw new AppError('FILE_UNAVAILABLE', { message: `${wanted.name} is not on a majority of the voters yet` });
+      if (!isSafe) throw new AppError('FILE_UNAVAILABLE', { message: `file ${wanted.name} has not been replicated to a majority of the voters yet` });
     },
     drop: async ({ name, sha256 }: Pick<FileContent, 'name' | 'sha256'>, signal: AbortSignal): Promise<void> => {
       for (let file = await lookUp(name, signal); file?.sha256 === sha256; file = await lookUp(name, signal)) await deps.store.remove(file, { signal });
@@ -120,7 +124,7 @@ const bytesOf = (files: readonly FileContent[]): number =>
   [...new Map(files.map(({ sha256, sizeBytes }) => [sha256, sizeBytes])).values()].reduce((sum, one) => sum + one, 0);
 
 const unknown = (name: string): AppError =>
-  new AppError('NOT_FOUND', { message: `there is no file ${name}`, hint: '"quorate file list" shows those that there are.', data: { name } });
+  new AppError('NOT_FOUND', { message: `file ${name} does not exist`, hint: 'Run "quorate file list" to list the files.', data: { name } });
 
 const find = async ({ store }: FilesDeps, { name, sha256 }: DeleteFileInput, signal: AbortSignal): Promise<FileRecord> => {
   const file = (await store.read(signal)).files.find((one) => one.name === name && (sha256 ?? one.sha256) === one.sha256);
@@ -151,8 +155,8 @@ const beginUpload = async (deps: FilesDeps, wanted: FileContent, { actor, audit,
     }
     if (file !== undefined || seen.unreadable.has(name))
       throw new AppError('CONFLICT', {
-        message: `there is a file ${name} with another content${file?.row.phase === 'uploading' ? ', whose upload is not finished' : ''}`,
-        hint: 'Delete it first, or put this one under another name.',
+        message: `file ${name} already exists with different content${file?.row.phase === 'uploading' ? ' (its upload is incomplete)' : ''}`,
+        hint: 'Delete the existing file first, or upload under a different name.',
         data: { name },
       });
     requireLimits(deps, wanted, seen);
@@ -167,21 +171,25 @@ const requireLimits = ({ config }: FilesDeps, wanted: FileContent, { files }: Fi
   const { name, sha256, sizeBytes } = wanted;
   if (sizeBytes > maxBytes)
     throw new AppError('PAYLOAD_TOO_LARGE', {
-      message: `${name} has ${sizeBytes} bytes, and a file may have ${maxBytes}`,
-      hint: 'Raise files.max_bytes on every replica.',
+      message: `file ${name} (${formatBytes(sizeBytes)}) exceeds the maximum file size of ${formatBytes(maxBytes)}`,
+      hint: 'Increase files.max_bytes on every replica.',
     });
   const same = files.find((one) => one.sha256 === sha256 && one.sizeBytes !== sizeBytes);
-  if (same !== undefined) throw new AppError('CONFLICT', { message: `${same.name} has this SHA-256, and another size`, hint: 'One of the two is wrong.' });
+  if (same !== undefined)
+    throw new AppError('CONFLICT', {
+      message: `file ${same.name} has the same SHA-256 checksum but a different size`,
+      hint: 'Check the size and checksum of the file that you are uploading.',
+    });
   if (files.length >= FILES_MAX)
     throw new AppError('QUOTA_EXCEEDED', {
-      message: `there are ${FILES_MAX} files, and may be no more`,
+      message: `the limit of ${FILES_MAX} files has been reached`,
       hint: 'Delete a file with "quorate file delete NAME".',
     });
   const neededBytes = bytesOf([...files, wanted]);
   if (neededBytes > quotaBytes)
     throw new AppError('QUOTA_EXCEEDED', {
-      message: `files would take ${neededBytes} bytes, and may take ${quotaBytes}`,
-      hint: 'Delete files with "quorate file delete", or raise files.quota_bytes in the configuration of every replica.',
+      message: `the upload would exceed the file quota: ${formatBytes(neededBytes)} required in total, ${formatBytes(quotaBytes)} allowed`,
+      hint: 'Delete files with "quorate file delete", or increase files.quota_bytes in the configuration of every replica.',
       data: { neededBytes, quotaBytes },
     });
 };
@@ -190,21 +198,22 @@ const requireLimits = ({ config }: FilesDeps, wanted: FileContent, { files }: Fi
 const requireDisks = (wanted: FileContent, answers: readonly Answer[]): void => {
   const fits = (one: Answer): boolean => one.holdings === null || one.holdings.roomBytes >= wanted.sizeBytes - bytesAt(one, wanted);
   if (isMajority(answers, fits)) return;
-  const full = answers.flatMap((one) => (fits(one) ? [] : [`${one.name} has room for ${one.holdings?.roomBytes}`]));
+  const full = answers.flatMap((one) => (fits(one) ? [] : [`${one.name} has ${formatBytes(one.holdings?.roomBytes ?? 0)} available`]));
   throw new AppError('DISK_FULL', {
-    message: `${wanted.name} needs ${wanted.sizeBytes} bytes on a majority of the voters: ${full.join(', ')}`,
-    hint: 'Delete files, or make room on their disks.',
+    message: `file ${wanted.name} requires ${formatBytes(wanted.sizeBytes)} of disk space on a majority of the voters, but ${full.join(', ')}`,
+    hint: 'Delete files, or free up disk space on these replicas.',
   });
 };
 
 const receive = async (deps: FilesDeps, { file, offset, content }: Body & { readonly file: FileRecord }, signal: AbortSignal): Promise<StoredFile> => {
   const { store, shelf, peers, clock } = deps;
-  if (offset > file.sizeBytes) throw new AppError('INVALID_INPUT', { message: `the offset is ${offset}, ${file.name} has ${file.sizeBytes} bytes` });
+  if (offset > file.sizeBytes)
+    throw new AppError('INVALID_INPUT', { message: `the upload offset is ${offset}, but ${file.name} is only ${file.sizeBytes} bytes long` });
   const source = async function* (from: number, at: AbortSignal): AsyncGenerator<Uint8Array> {
     // Behind a balancer the beginning may have gone to another replica.
     if (from < offset) {
       const peer = (await peers.answers(at)).find((one) => !one.isSelf && bytesAt(one, file) >= offset);
-      if (peer === undefined) throw nobodyHas(file, `its first ${offset} bytes`);
+      if (peer === undefined) throw nobodyHas(file, `the first ${formatBytes(offset)}`);
       yield* peers.fetch(peer, { sha256: file.sha256, from, to: offset }, at);
     }
     for (let next = await raceAbort(content.next(), at); next.done !== true; next = await raceAbort(content.next(), at)) yield next.value;

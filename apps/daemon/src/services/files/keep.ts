@@ -125,7 +125,7 @@ const nameAgain = async (deps: KeepDeps, { nameless, now }: { readonly nameless:
   const isFree = (one: string): boolean => FileNameSchema.safeParse(one).success && now.files.every((file) => file.name !== one);
   const name = [before ?? '', `found-${sha256.slice(0, 12)}-${before}`].find(isFree) ?? `found-${sha256}`;
   const row = { v: 1, sha256, sizeBytes, phase: 'copying', atMs: Math.round(deps.clock.now()), by: `found on ${deps.replica}` } as const;
-  if (await deps.store.create({ name, row, seen: now }, { signal })) deps.logger.warn({ name, sha256 }, 'a file that no record told of has its name again');
+  if (await deps.store.create({ name, row, seen: now }, { signal })) deps.logger.warn({ name, sha256 }, 'recreated the missing record of a file found on disk');
 };
 
 const bring = async (deps: KeepDeps, file: FileRecord, signal: AbortSignal): Promise<void> => {
@@ -148,7 +148,7 @@ const pull = async (deps: KeepDeps, file: FileRecord, signal: AbortSignal): Prom
     if (shelf.isBusy(sha256)) return;
     try {
       if (await shelf.fill(file, { keepBytes: sizeBytes, source: source(peer) }, signal))
-        return logger.info({ name, from: peer.name }, 'copy of a file pulled');
+        return logger.info({ name, from: peer.name }, 'copied a file from another replica');
     } catch (error) {
       signal.throwIfAborted();
       failure = error;

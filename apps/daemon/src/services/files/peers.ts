@@ -64,5 +64,5 @@ export const describeFile = (file: FileRecord, answers: readonly Answer[]): Stor
   };
 };
 
-export const nobodyHas = ({ name }: FileContent, what = 'it whole'): AppError =>
-  new AppError('FILE_UNAVAILABLE', { message: `${name}: no replica that answers has ${what}`, data: { name } });
+export const nobodyHas = ({ name }: FileContent, what = 'a complete copy'): AppError =>
+  new AppError('FILE_UNAVAILABLE', { message: `no reachable replica has ${what} of file ${name}`, data: { name } });

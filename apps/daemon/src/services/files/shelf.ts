@@ -8,6 +8,7 @@ import { dirname, join } from 'node:path';
 import type { FileContent } from '@quorate/core/api/files';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { lowBytesOf } from '@quorate/core/health/disk';
+import { formatBytes } from '@quorate/core/text/format';
 import { z } from 'zod';
 import { lookAtDisk, nearestDirectory } from '../../host/disk';
 import { readFileIfExists, syncDirectory, writeFileAtomic } from '../../kit/atomic-file';
@@ -41,7 +42,9 @@ export const createShelf = (deps: ShelfDeps) => {
   /** One writer for each content, the newest: the one before may wait on a connection that is dead. */
   const alone = <T>(sha256: string, run: (stop: AbortSignal) => Promise<T>): Promise<T> => {
     const [before, stop] = [writers.get(sha256), new AbortController()];
-    before?.stop.abort(new AppError('FILE_UNAVAILABLE', { message: 'another upload of the same bytes goes on in its place, or the file was deleted' }));
+    before?.stop.abort(
+      new AppError('FILE_UNAVAILABLE', { message: 'the upload was superseded by another upload of the same content, or the file was deleted' }),
+    );
     const result = Promise.resolve(before?.done).then(() => run(stop.signal));
     const done = result.catch(() => undefined).then(() => writers.get(sha256)?.stop === stop && writers.delete(sha256));
     writers.set(sha256, { stop, done });
@@ -102,7 +105,9 @@ const roomIn = async (dir: string): Promise<number> => {
 const requireRoom = async (dir: string, neededBytes: number): Promise<void> => {
   const roomBytes = await roomIn(dir);
   if (roomBytes < neededBytes)
-    throw new AppError('DISK_FULL', { message: `the file needs ${neededBytes} bytes more in ${dir}, and ${roomBytes} are left beside the reserve` });
+    throw new AppError('DISK_FULL', {
+      message: `not enough disk space in ${dir}: ${formatBytes(Math.max(0, roomBytes))} available after the reserve, ${formatBytes(neededBytes)} required`,
+    });
 };
 
 const heldOf = async ({ dir, clock }: ShelfDeps, sha256: string): Promise<Held | null> => {
@@ -124,7 +129,7 @@ const note = async ({ dir, clock }: ShelfDeps, { sha256, name, path }: { readonl
 
 const putAside = async ({ dir, logger, onDamaged }: ShelfDeps, sha256: string): Promise<void> => {
   await rename(join(dir, sha256), join(dir, `${sha256}.damaged`)).catch(ignoreUnreadable);
-  logger.warn({ sha256 }, 'the copy of a file is damaged; it is pulled anew');
+  logger.warn({ sha256 }, 'the local copy of a file is corrupt; copying the file again from another replica');
   onDamaged();
 };
 
@@ -141,7 +146,10 @@ const fill = async (deps: ShelfDeps, filling: Filling, signal: AbortSignal): Pro
   if ((await append({ handle, dir }, filling, signal).finally(() => handle.close())) < sizeBytes) return false;
   if ((await sumOf(path, deps.signal)) !== sha256) {
     await rm(path);
-    throw new AppError('FILE_DAMAGED', { message: `what came for ${name} does not have the SHA-256 ${sha256}; it is dropped`, data: { name } });
+    throw new AppError('FILE_DAMAGED', {
+      message: `the data received for ${name} was discarded, because it does not match the SHA-256 checksum ${sha256}`,
+      data: { name },
+    });
   }
   await note(deps, { sha256, name, path });
   await rename(path, join(dir, sha256));
@@ -164,7 +172,8 @@ const append = async ({ handle, dir }: { readonly handle: FileHandle; readonly d
   for await (const chunk of source(size, signal)) {
     signal.throwIfAborted();
     size += chunk.length;
-    if (size > file.sizeBytes) throw new AppError('INVALID_INPUT', { message: `more came for ${file.name} than its ${file.sizeBytes} bytes` });
+    if (size > file.sizeBytes)
+      throw new AppError('INVALID_INPUT', { message: `received more data for ${file.name} than its declared size of ${formatBytes(file.sizeBytes)}` });
     waiting.push(chunk);
     if (size - written >= PIECE_BYTES) await write();
     if (written - synced < SYNC_BYTES) continue;
@@ -193,7 +202,8 @@ const sumOf = async (path: string, signal: AbortSignal): Promise<string> => {
 
 async function* read(deps: ShelfDeps, sha256: string, { from, to }: { readonly from: number; readonly to: number }): AsyncGenerator<Uint8Array> {
   const held = await heldOf(deps, sha256);
-  if (held === null || held.state === 'damaged' || held.bytes < to) throw new AppError('NOT_FOUND', { message: 'this replica does not have these bytes' });
+  if (held === null || held.state === 'damaged' || held.bytes < to)
+    throw new AppError('NOT_FOUND', { message: 'this replica does not have the requested part of the file' });
   const isPart = held.state === 'part';
   const hash = !isPart && from === 0 && to === held.bytes ? createHash('sha256') : null;
   const handle = await open(join(deps.dir, isPart ? `${sha256}.part` : sha256));
@@ -205,7 +215,7 @@ async function* read(deps: ShelfDeps, sha256: string, { from, to }: { readonly f
       hash?.update(piece.subarray(0, bytesRead));
       if (bytesRead === 0 || (at === to && hash !== null && hash.digest('hex') !== sha256)) {
         if (!isPart) await putAside(deps, sha256);
-        throw new AppError('FILE_DAMAGED', { message: 'the copy of this replica is damaged; it pulls another' });
+        throw new AppError('FILE_DAMAGED', { message: "this replica's copy of the file is corrupt and will be replaced from another replica" });
       }
       yield piece.subarray(0, bytesRead);
     }
@@ -224,6 +234,6 @@ const ignoreUnreadable = (error: unknown): null => {
 
 const asDiskFailure = (cause: unknown, dir: string): unknown => {
   const code = codeOf(cause);
-  if (code === 'ENOSPC' || code === 'EDQUOT') return new AppError('DISK_FULL', { message: `the disk of ${dir} is full`, cause });
-  return code === 'EROFS' ? new AppError('DISK_READ_ONLY', { message: `${dir} cannot be written`, cause }) : cause;
+  if (code === 'ENOSPC' || code === 'EDQUOT') return new AppError('DISK_FULL', { message: `the disk that contains ${dir} is full`, cause });
+  return code === 'EROFS' ? new AppError('DISK_READ_ONLY', { message: `cannot write to ${dir}: the file system is read-only`, cause }) : cause;
 };

@@ -25,8 +25,8 @@ const SLOW_MS = 1_000;
 const READY_CHECK_MS = 5_000;
 /** While a read is outstanding, etcd is asked this often whether it still has a leader. */
 const LEADER_CHECK_MS = 250;
-const TOO_SLOW = `this replica's etcd responds too slowly: it confirmed no read within ${READY_CHECK_MS / 1_000} s`;
-const NO_LEADER = 'there is no leader';
+const TOO_SLOW = `etcd on this replica is too slow: it did not confirm a read within ${READY_CHECK_MS / 1_000} s`;
+const NO_LEADER = 'the cluster has no leader';
 
 type HealthHere = Pick<Here, 'isServing'> & {
   readonly etcd: Pick<Here['etcd'], 'status'>;
@@ -50,14 +50,14 @@ const ask = async ({ etcd, isServing, observer, stores }: HealthHere, { isStoppi
   const askStatus = () =>
     etcd
       .status({ signal, timeoutMs: READY_CHECK_MS })
-      .catch((error: unknown) => (isAppError(error, 'TIMEOUT') ? TOO_SLOW : "this replica's etcd does not answer"));
+      .catch((error: unknown) => (isAppError(error, 'TIMEOUT') ? TOO_SLOW : 'etcd on this replica is not responding'));
   const reading = stores.ca.confirm(withTimeout(signal, READY_CHECK_MS)).catch(explainFailedRead);
   const active = isActive(signal).catch(() => false);
   const status = await askStatus();
   const no = (reason: string, part: Partial<Health> = {}): Health => ({ live: true, ready: false, reason, isLeader: false, hasQuorum: false, ...part });
   if (typeof status === 'string') return no(status);
   const isStandby = observer.feed.get().members.some(({ isSelf, role }) => isSelf && role === 'standby');
-  if (status.isLearner && !isStandby) return no('this replica is a learner: it still catches up', { hasQuorum: status.leaderId !== 0n });
+  if (status.isLearner && !isStandby) return no('this replica is a learner and is still catching up', { hasQuorum: status.leaderId !== 0n });
   if (status.leaderId === 0n) return no(NO_LEADER);
   const term = await Promise.race([reading, untilLeaderless(askStatus, signal)]);
   if (typeof term === 'string') return no(term);
@@ -67,13 +67,13 @@ const ask = async ({ etcd, isServing, observer, stores }: HealthHere, { isStoppi
   if (!isServing()) return no('this replica is still starting', { hasQuorum: true });
   if (isStopping()) return no('this replica is stopping', { hasQuorum: true });
   const tookMs = systemClock.monotonic() - startedAtMs;
-  const reason = tookMs > SLOW_MS ? `slow: etcd confirmed a read after ${(tookMs / 1_000).toFixed(1)} s` : null;
+  const reason = tookMs > SLOW_MS ? `slow: etcd took ${(tookMs / 1_000).toFixed(1)} s to confirm a read` : null;
   return { live: true, ready: true, reason, isLeader, hasQuorum: true, isActive: await active };
 };
 
 const explainFailedRead = (error: unknown): string => {
   if (isAppError(error, 'TIMEOUT')) return TOO_SLOW;
-  return isAppError(error) ? error.message : 'the cluster does not confirm reads';
+  return isAppError(error) ? error.message : 'the cluster failed to confirm a linearizable read';
 };
 
 /** etcd does not fail an outstanding read when it loses its leader, so a lost quorum would otherwise look like a slow read. */

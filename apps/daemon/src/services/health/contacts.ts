@@ -99,7 +99,7 @@ const pollPeer = ({ client, clock, heard, troubles }: Polling, { member, probe }
       send: async (timeoutMs) => {
         const url = member.replicaUrl ?? '';
         const status = await client().call({ url, method: 'GET', path: '/v1/replica/status', schema: ReplicaStatusSchema, signal, timeoutMs });
-        if (status.memberId !== member.id) throw new Error('another replica answers at this address');
+        if (status.memberId !== member.id) throw new Error('a different replica is responding at this address');
         return status;
       },
       onResponse: (status, { startedAtMs, tookMs }) => {

@@ -112,6 +112,6 @@ export const openWaits = ({ etcd, stores }: Pick<Here, 'etcd' | 'stores'>): Wait
 export const followWaits = ({ logger, observer, signal, waits }: Pick<Here, 'logger' | 'observer' | 'signal'> & { readonly waits: Waits }): void => {
   // Looks at kinds that nobody takes are counted.
   const calm = () => (waits.idleKinds().length > 0 ? null : observer.calm());
-  runLoop({ name: 'what waits', everyMs: LOOK_EVERY_MS, calm, signal, logger, run: waits.look });
-  runLoop({ name: 'bound schedules', everyMs: FOLLOW_AGAIN_MS, signal, logger, run: waits.follow });
+  runLoop({ name: 'pending work check', everyMs: LOOK_EVERY_MS, calm, signal, logger, run: waits.look });
+  runLoop({ name: 'replica-bound schedules', everyMs: FOLLOW_AGAIN_MS, signal, logger, run: waits.follow });
 };

@@ -88,9 +88,9 @@ const acceptPart = async (deps: AcceptDeps, { part, at, inputs }: Part, asking: 
     const known = await findKnown(deps.etcd, { once, unique }, signal);
     if (known.jobs !== null) return known.jobs;
     if (problem !== null) throw problem;
-    if (known.isForgotten) throw new AppError('NOT_FOUND', { message: 'the jobs that this idempotency key made are not kept any more' });
+    if (known.isForgotten) throw new AppError('NOT_FOUND', { message: 'the jobs created with this idempotency key have already been deleted' });
   }
-  throw new AppError('CONFLICT', { message: 'jobs with this unique key come and go faster than this one could be queued' });
+  throw new AppError('CONFLICT', { message: 'could not enqueue the job, because other jobs with the same unique key kept being created and finished' });
 };
 
 /** The jobs that a key stands for already; null for none. Throws IDEMPOTENCY_MISMATCH. */
@@ -101,7 +101,7 @@ const findKnown = async (
 ): Promise<{ readonly jobs: readonly Accepted[] | null; readonly isForgotten: boolean }> => {
   const first = once === null ? null : await findOnce(etcd, once.key, signal);
   if (first !== null && first.digest !== once?.digest)
-    throw new AppError('IDEMPOTENCY_MISMATCH', { message: 'this idempotency key belongs to another request' });
+    throw new AppError('IDEMPOTENCY_MISMATCH', { message: 'this idempotency key was already used for a different request' });
   const known = first?.ids ?? [unique === null ? null : await findUnique(etcd, unique, signal)].filter((id) => id !== null);
   const found = await findJobs(etcd, known, signal);
   const isWhole = found.length > 0 && found.length === known.length;
@@ -122,7 +122,7 @@ const guardOf = async ({ buckets, clock }: AcceptDeps, { once, unique }: Keys, s
 };
 
 const newView = (id: string, job: NewJob | undefined): Job => {
-  if (job === undefined) throw new AppError('INTERNAL', { message: 'an id without a job' });
+  if (job === undefined) throw new AppError('INTERNAL', { message: 'a job ID was allocated without a job' });
   const { record } = job;
   return toJob({ id, phase: record.runAtMs === undefined && record.awaits === undefined ? 'queued' : 'scheduled', record, over: null, claim: null });
 };

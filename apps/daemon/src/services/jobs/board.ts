@@ -36,7 +36,7 @@ export const createBoard = ({ etcd, clock, logger, signal, fenceOffset }: BoardD
     for (const listener of listeners) listener();
   };
   const failed = (error: unknown): void => {
-    if (!signal.aborted && !isLearnerRefusal(error)) logger.warn({ err: error }, 'a watch of the job queue begins anew');
+    if (!signal.aborted && !isLearnerRefusal(error)) logger.warn({ err: error }, 'the watch on the job queue failed; restarting the watch');
   };
   /** A watch that ends begins again with everything there is. */
   const follow = <T>(source: () => AsyncIterable<T>, take: (item: T) => void): void =>

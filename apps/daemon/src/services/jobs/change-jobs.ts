@@ -36,7 +36,7 @@ export const createChangeJobs = ({ etcd, clock, engine, replica, buckets }: Chan
 
   const find = async (id: string, signal: AbortSignal): Promise<JobNow> => {
     const job = parseJobId(id) === null ? null : await findJob(etcd, id, signal);
-    if (job === null) throw new AppError('NOT_FOUND', { message: `there is no job ${id}`, data: { id } });
+    if (job === null) throw new AppError('NOT_FOUND', { message: `job ${id} does not exist`, data: { id } });
     return job;
   };
 
@@ -53,7 +53,7 @@ export const createChangeJobs = ({ etcd, clock, engine, replica, buckets }: Chan
       });
       if (changed !== null) return changed;
     }
-    throw new AppError('CONFLICT', { message: `the job ${id} changed again and again` });
+    throw new AppError('CONFLICT', { message: `could not update job ${id} because of repeated concurrent changes` });
   };
 
   const cancel = async (id: string, signal: AbortSignal): Promise<Job> => {
@@ -79,8 +79,8 @@ export const createChangeJobs = ({ etcd, clock, engine, replica, buckets }: Chan
       requireRetryable(job);
       if (job.isReadable) return write(retryResting(job, engine.home()));
       throw new AppError('JOB_NOT_ALLOWED', {
-        message: `the record of the job ${id} cannot be read`,
-        hint: 'It can be cancelled and deleted, not run: enqueue it anew.',
+        message: `the record of job ${id} is unreadable`,
+        hint: 'You can cancel or delete this job, but not run it. Enqueue a new job instead.',
       });
     });
     return toJob((await findJob(etcd, id, signal)) ?? before);
@@ -104,7 +104,7 @@ export const createChangeJobs = ({ etcd, clock, engine, replica, buckets }: Chan
 const requireRetryable = ({ id, record: { kind } }: FoundJob): void => {
   if (canRetryKind(kind)) return;
   throw new AppError('JOB_NOT_ALLOWED', {
-    message: `the job ${id} cannot be retried, because ${kind} is destructive`,
+    message: `job ${id} cannot be retried, because ${kind} is destructive`,
     hint: `If you still want this change, run "${builtInRule(kind)?.command}" again.`,
     data: { kind },
   });
@@ -112,6 +112,6 @@ const requireRetryable = ({ id, record: { kind } }: FoundJob): void => {
 
 const notAllowed = (job: FoundJob, action: keyof typeof jobCan): AppError =>
   new AppError('JOB_NOT_ALLOWED', {
-    message: `the job ${job.id} is ${job.phase}: ${action} is for jobs that are ${jobCan[action].join(', ')}`,
+    message: `cannot ${action} job ${job.id} in the state ${job.phase}; allowed states: ${jobCan[action].join(', ')}`,
     data: { phase: job.phase },
   });

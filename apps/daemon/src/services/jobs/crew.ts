@@ -84,7 +84,7 @@ export const assembleCrew = (deps: WorkerDeps, life: Life) => {
         { fence: fenceOf(claimed.claim), nowMs: clock.now() },
       ];
       const damaged = claimed.jobs.filter(({ record }) => record === null).map(({ id }) => id);
-      if (damaged.length > 0) logger.warn({ pages: [...new Set(damaged.map(pageOf))], jobs: damaged }, 'jobs that cannot be read are set aside');
+      if (damaged.length > 0) logger.warn({ pages: [...new Set(damaged.map(pageOf))], jobs: damaged }, 'quarantining jobs whose records are unreadable');
       for (const job of claimed.jobs) run(holding, job, at);
     }
     changed();

@@ -18,8 +18,8 @@ export const waitForOthers = async (etcd: Pick<JobsEtcd, 'txn' | 'range'>, jobs:
       return {
         jobs,
         problem: new AppError('INVALID_INPUT', {
-          message: `after: there is no job ${id}`,
-          hint: 'Name jobs that are there; their ids are in the answers that took them in.',
+          message: `after: job ${id} does not exist`,
+          hint: 'Specify the IDs of existing jobs. The ID is returned when a job is enqueued.',
           data: { id },
         }),
       };

@@ -106,7 +106,7 @@ export const createDependents = (deps: DependentsDeps, signal: AbortSignal): Dep
     void work()
       .catch((error: unknown) => {
         // The sweep comes by again.
-        if (!signal.aborted) logger.warn({ err: error }, 'jobs that come after others are looked at again');
+        if (!signal.aborted) logger.warn({ err: error }, 'failed to process dependent jobs; retrying');
       })
       .finally(() => {
         isWorking = false;
@@ -165,7 +165,7 @@ const createRecent = () => {
 const again = async (follow: () => Promise<void>, { clock, logger }: DependentsDeps, signal: AbortSignal): Promise<void> => {
   while (!signal.aborted) {
     await follow().catch((error: unknown) => {
-      if (!signal.aborted && !isLearnerRefusal(error)) logger.warn({ err: error }, 'a watch of the job queue begins anew');
+      if (!signal.aborted && !isLearnerRefusal(error)) logger.warn({ err: error }, 'the watch on the job queue failed; restarting the watch');
     });
     await clock.sleep(AGAIN_AFTER_MS, signal).catch(() => undefined);
   }
@@ -215,8 +215,8 @@ const hasFailed = (state: DependencyState | undefined): boolean => state === 'fa
 
 /** Why a job that comes after this one cannot run. */
 export const failedWords = (id: string, state: DependencyState | undefined): string => {
-  if (state === 'failed') return `it comes after the job ${id}, which has failed`;
-  return state === 'cancelled' ? `it comes after the job ${id}, which was cancelled` : `it comes after the job ${id}, which is not kept any more`;
+  if (state === 'failed') return `this job depends on job ${id}, which failed`;
+  return state === 'cancelled' ? `this job depends on job ${id}, which was canceled` : `this job depends on job ${id}, which no longer exists`;
 };
 
 /** As many as fit into one transaction. */

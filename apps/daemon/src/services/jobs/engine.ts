@@ -98,7 +98,7 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
           stop,
         );
       } catch (error) {
-        if (!either.aborted) logger.warn({ err: error }, 'worker could not register');
+        if (!either.aborted) logger.warn({ err: error }, 'failed to register the job worker');
       }
       if (clock.monotonic() - startedAt > 10_000) backoff.reset();
       if (!either.aborted) await clock.sleep(backoff.next(), either).catch(() => undefined);

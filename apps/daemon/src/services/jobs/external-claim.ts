@@ -73,7 +73,10 @@ export const createExternalClaim = (deps: ExternalClaimDeps) => {
       const picked = signal.aborted || patience.signal.aborted ? [] : pick(input);
       return picked.length === 0 ? null : claim(lane, picked, claimant);
     });
-    const timer = setTimeout(() => patience.abort(new AppError('TIMEOUT', { message: 'the cluster did not confirm the claim in time' })), CLAIM_MS);
+    const timer = setTimeout(
+      () => patience.abort(new AppError('TIMEOUT', { message: 'timed out waiting for the cluster to confirm the job claim' })),
+      CLAIM_MS,
+    );
     try {
       const claimed = await raceAbort(claiming, patience.signal);
       signal.throwIfAborted();
@@ -146,7 +149,7 @@ const handOut = ({ engine, end }: ExternalClaimDeps, worker: ExternalWorker, { c
         const job = { ...toJob({ id, phase: 'running', record, over: null, claim }), payload: engine.vault.open(record.kind, record) };
         return [{ job, attempt, fence, timeoutMs: record.timeoutMs ?? null }];
       }
-      end(worker, { id, fence }, { kind: 'cancelled', error: { code: 'CANCELLED', message: 'the job was cancelled' } });
+      end(worker, { id, fence }, { kind: 'cancelled', error: { code: 'CANCELLED', message: 'the job was canceled' } });
     } catch (error) {
       const { code, message } = toAppError(error);
       end(worker, { id, fence }, { kind: 'failed', error: { code, message }, isFinal: false });

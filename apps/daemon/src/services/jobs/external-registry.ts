@@ -62,7 +62,10 @@ export const createExternalRegistry = ({ etcd, clock }: { readonly etcd: JobsEtc
       if (revision !== null) return revision;
       worker = await findWorker(etcd, registration.id, signal);
     }
-    throw new AppError('CONFLICT', { message: `the worker ${known.registration.id} claims in several calls at once`, hint: 'Wait in one call at a time.' });
+    throw new AppError('CONFLICT', {
+      message: `worker ${known.registration.id} sent several claim requests at the same time`,
+      hint: 'Send only one claim request at a time for each worker.',
+    });
   },
   renew: async ({ registration: { id, lease } }, signal) => {
     const { ttlSeconds } = await etcd.leaseKeepAliveOnce(lease, { signal });
@@ -95,7 +98,7 @@ const findWorker = async (etcd: JobsEtcd, id: string, signal: AbortSignal): Prom
 };
 
 export const unknownWorker = (id: string): AppError =>
-  new AppError('WORKER_UNKNOWN', { message: `there is no worker ${id} from outside whose lease holds`, data: { id } });
+  new AppError('WORKER_UNKNOWN', { message: `external worker ${id} is not registered, or its lease has expired`, data: { id } });
 
 /** As the API shows a worker that has just registered. */
 export const newWorkerView = ({ registration, name, startedAtMs, leaseSeconds }: ExternalWorker): Worker => ({

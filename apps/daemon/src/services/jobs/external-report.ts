@@ -48,12 +48,12 @@ export const createExternalReport = ({ etcd, clock, buckets, withLane }: Externa
 
   return async (worker: ExternalWorker, input: ReportProgressInput, signal: AbortSignal): Promise<void> => {
     for (let tries = 0; tries < TRIES; tries += 1) if (await writeOnce(worker, input, signal)) return;
-    throw new AppError('CONFLICT', { message: `what is known of the job ${input.jobId} changed again and again` });
+    throw new AppError('CONFLICT', { message: `could not save the progress of job ${input.jobId} because of repeated concurrent changes` });
   };
 };
 
 const claimOf = (claims: readonly FoundClaim[], { id, jobId, fence }: ReportProgressInput): FoundClaim => {
   const claim = claims.find((one) => fenceOf(one) === fence && one.jobs.some((job) => job.id === jobId));
   if (claim !== undefined) return claim;
-  throw new AppError('CLAIM_LOST', { message: `the worker ${id} does not hold the job ${jobId} under the fence ${fence}`, data: { jobId, fence } });
+  throw new AppError('CLAIM_LOST', { message: `worker ${id} does not hold job ${jobId} with fencing token ${fence}`, data: { jobId, fence } });
 };

@@ -62,7 +62,7 @@ export const createExternalSettler = (deps: ExternalSettleDeps): ExternalSettler
       for (const item of await settleOnce({ ...deps, lane }, batch)) {
         item.tries += 1;
         if (item.tries < TRIES) waiting.unshift(item);
-        else item.reject(new AppError('CONFLICT', { message: `the claims of ${id} changed again and again` }));
+        else item.reject(new AppError('CONFLICT', { message: `could not update the jobs claimed by worker ${id} because of repeated concurrent changes` }));
       }
     } catch (error) {
       for (const { reject } of batch) reject(error);
@@ -139,7 +139,7 @@ const answerMissing = async (etcd: JobsEtcd, { worker, jobId, fence, end, resolv
   if (known !== undefined && (known.outcome === end.kind || (known.outcome === 'cancelled' && end.kind === 'failed'))) return resolve();
   reject(
     new AppError('CLAIM_LOST', {
-      message: `the worker ${worker.registration.id} does not hold the job ${jobId} under the fence ${fence}${known === undefined ? '' : `: the attempt has ended as ${known.outcome}`}`,
+      message: `worker ${worker.registration.id} does not hold job ${jobId} with fencing token ${fence}${known === undefined ? '' : `: the attempt has already finished (${known.outcome})`}`,
       data: { jobId, fence },
     }),
   );

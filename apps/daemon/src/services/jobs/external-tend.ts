@@ -5,6 +5,7 @@
 
 import { isAppError } from '@quorate/core/errors/app-error';
 import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
+import { formatElapsed } from '@quorate/core/text/format';
 import type { Clock } from '../../kit/clock';
 import type { Logger } from '../../kit/logger';
 import { type Loop, runLoop } from '../../kit/loop';
@@ -52,9 +53,9 @@ export const createExternalTending = (deps: ExternalTendDeps): ((signal: AbortSi
     const key = `${claim.key} ${id}`;
     const ageMs = ageOf(key, seen);
     if (deps.isCancelled(id) && ageOf(`${key} cancel`, seen) > leaseSeconds * 1_000 + GRACE_MS)
-      return { kind: 'cancelled', error: { code: 'CANCELLED', message: 'the job was cancelled; its worker did not end it' } };
+      return { kind: 'cancelled', error: { code: 'CANCELLED', message: 'the job was canceled, and its worker did not stop it in time' } };
     if (timeoutMs === null || ageMs <= timeoutMs + GRACE_MS) return null;
-    const message = `the attempt took longer than ${timeoutMs} ms; its worker did not end it`;
+    const message = `the attempt exceeded its timeout of ${formatElapsed(timeoutMs)}, and its worker did not stop it`;
     return { kind: 'failed', error: { code: 'TIMEOUT', message }, isFinal: false };
   };
 
@@ -71,7 +72,7 @@ export const createExternalTending = (deps: ExternalTendDeps): ((signal: AbortSi
         if (end === null) continue;
         await deps.settler.end({ worker, jobId: id, fence: fenceOf(claim), end }).catch(noneWhenUnknown);
         deps.ended(id);
-        deps.logger.info({ worker: claim.worker, job: id, end: end.kind }, 'an attempt was taken from a worker from outside');
+        deps.logger.info({ worker: claim.worker, job: id, end: end.kind }, 'terminated a job attempt that an external worker did not stop');
       }
     }
     for (const key of since.keys()) if (!seen.has(key)) since.delete(key);
@@ -108,5 +109,5 @@ export const startExternalTending = (deps: WorkerDeps, { options, worker, mayHav
     isCancelled: (id) => board.wishes().has(id),
     ended: (id) => deps.dependents.over([id]),
   });
-  return runLoop({ name: 'workers from outside', everyMs: TURN_EVERY_MS, run, signal, logger, clock });
+  return runLoop({ name: 'external workers', everyMs: TURN_EVERY_MS, run, signal, logger, clock });
 };

@@ -54,8 +54,8 @@ export const createRequireCommand =
       if (there.some(({ commands }) => commands === null || commands.includes(String(payload['command'])))) continue;
       const allowed = [...new Set(there.flatMap(({ commands }) => commands ?? []))];
       throw new AppError('INVALID_INPUT', {
-        message: `${replica ?? 'no replica'} ${replica === undefined ? 'allows' : 'does not allow'} the command ${String(payload['command']).slice(0, 200)}`,
-        hint: `Name it in workers.commands of the configuration of a replica, and restart that. ${allowed.length === 0 ? 'None is allowed now' : `Allowed now: ${allowed.join(', ')}`}.`,
+        message: `${replica === undefined ? 'no replica allows' : `replica ${replica} does not allow`} the command ${String(payload['command']).slice(0, 200)}`,
+        hint: `Add the command to workers.commands in a replica's configuration, and restart that replica. ${allowed.length === 0 ? 'No commands are currently allowed' : `Currently allowed: ${allowed.join(', ')}`}.`,
       });
     }
   };
@@ -68,7 +68,7 @@ export const jobsForPeople = (
 ): JobsService => {
   const waited = (job: Job): string | null =>
     job.phase === 'queued' && outward.told().hold !== null
-      ? 'somebody who says that this cluster takes over: it is held as a copy'
+      ? 'an administrator to run "quorate cluster take-over", because this cloned or restored cluster is suspended'
       : waitsFor(job, observer.feed.get().members, (kind) => !waits.idleKinds().includes(kind));
   const hasNobody = (work: Parameters<typeof isStranded>[0]): boolean =>
     isStranded(work, { members: observer.feed.get().members, idleKinds: waits.idleKinds() });

@@ -20,7 +20,7 @@ const LINES_AT_ONCE = 500;
 export const readJobLog = async (etcd: JobsEtcd, { id, after, limit }: LogWish, signal: AbortSignal): Promise<JobLog> => {
   // First whether it is over, then its lines: all that it said is written before it is over.
   const isOver = await isJobAtRest(etcd, id, signal);
-  if (isOver === null) throw new AppError('NOT_FOUND', { message: `there is no job ${id}`, data: { id } });
+  if (isOver === null) throw new AppError('NOT_FOUND', { message: `job ${id} does not exist`, data: { id } });
   const { lines, dropped, more } = await readLog(etcd, { id, after, limit }, signal);
   return { lines: [...lines], dropped, nextAfter: more ? (lines.at(-1)?.seq ?? after) : null, isOver: isOver && !more };
 };
@@ -48,7 +48,7 @@ export async function* watchJobLog(
   };
   const look = async (until: AbortSignal) => {
     const isOver = await isJobAtRest(etcd, id, until);
-    if (isOver === null && isFirst) throw new AppError('NOT_FOUND', { message: `there is no job ${id}`, data: { id } });
+    if (isOver === null && isFirst) throw new AppError('NOT_FOUND', { message: `job ${id} does not exist`, data: { id } });
     const lines: JobLogLine[] = [];
     let page = await readLog(etcd, { id, after: seq, limit: LINES_AT_ONCE }, until);
     lines.push(...page.lines);

@@ -7,6 +7,6 @@ import { toJob } from './job-view';
 /** The job as it is now, for the answer. */
 export const jobNow = async (etcd: JobsEtcd, id: string, signal: AbortSignal): Promise<Job> => {
   const job = await findJob(etcd, id, signal);
-  if (job === null) throw new AppError('NOT_FOUND', { message: `there is no job ${id}`, data: { id } });
+  if (job === null) throw new AppError('NOT_FOUND', { message: `job ${id} does not exist`, data: { id } });
   return toJob(job);
 };

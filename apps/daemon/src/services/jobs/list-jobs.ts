@@ -60,7 +60,10 @@ export const listJobs = async (deps: ListDeps, input: ListInput, signal: AbortSi
     });
   return listAt(deps, { input, cursor: { ...position, revision } }, signal).catch((cause: unknown) => {
     if (!isEtcdFailure(cause, 'compacted', 'future-revision')) throw cause;
-    throw new AppError('CURSOR_EXPIRED', { message: 'the cursor has expired: the state of the jobs at the first page is no longer available', cause });
+    throw new AppError('CURSOR_EXPIRED', {
+      message: 'the cursor has expired, because etcd has compacted the revision at which the job listing started',
+      cause,
+    });
   });
 };
 
@@ -134,6 +137,7 @@ const formatCursor = ({ phase, after, revision }: Cursor): string => `${phase}:$
 /** The revision is null for the first page and for a cursor from a 0.3.2 replica. */
 const parseCursor = (cursor = ':'): Omit<Cursor, 'revision'> & { readonly revision: bigint | null } => {
   const [, phase, after = '', revision] = /^([a-z]*):([^!]*)(?:!([1-9]\d{0,17}))?$/.exec(cursor || ':') ?? [];
-  if (phase === undefined) throw new AppError('INVALID_INPUT', { message: 'the cursor is not valid', hint: 'Pass nextCursor of the previous page unchanged.' });
+  if (phase === undefined)
+    throw new AppError('INVALID_INPUT', { message: 'the cursor is not valid', hint: 'Pass the nextCursor value from the previous page unchanged.' });
   return { phase, after, revision: revision === undefined ? null : BigInt(revision) };
 };

@@ -5,6 +5,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { effectiveQueue } from '@quorate/core/jobs/built-in-kinds';
 import { isBuiltInKind } from '@quorate/core/jobs/job-class';
 import { RETRY_DEFAULTS } from '@quorate/core/jobs/retry';
+import { formatBytes } from '@quorate/core/text/format';
 import type { Clock } from '../../kit/clock';
 import type { JobsEngine } from './engine';
 import type { NewJob } from './enqueue';
@@ -22,23 +23,23 @@ export const newJobOf = async (
   // Null: workers from outside run it.
   const kind = engine.kinds.get(input.kind) ?? null;
   if (kind === null && isBuiltInKind(input.kind))
-    throw new AppError('INVALID_INPUT', { message: `there is no kind of job ${input.kind}`, hint: `Known kinds: ${[...engine.kinds.keys()].join(', ')}.` });
+    throw new AppError('INVALID_INPUT', { message: `unknown job kind ${input.kind}`, hint: `Built-in job kinds: ${[...engine.kinds.keys()].join(', ')}.` });
   if (kind === null && input.replica !== undefined)
     throw new AppError('INVALID_INPUT', {
-      message: `${input.kind} is run by workers from outside: no replica can be named for it`,
-      hint: 'Leave out replica, or choose a queue that the right worker alone claims from.',
+      message: `${input.kind} jobs are run by external workers and cannot be assigned to a replica`,
+      hint: 'Omit the replica. To target a specific worker, use a queue that only that worker reads.',
     });
-  if (input.delay !== undefined && input.runAt !== undefined) throw new AppError('INVALID_INPUT', { message: 'delay and runAt exclude each other' });
+  if (input.delay !== undefined && input.runAt !== undefined) throw new AppError('INVALID_INPUT', { message: 'delay and runAt cannot be used together' });
   const bytes = Buffer.byteLength(JSON.stringify(input.payload));
   if (bytes > JOB_PAYLOAD_MAX_BYTES)
     throw new AppError('PAYLOAD_TOO_LARGE', {
-      message: `the payload has ${bytes} bytes; a job takes ${JOB_PAYLOAD_MAX_BYTES}`,
-      hint: 'Store it elsewhere and pass its address.',
+      message: `the job payload (${formatBytes(bytes)}) exceeds the limit of ${formatBytes(JOB_PAYLOAD_MAX_BYTES)}`,
+      hint: 'Store the data elsewhere, and pass a reference to it in the payload.',
     });
   const { sealed } = input;
   // What is sealed was looked at when it was.
   const problem = sealed === undefined ? (kind?.problem(input.payload) ?? null) : null;
-  if (problem !== null) throw new AppError('INVALID_INPUT', { message: `payload of ${input.kind}: ${problem}` });
+  if (problem !== null) throw new AppError('INVALID_INPUT', { message: `invalid payload for ${input.kind}: ${problem}` });
   const nowMs = clock.now();
   const runAtMs = input.runAt === undefined ? nowMs + (input.delay ?? 0) : Date.parse(input.runAt);
   const { attempts, firstMs: first, factor, capMs: cap } = RETRY_DEFAULTS;

@@ -150,7 +150,7 @@ const outsideMaintenance = async ({ feed }: JobsHere['observer'], work: (drained
   };
   if (!(await until(false, signal))) return;
   const [drained, done] = [new AbortController(), new AbortController()];
-  void until(true, done.signal).then((isMarked) => isMarked && drained.abort(new AppError('STOPPING', { message: 'this replica is under maintenance' })));
+  void until(true, done.signal).then((isMarked) => isMarked && drained.abort(new AppError('STOPPING', { message: 'this replica is in maintenance mode' })));
   try {
     await work(drained.signal);
   } catch (error) {
@@ -164,7 +164,7 @@ const enqueueOneIn =
   ({ enqueue }: Pick<JobsService, 'enqueue'>): EnqueueOne =>
   async (job, asking) => {
     const [accepted] = await enqueue([job], asking);
-    if (accepted === undefined) throw new AppError('INTERNAL', { message: 'a job without an answer' });
+    if (accepted === undefined) throw new AppError('INTERNAL', { message: 'the job queue returned no result for an enqueued job' });
     return accepted;
   };
 
@@ -217,8 +217,8 @@ const createRoomForJobs = (status: () => EtcdStatus | null, quotaBytes: number):
     const wantedBytes = takenBytes + jobs.reduce((sum, { payload }) => sum + RECORD_BYTES + JSON.stringify(payload).length, 0);
     if (!hasRoomForJobs({ sizeBytes: Number(now.dbSizeBytes), inUseBytes: Number(now.dbInUseBytes), quotaBytes }, wantedBytes))
       throw new AppError('NO_SPACE', {
-        message: 'the database is nearly full: new jobs are refused, so that there is room left to cancel and delete some',
-        hint: 'Run "quorate cluster reclaim", delete what it shows as largest, or raise etcd.quota_backend_bytes on every replica and restart them one after the other.',
+        message: 'the etcd database is nearly full, so new jobs are rejected; existing jobs can still be canceled and deleted',
+        hint: 'Run "quorate cluster defrag" and delete the largest data that it lists. Alternatively, increase etcd.quota_backend_bytes on every replica and restart the replicas one at a time.',
         data: { outcome: 'not-applied' },
       });
     takenBytes = wantedBytes;

@@ -27,24 +27,27 @@ export const createPayloadVault = ({ key, isUnderstood }: VaultDeps): PayloadVau
   const sealer = () => {
     const found = key();
     if (found === null)
-      throw new AppError('CA_KEY_MISSING', { message: 'this replica does not hold the cluster key yet, which secrets in payloads are sealed with' });
+      throw new AppError('CA_KEY_MISSING', { message: 'this replica does not have the cluster key yet, which is required to encrypt secrets in job payloads' });
     return found.sealer;
   };
   return {
     keep: (kind, payload, marked = []) => {
       const missing = marked.find((name) => !Object.hasOwn(payload, name));
       if (missing !== undefined)
-        throw new AppError('INVALID_INPUT', { message: `the payload has no field ${JSON.stringify(missing)}, which is marked as secret` });
+        throw new AppError('INVALID_INPUT', { message: `the field ${JSON.stringify(missing)} is marked as secret but is missing from the payload` });
       const { shown, secret, isBlank } = splitPayload({ kind, payload, marked });
       if (isBlank)
         throw new AppError('INVALID_INPUT', {
-          message: 'the payload has "…" where a secret belongs: that is how secrets are shown',
-          hint: 'Give the secrets themselves. Only a schedule whose payload does not change keeps those that it has.',
+          message: 'the payload contains the redaction placeholder "…" instead of a secret value',
+          hint: 'Provide the actual secret values. A schedule keeps its stored secrets only if the rest of its payload is unchanged.',
         });
       if (secret === null) return { payload };
       if (!isUnderstood()) {
         if (marked.length === 0) return { payload };
-        throw new AppError('CONFLICT', { message: 'a replica of an older version would show what is marked as secret', hint: 'Upgrade every replica first.' });
+        throw new AppError('CONFLICT', {
+          message: 'secret payload fields are not available yet, because a replica runs an older version that would expose them',
+          hint: 'Upgrade every replica first.',
+        });
       }
       return { payload: shown, sealed: sealer().seal(JSON.stringify(secret), payloadContext(kind)) };
     },

@@ -5,6 +5,7 @@
 import type { Queue } from '@quorate/core/api/jobs';
 import { type ChangeQueueInput, DRAIN_WAIT_MAX_MS, type DrainQueueInput, type DrainQueueOutput } from '@quorate/core/api/queues';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatElapsed } from '@quorate/core/text/format';
 import type { Clock } from '../../kit/clock';
 import { readRunning } from '../../store/jobs-limits-store';
 import { changeQueue, ensureQueue, findQueue, type KnownQueue, type QueueRules } from '../../store/jobs-queues-store';
@@ -29,8 +30,8 @@ export const createQueueSettings = ({ etcd, clock }: SettingsDeps) => {
     const queue = await findQueue(etcd, name, signal);
     if (queue !== null) return queue;
     throw new AppError('NOT_FOUND', {
-      message: `there is no queue ${name}`,
-      hint: 'The first job makes a queue; so does a change of its limits. "quorate queue list" shows them.',
+      message: `queue ${name} does not exist`,
+      hint: 'A queue is created when you enqueue its first job or set its limits. Run "quorate queue list" to list the queues.',
       data: { name },
     });
   };
@@ -44,7 +45,7 @@ export const createQueueSettings = ({ etcd, clock }: SettingsDeps) => {
       const counts = await countsOf(name, signal);
       return { before: toQueue({ record: queue, counts }), after: toQueue({ record: after, counts }) };
     }
-    throw new AppError('CONFLICT', { message: `others change the queue ${name} at this very moment` });
+    throw new AppError('CONFLICT', { message: `queue ${name} is being modified by another request` });
   };
 
   /** From the claims themselves, not from the counts: exact. */
@@ -64,8 +65,8 @@ export const createQueueSettings = ({ etcd, clock }: SettingsDeps) => {
     drain: async ({ name, wait }: DrainQueueInput, signal: AbortSignal): Promise<ChangedQueue & { drained: DrainQueueOutput }> => {
       if (wait > DRAIN_WAIT_MAX_MS)
         throw new AppError('INVALID_INPUT', {
-          message: `wait is ${wait} ms; one call waits ${DRAIN_WAIT_MAX_MS} ms at most`,
-          hint: 'Repeat the call until isDrained is true.',
+          message: `the wait time of ${formatElapsed(wait)} exceeds the maximum of ${formatElapsed(DRAIN_WAIT_MAX_MS)} per request`,
+          hint: 'Use a shorter wait time, and send the request again until isDrained is true.',
         });
       const until = clock.monotonic() + wait;
       const { before } = await set(name, { isPaused: true }, signal);

@@ -1,5 +1,6 @@
 /** Lines that a handler has said and nobody has written yet: bounded, the newest win, and what was lost in between is said. Pure. */
 import { JOB_LOG_LINE_MAX_BYTES } from '@quorate/core/api/job-log';
+import { pluralize } from '@quorate/core/text/format';
 import { type LogLine, sizeOfLine } from '../../store/jobs-log-plan';
 
 /** In memory of one job, at most. */
@@ -56,7 +57,10 @@ export const createPendingLines = (): PendingLines => {
     },
     take: (maxBytes, nowMs) => {
       const gone = lost;
-      const taken: LogLine[] = gone === 0 ? [] : [{ atMs: nowMs, stream: 'note', text: `${gone} lines dropped: they came faster than they could be written` }];
+      const taken: LogLine[] =
+        gone === 0
+          ? []
+          : [{ atMs: nowMs, stream: 'note', text: `dropped ${pluralize(gone, 'log line')} because the job produced output faster than it could be stored` }];
       let size = 0;
       for (let line = lines[from]; line !== undefined && (size === 0 || size + sizeOfLine(line.text) <= maxBytes); line = lines[from]) {
         taken.push(line);

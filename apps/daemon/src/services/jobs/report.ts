@@ -134,7 +134,7 @@ export const createReporter = (deps: ReportDeps, signal: AbortSignal): Reporter 
       await write({ ...deps, lane }, parts, signal);
     } catch (error) {
       isWritten = false;
-      if (!signal.aborted) deps.logger.warn({ err: error, jobs: parts.length }, 'what jobs have said could not be written');
+      if (!signal.aborted) deps.logger.warn({ err: error, jobs: parts.length }, 'failed to store job progress and logs');
     }
     const now = clock.monotonic();
     for (const { entry, lines, lost, progress } of parts) {
@@ -216,7 +216,7 @@ const write = async (deps: ReportDeps, parts: readonly Part[], signal: AbortSign
     if (result.ok) return;
     for (const { entry } of parts) entry.tail = null;
   }
-  throw new Error('the worker is not registered any more, or somebody else writes the log of its job');
+  throw new Error("the worker is no longer registered, or another worker is writing the job's log");
 };
 
 const writeOnce = async ({ etcd, lane, worker, buckets, clock }: ReportDeps, parts: readonly Part[], signal: AbortSignal): Promise<LaneResult> => {

@@ -4,6 +4,7 @@ import { JOB_RESULT_MAX_BYTES } from '@quorate/core/api/jobs';
 import { AppError, errorChain, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
 import type { JobRecord } from '@quorate/core/jobs/job-record';
+import { formatBytes, formatElapsed } from '@quorate/core/text/format';
 import type { AnyJobKind, JobResult, JobRun } from '../../kit/job-kind';
 import { retryAfterMsOf } from '../../kit/retry-after';
 import { openVault, type PayloadVault } from './payload-vault';
@@ -26,8 +27,8 @@ export type RunningJob = {
 
 /** Why an attempt is ended from outside. */
 export const STOP = {
-  cancelled: new AppError('CANCELLED', { message: 'the job was cancelled' }),
-  stopping: new AppError('STOPPING', { message: 'the worker stops' }),
+  cancelled: new AppError('CANCELLED', { message: 'the job was canceled' }),
+  stopping: new AppError('STOPPING', { message: 'the worker is stopping' }),
   /** The cluster does not answer, and others may take the job over: it is handed back when it was nobody's meanwhile. */
   unsure: new AppError('STOPPING', { message: 'the worker cannot reach the cluster' }),
   lost: new AppError('CANCELLED', { message: 'the worker has lost its lease' }),
@@ -67,7 +68,7 @@ type Handling = { readonly report: () => AttemptReport; readonly vault: Pick<Pay
 const runHandler = (kind: AnyJobKind | undefined, job: RunningJob, { report, vault, graceMs }: Handling): Promise<AttemptEnd | null> =>
   new Promise((resolve) => {
     const { stopper, record } = job;
-    if (kind === undefined) return resolve(failed(new AppError('UNSUPPORTED', { message: `this replica has no handler for ${record.kind}` }), false));
+    if (kind === undefined) return resolve(failed(new AppError('UNSUPPORTED', { message: `this replica has no handler for ${record.kind} jobs` }), false));
     // Told to end before it began: its handler hears nothing of it.
     const told = stopper.reason();
     if (told !== null) return resolve(endOf(told, told));
@@ -76,7 +77,7 @@ const runHandler = (kind: AnyJobKind | undefined, job: RunningJob, { report, vau
     let timer =
       timeoutMs === null
         ? null
-        : setTimeout(() => stopper.abort(new AppError('TIMEOUT', { message: `the attempt took longer than ${timeoutMs} ms` })), timeoutMs);
+        : setTimeout(() => stopper.abort(new AppError('TIMEOUT', { message: `the attempt exceeded its timeout of ${formatElapsed(timeoutMs)}` })), timeoutMs);
     const over = (end: AttemptEnd | null): void => {
       // Also for the collector: a stopper lies on in what a Map has left behind, and would keep all of its job alive.
       stopper.onAbort(null);
@@ -86,11 +87,16 @@ const runHandler = (kind: AnyJobKind | undefined, job: RunningJob, { report, vau
     const fail = (error: unknown): void => over(endOf(stopper.reason(), error));
     stopper.onAbort(() => {
       const reason = stopper.reason();
-      if (reason !== STOP.lost) report().log(`told to end: ${errorChain(reason).join(': ')}`, 'note');
+      if (reason !== STOP.lost) report().log(`stopping the attempt: ${errorChain(reason).join(': ')}`, 'note');
       if (timer !== null) clearTimeout(timer);
       timer = setTimeout(() => {
-        report().log(`did not end within ${graceMs} ms: it is left to itself`, 'note');
-        fail(new AppError('TIMEOUT', { message: `${reason?.message ?? 'ended'}; the handler did not end within ${graceMs} ms`, data: { isLeft: true } }));
+        report().log(`abandoning the job handler, which did not stop within ${formatElapsed(graceMs)}`, 'note');
+        fail(
+          new AppError('TIMEOUT', {
+            message: `${reason?.message ?? 'the attempt was stopped'}; the job handler did not stop within ${formatElapsed(graceMs)}`,
+            data: { isLeft: true },
+          }),
+        );
       }, graceMs);
     });
     try {
@@ -105,7 +111,7 @@ const runHandler = (kind: AnyJobKind | undefined, job: RunningJob, { report, vau
 const endWith = (result: JobResult): AttemptEnd => {
   try {
     if (result === null || JSON.stringify(result).length <= JOB_RESULT_MAX_BYTES) return { kind: 'succeeded', result };
-    return failed(new AppError('PAYLOAD_TOO_LARGE', { message: `the result has more than ${JOB_RESULT_MAX_BYTES} bytes` }), true);
+    return failed(new AppError('PAYLOAD_TOO_LARGE', { message: `the job result exceeds the limit of ${formatBytes(JOB_RESULT_MAX_BYTES)}` }), true);
   } catch (error) {
     return failed(toAppError(error), false);
   }

@@ -48,7 +48,7 @@ export const createSettler = (deps: SettleDeps) => {
   const writtenBefore = async (parts: readonly Part[]): Promise<bigint> => {
     const then = [keys.jobs.worker(worker.id), ...parts.map(({ holding }) => holding.claim.key)].map((key) => ({ kind: 'get' as const, key }));
     const [registration, ...claims] = (await etcd.txn({ compares: [], then }, { signal })).gets;
-    if (registration?.createRevision !== worker.fence) throw new Error('the worker is not registered any more');
+    if (registration?.createRevision !== worker.fence) throw new Error('the worker is no longer registered');
     return claims.find((kv) => kv !== null)?.modRevision ?? 0n;
   };
 

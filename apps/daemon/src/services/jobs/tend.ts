@@ -61,7 +61,7 @@ export const startTending = (parts: WorkerDeps, life: Life): readonly Loop[] => 
     () => (board.wishes().size > 0 ? WISHES_EVERY_MS : SWEEP_EVERY_MS),
     () => carryOutWishes(deps, write),
   );
-  const sweeping = asFirst('job pages', SWEEP_EVERY_MS, () => sweepPages(etcd, { beforeMs: clock.now() - PAGE_AGE_MS, write }, signal));
+  const sweeping = asFirst('job storage cleanup', SWEEP_EVERY_MS, () => sweepPages(etcd, { beforeMs: clock.now() - PAGE_AGE_MS, write }, signal));
   let [crew, wasFirst, wishes] = [board.crew(), isFirst(), 0];
   const unlisten = board.listen(() => {
     const now = board.crew();
@@ -74,7 +74,7 @@ export const startTending = (parts: WorkerDeps, life: Life): readonly Loop[] => 
   signal.addEventListener('abort', unlisten, { once: true });
   const following = runLoop({
     ...common,
-    name: 'job dependents',
+    name: 'job dependencies',
     everyMs: LOOK_EVERY_MS,
     calm: () => (parts.dependents.isAnyWaiting() ? null : calm()),
     run: () => isFirst() && parts.dependents.sweep(signal),
@@ -117,7 +117,7 @@ const createRecovery = ({ etcd, worker, mayHaveMissed, clock, logger, withLane, 
       // Those outside are well most of the time, and could not reach anybody.
       const wasClusterAway = isExternalId(claim.worker) && mayHaveMissed(claim.createRevision, AWAY_MS);
       const recovered = await withLane((lane) => recoverClaim({ etcd, lane, buckets, random, signal }, claim, { nowMs: clock.now(), wasClusterAway }));
-      if (recovered > 0) logger.info({ worker: claim.worker, jobs: recovered }, 'jobs of a lost worker given back');
+      if (recovered > 0) logger.info({ worker: claim.worker, jobs: recovered }, 'released the jobs of a worker whose lease expired');
     }
   };
   return { turn, isUnderWay: () => seen.size > 0 };

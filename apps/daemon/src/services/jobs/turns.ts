@@ -19,7 +19,7 @@ export const createSpreadTurns = (lanes: readonly Lane[]) => {
   return <T>(work: (lane: Lane) => Promise<T>): Promise<T> => {
     at = (at + 1) % turns.length;
     const turn = turns[at];
-    if (turn === undefined) throw new AppError('INTERNAL', { message: 'no lane to write on' });
+    if (turn === undefined) throw new AppError('INTERNAL', { message: 'the job queue has no writer available' });
     return turn(work);
   };
 };

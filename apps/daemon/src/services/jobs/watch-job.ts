@@ -34,7 +34,7 @@ export async function* watchJob({ etcd, clock }: WatchDeps, id: string, signal: 
   let last: string | null = null;
   const look = async (until: AbortSignal) => {
     const job = await showJob(etcd, id, until);
-    if (job === null && last === null) throw new AppError('NOT_FOUND', { message: `there is no job ${id}`, data: { id } });
+    if (job === null && last === null) throw new AppError('NOT_FOUND', { message: `job ${id} does not exist`, data: { id } });
     return { value: job, isLast: job === null || isAtRest(job.phase) };
   };
   const hear = async (until: AbortSignal) => (await watchPlaces(etcd, id, until)).sources;

@@ -36,7 +36,7 @@ export const liveAsWorker = async (deps: WorkerDeps, options: WorkerOptions, sto
   setMaxListeners(0, life.signal);
   const lost = (error: unknown): void => {
     if (life.signal.aborted) return;
-    logger.warn({ worker: worker.id, err: error }, 'worker lost its lease or a claim: begins anew');
+    logger.warn({ worker: worker.id, err: error }, 'the job worker lost its lease or a claimed job; restarting the worker');
     life.abort(STOP.lost);
   };
   const end = (): void => life.abort(STOP.lost);
@@ -48,10 +48,10 @@ export const liveAsWorker = async (deps: WorkerDeps, options: WorkerOptions, sto
   const changed = (isSure: boolean): void => {
     Object.assign(back, { atMs: clock.monotonic(), wasAway: true });
     if (isSure) {
-      logger.info({ worker: worker.id }, 'worker reaches the cluster again, and still has its lease');
+      logger.info({ worker: worker.id }, 'the job worker reconnected to the cluster and still holds its lease');
       return;
     }
-    logger.warn({ worker: worker.id }, 'worker cannot reach the cluster: what it runs is ended, what it has finished is kept');
+    logger.warn({ worker: worker.id }, 'the job worker cannot reach the cluster; stopping its running jobs and keeping the finished results');
     crew.end(STOP.unsure);
   };
   const keeping = keepLease({ etcd, clock, worker, ttlMs: options.ttlSeconds * 1_000, changed }, life.signal).then(() => lost(STOP.lost));

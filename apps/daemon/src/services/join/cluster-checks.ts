@@ -50,7 +50,7 @@ export const createClusterChecks =
       dial({ ...parseEndpointUrl(joiner.replicaUrl), nonce: request.dialBack.replicaNonce, url: joiner.replicaUrl }, signal),
     ]);
     return [
-      passCheck({ id: 'token', side: 'cluster', detail: 'the token is valid; nothing of it is spent yet' }),
+      passCheck({ id: 'token', side: 'cluster', detail: 'the join token is valid, and this check does not use it up' }),
       evaluateClusterToken({ joiner: joiner.clusterToken, cluster: deps.clusterToken }),
       evaluateName({ name: joiner.name, members: taken }),
       evaluatePeerUrl({ peerUrl: joiner.peerUrl, members: taken }),

@@ -82,8 +82,7 @@ export const createClusterSide = (deps: ClusterSideDeps & { readonly runChecks: 
       stored,
       checks,
     });
-    if (!(await deps.joins.reserve(record, stored, { signal })))
-      throw new AppError('CONFLICT', { message: 'this join is being prepared twice at the same time' });
+    if (!(await deps.joins.reserve(record, stored, { signal }))) throw new AppError('CONFLICT', { message: 'another request is already preparing this join' });
     deps.failpoint(`admit:${record.phase}`);
     return checks;
   },
@@ -97,7 +96,7 @@ export const createClusterSide = (deps: ClusterSideDeps & { readonly runChecks: 
     const token = await proveToken({ store: deps.tokens, clock: deps.clock }, { plaintext: request.token, joinId: request.joiner.joinId }, signal);
     let stored = await ownRecord(deps, request.joiner, signal);
     if (!stored || stored.value.phase === 'reserved')
-      throw new AppError('JOIN_GONE', { message: 'the reservation of this join ran out, or its checks did not pass' });
+      throw new AppError('JOIN_GONE', { message: 'the reservation for this join has expired, or its preflight checks failed' });
     if (stored.value.admittedAtMs === null) stored = await spend(deps, { stored, token, joiner: request.joiner, from }, signal);
     return addLearner(deps, stored, signal);
   },
@@ -106,7 +105,8 @@ export const createClusterSide = (deps: ClusterSideDeps & { readonly runChecks: 
   noteCertificates: async (joinId: string, serials: readonly string[], signal: AbortSignal): Promise<void> => {
     for (;;) {
       const stored = await deps.joins.get(joinId, { signal });
-      if (!stored || stored.value.phase === 'undone') throw new AppError('JOIN_GONE', { message: 'this join was undone in the same moment' });
+      if (!stored || stored.value.phase === 'undone')
+        throw new AppError('JOIN_GONE', { message: 'this join was rolled back while the request was being processed' });
       const certificates = [...serials, ...(stored.value.certificates ?? [])].slice(0, KNOWN_CERTIFICATES);
       if (await deps.joins.replace(stored, { ...stored.value, certificates }, { signal })) return;
     }
@@ -115,9 +115,9 @@ export const createClusterSide = (deps: ClusterSideDeps & { readonly runChecks: 
   /** Takes the joiner's report. Throws JOIN_GONE for an unknown join and FORBIDDEN for another key's. */
   progress: async ({ joinId, request, peer, leaderIndex }: JoinReport, signal: AbortSignal): Promise<JoinRecord> => {
     const stored = await deps.joins.get(joinId, { signal });
-    if (!stored) throw new AppError('JOIN_GONE', { message: 'there is no such join' });
+    if (!stored) throw new AppError('JOIN_GONE', { message: 'the cluster has no record of this join' });
     const record = stored.value;
-    if (record.joiner.publicKeySha256 !== peer.publicKeySha256) throw new AppError('FORBIDDEN', { message: 'this join belongs to another key' });
+    if (record.joiner.publicKeySha256 !== peer.publicKeySha256) throw new AppError('FORBIDDEN', { message: 'this join was started with a different host key' });
     if (record.phase === 'promoted' || record.phase === 'undone') return record;
     const next = withReport(record, request, { nowMs: deps.clock.now(), leaderIndex });
     if (isWorthWriting(record, next)) await deps.joins.replace(stored, next, { signal });
@@ -132,9 +132,9 @@ export const createClusterSide = (deps: ClusterSideDeps & { readonly runChecks: 
     if (!stored) return 'undone';
     if ('token' in proof) {
       const token = await proveToken({ store: deps.tokens, clock: deps.clock }, { plaintext: proof.token, joinId }, signal);
-      if (token.value.id !== stored.value.tokenId) throw new AppError('FORBIDDEN', { message: 'this join belongs to another token' });
+      if (token.value.id !== stored.value.tokenId) throw new AppError('FORBIDDEN', { message: 'this join was started with a different join token' });
     } else if (proof.peer.publicKeySha256 !== stored.value.joiner.publicKeySha256) {
-      throw new AppError('FORBIDDEN', { message: 'this join belongs to another key' });
+      throw new AppError('FORBIDDEN', { message: 'this join was started with a different host key' });
     }
     return undoJoin(deps, { joinId, reason }, signal);
   },
@@ -151,7 +151,10 @@ export const undoJoin = async (deps: UndoDeps, { joinId, reason }: { joinId: str
     const record = stored.value;
     if (record.phase === 'promoted' || record.phase === 'undone') return record.phase;
     const member = (await deps.etcd.memberList({ signal })).find((candidate) => isMemberOf(record, candidate));
-    if (member && !member.isLearner) throw new AppError('CONFLICT', { message: `${record.joiner.name} is a voter already: remove it as a member instead` });
+    if (member && !member.isLearner)
+      throw new AppError('CONFLICT', {
+        message: `the join cannot be rolled back, because ${record.joiner.name} is already a voter; remove the member instead`,
+      });
     if (member) await deps.etcd.memberRemove(member.id, { signal, timeoutMs: CHANGE_TIMEOUT_MS });
     const token = await deps.tokens.get(record.tokenId, { signal });
     const row = token && { ...token.value, uses: token.value.uses.filter((use) => use.joinId !== joinId) };
@@ -159,7 +162,7 @@ export const undoJoin = async (deps: UndoDeps, { joinId, reason }: { joinId: str
     const finished = await deps.joins.finish({ join: stored, record: undone, token: token && row ? { stored: token, row } : undefined }, { signal });
     if (!finished) continue;
     // Before that nothing had happened: it was a look, or a refusal.
-    if (record.admittedAtMs !== null) deps.recordEvent({ type: 'join.undone', subject: record.joiner.name, detail: reason });
+    if (record.admittedAtMs !== null) deps.recordEvent({ type: 'join.undone', subject: record.joiner.name, detail: `The join was rolled back: ${reason}` });
     return 'undone';
   }
 };
@@ -176,10 +179,11 @@ const isUnstartedLearner = (member: EtcdMember): boolean => member.isLearner && 
 const ownRecord = async (deps: ClusterSideDeps, joiner: Joiner, signal: AbortSignal): Promise<Stored<JoinRecord> | null> => {
   const stored = await deps.joins.get(joiner.joinId, { signal });
   if (!stored) return null;
-  if (stored.value.joiner.publicKeySha256 !== joiner.publicKeySha256) throw new AppError('FORBIDDEN', { message: 'this join id belongs to another key' });
+  if (stored.value.joiner.publicKeySha256 !== joiner.publicKeySha256)
+    throw new AppError('FORBIDDEN', { message: 'this join ID is already in use with a different host key' });
   if (stored.value.phase === 'undone')
     throw new AppError('JOIN_GONE', {
-      message: `this join was undone: ${stored.value.undoneReason ?? 'no reason recorded'}`,
+      message: `this join was rolled back: ${stored.value.undoneReason ?? 'no reason recorded'}`,
       data: { undoneReason: stored.value.undoneReason },
     });
   return stored;
@@ -207,11 +211,11 @@ const spend = async (deps: ClusterSideDeps, input: SpendInput, signal: AbortSign
   const use = { joinId: joiner.joinId, memberName: joiner.name, atMs: nowMs, from };
   const tokenRow = { ...token.value, uses: [...token.value.uses, use] };
   const admitted = await deps.joins.admit({ join: stored, record, token, tokenRow, admissionAt }, { signal });
-  if (!admitted) throw new AppError('JOIN_QUEUED', { message: 'another join was admitted in the same moment', data: { position: 2 } });
+  if (!admitted) throw new AppError('JOIN_QUEUED', { message: 'another replica was admitted first; this join is queued', data: { position: 2 } });
   deps.failpoint('admit:admitted');
-  deps.recordEvent({ type: 'join.admitted', subject: joiner.name, detail: `from ${from}, token ${token.value.id}` });
+  deps.recordEvent({ type: 'join.admitted', subject: joiner.name, detail: `Admitted from ${from} with join token ${token.value.id}` });
   const fresh = await deps.joins.get(joiner.joinId, { signal });
-  if (!fresh) throw new AppError('JOIN_GONE', { message: 'the join was undone in the same moment' });
+  if (!fresh) throw new AppError('JOIN_GONE', { message: 'this join was rolled back while the request was being processed' });
   return fresh;
 };
 
@@ -225,9 +229,9 @@ const requireFitForStandbys = (deps: ClusterSideDeps, { standby }: JoinTokenRow,
 
 const requireUnique = (members: readonly EtcdMember[], joiner: Joiner): void => {
   if (members.some((member) => member.name === joiner.name))
-    throw new AppError('JOIN_NAME_TAKEN', { message: `the cluster has a member named ${joiner.name} already` });
+    throw new AppError('JOIN_NAME_TAKEN', { message: `the cluster already has a member named ${joiner.name}` });
   if (members.some((member) => !isUnstartedLearner(member) && member.peerUrls.includes(joiner.peerUrl)))
-    throw new AppError('JOIN_PEER_URL_TAKEN', { message: `a member of the cluster has the peer URL ${joiner.peerUrl} already` });
+    throw new AppError('JOIN_PEER_URL_TAKEN', { message: `another member of the cluster already uses the peer URL ${joiner.peerUrl}` });
 };
 
 type Asking = { readonly stored: Stored<JoinRecord>; readonly joiner: Joiner; readonly members: readonly EtcdMember[] };
@@ -263,7 +267,8 @@ const requireRoom = async (deps: ClusterSideDeps, { joiner, members }: Omit<Aski
   if (learners.length === 0) return;
   const scene = sceneOf(deps, members, (await deps.joins.list({ signal })).records);
   const runs = (learner: EtcdMember) => scene.joins.some((join) => join.phase === 'catching-up' && isMemberOf(join, learner));
-  if (!learners.every(runs) || !takesSeveralLearners(scene, joiner)) throw new AppError('JOIN_QUEUED', { message: 'another learner is in the cluster' });
+  if (!learners.every(runs) || !takesSeveralLearners(scene, joiner))
+    throw new AppError('JOIN_QUEUED', { message: 'waiting for another learner to finish joining the cluster' });
 };
 
 /** Adds the learner, or finds the one that an interrupted try added. The record says "admitted" before etcd hears of it. */
@@ -286,7 +291,7 @@ const addLearner = async (
     updatedAtMs: deps.clock.now(),
     progressedAtMs: deps.clock.now(),
   };
-  if (!(await deps.joins.replace(stored, added, { signal }))) throw new AppError('CONFLICT', { message: 'this join is being admitted twice at the same time' });
+  if (!(await deps.joins.replace(stored, added, { signal }))) throw new AppError('CONFLICT', { message: 'another request is already admitting this join' });
   deps.failpoint('admit:learner-added');
   deps.logger.info({ joinId: record.id, name: record.joiner.name, memberId: added.memberId }, 'learner added');
   return { record: added, members: present ? members : [...members, member] };
@@ -298,15 +303,18 @@ const addMember = async (deps: ClusterSideDeps, peerUrl: string, signal: AbortSi
     return await deps.etcd.memberAddLearner(peerUrl, { signal, timeoutMs: CHANGE_TIMEOUT_MS });
   } catch (error) {
     if (!isAppError(error, 'MEMBER_NOT_FOUND')) throw error;
-    throw new AppError('CLUSTER_UNSETTLED', { message: `a member at ${peerUrl} was removed only a moment ago`, cause: error });
+    throw new AppError('CLUSTER_UNSETTLED', {
+      message: `a member with the peer URL ${peerUrl} was just removed, and etcd cannot add it again yet`,
+      cause: error,
+    });
   }
 };
 
 /** Somebody removed the learner: the join is over, and its use is given back now rather than when the membership loop finds it. */
 const takeBackRemoved = async (deps: ClusterSideDeps, record: JoinRecord, signal: AbortSignal): Promise<AppError> => {
-  const undoneReason = `its learner ${record.memberId} was removed`;
+  const undoneReason = `learner ${record.memberId} was removed`;
   await undoJoin(deps, { joinId: record.id, reason: undoneReason }, signal);
-  return new AppError('JOIN_GONE', { message: 'the learner of this join was removed meanwhile', data: { undoneReason } });
+  return new AppError('JOIN_GONE', { message: 'the joining learner was removed from the cluster', data: { undoneReason } });
 };
 
 type ReservationFacts = {

@@ -57,7 +57,7 @@ export const createFailedJoin = (deps: FailedJoinDeps): FailedJoin => {
         const goesBack = ending === null ? await decide(deps, error) : null;
         if (ending !== null || goesBack !== null) await once(() => giveUp(deps, error, goesBack === true));
       } catch (second) {
-        deps.logger.error({ chain: errorChain(second) }, 'the join could not be taken back completely; the next start goes on with that');
+        deps.logger.error({ chain: errorChain(second) }, 'failed to roll back the join completely; the rollback continues at the next start');
       }
     },
     takeBack: (found) => once(() => takeBack(deps, found)),
@@ -77,12 +77,15 @@ const decide = async ({ paths, isPushed, holdsLog, identity }: FailedJoinDeps, e
 
 const giveUp = async ({ paths, request, report, restart, stopEtcd, onJoinFailed }: FailedJoinDeps, error: AppError, goesBack: boolean): Promise<void> => {
   await stopEtcd();
-  const told = await releaseReservation({ clock: systemClock }, { dataDir: paths.dataDir, request: request(), reason: `the joiner gave up: ${error.message}` });
+  const told = await releaseReservation(
+    { clock: systemClock },
+    { dataDir: paths.dataDir, request: request(), reason: `the joining host aborted the join: ${error.message}` },
+  );
   if (told === 'voter') return;
-  if (told === 'untold') report('the cluster could not be told that this join is over; it takes it back by itself');
+  if (told === 'untold') report('could not notify the cluster that the join was aborted; the cluster will roll the join back automatically');
   if (!goesBack) return;
   await undoLocally(paths);
-  report('join given up: the old local data is back in place');
+  report('join aborted: the previous local data was restored');
   await onJoinFailed(error);
   restart('join-failed');
 };
@@ -114,11 +117,11 @@ const takeBack = async ({ config, paths, report, restart, stopEtcd, onJoinFailed
   const restored = await undoLocally(paths);
   if (state !== null && found.isFromEarlierRun && config.etcd.mode === 'join' && config.cluster_join !== undefined) {
     await writeJoinerState(paths.dataDir, newJoinerState(config.etcd.name, state.replaceLocalData));
-    report(`${found.error.message}; beginning anew`);
+    report(`${found.error.message}; restarting the join`);
     restart('join-failed');
     return;
   }
-  report(restored ? 'join undone: the old local data is back in place' : 'join undone: this host is as it was');
+  report(restored ? 'join rolled back: the previous local data was restored' : 'join rolled back: this host is unchanged');
   if (!restored) return;
   await onJoinFailed(found.error);
   restart('join-failed');

@@ -119,7 +119,7 @@ describe('following a join', () => {
     one.script((_asked, count) => script[count - 1] ?? progress('promoted'));
     await followJoin(deps(), JOIN, NEVER);
     expect(points).toEqual(['joiner:started', 'joiner:catching-up', 'joiner:promoted']);
-    expect(lines).toEqual(['catching up: 10 %, about 13 s left', 'catching up: 99 %', 'catching up: 100 %']);
+    expect(lines).toEqual(['catching up: 10%, about 13 s left', 'catching up: 99%', 'catching up: 100%']);
   });
 
   it('ends as JOIN_UNDONE with the reason of the cluster', async () => {

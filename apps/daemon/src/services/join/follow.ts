@@ -52,7 +52,7 @@ export const followJoin = async (deps: FollowDeps, joinId: string, signal: Abort
     };
     const answer = await askAny(deps, { path: `/v1/cluster/join/${joinId}/progress`, body: report, schema: ProgressResponseSchema }, signal);
     if (answer?.phase === 'undone')
-      throw new AppError('JOIN_UNDONE', { message: `the cluster undid this join: ${answer.undoneReason ?? 'no reason recorded'}` });
+      throw new AppError('JOIN_UNDONE', { message: `the cluster rolled back this join: ${answer.undoneReason ?? 'no reason recorded'}` });
     if (answer !== null) show(answer);
     if (answer?.phase === 'promoted') return answer.standby ? 'standby' : 'voter';
     await deps.clock.sleep(own === null ? REPORT_EVERY_MS : pauses.next(), signal);
@@ -71,7 +71,7 @@ const createProgressReport = (deps: Pick<FollowDeps, 'failpoint' | 'report'>) =>
     reach(answer.phase);
     if (answer.percent === null || Math.floor(answer.percent) === percent) return;
     percent = Math.floor(answer.percent);
-    deps.report(`catching up: ${percent} %${answer.etaSeconds ? `, about ${Math.ceil(answer.etaSeconds)} s left` : ''}`);
+    deps.report(`catching up: ${percent}%${answer.etaSeconds ? `, about ${Math.ceil(answer.etaSeconds)} s left` : ''}`);
   };
   return { reach, show };
 };
@@ -97,7 +97,7 @@ export const fetchCaKey = async (deps: FollowDeps, signal: AbortSignal): Promise
 export const fetchClusterKey = async (deps: FollowDeps, keyId: string, signal: AbortSignal): Promise<StoredClusterKey | null> => {
   for (const url of deps.urls()) {
     const text = (await askForKeys(deps, url, signal))?.clusterKey ?? null;
-    const found = text === null ? null : parseClusterKey(text, `the answer of ${url}`);
+    const found = text === null ? null : parseClusterKey(text, `the response from ${url}`);
     if (found?.key.keyId === keyId) return found;
   }
   return null;

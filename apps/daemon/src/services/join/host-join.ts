@@ -54,7 +54,8 @@ export const createHostJoin = (deps: HostJoinDeps): HostJoin => {
      * cluster refuses with, or what the first failed check stands for (data.failed: those checks); this host is then as it was.
      */
     join: async (input, signal) => {
-      if (isBusy) throw new AppError('CONFLICT', { message: 'this host is being asked to join already', hint: 'Wait for the other request to end.' });
+      if (isBusy)
+        throw new AppError('CONFLICT', { message: 'this host is already processing another join request', hint: 'Wait for the other request to finish.' });
       isBusy = true;
       try {
         return await checkAndAccept(deps, input, withTimeout(signal, CHECKS_MS));
@@ -81,7 +82,7 @@ const checkAndAccept = async (deps: HostJoinDeps, input: HostJoinInput, signal: 
       throw new AppError(failure.code, { message: failure.message, hint: failure.hint, data: { ...failure.data, failed } });
     }
     await accept(deps, ask);
-    deps.logger.info({ name: ask.name, tokenId: ask.tokenId, cpUrls: ask.ticket.urls }, 'asked to join a cluster; restarting into the join');
+    deps.logger.info({ name: ask.name, tokenId: ask.tokenId, cpUrls: ask.ticket.urls }, 'received a request to join a cluster; restarting to begin the join');
     return { accepted: true, name: ask.name, checks: [...checks] };
   } catch (error) {
     await abandon(deps, ask.ticket);
@@ -95,12 +96,15 @@ type Ask = { readonly ticket: JoinTicket; readonly tokenId: string; readonly nam
 const readRequest = async (deps: HostJoinDeps, input: HostJoinInput): Promise<Ask> => {
   const caFingerprint = normalizeFingerprint(input.caFingerprint);
   const token = parseJoinToken(input.token);
-  if (!token.ok) throw new AppError('JOIN_TOKEN_INVALID', { message: 'this is not a join token, or it is mistyped' });
+  if (!token.ok) throw new AppError('JOIN_TOKEN_INVALID', { message: 'the join token is malformed or mistyped' });
   if (caFingerprint === deps.ownCaFingerprint())
-    throw new AppError('CONFLICT', { message: `this host is ${deps.ownName} of that very cluster already`, hint: 'Name another host.' });
+    throw new AppError('CONFLICT', { message: `this host is already a replica of that cluster (${deps.ownName})`, hint: 'Specify a different host.' });
   const earlier = await readJoinerState(deps.dataDir);
   if (earlier !== null && earlier.phase !== 'requested')
-    throw new AppError('CONFLICT', { message: `this host is in the middle of a join (${earlier.phase})`, hint: 'Wait for its end: GET /v1/host/join.' });
+    throw new AppError('CONFLICT', {
+      message: `a join is already in progress on this host (phase: ${earlier.phase})`,
+      hint: 'Wait for the join to finish. GET /v1/host/join shows its progress.',
+    });
   await deps.refuseLocalData({ force: input.force });
   return {
     ticket: { urls: input.cpUrls, token: token.plaintext, caFingerprint },

@@ -167,7 +167,7 @@ describe('installing the answer of a cluster', () => {
     const [folder] = await readdir(join(dataDir, 'set-aside'));
     const kept = await filesOf(join(dataDir, 'set-aside', folder ?? ''));
     expect(Object.values(kept).sort()).toEqual(Object.values(await oldFiles()).sort());
-    expect(lines).toEqual([`old local data set aside in ${join(dataDir, 'set-aside', folder ?? '')}`]);
+    expect(lines).toEqual([`moved the previous local data to ${join(dataDir, 'set-aside', folder ?? '')}`]);
   });
 
   it('does nothing when it is installed already, and cannot begin without an answer', async () => {

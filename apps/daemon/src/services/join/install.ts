@@ -55,7 +55,8 @@ const itemsOf = (paths: InstallPaths): { dataDir: string; items: string[] } => (
 /** Installs an admitted join. Resolves to the state with phase `installed`. */
 export const installAnswer = async (deps: InstallDeps, state: JoinerState): Promise<JoinerState> => {
   const { answer } = state;
-  if (answer === null) throw new AppError('INTERNAL', { message: 'nothing to install: the cluster has not answered yet' });
+  if (answer === null)
+    throw new AppError('INTERNAL', { message: 'cannot install the cluster certificates, because the cluster has not responded to the join request yet' });
   if (state.phase === 'installed' || state.phase === 'started') return state;
   const cleared = state.phase === 'cleared' ? state : await clear(deps, state);
   await writeFileAtomic(await inDirectory(deps.paths.caCertFile), answer.caCertPem);
@@ -81,7 +82,7 @@ const clear = async (deps: InstallDeps, state: JoinerState): Promise<JoinerState
   const folder = state.setAside ?? nameSetAside(deps.nowMs);
   const named = await writeJoinerState(deps.paths.dataDir, { ...state, setAside: folder });
   const moved = await setAside(itemsOf(deps.paths), folder);
-  if (moved.length > 0) deps.report(`old local data set aside in ${join(deps.paths.dataDir, 'set-aside', folder)}`);
+  if (moved.length > 0) deps.report(`moved the previous local data to ${join(deps.paths.dataDir, 'set-aside', folder)}`);
   const cleared = await writeJoinerState(deps.paths.dataDir, { ...named, phase: 'cleared' });
   deps.failpoint('joiner:cleared');
   return cleared;

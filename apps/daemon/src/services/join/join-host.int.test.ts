@@ -180,9 +180,9 @@ describe('a join on its host', () => {
 
   it('that the cluster undid meanwhile begins anew, once, under another id and with another key', async () => {
     commit = (_asked, count) =>
-      count === 1 ? new AppError('JOIN_GONE', { message: 'this join was undone: evicted', data: { undoneReason: 'evicted' } }) : answer;
+      count === 1 ? new AppError('JOIN_GONE', { message: 'this join was rolled back: evicted', data: { undoneReason: 'evicted' } }) : answer;
     const { lines } = await run();
-    expect(lines).toContain('this join was undone: evicted; beginning anew');
+    expect(lines).toContain('this join was rolled back: evicted; restarting the join');
     const joiners = commits().map(({ joiner }) => joiner);
     expect(new Set(joiners.map(({ joinId }) => joinId)).size).toBe(2);
     expect(new Set(joiners.map(({ publicKeySha256: key }) => key)).size).toBe(2);
@@ -203,7 +203,7 @@ describe('the token of a join', () => {
 
   it('that is missing or empty says which file, before anything is asked', async () => {
     const path = join(dataDir, 'join-token');
-    await expect(run({ request: { token: { path } } })).rejects.toMatchObject({ code: 'JOIN_TOKEN_INVALID', message: `there is no token file ${path}` });
+    await expect(run({ request: { token: { path } } })).rejects.toMatchObject({ code: 'JOIN_TOKEN_INVALID', message: `the token file ${path} does not exist` });
     await writeFile(path, ' \n');
     await expect(run({ request: { token: { path } } })).rejects.toMatchObject({ code: 'JOIN_TOKEN_INVALID', message: `the token file ${path} is empty` });
     expect(one.asked).toEqual([]);
@@ -225,7 +225,7 @@ describe('giving a join up', () => {
     expect(await release()).toBe('undone');
     expect(one.asked.at(-1)).toMatchObject({
       what: `POST /v1/cluster/join/${joinId}/undo`,
-      body: { token: 'qrt_join_token', reason: 'the joiner gave up' },
+      body: { token: 'qrt_join_token', reason: 'the joining host aborted the join' },
       by: null,
     });
   });
@@ -264,7 +264,7 @@ describe('giving a join up', () => {
     one.script(() => 'cut');
     await run().catch(() => undefined);
     expect(await release()).toBe('untold');
-    one.script(() => new AppError('FORBIDDEN', { message: 'this join belongs to another key' }));
+    one.script(() => new AppError('FORBIDDEN', { message: 'this join was started with a different host key' }));
     expect(await release()).toBe('untold');
   });
 });

@@ -14,7 +14,7 @@ import { runPreflight } from './preflight';
 import { checksError, type JoinTicket, openSession, type RedeemDeps, redeem } from './redeem';
 import { type Told, tellUndone } from './tell-undone';
 
-const GAVE_UP = 'the joiner gave up';
+const GAVE_UP = 'the joining host aborted the join';
 
 export type JoinRequest = {
   readonly urls: readonly string[];
@@ -75,7 +75,7 @@ const admit = async (deps: JoinHostDeps, task: AdmitTask, signal: AbortSignal): 
     return await admitOnce(deps, task, signal);
   } catch (error) {
     if (!isAppError(error, 'JOIN_GONE')) throw error;
-    deps.report(`${error.message}; beginning anew`);
+    deps.report(`${error.message}; restarting the join`);
     const { dataDir } = task.host.paths;
     await removeJoinerState(dataDir);
     const state = await writeJoinerState(dataDir, newJoinerState(task.host.name, task.state.replaceLocalData));
@@ -143,8 +143,8 @@ const readToken = async (token: JoinRequest['token']): Promise<string> => {
   const text = await readFileIfExists(token.path);
   if (text !== null && text.trim() !== '') return text.trim();
   throw new AppError('JOIN_TOKEN_INVALID', {
-    message: text === null ? `there is no token file ${token.path}` : `the token file ${token.path} is empty`,
-    hint: 'Mint a token on a replica of the cluster ("quorate cluster join-token create") and write it to that file.',
+    message: text === null ? `the token file ${token.path} does not exist` : `the token file ${token.path} is empty`,
+    hint: 'Run "quorate cluster join-token create" on a replica of the cluster, and write the token to the token file.',
   });
 };
 

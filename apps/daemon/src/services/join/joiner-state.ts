@@ -50,7 +50,7 @@ export const readJoinerState = async (dataDir: string): Promise<JoinerState | nu
     return JoinerStateSchema.parse(JSON.parse(text));
   } catch (error) {
     throw new AppError('DATA_DIR_DAMAGED', {
-      message: `${stateFile(dataDir)} is not readable`,
+      message: `cannot read the join state file ${stateFile(dataDir)}`,
       cause: error,
       hint: `Remove ${joinDir(dataDir)} and run "quorated join" again.`,
     });

@@ -94,12 +94,12 @@ const checkLocalData = async ({ paths }: JoinHost): Promise<JoinCheck> => {
   const common = { id: 'local-data', side: 'joiner' } as const;
   const memberDir = memberDirOf(paths);
   const [home, data] = await Promise.all([stat(paths.dataDir), stat(memberDir).catch(() => null)]);
-  if (data === null) return passCheck({ ...common, detail: 'this host holds no data of a member' });
-  if (data.dev === home.dev) return passCheck({ ...common, detail: `the data in ${memberDir} go to ${join(paths.dataDir, 'set-aside')}` });
+  if (data === null) return passCheck({ ...common, detail: 'this host has no existing etcd data' });
+  if (data.dev === home.dev) return passCheck({ ...common, detail: `the existing data in ${memberDir} will be moved to ${join(paths.dataDir, 'set-aside')}` });
   return failCheck({
     ...common,
-    detail: `the data in ${memberDir} lie on another file system than ${paths.dataDir} and cannot be set aside there`,
-    fix: `Stop quorated, move ${memberDir} to where you want to keep it, and join again.`,
+    detail: `the existing data in ${memberDir} cannot be moved to ${paths.dataDir}, which is on a different file system`,
+    fix: `Stop quorated, move ${memberDir} to another location, and join again.`,
     code: 'JOIN_CHECK_FAILED',
   });
 };
@@ -119,12 +119,12 @@ const listenForDialBack = async ({ host, isDaemonRunning = false }: PreflightInp
   const replica = await listenNonce({ ...host.replicaAddress, nonce: replicaNonce });
   const judge = (id: 'listen-peer' | 'listen-replica', inUse: boolean, port: number): JoinCheck => {
     if (!inUse) return passCheck({ id, side: 'joiner', detail: `port ${port} is free on this host` });
-    if (isDaemonRunning) return passCheck({ id, side: 'joiner', detail: `port ${port} is held by this host's own quorated` });
+    if (isDaemonRunning) return passCheck({ id, side: 'joiner', detail: `port ${port} is in use by quorated on this host, as expected` });
     return failCheck({
       id,
       side: 'joiner',
-      detail: `port ${port} is in use by another program`,
-      fix: `Find it with "ss -ltnp sport = :${port}" and stop it.`,
+      detail: `port ${port} is in use by another process`,
+      fix: `Find the process with "ss -ltnp sport = :${port}" and stop it.`,
       code: 'JOIN_CHECK_FAILED',
     });
   };

@@ -85,7 +85,7 @@ export const createPullIn = (deps: PullInDeps): PullIn => {
       const { actor, once, signal } = change;
       refuseOwnHost(deps, input);
       const host = await openRemoteHost({ url: input.url, credential: input.credential, caFingerprint: input.hostCaFingerprint }, signal);
-      const note = `push to ${new URL(host.url).host}`.slice(0, NOTE_LENGTH);
+      const note = `remote join of ${new URL(host.url).host}`.slice(0, NOTE_LENGTH);
       const minted = await deps.tokens.create({ kind: 'cluster', ttl: TOKEN_TTL_MS, maxUses: 1, name: note, standby: input.standby }, change);
       const tokenId = minted.token.id;
       change.audit.change({ target: host.url });
@@ -93,7 +93,7 @@ export const createPullIn = (deps: PullInDeps): PullIn => {
       if (record !== null) return describeForeign(deps, { tokenId, token: minted.token, record });
       try {
         const { checks, name, accepted } = await askToJoin(deps, { host, input, minted }, signal);
-        if (!accepted) await clear(deps, { tokenId, actor, reason: 'it was only checked' });
+        if (!accepted) await clear(deps, { tokenId, actor, reason: 'only the preflight checks were requested' });
         const failure = checksError(checks);
         const push = remember({
           tokenId,
@@ -110,7 +110,7 @@ export const createPullIn = (deps: PullInDeps): PullIn => {
         // The first try of this very request may have been heard: then the host restarts just now.
         if (once.isRepeat && isAppError(error, 'HOST_UNREACHABLE')) return describeForeign(deps, { tokenId, token: minted.token, record: null });
         // Also when it is not known whether the host has accepted: without the token its join fails, and it goes on as it was.
-        await clear(deps, { tokenId, actor, reason: `the host refused: ${toAppError(error).message}` });
+        await clear(deps, { tokenId, actor, reason: `the host rejected the join request: ${toAppError(error).message}` });
         throw error;
       }
     },
@@ -121,7 +121,7 @@ export const createPullIn = (deps: PullInDeps): PullIn => {
       const known = pushes.get(tokenId);
       if (known !== undefined) return describe(deps, known, record);
       const token = (await deps.tokens.list(signal)).find((one) => one.id === tokenId);
-      if (token === undefined && record === null) throw new AppError('NOT_FOUND', { message: `no host was asked to join with a token ${tokenId}` });
+      if (token === undefined && record === null) throw new AppError('NOT_FOUND', { message: `no remote join was started with join token ${tokenId}` });
       return describeForeign(deps, { tokenId, token: token ?? null, record });
     },
   };
@@ -130,8 +130,8 @@ export const createPullIn = (deps: PullInDeps): PullIn => {
 const refuseOwnHost = (deps: PullInDeps, { hostCaFingerprint, url }: PullInInput): void => {
   if (hostCaFingerprint === undefined || !fingerprintsEqual(hostCaFingerprint, deps.caFingerprint())) return;
   throw new AppError('CONFLICT', {
-    message: `the CA that was named for ${url} is that of this very cluster`,
-    hint: 'Name the fingerprint of the fresh host\'s own CA: "quorated ca fingerprint" on that host. A host with this CA is a member already.',
+    message: `the CA fingerprint given for ${url} is this cluster's own CA fingerprint`,
+    hint: 'Run "quorated ca fingerprint" on the new host and use that fingerprint. A host that has the CA of this cluster is already a member.',
   });
 };
 
@@ -171,7 +171,7 @@ const clear = async (deps: PullInDeps, gone: { readonly tokenId: string; readonl
     const record = await recordOf(deps, tokenId, signal);
     if (record !== null && isJoinLive(record.phase)) await deps.undo({ joinId: record.id, reason }, signal);
   } catch (error) {
-    deps.logger.warn({ tokenId, chain: errorChain(error) }, 'what a push left could not be cleared; it ends by itself');
+    deps.logger.warn({ tokenId, chain: errorChain(error) }, 'failed to clean up after a remote join; its token and reservation will expire automatically');
   }
 };
 
@@ -189,11 +189,11 @@ const follow = async (deps: PullInDeps, following: Following): Promise<void> => 
   try {
     const failure = await untilOver(deps, following);
     if (failure === null) return;
-    deps.logger.warn({ url: push.url, tokenId: push.tokenId, code: failure.code, reason: failure.message }, 'a host that was pulled in did not join');
-    await clear(deps, { tokenId: push.tokenId, actor, reason: `the host gave up: ${failure.message}` });
+    deps.logger.warn({ url: push.url, tokenId: push.tokenId, code: failure.code, reason: failure.message }, 'remote join of a host failed');
+    await clear(deps, { tokenId: push.tokenId, actor, reason: `the host aborted the join: ${failure.message}` });
     push.error = failure;
   } catch (error) {
-    if (!deps.signal.aborted) deps.logger.error({ tokenId: push.tokenId, chain: errorChain(error) }, 'following a pushed join ended');
+    if (!deps.signal.aborted) deps.logger.error({ tokenId: push.tokenId, chain: errorChain(error) }, 'failed to monitor the progress of a remote join');
   }
 };
 
@@ -212,7 +212,11 @@ const untilOver = async (deps: PullInDeps, following: Following): Promise<Failur
     undoneSince = record?.phase === 'undone' ? (undoneSince ?? deps.clock.monotonic()) : null;
     if (record && undoneSince !== null && deps.clock.monotonic() - undoneSince > LAST_WORD_MS) return undoneFailure(record);
   }
-  return { code: 'JOIN_TIMEOUT', message: `${push.url} did not join in time`, hint: "Look at that host's log, and push again." };
+  return {
+    code: 'JOIN_TIMEOUT',
+    message: `timed out waiting for ${push.url} to join the cluster`,
+    hint: "Check the joining host's log, then add the host again.",
+  };
 };
 
 const isUnderWay = (record: JoinRecord | null): boolean => record !== null && record.admittedAtMs !== null && record.phase !== 'undone';
@@ -232,8 +236,8 @@ const hearFailure = async (deps: PullInDeps, { push, host }: Following): Promise
 
 const undoneFailure = (record: JoinRecord): Failure => ({
   code: 'JOIN_UNDONE',
-  message: `the join was undone: ${record.undoneReason ?? 'no reason recorded'}`,
-  hint: "Correct the reason, look at that host's log if need be, and push again.",
+  message: `the join was rolled back: ${record.undoneReason ?? 'no reason recorded'}`,
+  hint: "Fix the cause, then add the host again. The joining host's log may have more details.",
 });
 
 const describe = (deps: PullInDeps, push: Push, record: JoinRecord | null): PullInState => ({
@@ -270,4 +274,4 @@ const describeForeign = (deps: PullInDeps, known: { tokenId: string; token: Join
   };
 };
 
-const NEVER_JOINED: Failure = { code: 'JOIN_UNDONE', message: 'the token of this push has ended, and no host joined with it', hint: 'Push the host again.' };
+const NEVER_JOINED: Failure = { code: 'JOIN_UNDONE', message: 'the join token expired or was revoked before the host joined', hint: 'Add the host again.' };

@@ -3,6 +3,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { JoinRecord } from '@quorate/core/join/join-record';
 import { isJoinLive } from '@quorate/core/join/saga';
 import type { Joiner } from '@quorate/core/join/wire';
+import { pluralize } from '@quorate/core/text/format';
 import type { JoinTokenRow } from '../../store/join-tokens-store';
 import type { JoinsStore } from '../../store/joins-store';
 import type { Stored } from '../../store/records';
@@ -30,7 +31,7 @@ export const requireFreeUse = async (deps: QueueDeps, { token, joiner }: { token
   if (token.uses.length + reserved.length < token.maxUses) return;
   const by = [...token.uses.map((use) => use.memberName), ...reserved.map(({ value }) => `${value.joiner.name} (reserved)`)];
   throw new AppError('JOIN_TOKEN_EXHAUSTED', {
-    message: `all ${token.maxUses} use(s) of the token are taken: ${by.join(', ')}`,
+    message: `the join token has reached its limit of ${pluralize(token.maxUses, 'use')}; used by ${by.join(', ')}`,
     data: { tokenId: token.id, maxUses: token.maxUses },
   });
 };

@@ -57,7 +57,7 @@ export const openSession = async (
     }
     if (deps.clock.monotonic() >= deadline)
       throw new AppError('JOIN_UNREACHABLE', {
-        message: `none of the cluster's addresses answers: ${failures.map((failure, at) => `${ticket.urls[at]} (${failure.message})`).join(', ')}`,
+        message: `cannot reach the cluster at any of its addresses: ${failures.map((failure, at) => `${ticket.urls[at]} (${failure.message})`).join(', ')}`,
         cause: failures[0],
         data: { urls: ticket.urls },
       });

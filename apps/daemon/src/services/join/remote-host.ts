@@ -47,7 +47,10 @@ export const openRemoteHost = async (target: RemoteHostTarget, signal: AbortSign
     if (response.status >= 300) throw refusal(url, response);
     const parsed = ask.schema.safeParse(response.json);
     if (parsed.success) return parsed.data;
-    throw unreachable(url, 'answers in a form this version does not know', { hint: 'Install the same version of Quorate on that host.', cause: parsed.error });
+    throw unreachable(url, 'sent a response that this version of Quorate cannot parse', {
+      hint: 'Install the same version of Quorate on that host.',
+      cause: parsed.error,
+    });
   };
   return {
     url: url.origin,
@@ -60,8 +63,8 @@ const parseHostUrl = (text: string): URL => {
   const url = URL.canParse(text) ? new URL(text) : null;
   if (url === null || (url.protocol !== 'https:' && url.protocol !== 'http:') || url.username !== '' || url.search !== '' || url.pathname !== '/')
     throw new AppError('INVALID_INPUT', {
-      message: 'the URL of a host is https://host:port and nothing behind it',
-      hint: 'For example https://10.0.0.12:8080.',
+      message: 'the host URL must have the form https://host:port, without a path, query or user name',
+      hint: 'Use a URL such as https://10.0.0.12:8080.',
     });
   return url;
 };
@@ -69,17 +72,17 @@ const parseHostUrl = (text: string): URL => {
 const pin = async (url: URL, fingerprint: string | undefined, signal: AbortSignal): Promise<TlsOptions> => {
   if (fingerprint === undefined)
     throw new AppError('INVALID_INPUT', {
-      message: 'the fingerprint of the CA of that host is needed',
-      hint: 'Run "quorated ca fingerprint" on it; without the fingerprint its credential could reach somebody else.',
+      message: 'the CA fingerprint of the joining host is required',
+      hint: 'Run "quorated ca fingerprint" on the joining host. The fingerprint ensures that the credential is sent only to that host.',
     });
   try {
     const pinned = await fetchPinnedCa({ host: bareHost(url), port: Number(url.port || 443), fingerprint, signal });
     return pinnedTlsOptions(pinned.caCertPem);
   } catch (error) {
-    if (isAppError(error, 'JOIN_UNREACHABLE')) throw unreachable(url, 'does not answer', { cause: error });
+    if (isAppError(error, 'JOIN_UNREACHABLE')) throw unreachable(url, 'is not responding', { cause: error });
     if (!isAppError(error, 'JOIN_FINGERPRINT_MISMATCH')) throw error;
     throw new AppError('HOST_FINGERPRINT_MISMATCH', {
-      message: `${url.origin} presents another CA than the one that was named`,
+      message: `the CA certificate of ${url.origin} does not match the specified fingerprint`,
       cause: error,
       data: error.data,
     });
@@ -89,9 +92,12 @@ const pin = async (url: URL, fingerprint: string | undefined, signal: AbortSigna
 /** Without TLS a credential may go no further than this machine. */
 const plain = (url: URL, fingerprint: string | undefined): TlsOptions => {
   if (!isLoopbackHost(bareHost(url)))
-    throw new AppError('INVALID_INPUT', { message: 'plain http is accepted for loopback addresses only', hint: 'Name the https URL of the host, and its CA.' });
+    throw new AppError('INVALID_INPUT', {
+      message: 'plain HTTP is allowed only for loopback addresses',
+      hint: "Specify the host's HTTPS URL and its CA fingerprint.",
+    });
   if (fingerprint === undefined) return {};
-  throw new AppError('INVALID_INPUT', { message: 'a CA fingerprint cannot be compared over plain http', hint: 'Leave it away, or name the https URL.' });
+  throw new AppError('INVALID_INPUT', { message: 'a CA fingerprint cannot be verified over plain HTTP', hint: 'Omit the fingerprint, or use an HTTPS URL.' });
 };
 
 const bareHost = (url: URL): string => url.hostname.replace(/^\[|\]$/g, '');
@@ -113,7 +119,7 @@ const exchange = async (line: Line, ask: { method: 'GET' | 'POST'; body?: unknow
     });
   } catch (error) {
     if (!isAppError(error, 'DAEMON_UNREACHABLE')) throw error;
-    throw unreachable(url, 'does not answer', { cause: error });
+    throw unreachable(url, 'is not responding', { cause: error });
   }
 };
 
@@ -123,14 +129,14 @@ const FailedChecksSchema = z.array(JoinCheckSchema).max(64);
 const refusal = (url: URL, response: JsonResponse): AppError => {
   const problem = ProblemSchema.safeParse(response.json);
   if (!problem.success || !/^[A-Z][A-Z_]{1,63}$/.test(problem.data.code))
-    return unreachable(url, `answered with status ${response.status}, but not like a Quorate replica`);
+    return unreachable(url, `responded with HTTP status ${response.status} and does not appear to be a Quorate replica`);
   const { code, detail, hint, data } = problem.data;
   if (code === 'UNAUTHENTICATED' || code === 'FORBIDDEN' || code === 'RATE_LIMITED' || code === 'SESSION_ENDED')
-    return new AppError('HOST_CREDENTIAL_REFUSED', { message: `${url.origin} does not accept the credential (${code})` });
+    return new AppError('HOST_CREDENTIAL_REFUSED', { message: `${url.origin} rejected the credential (${code})` });
   const failed = FailedChecksSchema.safeParse(data.failed);
   const host = { code, message: detail.slice(0, MAX_TEXT), hint: hint.slice(0, MAX_TEXT) };
   return new AppError('HOST_REFUSED', {
-    message: `${url.origin} says ${code}: ${host.message}`,
+    message: `${url.origin} returned the error ${code}: ${host.message}`,
     hint: host.hint,
     data: { host, failed: failed.success ? failed.data : [] },
   });

@@ -96,10 +96,10 @@ export const createReplicaPort = (deps: ReplicaPortDeps, checks: ClusterChecksDe
 
     commit: async (request: CommitRequest, from: string, signal: AbortSignal): Promise<CommitResponse> => {
       // Refused before anything is spent: without the key nothing could be signed afterwards.
-      if (deps.ca().keyPem === null) throw new AppError('CA_KEY_MISSING', { message: `${deps.self().name} does not hold the CA key yet` });
+      if (deps.ca().keyPem === null) throw new AppError('CA_KEY_MISSING', { message: `replica ${deps.self().name} does not have the CA private key yet` });
       const csr = await readCsr(request.csrPem);
       if (csr.publicKeySha256 !== request.joiner.publicKeySha256)
-        throw new AppError('INVALID_INPUT', { message: 'the certificate request is for another key than the join' });
+        throw new AppError('INVALID_INPUT', { message: 'the public key in the certificate signing request does not match the key of the joining host' });
       const { record, members } = await side.admit(request, from, signal);
       const { answer, serials } = await answerJoiner(deps, { record, members, publicKeyPem: csr.publicKeyPem });
       await side.noteCertificates(record.id, serials, signal);
@@ -136,12 +136,12 @@ export const createReplicaPort = (deps: ReplicaPortDeps, checks: ClusterChecksDe
 
     caKey: async (peer: PeerIdentity, signal: AbortSignal): Promise<CaKeyResponse> => {
       const { keyPem } = deps.ca();
-      if (keyPem === null) throw new AppError('CA_KEY_MISSING', { message: `${deps.self().name} does not hold the CA key itself` });
+      if (keyPem === null) throw new AppError('CA_KEY_MISSING', { message: `replica ${deps.self().name} does not have the CA private key` });
       const member = (await deps.etcd.memberList({ signal })).find((candidate) => candidate.name === peer.memberName);
       if (!member) throw new AppError('FORBIDDEN', { message: `${peer.memberName} is not a member of this cluster` });
       if (member.isLearner && !member.isStandby)
-        throw new AppError('CONFLICT', { message: `${peer.memberName} is not a voter yet; only voters hold CA key and cluster key` });
-      deps.logger.info({ to: peer.memberName }, 'CA key and cluster key given to a voter');
+        throw new AppError('CONFLICT', { message: `${peer.memberName} is not a voter yet, so it cannot receive the CA private key and the cluster key` });
+      deps.logger.info({ to: peer.memberName }, 'sent the CA private key and the cluster key to a voter');
       return { keyPem, clusterKey: deps.clusterKeyText() };
     },
   };

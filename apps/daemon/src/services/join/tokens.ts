@@ -6,6 +6,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
 import { formatInvitation, installCommand } from '@quorate/core/join/invitation';
 import { formatJoinToken, formatTokenId, parseJoinToken, TOKEN_ID_BYTES, TOKEN_SECRET_BYTES } from '@quorate/core/join/token';
+import { pluralize } from '@quorate/core/text/format';
 import type { Op } from '../../etcd/api';
 import type { Clock } from '../../kit/clock';
 import { lazy } from '../../kit/lazy';
@@ -36,10 +37,15 @@ const defaultClusterToken = lazy(() => ConfigSchema.parse({}).etcd.cluster_token
 export const createJoinTokens = (deps: TokensDeps) => ({
   create: async (input: CreateJoinTokenInput, { actor, once, audit, signal }: AuditedChange): Promise<CreateJoinTokenOutput> => {
     const isNode = input.kind === 'node';
-    if (isNode && input.standby) throw new AppError('INVALID_INPUT', { message: 'standby is for a token of the kind cluster: a node holds no data' });
+    if (isNode && input.standby)
+      throw new AppError('INVALID_INPUT', { message: 'the standby option applies only to join tokens for replicas, not to tokens for nodes' });
     if (isNode) deps.requireNodes?.();
     const why = input.standby ? (deps.whyNoStandby?.() ?? null) : null;
-    if (why !== null) throw new AppError('CONFLICT', { message: why, hint: 'See "quorate cluster member list" and "quorate upgrade plan".' });
+    if (why !== null)
+      throw new AppError('CONFLICT', {
+        message: why,
+        hint: 'Check the versions of the replicas with "quorate cluster member list" and "quorate upgrade plan".',
+      });
     const id = formatTokenId(once.seed('join token id').subarray(0, TOKEN_ID_BYTES));
     const plaintext = formatJoinToken({ id, secret: once.seed('join token secret').subarray(0, TOKEN_SECRET_BYTES) });
     const nowMs = deps.clock.now();
@@ -57,7 +63,10 @@ export const createJoinTokens = (deps: TokensDeps) => ({
       revokedAtMs: null,
       uses: [],
     };
-    const told = await deps.eventToPut({ type: 'token.created', subject: id, detail: `by ${actor.name}, ${fresh.maxUses} use(s)` }, signal);
+    const told = await deps.eventToPut(
+      { type: 'token.created', subject: id, detail: `Created by ${actor.name}, valid for ${pluralize(fresh.maxUses, 'use')}` },
+      signal,
+    );
     const isMade = await deps.store.create(fresh, { signal, besides: [told], together: once.together });
     const row = isMade ? fresh : await madeBefore(deps.store, fresh, signal);
     audit.change({ target: id, after: describeToken(row, nowMs) });
@@ -87,10 +96,10 @@ export const createJoinTokens = (deps: TokensDeps) => ({
   revoke: async (id: string, { actor, once, audit, signal }: AuditedChange): Promise<JoinToken> => {
     for (;;) {
       const stored = await deps.store.get(id, { signal });
-      if (!stored) throw new AppError('NOT_FOUND', { message: `there is no join token ${id}`, data: { id } });
+      if (!stored) throw new AppError('NOT_FOUND', { message: `join token ${id} does not exist`, data: { id } });
       if (stored.value.revokedAtMs !== null) return describeToken(stored.value, deps.clock.now());
       const row = { ...stored.value, revokedAtMs: deps.clock.now() };
-      const told = await deps.eventToPut({ type: 'token.revoked', subject: id, detail: `by ${actor.name}` }, signal);
+      const told = await deps.eventToPut({ type: 'token.revoked', subject: id, detail: `Revoked by ${actor.name}` }, signal);
       if (!(await deps.store.replace(stored, row, { signal, besides: [told], together: once.together }))) continue;
       const [before, after] = [stored.value, row].map((one) => describeToken(one, deps.clock.now()));
       audit.change({ target: id, before, after });
@@ -120,7 +129,7 @@ const createList = ({ store, clock }: TokensDeps) => {
 /** The token that an earlier try of the same request made: the same id and the same secret. Throws CONFLICT for any other. */
 const madeBefore = async (store: Pick<JoinTokensStore, 'get'>, fresh: JoinTokenRow, signal: AbortSignal): Promise<JoinTokenRow> => {
   const found = (await store.get(fresh.id, { signal }))?.value;
-  if (found?.sha256 !== fresh.sha256) throw new AppError('CONFLICT', { message: `a token ${fresh.id} exists already` });
+  if (found?.sha256 !== fresh.sha256) throw new AppError('CONFLICT', { message: `join token ${fresh.id} already exists` });
   return found;
 };
 

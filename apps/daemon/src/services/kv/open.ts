@@ -7,6 +7,7 @@ import type { Consistency } from '@quorate/core/api/consistency';
 import type { DeleteKvInput, KvEntry, ListKvInput, ListKvOutput, PutKvInput } from '@quorate/core/api/kv';
 import { searched } from '@quorate/core/api/search';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
 import { requireFeature } from '@quorate/core/versions/features';
 import type { Here } from '../../here';
 import { createOneAtATime } from '../../kit/one-at-a-time';
@@ -80,14 +81,14 @@ export const openKvRoom = ({ clock, config, etcd, historyId, maxAgeMs, observer 
 export type KvRoom = ReturnType<typeof openKvRoom>;
 
 const unknown = (key: string): AppError =>
-  new AppError('NOT_FOUND', { message: `there is no key ${key}`, hint: '"quorate kv list" shows those that there are.', data: { key } });
+  new AppError('NOT_FOUND', { message: `key ${key} does not exist`, hint: 'Run "quorate kv list" to list the keys.', data: { key } });
 
 const requireVersion = ({ row, isThere }: KvLook, { key, ifVersion }: DeleteKvInput): void => {
   const version = isThere ? (row?.version ?? null) : 0;
   if (ifVersion === undefined || ifVersion === version) return;
-  const is = isThere ? `has version ${version ?? 'unknown'}` : 'is not there';
+  const is = isThere ? `is at version ${version ?? 'unknown'}` : 'does not exist';
   throw new AppError('STALE_EDIT', {
-    message: `${key} ${is}; ${ifVersion === 0 ? 'it was to be new' : `version ${ifVersion} was expected`}`,
+    message: `key ${key} ${is}, but ${ifVersion === 0 ? 'the request requires that the key does not exist' : `the request requires version ${ifVersion}`}`,
     data: { key, version },
   });
 };
@@ -97,8 +98,8 @@ const requireRoom = (look: KvLook, { row, quotaBytes }: { readonly row: KvRow; r
   const neededBytes = look.bytesWith(row);
   if (neededBytes <= quotaBytes || (look.row !== null && Buffer.byteLength(row.value) <= Buffer.byteLength(look.row.value))) return;
   throw new AppError('QUOTA_EXCEEDED', {
-    message: `keys and values would take ${neededBytes} bytes, and may take ${quotaBytes}`,
-    hint: 'Delete keys with "quorate kv delete", or raise kv.quota_bytes in the configuration of every replica.',
+    message: `the write would exceed the key-value store quota: ${formatBytes(neededBytes)} required in total, ${formatBytes(quotaBytes)} allowed`,
+    hint: 'Delete keys with "quorate kv delete", or increase kv.quota_bytes in the configuration of every replica.',
     data: { neededBytes, quotaBytes },
   });
 };

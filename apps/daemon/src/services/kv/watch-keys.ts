@@ -36,7 +36,10 @@ export const createWatchKeys = ({ store, historyId, hasQuorum, maxAgeMs, clock }
       held.delete(signal);
       if (chars <= FIRST_MESSAGES.small) return all;
       if ([...held.values()].reduce((sum, one) => sum + one, chars) > FIRST_MESSAGES.together)
-        throw new AppError('RATE_LIMITED', { message: 'too many watch very many keys at this replica', hint: 'Watch a longer prefix, or at another replica.' });
+        throw new AppError('RATE_LIMITED', {
+          message: 'this replica is already serving too many watches on large key ranges',
+          hint: 'Watch a more specific prefix, or connect to another replica.',
+        });
       held.set(signal, chars);
       return all;
     }, signal);
@@ -82,7 +85,7 @@ export const createWatchKeys = ({ store, historyId, hasQuorum, maxAgeMs, clock }
 
   return async function* (input: WatchKvInput, signal: AbortSignal): AsyncGenerator<Update> {
     if (input.key !== undefined && input.prefix !== undefined)
-      throw new AppError('INVALID_INPUT', { message: 'either a key or a prefix is watched, not both' });
+      throw new AppError('INVALID_INPUT', { message: 'specify either a key or a prefix to watch, but not both' });
     const over = new AbortController();
     const end = (): void => over.abort(signal.reason);
     signal.addEventListener('abort', end, { once: true });
@@ -90,7 +93,7 @@ export const createWatchKeys = ({ store, historyId, hasQuorum, maxAgeMs, clock }
     // Also where the reader is never heard of again, and this function does not go on.
     over.signal.addEventListener('abort', () => held.delete(over.signal), { once: true });
     untilCutOff(over.signal).then(
-      () => over.abort(new AppError('NO_QUORUM', { message: 'this replica is without a majority: it would not hear of changes' })),
+      () => over.abort(new AppError('NO_QUORUM', { message: 'the watch was closed, because this replica has lost quorum and would miss changes' })),
       () => undefined,
     );
     try {

@@ -49,6 +49,6 @@ export const createAutoReclaim = (deps: AutoReclaimDeps): ((signal: AbortSignal)
     const compaction = await job({ kind: 'maintenance.compact', payload: { keep: KEEP_REVISIONS } }, 'cluster');
     for (const name of names) await job({ kind: 'maintenance.defragment', replica: name, after: [compaction] }, name);
     last = { atMs: nowMs };
-    deps.logger.warn({ members: names, compaction }, 'the database is nearly full: compaction and defragmentation enqueued');
+    deps.logger.warn({ members: names, compaction }, 'the etcd database is nearly full; enqueued compaction and defragmentation jobs');
   };
 };

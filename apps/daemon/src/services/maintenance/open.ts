@@ -7,6 +7,7 @@ import { isAppError } from '@quorate/core/errors/app-error';
 import { type ErrorCode, isErrorCode } from '@quorate/core/errors/codes';
 import { quotaAtStart } from '@quorate/core/health/database-room';
 import { type DefragmentRequest, type DefragmentResponse, DefragmentResponseSchema } from '@quorate/core/join/wire';
+import { formatBytes } from '@quorate/core/text/format';
 import type { CallOptions } from '../../etcd/api';
 import { requireVoter } from '../../etcd/require-voter';
 import type { EnqueueOne, Here } from '../../here';
@@ -90,7 +91,7 @@ export const openMaintenanceRoom = (here: MaintenanceHere, given: Given) => {
         (await enqueue(job, { by: 'quorate', identity: 'auto-reclaim', idempotencyKey, signal: at })).job.id;
       whenFull.follow();
       const run = createAutoReclaim({ clock, logger, members, quotaBytes, enqueue: enqueueOnce });
-      runLoop({ name: 'auto reclaim', everyMs: LOOK_EVERY_MS, signal, logger, run });
+      runLoop({ name: 'automatic defragmentation', everyMs: LOOK_EVERY_MS, signal, logger, run });
     },
     /** Defragments this member for another voter. Throws FORBIDDEN to whom is none. */
     defragment: async ({ run }: DefragmentRequest, peer: PeerIdentity, at: AbortSignal): Promise<DefragmentResponse> => {
@@ -182,7 +183,12 @@ type Ended = Pick<Given, 'appendAudit'> & { readonly asked: ReclaimAsked; readon
 const writeDown = async ({ events, self, signal }: MaintenanceHere, { asked, end, appendAudit }: Ended): Promise<void> => {
   const { actor, from, requestId } = asked;
   const { kind, name, id, role } = actor;
-  if (end.phase === 'done') events.record({ type: 'database.reclaimed', subject: self().name, detail: `by ${name}; ${summaryOf(end)}` });
+  if (end.phase === 'done')
+    events.record({
+      type: 'database.reclaimed',
+      subject: self().name,
+      detail: `Requested by ${name}. Database size on ${summaryOf(end) || 'all members is unchanged'}`,
+    });
   const record = { actor: { kind, name, id, role }, from, action: 'database.reclaim', target: '', input: '{}', requestId, before: null };
   const result = end.phase === 'done' ? ('done' as const) : ('failed' as const);
   await appendAudit({ ...record, after: JSON.stringify({ summary: summaryOf(end) }), result, code: codeOf(end) }, { signal, totalMs: AUDIT_MS });
@@ -193,6 +199,6 @@ const codeOf = ({ error }: ReclaimState): ErrorCode | null => (error !== null &&
 const summaryOf = ({ steps }: ReclaimState): string =>
   steps
     .flatMap(({ what, member, bytesBefore, bytesAfter }) =>
-      what === 'defragment' && bytesBefore !== null && bytesAfter !== null ? [`${member}: ${bytesBefore} to ${bytesAfter} bytes`] : [],
+      what === 'defragment' && bytesBefore !== null && bytesAfter !== null ? [`${member}: ${formatBytes(bytesBefore)} → ${formatBytes(bytesAfter)}`] : [],
     )
     .join(', ');

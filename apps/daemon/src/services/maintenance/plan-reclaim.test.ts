@@ -24,7 +24,7 @@ describe('planReclaim', () => {
     expect(plan.defragment.map(({ name }) => name)).toEqual(['n0']);
     expect(plan.skipped.map(({ member, why }) => [member.name, why])).toEqual([
       ['n1', expect.stringContaining('does not answer')],
-      ['n2', 'nobody knows where n2 listens'],
+      ['n2', 'the address of n2 is unknown'],
     ]);
   });
 });

@@ -10,9 +10,9 @@ export type ReclaimPlan = {
 
 export const planReclaim = (members: readonly Member[]): ReclaimPlan => {
   const whyNot = (member: Member): string | null => {
-    if (member.phase === 'slow') return `${labelOf(member)} responds slowly, and defragmenting would block it further`;
-    if (!isUp(member)) return `${labelOf(member)} does not answer: it defragments nothing while it is down, and catches up when it is back`;
-    return member.isSelf || member.replicaUrl !== null ? null : `nobody knows where ${labelOf(member)} listens`;
+    if (member.phase === 'slow') return `${labelOf(member)} is responding slowly, and defragmentation would slow it down further`;
+    if (!isUp(member)) return `${labelOf(member)} is not responding and cannot be defragmented until it is back online`;
+    return member.isSelf || member.replicaUrl !== null ? null : `the address of ${labelOf(member)} is unknown`;
   };
   return {
     defragment: members.filter((member) => whyNot(member) === null).sort(leaderLast),

@@ -25,9 +25,9 @@ type FullHere = Pick<Here, 'etcd' | 'events' | 'observer' | 'self' | 'signal'> &
 
 export const createReclaimWhenFull = ({ etcd, events, logger, observer, self, signal }: FullHere, reclaim: Reclaim) => {
   const begin = (): void => {
-    logger.warn('the database is full: its free space is reclaimed');
+    logger.warn('the etcd database is full; starting compaction and defragmentation');
     reclaim.start(async ({ phase }) => {
-      if (phase === 'done') events.record({ type: 'database.reclaimed', subject: self().name, detail: 'by itself, because the database was full' });
+      if (phase === 'done') events.record({ type: 'database.reclaimed', subject: self().name, detail: 'Started automatically because the database was full' });
     });
   };
   const isUnderWay = (): boolean =>
@@ -73,7 +73,7 @@ export const createReclaimWhenFull = ({ etcd, events, logger, observer, self, si
         notBefore = clock.monotonic() + pauses.next();
         begin();
       };
-      runLoop({ name: 'reclaim when full', everyMs: LOOK_EVERY_MS, signal, logger, run });
+      runLoop({ name: 'full database recovery', everyMs: LOOK_EVERY_MS, signal, logger, run });
     },
   };
 };

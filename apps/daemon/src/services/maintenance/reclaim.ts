@@ -9,6 +9,7 @@ import type { Member } from '@quorate/core/cluster/member';
 import { reportDependableQuorum } from '@quorate/core/cluster/quorum';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { DATABASE_WARN_PART } from '@quorate/core/health/evaluate';
+import { formatElapsed } from '@quorate/core/text/format';
 import type { EtcdClient } from '../../etcd/api';
 import type { Clock } from '../../kit/clock';
 import type { Logger } from '../../kit/logger';
@@ -50,7 +51,7 @@ export const createReclaim = (deps: ReclaimDeps) => {
       state = { ...state, phase: 'done', endedAt: now() };
     } catch (thrown) {
       const { code, message, hint } = toAppError(thrown);
-      deps.logger.error({ err: thrown }, 'the space of the database could not be reclaimed');
+      deps.logger.error({ err: thrown }, 'failed to compact and defragment the etcd database');
       state = { ...state, phase: 'failed', endedAt: now(), error: { code, message, hint } };
     }
   };
@@ -65,7 +66,7 @@ export const createReclaim = (deps: ReclaimDeps) => {
       state = { ...NOTHING, phase: 'running', replica: deps.replica, startedAt: now() };
       running = work()
         .then(() => onEnd(state))
-        .catch((error: unknown) => deps.logger.warn({ err: error }, 'the end of reclaiming could not be written down'))
+        .catch((error: unknown) => deps.logger.warn({ err: error }, 'failed to record the result of the defragmentation'))
         .finally(() => {
           running = null;
         });
@@ -85,14 +86,17 @@ const reclaim = async (deps: ReclaimDeps, notebook: Notebook): Promise<void> => 
   const disarming = isFull ? notebook.add({ what: 'disarm', member: null }) : null;
   const turn = isFull ? null : await deps.takeTurn(signal);
   if (!isFull && turn === null)
-    throw new AppError('CONFLICT', { message: 'a member is being defragmented already', hint: 'Wait until that is done: "quorate job list".' });
+    throw new AppError('CONFLICT', {
+      message: 'another defragmentation is already in progress',
+      hint: 'Wait for the defragmentation to finish. "quorate job list" shows the running jobs.',
+    });
   try {
     await compaction.run(() => compact(deps, isFull));
     for (const { member, step } of defragmentations) {
       requireSpare(deps.members(), isFull);
       await step.run(async () => {
         const { bytesBefore, bytesAfter, tookMs } = await deps.defragment(member, signal);
-        return { words: `took ${tookMs} ms`, bytesBefore, bytesAfter };
+        return { words: `took ${formatElapsed(tookMs)}`, bytesBefore, bytesAfter };
       });
     }
   } finally {
@@ -106,7 +110,7 @@ const compact = async ({ etcd, signal }: ReclaimDeps, isFull: boolean): Promise<
   const upTo = isFull ? before.revision : before.revision - KEEP_REVISIONS;
   if (upTo > 0n) await etcd.compact(upTo, { signal, timeoutMs: COMPACT_MS });
   const after = await etcd.status({ signal });
-  const words = upTo > 0n ? `history before revision ${upTo} is gone; bytes in use` : 'there is next to no history';
+  const words = upTo > 0n ? `compacted the history before revision ${upTo}; sizes show the space in use` : 'there is not enough history to compact';
   return { words, bytesBefore: Number(before.dbInUseBytes), bytesAfter: Number(after.dbInUseBytes) };
 };
 
@@ -115,8 +119,8 @@ const requireSpare = (members: readonly Member[], isFull: boolean): void => {
   const { voters, toleranceNow } = reportDependableQuorum(members);
   if (isFull || voters <= 1 || toleranceNow >= 1) return;
   throw new AppError('CLUSTER_UNSETTLED', {
-    message: 'the cluster could not do without a member while it is defragmented',
-    hint: 'Start the replicas that are down, and begin again.',
+    message: 'the cluster would lose quorum while a member is being defragmented',
+    hint: 'Start the replicas that are down, then retry.',
   });
 };
 
@@ -127,8 +131,8 @@ const disarm = async ({ etcd, quotaBytes, signal }: ReclaimDeps, steps: readonly
   const part = Math.floor((100 * largest) / quotaBytes);
   const words =
     largest < DATABASE_WARN_PART * quotaBytes
-      ? 'writes are taken again'
-      : `writes are taken again, but ${part} % of the quota is in use: delete what is not needed, or raise the quota`;
+      ? 'the cluster accepts writes again'
+      : `the cluster accepts writes again, but ${part}% of the quota is in use; delete unneeded data or increase the quota`;
   return { words, bytesBefore: null, bytesAfter: null };
 };
 

@@ -45,10 +45,10 @@ export const cutFormerMembers = async (deps: Deps): Promise<void> => {
     const done = new AbortController();
     const run = async (): Promise<void> => {
       if (!(await closeStrangers(deps, unchecked))) return;
-      logger.info('no removed member is connected to etcd');
+      logger.info('verified that no removed member is connected to etcd');
       done.abort();
     };
-    await runLoop({ name: 'connections of removed members', everyMs: RETRY_MS, signal: AbortSignal.any([signal, done.signal]), logger, run }).done;
+    await runLoop({ name: 'removed member connection check', everyMs: RETRY_MS, signal: AbortSignal.any([signal, done.signal]), logger, run }).done;
   }
 };
 
@@ -65,7 +65,7 @@ const closeStrangers = async (deps: Deps, unchecked: readonly OpenConnection[]):
     const connections = await findStrangers(deps, unchecked);
     if (connections.length === 0) return true;
     requireSafeRestart(observer.feed.get().members);
-    logger.warn({ connections }, 'restarting etcd to close connections that belong to no member');
+    logger.warn({ connections }, 'restarting etcd to close connections from hosts that are not members');
     await deps.restartEtcd('former-member-connected');
     return true;
   } finally {
@@ -82,7 +82,7 @@ export const requireSafeRestart = (members: readonly Pick<Member, 'isSelf' | 'na
   const others = voters.filter(({ isSelf }) => !isSelf);
   const down = others.filter(({ phase }) => phase !== 'ready').map(({ name }) => name);
   if (others.length === voters.length || down.length === 0 || others.length - down.length >= votesNeeded(voters.length)) return;
-  throw new Error(`A removed member may still be connected to etcd, but restarting etcd would cost the quorum. Start or remove ${down.join(', ')}.`);
+  throw new Error(`A removed member may still be connected to etcd, but restarting etcd would cause a loss of quorum. Start or remove ${down.join(', ')}.`);
 };
 
 /** The connections among `unchecked` that are still open and that no member reports as its own. */

@@ -42,13 +42,13 @@ const NEWS_PAUSE_MS = 20;
 export const handOverHere = async (deps: LeadershipDeps, request: HandOverRequest, signal: AbortSignal): Promise<HandOverResponse> => {
   const status = await deps.etcd.status({ signal });
   const leaderId = hex(status.leaderId);
-  if (status.leaderId !== status.memberId) throw new AppError('NO_LEADER', { message: 'this replica does not lead', data: { leaderId } });
+  if (status.leaderId !== status.memberId) throw new AppError('NO_LEADER', { message: 'this replica is not the leader', data: { leaderId } });
   const successor = findSuccessor(deps.members(), request.to, leaderId);
   const answer = { leaderId: successor.id, name: nameOf(deps, successor.id) };
   if (successor.id === leaderId) return answer;
   await moveLeader(deps, successor.id, signal);
-  deps.logger.info({ to: answer.name, reason: request.reason }, 'leadership handed over');
-  deps.recordEvent({ type: 'leader.transferred', subject: answer.name, detail: `from ${nameOf(deps, leaderId)}; ${request.reason}` });
+  deps.logger.info({ to: answer.name, reason: request.reason }, 'leadership transferred');
+  deps.recordEvent({ type: 'leader.transferred', subject: answer.name, detail: `Transferred from ${nameOf(deps, leaderId)} (${request.reason})` });
   deps.onChange();
   return answer;
 };
@@ -99,8 +99,8 @@ const REPEATABLE: ReadonlySet<ErrorCode> = new Set<ErrorCode>(['NO_LEADER', 'TIM
 const presentLeader = async (deps: LeadershipDeps, signal: AbortSignal): Promise<{ leaderId: string; isSelf: boolean }> => {
   const status = await deps.etcd.status({ signal });
   if (status.isLearner && !deps.members().some(({ isSelf, role }) => isSelf && role === 'standby'))
-    throw new AppError('LEARNER_READ_ONLY', { message: 'a learner may not ask for another leader' });
-  if (status.leaderId === 0n) throw new AppError('NO_LEADER', { message: 'there is no leader that could hand over' });
+    throw new AppError('LEARNER_READ_ONLY', { message: 'a learner cannot request a leadership transfer' });
+  if (status.leaderId === 0n) throw new AppError('NO_LEADER', { message: 'cannot transfer leadership, because the cluster has no leader' });
   return { leaderId: hex(status.leaderId), isSelf: status.leaderId === status.memberId };
 };
 
@@ -119,13 +119,13 @@ const findSuccessor = (members: readonly Member[], to: string | null, leaderId: 
   if (to === null) {
     const best = chooseSuccessor(seen);
     if (best) return best;
-    throw new AppError('MEMBER_NOT_READY', { message: 'leadership stays: there is no other voter in contact', data: { leaderId } });
+    throw new AppError('MEMBER_NOT_READY', { message: 'cannot transfer leadership, because no other voter is reachable', data: { leaderId } });
   }
   const wanted = seen.find((member) => member.id === to);
-  if (!wanted) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the id ${to}`, data: { id: to } });
+  if (!wanted) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${to}`, data: { id: to } });
   const why = wanted.isLeader ? null : whyNotLead(wanted);
   if (why === null) return wanted;
-  throw new AppError('MEMBER_NOT_READY', { message: `${wanted.name || wanted.id} cannot lead: ${why}`, data: { id: to, reason: why } });
+  throw new AppError('MEMBER_NOT_READY', { message: `${wanted.name || wanted.id} cannot become the leader: ${why}`, data: { id: to, reason: why } });
 };
 
 /** Leadership may have moved although the answer says that there is no leader, or did not come in time: then it is looked up. */
@@ -133,7 +133,8 @@ const moveLeader = async (deps: LeadershipDeps, to: string, signal: AbortSignal)
   try {
     await deps.etcd.moveLeader(BigInt(`0x${to}`), { signal, timeoutMs: MOVE_TIMEOUT_MS });
   } catch (error) {
-    if (isAppError(error, 'CONFLICT')) throw new AppError('MEMBER_NOT_READY', { message: 'etcd does not accept this member as a leader', cause: error });
+    if (isAppError(error, 'CONFLICT'))
+      throw new AppError('MEMBER_NOT_READY', { message: 'etcd rejected the leadership transfer to this member', cause: error });
     if (!isAppError(error, 'TIMEOUT') && !isAppError(error, 'NO_LEADER')) throw error;
     if ((await newLeader(deps, signal)) !== to) throw error;
   }
@@ -152,7 +153,7 @@ const newLeader = async (deps: LeadershipDeps, signal: AbortSignal): Promise<str
 const urlOf = (deps: LeadershipDeps, leaderId: string): string => {
   const url = deps.members().find((member) => member.id === leaderId)?.replicaUrl;
   if (url) return url;
-  throw new AppError('DAEMON_UNREACHABLE', { message: `where the replica of the leader ${leaderId} listens is not known`, data: { leaderId } });
+  throw new AppError('DAEMON_UNREACHABLE', { message: `the address of the leader (member ${leaderId}) is unknown`, data: { leaderId } });
 };
 
 const nameOf = (deps: LeadershipDeps, id: string): string => deps.members().find((member) => member.id === id)?.name || id;

@@ -28,5 +28,5 @@ export const mendMemberRecords = async ({ etcd, logger }: MemberRecordsDeps, fla
   const isLeft = minorOf(version) === '3.5' && flaws.some(({ flaw }) => flaw === 'removed');
   const rewritten = flawed.length === 0 && isLeft ? known.slice(0, 1) : flawed;
   for (const { id, peerUrls } of rewritten) await etcd.memberUpdate(id, peerUrls[0] ?? '', { signal, timeoutMs: CHANGE_TIMEOUT_MS });
-  if (rewritten.length > 0) logger.info({ flaws }, 'records of members were out of date and are written anew');
+  if (rewritten.length > 0) logger.info({ problems: flaws }, 'rewrote outdated etcd member records');
 };

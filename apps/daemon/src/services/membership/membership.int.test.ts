@@ -29,7 +29,7 @@ describe('a learner that does not come', () => {
     const member = await cluster.admitLearner(number, url(number));
     const rejected = await round();
     const subject = member.id.toString(16);
-    expect(rejected).toContainEqual({ kind: 'promote', subject, reason: 'etcd says it is not in sync with the leader yet' });
+    expect(rejected).toContainEqual({ kind: 'promote', subject, reason: 'etcd reports that the learner is not in sync with the leader yet' });
     expect(await cluster.learners()).toEqual([url(number)]);
     expect(await cluster.record(number)).toMatchObject({ phase: 'learner-added' });
   });

@@ -49,7 +49,7 @@ const applyFirst = async (deps: MembershipDeps, view: MembershipView, signal: Ab
   if (applied || plan.change.kind !== 'promote') return plan.rejected;
   const refused = plan.change.memberId;
   const rest = await applyFirst(deps, { ...view, learners: view.learners.filter((learner) => learner.memberId !== refused) }, signal);
-  return [{ kind: 'promote', subject: refused, reason: 'etcd says it is not in sync with the leader yet' }, ...rest];
+  return [{ kind: 'promote', subject: refused, reason: 'etcd reports that the learner is not in sync with the leader yet' }, ...rest];
 };
 
 /** False when etcd refused the promotion because the learner is not in sync. */
@@ -62,7 +62,7 @@ const applyChange = async (deps: MembershipDeps, change: Change, signal: AbortSi
       if (change.joinId !== null) await deps.undoJoin({ joinId: change.joinId, reason: change.reason }, signal);
       // The record may have been finished by an earlier, interrupted round: the learner itself goes in any case.
       await removeIfPresent(deps, change.memberId, signal);
-      deps.recordEvent({ type: 'learner.evicted', subject: change.memberId, detail: change.reason });
+      deps.recordEvent({ type: 'learner.evicted', subject: change.memberId, detail: `The learner was evicted: ${change.reason}` });
       deps.onChange();
       return true;
     case 'undo-join':
@@ -105,6 +105,7 @@ const finishPromoted = async (deps: MembershipDeps, join: Stored<JoinRecord>, si
   for (const passed of phasesPassed(join.value.phase, 'catching-up')) deps.failpoint(`admit:${passed}`);
   if (!(await deps.joins.finish({ join, record }, { signal }))) return;
   deps.failpoint('admit:promoted');
-  if (!record.standby) deps.recordEvent({ type: 'member.promoted', subject: record.joiner.name, detail: `member ${record.memberId ?? ''} is a voter` });
+  if (!record.standby)
+    deps.recordEvent({ type: 'member.promoted', subject: record.joiner.name, detail: `Member ${record.memberId ?? ''} was promoted to voter` });
   deps.onChange();
 };

@@ -74,7 +74,7 @@ export const openMembershipRoom = (here: MembershipHere, given: Given) => {
     /** Who leads and who could; `to` null: the best successor. */
     previewLeadership: (to: string | null): LeadershipPreview => previewLeadership(members(), to),
     transferLeadership: ({ to }: { readonly to?: string | undefined }, by: By, signal: AbortSignal): Promise<TransferLeadershipOutput> =>
-      transferLeadership(leadership, { to: to ?? null, reason: `by ${by.name}` }, signal),
+      transferLeadership(leadership, { to: to ?? null, reason: `requested by ${by.name}` }, signal),
     promoteMember: (input: { readonly id: string }, by: By, signal: AbortSignal): Promise<PromoteMemberOutput> => {
       const standby = members().find(({ id, role }) => id === input.id && role === 'standby');
       return standby ? standbys.promote(standby, by, signal) : promoteMember({ ...round, members }, input, signal);
@@ -172,7 +172,7 @@ const openRejoins = (here: MembershipHere, { createToken, removeMember }: Rejoin
     makeTicket: async ({ name, standby }, signal): Promise<RejoinTicket> => {
       const once = { seed: () => randomBytes(32), isRepeat: false };
       const change = { actor: POLICY, once, audit: { change: () => undefined }, signal };
-      const made = await createToken({ kind: 'cluster', name: `${name} rejoins`.slice(0, 63), ttl: TOKEN_TTL_MS, standby }, change);
+      const made = await createToken({ kind: 'cluster', name: `rejoin of ${name}`.slice(0, 63), ttl: TOKEN_TTL_MS, standby }, change);
       return { token: made.plaintext, tokenId: made.token.id, cpUrls: [...here.replicaUrls()], caFingerprint: made.caFingerprint };
     },
   });

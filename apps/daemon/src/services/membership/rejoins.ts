@@ -56,7 +56,7 @@ export const createRejoins = (deps: RejoinsDeps) => {
       }
       if (memberId !== null) await deps.removeMember(memberId, signal);
       const ticket = await deps.makeTicket({ name, standby: standsBy }, signal);
-      logger.info({ name, reason, by: row?.by ?? 'membership.rejoin' }, 'replica may join again');
+      logger.info({ name, reason, by: row?.by ?? 'membership.rejoin' }, 'approved the rejoin request of a replica');
       return { verdict: 'admitted', ticket };
     },
 
@@ -70,7 +70,7 @@ export const createRejoins = (deps: RejoinsDeps) => {
     /** Throws NOT_FOUND when nobody of that name has asked. */
     decide: async (name: string, wish: { readonly state: 'approved' | 'refused'; readonly by: string }, signal: AbortSignal): Promise<Rejoin> => {
       const row = await store.change(name, (found) => (found === null ? null : { ...found, ...wish }), { signal });
-      if (row === null) throw new AppError('NOT_FOUND', { message: `no replica ${name} asks to come back`, data: { name } });
+      if (row === null) throw new AppError('NOT_FOUND', { message: `there is no rejoin request from replica ${name}`, data: { name } });
       return describe(row);
     },
   };

@@ -37,10 +37,10 @@ const CHANGE_TIMEOUT_MS = 2_000;
 export const previewMemberRemoval = (members: readonly Member[], id: string, boundWork: readonly BoundWork[] = []): RemovalPreview => {
   const { reasons: _, ...preview } = previewRemoval(members.map(toQuorumMember), id);
   const member = members.find((candidate) => candidate.id === id);
-  if (!member) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the id ${id}`, data: { id } });
+  if (!member) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${id}`, data: { id } });
   const work = boundWork.find(({ replica }) => replica === member.name);
   if (work === undefined || preview.verdict === 'refused') return { member, ...preview };
-  const orphaned = `Only ${member.name} may do this, and nobody will until a replica of its name joins: ${describeBoundWork(work)}.`;
+  const orphaned = `The following work is assigned to ${member.name} and will not run until a replica with that name joins: ${describeBoundWork(work)}.`;
   return { member, ...preview, consequences: [...preview.consequences, orphaned] };
 };
 
@@ -57,7 +57,7 @@ export const removeMember = async (
   const { member, before, after } = preview;
   const data = { id: input.id, name: member.name, before: before.words, after: after.words, consequences: preview.consequences };
   if (preview.verdict === 'refused')
-    throw new AppError('MEMBER_REMOVE_REFUSED', { message: `removing ${member.name} is refused: ${preview.consequences.join(' ')}`, data });
+    throw new AppError('MEMBER_REMOVE_REFUSED', { message: `cannot remove ${member.name}: ${preview.consequences.join(' ')}`, data });
   if (preview.verdict === 'unsafe' && !input.force)
     throw new AppError('MEMBER_REMOVE_UNSAFE', { message: `removing ${member.name} is not safe: ${preview.consequences.join(' ')}`, data });
   const stored = await deps.removals.begin({ v: 1, memberId: input.id, event: eventOf(preview, input.by), begunAtMs: deps.clock.now() }, { signal });
@@ -78,7 +78,7 @@ export const removeMember = async (
   const endedCertificates = member.isSelf
     ? null
     : await tellRemoval(deps, stored, signal).catch((error: unknown) => {
-        deps.logger.warn({ err: error, memberId: input.id }, 'removal is told later');
+        deps.logger.warn({ err: error, memberId: input.id }, 'failed to record the removal of a member; retrying later');
         return null;
       });
   deps.onChange();
@@ -88,7 +88,7 @@ export const removeMember = async (
 const eventOf = ({ member, after }: RemovalPreview, by: string) => ({
   type: member.role === 'learner' ? ('learner.evicted' as const) : ('member.removed' as const),
   subject: member.name || member.id,
-  detail: `by ${by}; ${after.words}`,
+  detail: `Removed by ${by}. Cluster status: ${after.words}`,
 });
 
 /** So that the removal costs no election. A leader that cannot be moved is removed all the same. */
@@ -97,7 +97,7 @@ const moveLeadershipAway = async (deps: RemovalDeps, wish: { from: string; reaso
     await deps.handOver(wish, signal);
   } catch (error) {
     signal.throwIfAborted();
-    deps.logger.warn({ err: error, memberId: wish.from }, 'leadership could not be handed over before the removal');
+    deps.logger.warn({ err: error, memberId: wish.from }, 'failed to transfer leadership before removing the member');
   }
 };
 

@@ -27,7 +27,7 @@ type Given = {
 };
 type Told = Parameters<RecordEvent>[0];
 
-const POLICY: By = { name: 'the policy of a standby' };
+const POLICY: By = { name: 'the standby failover policy' };
 const PROMOTE_MS = 3_000;
 
 /** Changes the duties, with an event in the same transaction; null from `decide`: nothing is to change. */
@@ -38,11 +38,11 @@ const note = ({ events, stores }: StandbysHere, decide: (duties: Duties) => { du
   }, signal);
 
 const has = ({ standbys = [] }: Duties, name: string) => standbys.find((one) => one.name === name);
-const promoted = (name: string, by: By): Told => ({ type: 'member.promoted', subject: name, detail: `the standby is a voter; by ${by.name}` });
+const promoted = (name: string, by: By): Told => ({ type: 'member.promoted', subject: name, detail: `Promoted from standby to voter by ${by.name}` });
 
 /** The learner of a join is kept from now on. */
 export const keepStandby = async (here: StandbysHere, { name, memberId }: { name: string; memberId: string }, signal: AbortSignal): Promise<void> => {
-  const told = [{ type: 'member.stood-by', subject: name, detail: `member ${memberId} is a standby` }] as const;
+  const told = [{ type: 'member.stood-by', subject: name, detail: `Member ${memberId} is now a standby` }] as const;
   await note(
     here,
     (duties) => (has(duties, name)?.memberId === memberId ? null : { duties: withStandby(duties, name, { memberId, demotedAtMs: null }), told }),
@@ -57,13 +57,15 @@ export const createStandbys = (here: StandbysHere, { remove, onChange }: Given) 
 
   const giveVote = async ({ id, name }: Member, signal: AbortSignal): Promise<void> => {
     if (!(await etcd.memberPromote(BigInt(`0x${id}`), { signal, timeoutMs: PROMOTE_MS })))
-      throw notReady(name, 'etcd says it is not in sync with the leader yet');
+      throw notReady(name, 'etcd reports that the learner is not in sync with the leader yet');
   };
   const forget = (name: string, told: readonly Told[], signal: AbortSignal) =>
     note(here, (duties) => (has(duties, name) ? { duties: withStandby(duties, name, null), told } : null), signal);
   /** The note first: who is removed without it would wait for somebody to let it in. */
   const takeVote = async ({ id, name }: Member, { by, heir }: { by: By; heir?: Member }, signal: AbortSignal) => {
-    const told: Told[] = [{ type: 'member.changed', subject: name, detail: `it gives up its vote${heir ? ` to ${heir.name}` : ''}; by ${by.name}` }];
+    const told: Told[] = [
+      { type: 'member.changed', subject: name, detail: `Demoted from voter to standby by ${by.name}${heir ? `, to be replaced by ${heir.name}` : ''}` },
+    ];
     const { publicKeySha256 } = (await here.stores.replicas.list({ signal })).find(({ memberId }) => memberId === id) ?? {};
     const demoted = (duties: Duties) => withStandby(duties, name, { memberId: null, demotedAtMs: Math.round(clock.now()), publicKeySha256 });
     await note(
@@ -78,7 +80,7 @@ export const createStandbys = (here: StandbysHere, { remove, onChange }: Given) 
     if (step.kind === 'forget') return forget(step.name, step.hasStoodBy ? [promoted(step.name, POLICY)] : [], signal);
     if (step.kind === 'remove') return remove({ id: step.away.id, force: true }, POLICY, signal);
     if (step.kind === 'replace') return takeVote(step.away, { by: POLICY, heir: step.standby }, signal);
-    here.logger.warn({ standby: step.standby.name, away: step.away.name }, 'a standby takes the place of a voter');
+    here.logger.warn({ standby: step.standby.name, voter: step.away.name }, 'promoting a standby to replace an unreachable voter');
     return giveVote(step.standby, signal);
   };
 
@@ -120,14 +122,16 @@ export const createStandbys = (here: StandbysHere, { remove, onChange }: Given) 
 const requireDemotable = ({ config, observer }: StandbysHere, { id, force }: DemoteMemberInput) => {
   const { members } = observer.feed.get();
   const member = members.find((one) => one.id === id);
-  if (member === undefined) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the id ${id}`, data: { id } });
-  if (member.role !== 'voter') throw new AppError('CONFLICT', { message: `${member.name || id} is a ${member.role}: it has no vote` });
-  const why = whyNoStandby(members) ?? (config.membership.rejoin === 'never' ? 'It has to join again, and membership.rejoin is "never".' : null);
-  if (why !== null) throw new AppError('CONFLICT', { message: `${member.name} cannot stand by. ${why}` });
+  if (member === undefined) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${id}`, data: { id } });
+  if (member.role !== 'voter') throw new AppError('CONFLICT', { message: `${member.name || id} is a ${member.role}, and only voters can be demoted` });
+  const why =
+    whyNoStandby(members) ??
+    (config.membership.rejoin === 'never' ? 'Demotion requires the replica to rejoin, but membership.rejoin is set to "never".' : null);
+  if (why !== null) throw new AppError('CONFLICT', { message: `${member.name} cannot become a standby. ${why}` });
   const { before, verdict, reasons } = previewDemotion(members, member);
   if (verdict === 'refused' || (verdict === 'unsafe' && !force))
     throw new AppError(verdict === 'refused' ? 'MEMBER_REMOVE_REFUSED' : 'MEMBER_REMOVE_UNSAFE', {
-      message: `${member.name} keeps its vote: ${reasons.join(' ')}`,
+      message: `cannot demote ${member.name}: ${reasons.join(' ')}`,
       data: { id },
     });
   return { member, before };
@@ -147,4 +151,4 @@ const openTunnel = async ({ connectEtcd, etcd, observer, signal: life }: Standby
 };
 
 const notReady = (name: string, reason: string): AppError =>
-  new AppError('MEMBER_NOT_READY', { message: `${name} cannot be a voter yet: ${reason}`, data: { reason } });
+  new AppError('MEMBER_NOT_READY', { message: `${name} cannot be promoted to voter yet: ${reason}`, data: { reason } });

@@ -63,7 +63,7 @@ export const startFilterUpdates = (here: FilterUpdatesHere, { links, nodes, obje
     } catch (err) {
       // A node older than 0.4.0 does not know the call. It links again after its upgrade.
       if (isAppError(err, 'NODE_UNFIT') || signal.aborted) return;
-      logger.debug({ node, err }, 'a node did not accept the network filter');
+      logger.debug({ node, err }, 'failed to apply the network filter on a node');
       sent.delete(node);
       await clock.sleep(CHECK_EVERY_MS, signal).catch(() => undefined);
     } finally {

@@ -56,12 +56,23 @@ export const openNetworksRoom = (here: NetworksHere, sources: FilterSources) => 
         const made = rows.find((row) => row.id === id);
         if (made) return (await show([made], signal))[0] as Network;
         if ([DEFAULT_NETWORK.name, ...rows.map((row) => row.name), ...unreadable].includes(name))
-          throw new AppError('IN_USE', { message: `there is a network ${name} already`, hint: 'Choose another name.' });
-        if (rows.length >= MOST_NETWORKS) throw new AppError('QUOTA_EXCEEDED', { message: `there are ${MOST_NETWORKS} networks`, hint: 'Delete one.' });
+          throw new AppError('IN_USE', { message: `network ${name} already exists`, hint: 'Choose a different name.' });
+        if (rows.length >= MOST_NETWORKS)
+          throw new AppError('QUOTA_EXCEEDED', {
+            message: `the limit of ${MOST_NETWORKS} networks has been reached`,
+            hint: 'Delete an unused network with "quorate network delete NAME".',
+          });
         const plan = planNetwork(input, [DEFAULT_NETWORK, ...rows]);
         audit.change({ after: plan });
         const row: NetworkRow = { ...plan, v: 1, id, createdAt: new Date(clock.now()).toISOString(), createdBy: actor.name };
-        const told = await events.toPut({ type: 'network.created', subject: name, detail: `${plan.type} ${plan.bridge ?? plan.cidr}` }, signal);
+        const told = await events.toPut(
+          {
+            type: 'network.created',
+            subject: name,
+            detail: plan.bridge === null ? `NAT network with subnet ${plan.cidr}` : `Bridge network on ${plan.bridge}`,
+          },
+          signal,
+        );
         if (await write(look, [store.put(row), told], signal)) return (await show([row], signal))[0] as Network;
       }
     },
@@ -74,7 +85,7 @@ export const openNetworksRoom = (here: NetworksHere, sources: FilterSources) => 
         const look = await vms.look(signal);
         const network = requireNat(named(name, (await store.all(signal)).rows));
         audit.change({ before: (await rulesStore.all({ signal })).byNetwork.get(name) ?? NO_RULES, after: rules });
-        const told = await events.toPut({ type: 'network.rules-changed', subject: name, detail: `by ${actor.name}` }, signal);
+        const told = await events.toPut({ type: 'network.rules-changed', subject: name, detail: `Changed by ${actor.name}` }, signal);
         if (!(await write(look, [rulesStore.put(name, rules), told], signal))) continue;
         updateFilters();
         return (await show([network], signal))[0] as Network;
@@ -83,14 +94,18 @@ export const openNetworksRoom = (here: NetworksHere, sources: FilterSources) => 
     /** Throws NOT_FOUND, IN_USE, INVALID_INPUT. */
     remove: async ({ name }: { readonly name: string }, { actor, audit, once, signal }: AuditedChange) => {
       audit.change({ target: name });
-      if (name === DEFAULT_NETWORK.name) throw new AppError('INVALID_INPUT', { message: `the network ${name} is always there` });
+      if (name === DEFAULT_NETWORK.name) throw new AppError('INVALID_INPUT', { message: `network ${name} is built in and cannot be deleted` });
       for (;;) {
         const [look, { rows, unreadable }] = [await vms.look(signal), await store.all(signal)];
         if (once.isRepeat && !unreadable.includes(name) && !rows.some((row) => row.name === name)) return { name };
         if (!unreadable.includes(name)) audit.change({ before: named(name, rows) });
-        const users = [...new Set(machinesOn(name, look).map((machine) => machine.name)), ...look.unreadable.map((machine) => `perhaps ${machine}`)];
-        if (users.length > 0) throw new AppError('IN_USE', { message: `${name} has machines on it: ${users.slice(0, 10).join(', ')}`, data: { name } });
-        const told = await events.toPut({ type: 'network.deleted', subject: name, detail: `by ${actor.name}` }, signal);
+        const users = [
+          ...new Set(machinesOn(name, look).map((machine) => machine.name)),
+          ...look.unreadable.map((machine) => `possibly ${machine} (unreadable record)`),
+        ];
+        if (users.length > 0)
+          throw new AppError('IN_USE', { message: `network ${name} is in use by these VMs: ${users.slice(0, 10).join(', ')}`, data: { name } });
+        const told = await events.toPut({ type: 'network.deleted', subject: name, detail: `Deleted by ${actor.name}` }, signal);
         if (await write(look, [store.remove(name), rulesStore.remove(name), told], signal)) return { name };
       }
     },
@@ -117,9 +132,9 @@ export const openNetworksRoom = (here: NetworksHere, sources: FilterSources) => 
     lacks: async ({ nics, node, others }: Placed & { readonly nics: readonly VmNic[] }, signal: AbortSignal): Promise<string | null> => {
       const needed = nics.flatMap(({ network }) => network.bridge ?? []);
       const bridges = needed.length === 0 ? [] : await bridgesOf(node, signal);
-      if (bridges === null) return `${node} does not say which bridges it has`;
+      if (bridges === null) return `node ${node} did not report its network bridges`;
       const missing = needed.find((bridge) => !bridges.includes(bridge));
-      return missing === undefined ? clashOfForwards({ node, nics }, others.map(neighbour)) : `${node} has no bridge ${missing}`;
+      return missing === undefined ? clashOfForwards({ node, nics }, others.map(neighbour)) : `node ${node} has no bridge named ${missing}`;
     },
     places: async (signal: AbortSignal): Promise<readonly NetworkPlan[]> => [DEFAULT_NETWORK, ...(await store.all(signal)).rows],
     /** What a seed is given in the place of a password. Throws INVALID_INPUT. */
@@ -152,7 +167,7 @@ const requireNat = (network: NetworkPlan): NetworkPlan => {
   if (network.type === 'nat') return network;
   throw new AppError('INVALID_INPUT', {
     message: `${network.name} is a bridge network, and Quorate does not filter traffic on a bridge`,
-    hint: 'Use the firewall of the hosts or of the physical network.',
+    hint: "Use the hosts' firewall or a firewall in the physical network.",
   });
 };
 
@@ -161,14 +176,17 @@ const requireFilteringNodes = (nodes: readonly NodeInfo[]): void => {
   const alive = nodes.filter(({ isAlive }) => isAlive).map(({ name, quorateVersion }) => ({ name, version: quorateVersion }));
   const old = without('network-rules', alive).map(({ name, version }) => `${name} runs ${version}`);
   if (old.length > 0)
-    throw new AppError('CONFLICT', { message: `these nodes cannot enforce network rules: ${old.join(', ')}`, hint: 'Upgrade Quorate on them first.' });
+    throw new AppError('CONFLICT', { message: `these nodes cannot enforce network rules: ${old.join(', ')}`, hint: 'Upgrade Quorate on these nodes first.' });
 };
 
 /** SHA-512 crypt, which every Linux knows. */
 const hashOf = async (password: string): Promise<string> => {
   // The library gets these lengths wrong (findings/unixcrypt-64-bytes.sh): nobody could sign in.
   if (Buffer.byteLength(password) % 64 === 0)
-    throw new AppError('INVALID_INPUT', { message: 'a password of 64 bytes, or of a multiple, cannot be taken', hint: 'Make it one character shorter.' });
+    throw new AppError('INVALID_INPUT', {
+      message: 'passwords whose length is a multiple of 64 bytes are not supported',
+      hint: 'Make the password one character shorter.',
+    });
   return (await import('unixcrypt')).encrypt(password);
 };
 
@@ -190,7 +208,7 @@ const planOf = ({ name, type, bridge, cidr, gateway, dns, range }: NetworkPlan):
 const named = (name: string, rows: readonly NetworkRow[]): NetworkPlan => {
   const found = [DEFAULT_NETWORK, ...rows].find((network) => network.name === name);
   if (found) return found;
-  throw new AppError('NOT_FOUND', { message: `there is no network ${name}`, hint: '"quorate network list" shows those that there are.', data: { name } });
+  throw new AppError('NOT_FOUND', { message: `network ${name} does not exist`, hint: 'Run "quorate network list" to list the networks.', data: { name } });
 };
 
 const machinesOn = (name: string, { vms }: VmsLook): Network['machines'] =>

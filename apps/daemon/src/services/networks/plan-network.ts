@@ -12,29 +12,33 @@ export const planNetwork = (input: CreateNetworkInput, others: readonly NetworkP
   const { cidr, gateway, range } = plan;
   if (cidr === null) return plan;
   const { base, prefix } = blockOf(cidr);
-  if (prefix < 16 || prefix > 29) throw invalid(`${cidr} must be between a /16 and a /29`);
-  if (cidr !== `${addressOf(base)}/${prefix}`) throw invalid(`${cidr} is not where a block begins: ${addressOf(base)}/${prefix} is`);
+  if (prefix < 16 || prefix > 29) throw invalid(`the prefix length of ${cidr} must be between /16 and /29`);
+  if (cidr !== `${addressOf(base)}/${prefix}`) throw invalid(`${cidr} is not a network address; use ${addressOf(base)}/${prefix}`);
   const outside = [gateway, range?.first, range?.last].find((address) => address && !isHostOf(cidr, address));
-  if (outside) throw invalid(`${outside} is no address of a host in ${cidr}`);
-  if (range !== null && numberOf(range.first) > numberOf(range.last)) throw invalid(`the range ends before it begins: ${range.first} to ${range.last}`);
+  if (outside) throw invalid(`${outside} is not a valid host address in ${cidr}`);
+  if (range !== null && numberOf(range.first) > numberOf(range.last))
+    throw invalid(`the first address of the range (${range.first}) is higher than the last address (${range.last})`);
   const other = others.find((network) => overlaps(network.cidr, cidr));
-  if (other) throw new AppError('IN_USE', { message: `${cidr} overlaps ${other.cidr} of the network ${other.name}`, hint: 'Choose another block.' });
+  if (other) throw new AppError('IN_USE', { message: `${cidr} overlaps with ${other.cidr} of network ${other.name}`, hint: 'Choose a different subnet.' });
   return plan;
 };
 
 const planNat = ({ name, bridge, gateway, dns, range, ...input }: CreateNetworkInput, others: readonly NetworkPlan[]): NetworkPlan => {
   if (bridge !== undefined || gateway !== undefined || dns.length > 0)
-    throw invalid('bridge, gateway and dns are of the type bridge: in nat the node is all that');
+    throw invalid('the bridge, gateway and dns options apply only to bridge networks; in a NAT network, the node provides the gateway and DNS');
   const cidr = input.cidr ?? Array.from({ length: 256 }, (_, at) => `10.93.${at}.0/24`).find((free) => !others.some((other) => overlaps(other.cidr, free)));
-  if (cidr === undefined) throw invalid('all of 10.93.0.0/16 is taken: name a cidr');
-  if (!PRIVATE.some((block) => overlaps(block, cidr))) throw invalid(`${cidr} would hide hosts of the internet: take a part of ${PRIVATE.join(', ')}`);
+  if (cidr === undefined) throw invalid('no free subnet is left in 10.93.0.0/16; specify a subnet with the cidr option');
+  if (!PRIVATE.some((block) => overlaps(block, cidr)))
+    throw invalid(`${cidr} is a public address range and would make internet hosts unreachable; use a subnet of ${PRIVATE.join(', ')}`);
   return { name, type: 'nat', bridge: null, cidr, gateway: natAddressesOf(cidr).gateway, range: range ?? null };
 };
 
 const planBridge = ({ name, bridge, cidr, gateway, dns, range }: CreateNetworkInput): NetworkPlan => {
-  if (bridge === undefined) throw invalid('say which bridge of the hosts it is, as br0');
-  if (cidr === undefined && (gateway !== undefined || range !== undefined || dns.length > 0)) throw invalid('gateway, dns and range need a cidr');
-  if (cidr !== undefined && range === undefined) throw invalid(`say which range of ${cidr} machines may be given: others live on a bridge too`);
+  if (bridge === undefined) throw invalid('a bridge network requires the name of a bridge on the hosts, for example br0');
+  if (cidr === undefined && (gateway !== undefined || range !== undefined || dns.length > 0))
+    throw invalid('the gateway, dns and range options require the cidr option');
+  if (cidr !== undefined && range === undefined)
+    throw invalid(`specify the range of addresses in ${cidr} that can be assigned to VMs, because other devices may use the same subnet`);
   return { name, type: 'bridge', bridge, cidr: cidr ?? null, gateway: gateway ?? null, dns, range: range ?? null };
 };
 

@@ -58,13 +58,14 @@ export const callerOf = ({ generation, generationSinceMs }: Pick<Here, 'generati
 
 /** Why it may not be linked now; null: it may. */
 export const refusalOf = (here: Pick<AdmissionHere, 'ended' | 'gate'>, known: KnownNodes | null, caller: Caller): AppError | null => {
-  if (known === null) return new AppError('STARTING', { message: 'this replica does not serve yet' });
+  if (known === null) return new AppError('STARTING', { message: 'this replica is still starting' });
   const row = known.records.get(caller.name)?.value;
   const isRecorded = row?.publicKeyPem === caller.publicKeyPem;
-  if (!isRecorded && !caller.isCertified) return new AppError('UNAUTHENTICATED', { message: 'the certificate is not that of a node of this cluster' });
+  if (!isRecorded && !caller.isCertified)
+    return new AppError('UNAUTHENTICATED', { message: 'the client certificate does not belong to a node of this cluster' });
   if (here.ended.endedAt(caller) !== null) return removed(caller.name);
   if (row !== undefined && !isRecorded) return taken(caller.name);
-  if (row === undefined && !caller.needsNoRecord) return new AppError('UNAUTHENTICATED', { message: `this cluster has no node ${caller.name}` });
+  if (row === undefined && !caller.needsNoRecord) return new AppError('UNAUTHENTICATED', { message: `node ${caller.name} is not registered in this cluster` });
   return here.gate.isOpen() ? null : gateClosed(here);
 };
 
@@ -98,7 +99,7 @@ export const createAdmission = (here: AdmissionHere, { store, proveToken }: { re
       if (isRepeat) return certificate;
       const atMs = clock.now();
       const row: NodeRow = { v: 1, name, publicKeyPem, facts, isAlive: false, sinceMs: atMs, isDrained: false, joinedAtMs: atMs };
-      const told = await here.events.toPut({ type: 'node.joined', subject: name, detail: `from ${from}, with the token ${token.value.id}` }, signal);
+      const told = await here.events.toPut({ type: 'node.joined', subject: name, detail: `Joined from ${from} with join token ${token.value.id}` }, signal);
       const parts: Txn[] = [{ compares: [store.unchanged(name, found?.modRevision ?? 0n)], then: [told, store.put(found?.value ?? row)] }];
       const used = { ...token.value, uses: [...uses, { joinId: serial, memberName: name, atMs, from }] };
       await here.stores.tokens.replace(token, used, { together: (txn) => parts.push(txn) });
@@ -113,22 +114,27 @@ export const createAdmission = (here: AdmissionHere, { store, proveToken }: { re
 const hasUsed = ({ uses, maxUses }: JoinTokenRow, { serial, name }: { readonly serial: string; readonly name: string }): boolean => {
   const own = uses.find((use) => use.joinId === serial);
   // A use that is repeated outlives the token; it buys no second name.
-  if (own !== undefined && own.memberName !== name) throw new AppError('CONFLICT', { message: `this host has joined as ${own.memberName}` });
-  if (own === undefined && uses.length >= maxUses) throw new AppError('JOIN_TOKEN_EXHAUSTED', { message: 'the join token is used up' });
+  if (own !== undefined && own.memberName !== name) throw new AppError('CONFLICT', { message: `this host has already joined as node ${own.memberName}` });
+  if (own === undefined && uses.length >= maxUses)
+    throw new AppError('JOIN_TOKEN_EXHAUSTED', { message: 'the join token has reached its maximum number of uses' });
   return own !== undefined;
 };
 
 const removed = (name: string): AppError =>
   new AppError('CERTIFICATE_ENDED', {
-    message: `${name} was removed from the cluster`,
-    hint: 'To make it a node again: "quorate node token create", and the command that it prints.',
+    message: `node ${name} was removed from the cluster`,
+    hint: 'To add the node again, run "quorate node token create", then run the printed command on the node.',
   });
 
 const taken = (name: string): AppError =>
   new AppError('CONFLICT', {
-    message: `another host of this cluster has the name ${name}`,
-    hint: `Choose another name. If that host is gone for good: "quorate node remove ${name}".`,
+    message: `another host in this cluster is already named ${name}`,
+    hint: `Choose a different name. If the other host is permanently gone, run "quorate node delete ${name}".`,
   });
 
 const gateClosed = ({ gate }: Pick<AdmissionHere, 'gate'>): AppError =>
-  !gate.isKnown() ? stateUnknown() : new AppError('OUTWARD_HELD', { message: 'this cluster is held as a copy of another one: it commands no node' });
+  !gate.isKnown()
+    ? stateUnknown()
+    : new AppError('OUTWARD_HELD', {
+        message: 'this cluster is suspended because it was cloned or restored from another cluster, so it does not manage nodes',
+      });

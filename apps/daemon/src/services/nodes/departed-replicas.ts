@@ -29,7 +29,14 @@ export const followDepartures = (here: DeparturesHere, given: Given): void => {
       departed.delete(member);
     }
   };
-  const removing = runLoop({ name: 'nodes of removed replicas', everyMs: IDLE_MS, backoff: { baseMs: 1_000, maxMs: 30_000 }, signal, logger, run: removeAll });
+  const removing = runLoop({
+    name: 'node cleanup after replica removal',
+    everyMs: IDLE_MS,
+    backoff: { baseMs: 1_000, maxMs: 30_000 },
+    signal,
+    logger,
+    run: removeAll,
+  });
   const watch = async (at: AbortSignal): Promise<void> => {
     await here.untilServing(at);
     let before = observer.feed.get().members;
@@ -63,7 +70,7 @@ export const removeNodeOf = async ({ backupsOn, etcd, events, store }: Removing,
     const [members, look, backups] = await Promise.all([etcd.memberList({ signal }), createVmsStore(etcd).look(signal), backupsOn(name, signal)]);
     const isInUse = look.unreadable.length > 0 || look.vms.some(({ value }) => value.node === name) || backups.length > 0;
     if (isInUse || members.some((other) => other.name === name)) return;
-    const event = await events.toPut({ type: 'node.removed', subject: name, detail: 'its replica has left the cluster' }, signal);
+    const event = await events.toPut({ type: 'node.removed', subject: name, detail: 'The node was removed because its replica left the cluster' }, signal);
     // The turn fails the transaction if a VM was placed meanwhile.
     const compares = [...look.turn.compares, store.unchanged(name, found.modRevision)];
     if ((await commit({ etcd }, { compares, then: [event, ...look.turn.then, ...store.remove(name)] }, { signal })).ok) return;

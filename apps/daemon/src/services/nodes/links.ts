@@ -25,7 +25,7 @@ export const createLinks = (here: Pick<Here, 'signal'>, isAlive: (node: string) 
   const listeners: ((node: string) => void)[] = [];
   const wireTo = (node: string): Wire => {
     const wire = wires.get(node)?.at(-1);
-    if (wire === undefined) throw unreachable(node, 'is not linked with this replica');
+    if (wire === undefined) throw unreachable(node, 'is not connected to this replica');
     return wire;
   };
 
@@ -34,15 +34,19 @@ export const createLinks = (here: Pick<Here, 'signal'>, isAlive: (node: string) 
       // The job goes on at another replica, which joins the work.
       const isLeaving = () => here.signal.aborted || isAppError(signal.reason, 'STOPPING') || isAppError(signal.reason, 'CLAIM_LOST');
       const request = { name: call.name, input, ...(operation === undefined ? {} : { operation }) };
-      return parseMessage(call.output, await wireTo(node).request(request, { signal, onProgress, isLeaving }), `the answer of ${node} to ${call.name}`);
+      return parseMessage(
+        call.output,
+        await wireTo(node).request(request, { signal, onProgress, isLeaving }),
+        `the response from node ${node} to ${call.name}`,
+      );
     },
     open: async ({ node, stream }, input, signal) => {
       const opened = await wireTo(node).request({ name: stream.name, input }, { signal });
       if (opened instanceof Duplex) return opened;
-      throw new AppError('NODE_UNFIT', { message: `${node} answered ${stream.name} with no stream` });
+      throw new AppError('NODE_UNFIT', { message: `node ${node} did not return a stream for the ${stream.name} request` });
     },
     answer: ({ name, input, output }, answer) =>
-      void answers.set(name, async (given, by) => output.parse(await answer(parseMessage(input, given, `the input of ${name}`), by))),
+      void answers.set(name, async (given, by) => output.parse(await answer(parseMessage(input, given, `the ${name} request`), by))),
     linked: () => [...wires.keys()],
     statusTimeoutMs: (node) => (isAlive(node) ? STATUS_TIMEOUT_MS.alive : STATUS_TIMEOUT_MS.silent),
     onLinked: (listener) => void listeners.push(listener),
@@ -51,10 +55,11 @@ export const createLinks = (here: Pick<Here, 'signal'>, isAlive: (node: string) 
   const attach = (node: string, socket: Duplex, refusal: () => AppError | null = () => null): Wire => {
     const wire = openWire(socket, {
       hasDialled: false,
-      broken: (cause) => unreachable(node, 'has lost its link with this replica', cause),
+      broken: (cause) => unreachable(node, 'lost its connection to this replica', cause),
       serve: async ({ name, input }, { signal }) => {
         const answer = answers.get(name);
-        const refused = refusal() ?? (answer === undefined ? new AppError('NOT_FOUND', { message: `this replica does not answer ${name}` }) : null);
+        const refused =
+          refusal() ?? (answer === undefined ? new AppError('NOT_FOUND', { message: `this replica does not support the ${name} request` }) : null);
         if (refused !== null) throw refused;
         return limited({ node, name }, async () => answer?.(input, { node, signal }));
       },
@@ -82,7 +87,7 @@ const createLimits = () => {
     const [{ burst, perSecond }, atMs] = [PACES[name] ?? PACE, performance.now()];
     const before = own.buckets.get(name) ?? { left: burst, atMs };
     const left = Math.min(burst, before.left + ((atMs - before.atMs) * perSecond) / 1_000);
-    if (left < 1 || own.working >= ASKS_AT_ONCE) throw new AppError('RATE_LIMITED', { message: `${node} asks too much` });
+    if (left < 1 || own.working >= ASKS_AT_ONCE) throw new AppError('RATE_LIMITED', { message: `node ${node} is sending too many requests` });
     own.buckets.set(name, { left: left - 1, atMs });
     own.working += 1;
     try {
@@ -94,4 +99,4 @@ const createLimits = () => {
 };
 
 const unreachable = (node: string, what: string, cause?: unknown): AppError =>
-  new AppError('NODE_UNREACHABLE', { message: `the node ${node} ${what}`, cause, data: { node } });
+  new AppError('NODE_UNREACHABLE', { message: `node ${node} ${what}`, cause, data: { node } });

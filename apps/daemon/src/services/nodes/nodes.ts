@@ -6,6 +6,7 @@ import type { NodeInfo, NodeState } from '@quorate/core/compute/node';
 import { nodeCalls } from '@quorate/core/compute/node-wire';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EventType } from '@quorate/core/events/event';
+import { pluralize } from '@quorate/core/text/format';
 import { requireFeature } from '@quorate/core/versions/features';
 import type { Here, NodeLinks } from '../../here';
 import { withTimeout } from '../../kit/abort';
@@ -68,7 +69,7 @@ export const createNodes = (deps: Deps) => {
       const changed = apply(value);
       if (changed === null) return value;
       const { row, type } = changed;
-      const told = await events.toPut({ type, subject: name, detail: `by ${actor.name}` }, signal);
+      const told = await events.toPut({ type, subject: name, detail: `Requested by ${actor.name}` }, signal);
       if (!(await commit({ etcd }, { compares: [store.unchanged(name, modRevision)], then: [told, store.put(row)] }, { signal })).ok) continue;
       audit.change({ before: { state: infoOf(value).state }, after: { state: infoOf(row).state } });
       return row;
@@ -101,7 +102,7 @@ export const createNodes = (deps: Deps) => {
 
 const recordOf = async (store: NodesStore, name: string, signal: AbortSignal): Promise<NodeRecord> => {
   const found = await store.get(name, signal);
-  if (found === null) throw new AppError('NOT_FOUND', { message: `there is no node ${name}`, hint: 'See "quorate node list".' });
+  if (found === null) throw new AppError('NOT_FOUND', { message: `node ${name} does not exist`, hint: 'Run "quorate node list" to list the nodes.' });
   return found;
 };
 
@@ -131,20 +132,27 @@ const someOf = (names: readonly string[]): string => `${names.slice(0, 10).join(
 const requireEmpty = async ({ backupsOn }: Deps, { name, vms }: { readonly name: string; readonly vms: readonly string[] }, signal: AbortSignal) => {
   const backedUp = [...new Set((await backupsOn(name, signal)).map(({ vm }) => vm))];
   const found = [
-    { names: vms, what: `machines are on ${name}`, todo: `Move or delete the machines: "quorate node drain ${name}".` },
-    { names: backedUp, what: `${name} alone has backups of`, todo: 'Take backups elsewhere, and delete these: "quorate vm backup list".' },
+    { names: vms, what: `node ${name} still hosts these VMs`, todo: `Migrate the VMs with "quorate node drain ${name}", or delete them.` },
+    {
+      names: backedUp,
+      what: `node ${name} stores the only copy of backups of these VMs`,
+      todo: 'Create new VM backups in another location, then delete the backups on this node (see "quorate vm backup list").',
+    },
   ].filter(({ names }) => names.length > 0);
   if (found.length > 0)
     throw new AppError('IN_USE', {
       message: found.map(({ what, names }) => `${what}: ${someOf(names)}`).join('; '),
-      hint: `${found.map(({ todo }) => todo).join(' ')} If the host is gone for good, --force gives them up.`,
+      hint: `${found.map(({ todo }) => todo).join(' ')} If the host is permanently gone, use --force to abandon its VMs and backups.`,
     });
 };
 
 const remove = async (deps: Deps, { name, force, confirm }: RemoveNodeInput, { actor, audit, once, signal }: AuditedChange): Promise<RemoveNodeOutput> => {
   const { clock, etcd, events, store } = deps;
   if (force && confirm !== name)
-    throw new AppError('CONFIRMATION_REQUIRED', { message: `this forgets the machines on ${name}`, hint: 'Give its name once more, as confirm.' });
+    throw new AppError('CONFIRMATION_REQUIRED', {
+      message: `force-deleting node ${name} removes its VMs from the cluster, and requires confirmation`,
+      hint: 'Send the request again with "confirm" set to the name of the node.',
+    });
   const machines = createVmsStore(etcd);
   const forgotten: string[] = [];
   if (once.isRepeat && (await store.get(name, signal)) === null) return { name, forgotten };
@@ -152,7 +160,10 @@ const remove = async (deps: Deps, { name, force, confirm }: RemoveNodeInput, { a
     const [{ value, modRevision }, { vms, turn }] = await Promise.all([recordOf(store, name, signal), machines.look(signal)]);
     const { publicKeyPem } = value;
     if (publicKeyPem === null && value.isAlive)
-      throw new AppError('CONFLICT', { message: `the replica ${name} would be a node again at once`, hint: 'Set node.enabled: false there, and restart it.' });
+      throw new AppError('CONFLICT', {
+        message: `cannot delete node ${name}, because it is also a replica and would immediately register again`,
+        hint: 'Set node.enabled: false in the configuration of that replica, and restart the replica.',
+      });
     const on = vms.filter((vm) => vm.value.node === name).map((vm) => vm.value.spec.name);
     if (!force) await requireEmpty(deps, { name, vms: on }, signal);
     const now = on.slice(0, FORGET_AT_ONCE);
@@ -160,7 +171,7 @@ const remove = async (deps: Deps, { name, force, confirm }: RemoveNodeInput, { a
     const isLast = now.length === on.length;
     if (isLast) {
       const serials = publicKeyPem === null ? [] : [serialOfKey(publicKeyPem)];
-      const detail = `by ${actor.name}; ${forgotten.length + now.length} machine(s) forgotten`;
+      const detail = `Deleted by ${actor.name}, along with the records of ${pluralize(forgotten.length + now.length, 'VM')}`;
       then.push(...store.remove(name), ...(await endSerials(etcd, { serials, atMs: clock.now() }, { signal })));
       then.push(await events.toPut({ type: 'node.removed', subject: name, detail }, signal));
     }

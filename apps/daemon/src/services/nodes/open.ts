@@ -52,7 +52,7 @@ export const openNodesRoom = (here: NodesHere, given: Given) => {
       await wire.request({ name: nodeCalls.brief.name, input }, { signal: withTimeout(signal, BRIEF_MS) });
     } catch (error) {
       // It dials again, and hears it then.
-      here.logger.debug({ node, err: error }, 'a node could not be briefed');
+      here.logger.debug({ node, err: error }, 'failed to send the cluster configuration to a node');
       wire.close();
     }
   };
@@ -72,15 +72,15 @@ export const openNodesRoom = (here: NodesHere, given: Given) => {
 
   const callerNamed = (node: string): Caller => {
     const caller = [...linked.values()].find(({ name }) => name === node);
-    if (caller === undefined) throw new AppError('NODE_UNREACHABLE', { message: `the link of ${node} has ended` });
+    if (caller === undefined) throw new AppError('NODE_UNREACHABLE', { message: `the connection to node ${node} was closed` });
     return caller;
   };
   links.answer(nodeAsks.heartbeat, ({ facts }, by) => presence.heartbeat(callerNamed(by.node), facts, by.signal));
   links.answer(nodeAsks.renew, async (_nothing, { node }) => {
     const { publicKeyPem } = callerNamed(node);
-    if (publicKeyPem === null) throw new AppError('FORBIDDEN', { message: 'a replica renews its own certificates' });
+    if (publicKeyPem === null) throw new AppError('FORBIDDEN', { message: 'a replica renews its own certificates and cannot request a node certificate' });
     // With a certificate of this generation it would not be let in again without one.
-    if (!presence.known()?.records.has(node)) throw new AppError('STARTING', { message: `${node} has no record yet` });
+    if (!presence.known()?.records.has(node)) throw new AppError('STARTING', { message: `node ${node} is not registered yet` });
     return certify(node, publicKeyPem);
   });
 
@@ -88,7 +88,7 @@ export const openNodesRoom = (here: NodesHere, given: Given) => {
   const link = (shown: Shown): ((socket: Duplex) => void) => {
     const caller = callerOf(here, shown);
     const isDoubled = [...linked.values()].some(({ name, publicKeyPem }) => name === caller.name && publicKeyPem !== caller.publicKeyPem);
-    const refused = refusal(caller) ?? (isDoubled ? new AppError('CONFLICT', { message: `another host is linked as ${caller.name}` }) : null);
+    const refused = refusal(caller) ?? (isDoubled ? new AppError('CONFLICT', { message: `another host is already connected as node ${caller.name}` }) : null);
     if (refused !== null) throw refused;
     return (socket) => {
       const wire = attach(caller.name, socket, () => refusal(caller));

@@ -4,6 +4,7 @@ import type { NodeFacts } from '@quorate/core/compute/node';
 import { nodeCalls } from '@quorate/core/compute/node-wire';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { HealthView } from '@quorate/core/health/evaluate';
+import { pluralize } from '@quorate/core/text/format';
 import { requireFeature } from '@quorate/core/versions/features';
 import type { Here, NodeLinks } from '../../here';
 import { withTimeout } from '../../kit/abort';
@@ -51,7 +52,7 @@ export const openPresence = (here: PresenceHere, { store, links, onChange }: Giv
     const suspects = await Promise.all(silent().map(async (record) => ({ ...record, isAnswering: await answers(record.value.name, at) })));
     hasSuspects = suspects.some(({ isAnswering }) => isAnswering);
     for (const { value, modRevision } of suspects.filter(({ isAnswering }) => !isAnswering)) {
-      const told = await events.toPut({ type: 'node.not-ready', subject: value.name, detail: 'two heartbeats are missing' }, at);
+      const told = await events.toPut({ type: 'node.not-ready', subject: value.name, detail: 'The node missed two heartbeats' }, at);
       const compares = [store.unchanged(value.name, modRevision), store.silent(value.name)];
       await commit({ etcd }, { compares, then: [told, store.put({ ...value, isAlive: false, sinceMs: clock.now() })] }, { signal: at });
     }
@@ -98,9 +99,9 @@ export const openPresence = (here: PresenceHere, { store, links, onChange }: Giv
     if (found === null && publicKeyPem === null && !(await isFullMember(name, at))) return { everyMs: FOLLOW_AGAIN_MS };
     if (found === null) requireFeature('machines', here.observer.feed.get().members);
     const before: NodeRow = found?.value ?? { v: 1, name, publicKeyPem, facts, isAlive: false, sinceMs: 0, isDrained: false, joinedAtMs: clock.now() };
-    if (before.publicKeyPem !== publicKeyPem) throw new AppError('CONFLICT', { message: `another host is the node ${name}` });
+    if (before.publicKeyPem !== publicKeyPem) throw new AppError('CONFLICT', { message: `another host is already registered as node ${name}` });
     const alive = await store.alive(name, ttlSeconds, at);
-    const detail = `${facts.cpus} processors, ${facts.qemuVersion === null ? 'no QEMU' : `QEMU ${facts.qemuVersion} (${facts.accel})`}`;
+    const detail = `${pluralize(facts.cpus, 'CPU')}, ${facts.qemuVersion === null ? 'QEMU not installed' : `QEMU ${facts.qemuVersion} (${facts.accel})`}`;
     const told = before.isAlive ? [] : [await events.toPut({ type: found === null ? 'node.joined' : 'node.ready', subject: name, detail }, at)];
     const after = { ...before, facts: { ...before.facts, ...facts }, isAlive: true, sinceMs: before.isAlive ? before.sinceMs : clock.now() };
     const holds = [store.unchanged(name, found?.modRevision ?? 0n), ...(publicKeyPem === null ? [] : [store.notEnded(serialOfKey(publicKeyPem))])];

@@ -156,7 +156,8 @@ export const outcomeText = (outcome: Outcome): string => {
 /** The very outcome that was stored. Throws RECORD_UNREADABLE. */
 export const outcomeFrom = (text: string): Outcome => {
   const parsed = StoredOutcomeSchema.safeParse(JSON.parse(text));
-  if (!parsed.success) throw new AppError('RECORD_UNREADABLE', { message: 'the stored answer does not have the expected form', cause: parsed.error });
+  if (!parsed.success)
+    throw new AppError('RECORD_UNREADABLE', { message: 'the stored response for this idempotency key has an invalid format', cause: parsed.error });
   if (parsed.data.kind === 'answer') return { ok: true, data: parsed.data.data };
   const { code, ...rest } = parsed.data.problem;
   return { ok: false, error: new AppError(isErrorCode(code) ? code : 'INTERNAL', rest) };

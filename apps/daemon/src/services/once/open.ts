@@ -85,7 +85,7 @@ export const createOnce = (deps: OnceDeps) => {
      */
     run: async (mutation: Mutation, run: Run): Promise<Outcome> => {
       if (mutation.key !== null && deps.clusterKey() === null)
-        throw new AppError('CA_KEY_MISSING', { message: 'this replica cannot keep answers to idempotency keys yet: it does not hold the cluster key' });
+        throw new AppError('CA_KEY_MISSING', { message: 'this replica cannot process idempotency keys yet, because it does not have the cluster key' });
       const id = mutation.key === null ? randomHex(32) : sha256(JSON.stringify([mutation.identity, mutation.key]));
       const digest = mutation.key === null ? null : digestOf(deps, mutation);
       for (;;) {
@@ -174,13 +174,16 @@ const begin = async (deps: OnceDeps, { id, digest, mutation }: Request): Promise
   }
 };
 
-const mismatch = (): AppError => new AppError('IDEMPOTENCY_MISMATCH', { message: 'this idempotency key belongs to another request' });
+const mismatch = (): AppError => new AppError('IDEMPOTENCY_MISMATCH', { message: 'this idempotency key was already used for a different request' });
 
 /** The first answer to a key. Throws IDEMPOTENCY_MISMATCH for another request, SEAL_BROKEN when it can no longer be read. */
 const firstAnswer = (deps: OnceDeps, id: string, { row, digest }: { row: AnswerRow; digest: string | null }): Outcome => {
   if (row.digest !== digest) throw mismatch();
   const key = deps.clusterKey();
-  if (key === null) throw new AppError('CA_KEY_MISSING', { message: 'this replica cannot read answers to idempotency keys yet' });
+  if (key === null)
+    throw new AppError('CA_KEY_MISSING', {
+      message: 'this replica cannot read the stored response for this idempotency key yet, because it does not have the cluster key',
+    });
   return outcomeFrom(key.sealer.open(row.sealed, contextOf(id)).toString('utf8'));
 };
 
@@ -201,7 +204,7 @@ const settle = async (deps: OnceDeps, done: Done): Promise<Outcome> => {
   } catch (error) {
     // What failed is not made better by a second failure; what was done must not be called done before it is written down.
     if (outcome.ok && !ran.endsStore) throw error;
-    deps.logger.warn({ action: done.mutation.entry.action, requestId: done.mutation.entry.requestId, err: error }, 'audit entry could not be written');
+    deps.logger.warn({ action: done.mutation.entry.action, requestId: done.mutation.entry.requestId, err: error }, 'failed to write an audit log entry');
     return outcome;
   }
 };
@@ -257,7 +260,7 @@ const runOneWrite = async (deps: OnceDeps, request: Request, run: Run): Promise<
   if (!outcome.ok || change === undefined) return null;
   // The change goes first: it is there for good, so that an answer that was lost is known by it. That something is gone could be the work of others.
   if (others.length > 0 || change.then[0]?.kind !== 'put')
-    throw new AppError('INTERNAL', { message: `${mutation.entry.action} says that it is one write, which must begin with a record of its own` });
+    throw new AppError('INTERNAL', { message: `${mutation.entry.action} is declared as a single write, so it must be one transaction that starts with a put` });
   const whole = { compares: [...change.compares, ...(mutation.fence ? [mutation.fence] : [])], then: [...change.then, deps.oweAudit(entryOf(mutation, ran))] };
   const answer = answerToKeep(deps, { id, digest, startedAtMs, outcome });
   const isWritten = await deps.store.whole({ id: digest === null ? null : id, change: whole, answer }, { signal: mutation.signal });

@@ -56,7 +56,7 @@ export const heedTwin = async ({ client, self, outward, remembered, report }: Lo
     if (remembered.filter(({ role }) => role === 'voter').length <= 1) return outward.foundTwin(before);
     if (tries === 0)
       report(
-        `${before} answers in the name of this replica: one of the two machines is a clone. etcd starts here once that one is off; to make this a replica of its own: quorated join --force`,
+        `another host at ${before} has the same identity as this replica, so one of the two hosts is a clone. etcd will start on this host after the other host stops. To add this host as a separate replica, run: quorated join --force`,
       );
     await systemClock.sleep(TWIN_EVERY_MS, signal);
   }

@@ -73,7 +73,8 @@ export const createOutwardRoom = (deps: OutwardDeps) => {
     const { row, moved = [] } = now() ?? {};
     const own = moved.find(({ memberId }) => memberId === self().memberId);
     const hold =
-      row?.hold ?? (own === undefined ? null : { why: 'moved' as const, what: `${own.name} runs on another machine than before`, sinceMs: own.atMs });
+      row?.hold ??
+      (own === undefined ? null : { why: 'moved' as const, what: `replica ${own.name} is running on a different host than before`, sinceMs: own.atMs });
     return { hold, contested: row?.contested ?? null };
   };
 
@@ -83,7 +84,11 @@ export const createOutwardRoom = (deps: OutwardDeps) => {
     const { row, moved } = outward;
     const isOpen = isSettled && row.hold === null && !isMoved(moved);
     gate.set(isOpen);
-    if (before !== isOpen) logger.warn({ why: told().hold?.what ?? null }, isOpen ? 'this cluster acts outside of itself' : 'this cluster is held as a copy');
+    if (before !== isOpen)
+      logger.warn(
+        { reason: told().hold?.what ?? null },
+        isOpen ? 'jobs, schedules, alerts and uploads are enabled' : 'jobs, schedules, alerts and uploads are suspended, because this cluster may be a clone',
+      );
     if (!isMoved(moved)) {
       await writeNote({ row, ...(machine === null ? {} : { machine }) });
       // Whoever is where it was says of the others that this is still the same cluster.
@@ -118,7 +123,7 @@ export const createOutwardRoom = (deps: OutwardDeps) => {
       machine = await deps.machine();
       const before = note?.machine ?? null;
       if (machine !== null && before !== null && isOtherMachine(before, machine)) await store.tellMoved({ ...self(), atMs: clock.now() }, { signal });
-      if (twin !== null) await meet({ place: '', what: `${twin} answers in the name of this very replica`, isOlder: true }, signal);
+      if (twin !== null) await meet({ place: '', what: `another host at ${twin} has the same identity as this replica`, isOlder: true }, signal);
       isSettled = true;
     },
     /** Follows what the cluster says, until the signal aborts. Throws as a watch does. */
@@ -135,7 +140,7 @@ export const createOutwardRoom = (deps: OutwardDeps) => {
       deps.recordEvent({
         type: 'cluster.taken-over',
         subject: self().name,
-        detail: `by ${by}: ${before.hold?.what ?? before.contested?.what ?? ''}`.slice(0, 500),
+        detail: `Resumed by ${by}. Reason for the suspension: ${before.hold?.what ?? before.contested?.what ?? 'unknown'}`.slice(0, 500),
       });
       return { wasHeld, before };
     },

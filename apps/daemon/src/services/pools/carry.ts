@@ -19,7 +19,7 @@ const DIGEST_BYTES = 32;
 const ANSWER_MAX = 16_384;
 
 const broke = (node: string, cause?: unknown): AppError =>
-  new AppError('NODE_UNREACHABLE', { message: `the link to ${node} broke while a volume passed`, cause });
+  new AppError('NODE_UNREACHABLE', { message: `the connection to node ${node} was lost during a volume transfer`, cause });
 
 const piecesOf = async function* (stream: Duplex, node: string): AsyncGenerator<Buffer> {
   try {
@@ -51,9 +51,9 @@ export const writeVolume = async (links: NodeLinks, { node, volume, as, sizeByte
       // Why it broke is told by the answer.
       if (!stream.write(piece)) await once(stream, 'drain', { signal }).catch(() => undefined);
       sent += piece.length;
-      run.progress({ percent: Math.floor((100 * sent) / sizeBytes), words: `bringing ${volume.name} to ${node}` });
+      run.progress({ percent: Math.floor((100 * sent) / sizeBytes), words: `copying ${volume.name} to node ${node}` });
     }
-    if (sent !== sizeBytes) throw new AppError('FILE_DAMAGED', { message: `${sent} bytes came for ${volume.name}, not ${sizeBytes}` });
+    if (sent !== sizeBytes) throw new AppError('FILE_DAMAGED', { message: `received ${sent} bytes for volume ${volume.name}, but expected ${sizeBytes}` });
     stream.write(Buffer.from(sha256(), 'hex'));
   };
   const answer = hear();
@@ -71,7 +71,8 @@ export const writeVolume = async (links: NodeLinks, { node, volume, as, sizeByte
 /** Of a volume that no process has; read when `content` is. `sha256` is what the node says. Throws NOT_FOUND; `content` IN_USE and NODE_UNREACHABLE. */
 export const readVolume = async (links: NodeLinks, { node, volume }: VolumeAt, signal: AbortSignal): Promise<VolumeBytes> => {
   const { sizeBytes } = await links.call({ node, call: volumeCalls.look }, { volume }, { signal });
-  if (sizeBytes === null) throw new AppError('NOT_FOUND', { message: `the pool ${volume.pool.name} on ${node} has no volume ${volume.name}` });
+  if (sizeBytes === null)
+    throw new AppError('NOT_FOUND', { message: `volume ${volume.name} does not exist in storage pool ${volume.pool.name} on node ${node}` });
   let digest = Buffer.alloc(0);
   const content = async function* (): AsyncGenerator<Buffer> {
     const stream = (await links.open({ node, stream: volumeStreams.read }, { volume, sizeBytes }, signal)).on('error', () => undefined);

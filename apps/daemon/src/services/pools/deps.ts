@@ -46,7 +46,7 @@ export const knownPools = async ({ nodes, store }: PoolsDeps, signal: AbortSigna
 };
 
 export const unknownPool = (name: string): AppError =>
-  new AppError('NOT_FOUND', { message: `there is no pool ${name}`, hint: '"quorate pool list" shows those that there are.', data: { name } });
+  new AppError('NOT_FOUND', { message: `storage pool ${name} does not exist`, hint: 'Run "quorate pool list" to list the storage pools.', data: { name } });
 
 /** Throws NOT_FOUND. */
 export const findPool = async (deps: PoolsDeps, name: string, signal: AbortSignal): Promise<KnownPool> =>

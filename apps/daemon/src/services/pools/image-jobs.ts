@@ -6,6 +6,7 @@ import { LOCAL_POOL } from '@quorate/core/api/pools';
 import { HEAD_BYTES, judgeImage } from '@quorate/core/compute/image-header';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
 import { withTimeout } from '../../kit/abort';
 import type { JobRun } from '../../kit/job-kind';
 import { mayPass } from '../../kit/machines-job';
@@ -46,27 +47,31 @@ const forget = async (deps: PoolsDeps, { name, file, sha256 }: ImageRow, run: Jo
 /** What is refused leaves neither a record nor its own file. */
 export const importImage = async (deps: PoolsDeps, { name, url, format }: Importing, run: JobRun) => {
   const row = (await rowOf(deps, name, run))?.value;
-  const deleted = new AppError('CONFLICT', { message: `the image ${name} was deleted meanwhile, or refused` });
+  const deleted = new AppError('CONFLICT', { message: `image ${name} was deleted or rejected during the import` });
   if (row === undefined) throw deleted;
   if (row.phase === 'ready') return { name, ...row.content };
   try {
     const found = await deps.files.find(row.file, run.signal);
     const isThere = found?.isWhole === true && found.sha256 === row.sha256;
     const file = isThere ? found : url === null ? null : await download(deps, { row, url }, run);
-    if (file === null) throw new AppError('NOT_FOUND', { message: `the file ${row.file} is gone` });
-    run.progress({ percent: null, words: 'inspecting it' });
+    if (file === null) throw new AppError('NOT_FOUND', { message: `the image file ${row.file} no longer exists` });
+    run.progress({ percent: null, words: 'inspecting the image' });
     const head: Uint8Array[] = [];
     for await (const piece of deps.files.read(file, Math.min(HEAD_BYTES, file.sizeBytes), run.signal)) head.push(Buffer.from(piece));
     const content = { ...judgeImage(Buffer.concat(head), { name, sizeBytes: file.sizeBytes, stated: format }), sizeBytes: file.sizeBytes };
     const image = { ...row, ...content };
     if (image.format === 'qcow2') await sampleImage({ ...deps, bytes: (signal) => bytesOf(deps, image, signal) }, image, run);
     if (!(await settle(deps, { name, row: { ...row, phase: 'ready', content } }, run))) throw deleted;
-    deps.events.record({ type: 'image.added', subject: name, detail: `${content.format}, ${content.sizeBytes} bytes, SHA-256 ${row.sha256}` });
+    deps.events.record({
+      type: 'image.added',
+      subject: name,
+      detail: `Imported a ${formatBytes(content.sizeBytes)} ${content.format} image with SHA-256 ${row.sha256}`,
+    });
     return { name, ...content };
   } catch (thrown) {
     const error = toAppError(thrown);
     if (!run.signal.aborted && !mayPass(error) && (await forget(deps, row, run)))
-      deps.events.record({ type: 'image.refused', subject: name, detail: error.message });
+      deps.events.record({ type: 'image.refused', subject: name, detail: `The image was rejected: ${error.message}` });
     throw thrown;
   }
 };
@@ -79,7 +84,7 @@ const download = async (deps: PoolsDeps, { row, url }: { readonly row: ImageRow;
     let bytes = 0;
     for await (const piece of from.content) {
       bytes += piece.length;
-      run.progress({ percent: Math.floor((100 * bytes) / file.sizeBytes), words: `fetching it from ${new URL(url).host}` });
+      run.progress({ percent: Math.floor((100 * bytes) / file.sizeBytes), words: `downloading the image from ${new URL(url).host}` });
       yield piece;
     }
   };
@@ -114,12 +119,12 @@ export const sampleImage = async ({ links, nodes, bytes }: Sampling, image: Read
     const error = await writeVolume(links, { node, volume, as: 'sample', ...bytes(signal) }, { ...run, signal }).then(() => null, toAppError);
     run.signal.throwIfAborted();
     if (error === null) return;
-    run.log(`checking it on ${node}: ${error.message}`, 'note');
+    run.log(`the image check on node ${node} failed: ${error.message}`, 'note');
     const message = error.message.replace(`${node}: ${volume.name}`, image.name);
     if (error.code === 'IMAGE_INVALID' && refusals.push({ message, hint: error.hint }) === 2) break;
   }
   if (refusals[0] !== undefined) throw new AppError('IMAGE_INVALID', refusals[0]);
-  run.log('only its header was inspected: no node could check the rest now, and each does before it uses it', 'note');
+  run.log('only the image header was checked, because no node was available for a full check; each node checks the image before first use', 'note');
 };
 
 /** Nothing is removed before every pool has said that nothing reads from it: also a machine without a record, or a clone made by hand. */
@@ -133,15 +138,16 @@ export const deleteImage = async (deps: PoolsDeps, name: string, run: JobRun) =>
     content === null ? [] : directoriesOf(pool).map((directory) => ({ directory, volume: baseOf({ ...row, ...content }, pool.place) })),
   );
   for (const { directory, volume } of bases) {
-    const where = `the pool ${volume.pool.name}${directory.node === null ? '' : ` on ${directory.node}`}`;
-    run.progress({ percent: null, words: `looking into ${where}` });
+    const where = `storage pool ${volume.pool.name}${directory.node === null ? '' : ` on node ${directory.node}`}`;
+    run.progress({ percent: null, words: `scanning ${where}` });
     const { names } = await askDirectory(deps, directory, (node) => links.call({ node, call: volumeCalls.clones }, { volume }, { signal }));
     if (names.length === 0) continue;
     await settle(deps, { name, row: { ...row, phase: 'ready' } }, run);
-    throw new AppError('IN_USE', { message: `the image ${name} is read by ${some(names)} in ${where}` });
+    throw new AppError('IN_USE', { message: `image ${name} is the backing image of ${some(names)} in ${where}` });
   }
   for (const { directory, volume } of bases)
     await askDirectory(deps, directory, (node) => links.call({ node, call: volumeCalls.remove }, { volume }, { signal }));
-  if (await forget(deps, row, run)) deps.events.record({ type: 'image.deleted', subject: name, detail: `with its copies in all pools` });
+  if (await forget(deps, row, run))
+    deps.events.record({ type: 'image.deleted', subject: name, detail: 'Deleted the image and its copies in all storage pools' });
   return { name };
 };

@@ -43,12 +43,14 @@ const sourceOf = async ({ files }: PoolsDeps, { name, file, url, sha256 }: AddIm
     const { origin, pathname } = new URL(url);
     return { file: ownFileOf(name), sha256, url: origin + pathname };
   }
-  if (file === undefined || url !== undefined) throw new AppError('INVALID_INPUT', { message: 'an image takes either a file, or a URL with its SHA-256' });
+  if (file === undefined || url !== undefined)
+    throw new AppError('INVALID_INPUT', { message: 'an image requires either a file, or a URL and its SHA-256 checksum' });
   const found = await files.find(file, signal);
-  if (found === null) throw new AppError('NOT_FOUND', { message: `there is no file ${file}`, hint: 'Bring it first: "quorate file put".' });
-  if (!found.isWhole) throw new AppError('CONFLICT', { message: `the upload of ${file} is not finished`, hint: 'Finish it first.' });
+  if (found === null) throw new AppError('NOT_FOUND', { message: `file ${file} does not exist`, hint: 'Upload the file first with "quorate file put".' });
+  if (!found.isWhole)
+    throw new AppError('CONFLICT', { message: `the upload of ${file} is incomplete`, hint: 'Finish the upload with "quorate file put" first.' });
   if (sha256 !== undefined && sha256 !== found.sha256)
-    throw new AppError('FILE_DAMAGED', { message: `${file} has the SHA-256 ${found.sha256}, not ${sha256}` });
+    throw new AppError('FILE_DAMAGED', { message: `checksum mismatch: the SHA-256 of ${file} is ${found.sha256}, but ${sha256} was expected` });
   return { file, sha256: found.sha256, url: null };
 };
 
@@ -56,7 +58,7 @@ const add = async (deps: PoolsDeps, input: AddImageInput, { actor, audit, once, 
   const { images } = deps.store;
   const { name, url = null, format = null } = input;
   const { maker } = deps.queue();
-  const taken = new AppError('CONFLICT', { message: `there is an image ${name} already`, hint: 'Choose another name, or delete that one first.' });
+  const taken = new AppError('CONFLICT', { message: `image ${name} already exists`, hint: 'Choose a different name, or delete the existing image first.' });
   requireFeature('machines', deps.observer.feed.get().members);
   if (name === TINY_IMAGE) throw taken;
   const source = await sourceOf(deps, input, signal);
@@ -71,7 +73,7 @@ const add = async (deps: PoolsDeps, input: AddImageInput, { actor, audit, once, 
       if (isOpen) return { name, jobId };
     } else if ((await images.all(signal)).length >= IMAGES_MAX)
       throw new AppError('QUOTA_EXCEEDED', {
-        message: `there are ${IMAGES_MAX} images, and may be no more`,
+        message: `the limit of ${IMAGES_MAX} images has been reached`,
         hint: 'Delete an image with "quorate image delete NAME".',
       });
     const row = {
@@ -94,14 +96,14 @@ const add = async (deps: PoolsDeps, input: AddImageInput, { actor, audit, once, 
 const remove = async (deps: PoolsDeps, { name, confirm }: DeleteImageInput, { actor, audit, signal }: AuditedChange): Promise<ImageTask> => {
   const { images } = deps.store;
   const { maker } = deps.queue();
-  if (name === TINY_IMAGE) throw new AppError('INVALID_INPUT', { message: `the image ${name} is part of Quorate, and is not deleted` });
+  if (name === TINY_IMAGE) throw new AppError('INVALID_INPUT', { message: `image ${name} is built in and cannot be deleted` });
   for (;;) {
     const [found, { vms, turn }] = await Promise.all([images.get(name, signal), deps.vms.look(signal)]);
     if (found === null) throw unknownImage(name);
     const { value: row, modRevision } = found;
     const users = usersOf(name, vms);
-    if (users.length > 0) throw new AppError('IN_USE', { message: `the image ${name} is read by ${some(users)}`, data: { machines: users } });
-    if (confirm !== name) throw new AppError('CONFIRMATION_REQUIRED', { message: `deleting the image ${name} takes its name once more` });
+    if (users.length > 0) throw new AppError('IN_USE', { message: `image ${name} is in use by ${some(users)}`, data: { machines: users } });
+    if (confirm !== name) throw new AppError('CONFIRMATION_REQUIRED', { message: `to delete image ${name}, confirm with its name` });
     audit.change({ target: name, before: row });
     if (row.phase === 'deleting' && !(await maker.isOver(row.jobId, signal))) return { name, jobId: row.jobId };
     const { enqueue } = await maker.prepare(machinesJob('image.delete', { name }), actor.name);

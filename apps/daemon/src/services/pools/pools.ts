@@ -39,7 +39,7 @@ export const createPools = (deps: PoolsDeps) => {
       (space): OnNode => ({ node, state: 'ready', problem: null, ...space }),
       (thrown: unknown): OnNode => {
         const { code, message } = toAppError(thrown);
-        const [state, problem] = code === 'POOL_UNUSABLE' ? (['unusable', message] as const) : (['unknown', 'it does not answer'] as const);
+        const [state, problem] = code === 'POOL_UNUSABLE' ? (['unusable', message] as const) : (['unknown', 'the node is not responding'] as const);
         return { node, state, problem, freeBytes: null, totalBytes: null, volumes: null };
       },
     );
@@ -113,15 +113,15 @@ const requireNodes = async (deps: PoolsDeps, nodes: readonly string[], signal: A
   const all = await deps.nodes(deps.gate.pass(signal));
   const stranger = nodes.find((node) => !all.some(({ name }) => name === node));
   if (stranger !== undefined)
-    throw new AppError('NOT_FOUND', { message: `there is no node ${stranger}`, hint: '"quorate node list" shows those that there are.' });
+    throw new AppError('NOT_FOUND', { message: `node ${stranger} does not exist`, hint: 'Run "quorate node list" to list the nodes.' });
 };
 
 const inWords = ({ place, nodes, isShared, locksHold }: PoolRow): string =>
-  `${place.path} on ${nodes.join(', ')}${isShared ? ', shared' : ''}${locksHold === null ? '' : `; locks ${locksHold ? 'hold' : 'do not hold'} between them`}`;
+  `${isShared ? 'Shared directory' : 'Directory'} ${place.path} on ${nodes.join(', ')}${locksHold === null ? '' : `; file locks ${locksHold ? 'work' : 'do not work'} across nodes`}`;
 
 const create = async (deps: PoolsDeps, { name, path, nodes, shared: isShared }: CreatePoolInput, { actor, audit, once, signal }: AuditedChange) => {
   const { store } = deps;
-  const taken = new AppError('CONFLICT', { message: `there is a pool ${name} already`, hint: 'Choose another name.' });
+  const taken = new AppError('CONFLICT', { message: `storage pool ${name} already exists`, hint: 'Choose a different name.' });
   await requireNodes(deps, nodes, signal);
   const others = await knownPools(deps, signal);
   const same = others.find(({ place }) => place.name === name);
@@ -130,7 +130,7 @@ const create = async (deps: PoolsDeps, { name, path, nodes, shared: isShared }: 
   if (same !== undefined) throw taken;
   if (others.length > POOLS_MAX)
     throw new AppError('QUOTA_EXCEEDED', {
-      message: `there are ${POOLS_MAX} pools, and may be no more`,
+      message: `the limit of ${POOLS_MAX} storage pools has been reached`,
       hint: 'Delete a pool with "quorate pool delete NAME".',
     });
   const place = { name, type: 'dir', path } as const;
@@ -144,7 +144,7 @@ const create = async (deps: PoolsDeps, { name, path, nodes, shared: isShared }: 
 };
 
 const findOwn = async ({ store }: PoolsDeps, name: string, signal: AbortSignal) => {
-  if (name === LOCAL_POOL) throw new AppError('INVALID_INPUT', { message: `the pool ${name} is part of every node: it is neither changed nor deleted` });
+  if (name === LOCAL_POOL) throw new AppError('INVALID_INPUT', { message: `storage pool ${name} is built into every node and cannot be changed or deleted` });
   return store.pools.get(name, signal);
 };
 
@@ -152,11 +152,11 @@ const findOwn = async ({ store }: PoolsDeps, name: string, signal: AbortSignal) 
 const requireUnused = async (deps: PoolsDeps, { name, nodes }: { readonly name: string; readonly nodes: readonly string[] | null }, signal: AbortSignal) => {
   const { vms, turn } = await deps.vms.look(signal);
   const users = usersOf(name, vms).flatMap(({ value: { node, spec } }) => (nodes?.includes(node) === false ? [] : [spec.name]));
-  if (users.length > 0) throw new AppError('IN_USE', { message: `the pool ${name} holds the disks of ${some(users)}`, data: { machines: users } });
+  if (users.length > 0) throw new AppError('IN_USE', { message: `storage pool ${name} contains the disks of ${some(users)}`, data: { machines: users } });
   const kept = (await deps.backups.all(signal)).flatMap(({ value: { place, vm } }) =>
     place.kind === 'node' && place.pool.name === name && nodes?.includes(place.node) !== false ? [vm.name] : [],
   );
-  if (kept.length > 0) throw new AppError('IN_USE', { message: `the pool ${name} holds backups of ${some([...new Set(kept)])}` });
+  if (kept.length > 0) throw new AppError('IN_USE', { message: `storage pool ${name} contains backups of ${some([...new Set(kept)])}` });
   return turn;
 };
 
@@ -171,14 +171,16 @@ const edit = async (deps: PoolsDeps, { name, nodes }: EditPoolInput, { audit, si
   // Where the mount is away the directory must not be marked anew; nor may a shared pool become another directory.
   const staying = before.nodes.filter((node) => nodes.includes(node));
   if (before.isShared && staying.length === 0)
-    throw new AppError('INVALID_INPUT', { message: `one of ${some(before.nodes)} has to stay, to show that the directory is the same` });
+    throw new AppError('INVALID_INPUT', {
+      message: `at least one of the pool's current nodes (${some(before.nodes)}) must remain, so that Quorate can verify that new nodes see the same directory`,
+    });
   for (const node of staying) await deps.links.call({ node, call: poolCalls.space }, { pool: before.place }, { signal: withTimeout(signal, LIST_MS) });
   const record = async (locksHold: boolean | null): Promise<void> => {
     const row = { ...before, nodes, locksHold };
     const turn = await requireUnused(deps, { name, nodes: left }, signal);
     const scans = left.map((node) => store.scans.remove(scanIdOf({ pool: name, node })));
     const txn = { compares: [store.pools.unchanged(name, modRevision), ...turn.compares], then: [...turn.then, store.pools.put(name, row), ...scans] };
-    if (!(await commit(deps, txn, { signal })).ok) throw new AppError('STALE_EDIT', { message: `the pool ${name}, or a machine, was changed meanwhile` });
+    if (!(await commit(deps, txn, { signal })).ok) throw new AppError('STALE_EDIT', { message: `storage pool ${name} or a VM was modified concurrently` });
     audit.change({ target: name, before, after: row });
     deps.events.record({ type: 'pool.changed', subject: name, detail: inWords(row) });
   };
@@ -194,12 +196,12 @@ const remove = async (deps: PoolsDeps, { name, confirm }: DeletePoolInput, { aud
     if (found === null) throw unknownPool(name);
     const { place, nodes } = found.value;
     const turn = await requireUnused(deps, { name, nodes: null }, signal);
-    if (confirm !== name) throw new AppError('CONFIRMATION_REQUIRED', { message: `deleting the pool ${name} takes its name once more` });
+    if (confirm !== name) throw new AppError('CONFIRMATION_REQUIRED', { message: `to delete storage pool ${name}, confirm with its name` });
     audit.change({ target: name, before: found.value });
     const scans = [null, ...nodes].map((node) => store.scans.remove(scanIdOf({ pool: name, node })));
     const txn = { compares: [store.pools.unchanged(name, found.modRevision), ...turn.compares], then: [...turn.then, store.pools.remove(name), ...scans] };
     if (!(await commit(deps, txn, { signal })).ok) continue;
-    deps.events.record({ type: 'pool.deleted', subject: name, detail: `${place.path} stays, with all that is in it` });
+    deps.events.record({ type: 'pool.deleted', subject: name, detail: `The directory ${place.path} and its contents were not deleted` });
     // A copy of a cluster forgets the pool; the original still uses it.
     if (deps.gate.isOpen()) await unmark(deps, { pool: place, nodes });
     return { name };

@@ -33,7 +33,7 @@ export const baseNameOf = ({ name, sha256, format }: Named): string => `image-${
 export const baseOf = (image: Named, pool: PoolPlace): Volume => ({ pool, name: baseNameOf(image), format: image.format === 'qcow2' ? 'qcow2' : 'raw' });
 
 export const unknownImage = (name: string): AppError =>
-  new AppError('NOT_FOUND', { message: `there is no image ${name}`, hint: '"quorate image list" shows those that there are.', data: { name } });
+  new AppError('NOT_FOUND', { message: `image ${name} does not exist`, hint: 'Run "quorate image list" to list the images.', data: { name } });
 
 export const tinyImage = lazy((): ReadyImage => {
   const bytes = tinyGuestImage();
@@ -54,7 +54,7 @@ const findReady = async ({ store }: PoolsDeps, name: string, signal: AbortSignal
   const row = (await store.images.get(name, signal))?.value;
   if (row === undefined || row.phase === 'deleting') throw unknownImage(name);
   if (row.phase === 'ready' && row.content !== null) return { ...row, ...row.content };
-  throw new AppError('CONFLICT', { message: `the image ${name} is not ready`, hint: `See how far it is: "quorate job show ${row.jobId}".` });
+  throw new AppError('CONFLICT', { message: `image ${name} is not ready yet`, hint: `Check the progress of the import with "quorate job show ${row.jobId}".` });
 };
 
 export const createProviding = (deps: PoolsDeps) => {

@@ -128,8 +128,8 @@ const note = async (
   if (!(await commit(deps, txn, { signal: run.signal })).ok) return row;
   const newlyMissing = missing.filter((name) => !last?.value.missing.includes(name));
   const where = node === null ? '' : ` on ${node}`;
-  if (appeared.length > 0) deps.events.record({ type: 'pool.volumes-appeared', subject: pool, detail: some(appeared) + where });
-  if (newlyMissing.length > 0) deps.events.record({ type: 'pool.volumes-missed', subject: pool, detail: some(newlyMissing) + where });
+  if (appeared.length > 0) deps.events.record({ type: 'pool.volumes-appeared', subject: pool, detail: `New volumes found${where}: ${some(appeared)}` });
+  if (newlyMissing.length > 0) deps.events.record({ type: 'pool.volumes-missed', subject: pool, detail: `Volumes missing${where}: ${some(newlyMissing)}` });
   return row;
 };
 
@@ -144,7 +144,7 @@ export const scanPool = async (deps: PoolsDeps, name: string, run: JobRun): Prom
   const rows: ScanRow[] = [];
   let freeBytes = 0;
   for (const look of looks) {
-    if (!look.isComplete) run.log('there are more volumes than a node tells: the rest is left out, and nothing counts as missing', 'err');
+    if (!look.isComplete) run.log('the pool has more volumes than a node can report, so the scan is incomplete and no volume is marked as missing', 'err');
     rows.push(await note(deps, { pool: name, look }, run));
     const ask = (node: string) => deps.links.call({ node, call: poolCalls.space }, { pool: pool.place }, { signal: withTimeout(signal, SCAN_MS) });
     freeBytes += (await askDirectory(deps, { node: look.node, via: look.node === null ? pool.nodes : [look.node] }, ask)).freeBytes;

@@ -81,8 +81,11 @@ const judge = ({ place: { path }, nodes, isShared }: Wish, sights: readonly Sigh
     throw new AppError(
       'POOL_UNUSABLE',
       isShared
-        ? { message: `${path} is not the same directory on ${node} and ${other}: a file that ${other} wrote is not seen on ${node}`, hint: 'Mount it on both.' }
-        : { message: `${path} is the same directory on ${node} and ${other}`, hint: 'Create the pool as a shared one: --shared.' },
+        ? {
+            message: `${path} is not shared between ${node} and ${other}: a test file written on ${other} is not visible on ${node}`,
+            hint: 'Mount the same shared file system at this path on both nodes.',
+          }
+        : { message: `${path} is shared between ${node} and ${other}, but the pool is not marked as shared`, hint: 'Create the pool with --shared.' },
     );
   }
   return isShared ? sights.every(({ isRefusedAtAll }) => isRefusedAtAll) : null;

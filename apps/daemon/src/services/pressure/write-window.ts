@@ -82,7 +82,7 @@ export const createWriteWindow = ({ clock, random, notes }: WindowDeps, { max }:
 
 const tooMany = (waiting: number, size: number): AppError =>
   new AppError('TOO_MANY_UPDATES', {
-    message: `${waiting} writes wait at this replica; it takes ${size} at once now`,
-    hint: 'Wait as long as the header Retry-After says, or ask another replica. The window widens as writes succeed.',
+    message: `too many pending writes on this replica: ${waiting} waiting, and the current limit is ${size}`,
+    hint: 'Retry after the time given in the Retry-After header, or use another replica. The limit increases as writes succeed.',
     data: { retryAfterSeconds: size < NARROW ? RETRY_AFTER_NARROW_SECONDS : RETRY_AFTER_SECONDS, waiting, window: size },
   });

@@ -62,7 +62,7 @@ const writePart = async ({ store }: ApplyDeps, { units, stored, row, lease, cont
     const result = await store.write({ stored, row: next, lease, part: fresh.units.map(partRecordOf), writes, shifts }, signal);
     if (result.ok) return { value: next, modRevision: result.revision, createRevision: stored?.createRevision ?? result.revision, lease };
   }
-  throw new AppError('CONFLICT', { message: 'these records, or this restore itself, are being changed by others at this very moment' });
+  throw new AppError('CONFLICT', { message: 'the selected records or this restore operation are being modified by another request' });
 };
 
 const NAMED = 20;
@@ -70,8 +70,8 @@ const NAMED = 20;
 export const changedSince = (paths: readonly string[]): AppError => {
   const others = paths.length > 1 ? ` and ${paths.length - 1} more` : '';
   return new AppError('STALE_EDIT', {
-    message: `${paths[0] ?? 'a record'}${others} changed since the plan was made; what somebody wrote is not overwritten`,
-    hint: 'Make the plan again: it shows what is there now.',
+    message: `${paths[0] ?? 'a record'}${others} changed after the restore was planned; newer changes are not overwritten`,
+    hint: 'Create a new restore plan to see the current values.',
     data: { paths: paths.slice(0, NAMED), changed: paths.length },
   });
 };
@@ -79,8 +79,8 @@ export const changedSince = (paths: readonly string[]): AppError => {
 /** The same error, with what was done before it. */
 const cutOff = (cause: AppError, { id, written, planned }: RecordRestoreRow): AppError =>
   new AppError(cause.code, {
-    message: `${written} of ${planned} records are put back, the rest is as it was: ${cause.message}`,
-    hint: `Make the plan again to go on, or take back what was written: quorate backup undo-records ${id}`,
+    message: `the restore stopped after ${written} of ${planned} records, and the remaining records are unchanged: ${cause.message}`,
+    hint: `Create a new restore plan to continue, or undo the partial restore: quorate backup undo-records ${id}`,
     data: { ...cause.data, restoreId: id, written, planned },
     cause,
   });

@@ -43,6 +43,6 @@ export const partRecordOf = ({ judged: { writes, admin } }: Packed): PartRecord 
 export const recordAs = (key: string, value: Uint8Array): KeyValue => ({ key, value, createRevision: 0n, modRevision: 0n, lease: 0n });
 
 const asWritten = (write: KeyWrite | undefined): KeyValue => {
-  if (write === undefined || write.value === null) throw new AppError('INTERNAL', { message: 'a record that is put back has no value' });
+  if (write === undefined || write.value === null) throw new AppError('INTERNAL', { message: 'a record to be restored has no value' });
   return recordAs(write.key, write.value);
 };

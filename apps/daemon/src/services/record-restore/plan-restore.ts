@@ -42,7 +42,7 @@ export const planRestore = async (sides: Sides, selection: Selection, options: P
   const room = createRoom(live, options);
   let onlyLive = 0;
   for await (const found of prefix === undefined ? namedPairs(sides, selection.paths ?? [], options.signal) : pairsBelow(sides, prefix, options.signal)) {
-    if (found.snapshot === null && found.isNamed) tally.add(found, { action: 'refused', reason: 'is not in the snapshot' });
+    if (found.snapshot === null && found.isNamed) tally.add(found, { action: 'refused', reason: 'is not in the backup' });
     else if (found.snapshot === null) onlyLive += 1;
     else tally.add(found, await room.judge(found.path, await judgeRecord({ snapshot: found.snapshot, live: found.live }, context)));
   }
@@ -84,8 +84,8 @@ const createTally = (areAllShown: boolean) => {
     bytes += judged.writes.reduce((sum, { value, before }) => sum + (value?.length ?? 0) + (before?.length ?? 0), 0);
     if (units.length > UNITS_MAX || bytes > UNITS_BYTES)
       throw new AppError('INVALID_INPUT', {
-        message: `this is more than ${UNITS_MAX} records, or ${UNITS_BYTES / 1024 / 1024} MiB, to write at once`,
-        hint: 'Name a longer prefix, and do it part by part.',
+        message: `the selection exceeds the limit of ${UNITS_MAX} records or ${UNITS_BYTES / 1024 / 1024} MiB for one restore`,
+        hint: 'Use a more specific prefix, and restore the records in several steps.',
       });
   };
   return {
@@ -127,7 +127,7 @@ const createRoom = (live: ReadSide, { limits, signal }: PlanOptions) => {
       if (judged.action !== 'create' || max === undefined) return judged;
       const left = room.get(kind) ?? (await roomFor(kind, max));
       room.set(kind, left - 1);
-      return left > 0 ? judged : { action: 'refused', reason: `there would be more than ${max} of its kind` };
+      return left > 0 ? judged : { action: 'refused', reason: `would exceed the limit of ${max} records of this type` };
     },
   };
 };

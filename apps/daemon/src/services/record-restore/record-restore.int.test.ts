@@ -273,7 +273,7 @@ describe('what belongs to the cluster', () => {
     const paths = ['access/sessions/s1', 'events/e1', 'access/admins', 'access/credentials/ada', 'other:/registry/pods/a', 'schedules/never'];
     const plan = await room().plan({ name: NAME, paths }, signal);
     expect(plan.records.map(({ action }) => action)).toEqual(paths.map(() => 'refused'));
-    expect(plan.records.at(-1)?.reason).toBe('is not in the snapshot');
+    expect(plan.records.at(-1)?.reason).toBe('is not in the backup');
     await expect(applied(plan, { paths }, 'r1')).rejects.toMatchObject({ code: 'INVALID_INPUT', message: expect.stringContaining('access/sessions/s1') });
 
     const below = await room().plan({ name: NAME, prefix: 'access/' }, signal);

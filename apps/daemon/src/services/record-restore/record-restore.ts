@@ -16,6 +16,7 @@ import type {
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
 import type { JobCaller } from '@quorate/core/jobs/job-access';
+import { pluralize } from '@quorate/core/text/format';
 import type { EtcdClient } from '../../etcd/api';
 import type { Clock } from '../../kit/clock';
 import type { Failpoint } from '../../kit/failpoint';
@@ -64,17 +65,18 @@ export const createRecordRestore = (deps: RecordRestoreDeps) => ({
       return { restore: null, counts };
     }
     if (stored !== null && stored.value.undone > 0)
-      throw new AppError('CONFLICT', { message: 'an earlier try of this request was undone meanwhile', hint: 'Make the plan again.' });
+      throw new AppError('CONFLICT', { message: 'a previous attempt of this restore request has already been undone', hint: 'Create a new restore plan.' });
     audit.change(auditedUnits(units));
     const row = stored?.value ?? { ...newRow({ id, snapshot: name, selection: target, by: change.actor.name }), atMs: context.nowMs, planned: units.length };
-    const tell = (words: string) => deps.recordEvent({ type: 'records.restored', subject: name, detail: `${target} by ${change.actor.name}: ${words}` });
+    const tell = (words: string) =>
+      deps.recordEvent({ type: 'records.restored', subject: name, detail: `Restore of ${target} by ${change.actor.name}: ${words}` });
     try {
       const restore = await applyUnits(deps, units, { stored, row, context, signal });
-      if (restore.written !== stored?.value.written) tell(`${restore.written} of ${restore.planned} records put back`);
+      if (restore.written !== stored?.value.written) tell(`${restore.written} of ${pluralize(restore.planned, 'record')} restored`);
       return { restore, counts };
     } catch (error) {
       const { written } = toAppError(error).data;
-      if (typeof written === 'number') tell(`${written} of ${row.planned} records put back, then it was stopped: ${toAppError(error).code}`);
+      if (typeof written === 'number') tell(`stopped with the error ${toAppError(error).code} after ${written} of ${pluralize(row.planned, 'record')}`);
       throw error;
     }
   },
@@ -85,16 +87,20 @@ export const createRecordRestore = (deps: RecordRestoreDeps) => ({
     const stored = await deps.store.find(id, signal);
     if (stored === null)
       throw new AppError('NOT_FOUND', {
-        message: `there is no restore ${id}, or it is longer ago than a day`,
-        hint: '"quorate backup undo-records" without an id lists those that can be undone.',
+        message: `record restore ${id} does not exist or is more than one day old`,
+        hint: 'Run "quorate backup undo-records" without an ID to list the restores that can be undone.',
       });
     const { snapshot, selection, undone } = stored.value;
     audit.change({ target: `${snapshot} ${selection}`, before: { written: stored.value.written, undone } });
     if (stored.value.left === 0) return { restore: toRecordRestore(stored.value), skipped: [] };
     const { row, skipped } = await undoParts(deps.store, { stored, skipChanged, caller: actor, context: contextOf(deps, change), signal });
     audit.change({ after: { written: row.written, undone: row.undone, skipped: skipped.length } });
-    const left = skipped.length === 0 ? '' : `, ${skipped.length} left as they are`;
-    deps.recordEvent({ type: 'records.restore-undone', subject: snapshot, detail: `${selection} by ${actor.name}: ${row.undone - undone} records${left}` });
+    const left = skipped.length === 0 ? '' : `, ${skipped.length} skipped`;
+    deps.recordEvent({
+      type: 'records.restore-undone',
+      subject: snapshot,
+      detail: `Restore of ${selection} undone by ${actor.name}: ${pluralize(row.undone - undone, 'record')} reverted${left}`,
+    });
     return { restore: toRecordRestore(row), skipped: [...skipped] };
   },
 
@@ -128,8 +134,8 @@ const explainRevision = (error: unknown): never => {
   const reason = isAppError(error) ? error.data.etcd : null;
   if (reason === 'compacted' || reason === 'future-revision')
     throw new AppError('STALE_EDIT', {
-      message: 'the store does not know what it held at the revision of this plan: it is more than an hour ago, or of another store',
-      hint: 'Make the plan again.',
+      message: 'this restore plan is no longer valid, because it is more than one hour old or was created for a different database',
+      hint: 'Create a new restore plan.',
       cause: error,
     });
   throw error;
@@ -149,5 +155,5 @@ const requireSomething = ({ counts, records, refusedKinds }: RecordRestorePlan):
   const record = records.find(({ action }) => action === 'refused');
   const [kind] = refusedKinds;
   const why = record === undefined ? kind && `${kind.kind} ${kind.reason}` : `${record.path} ${record.reason}`;
-  throw new AppError('INVALID_INPUT', { message: `nothing of this can be put back: ${why ?? 'the snapshot has no such record'}` });
+  throw new AppError('INVALID_INPUT', { message: `none of the selected records can be restored: ${why ?? 'the backup contains no matching record'}` });
 };

@@ -48,7 +48,7 @@ const undoPart = async (store: Store, part: StoredPart, undoing: Undoing): Promi
     const result = await store.write({ stored, row, lease: stored.lease, part, writes, shifts }, signal);
     if (result.ok) return { stored: { ...stored, value: row, modRevision: result.revision }, skipped };
   }
-  throw new AppError('CONFLICT', { message: 'these records, or this restore itself, are being changed by others at this very moment' });
+  throw new AppError('CONFLICT', { message: 'the selected records or this restore operation are being modified by another request' });
 };
 
 type Looked = { readonly writes: readonly KeyWrite[]; readonly shifts: readonly AdminShift[]; readonly undone: number; readonly skipped: readonly string[] };
@@ -99,8 +99,8 @@ const NAMED = 20;
 const changedAfter = (paths: readonly string[]): AppError => {
   const others = paths.length > 1 ? ` and ${paths.length - 1} more` : '';
   return new AppError('STALE_EDIT', {
-    message: `${paths[0] ?? 'a record'}${others} changed since they were put back; what somebody wrote is not overwritten`,
-    hint: 'Undo the others and leave these as they are: --skip-changed, or "skipChanged": true.',
+    message: `${paths[0] ?? 'a record'}${others} changed after the restore; newer changes are not overwritten`,
+    hint: 'To undo only the unchanged records, use --skip-changed (in the API, "skipChanged": true).',
     data: { paths: paths.slice(0, NAMED), changed: paths.length },
   });
 };

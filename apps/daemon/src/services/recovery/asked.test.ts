@@ -92,7 +92,7 @@ describe('what the next generation is told', () => {
     await (await open()).keep({ kind: 'undo', by: BY, wish: WISH });
     expect(await tell()).toEqual([
       expect.objectContaining({ action: 'recovery.undo', before: '{"generation":2}', after: '{"generation":1}' }),
-      { type: 'cluster.recovery-undone', subject: 'n1', detail: 'by ada; generation 1 again' },
+      { type: 'cluster.recovery-undone', subject: 'n1', detail: 'Undone by ada. The cluster is back at generation 1.' },
     ]);
   });
 

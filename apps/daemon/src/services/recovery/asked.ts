@@ -83,7 +83,11 @@ export const openAskedJournal = async ({ dataDir, clock, failpoint }: Deps): Pro
   };
   const stepOf = (text: string) => ({ atMs: clock.now(), text });
   const fresh = ({ kind, by, wish }: Pick<AskedRecovery, 'kind' | 'by' | 'wish'>) => {
-    const steps = [stepOf(`asked for by ${by.name}: ${kind === 'recover' ? 'this host goes on alone' : 'the old data return'}`)];
+    const steps = [
+      stepOf(
+        `${by.name} requested ${kind === 'recover' ? 'recovery as a single-replica cluster on this host' : 'a rollback to the data from before the recovery'}`,
+      ),
+    ];
     return { v: 1 as const, kind, by, askedAtMs: clock.now(), wish, problem: null, isTold: false, isPast: false, steps };
   };
   const change = (part: (before: AskedRecovery) => Partial<AskedRecovery>) => write((before) => before && { ...before, ...part(before) });
@@ -100,7 +104,7 @@ export const openAskedJournal = async ({ dataDir, clock, failpoint }: Deps): Pro
       await change(({ steps }) => ({
         outcome,
         problem,
-        steps: [...steps, stepOf(outcome === 'done' ? 'done' : `given up: ${problem ?? ''}`)].slice(-MAX_STEPS),
+        steps: [...steps, stepOf(outcome === 'done' ? 'done' : `aborted: ${problem ?? ''}`)].slice(-MAX_STEPS),
       }));
       failpoint('recover:ended');
     },
@@ -116,8 +120,8 @@ const readAsked = async (file: string): Promise<AskedRecovery | null> => {
     return AskedSchema.parse(JSON.parse(text));
   } catch (cause) {
     throw new AppError('DATA_DIR_DAMAGED', {
-      message: `${file} is not a readable record of a recovery`,
-      hint: 'Look at "quorated recover status". Where it says done or undone, this file may be removed.',
+      message: `cannot parse the recovery record ${file}`,
+      hint: 'Run "quorated recover status". If the status is "done" or "undone", you can delete this file.',
       cause,
       data: { file },
     });

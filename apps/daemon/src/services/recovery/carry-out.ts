@@ -30,12 +30,12 @@ export const settleAsked = async (journal: AskedJournal, on: { readonly dataDir:
   // A kill between the last step and the note of it: nothing is begun twice.
   if (before?.toGeneration === asked.wish.toGeneration) {
     if (before.phase === 'done' && asked.kind === 'recover') return journal.end('done', null);
-    if (before.phase === 'undone') return asked.kind === 'undo' ? journal.end('done', null) : journal.end('failed', 'it was taken back');
+    if (before.phase === 'undone') return asked.kind === 'undo' ? journal.end('done', null) : journal.end('failed', 'the recovery was undone');
   }
   const hands = await on.hands();
   if (asked.kind === 'recover' && (before?.phase === 'undoing' || before?.phase === 'returning')) {
     await undoRecovery(hands);
-    return journal.end('failed', 'it was taken back');
+    return journal.end('failed', 'the recovery was undone');
   }
   try {
     if (asked.kind === 'undo') await undoRecovery(hands);
@@ -63,5 +63,5 @@ const giveUp = async ({ journal, hands }: CarryDeps, thrown: unknown): Promise<v
 const openOf = (journal: AskedJournal): AskedRecovery => {
   const asked = journal.current();
   if (asked?.outcome === 'open') return asked;
-  throw new AppError('INTERNAL', { message: 'no recovery was asked for' });
+  throw new AppError('INTERNAL', { message: 'no recovery has been requested' });
 };

@@ -6,6 +6,7 @@
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type GenerationAnswer, GenerationAnswerSchema, hasOutlived, isSameGeneration } from '@quorate/core/recovery/generation';
+import { formatTime } from '@quorate/core/text/format';
 import { z } from 'zod';
 import type { ReplicaClient } from '../../host/replica-client';
 import { readFileIfExists, removeFile, writeFileAtomic } from '../../kit/atomic-file';
@@ -101,8 +102,8 @@ const refuseRemoved = (deps: FenceDeps, known: readonly Later[]): void => {
   const told = known.find(({ generation, hasLeft, hasQuorum }) => generation === deps.generation && hasLeft === true && hasQuorum === true);
   if (told === undefined || !deps.isMember || deps.life.lives()) return;
   throw new AppError('MEMBER_REMOVED', {
-    message: `${deps.memberName} was removed from the cluster: ${told.url} says so, and its certificates have ended`,
-    hint: `It asks to be let in again by itself: "quorate cluster rejoin list" on a replica of the cluster. Or join it anew: "quorated join --invite qri_… --name ${deps.memberName} --force".`,
+    message: `replica ${deps.memberName} was removed from the cluster and its certificates were revoked (reported by ${told.url})`,
+    hint: `The replica requests to rejoin automatically. To see the request, run "quorate cluster rejoin list" on another replica. To join manually, run "quorated join --invite qri_… --name ${deps.memberName} --force".`,
     data: { permanent: true, url: told.url },
   });
 };
@@ -120,10 +121,10 @@ export const askGeneration = async (
 };
 
 const fenced = (deps: FenceDeps, fence: Fence, runs: 'runs' | 'ran'): AppError => {
-  const since = runs === 'ran' ? ` (met ${new Date(fence.metAtMs).toISOString()}; it does not answer now)` : '';
+  const since = runs === 'ran' ? ` (last seen ${formatTime(fence.metAtMs)}, currently unreachable)` : '';
   return new AppError('GENERATION_FENCED', {
-    message: `this replica is of generation ${deps.generation}, ${fence.url} ${runs} as generation ${fence.generation} of the same cluster${since}: it was recovered or restored while this replica had no quorum`,
-    hint: `Join this host again; its data are set aside, not deleted. On a replica of the cluster: "quorate cluster join-token create", then here: "quorated join --invite qri_… --name ${deps.memberName} --force".`,
+    message: `the cluster was recovered or restored while this replica had no quorum: this replica is at generation ${deps.generation}, but ${fence.url} ${runs === 'ran' ? 'was' : 'is'} at generation ${fence.generation}${since}`,
+    hint: `Join this host again. Its current data is moved to a backup directory, not deleted. Run "quorate cluster join-token create" on a replica of the cluster, then run "quorated join --invite qri_… --name ${deps.memberName} --force" on this host.`,
     data: { generation: deps.generation, newerGeneration: fence.generation, url: fence.url },
   });
 };

@@ -59,7 +59,7 @@ export const refuseBlocked = (plan: RecoveryPlanOutput, { confirm, acceptLoss }:
   if (blockers.length > 0)
     throw new AppError('RECOVERY_REFUSED', {
       message: blockers.map(({ text }) => text).join('; '),
-      hint: `${blockers.map(({ fix }) => fix).join(' ')}${blockers.every(({ canAccept }) => canAccept) ? ' Or accept what is lost: "acceptLoss".' : ''}`,
+      hint: `${blockers.map(({ fix }) => fix).join(' ')}${blockers.every(({ canAccept }) => canAccept) ? ' Alternatively, set "acceptLoss" to accept the data loss.' : ''}`,
       data: { blockers },
     });
   refuseUnconfirmed(confirm, plan.confirmation);
@@ -69,8 +69,8 @@ export const refuseBlocked = (plan: RecoveryPlanOutput, { confirm, acceptLoss }:
 export const refuseUnconfirmed = (typed: string, word: string): void => {
   if (typed.trim() === word) return;
   throw new AppError('CONFIRMATION_REQUIRED', {
-    message: typed === '' ? 'this has to be confirmed' : `${JSON.stringify(typed)} is not what confirms this`,
-    hint: `Read what will happen, then send "confirm": ${JSON.stringify(word)}.`,
+    message: typed === '' ? 'this operation requires confirmation' : `${JSON.stringify(typed)} is not the expected confirmation text`,
+    hint: `Review the consequences, then send "confirm": ${JSON.stringify(word)}.`,
     data: { confirmation: word },
   });
 };

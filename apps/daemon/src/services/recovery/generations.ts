@@ -65,7 +65,7 @@ export const openGenerations = async (here: GenerationsHere): Promise<Generation
         void followQuorum(here, life);
         // Who answers the observer is of this generation: its certificate says so.
         runLoop({ name: 'generation', everyMs: ASK_EVERY_MS, calm: here.observer.calm, signal, logger, run: ask });
-        runLoop({ name: 'quorum life', everyMs: SAVE_EVERY_MS, signal, logger, run: life.save });
+        runLoop({ name: 'quorum history', everyMs: SAVE_EVERY_MS, signal, logger, run: life.save });
       }),
     describe: (asking) => {
       // It asks as long as it runs: an older one that was left behind stops at this answer, one with a quorum goes on beside us.

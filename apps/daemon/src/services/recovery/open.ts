@@ -88,12 +88,13 @@ const followQuorum = async ({ observer, asked, logger, signal }: RecoveryHere, l
     const isLost = !quorum.hasQuorum || leaderId === null;
     lost.note(isLost);
     // What cannot be written now is written with the next picture.
-    if (!isLost && quorum.voters > 1) await asked.outlived().catch((error: unknown) => logger.warn({ err: error }, 'a recovery is not past yet'));
+    if (!isLost && quorum.voters > 1)
+      await asked.outlived().catch((error: unknown) => logger.warn({ err: error }, 'failed to mark the last recovery as complete'));
   }
 };
 
 const onlyVoter = ({ observer }: RecoveryHere): string | null =>
-  observer.feed.get().quorum.voters === 1 ? 'this replica is the only voter: there is nobody to go on without. See why its etcd does not serve' : null;
+  observer.feed.get().quorum.voters === 1 ? 'recovery does not apply, because this replica is the only voter; check why its etcd is not running' : null;
 
 const gather = async (here: RecoveryHere, { reportOwn, lookAt }: Given, wanted: AbortSignal): Promise<Gathered> => {
   const { memberId } = here.self();
@@ -120,7 +121,7 @@ const gather = async (here: RecoveryHere, { reportOwn, lookAt }: Given, wanted: 
 /** Once this replica serves what came of it. What cannot be told now is told by the next start. */
 export const tellOfRecovery = async (here: RecoveryHere, appendAudit: TellDeps['appendAudit']): Promise<void> => {
   await tellRecovery({ journal: here.asked, selfName: here.self().name, appendAudit, recordEvent: here.events.record }).catch((error: unknown) =>
-    here.logger.warn({ err: error }, 'a recovery could not be written down'),
+    here.logger.warn({ err: error }, 'failed to record the recovery in the event and audit logs'),
   );
 };
 

@@ -64,7 +64,7 @@ export const rebuildMember = async (deps: RebuildDeps, input: RebuildInput): Pro
   deps.failpoint('recover:copied');
   const { lastIndex } = await commitWalTail(copy);
   const replayed = await serve(deps, { ...input, dataDir: copy, forceNewCluster: true });
-  deps.report(`replayed the log to index ${lastIndex}: revision ${replayed.revision}, ${replayed.keys} keys`);
+  deps.report(`replayed the write-ahead log up to index ${lastIndex}: revision ${replayed.revision}, ${replayed.keys} keys`);
   deps.failpoint('recover:replayed');
   const bumpRevision = revisionBump({ reached: input.reached, snapshot: replayed.revision });
   const firstRevision = String(BigInt(replayed.revision) + bumpRevision);
@@ -74,7 +74,7 @@ export const rebuildMember = async (deps: RebuildDeps, input: RebuildInput): Pro
   compare(await serve(deps, { ...input, dataDir: rebuilt, forceNewCluster: false }), replayed, firstRevision);
   await syncTree(rebuilt);
   await rm(copy, { recursive: true, force: true });
-  deps.report('the new member was started once and serves the same keys');
+  deps.report('verified that the rebuilt etcd member starts and has the same keys');
   return { proof: replayed, firstRevision };
 };
 
@@ -97,8 +97,8 @@ const serve = async (deps: RebuildDeps, on: RebuildInput & { readonly dataDir: s
 const compare = (found: Proof, replayed: Proof, expected: string): void => {
   if (found.keys === replayed.keys && found.revision === expected) return;
   throw new AppError('RECOVERY_REFUSED', {
-    message: `the new member has ${found.keys} keys at revision ${found.revision}, the replayed log ${replayed.keys} at ${expected}`,
-    hint: 'The data of this host are untouched. Repeat; if it stays so, restore a snapshot instead.',
+    message: `the rebuilt etcd member has ${found.keys} keys at revision ${found.revision}, but ${replayed.keys} keys at revision ${expected} were expected`,
+    hint: 'The data on this host is unchanged. Retry the recovery. If the error persists, restore a cluster backup instead.',
   });
 };
 
@@ -108,8 +108,8 @@ const refuseWithoutRoom = async (directory: string, bytes: number): Promise<void
   const needed = 2 * bytes + NEW_WAL_BYTES;
   if (bavail * bsize >= needed) return;
   throw new AppError('NO_SPACE', {
-    message: `a recovery needs ${mebibytes(needed)} MiB beside the data, ${directory} has ${mebibytes(bavail * bsize)} MiB`,
-    hint: 'Free space on this volume, then repeat. Nothing was changed.',
+    message: `recovery requires ${mebibytes(needed)} MiB of free disk space, but ${directory} has only ${mebibytes(bavail * bsize)} MiB`,
+    hint: 'Free up space on this volume, then retry. Nothing was changed.',
   });
 };
 

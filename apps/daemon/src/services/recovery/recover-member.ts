@@ -52,7 +52,7 @@ export const undoRecovery = async (deps: RecoverDeps): Promise<RecoveryState> =>
   const { dataDir, etcdDir } = deps.paths;
   const found = await readRecoveryState(dataDir);
   if (found === null || found.phase === 'undone')
-    throw new AppError('NOT_FOUND', { message: 'this host was not recovered', hint: 'There is nothing to undo.' });
+    throw new AppError('NOT_FOUND', { message: 'no recovery has been performed on this host', hint: 'There is nothing to undo.' });
   await reapOrphan(etcdDir);
   const returning = await beginUndo(deps, found);
   if (returning.folder !== null) await putBack(itemsOf(deps), returning.folder);
@@ -67,7 +67,10 @@ const beginUndo = async (deps: RecoverDeps, found: RecoveryState): Promise<Recov
   const { dataDir } = deps.paths;
   if (found.phase === 'returning') return found;
   if (found.folder !== null && found.phase !== 'clearing' && !(await holdsSetAside(dataDir, found.folder)))
-    throw new AppError('NOT_FOUND', { message: `set-aside/${found.folder} is gone: the old data cannot be put back`, hint: 'There is nothing to undo.' });
+    throw new AppError('NOT_FOUND', {
+      message: `cannot restore the data from before the recovery, because set-aside/${found.folder} no longer exists`,
+      hint: 'There is nothing to undo.',
+    });
   let state = found;
   if (state.phase === 'done') {
     state = await writeRecoveryState(dataDir, { ...state, phase: 'undoing', undoneFolder: folderFor(deps, state.toGeneration) });
@@ -96,8 +99,8 @@ const begin = async (deps: RecoverDeps, wish: RecoverWish): Promise<RecoveryStat
   const found = await readRecoveryState(dataDir);
   if (found?.phase === 'undoing' || found?.phase === 'returning')
     throw new AppError('RECOVERY_UNFINISHED', {
-      message: 'an earlier recovery of this host is being taken back',
-      hint: 'Run "quorated recover undo" again: it goes on where it stopped.',
+      message: 'a previous recovery on this host has been only partly undone',
+      hint: 'Run "quorated recover undo" again to resume the undo.',
     });
   if (found !== null && found.phase !== 'done' && found.phase !== 'undone') return found;
   await refuseOtherVolume(dataDir, etcdDir);
@@ -127,8 +130,8 @@ const refuseOtherVolume = async (dataDir: string, etcdDir: string): Promise<void
   const [one, other] = await Promise.all([stat(dataDir), stat(join(etcdDir, 'member'))]);
   if (one.dev === other.dev) return;
   throw new AppError('RECOVERY_REFUSED', {
-    message: `${etcdDir} is on another file system than ${dataDir}: its data cannot be set aside by a rename`,
-    hint: 'Move etcd.data_dir to the file system of data_dir for the recovery, then back.',
+    message: `the data in ${etcdDir} cannot be moved to ${dataDir}, which is on a different file system`,
+    hint: 'Move etcd.data_dir to the same file system as data_dir, and move it back after the recovery.',
   });
 };
 
@@ -148,7 +151,7 @@ const clear = async (deps: RecoverDeps, state: RecoveryState): Promise<RecoveryS
   const named = await writeRecoveryState(dataDir, { ...state, phase: 'clearing', folder });
   deps.failpoint('recover:clearing');
   await setAside(itemsOf(deps), folder);
-  deps.report(`old data set aside in ${join(dataDir, 'set-aside', folder)}`);
+  deps.report(`moved the previous data to ${join(dataDir, 'set-aside', folder)}`);
   const cleared = await writeRecoveryState(dataDir, { ...named, phase: 'cleared' });
   deps.failpoint('recover:cleared');
   return cleared;

@@ -102,7 +102,7 @@ describe('a recovery that was asked for', () => {
     });
     expect(room.isSwitching()).toBe(true);
     await expect(room.apply(YES, BY, NEVER)).rejects.toMatchObject({ message: expect.stringContaining('under way') });
-    expect(await room.view()).toMatchObject({ refusal: 'it goes on alone itself' });
+    expect(await room.view()).toMatchObject({ refusal: 'the replica is running its own recovery' });
     await expect.poll(() => did, { timeout: 20_000 }).toEqual(['stand-aside https://n2:8443', 'stopped', 'release https://n2:8443', 'restarted']);
     expect(journal.current()).toMatchObject({ outcome: 'failed', problem: expect.stringContaining('ENOENT') });
     expect(await room.status()).toMatchObject({ refusal: null, recovery: { outcome: 'failed', phase: null } });
@@ -111,13 +111,14 @@ describe('a recovery that was asked for', () => {
   it('does not begin when one of the others does not stand aside, and lets the rest go', async () => {
     const order: RecoveryRoomDeps['order'] = async (url, { order: what }) => {
       did.push(`${what} ${url}`);
-      if (what === 'stand-aside' && url.includes('n3')) throw new AppError('RECOVERY_REFUSED', { message: 'a majority has just confirmed a read' });
+      if (what === 'stand-aside' && url.includes('n3'))
+        throw new AppError('RECOVERY_REFUSED', { message: 'the cluster has quorum: a majority of voters just confirmed a read' });
       return { report: makeReport('n2'), refusal: null };
     };
     const { room, journal } = await open({ order }, [makeRunning('n2'), makeRunning('n3')]);
     await expect(room.apply({ ...YES, acceptLoss: true }, BY, NEVER)).rejects.toMatchObject({
       code: 'RECOVERY_REFUSED',
-      message: 'n3 does not stand aside: a majority has just confirmed a read',
+      message: 'n3 did not stop its etcd for the recovery: the cluster has quorum: a majority of voters just confirmed a read',
     });
     expect(did.filter((line) => line.startsWith('release'))).toEqual(['release https://n2:8443', 'release https://n3:8443']);
     expect(journal.current()).toBeNull();
@@ -126,13 +127,15 @@ describe('a recovery that was asked for', () => {
   it('does not begin when what another holds, once it has stopped, turns out to be newer', async () => {
     const order: RecoveryRoomDeps['order'] = async () => ({ report: makeReport('n2', { lastIndex: '101' }), refusal: null });
     const { room } = await open({ order }, [makeRunning('n2')]);
-    await expect(room.apply(YES, BY, NEVER)).rejects.toMatchObject({ message: expect.stringContaining('its log is newer (index 101, here 100)') });
+    await expect(room.apply(YES, BY, NEVER)).rejects.toMatchObject({
+      message: expect.stringContaining('its Raft log is newer (index 101) than the log on the recovering replica (index 100)'),
+    });
   });
 
   it('is not begun by one that stands aside for another', async () => {
     const { room } = await open();
     await room.obey({ order: 'stand-aside', report: makeReport('n2'), acceptLoss: false }, { memberName: 'n2' }, NEVER);
-    await expect(room.apply(YES, BY, NEVER)).rejects.toMatchObject({ message: 'this replica stands aside for n2' });
+    await expect(room.apply(YES, BY, NEVER)).rejects.toMatchObject({ message: 'this replica has stopped its etcd so that n2 can recover the cluster' });
   });
 });
 

@@ -53,11 +53,11 @@ export type RecoveryRoom = StandAside & {
 export const createRecoveryRoom = (deps: RecoveryRoomDeps): RecoveryRoom => {
   let isAsking = false;
   const isOpen = (): boolean => isAsking || deps.journal.current()?.outcome === 'open';
-  const aside = createStandAside({ ...deps, refusal: () => (isOpen() ? 'it goes on alone itself' : lossRefusal(deps)) });
+  const aside = createStandAside({ ...deps, refusal: () => (isOpen() ? 'the replica is running its own recovery' : lossRefusal(deps)) });
   const refusal = (): string | null => {
     const standsFor = aside.standsFor();
-    if (isOpen()) return 'a recovery of this replica is under way';
-    return standsFor === null ? lossRefusal(deps) : `this replica stands aside for ${standsFor}`;
+    if (isOpen()) return 'a recovery is already in progress on this replica';
+    return standsFor === null ? lossRefusal(deps) : `this replica has stopped its etcd so that ${standsFor} can recover the cluster`;
   };
   const status = () => statusOf(deps, refusal());
   return {
@@ -91,9 +91,9 @@ const lossRefusal = ({ obstacle, lost, neededMs }: RecoveryRoomDeps): string | n
   const why = obstacle();
   if (why !== null) return why;
   const forMs = lost.forMs();
-  if (forMs === null) return 'there is a quorum: nothing has to be recovered';
+  if (forMs === null) return 'the cluster has quorum, so no recovery is needed';
   if (forMs >= neededMs) return null;
-  return `this replica has seen no quorum for ${Math.floor(forMs / 1_000)} s only; it may come back by itself. Wait until it is ${Math.ceil(neededMs / 1_000)} s`;
+  return `quorum was lost only ${Math.floor(forMs / 1_000)} s ago and may return automatically; recovery is allowed after ${Math.ceil(neededMs / 1_000)} s`;
 };
 
 type Wish = ApplyInput & { readonly by: Asker };
@@ -102,7 +102,7 @@ const apply = async (deps: RecoveryRoomDeps, wish: Wish, signal: AbortSignal): P
   const gathered = await deps.gather(signal);
   const plan = planFrom(gathered);
   refuseBlocked(plan, wish);
-  if (await deps.confirmsReads(signal)) throw refused('a majority has just confirmed a read: there is a quorum, and nothing has to be recovered');
+  if (await deps.confirmsReads(signal)) throw refused('a majority of voters just confirmed a read, so the cluster has quorum and no recovery is needed');
   const hands = await deps.hands();
   const others = whoStandsAside(gathered);
   await askAside(deps, { others, gathered, acceptLoss: wish.acceptLoss }, signal);
@@ -110,10 +110,10 @@ const apply = async (deps: RecoveryRoomDeps, wish: Wish, signal: AbortSignal): P
   const clusterToken = `${deps.clusterToken.slice(0, 200)}-recovered-${deps.clock.now().toString(36)}`;
   const asked = { memberName, peerUrl: deps.peerUrl, clusterToken, fromGeneration, toGeneration, losses };
   await deps.journal.begin({ kind: 'recover', by: wish.by, wish: asked });
-  for (const { name, id } of others) await deps.journal.note(`${name || id} stands aside`);
+  for (const { name, id } of others) await deps.journal.note(`${name || id} has stopped its etcd for the recovery`);
   void carryOn(deps, { others, hands }).catch((thrown: unknown) => {
     // The next start goes on with it.
-    if (!deps.signal.aborted) deps.logger.warn({ err: thrown }, 'a recovery did not come to its end');
+    if (!deps.signal.aborted) deps.logger.warn({ err: thrown }, 'the recovery did not complete; it resumes at the next start');
   });
 };
 
@@ -127,7 +127,8 @@ const askAside = async (
   const answers = await Promise.allSettled(
     others.map(async ({ name, replicaUrl }) => {
       const { report } = await deps.order(replicaUrl ?? '', { order: 'stand-aside', report: own, acceptLoss }, signal);
-      if (!acceptLoss && compareLogs(report, own) > 0) throw refused(`its log is newer (index ${report.lastIndex}, here ${own.lastIndex})`);
+      if (!acceptLoss && compareLogs(report, own) > 0)
+        throw refused(`its Raft log is newer (index ${report.lastIndex}) than the log on the recovering replica (index ${own.lastIndex})`);
       return name;
     }),
   );
@@ -135,7 +136,10 @@ const askAside = async (
   const why = answers[failed];
   if (why?.status !== 'rejected') return;
   await release(deps, others);
-  throw refused(`${others[failed]?.name ?? 'another replica'} does not stand aside: ${toAppError(why.reason).message}`, 'Stop quorated there, then repeat.');
+  throw refused(
+    `${others[failed]?.name ?? 'another replica'} did not stop its etcd for the recovery: ${toAppError(why.reason).message}`,
+    'Stop quorated on that replica, then retry.',
+  );
 };
 
 /** Never throws: whoever does not hear of it starts again by itself. */
@@ -146,8 +150,8 @@ const release = async (deps: RecoveryRoomDeps, others: readonly Other[]): Promis
 /** Up to the restart; the rest is done before the next start looks at the data. */
 const carryOn = async (deps: RecoveryRoomDeps, { others, hands }: { readonly others: readonly Other[]; readonly hands: RecoverDeps }): Promise<void> => {
   await deps.stopEtcd();
-  await deps.journal.note('etcd of this replica is stopped');
-  if (await prepareAsked({ journal: deps.journal, hands })) await deps.journal.note('this replica restarts, and the data change places');
+  await deps.journal.note('stopped etcd on this replica');
+  if (await prepareAsked({ journal: deps.journal, hands })) await deps.journal.note('restarting this replica to switch to the recovered data');
   else await release(deps, others);
   deps.restartSoon();
 };
@@ -156,7 +160,10 @@ const undo = async (deps: RecoveryRoomDeps, { confirm, by }: { readonly confirm:
   const why = await undoRefusalOf(deps);
   const asked = deps.journal.current();
   if (why !== null || asked === null)
-    throw refused(why ?? 'this host was not recovered', 'See "quorate recover status". As root on the host: "quorated recover undo".');
+    throw refused(
+      why ?? 'no recovery has been performed on this host',
+      'Check "quorate recover status". You can also run "quorated recover undo" as root on the host.',
+    );
   const { memberName, toGeneration } = asked.wish;
   refuseUnconfirmed(confirm, `${memberName}-g${toGeneration}`);
   await deps.journal.begin({ kind: 'undo', by, wish: asked.wish });

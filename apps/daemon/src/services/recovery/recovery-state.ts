@@ -43,7 +43,7 @@ export const readRecoveryState = async (dataDir: string): Promise<RecoveryState 
   try {
     return RecoveryStateSchema.parse(JSON.parse(text));
   } catch (cause) {
-    throw new AppError('DATA_DIR_DAMAGED', { message: `${file} is not a readable state of a recovery`, cause, data: { file } });
+    throw new AppError('DATA_DIR_DAMAGED', { message: `cannot parse the recovery state file ${file}`, cause, data: { file } });
   }
 };
 
@@ -58,8 +58,8 @@ export const refuseUnfinishedRecovery = async (dataDir: string): Promise<void> =
   if (state === null || state.phase === 'done' || state.phase === 'undone') return;
   const isUndo = state.phase === 'undoing' || state.phase === 'returning';
   throw new AppError('RECOVERY_UNFINISHED', {
-    message: `${isUndo ? 'the undo of a recovery' : 'a recovery'} of this host to generation ${state.toGeneration} is not finished (${state.phase})`,
-    ...(isUndo ? { hint: 'Run "quorated recover undo" again: it goes on where it stopped.' } : {}),
+    message: `${isUndo ? 'undoing the recovery' : 'the recovery'} of this host to generation ${state.toGeneration} has not finished (phase: ${state.phase})`,
+    ...(isUndo ? { hint: 'Run "quorated recover undo" again to resume the undo.' } : {}),
     data: { phase: state.phase, toGeneration: state.toGeneration },
   });
 };

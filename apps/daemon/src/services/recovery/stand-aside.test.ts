@@ -40,7 +40,7 @@ describe('a survivor that another one goes on without', () => {
   });
 
   it('does not while it sees a quorum, or while a majority confirms a read', async () => {
-    const seeing = survivor({ refusal: () => 'there is a quorum: nothing has to be recovered' });
+    const seeing = survivor({ refusal: () => 'the cluster has quorum, so no recovery is needed' });
     await expect(seeing.ask()).rejects.toMatchObject({ code: 'RECOVERY_REFUSED', message: expect.stringContaining('there is a quorum') });
     expect(await seeing.aside.view()).toMatchObject({ refusal: expect.stringContaining('there is a quorum') });
     const reading = survivor({ confirmsReads: async () => true });
@@ -50,7 +50,9 @@ describe('a survivor that another one goes on without', () => {
 
   it('does not for one with an older log, unless that loss was accepted', async () => {
     const newer = survivor({ reportOwn: async () => makeReport('n2', { lastIndex: '101' }) });
-    await expect(newer.ask()).rejects.toMatchObject({ message: expect.stringContaining('the log here is newer (index 101, there 100)') });
+    await expect(newer.ask()).rejects.toMatchObject({
+      message: expect.stringContaining('its Raft log is newer (index 101) than the log on the recovering replica (index 100)'),
+    });
     await newer.ask('n1', { acceptLoss: true });
     expect(newer.did).toEqual(['stopped']);
   });

@@ -15,8 +15,8 @@ export type SurvivorSources = {
 export const reportSurvivor = ({ identity, wal, hasCaKey, members, nowMs }: SurvivorSources): SurvivorReport => {
   if (identity === null)
     throw new AppError('DATA_DIR_DAMAGED', {
-      message: 'there is etcd data here but no identity.json: nobody can tell whose they are',
-      hint: 'Put identity.json back from the same host.',
+      message: 'this host has etcd data but no identity.json, so the replica that owns the data is unknown',
+      hint: 'Restore identity.json from a backup of this host.',
     });
   return {
     v: 1,

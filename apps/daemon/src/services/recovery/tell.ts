@@ -24,13 +24,17 @@ export const tellRecovery = async ({ journal, selfName, appendAudit, recordEvent
   recordEvent(
     asked.kind === 'recover'
       ? { type: 'cluster.recovered', subject: selfName, detail: describe(asked) }
-      : { type: 'cluster.recovery-undone', subject: selfName, detail: `by ${asked.by.name}; generation ${asked.wish.fromGeneration} again` },
+      : {
+          type: 'cluster.recovery-undone',
+          subject: selfName,
+          detail: `Undone by ${asked.by.name}. The cluster is back at generation ${asked.wish.fromGeneration}.`,
+        },
   );
   await journal.told();
 };
 
 const describe = ({ by, wish }: AskedRecovery): string =>
-  `by ${by.name}; generation ${wish.toGeneration}; ${wish.losses.length === 0 ? 'nothing that was acknowledged is lost' : `may be lost: ${wish.losses.join('; ')}`}`.slice(
+  `Recovered by ${by.name} as generation ${wish.toGeneration}. ${wish.losses.length === 0 ? 'No acknowledged writes were lost.' : `Possible data loss: ${wish.losses.join('; ')}`}`.slice(
     0,
     1_000,
   );

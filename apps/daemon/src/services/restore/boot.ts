@@ -23,25 +23,28 @@ export const settleAtBoot = async (deps: BootDeps): Promise<void> => {
   if (record === null) return;
   if (record.phase === 'committed') return goForward(deps, record);
   if (record.phase === 'returning') return goBack(deps, record);
-  if (record.phase === 'failed') return deps.journal.advance(record.operation.id, 'switched', { text: 'etcd is started with the data once more' });
+  if (record.phase === 'failed') return deps.journal.advance(record.operation.id, 'switched', { text: 'retrying to start etcd with the restored data' });
   if (record.phase !== 'preparing') return;
   const { id } = record.operation;
-  await deps.journal.advance(id, 'aborted', { text: 'given up: nothing has changed', reason: `${deps.selfName} was interrupted while it prepared` });
+  await deps.journal.advance(id, 'aborted', {
+    text: 'aborted without changing any data',
+    reason: `${deps.selfName} was interrupted while preparing the restore`,
+  });
   await discardPrepared(deps.etcdDir, id);
-  deps.report(`restore ${id} was interrupted before this replica was prepared: it goes on with the data it has`);
+  deps.report(`restore ${id} was interrupted before this replica was prepared; continuing with the existing data`);
 };
 
 const goForward = async (deps: BootDeps, { operation }: RestoreRecord): Promise<void> => {
   await swapForward(deps.etcdDir, operation, deps.failpoint);
   await deps.setGeneration(operation.toGeneration, operation.beganAtMs);
   deps.failpoint('restore:identity');
-  await deps.journal.advance(operation.id, 'switched', { text: `the data have changed places; generation ${operation.toGeneration}` });
-  deps.report(`${operation.kind} ${operation.id}: the data have changed places`);
+  await deps.journal.advance(operation.id, 'switched', { text: `switched to the restored data (generation ${operation.toGeneration})` });
+  deps.report(`${operation.kind} ${operation.id}: switched to the restored data`);
 };
 
 const goBack = async (deps: BootDeps, { operation }: RestoreRecord): Promise<void> => {
   await swapBack(deps.etcdDir, operation);
   await deps.setGeneration(operation.fromGeneration, null);
-  await deps.journal.advance(operation.id, 'aborted', { text: 'taken back: the data from before are in place' });
-  deps.report(`${operation.kind} ${operation.id} was given up by the others: the data from before are back in place`);
+  await deps.journal.advance(operation.id, 'aborted', { text: 'rolled back to the previous data' });
+  deps.report(`${operation.kind} ${operation.id} was aborted by the other replicas; rolled back to the previous data`);
 };

@@ -83,7 +83,7 @@ describe('whoever was asked for a restore', () => {
 
   it('goes back when it was given up meanwhile', async () => {
     const { record, orders } = await run({ decide: async () => false });
-    expect(record).toMatchObject({ phase: 'aborted', reason: 'it was given up while it was prepared' });
+    expect(record).toMatchObject({ phase: 'aborted', reason: 'the restore was aborted during preparation' });
     expect(orders).toContain('n1 abort');
   });
 

@@ -41,15 +41,15 @@ export const coordinate = async (deps: CoordinateDeps, operation: RestoreOperati
   const preparing = new AbortController();
   const until = AbortSignal.any([signal, preparing.signal]);
   try {
-    const safety = async () => deps.journal.note(operation.id, `safety snapshot ${await deps.takeSafety(until)}`);
+    const safety = async () => deps.journal.note(operation.id, `created safety backup ${await deps.takeSafety(until)}`);
     await Promise.all([
       ...others.map((other) => prepareAt(deps, { operation, other }, until)),
       deps.participant.settled(),
       ...(operation.kind === 'restore' ? [safety()] : []),
     ]);
-    await deps.journal.note(operation.id, 'every replica is prepared');
+    await deps.journal.note(operation.id, 'all replicas are prepared');
     const own = deps.participant.progress(operation.id);
-    if (own.phase !== 'prepared') throw new AppError('RESTORE_REFUSED', { message: own.reason ?? `${deps.selfName} did not prepare` });
+    if (own.phase !== 'prepared') throw new AppError('RESTORE_REFUSED', { message: own.reason ?? `${deps.selfName} failed to prepare the restore` });
   } catch (thrown) {
     preparing.abort();
     if (signal.aborted) return;
@@ -57,13 +57,13 @@ export const coordinate = async (deps: CoordinateDeps, operation: RestoreOperati
   }
   const isDecided = await deps.register.decide(operation, signal).catch((error: unknown) => {
     // Perhaps it stands. Nothing is done here before that is known: `follow.ts` asks.
-    if (!signal.aborted) deps.logger.warn({ id: operation.id, chain: errorChain(error) }, 'whether the restore is decided is not known yet');
+    if (!signal.aborted) deps.logger.warn({ id: operation.id, chain: errorChain(error) }, 'could not confirm yet whether the restore was committed');
     return null;
   });
   if (isDecided === null) return;
-  if (!isDecided) return giveUp(deps, { id: operation.id, others, reason: 'it was given up while it was prepared' }, signal);
+  if (!isDecided) return giveUp(deps, { id: operation.id, others, reason: 'the restore was aborted during preparation' }, signal);
   deps.failpoint('restore:decided');
-  await deps.journal.advance(operation.id, 'committed', { text: 'decided: every replica will do it' });
+  await deps.journal.advance(operation.id, 'committed', { text: 'committed: all replicas will switch to the restored data' });
   // One that is silent is not waited for: the others cannot serve the new data before this one changes over as well.
   const enough = new AbortController();
   const told = tell(deps, { others, order: { order: 'commit', id: operation.id } }, signal).finally(() => enough.abort());
@@ -73,7 +73,7 @@ export const coordinate = async (deps: CoordinateDeps, operation: RestoreOperati
 type GivenUp = { readonly id: string; readonly others: readonly RestoreVoter[]; readonly reason: string };
 
 const giveUp = async (deps: CoordinateDeps, { id, others, reason }: GivenUp, signal: AbortSignal): Promise<void> => {
-  deps.logger.warn({ id, reason }, 'the restore is given up: nothing has changed');
+  deps.logger.warn({ id, reason }, 'the restore was aborted without changing any data');
   await deps.participant.abort(id, reason);
   await tell(deps, { others, order: { order: 'abort', id, reason: reason.slice(0, 500) } }, signal);
 };
@@ -96,11 +96,11 @@ const prepareAt = async (deps: CoordinateDeps, { operation, other }: At, signal:
     });
     if (answer !== null) [last, heardAtMs] = [answer, clock.monotonic()];
     if (answer !== null && answer.phase !== 'preparing') break;
-    if (clock.monotonic() > until) throw refused('did not prepare in time');
-    if (clock.monotonic() - heardAtMs > SILENT_MS) throw refused('does not answer');
+    if (clock.monotonic() > until) throw refused('timed out while preparing the restore');
+    if (clock.monotonic() - heardAtMs > SILENT_MS) throw refused('the replica is not responding');
     await clock.sleep(LOOK_EVERY_MS, signal);
   }
-  if (last?.phase !== 'prepared') throw refused(last?.reason ?? `is ${last?.phase ?? 'without a record of it'}`);
+  if (last?.phase !== 'prepared') throw refused(last?.reason ?? `the replica is not prepared (restore phase: ${last?.phase ?? 'unknown'})`);
   await deps.journal.note(operation.id, `${other.name} is prepared`);
 };
 
@@ -119,7 +119,7 @@ const tell = async (
         );
         if (isTold || signal.aborted) return;
       }
-      deps.logger.warn({ replica: name, order: order.order }, 'a replica could not be told; it will ask');
+      deps.logger.warn({ replica: name, order: order.order }, 'failed to notify a replica about the restore; the replica will poll for the outcome');
     }),
   );
 };

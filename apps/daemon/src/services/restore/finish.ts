@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { errorChain } from '@quorate/core/errors/app-error';
 import { compareCounts, describeCounts, type RestoreCounts } from '@quorate/core/restore/counts';
 import type { RestoreRecord } from '@quorate/core/restore/operation';
+import { pluralize } from '@quorate/core/text/format';
 import { readNewestFirst } from '../../etcd/database-file';
 import type { Clock } from '../../kit/clock';
 import type { Logger } from '../../kit/logger';
@@ -62,11 +63,17 @@ const carry = async ({ journal, store, etcdDir, logger }: FinishDeps, id: string
   if (!isThere) return;
   try {
     const { entries, events } = await store.carry(id, () => readNewestFirst(database, isTrace), { signal });
-    await journal.note(id, `kept of the time in between: ${entries} entries of the audit log, ${events} events`);
+    await journal.note(
+      id,
+      `preserved ${pluralize(entries, 'audit log entry', 'audit log entries')} and ${pluralize(events, 'event')} recorded after the backup`,
+    );
   } catch (error) {
     if (signal.aborted || mayPass(error)) throw error;
-    logger.error({ id, database, chain: errorChain(error) }, 'events and audit log of the time in between cannot be carried over');
-    await journal.note(id, `events and audit log of the time in between are not carried over (${errorChain(error).join(': ')}): they stay in ${database}`);
+    logger.error({ id, database, chain: errorChain(error) }, 'failed to preserve the events and audit log entries recorded after the backup');
+    await journal.note(
+      id,
+      `failed to preserve the events and audit log entries recorded after the backup (${errorChain(error).join(': ')}); they remain in ${database}`,
+    );
   }
 };
 
@@ -77,7 +84,7 @@ const countRestored = async ({ store, logger }: FinishDeps, { operation }: Resto
     if (counts !== null && counts.differences.length > 0) logger.warn({ id: operation.id, differences: counts.differences }, describeOdd);
     return counts;
   } catch (error) {
-    if (!signal.aborted) logger.warn({ id: operation.id, chain: errorChain(error) }, 'what was restored could not be counted');
+    if (!signal.aborted) logger.warn({ id: operation.id, chain: errorChain(error) }, 'failed to count the restored records');
     return null;
   }
 };
@@ -92,14 +99,14 @@ const countAsOf = async (store: FinishDeps['store'], { source }: RestoreRecord['
   return compareCounts(source.keys, Object.fromEntries(Object.entries(old).filter(([, count]) => count > 0)));
 };
 
-const describeOdd = 'what was restored has not as many records of each kind as the snapshot';
+const describeOdd = 'the number of restored records does not match the backup';
 
 /** Once this replica has served with the data: the operation is over here, and what an earlier one left goes. */
 export const finishRestore = async (deps: Pick<FinishDeps, 'journal' | 'etcdDir' | 'report'>): Promise<void> => {
   const record = deps.journal.current();
   if (record?.phase !== 'switched') return;
   const { id, kind } = record.operation;
-  await deps.journal.advance(id, 'done', { text: 'served with quorum' });
+  await deps.journal.advance(id, 'done', { text: 'the cluster has quorum and is serving the restored data' });
   await discardEarlier(deps.etcdDir, id);
-  deps.report(`${kind} ${id} is done`);
+  deps.report(`${kind} ${id} completed`);
 };

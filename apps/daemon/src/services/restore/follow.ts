@@ -70,18 +70,18 @@ export const createFollower = (deps: FollowMoreDeps) => {
     const isPatient = decision.mayComeBack && deps.clock.monotonic() - silentSinceMs < PATIENCE_MS;
     const asked = isPatient ? deps.register.outcomeOf(id, signal) : giveUp(deps, { ...record, reason: decision.reason }, signal);
     const stands = await asked.catch((error: unknown) => {
-      if (!signal.aborted) deps.logger.info({ id, chain: errorChain(error) }, 'etcd does not say what became of the restore; it is asked again');
+      if (!signal.aborted) deps.logger.info({ id, chain: errorChain(error) }, 'failed to read the outcome of the restore from etcd; retrying');
       return null;
     });
-    if (stands === 'decided') await goForward(id, 'it was decided');
+    if (stands === 'decided') await goForward(id, 'the restore was committed');
     else if (stands === 'aborted' || stands === 'returned') await goBack(id, decision.reason);
   };
   const goForward = async (id: string, reason: string): Promise<void> => {
-    deps.logger.info({ id, reason }, 'the restore takes place');
+    deps.logger.info({ id, reason }, 'proceeding with the restore');
     await deps.participant.commit(id);
   };
   const goBack = async (id: string, reason: string): Promise<void> => {
-    deps.logger.info({ id, reason }, 'the restore is given up');
+    deps.logger.info({ id, reason }, 'aborting the restore');
     await deps.participant.abort(id, reason);
   };
 

@@ -51,7 +51,7 @@ export const openJournal = async ({ dataDir, clock, failpoint }: JournalDeps): P
   };
   const own = (id: string): RestoreRecord => {
     if (record?.operation.id === id) return record;
-    throw new AppError('CONFLICT', { message: `the restore ${id} is not the present one of this replica`, data: { id } });
+    throw new AppError('CONFLICT', { message: `restore ${id} is not the current restore on this replica`, data: { id } });
   };
   const stepOf = (text: string) => ({ atMs: clock.now(), text });
 
@@ -83,7 +83,7 @@ export const openJournal = async ({ dataDir, clock, failpoint }: JournalDeps): P
     fail: async (id, reason) => {
       await write(() => {
         const before = own(id);
-        const steps = [...before.steps, stepOf(`etcd cannot serve the data here: ${reason}`)].slice(-MAX_STEPS);
+        const steps = [...before.steps, stepOf(`etcd failed to start with the restored data on this replica: ${reason}`)].slice(-MAX_STEPS);
         return { ...before, phase: 'failed', reason, failures: before.failures + 1, steps };
       });
       failpoint('restore:failed');
@@ -104,8 +104,8 @@ const readRecord = async (file: string): Promise<RestoreRecord | null> => {
     return RestoreRecordSchema.parse(JSON.parse(text));
   } catch (cause) {
     throw new AppError('DATA_DIR_DAMAGED', {
-      message: `${file} is not a readable record of a restore`,
-      hint: 'It says which of two sets of data this replica serves. Put the file back, or remove it when no restore is under way ("quorate restore status" on the other replicas).',
+      message: `cannot parse the restore record ${file}`,
+      hint: 'This file records whether the replica uses the restored data or the previous data. Restore the file from a backup, or delete it if "quorate restore status" on the other replicas shows no restore in progress.',
       cause,
       data: { file },
     });

@@ -18,14 +18,18 @@ describe('the end of an operation', () => {
     expect(row).toMatchObject({ outcome: 'restored', snapshot: 'quorate-20260606T031500Z.db', by: 'ada', counts });
     expect(audit).toMatchObject({ ...asker, action: 'restore.start', target: 'quorate-20260606T031500Z.db', result: 'done', code: null, replica: 'n1' });
     expect(JSON.parse(audit.after ?? '')).toEqual({ id: row.id, outcome: 'restored', generation: 2, counts });
-    expect(event).toEqual({ type: 'cluster.restored', subject: row.id, detail: 'from quorate-20260606T031500Z.db, by ada; generation 2' });
+    expect(event).toEqual({
+      type: 'cluster.restored',
+      subject: row.id,
+      detail: 'from quorate-20260606T031500Z.db, requested by ada, completed as generation 2',
+    });
   });
 
   it('is told of an undo with what it took back', () => {
     const undo = record({ kind: 'undo', undoes: 'ffeeddccbbaa9988', source: null, fromGeneration: 2, toGeneration: 3 });
     const { audit, event } = endOf(undo, { ...at, outcome: 'undone' });
     expect(audit).toMatchObject({ action: 'restore.undo', target: 'ffeeddccbbaa9988', input: '{"id":"ffeeddccbbaa9988"}' });
-    expect(event).toMatchObject({ type: 'cluster.restore-undone', detail: 'took back ffeeddccbbaa9988, by ada; generation 3' });
+    expect(event).toMatchObject({ type: 'cluster.restore-undone', detail: 'took back ffeeddccbbaa9988, requested by ada, completed as generation 3' });
   });
 
   it('that nobody wished for is a failure of what was asked, with its reason', () => {

@@ -61,10 +61,11 @@ const deedOf = ({ operation, endedBy }: RestoreRecord, outcome: End['outcome']):
 
 const detailOf = ({ operation, reason }: RestoreRecord, outcome: End['outcome']): string => {
   const { kind, undoes, source, by, toGeneration } = operation;
-  const what = kind === 'undo' ? `took back ${undoes ?? ''}` : `from ${source?.name ?? ''}`;
-  if (outcome === 'aborted') return `${what}, asked for by ${by}: ${reason ?? 'given up'}; nothing has changed`;
-  if (outcome === 'returned') return `${what}, asked for by ${by}: ${reason ?? 'no majority could serve it'}; the data from before are served again`;
-  return `${what}, by ${by}; generation ${toGeneration}`;
+  const what = kind === 'undo' ? `Undo of restore ${undoes ?? ''}` : `Restore from ${source?.name ?? ''}`;
+  if (outcome === 'aborted') return `${what}, requested by ${by}, was aborted without changing any data${reason ? `: ${reason}` : ''}`;
+  if (outcome === 'returned')
+    return `${what}, requested by ${by}, was rolled back to the previous data: ${reason ?? 'a majority of replicas could not start with the restored data'}`;
+  return `${what}, requested by ${by}, completed as generation ${toGeneration}`;
 };
 
 /** Of an operation that this replica knows from its row alone: nobody had begun to prepare it when that was written. */
@@ -85,7 +86,7 @@ export const recordOf = (row: Restored, of: Pick<RestoreOperation, 'voters' | 'f
   },
   phase: row.outcome === 'asked' ? 'preparing' : 'aborted',
   reason: row.reason,
-  steps: [{ atMs: row.beganAtMs, text: `${row.coordinator} was asked` }],
+  steps: [{ atMs: row.beganAtMs, text: `restore requested on ${row.coordinator}` }],
   isTold: true,
   endedBy: null,
   counts: null,

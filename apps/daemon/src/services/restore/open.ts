@@ -166,11 +166,11 @@ const describeHost = async (here: RestoreHere, given: Given) => ({
 });
 
 const obstacleHere = async (here: RestoreHere, { binary, isUpgrading }: Given): Promise<string | null> => {
-  if (here.isReplacingCa()) return 'takes part in the replacing of the CA: let that end first ("quorate ca rotate status")';
-  if (await isUpgrading(here.signal).catch(() => false)) return 'takes part in an upgrade: let that end first, or hold it ("quorate upgrade pause")';
+  if (here.isReplacingCa()) return 'a CA rotation is in progress; wait for it to finish (see "quorate ca rotate status")';
+  if (await isUpgrading(here.signal).catch(() => false)) return 'an upgrade is in progress; wait for it to finish, or pause it with "quorate upgrade pause"';
   return findEtcdutl(binary, here.searchPath).then(
     () => null,
-    () => 'has no etcdutl beside etcd or on PATH',
+    () => 'etcdutl was not found next to the etcd binary or on PATH',
   );
 };
 
@@ -196,7 +196,7 @@ export const leavePresentData = async ({ etcd, logger, stopAsking, streamSnapsho
     // With that a snapshot begins.
     for await (const _ of streamSnapshot(AbortSignal.timeout(WRITE_DOWN_MS), createFooterSum())) return;
   };
-  await writeDown().catch((error: unknown) => logger.warn({ chain: errorChain(error) }, 'etcd may not have written down the last of what it took'));
+  await writeDown().catch((error: unknown) => logger.warn({ chain: errorChain(error) }, 'etcd may not have flushed its latest writes to disk'));
   await killEtcd();
 };
 

@@ -74,7 +74,7 @@ export const createParticipant = (deps: ParticipantDeps) => {
     await journal.begin(operation);
     preparing = makeReadyAtLast(deps, operation).catch(async (thrown: unknown) => {
       const error = toAppError(thrown);
-      deps.logger.warn({ id: operation.id, code: error.code, reason: error.message }, 'this replica cannot prepare the restore');
+      deps.logger.warn({ id: operation.id, code: error.code, reason: error.message }, 'failed to prepare the restore on this replica');
       if (!deps.signal.aborted) await abort(operation.id, `${deps.selfName}: ${errorChain(error).join(': ')}`);
     });
   };
@@ -84,8 +84,8 @@ export const createParticipant = (deps: ParticipantDeps) => {
     const found = journal.current();
     if (found?.operation.id === id && isCommitted(found.phase)) return;
     if (found?.operation.id !== id || found.phase !== 'prepared')
-      throw new AppError('CONFLICT', { message: `${deps.selfName} is not prepared for the restore ${id}`, data: { id, phase: found?.phase ?? null } });
-    await journal.advance(id, 'committed', { text: 'committed: it will be done here' });
+      throw new AppError('CONFLICT', { message: `replica ${deps.selfName} is not prepared for restore ${id}`, data: { id, phase: found?.phase ?? null } });
+    await journal.advance(id, 'committed', { text: 'committed: this replica will switch to the restored data' });
     deps.restartSoon();
   };
 
@@ -93,13 +93,13 @@ export const createParticipant = (deps: ParticipantDeps) => {
   const abort = async (id: string, reason: string, endedBy?: RestoreAsker): Promise<void> => {
     const found = journal.current();
     if (found?.operation.id !== id || (found.phase !== 'preparing' && found.phase !== 'prepared')) return;
-    await journal.advance(id, 'aborted', { text: 'given up: nothing has changed', reason, ...(endedBy ? { endedBy } : {}) });
+    await journal.advance(id, 'aborted', { text: 'aborted without changing any data', reason, ...(endedBy ? { endedBy } : {}) });
     await discardPrepared(deps.etcdDir, id);
   };
 
   /** Takes back what is done here already, because a majority gave it up: the next run puts the old data in place. */
   const turnBack = async (id: string, reason: string): Promise<void> => {
-    await journal.advance(id, 'returning', { text: 'the others gave it up: going back', reason });
+    await journal.advance(id, 'returning', { text: 'rolling back because the other replicas aborted the restore', reason });
     deps.restartSoon();
   };
 
@@ -115,9 +115,10 @@ export const createParticipant = (deps: ParticipantDeps) => {
 const refuseUnfit = ({ journal, selfName, generation }: ParticipantDeps, operation: RestoreOperation): void => {
   const found = journal.current();
   const refuse = (message: string, data: Record<string, unknown> = {}) => new AppError('RESTORE_REFUSED', { message: `${selfName}: ${message}`, data });
-  if (found !== null && isUnderWay(found)) throw refuse(`the restore ${found.operation.id} is not finished here`, { underWay: found.operation.id });
-  if (operation.fromGeneration !== generation) throw refuse(`this replica is of generation ${generation}, the restore begins at ${operation.fromGeneration}`);
-  if (!operation.voters.some(({ name }) => name === selfName)) throw refuse('this replica is not among the voters of the restore');
+  if (found !== null && isUnderWay(found)) throw refuse(`restore ${found.operation.id} has not finished on this replica`, { underWay: found.operation.id });
+  if (operation.fromGeneration !== generation)
+    throw refuse(`this replica is at generation ${generation}, but the restore was planned for generation ${operation.fromGeneration}`);
+  if (!operation.voters.some(({ name }) => name === selfName)) throw refuse('this replica is not one of the voters that take part in the restore');
 };
 
 const makeReadyAtLast = async (deps: ParticipantDeps, operation: RestoreOperation): Promise<void> => {
@@ -126,7 +127,7 @@ const makeReadyAtLast = async (deps: ParticipantDeps, operation: RestoreOperatio
       return await makeReady(deps, operation);
     } catch (error) {
       if (tries === PREPARE_TRIES || !mayPass(error) || deps.signal.aborted) throw error;
-      await deps.journal.note(operation.id, `tried again: ${errorChain(error).join(': ')}`);
+      await deps.journal.note(operation.id, `retrying after an error: ${errorChain(error).join(': ')}`);
       await deps.clock.sleep(PAUSE_MS, deps.signal);
     }
   }
@@ -137,10 +138,10 @@ const makeReady = async (deps: ParticipantDeps, operation: RestoreOperation): Pr
   const { id, source } = operation;
   if (operation.kind === 'undo') {
     if (operation.undoes === null || !(await hasAside(etcdDir, operation.undoes)))
-      throw new AppError('RESTORE_REFUSED', { message: `the data from before the restore ${operation.undoes ?? ''} are not here any more` });
-    return journal.advance(id, 'prepared', { text: 'prepared: the data from before are here' });
+      throw new AppError('RESTORE_REFUSED', { message: `the data from before restore ${operation.undoes ?? ''} is no longer on this replica` });
+    return journal.advance(id, 'prepared', { text: 'prepared: the data from before the restore is available' });
   }
-  if (source === null) throw new AppError('RESTORE_REFUSED', { message: 'the restore names no snapshot' });
+  if (source === null) throw new AppError('RESTORE_REFUSED', { message: 'the restore request does not specify a backup' });
   await discardPrepared(etcdDir, id);
   const self = operation.voters.find(({ name }) => name === deps.selfName);
   const initialCluster = operation.voters.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(',');
@@ -154,7 +155,7 @@ const makeReady = async (deps: ParticipantDeps, operation: RestoreOperation): Pr
   // Before it ever comes to the disk.
   await rm(receivedOf(etcdDir, id), { force: true });
   await syncDirectory(etcdDir);
-  await journal.advance(id, 'prepared', { text: 'prepared: the snapshot is restored beside the present data, and etcd has served a copy of that once' });
+  await journal.advance(id, 'prepared', { text: 'prepared: restored the backup to a staging directory and verified that etcd starts with it' });
 };
 
 type Making = { readonly operation: RestoreOperation; readonly source: RestoreSource; readonly makeFrom: (file: string) => Promise<void> };
@@ -176,7 +177,7 @@ const makeFromCopy = async (deps: ParticipantDeps, { operation, source, makeFrom
     );
     if (error === null) return;
     if (!isAppError(error, 'SNAPSHOT_BROKEN')) throw error;
-    deps.logger.warn({ file: own, chain: errorChain(error) }, 'the copy on this host is damaged: that of the coordinator is fetched');
+    deps.logger.warn({ file: own, chain: errorChain(error) }, 'the local copy of the backup is corrupt; downloading the backup from the coordinating replica');
     await discardPrepared(deps.etcdDir, operation.id);
   }
   const file = receivedOf(deps.etcdDir, operation.id);
@@ -186,7 +187,7 @@ const makeFromCopy = async (deps: ParticipantDeps, { operation, source, makeFrom
 };
 
 const changed = ({ name }: RestoreSource, sha256: string, file: string): AppError =>
-  new AppError('SNAPSHOT_BROKEN', { message: `${name} is not the file that was planned with: its SHA-256 is ${sha256}`, data: { file } });
+  new AppError('SNAPSHOT_BROKEN', { message: `backup ${name} differs from the file in the restore plan: its SHA-256 is ${sha256}`, data: { file } });
 
 async function* summed(body: AsyncIterable<Uint8Array>, hash: Hash): AsyncGenerator<Uint8Array> {
   for await (const piece of body) {

@@ -10,6 +10,7 @@ import { toAppError } from '@quorate/core/errors/app-error';
 import { planChanges } from '@quorate/core/restore/changes';
 import type { RestoreSource, RestoreVoter } from '@quorate/core/restore/operation';
 import type { RestoreReadiness } from '@quorate/core/restore/wire';
+import { formatTime } from '@quorate/core/text/format';
 import { isTooNew } from '../../etcd/snapshot-version';
 import type { StoredSnapshot } from '../../etcd/stored-snapshot';
 import { readFileIfExists } from '../../kit/atomic-file';
@@ -84,10 +85,10 @@ const workBytesOf = ({ sizeBytes, encoding }: Pick<StoredSnapshot, 'sizeBytes' |
   encoding === null ? sizeBytes : encoding.plainSizeBytes + Math.ceil(sizeBytes / 2);
 
 const CONSEQUENCES = [
-  'Everything written since the snapshot is gone from the cluster; it stays beside the restored data on each replica, until the next restore, and "quorate restore undo" puts it back. Events and the audit log go on: nothing of them is lost.',
-  'All sessions end: people sign in again, with the passwords and second factors of the snapshot. API tokens and users that were made since do not exist; those that were removed since work again.',
-  'Jobs that ran when the snapshot was taken count as lost attempts: they are tried again by their own rules. Joins and removals that were under way are forgotten.',
-  'Nothing can be written for some seconds while the replicas change over.',
+  'All changes made after the backup are removed from the cluster. Each replica keeps the current data until the next restore, so you can revert with "quorate restore undo". Events and the audit log are preserved.',
+  'All users are signed out and must sign in with the passwords and two-factor settings stored in the backup. Users and API tokens created after the backup are removed. Users and API tokens deleted after the backup become valid again.',
+  'Jobs that were running when the backup was created count as lost attempts and are retried according to their retry settings. Replica joins and removals that were in progress are discarded.',
+  'Writes are unavailable for a few seconds while the replicas switch to the restored data.',
 ];
 
 /** The manifest beside a snapshot; null: none that can be read. */
@@ -118,24 +119,28 @@ const checkFile = ({
   verification,
 }: Evidence & { readonly found: { readonly problem: string | null; readonly sha256: string } }): RestoreCheck[] => {
   if (found.problem !== null) return [line('file', failed(found.problem, ANOTHER))];
-  if (manifest !== null && manifest.sha256 !== found.sha256) return [line('file', failed('it is whole, but not the file that its manifest tells of', ANOTHER))];
-  const whole = line('file', passed('its content has the SHA-256 that its end tells'));
-  const notYet = 'not restored and compared yet; every replica restores it before anything changes';
-  if (verification === null) return [whole, line('verified', { outcome: 'warning', detail: notYet, fix: 'Verify it first, to know how long it takes.' })];
-  if (isVerified(verification))
-    return [whole, line('verified', passed(`restored and compared ${new Date(verification.atMs).toISOString()} by ${verification.by}`))];
+  if (manifest !== null && manifest.sha256 !== found.sha256)
+    return [line('file', failed("the snapshot is intact, but its SHA-256 does not match the backup's manifest", ANOTHER))];
+  const whole = line('file', passed("the snapshot's embedded SHA-256 checksum is valid"));
+  const notYet = 'the backup has not been verified yet; every replica test-restores it before any data is changed';
+  if (verification === null)
+    return [whole, line('verified', { outcome: 'warning', detail: notYet, fix: 'Verify the backup first to find out how long the restore will take.' })];
+  if (isVerified(verification)) return [whole, line('verified', passed(`the backup was verified by ${verification.by} on ${formatTime(verification.atMs)}`))];
   const broken = verification.checks.find(({ outcome }) => outcome === 'failed');
-  return [whole, line('verified', failed(broken?.detail ?? 'it could not be restored', ANOTHER))];
+  return [whole, line('verified', failed(broken?.detail ?? 'the test restore of the backup failed', ANOTHER))];
 };
 
-const ANOTHER = 'Use another copy of it, or another snapshot: the list says which are verified.';
+const ANOTHER = 'Use another copy of this backup, or a different backup. "quorate backup list" shows which backups are verified.';
 
 const checkForm = (form: string | null, { versions }: RestoreReadiness): RestoreCheck[] =>
   isTooNew(form, versions.etcd)
     ? [
         line(
           'etcd',
-          failed(`it holds data of etcd ${form}, which etcd ${versions.etcd} cannot read`, `Install etcd ${form} on every replica first, or use an older one.`),
+          failed(
+            `the backup contains etcd ${form} data, which etcd ${versions.etcd} cannot read`,
+            `Install etcd ${form} on every replica first, or use an older backup.`,
+          ),
         ),
       ]
     : [];
@@ -147,26 +152,36 @@ const checkCa = (own: RestoreReadiness, { manifest, verification }: Evidence): R
     return line(
       'ca',
       failed(
-        'it holds no CA: it is a snapshot of an etcd that Quorate did not run',
-        'Look into it ("quorate backup browse"); "etcdutl snapshot restore" restores it.',
+        'the snapshot contains no cluster CA, so it is not from a Quorate cluster',
+        'Inspect the snapshot with "quorate backup browse", or restore it to a standalone etcd with "etcdutl snapshot restore".',
       ),
     );
-  if (fingerprint === null) return line('ca', failed('which CA the snapshot holds is not known', 'Verify it first: "quorate backup verify".'));
-  if (fingerprint === own.caFingerprint) return line('ca', passed('the snapshot holds the CA of this cluster'));
-  if (own.formerCas.includes(fingerprint)) return line('ca', passed('the snapshot holds a CA that this cluster had before; the present one takes its place'));
+  if (fingerprint === null) return line('ca', failed('the CA of the backup is unknown', 'Verify the backup first with "quorate backup verify".'));
+  if (fingerprint === own.caFingerprint) return line('ca', passed("the backup contains this cluster's CA"));
+  if (own.formerCas.includes(fingerprint))
+    return line('ca', passed('the backup contains a previous CA of this cluster, which will be replaced by the current CA'));
   return line(
     'ca',
-    failed(`the snapshot holds another CA (${fingerprint}): it is of another cluster`, 'Restore it into a fresh replica: "quorated restore --from".'),
+    failed(
+      `the backup belongs to another cluster: it contains a different CA (${fingerprint})`,
+      'Restore the backup to a new replica with "quorated restore --from".',
+    ),
   );
 };
 
 const checkCluster = (deps: PlanDeps): RestoreCheck[] => [
   deps.hasQuorum()
-    ? line('quorum', passed('a majority of voters is up'))
-    : line('quorum', failed('there is no majority: nothing can be set aside safely', 'Start the voters that are down, or see "quorated recover".')),
+    ? line('quorum', passed('the cluster has quorum'))
+    : line(
+        'quorum',
+        failed(
+          'the cluster has no quorum, so the current data cannot be backed up safely',
+          'Start the voters that are down, or recover the cluster with "quorated recover".',
+        ),
+      ),
   deps.joins() === 0
     ? line('joins', passed('no replica is joining'))
-    : line('joins', failed('a replica is joining', 'Wait until it is a voter, or remove it.')),
+    : line('joins', failed('a replica is still joining the cluster', 'Wait until the learner is promoted to a voter, or remove the learner.')),
 ];
 
 type One = { readonly member: Member; readonly own: RestoreReadiness; readonly sizeBytes: number };
@@ -174,12 +189,19 @@ type One = { readonly member: Member; readonly own: RestoreReadiness; readonly s
 const checkMember = async (deps: PlanDeps, { member, own, sizeBytes }: One, signal: AbortSignal): Promise<RestoreCheck[]> => {
   const { name, role, replicaUrl } = member;
   // It takes no part: it finds the cluster in a later generation, and asks to be let in again.
-  if (role === 'standby') return name === deps.selfName ? [wrong(name, 'is a standby', 'Ask a voter for the restore.')] : [];
-  if (role !== 'voter') return [wrong(name, 'is a learner', 'Wait until it is a voter, or remove it.')];
+  if (role === 'standby')
+    return name === deps.selfName ? [wrong(name, 'a standby replica cannot coordinate a restore', 'Send the restore request to a voter.')] : [];
+  if (role !== 'voter') return [wrong(name, 'the replica is still a learner', 'Wait until the learner is promoted to a voter, or remove the learner.')];
   if (name === deps.selfName) return judgeReplica(own, { own, sizeBytes });
-  if (replicaUrl === null) return [wrong(name, 'its replica listener is not known', `Start ${name}: every voter has to take part.`)];
+  if (replicaUrl === null) return [wrong(name, "the replica's address is unknown", `Start ${name}. Every voter must take part in the restore.`)];
   return deps.readinessOf(replicaUrl, signal).then(
     (readiness) => judgeReplica(readiness, { own, sizeBytes }),
-    (error: unknown) => [wrong(name, `does not answer: ${toAppError(error).message}`, `Start ${name}, or remove it: every voter has to take part.`)],
+    (error: unknown) => [
+      wrong(
+        name,
+        `the replica is not responding: ${toAppError(error).message}`,
+        `Start ${name}, or remove it from the cluster. Every voter must take part in the restore.`,
+      ),
+    ],
   );
 };

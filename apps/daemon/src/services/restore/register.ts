@@ -38,7 +38,7 @@ export const createRegister = ({ store, clock, compose }: RegisterDeps): Registe
   decide: async ({ id }, signal) => {
     const outcome = await store.decide(id, clock.now(), { signal });
     if (outcome === 'decided' || outcome === 'aborted') return outcome === 'decided';
-    throw new AppError('CONFLICT', { message: `the restore ${id} is over: ${outcome}` });
+    throw new AppError('CONFLICT', { message: `restore ${id} has already finished (outcome: ${outcome})` });
   },
   close: ({ row, audit, event }, signal) => store.close(row, { audit, event: compose(event) }, { signal }),
 });

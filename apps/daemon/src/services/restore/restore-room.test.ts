@@ -38,7 +38,7 @@ afterEach(() => run.abort());
 const member = (name: string) => ({ name, role: 'voter', replicaUrl: name, peerUrls: [`https://${name}:2380`] }) as unknown as Member;
 const at = (url: string): RestoreRoom => {
   const room = rooms.get(url);
-  if (room === undefined) throw new AppError('TIMEOUT', { message: `${url} does not answer` });
+  if (room === undefined) throw new AppError('TIMEOUT', { message: `node ${url} is not responding` });
   return room;
 };
 
@@ -139,14 +139,14 @@ describe('one click', () => {
     expect((await other.status(signal)).restore).toMatchObject({ id: click().id, phase: 'preparing' });
     await expect(apply(other, click('b'))).rejects.toMatchObject({ code: 'RESTORE_REFUSED', data: { underWay: click().id } });
     standing = standing && { ...standing, atMs: standing.atMs - 20_000 };
-    expect(await other.status(signal)).toMatchObject({ restore: null, refused: { id: click().id, reason: 'n0, which was asked, does not answer' } });
-    await expect(apply(other)).rejects.toMatchObject({ message: 'n0, which was asked, does not answer' });
+    expect(await other.status(signal)).toMatchObject({ restore: null, refused: { id: click().id, reason: 'the coordinating replica n0 is not responding' } });
+    await expect(apply(other)).rejects.toMatchObject({ message: 'the coordinating replica n0 is not responding' });
   });
 
   it('that was refused is refused again, and told for an hour', async () => {
     const room = await open('n0');
-    await expect(apply(room)).rejects.toMatchObject({ code: 'RESTORE_REFUSED', message: expect.stringContaining('n1: does not answer') });
-    await expect(apply(await open('n1'))).rejects.toMatchObject({ message: expect.stringContaining('n1: does not answer') });
+    await expect(apply(room)).rejects.toMatchObject({ code: 'RESTORE_REFUSED', message: expect.stringContaining('node n1: is not responding') });
+    await expect(apply(await open('n1'))).rejects.toMatchObject({ message: expect.stringContaining('node n1: is not responding') });
     expect((await room.status(signal)).refused?.reason).toContain('does not answer');
     hours = 2;
     expect((await room.status(signal)).refused).toBeNull();
@@ -157,7 +157,7 @@ describe('one click', () => {
     await vi.waitFor(() => expect(standing?.outcome).toBe('asked'));
     const again = await open('n0');
     await open('n1');
-    expect((await again.status(signal)).refused?.reason).toBe('n0 was interrupted before anything had changed');
+    expect((await again.status(signal)).refused?.reason).toBe('the coordinating replica n0 was interrupted before any data was changed');
     expect(await apply(again, click('b'))).toEqual({ id: click('b').id });
   });
 

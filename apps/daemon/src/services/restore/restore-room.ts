@@ -63,7 +63,7 @@ export const createRestoreRoom = (deps: RoomDeps) => {
     },
     planHere: async (name: string, signal: AbortSignal): Promise<RestorePlan> => (await planHere(deps, name, signal)).plan,
     apply: async (input: { readonly name: string; readonly confirm: string }, click: Click, signal: AbortSignal): Promise<{ id: string }> => {
-      confirmed(input.confirm, input.name, 'name of the snapshot');
+      confirmed(input.confirm, input.name, 'backup name');
       if (isKnown(journal.current(), click.id)) return { id: click.id };
       const url = await deps.elsewhere(input.name, signal);
       return url === null ? restore(own, input.name, click) : deps.askAt(url, { ...click, name: input.name }, signal);
@@ -98,11 +98,15 @@ export const createRestoreRoom = (deps: RoomDeps) => {
       if (signal.aborted || (record?.phase !== 'switched' && record?.phase !== 'failed')) return error;
       // The cluster went on without this replica: that is no matter of these data.
       if (error.code === 'GENERATION_FENCED' || error.code === 'MEMBER_REMOVED') return error;
-      deps.logger.warn({ chain: errorChain(error) }, 'this replica cannot serve what was restored; the others tell whether all go back');
+      deps.logger.warn({ chain: errorChain(error) }, 'failed to start with the restored data; waiting for the other replicas to decide whether to roll back');
       if (record.phase === 'switched') await journal.fail(record.operation.id, errorChain(error).join(': '));
       for await (const reason of own.alone.watch(signal))
         if (reason !== null)
-          return new AppError('DATA_DIR_DAMAGED', { message: `etcd cannot serve the restored data here, and ${reason}`, cause: error, data: error.data });
+          return new AppError('DATA_DIR_DAMAGED', {
+            message: `etcd cannot start with the restored data on this replica, and ${reason}`,
+            cause: error,
+            data: error.data,
+          });
       return error;
     },
   };
@@ -133,8 +137,8 @@ const obey = async ({ participant, journal }: Own, order: RestoreOrder, from: { 
   const coordinator = order.order === 'prepare' ? order.operation.coordinator : journal.current()?.operation.coordinator;
   if (coordinator !== from.memberName)
     throw new AppError('FORBIDDEN', {
-      message: `${from.memberName} does not coordinate the restore ${id}`,
-      hint: 'Only the replica that was asked for it may order it.',
+      message: `replica ${from.memberName} is not the coordinator of restore ${id}`,
+      hint: 'Only the replica that received the restore request can coordinate the restore.',
     });
   if (order.order === 'prepare') await participant.prepare(order.operation);
   else if (order.order === 'commit') await participant.commit(id);
@@ -146,7 +150,7 @@ const fileFor = ({ journal, selfName, fileOf }: RoomDeps, id: string): string =>
   const record = journal.current();
   if (record?.operation.id === id && record.operation.coordinator === selfName && record.operation.source !== null && isUnderWay(record))
     return fileOf(record.operation.source.name);
-  throw new AppError('NOT_FOUND', { message: `no restore ${id} is under way here` });
+  throw new AppError('NOT_FOUND', { message: `restore ${id} is not in progress on this replica` });
 };
 
 type Wish = { readonly snapshot: string; readonly plan: () => Promise<Planned> };
@@ -166,14 +170,14 @@ const restore = (own: Own, name: string, click: Click): Promise<{ id: string }> 
   });
 
 const undo = async (own: Own, { id, confirm }: { readonly id: string; readonly confirm: string }, click: Click): Promise<{ id: string }> => {
-  confirmed(confirm, id, 'id of the restore');
+  confirmed(confirm, id, 'restore ID');
   return takeOn(own, click, {
     snapshot: '',
     plan: async () => {
       const record = own.journal.current();
       if (record?.operation.id === id && (await undoable(own, record))) return { ...record.operation, kind: 'undo', undoes: id, source: null };
       throw new AppError('RESTORE_REFUSED', {
-        message: `${own.selfName} cannot take the restore ${id} back: the data from before it are not here, or it never finished`,
+        message: `replica ${own.selfName} cannot undo restore ${id}: the previous data is no longer available, or the restore never finished`,
       });
     },
   });
@@ -213,12 +217,12 @@ const begin = async (own: Own, { id, by }: Click, { snapshot, plan }: Wish): Pro
     const planned = await plan().catch((error: unknown) => refuse(own, row, error));
     const toGeneration = await nextGeneration(own, planned.voters, signal);
     // This replica may have stood still meanwhile, and the others have gone on without it.
-    if ((await own.register.outcomeOf(id, signal)) !== null) throw new AppError('RESTORE_REFUSED', { message: 'it was given up while it was planned' });
+    if ((await own.register.outcomeOf(id, signal)) !== null) throw new AppError('RESTORE_REFUSED', { message: 'the restore was aborted during planning' });
     const about = { id, coordinator: selfName, by: name, asker: by, beganAtMs, fromGeneration: generation, toGeneration };
     const operation = { ...planned, ...about };
     await own.participant.prepare(operation).catch((error: unknown) => refuse(own, row, error));
     void coordinate(own, operation, signal)
-      .catch((error: unknown) => own.logger.error({ id, chain: errorChain(error) }, 'this replica cannot keep how far the restore is'))
+      .catch((error: unknown) => own.logger.error({ id, chain: errorChain(error) }, 'failed to save the progress of the restore'))
       .then(() => {
         own.deciding.delete(id);
         const record = journal.current();
@@ -246,12 +250,12 @@ const isMine = async (own: Own, row: Restored): Promise<boolean> => {
     const standing: Restored = await settleAsked(own, found, own.deciding.has(found.id));
     if (standing.id === row.id) {
       if (standing.outcome !== 'aborted') return false;
-      throw new AppError('RESTORE_REFUSED', { message: standing.reason ?? 'it was given up' });
+      throw new AppError('RESTORE_REFUSED', { message: standing.reason ?? 'the restore was aborted' });
     }
     if (isOpen(standing.outcome) && !(await isForgotten(own, standing)))
       throw new AppError('RESTORE_REFUSED', {
-        message: `another restore is under way: ${standing.snapshot || 'an earlier one is taken back'}, asked for by ${standing.by} at ${standing.coordinator}`,
-        hint: 'See "quorate restore status", or the page Backups.',
+        message: `another restore is in progress: ${standing.snapshot || 'undo of a previous restore'}, requested by ${standing.by} on ${standing.coordinator}`,
+        hint: 'Check its progress with "quorate restore status" or on the Cluster backups page.',
         data: { underWay: standing.id },
       });
     over = standing.id;
@@ -262,7 +266,7 @@ const isMine = async (own: Own, row: Restored): Promise<boolean> => {
 const refuse = async (own: Own, row: Restored, error: unknown): Promise<never> => {
   const reason = errorChain(error).join(': ');
   await closeAsked(own, row, reason).catch((thrown: unknown) =>
-    own.logger.warn({ id: row.id, chain: errorChain(thrown) }, 'that a restore was refused is not told'),
+    own.logger.warn({ id: row.id, chain: errorChain(thrown) }, 'failed to record that a restore was rejected'),
   );
   throw error;
 };
@@ -278,7 +282,7 @@ const withWayOn = ({ snapshot }: Restored, error: unknown): never => {
   if (snapshot !== '' || !isAppError(error, 'NO_QUORUM')) throw error;
   throw new AppError('NO_QUORUM', {
     message: error.message,
-    hint: 'Start the voters that are down. If they cannot serve these data any more: stop quorated on every host, then run "quorated restore undo" on each.',
+    hint: 'Start the voters that are down. If they cannot start with the restored data, stop quorated on every host, then run "quorated restore undo" on each host.',
     cause: error.cause,
     data: error.data,
   });
@@ -289,9 +293,9 @@ const settleAsked = async (own: Own, row: Restored, isOwnWork = isAtIt(own, row.
   const { coordinator, id } = row;
   if (row.outcome !== 'asked' || (coordinator === own.selfName && isOwnWork)) return row;
   const says = coordinator === own.selfName ? own.participant.progress(id).phase : await askCoordinator(own, row);
-  if (says === null) return closeAsked(own, row, `${coordinator} was interrupted before anything had changed`);
+  if (says === null) return closeAsked(own, row, `the coordinating replica ${coordinator} was interrupted before any data was changed`);
   if (says !== 'silent' || own.clock.now() - row.atMs < PATIENCE_MS) return row;
-  return closeAsked(own, row, `${coordinator}, which was asked, does not answer`);
+  return closeAsked(own, row, `the coordinating replica ${coordinator} is not responding`);
 };
 
 const askCoordinator = async (own: Own, { coordinator, id }: Restored): Promise<RestorePhase | null | 'silent'> => {
@@ -325,22 +329,24 @@ const refusedOf = ({ operation, reason }: RestoreRecord): RestoreStatusOutput['r
   name: operation.source?.name ?? null,
   by: operation.by,
   at: new Date(operation.beganAtMs).toISOString(),
-  reason: reason ?? 'it was given up',
+  reason: reason ?? 'the restore was aborted',
 });
 
 /** Gives up what this replica is prepared for and nobody has decided. While etcd cannot say, those who answer must not have gone forward. */
 const abort = async (own: Own, { id, by }: { readonly id: string; readonly by: RestoreAsker }, signal: AbortSignal): Promise<void> => {
   const known = own.journal.current();
   const record = known?.operation.id === id ? known : await askedFor(own, signal);
-  if (record?.operation.id !== id) throw new AppError('NOT_FOUND', { message: `no restore ${id} is under way here` });
+  if (record?.operation.id !== id) throw new AppError('NOT_FOUND', { message: `restore ${id} is not in progress on this replica` });
   if (record.phase === 'aborted' || record.phase === 'returning') return;
   const decided = (who: string) =>
-    new AppError('RESTORE_REFUSED', { message: `the restore ${id} is decided (${who}): it will be finished, and can be taken back then` });
+    new AppError('RESTORE_REFUSED', {
+      message: `restore ${id} is already committed (according to ${who}) and cannot be aborted; you can undo it after it finishes`,
+    });
   const forward = (await hearOthers(own, record.operation, signal)).find(({ says }) => says !== 'silent' && says !== 'unknown' && isCommitted(says));
   if (forward !== undefined) throw decided(forward.name);
   if (record.phase !== 'preparing' && record.phase !== 'prepared') throw decided(own.selfName);
-  const reason = `given up by ${by.actor.name}`;
-  if (own.hasQuorum() && (await giveUp(own, { ...record, reason, endedBy: by }, signal)) === 'decided') throw decided('it stands in etcd');
+  const reason = `aborted by ${by.actor.name}`;
+  if (own.hasQuorum() && (await giveUp(own, { ...record, reason, endedBy: by }, signal)) === 'decided') throw decided('the record in etcd');
   await own.participant.abort(id, reason, by);
 };
 
@@ -351,8 +357,8 @@ const undoable = async ({ etcdDir }: Pick<RoomDeps, 'etcdDir'>, { phase, operati
 const confirmed = (typed: string, word: string, what: string): void => {
   if (typed === word) return;
   throw new AppError('CONFIRMATION_REQUIRED', {
-    message: `the ${what} was not confirmed`,
-    hint: `Read the plan, then send "confirm": ${JSON.stringify(word)}.`,
+    message: `this operation must be confirmed with the ${what}`,
+    hint: `Review the plan, then send "confirm": ${JSON.stringify(word)}.`,
   });
 };
 

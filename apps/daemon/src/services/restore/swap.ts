@@ -78,7 +78,7 @@ const exists = (path: string): Promise<boolean> =>
 
 const lost = (etcdDir: string, id: string): AppError =>
   new AppError('DATA_DIR_DAMAGED', {
-    message: `${etcdDir} holds neither the data before nor those of the restore ${id}`,
-    hint: `Look for "member", "${ASIDE}${id}" and "${RESTORED}${id}/member" there: somebody moved them. Put one back as "member".`,
+    message: `${etcdDir} contains neither the previous data nor the data of restore ${id}`,
+    hint: `The directories "member", "${ASIDE}${id}" and "${RESTORED}${id}/member" were moved or deleted. Find one of them and move it back to the etcd data directory as "member".`,
     data: { etcdDir, id },
   });

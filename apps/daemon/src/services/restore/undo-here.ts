@@ -12,17 +12,20 @@ const ROOT: RestoreAsker = { actor: { kind: 'admin-socket', name: 'root', id: nu
 
 /** What would be done here. Throws NOT_FOUND when there is nothing to take back, RESTORE_REFUSED when it cannot be. */
 export const planUndoHere = async (record: RestoreRecord | null, on: { readonly etcdDir: string; readonly nowMs: number }): Promise<RestoreOperation> => {
-  if (record === null) throw new AppError('NOT_FOUND', { message: 'there was no restore on this host', hint: 'There is nothing to take back.' });
+  if (record === null) throw new AppError('NOT_FOUND', { message: 'no restore has been performed on this host', hint: 'There is nothing to undo.' });
   const { operation, phase } = record;
   const { id } = operation;
   if (phase === 'preparing' || phase === 'aborted' || phase === 'returning')
     throw new AppError('NOT_FOUND', {
-      message: `the restore ${id} was ${phase === 'preparing' ? 'never decided' : 'given up'}: this host has the data from before`,
-      hint: 'Start quorated: it goes on with them.',
+      message: `restore ${id} was ${phase === 'preparing' ? 'never committed' : 'aborted'}, so this host still has the previous data`,
+      hint: 'Start quorated to continue with the previous data.',
     });
   // Where the data have not changed places yet, those from before are in place.
   if ((phase === 'done' || phase === 'switched' || phase === 'failed') && !(await hasAside(on.etcdDir, id)))
-    throw new AppError('RESTORE_REFUSED', { message: `what the restore ${id} replaced is not on this host any more`, hint: 'Restore a snapshot instead.' });
+    throw new AppError('RESTORE_REFUSED', {
+      message: `the data from before restore ${id} is no longer on this host`,
+      hint: 'Restore a cluster backup instead.',
+    });
   return {
     ...operation,
     id: createHash('sha256').update(`undo ${id}`).digest('hex').slice(0, 16),
@@ -40,5 +43,5 @@ export const planUndoHere = async (record: RestoreRecord | null, on: { readonly 
 /** Writes it down: killed in between, nothing has changed. */
 export const undoHere = async (journal: Journal, operation: RestoreOperation): Promise<void> => {
   await journal.begin(operation);
-  await journal.advance(operation.id, 'committed', { text: 'taken back by a command on this host: the next start changes the data' });
+  await journal.advance(operation.id, 'committed', { text: 'undo requested locally on this host; the previous data is restored at the next start' });
 };

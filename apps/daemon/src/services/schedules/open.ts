@@ -32,7 +32,7 @@ export const openSchedulesRoom = (here: SchedulesHere, { maker: jobs, requireRep
     };
     const following = runLoop({
       ...common,
-      name: 'first worker',
+      name: 'scheduler election',
       everyMs: FOLLOW_AGAIN_MS,
       run: async () => {
         // The id of a worker is the name of its replica and a tail without "-".

@@ -45,7 +45,7 @@ export const startScheduler = (deps: SchedulerDeps, signal: AbortSignal): readon
 
   const fireOne = async (name: string, due: Due): Promise<void> => {
     const made = await fireDue(deps, name, signal);
-    if (made > 0) logger.info({ schedule: name, jobs: made }, 'schedule fired');
+    if (made > 0) logger.info({ schedule: name, jobs: made }, 'a schedule enqueued jobs');
     // Ours or another's: its change has been heard, or is on its way.
     if (plan.get(name) === due) plan.delete(name);
   };
@@ -83,15 +83,15 @@ export const startScheduler = (deps: SchedulerDeps, signal: AbortSignal): readon
   const common = { signal, logger, clock };
   const backoff = { baseMs: 500, maxMs: 5_000 };
   const firing: Loop = runLoop({ ...common, name: 'schedules', everyMs: LOOK_AGAIN_MS, run: turn, backoff });
-  return [firing, runLoop({ ...common, name: 'follow schedules', everyMs: FOLLOW_AGAIN_MS, run: follow, backoff })];
+  return [firing, runLoop({ ...common, name: 'schedule watch', everyMs: FOLLOW_AGAIN_MS, run: follow, backoff })];
 };
 
 const readDue = (row: Parameters<typeof dueOf>[0] | null, { name, nowMs }: { name: string; nowMs: number }, logger: Pick<Logger, 'warn'>): number | null => {
   try {
     if (row !== null) return dueOf(row, nowMs);
-    logger.warn({ schedule: name }, 'schedule cannot be read: it does not tick');
+    logger.warn({ schedule: name }, 'skipping a schedule whose record is unreadable');
   } catch (error) {
-    logger.warn({ schedule: name, err: error }, 'timing of a schedule cannot be read: it does not tick here');
+    logger.warn({ schedule: name, err: error }, 'skipping a schedule whose timing cannot be parsed on this replica');
   }
   return null;
 };

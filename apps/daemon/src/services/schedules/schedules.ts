@@ -66,7 +66,10 @@ const putSchedule = async (deps: SchedulesDeps, input: PutSchedule, { actor, onc
     if (old?.edit === tag && once.isRepeat) return { before: null, after: toSchedule(old, nowMs) };
     requireMatch(input, old);
     if (found === null && (await deps.store.count(signal)) >= SCHEDULES_MAX)
-      throw new AppError('INVALID_INPUT', { message: `there are ${SCHEDULES_MAX} schedules, and no more are taken`, hint: 'Delete one that is not needed.' });
+      throw new AppError('INVALID_INPUT', {
+        message: `the limit of ${SCHEDULES_MAX} schedules has been reached`,
+        hint: 'Delete an unused schedule with "quorate schedule delete NAME".',
+      });
     const job = await check(deps, { ...input, job: withKnownSecrets(input.job, old) }, signal);
     const row = rowOf({ ...input, job }, { old, nowMs, by: actor.name, edit: tag });
     if (old !== null && isSame(deps, old, row)) return { before: toSchedule(old, nowMs), after: toSchedule(old, nowMs) };
@@ -95,7 +98,10 @@ const check = async (
 ): Promise<ScheduleRow['job']> => {
   const nowMs = clock.now();
   if (ticksOf(timingOf(input), nowMs).next(nowMs) === null)
-    throw new AppError('INVALID_INPUT', { message: 'this schedule would never tick: no day fits its expression', hint: 'Check day and month.' });
+    throw new AppError('INVALID_INPUT', {
+      message: 'this schedule would never run, because no date matches its cron expression',
+      hint: 'Check the day and month fields of the cron expression.',
+    });
   if (input.job.replica !== undefined) await requireReplica(input.job.replica, signal);
   return { ...input.job, ...(await jobs.prepare(jobOf(input), makerOf(input.name))).kept };
 };
@@ -219,15 +225,18 @@ const need = async ({ store }: SchedulesDeps, name: string, signal: AbortSignal)
   const found: FoundSchedule | null = await store.find(name, signal);
   if (found === null) throw unknown(name);
   if (found.stored !== null) return found.stored;
-  throw new AppError('RECORD_UNREADABLE', { message: `the record of schedule ${name} cannot be read`, hint: 'Put the schedule anew, or delete it.' });
+  throw new AppError('RECORD_UNREADABLE', {
+    message: `the record of schedule ${name} is unreadable`,
+    hint: 'Replace the schedule with "quorate schedule set --replace", or delete the schedule.',
+  });
 };
 
 const requireMatch = ({ name, ifMatch }: { readonly name: string; readonly ifMatch?: string | undefined }, row: ScheduleRow | null): void => {
   if (ifMatch === undefined || ifMatch === row?.edit) return;
-  throw new AppError('STALE_EDIT', { message: `schedule ${name} was changed or removed by somebody else`, data: { etag: row?.edit ?? null } });
+  throw new AppError('STALE_EDIT', { message: `schedule ${name} was modified or deleted by another request`, data: { etag: row?.edit ?? null } });
 };
 
-const unknown = (name: string): AppError => new AppError('NOT_FOUND', { message: `there is no schedule ${name}`, data: { name } });
+const unknown = (name: string): AppError => new AppError('NOT_FOUND', { message: `schedule ${name} does not exist`, data: { name } });
 
 /** Never one that was there before: by chance among 2^64, the same for a repeated request. */
 const editOf = (seed: Buffer): string => seed.readBigUInt64BE(0).toString();

@@ -51,7 +51,7 @@ export const planBoot = (facts: BootFacts): BootPlan => {
   ];
   if (missing.length > 0)
     throw new AppError('CA_MISSING', {
-      message: `mode bootstrap needs the shared cluster CA and cluster key; missing here: ${missing.join(', ')}`,
+      message: `bootstrap mode requires the shared cluster CA and cluster key, but these files are missing: ${missing.join(', ')}`,
       data: { missing },
     });
   return { kind: 'new-bootstrap' };
@@ -60,22 +60,22 @@ export const planBoot = (facts: BootFacts): BootPlan => {
 const planResume = (facts: BootFacts): BootPlan => {
   if (facts.identity === null)
     throw new AppError('DATA_DIR_DAMAGED', {
-      message: `${facts.etcdDir} holds etcd data but ${facts.dataDir}/identity.json is missing`,
-      hint: 'Put identity.json back from the same host, or move the data directory aside and join this replica again.',
+      message: `${facts.etcdDir} contains etcd data, but ${facts.dataDir}/identity.json is missing`,
+      hint: 'Restore identity.json from a backup of this host, or move the data directory elsewhere and join this replica again.',
       data: { reason: DATA_DAMAGED },
     });
   // A finished join leaves the mode as it was written; only a name that differs is a contradiction.
   if (facts.identity.memberName !== facts.configuredName)
     throw new AppError('IDENTITY_MISMATCH', {
-      message: `the data in ${facts.dataDir} belongs to member ${facts.identity.memberName}, the configuration says etcd.name: ${facts.configuredName}`,
+      message: `the data in ${facts.dataDir} belongs to member ${facts.identity.memberName}, but etcd.name is set to ${facts.configuredName}`,
     });
   return { kind: 'resume', modeIgnored: facts.mode === 'join' && facts.identity.joinId === null };
 };
 
 const lostData = (facts: BootFacts): AppError =>
   new AppError('DATA_DIR_DAMAGED', {
-    message: `${facts.dataDir}/identity.json says this is member ${facts.identity?.memberName ?? ''}, but ${facts.etcdDir} holds no etcd data`,
-    hint: `If they lie on another disk: mount it; this replica goes on by itself. If the disk was replaced: move ${facts.dataDir} aside, remove the old member on another replica ("quorate cluster member remove"), and join again. If etcd.data_dir was changed: change it back.`,
+    message: `${facts.dataDir}/identity.json identifies this host as member ${facts.identity?.memberName ?? ''}, but ${facts.etcdDir} contains no etcd data`,
+    hint: `If the data is on another disk, mount that disk, and the replica continues automatically. If the disk was replaced, move ${facts.dataDir} elsewhere, run "quorate cluster member remove" on another replica, and join again. If etcd.data_dir was changed, revert the change.`,
     data: { reason: DATA_AWAY },
   });
 
@@ -83,8 +83,8 @@ const planFirstJoin = (facts: BootFacts): BootPlan => {
   if (!facts.hasCaCert) return { kind: 'join' };
   const found = [facts.caCertFile, ...(facts.hasCaKey ? [facts.caKeyFile] : [])];
   throw new AppError('PARTIAL_JOIN', {
-    message: `partial join: found ${found.join(' and ')}, but no etcd member in ${facts.etcdDir} and no record of a join that could be continued`,
-    hint: 'Run "quorated join …" again: it sets these files aside and starts afresh. Or remove them by hand.',
+    message: `partial join: found ${found.join(' and ')}, but no etcd data in ${facts.etcdDir} and no join that can be resumed`,
+    hint: 'Run "quorated join …" again, which moves these files to a backup directory and starts over. Alternatively, delete the files manually.',
     data: { found },
   });
 };

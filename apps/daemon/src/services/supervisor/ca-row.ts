@@ -30,8 +30,8 @@ export const reconcileCa = async (store: CaStore, local: LocalCa, signal: AbortS
     return { isNew: false, former };
   }
   throw new AppError('CA_DIVERGED', {
-    message: `the CA file ${local.certFile} has fingerprint ${ca.fingerprint}, the CA row in etcd has ${row?.fingerprint ?? 'none'}`,
-    hint: `Put the CA that belongs to this data at ${local.certFile} (it is the same on every voter), or restore a snapshot that belongs to this CA.`,
+    message: `the CA file ${local.certFile} has fingerprint ${ca.fingerprint}, but the CA recorded in etcd is ${row?.fingerprint ?? 'missing'}`,
+    hint: `Copy the matching CA certificate from any voter to ${local.certFile}, or restore a cluster backup that belongs to this CA.`,
     data: { file: local.certFile, fileFingerprint: ca.fingerprint, rowFingerprint: row?.fingerprint ?? null },
   });
 };

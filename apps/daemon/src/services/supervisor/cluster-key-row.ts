@@ -48,13 +48,13 @@ const decide = async ({ store, clock, memberName }: SettleClusterKeyDeps, offere
   if (row !== null) return row.keyId;
   if (await store.create({ v: 1, keyId: offered, createdAtMs: clock.now(), createdBy: memberName }, { signal })) return offered;
   const winner = await store.get({ signal });
-  if (winner === null) throw new AppError('CONFLICT', { message: 'the row of the cluster key was removed while this replica started' });
+  if (winner === null) throw new AppError('CONFLICT', { message: 'the cluster key record was deleted from etcd while this replica was starting' });
   return winner.keyId;
 };
 
 const diverged = (file: string, fileKeyId: string, rowKeyId: string): AppError =>
   new AppError('CLUSTER_KEY_DIVERGED', {
-    message: `the cluster key in ${file} has id ${fileKeyId}, the row of the cluster key in etcd has ${rowKeyId}`,
-    hint: `Put the cluster.key that belongs to this data at ${file} (it is the same on every voter, and in the recovery kit). While other voters run it may also be removed: this one then fetches it.`,
+    message: `the cluster key in ${file} has the ID ${fileKeyId}, but the key ID recorded in etcd is ${rowKeyId}`,
+    hint: `Copy the matching cluster.key from any voter or from the recovery kit to ${file}. If other voters are running, you can delete the file instead, and this replica fetches the key from them.`,
     data: { file, fileKeyId, rowKeyId },
   });

@@ -97,7 +97,7 @@ export const startEtcdKeeper = (deps: KeeperDeps): EtcdKeeper => {
       // If no process could be spawned, `child` is still the previous one, and its log is about an earlier failure.
       const lastLines = child === previous ? [] : (child?.lastLines() ?? []);
       state.set({ phase: 'restarting', restarts, reason: errorChain(error).join(': '), remedy: isKnown(error) ? error.hint : null, lastLines });
-      deps.logger.error({ restarts, chain: errorChain(error), lastLines: lastLines.slice(-5) }, 'etcd ended unexpectedly; restarting');
+      deps.logger.error({ restarts, chain: errorChain(error), lastLines: lastLines.slice(-5) }, 'etcd exited unexpectedly; restarting');
       await deps.clock.sleep(backoff.next(), stopping.signal).catch(() => undefined);
     }
   };
@@ -114,13 +114,13 @@ export const startEtcdKeeper = (deps: KeeperDeps): EtcdKeeper => {
       throw signal.reason;
     },
     renew: (why) => {
-      deps.logger.info({ why }, 'etcd is started anew');
+      deps.logger.info({ reason: why }, 'restarting etcd');
       isRenewed = child !== null;
       // It waits for connections that lead nowhere, and is safe against being killed.
       void child?.stop({ graceMs: 1_000 });
     },
     stop: async (why, options) => {
-      if (!stopping.signal.aborted) deps.logger.info({ why }, 'etcd is stopped');
+      if (!stopping.signal.aborted) deps.logger.info({ reason: why }, 'stopping etcd');
       stopping.abort(new AppError('STOPPING', { message: 'this replica is stopping' }));
       await child?.stop(options);
       await kept;
@@ -145,4 +145,4 @@ const endOf = (exit: EtcdExit): AppError => {
   return new AppError('ETCD_UNAVAILABLE', { message: describeExit(exit), ...known, data: { reason: why.data.reason, lastLines: exit.lastLines } });
 };
 
-const describeExit = (exit: EtcdExit): string => (exit.signal === null ? `etcd exited with status ${exit.code}` : `etcd was ended by ${exit.signal}`);
+const describeExit = (exit: EtcdExit): string => (exit.signal === null ? `etcd exited with status ${exit.code}` : `etcd was killed by ${exit.signal}`);

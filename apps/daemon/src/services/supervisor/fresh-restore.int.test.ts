@@ -242,7 +242,7 @@ describe('restoring with a recovery kit', () => {
     });
     const told: string[] = [];
     await restoreFresh(deps({ report: (line) => told.push(line) }), { ...wanted({ keys }), dropsSealed: true }, signal);
-    expect(told.join('\n')).toContain('nobody had a second factor');
+    expect(told.join('\n')).toContain('no user had two-factor authentication enabled');
     expect(await readFile(places.clusterKeyFile, 'utf8')).toContain(keys.clusterKey);
   });
 

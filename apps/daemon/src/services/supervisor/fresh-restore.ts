@@ -141,7 +141,7 @@ export const finishRestore = async ({ places, failpoint, report }: Pick<FreshRes
     failpoint('restore:set-aside');
     await rename(join(stagedDir(places), 'member'), member);
     await syncDirectory(places.etcdDir);
-    if (moved.length > 0) report(`old data set aside in ${join(places.dataDir, 'set-aside', state.folder)}`);
+    if (moved.length > 0) report(`moved the previous data to ${join(places.dataDir, 'set-aside', state.folder)}`);
     failpoint('restore:placed');
   }
   if (state.bringsKeys) await installStagedKeys(keysDir(places), places);
@@ -180,15 +180,15 @@ const oldItems = ({ dataDir, etcdDir, pkiDir }: RestorePlaces): string[] => [
 const requireReplaceable = async ({ dataDir, etcdDir }: RestorePlaces, replacesData: boolean): Promise<void> => {
   if (!replacesData)
     throw new AppError('CONFLICT', {
-      message: `${dataDir} holds data of a replica already`,
-      hint: 'Repeat with --force to set them aside first: they are moved to set-aside/, and the newest three sets are kept. To put a whole cluster back, use "quorate restore".',
+      message: `${dataDir} already contains the data of a replica`,
+      hint: 'Use --force to move the existing data to set-aside/, which keeps the latest three copies. To restore a running cluster, use "quorate restore".',
       data: { dataDir },
     });
   const [home, data] = [await stat(dataDir), await stat(etcdDir).catch(() => null)];
   if (data === null || data.dev === home.dev) return;
   throw new AppError('CONFLICT', {
-    message: `the data in ${etcdDir} cannot be set aside: they lie on another file system than ${dataDir}`,
-    hint: `Move ${join(etcdDir, 'member')} away by hand and repeat.`,
+    message: `the data in ${etcdDir} cannot be moved to ${dataDir}, which is on a different file system`,
+    hint: `Move ${join(etcdDir, 'member')} elsewhere manually, then retry.`,
   });
 };
 
@@ -225,9 +225,13 @@ const dropOthersSealed = async ({ clock, report }: FreshRestoreDeps, { etcd, fac
   if (held === null || facts.clusterKeyId === null || idsOf(held).includes(facts.clusterKeyId)) return;
   const names = await dropSealed(etcd, { keyId: held.key.keyId, createdAtMs: clock.now(), createdBy: wanted.name }, signal);
   report(
-    `dropped what the cluster key ${facts.clusterKeyId} had sealed: the data go on with ${held.key.keyId}. Secrets in payloads of schedules and waiting jobs have to be set anew`,
+    `dropped the data encrypted with cluster key ${facts.clusterKeyId}; the cluster now uses key ${held.key.keyId}. Set the secrets in the payloads of schedules and queued jobs again`,
   );
-  report(names.length === 0 ? 'nobody had a second factor' : `without a second factor from now on, until they set up a new one: ${names.join(', ')}`);
+  report(
+    names.length === 0
+      ? 'no user had two-factor authentication enabled'
+      : `two-factor authentication is disabled for these users until they set it up again: ${names.join(', ')}`,
+  );
 };
 
 const exists = (path: string): Promise<boolean> =>

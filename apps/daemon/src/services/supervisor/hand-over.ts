@@ -17,7 +17,7 @@ export const handOverLeadership = async (
   const [best] = [...successors].sort((a, b) => (a.reluctance ?? 0) - (b.reluctance ?? 0) || (a.appliedIndex > b.appliedIndex ? -1 : 1));
   if (!best) return;
   await deps.etcd.moveLeader(BigInt(`0x${best.id}`), { timeoutMs: HAND_OVER_MS }).then(
-    () => deps.logger.info({ to: best.name }, 'leadership handed over'),
-    (error: unknown) => deps.logger.warn({ to: best.name, err: error }, 'leadership could not be handed over'),
+    () => deps.logger.info({ to: best.name }, 'leadership transferred'),
+    (error: unknown) => deps.logger.warn({ to: best.name, err: error }, 'failed to transfer leadership'),
   );
 };

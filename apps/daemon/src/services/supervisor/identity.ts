@@ -35,7 +35,7 @@ export const readIdentity = async (dataDir: string): Promise<Identity | null> =>
   try {
     return IdentitySchema.parse(JSON.parse(text));
   } catch (error) {
-    throw new AppError('DATA_DIR_DAMAGED', { message: `${file} is not a readable identity`, cause: error, data: { file, reason: DATA_DAMAGED } });
+    throw new AppError('DATA_DIR_DAMAGED', { message: `cannot parse the replica identity file ${file}`, cause: error, data: { file, reason: DATA_DAMAGED } });
   }
 };
 

@@ -6,6 +6,7 @@ import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { RecoveryKitContent } from '@quorate/core/recovery/kit';
+import { formatTime } from '@quorate/core/text/format';
 import { readFileIfExists, syncDirectory, writeFileAtomic } from '../../kit/atomic-file';
 import { addFormerCas, readFormerCas } from '../../pki/ca-trust';
 import type { KeyFiles } from './restored-keys';
@@ -44,8 +45,8 @@ export const requireNoOtherKeys = async (places: KeyFiles, keys: KitKeys): Promi
   const [file] = await differingKeys(places, keys);
   if (file === undefined) return;
   throw new AppError('CONFLICT', {
-    message: `${file} is there already, and is not that of the recovery kit`,
-    hint: 'If this host shall be the cluster of the kit: repeat with --force, which moves CA and cluster key to set-aside/ together with all other data.',
+    message: `${file} already exists and differs from the file in the recovery kit`,
+    hint: "To restore the recovery kit's cluster on this host, use --force. This moves the existing CA, cluster key and all other data to set-aside/.",
     data: { file },
   });
 };
@@ -91,11 +92,13 @@ export const otherKit = (
   cause?: unknown,
 ): AppError =>
   new AppError(code, {
-    message: `this kit is of ${createdAt} with the ${what} ${has}, the snapshot needs the ${what} ${needs}`,
+    message: `this recovery kit (created ${formatTime(createdAt)}) contains the ${what} ${has}, but the backup requires the ${what} ${needs}`,
     hint: [
-      `The snapshot is whole: find a kit that was made ${takenAt === null ? 'later' : `after ${takenAt}`} ("quorated recovery-kit open FILE" shows what is in one), or use a snapshot of the time of this kit.`,
+      `The backup is intact. Use a recovery kit created ${takenAt === null ? 'later' : `after ${formatTime(takenAt)}`}, or a backup from the time of this kit. "quorated recovery-kit open FILE" shows the contents of a kit.`,
       ...(canDrop
-        ? ['If there is none: --drop-encrypted goes on without what only that key opens. Second factors go then: their users sign in with the password alone.']
+        ? [
+            'If you have no matching kit, use --drop-encrypted to restore without the encrypted data. This disables two-factor authentication, so users sign in with only their password.',
+          ]
         : []),
     ].join(' '),
     ...(cause === undefined ? {} : { cause }),

@@ -49,12 +49,12 @@ export const openOlderData = async (here: OlderDataHere): Promise<OlderData> => 
         wentBack = true;
         notes.forget(id);
         logger.warn(
-          { lastEntry: String(last.lastIndex), hadOnce: String(newest) },
-          'the data of this member are older than they were; no quorum lives without them',
+          { lastIndex: String(last.lastIndex), previousIndex: String(newest) },
+          "this member's data was reverted to an older state; starting anyway, because the cluster has no quorum without this member",
         );
       }
       if (verdict === 'start') return;
-      if (!isTold) report(`${wordsOf({ ownIndex: last.lastIndex, newest })}; waiting to hear whether the others have a quorum`);
+      if (!isTold) report(`${wordsOf({ ownIndex: last.lastIndex, newest })}; checking whether the other replicas have quorum`);
       await systemClock.sleep(AGAIN_MS, signal);
     }
   };
@@ -98,16 +98,16 @@ const noteMembers = ({ logger, observer, signal }: OlderDataHere, notes: MemberN
     }
     await notes.save();
   };
-  runLoop({ name: 'member notes', everyMs: NOTE_EVERY_MS, signal, logger, run: note });
+  runLoop({ name: 'member log position tracking', everyMs: NOTE_EVERY_MS, signal, logger, run: note });
 };
 
 type Compared = { readonly ownIndex: bigint; readonly newest: bigint };
 const wordsOf = ({ ownIndex, newest }: Compared): string =>
-  `the data of this member went back in time: its log ends at entry ${ownIndex}, and it had entry ${newest} before`;
+  `this member's data was reverted to an older state: its Raft log ends at index ${ownIndex}, but previously reached index ${newest}`;
 
 const olderData = (compared: Compared): AppError =>
   new AppError('DATA_DIR_DAMAGED', {
-    message: `${wordsOf(compared)} (a restored snapshot of the machine, or a copied directory)`,
-    hint: 'Let this host join again: its data are set aside, and it copies those of the others. They hold all that was written.',
+    message: `${wordsOf(compared)} (the host may have been restored from a snapshot, or the data directory was copied)`,
+    hint: 'Join this host again. Its data is moved to a backup directory and replaced with the complete data from the other replicas.',
     data: { reason: DATA_DAMAGED, wentBack: true, lastEntry: String(compared.ownIndex), hadOnce: String(compared.newest), permanent: true },
   });

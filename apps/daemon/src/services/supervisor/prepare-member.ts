@@ -74,7 +74,7 @@ export const prepareMember = async (settings: MemberSettings, plan: BootPlan, jo
   };
   if (found !== null && found.clusterId !== ca.clusterId)
     throw new AppError('CA_DIVERGED', {
-      message: `identity.json in ${settings.dataDir} belongs to cluster ${found.clusterId}, the CA in ${settings.caFiles.certFile} to cluster ${ca.clusterId}`,
+      message: `identity.json in ${settings.dataDir} belongs to cluster ${found.clusterId}, but the CA in ${settings.caFiles.certFile} belongs to cluster ${ca.clusterId}`,
     });
   const pkiDir = pkiDirOf(settings.dataDir);
   const { urls } = settings;
@@ -133,8 +133,8 @@ const loadCa = async (settings: MemberSettings, plan: BootPlan): Promise<Cluster
   const ca = await readClusterCa(settings.caFiles);
   if (ca) return ca;
   throw new AppError('CA_MISSING', {
-    message: `the cluster CA is not at ${settings.caFiles.certFile}`,
-    hint: 'Put the CA files of this cluster back (they are the same on every voter), or join this replica again.',
+    message: `the cluster CA certificate ${settings.caFiles.certFile} is missing`,
+    hint: "Copy this cluster's CA files from any voter, or join this replica again.",
   });
 };
 

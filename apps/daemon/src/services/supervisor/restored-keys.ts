@@ -15,23 +15,26 @@ export const requireKeysOf = async (facts: Pick<RestoredFacts, 'ca' | 'clusterKe
   const { files, snapshot, dropsSealed = false } = question;
   if (facts.ca === null)
     throw new AppError('CONFLICT', {
-      message: `${snapshot} holds no row of a cluster CA: it is a snapshot of an etcd that is not Quorate's`,
-      hint: 'It can be verified and looked into, but no replica can serve it.',
+      message: `${snapshot} contains no cluster CA record, so it is not a snapshot of a Quorate cluster`,
+      hint: 'You can verify and browse this snapshot, but you cannot restore a replica from it.',
     });
   const { certFile, keyFile } = files.caFiles;
   const ca = await readClusterCa(files.caFiles);
-  const both = `Put the cluster-ca.crt, cluster-ca.key and cluster.key of that cluster there, from any of its voters or from the recovery kit, and repeat.`;
+  const both = 'Copy cluster-ca.crt, cluster-ca.key and cluster.key from a voter of the original cluster or from its recovery kit, then retry.';
   if (ca === null)
-    throw new AppError('CA_MISSING', { message: `the snapshot belongs to the CA ${facts.ca.fingerprint}, and there is none at ${certFile}`, hint: both });
+    throw new AppError('CA_MISSING', { message: `the backup requires the CA ${facts.ca.fingerprint}, but ${certFile} does not exist`, hint: both });
   // Data of the time before a CA was replaced are ours as well.
   if (ca.fingerprint !== facts.ca.fingerprint && !(await readFormerCas(certFile)).includes(facts.ca.fingerprint))
     throw new AppError('CA_DIVERGED', {
-      message: `the CA in ${certFile} has fingerprint ${ca.fingerprint}, the snapshot belongs to ${facts.ca.fingerprint}`,
+      message: `the CA in ${certFile} has fingerprint ${ca.fingerprint}, but the backup requires ${facts.ca.fingerprint}`,
       hint: both,
       data: { file: certFile, fileFingerprint: ca.fingerprint, rowFingerprint: facts.ca.fingerprint },
     });
   if (ca.keyPem === null)
-    throw new AppError('CA_KEY_MISSING', { message: `the key of the CA is not at ${keyFile}: a cluster of one could issue no certificates`, hint: both });
+    throw new AppError('CA_KEY_MISSING', {
+      message: `the CA private key ${keyFile} is missing, so the restored cluster could not issue certificates`,
+      hint: both,
+    });
   await requireClusterKey(facts.clusterKeyId, { file: files.clusterKeyFile, hint: both, dropsSealed });
   return ca.clusterId;
 };
@@ -44,12 +47,12 @@ const requireClusterKey = async (wanted: string | null, { file, hint, dropsSeale
   if (wanted === null || (found !== null && idsOf(found).includes(wanted))) return;
   if (found === null)
     throw new AppError('CLUSTER_KEY_INVALID', {
-      message: `the secrets in the snapshot are sealed with the cluster key ${wanted}, and there is none at ${file}`,
+      message: `the secrets in the backup are encrypted with cluster key ${wanted}, but ${file} does not exist`,
       hint,
     });
   if (dropsSealed) return;
   throw new AppError('CLUSTER_KEY_DIVERGED', {
-    message: `the cluster key in ${file} has id ${found.key.keyId}, the secrets in the snapshot are sealed with ${wanted}`,
+    message: `the cluster key in ${file} has the ID ${found.key.keyId}, but the secrets in the backup are encrypted with key ${wanted}`,
     hint,
     data: { file, fileKeyId: found.key.keyId, rowKeyId: wanted },
   });

@@ -61,7 +61,7 @@ export const listensOnIpv6 = ({ listeners }: Config): boolean =>
 export const parseAddress = (address: string): { readonly host: string; readonly port: number } => {
   const match = /^\[?([^\]]+?)\]?:(\d{1,5})$/.exec(address);
   const port = Number(match?.[2]);
-  if (!match?.[1] || port > 65_535) throw new AppError('CONFIG_INVALID', { message: `"${address}" is not host:port` });
+  if (!match?.[1] || port > 65_535) throw new AppError('CONFIG_INVALID', { message: `"${address}" is not a valid host:port address` });
   return { host: match[1], port };
 };
 

@@ -23,14 +23,14 @@ export const findEtcds = async (deps: FindDeps, named: readonly string[], signal
       return { from, file: found, version: await deps.versionOf(found, signal), problem: null };
     } catch (error) {
       signal.throwIfAborted();
-      return { from, file, version: null, problem: errorChain(error)[0] ?? 'it cannot be used' };
+      return { from, file, version: null, problem: errorChain(error)[0] ?? 'the etcd binary is not usable' };
     }
   };
   return Promise.all([
     look('configured', deps.configured, () => deps.locate(deps.configured)),
     ...named.map((file) =>
       isPinned
-        ? { from: 'named' as const, file, version: null, problem: `etcd.binary is ${deps.configured} in the configuration of this host, and that wins` }
+        ? { from: 'named' as const, file, version: null, problem: `etcd.binary is set to ${deps.configured} on this host, which takes precedence` }
         : look('named', file, () => trusted(file)),
     ),
     ...kept.filter((name) => !name.endsWith('.new')).map((name) => look('kept', join(deps.keptDir, name), async () => join(deps.keptDir, name))),
@@ -39,11 +39,11 @@ export const findEtcds = async (deps: FindDeps, named: readonly string[], signal
 
 /** Whoever may call the API must not be able to start what others than the administrators of the host can write. Throws. */
 const trusted = async (file: string): Promise<string> => {
-  if (!basename(file).startsWith('etcd')) throw new Error('its name does not begin with "etcd"');
+  if (!basename(file).startsWith('etcd')) throw new Error('the file name does not start with "etcd"');
   const found = await stat(file).catch(() => {
-    throw new Error('it is not there');
+    throw new Error('the file does not exist');
   });
-  if (!found.isFile()) throw new Error('it is no file');
-  if ((found.uid !== 0 && found.uid !== process.getuid?.()) || (found.mode & 0o022) !== 0) throw new Error('others than root can change it');
+  if (!found.isFile()) throw new Error('the path is not a regular file');
+  if ((found.uid !== 0 && found.uid !== process.getuid?.()) || (found.mode & 0o022) !== 0) throw new Error('the file is writable by users other than root');
   return file;
 };

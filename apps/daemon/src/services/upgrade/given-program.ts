@@ -32,8 +32,8 @@ export const createGivenPrograms = ({ store, dir, others, stream, clock }: Given
     const arrived = digestOf(archive);
     if (sha256 !== undefined && sha256 !== arrived)
       throw new AppError('INVALID_INPUT', {
-        message: `the file that arrived is not the one that was meant: its SHA-256 is ${arrived}`,
-        hint: 'Send it again.',
+        message: `checksum mismatch: the uploaded package has SHA-256 ${arrived}`,
+        hint: 'Upload the package again.',
       });
     await mkdir(dir, { recursive: true, mode: 0o700 });
     const scratch = await mkdtemp(join(dir, 'check-'));
@@ -78,7 +78,7 @@ export const createGivenPrograms = ({ store, dir, others, stream, clock }: Given
   open: async (sha256: string): Promise<Buffer> => {
     const archive = await readBytesIfExists(archiveOf(dir, { sha256 }));
     if (archive !== null) return archive;
-    throw new AppError('NOT_FOUND', { message: 'this replica does not have that program' });
+    throw new AppError('NOT_FOUND', { message: 'this replica does not have the requested upgrade package' });
   },
 });
 export type GivenPrograms = ReturnType<typeof createGivenPrograms>;
@@ -111,26 +111,26 @@ const PARTS = ['build.json', 'quorated.mjs', 'quorated-program.js', 'quorate.mjs
  */
 export const unpackProgram = async (file: string, into: string, signal: AbortSignal): Promise<{ readonly parent: string; readonly version: string }> => {
   const content = await readFile(file).catch((cause: unknown) => {
-    throw new AppError('INVALID_INPUT', { message: `${file} cannot be read`, hint: 'Name a file that is there.', cause });
+    throw new AppError('INVALID_INPUT', { message: `cannot read ${file}`, hint: 'Specify the path of an existing, readable file.', cause });
   });
   const isPackage = content.subarray(0, 8).toString('latin1') === '!<arch>\n';
   await (isPackage ? run('dpkg-deb', ['-x', file, into], signal) : run('tar', ['--no-same-owner', '-xzf', file, '-C', into], signal));
   const parent = isPackage ? join(into, 'usr/lib') : into;
   const missing = PARTS.find((part) => !existsSync(join(parent, 'quorate', part)));
-  if (missing !== undefined) throw notQuorate(`it has no ${missing}`);
+  if (missing !== undefined) throw notQuorate(`${missing} is missing`);
   const { stdout, stderr } = await exec(process.execPath, [join(parent, 'quorate/quorated.mjs'), '--version'], { env: {}, signal, timeoutMs: UNPACK_MS });
   const version = /^\d+\.\d+\.\d+\S*$/m.exec(stdout)?.[0];
-  if (version === undefined) throw notQuorate(`it does not run on this host: ${stderr.trim().split('\n')[0]}`);
+  if (version === undefined) throw notQuorate(`the packaged quorated does not run on this host: ${stderr.trim().split('\n')[0]}`);
   return { parent, version };
 };
 
 const run = async (file: string, args: readonly string[], signal: AbortSignal): Promise<void> => {
   const { code, stderr } = await exec(file, args, { signal, timeoutMs: UNPACK_MS });
-  if (code !== 0) throw notQuorate(`${file} cannot open it: ${stderr.trim().split('\n')[0]}`);
+  if (code !== 0) throw notQuorate(`${file} failed to extract the archive: ${stderr.trim().split('\n')[0]}`);
 };
 
 const notQuorate = (why: string): AppError =>
   new AppError('INVALID_INPUT', {
-    message: `this is no program of Quorate: ${why}`,
-    hint: 'Send quorate-VERSION.tar.gz or quorate_VERSION_all.deb, as "npm run package" makes them.',
+    message: `the file is not a valid Quorate package: ${why}`,
+    hint: 'Upload quorate-VERSION.tar.gz or quorate_VERSION_all.deb, as built by "npm run package".',
   });

@@ -46,7 +46,7 @@ export const createInstall = (here: GivenHere, programs: GivenPrograms): OwnUpgr
   return async (version, attempt, signal) => {
     if (here.program.onDisk().isNew) return false;
     const given = await programs.keep(signal);
-    if (given?.version !== version) throw new AppError('NOT_FOUND', { message: `Quorate ${version} is not on this host any more` });
+    if (given?.version !== version) throw new AppError('NOT_FOUND', { message: `the Quorate ${version} package is no longer on this host` });
     if (ordered !== attempt) {
       await writeOrder({ archive: archiveOf(givenDir(here), given), attempt });
       await startUnit(INSTALL_UNIT, { signal });

@@ -290,4 +290,4 @@ const toCondition = ({ rounds, roundAtMs, held }: Upgrade, now: string | null) =
   roundAtMs,
 });
 
-const notInTime = () => new AppError('ETCD_START_FAILED', { message: `it did not serve within ${TRIAL_MS / 1_000} seconds` });
+const notInTime = () => new AppError('ETCD_START_FAILED', { message: `etcd did not become ready within ${TRIAL_MS / 1_000} seconds` });

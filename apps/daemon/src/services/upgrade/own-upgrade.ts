@@ -39,7 +39,7 @@ export const followUpgrade = async (deps: OwnUpgradeDeps, signal: AbortSignal): 
     signal.throwIfAborted();
     const { message, hint } = toAppError(error);
     const why = `${message}. ${hint}`;
-    deps.logger.warn({ ...round, why }, 'this replica stays as it is');
+    deps.logger.warn({ ...round, reason: why }, 'failed to upgrade this replica; keeping the current version');
     await writeEtcdChoice(deps.dataDir, { ...choice, trial: null, failed: { attempt: attemptOf(upgrade), version: round.version, why } });
   }
   return upgrade;
@@ -62,17 +62,18 @@ const takeTurn = async (deps: OwnUpgradeDeps, { upgrade, round, choice, running 
     await deps.mayStart(round, null, signal);
     // etcd has rounds of its own: until then the new process starts the one that runs.
     await writeEtcdChoice(deps.dataDir, { ...choice, chosen: before, trial: null });
-    if (await deps.install(round.version, attemptOf(upgrade), signal)) return deps.logger.info(round, 'the host puts another program in place');
-    deps.logger.info(round, 'restarting as the new program');
+    if (await deps.install(round.version, attemptOf(upgrade), signal))
+      return deps.logger.info(round, 'waiting for the host to install the new Quorate release');
+    deps.logger.info(round, 'restarting with the new Quorate release');
     return deps.restart('renew');
   }
   const next = found.find(({ version }) => version === round.version);
-  if (next === undefined) throw new Error(`etcd ${round.version} is not on this host any more`);
+  if (next === undefined) throw new Error(`etcd ${round.version} is no longer installed on this host`);
   await deps.mayStart(round, next.file, signal);
   const chosen = next.from === 'configured' ? null : { file: next.file, version: round.version, from: next.from };
   await writeEtcdChoice(deps.dataDir, { chosen, trial: { attempt: attemptOf(upgrade), version: round.version, before }, failed: null });
   deps.failpoint('upgrade:chosen');
-  deps.logger.info({ from: running.version, to: round.version, file: next.file }, 'restarting with another etcd');
+  deps.logger.info({ from: running.version, to: round.version, file: next.file }, 'restarting with a different etcd version');
   deps.restart('again');
 };
 

@@ -60,37 +60,40 @@ const withoutName = ({ quorate, etcd }: Programs) => ({ quorate, etcd });
 
 const tellGate = (told: readonly { readonly member: { readonly name: string }; readonly programs: Programs | null }[]): Gate => {
   const mute = told.filter(({ programs }) => programs === null).map(({ member }) => member.name);
-  if (mute.length === 0) return { gate: 'programs', outcome: 'ok', detail: 'every replica says what is on its host' };
+  if (mute.length === 0) return { gate: 'programs', outcome: 'ok', detail: 'all replicas reported their installed versions' };
   return {
     gate: 'programs',
     outcome: 'red',
-    detail: `${mute.join(', ')} cannot say what is on the host: it is away, or its Quorate cannot be led through an upgrade yet`,
+    detail: `${mute.join(', ')} did not report the installed versions; a replica must be online and run a Quorate version that supports rolling upgrades`,
   };
 };
 
 const snapshotGate = async ({ snapshotProblem }: PlanDeps, signal: AbortSignal): Promise<Gate> => {
   const problem = await snapshotProblem(signal);
-  return { gate: 'snapshot', outcome: problem === null ? 'ok' : 'red', detail: problem ?? 'a snapshot is taken and verified first' };
+  return { gate: 'snapshot', outcome: problem === null ? 'ok' : 'red', detail: problem ?? 'a cluster backup will be created and verified first' };
 };
 
 const notesOn = (programs: readonly Programs[], rounds: readonly UpgradeRound[]): string[] => {
   const byHand = rounds.some(({ program }) => program === 'quorate') ? programs.filter(({ quorate }) => quorate.restarts === 'person') : [];
   const refused = programs.flatMap(({ name, etcd }) =>
-    etcd.found.flatMap(({ from, file, problem }) => (from === 'named' && problem !== null ? [`${name}: ${file} is left aside: ${problem}.`] : [])),
+    etcd.found.flatMap(({ from, file, problem }) => (from === 'named' && problem !== null ? [`${name}: ignoring ${file}: ${problem}.`] : [])),
   );
-  return [...byHand.map(({ name }) => `${name}: nobody starts quorated again when it ends. When it is its turn, restart it there.`), ...refused];
+  return [
+    ...byHand.map(({ name }) => `${name}: quorated is not run by a service manager. Restart quorated manually when the upgrade reaches this replica.`),
+    ...refused,
+  ];
 };
 
 /** Null: no standby is in the way of these rounds. */
 const standbyGate = ({ members }: Pick<UpgradeView, 'members'>, rounds: readonly UpgradeRound[]): Gate | null => {
-  const name = 'the cluster afterwards';
+  const name = 'the upgraded cluster';
   const goals = rounds.map(({ program, version }) => ({
     name,
     etcdVersion: program === 'etcd' ? version : null,
     quorateVersion: program === 'etcd' ? null : version,
   }));
   const why = members.some(({ isStandby }) => isStandby) ? whyNoStandbyWith(goals) : null;
-  return why === null ? null : { gate: 'members', outcome: 'red', detail: `${why} Promote or remove them first` };
+  return why === null ? null : { gate: 'members', outcome: 'red', detail: `${why} Promote or remove the standby replicas first` };
 };
 
 const rootGate = ({ hasRoot }: PlanDeps, rounds: readonly UpgradeRound[]): Gate | null => {
@@ -101,6 +104,10 @@ const rootGate = ({ hasRoot }: PlanDeps, rounds: readonly UpgradeRound[]): Gate 
       )
     : [];
   return old
-    ? { gate: 'members', outcome: 'red', detail: `Quorate ${old.version} would know no replica of this cluster: it follows no certificate to a root` }
+    ? {
+        gate: 'members',
+        outcome: 'red',
+        detail: `Quorate ${old.version} cannot authenticate the replicas of this cluster, because it does not support intermediate CA certificates`,
+      }
     : null;
 };

@@ -44,7 +44,7 @@ export const createUpgradeRoom = (deps: UpgradeDeps) => ({
     const before = await deps.store.get({ signal });
     if (before?.value.id === input.id) return before.value;
     if (before !== null && isUpgrading(before.value) && before.value.held === null)
-      throw new AppError('CONFLICT', { message: 'an upgrade is under way already', hint: '"quorate upgrade status" shows how far it is.' });
+      throw new AppError('CONFLICT', { message: 'an upgrade is already in progress', hint: 'Run "quorate upgrade status" to see its progress.' });
     const plan = await planForUpgrade(deps, input, signal);
     requireStartable(plan, input);
     const nowMs = deps.clock.now();
@@ -64,8 +64,8 @@ export const createUpgradeRoom = (deps: UpgradeDeps) => ({
       endedAtMs: null,
     };
     if (!(await deps.store.begin(upgrade, before, { signal })))
-      throw new AppError('CONFLICT', { message: 'a replica began to join, or another upgrade began; look again' });
-    deps.recordEvent({ type: 'upgrade.started', subject: upgrade.id, detail: `by ${input.by}; to ${upgrade.rounds.map(wordsOf).join(', ')}` });
+      throw new AppError('CONFLICT', { message: 'cannot start the upgrade, because a replica started joining or another upgrade was started' });
+    deps.recordEvent({ type: 'upgrade.started', subject: upgrade.id, detail: `Upgrade to ${upgrade.rounds.map(wordsOf).join(', ')} started by ${input.by}` });
     return upgrade;
   },
 
@@ -92,22 +92,22 @@ const requireStartable = ({ confirm, rounds, missing, gates }: UpgradePlan, inpu
   const red = gates.find(({ outcome }) => outcome === 'red');
   if (red !== undefined)
     throw new AppError('CONFLICT', {
-      message: `the upgrade does not begin: ${red.detail}`,
-      hint: '"quorate upgrade plan" shows everything that is looked at.',
+      message: `cannot start the upgrade: ${red.detail}`,
+      hint: 'Run "quorate upgrade plan" to see all preflight checks.',
     });
   if (rounds.length === 0 || confirm === null)
-    throw new AppError('CONFLICT', { message: missing[0] ?? 'there is nothing to upgrade: every replica runs what is on its host' });
+    throw new AppError('CONFLICT', { message: missing[0] ?? 'there is nothing to upgrade: every replica already runs the version installed on its host' });
   if (input.confirm !== confirm)
     throw new AppError('CONFIRMATION_REQUIRED', {
-      message: `the upgrade leads to ${confirm}, not to ${JSON.stringify(input.confirm)}`,
-      hint: `Read the plan, then send "confirm": ${JSON.stringify(confirm)}.`,
+      message: `the confirmation ${JSON.stringify(input.confirm)} does not match the upgrade target ${confirm}`,
+      hint: `Review the plan, then send "confirm": ${JSON.stringify(confirm)}.`,
     });
 };
 
 const change = async (deps: UpgradeDeps, signal: AbortSignal, edit: (upgrade: Upgrade) => Upgrade): Promise<Upgrade> => {
   for (;;) {
     const found = await deps.store.get({ signal });
-    if (found === null || !isUpgrading(found.value)) throw new AppError('NOT_FOUND', { message: 'no upgrade is under way' });
+    if (found === null || !isUpgrading(found.value)) throw new AppError('NOT_FOUND', { message: 'no upgrade is in progress' });
     const next = edit(found.value);
     if (next === found.value || (await deps.store.change(next, found, { signal }))) return next;
   }
@@ -153,16 +153,16 @@ const lookAtSnapshot = async (deps: UpgradeDeps, upgrade: Upgrade, signal: Abort
     return {
       ...upgrade,
       snapshot: { jobId: null, name: null, isVerified: false },
-      held: { by: null, why: `the snapshot failed: ${now.why}`, atMs: deps.clock.now() },
+      held: { by: null, why: `the pre-upgrade backup failed: ${now.why}`, atMs: deps.clock.now() },
     };
   if (now.state === 'verified') return { ...upgrade, snapshot: { ...snapshot, name: now.name, isVerified: true } };
   return now.name === snapshot.name ? upgrade : { ...upgrade, snapshot: { ...snapshot, name: now.name } };
 };
 
 const tell = ({ logger, recordEvent }: UpgradeDeps, upgrade: Upgrade): void => {
-  logger.info({ id: upgrade.id, round: upgrade.round, turn: upgrade.turn, held: upgrade.held?.why }, 'the upgrade goes on');
-  if (upgrade.held !== null) recordEvent({ type: 'upgrade.stopped', subject: upgrade.id, detail: upgrade.held.why });
-  if (upgrade.endedAtMs !== null) recordEvent({ type: 'upgrade.done', subject: upgrade.id, detail: upgrade.rounds.map(wordsOf).join(', ') });
+  logger.info({ id: upgrade.id, round: upgrade.round, replica: upgrade.turn, pauseReason: upgrade.held?.why }, 'the upgrade advanced to the next step');
+  if (upgrade.held !== null) recordEvent({ type: 'upgrade.stopped', subject: upgrade.id, detail: `The upgrade is paused: ${upgrade.held.why}` });
+  if (upgrade.endedAtMs !== null) recordEvent({ type: 'upgrade.done', subject: upgrade.id, detail: `Upgraded to ${upgrade.rounds.map(wordsOf).join(', ')}` });
 };
 
 /** The upgrade in the words of the API. */
@@ -199,7 +199,7 @@ const stateOf = ({ held, endedAtMs }: Upgrade): UpgradeStatus['state'] => {
 
 const nowOf = (step: UpgradeStep, snapshot: string | null): string | null => {
   if (step.kind === 'over') return null;
-  if (step.kind === 'snapshot') return snapshot === null ? 'a snapshot is taken' : `${snapshot} is verified`;
-  if (step.kind === 'lead-back') return `the cluster goes back to etcd ${step.to}`;
-  return step.kind === 'next-round' ? 'every replica is there' : step.why;
+  if (step.kind === 'snapshot') return snapshot === null ? 'creating the pre-upgrade backup' : `verifying backup ${snapshot}`;
+  if (step.kind === 'lead-back') return `downgrading the cluster to etcd ${step.to}`;
+  return step.kind === 'next-round' ? 'all replicas have completed this upgrade round' : step.why;
 };

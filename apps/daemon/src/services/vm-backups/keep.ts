@@ -11,7 +11,7 @@ import { readManifest, requireClusterKey } from './manifest';
 import { inWords, type Place, shelfAt } from './shelf';
 
 export const unknownBackup = (id: string): AppError =>
-  new AppError('NOT_FOUND', { message: `there is no backup ${id}`, hint: '"quorate vm backup list" shows those that there are.', data: { id } });
+  new AppError('NOT_FOUND', { message: `VM backup ${id} does not exist`, hint: 'Run "quorate vm backup list" to list the VM backups.', data: { id } });
 
 /** Throws NOT_FOUND. */
 export const findKept = async ({ store }: BackupsDeps, id: string, signal: AbortSignal): Promise<VmBackupRow> => {
@@ -77,7 +77,7 @@ export const deleteBackup = async (deps: BackupsDeps, id: string, { signal }: Jo
   const row = (await deps.store.get(id, signal))?.value;
   if (row?.phase !== 'deleting') return { id };
   await discard(deps, row, signal);
-  deps.events.record({ type: 'vm.backup-deleted', subject: row.vm.name, detail: `${id}, in ${inWords(row.place)}` });
+  deps.events.record({ type: 'vm.backup-deleted', subject: row.vm.name, detail: `Deleted VM backup ${id} from ${inWords(row.place)}` });
   return { id };
 };
 
@@ -107,11 +107,11 @@ const superfluousOf = async ({ clock, policy }: BackupsDeps, { rows, like }: { r
 export const tidy = async (deps: BackupsDeps, like: VmBackupRow | null, { id: jobId, log, signal }: JobRun): Promise<void> => {
   const rows = (await deps.store.all(signal)).map(({ value }) => value);
   const tried = ({ id }: VmBackupRow, step: Promise<unknown>) =>
-    step.catch((error: unknown) => log(`${id} is not cleared away yet: ${toAppError(error).message}`, 'err'));
+    step.catch((error: unknown) => log(`failed to clean up VM backup ${id}: ${toAppError(error).message}`, 'err'));
   const prune = async (row: VmBackupRow): Promise<void> => {
     const change = (now: VmBackupRow) => (now.work === null ? ({ ...now, phase: 'deleting', work: { jobId, scratch: null } } as const) : undefined);
     const marked = await changeRow(deps, { row, change }, signal);
-    if (marked !== undefined) await discard(deps, marked, signal).then(() => log(`${row.id} is not kept any more`, 'note'));
+    if (marked !== undefined) await discard(deps, marked, signal).then(() => log(`deleted VM backup ${row.id} according to the retention policy`, 'note'));
   };
   for (const row of rows)
     if (row.work !== null && (await deps.queue().maker.isOver(row.work.jobId, signal)))
@@ -173,7 +173,7 @@ export const scanBackups = async (deps: BackupsDeps, run: JobRun) => {
   ];
   const result = { found: 0, unauthenticated: 0, gone: 0, unanswered: [] as string[] };
   for (const one of places) {
-    run.progress({ percent: null, words: `looking into ${inWords(one.place)}` });
+    run.progress({ percent: null, words: `scanning ${inWords(one.place)}` });
     const { found, unauthenticated, gone } = await scanPlace(deps, one, signal).catch((error: unknown) => {
       signal.throwIfAborted();
       result.unanswered.push(`${inWords(one.place)}: ${toAppError(error).message}`);

@@ -82,7 +82,7 @@ export const createParts = (here: BackupsHere, neighbours: Neighbours) => {
 const findRestorable = async (deps: BackupsDeps, { id, allowUnauthenticated }: RestoreSource, signal: AbortSignal): Promise<VmBackupRow> => {
   const row = await findKept(deps, id, signal);
   if (!row.isUnauthenticated || allowUnauthenticated === true) return row;
-  throw new AppError('BACKUP_UNAUTHENTICATED', { message: `the manifest of the backup ${id} has no valid signature of this cluster`, data: { id } });
+  throw new AppError('BACKUP_UNAUTHENTICATED', { message: `the manifest of VM backup ${id} does not have a valid signature from this cluster`, data: { id } });
 };
 
 const describe = ({ id, vm, takenAtMs, takenBy, wasRunning, place, disks, proof, isUnauthenticated }: VmBackupRow): VmBackup => ({
@@ -99,11 +99,12 @@ const remove = async ({ queue, store }: BackupsDeps, { id, confirm }: DeleteVmBa
     const found = await store.get(id, signal);
     if (found === null || found.value.phase === 'taking') throw unknownBackup(id);
     const { value: row, modRevision } = found;
-    if (confirm !== row.vm.name) throw new AppError('CONFIRMATION_REQUIRED', { message: `deleting a backup takes the name of its machine, ${row.vm.name}` });
+    if (confirm !== row.vm.name)
+      throw new AppError('CONFIRMATION_REQUIRED', { message: `to delete this backup, confirm with the name of its VM (${row.vm.name})` });
     audit.change({ target: id, before: describe({ ...row, proof: null }) });
     if (row.work !== null && !(await maker.isOver(row.work.jobId, signal))) {
       if (row.phase === 'deleting') return { id, jobId: row.work.jobId };
-      throw new AppError('IN_USE', { message: `the job ${row.work.jobId} works on this backup`, hint: 'Wait for it, or cancel it.' });
+      throw new AppError('IN_USE', { message: `this VM backup is in use by job ${row.work.jobId}`, hint: 'Wait for the job to finish, or cancel the job.' });
     }
     const { enqueue } = await maker.prepare(machinesJob('vm.backup-delete', { id }), actor.name);
     const marked = (jobId: string) => [store.put(id, { ...row, phase: 'deleting', work: { jobId, scratch: row.work?.scratch ?? null } })];

@@ -28,7 +28,7 @@ type Shelf = {
 
 const TEXT_MAX_BYTES = 64 * 1024;
 
-export const inWords = (place: Place): string => (place.kind === 'node' ? `the pool ${place.pool.name} on ${place.node}` : 'the object store');
+export const inWords = (place: Place): string => (place.kind === 'node' ? `storage pool ${place.pool.name} on node ${place.node}` : 'the object store');
 
 export const volumeIn = ({ pool }: Extract<Place, { kind: 'node' }>, name: string): Volume => ({
   pool,
@@ -49,7 +49,7 @@ export const shelfAt = (deps: BackupsDeps, place: Place): Shelf => (place.kind =
 const inPool = (deps: BackupsDeps, place: Extract<Place, { kind: 'node' }>): Shelf => {
   const { links, pools } = deps;
   const requireNode = async (signal: AbortSignal): Promise<string> =>
-    (await nodeFor(deps, place, signal)) ?? Promise.reject(new AppError('NODE_UNFIT', { message: `${inWords(place)} is not of this cluster any more` }));
+    (await nodeFor(deps, place, signal)) ?? Promise.reject(new AppError('NODE_UNFIT', { message: `${inWords(place)} is no longer part of this cluster` }));
   const read = async (name: string, signal: AbortSignal) => pools.readVolume({ node: await requireNode(signal), volume: volumeIn(place, name) }, signal);
   return {
     put: async (name, bytes, run) => pools.writeVolume({ node: await requireNode(run.signal), volume: volumeIn(place, name), as: 'disk', ...bytes }, run),
@@ -79,7 +79,11 @@ const inBucket = ({ clock, gate, policy }: BackupsDeps, place: string): Shelf =>
   };
   const connect = async (signal: AbortSignal) => {
     const bucket = await find(signal);
-    if (bucket === null) throw new AppError('CONFLICT', { message: `${place} is not the object store of this replica`, hint: 'See "quorate backup policy".' });
+    if (bucket === null)
+      throw new AppError('CONFLICT', {
+        message: `the backup location ${place} is not the object store configured on this replica`,
+        hint: 'Check the object store settings with "quorate backup policy".',
+      });
     return { ...bucket, objects: await bucket.open() };
   };
   const using = async <T>(signal: AbortSignal, use: (bucket: Awaited<ReturnType<typeof connect>>) => Promise<T>): Promise<T> => {
@@ -95,7 +99,7 @@ const inBucket = ({ clock, gate, policy }: BackupsDeps, place: string): Shelf =>
         let sent = 0;
         const pace = (more: number): Promise<void> => {
           sent += more;
-          progress({ percent: Math.floor((100 * sent) / bytes.sizeBytes), words: 'bringing it to the object store' });
+          progress({ percent: Math.floor((100 * sent) / bytes.sizeBytes), words: 'uploading the backup to the object store' });
           return limit(more, signal);
         };
         await objects.putStream(folder + name, bytes, { pace, signal: pass });
@@ -146,7 +150,7 @@ export const bringDisks = async (
   const { row, node, volumes } = to;
   for (const [index, { sizeBytes, sha256, key }] of row.disks.entries()) {
     const volume = volumes[index];
-    if (volume === undefined) throw new AppError('INTERNAL', { message: `no volume for disk ${index} of the backup ${row.id}` });
+    if (volume === undefined) throw new AppError('INTERNAL', { message: `no target volume was specified for disk ${index} of VM backup ${row.id}` });
     const stored = shelfAt(deps, row.place).get(diskFileOf(row, index), run.signal);
     const content = key === null ? stored : openChunks(await deps.snapshots.keys.open(key), stored);
     await deps.pools.writeVolume({ node, volume, as: 'standalone', sizeBytes, content, sha256: () => sha256 }, run);

@@ -29,7 +29,8 @@ const DAMAGE = ['FILE_DAMAGED', 'SNAPSHOT_BROKEN', 'SNAPSHOT_KEY_UNKNOWN', 'IMAG
 const byRoom = async (deps: BackupsDeps, name: string, signal: AbortSignal) => {
   const [nodes, pools] = await Promise.all([deps.nodes(signal), deps.pools.usable(signal)]);
   const pool = pools.find(({ place }) => place.name === name);
-  if (pool === undefined) throw new AppError('NOT_FOUND', { message: `there is no pool ${name}`, hint: '"quorate pool list" shows those that there are.' });
+  if (pool === undefined)
+    throw new AppError('NOT_FOUND', { message: `storage pool ${name} does not exist`, hint: 'Run "quorate pool list" to list the storage pools.' });
   const sorted = pool.nodes.toSorted((a, b) => (b.freeBytes ?? 0) - (a.freeBytes ?? 0));
   return { pool, ready: sorted.flatMap(({ node }) => nodes.filter((one) => one.name === node && isInService(one))) };
 };
@@ -41,28 +42,36 @@ export const choosePlace = async (
   signal: AbortSignal,
 ): Promise<Place> => {
   const isNamed = wish.node !== undefined || wish.pool !== undefined;
-  if (wish.to === 'object-store' && isNamed) throw new AppError('INVALID_INPUT', { message: 'a backup goes to the object store or to a node, not to both' });
+  if (wish.to === 'object-store' && isNamed)
+    throw new AppError('INVALID_INPUT', { message: 'a VM backup can be stored either in the object store or on a node, but not both' });
   const bucket = isNamed || wish.to === 'node' ? null : await deps.policy.bucket(signal);
   if (bucket !== null) return { kind: 'object-store', bucket: bucket.own.place };
-  if (wish.to === 'object-store') throw new AppError('CONFLICT', { message: 'the cluster has no object store', hint: 'Name one: "quorate backup policy".' });
+  if (wish.to === 'object-store')
+    throw new AppError('CONFLICT', {
+      message: 'no object store is configured for this cluster',
+      hint: 'Configure an object store with "quorate backup policy set".',
+    });
   const { pool, ready } = await byRoom(deps, wish.pool ?? LOCAL_POOL, signal);
   const node = wish.node === undefined ? ready.find(({ name }) => name !== vm.node)?.name : pool.nodes.find((one) => one.node === wish.node)?.node;
   if (node !== undefined) return { kind: 'node', node, pool: pool.place };
   throw new AppError('NODE_UNFIT', {
-    message: `${wish.node === undefined ? `no other node than ${vm.node} is ready and has` : `there is no node ${wish.node} with`} the pool ${pool.place.name}`,
-    hint: `Add a node or an object store. With --node ${vm.node} it lies beside the machine, and is lost with its host.`,
+    message: `${wish.node === undefined ? `no ready node other than ${vm.node} has` : `node ${wish.node} does not exist or does not have`} storage pool ${pool.place.name}`,
+    hint: `Add a node or configure an object store. You can use --node ${vm.node} to store the backup on the VM's own node, but the backup is then lost if that node fails.`,
   });
 };
 
 export const unknownVm = (name: string): AppError =>
-  new AppError('NOT_FOUND', { message: `there is no machine ${name}`, hint: '"quorate vm list" shows those that there are.', data: { name } });
+  new AppError('NOT_FOUND', { message: `VM ${name} does not exist`, hint: 'Run "quorate vm list" to list the VMs.', data: { name } });
 
 /** Records what is about to be written where, so that it can be cleared away whoever dies. */
 const begin = async (deps: BackupsDeps, wish: TakeVmBackupInput, { id, fence, signal }: JobRun) => {
   const { store } = deps;
   const [{ createdBy }, all] = await Promise.all([deps.queue().jobs.show(id, signal), store.all(signal)]);
   if (all.filter(({ value }) => !value.isUnauthenticated).length >= BACKUPS_MAX)
-    throw new AppError('QUOTA_EXCEEDED', { message: `there are ${BACKUPS_MAX} backups, and may be no more`, hint: 'Delete some.' });
+    throw new AppError('QUOTA_EXCEEDED', {
+      message: `the limit of ${BACKUPS_MAX} VM backups has been reached`,
+      hint: 'Delete old backups with "quorate vm backup delete".',
+    });
   for (;;) {
     const { vms, turn } = await deps.vms.look(signal);
     const vm = vms.find(({ value }) => value.spec.name === wish.vm)?.value;
@@ -100,7 +109,7 @@ const begin = async (deps: BackupsDeps, wish: TakeVmBackupInput, { id, fence, si
   }
 };
 
-const overtaken = (): AppError => new AppError('CLAIM_LOST', { message: 'another attempt works on this backup' });
+const overtaken = (): AppError => new AppError('CLAIM_LOST', { message: 'another job attempt has taken over this VM backup' });
 
 /** It is a backup from the moment that its record says `kept`: by then all its files are on disk where they belong. */
 const take = async (deps: BackupsDeps, wish: TakeVmBackupInput, run: JobRun): Promise<VmBackupRow> => {
@@ -126,7 +135,7 @@ const take = async (deps: BackupsDeps, wish: TakeVmBackupInput, run: JobRun): Pr
     const change = (now: VmBackupRow) => (now.phase === 'taking' ? ({ ...now, phase: 'kept', wasRunning, disks } as const) : undefined);
     const kept = await changeRow(deps, { row, change }, signal);
     if (kept === undefined) throw overtaken();
-    deps.events.record({ type: 'vm.backed-up', subject: row.vm.name, detail: `${row.id}, in ${inWords(row.place)}` });
+    deps.events.record({ type: 'vm.backed-up', subject: row.vm.name, detail: `Created VM backup ${row.id} in ${inWords(row.place)}` });
     return kept;
   } catch (error) {
     // Not if it was kept after all, by a write whose answer was lost.
@@ -143,7 +152,7 @@ const told = async <T>({ events }: BackupsDeps, { vm, run }: { readonly vm: stri
   work().catch((thrown: unknown) => {
     const error = toAppError(thrown);
     if (!run.signal.aborted && (!mayPass(error) || run.attempt >= MACHINES_RETRY.attempts))
-      events.record({ type: 'vm.backup-failed', subject: vm, detail: error.message });
+      events.record({ type: 'vm.backup-failed', subject: vm, detail: `The VM backup failed: ${error.message}` });
     throw error;
   });
 
@@ -161,15 +170,16 @@ export const takeBackup = (deps: BackupsDeps, wish: TakeVmBackupInput, run: JobR
         { row: before, change: (now) => (now.phase === 'kept' ? undefined : ({ ...now, phase: 'deleting' } as const)) },
         signal,
       );
-      if (marked === undefined) throw new AppError('CONFLICT', { message: 'the attempt before this one was not over', data: { isFinal: false } });
+      if (marked === undefined)
+        throw new AppError('CONFLICT', { message: 'the previous attempt to create this VM backup had not finished', data: { isFinal: false } });
       await discard(deps, marked, signal);
     }
     const row = before?.phase === 'kept' ? before : await take(deps, wish, run);
     if (row.work?.jobId === id) await endWork(deps, row, signal);
     if (row.isUnauthenticated)
       throw new AppError('BACKUP_UNAUTHENTICATED', {
-        message: `an earlier attempt left the backup ${id} with a manifest that has no valid signature`,
-        hint: `Take another backup: "quorate vm backup take ${wish.vm}".`,
+        message: `a previous attempt created VM backup ${id}, but its manifest does not have a valid signature`,
+        hint: `Create a new backup with "quorate vm backup create ${wish.vm}".`,
       });
     try {
       return { id, proof: wish.prove ? await prove(deps, id, run) : null };
@@ -188,11 +198,11 @@ const benchFor = async (deps: BackupsDeps, row: VmBackupRow, { fence, signal }: 
   if (place.kind === 'node') {
     const node = await nodeFor(deps, place, signal);
     if (node !== null) return { node, volumes: disks.map((_, at) => volumeIn(place, diskFileOf(row, at))) };
-    throw new AppError('NODE_UNFIT', { message: `${inWords(place)} is not of this cluster any more` });
+    throw new AppError('NODE_UNFIT', { message: `${inWords(place)} is no longer part of this cluster` });
   }
   const { pool, ready } = await byRoom(deps, LOCAL_POOL, signal);
   const node = ready.find(({ qemuVersion }) => qemuVersion !== null)?.name;
-  if (node === undefined) throw new AppError('NODE_UNFIT', { message: 'no node with QEMU is ready to start the backup' });
+  if (node === undefined) throw new AppError('NODE_UNFIT', { message: 'cannot run a boot test of the VM backup, because no node with QEMU is ready' });
   return {
     node,
     volumes: disks.map((_, at): Volume => ({ pool: pool.place, name: backupFileOf({ id: row.id, fence }, `proof${at}.qcow2`), format: 'qcow2' })),
@@ -202,7 +212,7 @@ const benchFor = async (deps: BackupsDeps, row: VmBackupRow, { fence, signal }: 
 const prove = async (deps: BackupsDeps, id: string, run: JobRun): Promise<string> => {
   const { signal, progress: onProgress } = run;
   const before = await findKept(deps, id, signal);
-  const busy = new AppError('CONFLICT', { message: `another job works on the backup ${id}`, data: { isFinal: false } });
+  const busy = new AppError('CONFLICT', { message: `VM backup ${id} is in use by another job`, data: { isFinal: false } });
   if (before.work !== null) {
     if (before.work.jobId !== run.id && !(await deps.queue().maker.isOver(before.work.jobId, signal))) throw busy;
     await endWork(deps, before, signal);
@@ -225,7 +235,7 @@ const prove = async (deps: BackupsDeps, id: string, run: JobRun): Promise<string
     const proof = { ...(await look()), at: new Date(deps.clock.now()).toISOString() };
     await changeRow(deps, { row, change: (now) => ({ ...now, proof }) }, signal);
     if (proof.isGood) return proof.words;
-    throw new AppError('BACKUP_UNPROVEN', { message: `the backup ${id} of ${row.vm.name} has failed its proof: ${proof.words}` });
+    throw new AppError('BACKUP_UNPROVEN', { message: `backup ${id} of VM ${row.vm.name} failed verification: ${proof.words}` });
   } finally {
     await endWork(deps, row, AbortSignal.timeout(UNDO_MS)).catch(() => undefined);
   }

@@ -31,22 +31,23 @@ export const createClaims = ({ clock, config, etcd, gate, generation, signal: li
     return true;
   };
   const requireFormerRunOut = async (name: string, signal: AbortSignal): Promise<void> => {
-    if (!(await haveFormerRunOut(signal))) throw busy(`the cluster was restored or recovered: ${name} may still run somewhere, for ${ttlSeconds} s at most`);
+    if (!(await haveFormerRunOut(signal)))
+      throw busy(`the cluster was restored or recovered, so VM ${name} may still be running on another node for up to ${ttlSeconds} s`);
   };
 
   /** The record first, then the lease: the read proves that the leader who renews it is not a deposed one. */
   const hold = async ({ id, run, isHeld }: OfRun & { readonly isHeld: boolean }, { node, signal }: By): Promise<{ ttlSeconds: number }> => {
     for (;;) {
       const found = await claims.get(id, signal);
-      if (found !== null && (found.value.node !== node || found.value.run !== run)) throw busy(`${found.value.node} has the claim of this machine`);
+      if (found !== null && (found.value.node !== node || found.value.run !== run)) throw busy(`node ${found.value.node} holds the HA lease of this VM`);
       if (found !== null) {
         const left = await claims.renew(found.lease, signal);
         if (left > 0) return { ttlSeconds: left };
-        throw new AppError('CLAIM_LOST', { message: 'the claim has run out' });
+        throw new AppError('CLAIM_LOST', { message: "the VM's HA lease has expired" });
       }
       const record = (await store.look(signal)).vms.find(({ value }) => value.spec.id === id);
       if (record?.value.node !== node || (!isHeld && isToStayStopped(record.value)))
-        throw new AppError('CLAIM_LOST', { message: `this machine is not to run on ${node}` });
+        throw new AppError('CLAIM_LOST', { message: `this VM is not supposed to run on node ${node}` });
       const { name } = record.value.spec;
       // One that still runs within its time is the former holder, and has answered.
       if (!isHeld) await requireFormerRunOut(name, signal);
@@ -64,7 +65,7 @@ export const createClaims = ({ clock, config, etcd, gate, generation, signal: li
     await requireFormerRunOut(spec.name, signal);
     const holder = (await claims.get(spec.id, signal))?.value.node;
     if (holder !== undefined && holder !== but)
-      throw busy(`${spec.name} may still run on ${holder}, whose claim ends within ${ttlSeconds} s unless it is renewed`);
+      throw busy(`VM ${spec.name} may still be running on node ${holder}, whose HA lease expires within ${ttlSeconds} s unless it is renewed`);
   };
   return {
     hold,
@@ -83,4 +84,4 @@ export type Claims = ReturnType<typeof createClaims>;
 const isToStayStopped = ({ wanted, task }: VmRow): boolean =>
   wanted === 'stopped' && (task === null || task.isDone || ['vm.stop', 'vm.delete'].includes(task.kind));
 
-const busy = (message: string): AppError => new AppError('VM_BUSY', { message, hint: 'Repeat after that time.', data: { isFinal: false } });
+const busy = (message: string): AppError => new AppError('VM_BUSY', { message, hint: "Retry after the VM's HA lease has expired.", data: { isFinal: false } });

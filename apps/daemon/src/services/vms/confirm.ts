@@ -48,13 +48,13 @@ export const confirm = async (deps: VmsDeps, { value: row, modRevision }: VmReco
   const lastFence = await lastFenceBefore(deps, { value: row, modRevision }, signal);
   const holders = answers.flatMap(({ node, kept }) => (kept !== undefined && mayKnowBetter(row, { node, ...kept }, lastFence) ? [{ node, ...kept }] : []));
   if (holders.some(({ status }) => status.state === 'migrating'))
-    throw new AppError('VM_BUSY', { message: `${name} is between two nodes`, hint: 'Repeat in a moment.' });
+    throw new AppError('VM_BUSY', { message: `VM ${name} is being migrated`, hint: 'Retry when the migration has finished.' });
   const [last] = holders.sort((one, other) => Number(BigInt(other.fence) - BigInt(one.fence)));
   const silent = answers.flatMap(({ node, isSilent }) => (isSilent ? [node] : []));
   // With ha its claim keeps it from running twice, and it must not wait for a node that is lost.
   if (last === undefined && silent.length > 0 && !row.spec.ha)
     throw new AppError('NODE_UNREACHABLE', {
-      message: `the cluster was restored or recovered, and ${silent.join(', ')} has not said since whether it has ${name}`,
+      message: `cannot locate VM ${name} after the cluster was restored or recovered, because these nodes have not reported their VMs yet: ${silent.join(', ')}`,
     });
 
   const isToRunAgain = last?.spec.ha && !hasProcess(last.status.state);
@@ -62,7 +62,12 @@ export const confirm = async (deps: VmsDeps, { value: row, modRevision }: VmReco
   const adopted = last !== undefined && isLarger(last.spec, row.spec) ? { isAdopted: true } : {};
   const isMoved = told !== undefined && told.node !== row.node;
   const event = isMoved
-    ? [await events.toPut({ type: 'vm.adopted', subject: name, detail: `${name} is on ${told.node}, not on ${row.node} as its record said` }, signal)]
+    ? [
+        await events.toPut(
+          { type: 'vm.adopted', subject: name, detail: `VM ${name} was found on node ${told.node} instead of ${row.node}, and its record was updated` },
+          signal,
+        ),
+      ]
     : [];
   const compares = [store.unchanged(name, modRevision), ...(isMoved ? [claims.unclaimed(id)] : [])];
   const { ok } = await commit(
@@ -71,5 +76,5 @@ export const confirm = async (deps: VmsDeps, { value: row, modRevision }: VmReco
     { signal },
   );
   if (!ok && (await store.get(name, signal))?.modRevision === modRevision)
-    throw new AppError('VM_BUSY', { message: `${name} still runs under a claim of ${row.node}` });
+    throw new AppError('VM_BUSY', { message: `VM ${name} is still running under an HA lease held by node ${row.node}` });
 };

@@ -132,7 +132,7 @@ describe('failover', () => {
   });
 
   it.each([
-    ['crashed', 'its QEMU process on n1 ended unexpectedly'],
+    ['crashed', 'its QEMU process on n1 exited unexpectedly'],
     ['stopped', 'it should be running, but its node n1 reported it as stopped'],
   ] as const)('restarts a %s VM on its own node, and says why', async (state, reason) => {
     const { spec, replica } = await runVm();

@@ -81,7 +81,7 @@ const lookAt = async (
   if (decision === 'leave') return { againMs: NEVER_MS };
   if (decision === 'wait') return { againMs: SOON_MS };
   if (decision === 'start') return restart(deps, { record, state, restartsMs: [...restartsMs, nowMs] }, signal);
-  const told = decision === 'give-up' ? `was started again ${RESTARTS.most} times within ten minutes, and stays stopped now` : null;
+  const told = decision === 'give-up' ? `was restarted ${RESTARTS.most} times within 10 minutes and will not be restarted again automatically` : null;
   await note(deps, { record, change: { wanted: 'stopped' }, told }, signal);
   return { againMs: SOON_MS };
 };
@@ -92,14 +92,15 @@ const restart = async (deps: VmsDeps, { record, state, restartsMs }: Restart, si
   const { value: row, modRevision } = record;
   const { name, id } = row.spec;
   const plan = async (found: VmRecord | null) => {
-    if (found?.modRevision !== modRevision || (await deps.claims.claimed(signal)).has(id)) throw new AppError('CONFLICT', { message: `${name} is seen to` });
+    if (found?.modRevision !== modRevision || (await deps.claims.claimed(signal)).has(id))
+      throw new AppError('CONFLICT', { message: `VM ${name} is already being handled by another operation` });
     const now = await survey(deps, signal);
     const needs = needsOf(row.spec);
     // It is not started into a full pool.
     const wish = { ...needs, pools: needs.pools.map((pool) => ({ ...pool, bytes: 0 })) };
     // Where it has just failed twice is the last place to try.
     const node = await now.place(restartsMs.length === 1 ? { ...wish, node: row.node } : { ...wish, notOn: [row.node] }).catch(() => now.place(wish));
-    const detail = `Restarting ${name} on ${node} because ${restartReason(state, row.node)}.`;
+    const detail = `Restarting VM ${name} on node ${node} because ${restartReason(state, row.node)}`;
     const told = await deps.events.toPut({ type: 'vm.restarted', subject: name, detail }, signal);
     const turn = whileUnclaimed(deps, row, now);
     return {
@@ -111,7 +112,8 @@ const restart = async (deps: VmsDeps, { record, state, restartsMs }: Restart, si
     await beginTask(deps, { name, kind: 'vm.start', plan }, { actor: QUORATE, signal });
   } catch (error) {
     if (isAppError(error) && REFUSALS.includes(error.code)) {
-      if (!row.isStranded) await note(deps, { record, change: { isStranded: true }, told: `waits for a node: ${error.message}` }, signal);
+      if (!row.isStranded)
+        await note(deps, { record, change: { isStranded: true }, told: `cannot be restarted until a suitable node is available: ${error.message}` }, signal);
       return { againMs: LATER_MS };
     }
     if (isAppError(error, 'VM_BUSY')) return { againMs: LATER_MS };
@@ -122,7 +124,7 @@ const restart = async (deps: VmsDeps, { record, state, restartsMs }: Restart, si
 
 const restartReason = (state: Unclaimed['state'], node: string): string => {
   if (state === 'lost') return `its node ${node} is unreachable and the VM's lease has expired`;
-  if (state === 'crashed') return `its QEMU process on ${node} ended unexpectedly`;
+  if (state === 'crashed') return `its QEMU process on ${node} exited unexpectedly`;
   if (state === 'absent') return `it should be running, but its node ${node} has no record of it`;
   return `it should be running, but its node ${node} reported it as ${state}`;
 };
@@ -132,7 +134,7 @@ type Note = { readonly record: VmRecord; readonly change: Partial<VmRow>; readon
 const note = async (deps: VmsDeps, { record: { value, modRevision }, change, told }: Note, signal: AbortSignal): Promise<void> => {
   const { claims, events, store } = deps;
   const { name, id } = value.spec;
-  const event = told === null ? [] : [await events.toPut({ type: 'vm.failed', subject: name, detail: `${name} ${told}` }, signal)];
+  const event = told === null ? [] : [await events.toPut({ type: 'vm.failed', subject: name, detail: `VM ${name} ${told}` }, signal)];
   await commit(
     deps,
     { compares: [store.unchanged(name, modRevision), claims.unclaimed(id)], then: [...event, store.put({ ...value, ...change })] },

@@ -9,11 +9,11 @@ import { askNodesPatiently } from './view';
 const READ_MS = 5_000;
 
 const COUNTERS = [
-  ['cpuSeconds', 'quorate_vm_cpu_seconds_total', 'Processor time of its process.'],
-  ['diskReadBytes', 'quorate_vm_disk_read_bytes_total', 'What it has read from its disks.'],
-  ['diskWrittenBytes', 'quorate_vm_disk_written_bytes_total', 'What it has written to its disks.'],
-  ['networkReceivedBytes', 'quorate_vm_network_received_bytes_total', 'What it has received.'],
-  ['networkSentBytes', 'quorate_vm_network_sent_bytes_total', 'What it has sent.'],
+  ['cpuSeconds', 'quorate_vm_cpu_seconds_total', "Total CPU time used by the VM's QEMU process, in seconds."],
+  ['diskReadBytes', 'quorate_vm_disk_read_bytes_total', 'Total bytes that the VM has read from its disks.'],
+  ['diskWrittenBytes', 'quorate_vm_disk_written_bytes_total', 'Total bytes that the VM has written to its disks.'],
+  ['networkReceivedBytes', 'quorate_vm_network_received_bytes_total', 'Total bytes that the VM has received over the network.'],
+  ['networkSentBytes', 'quorate_vm_network_sent_bytes_total', 'Total bytes that the VM has sent over the network.'],
 ] as const;
 
 /** Empty where the records cannot be read in time: the rest of the metrics does not wait for that. */
@@ -30,8 +30,13 @@ export const vmMetricsText = async (deps: VmsDeps): Promise<string> => {
   if (look === null) return '';
   const registry = new Registry();
   const common = { labelNames: ['vm', 'node'], registers: [registry] };
-  const state = new Gauge({ ...common, name: 'quorate_vm_state', help: '1 for the state that its node tells.', labelNames: ['vm', 'node', 'state'] });
-  const memory = new Gauge({ ...common, name: 'quorate_vm_memory_bytes', help: 'Memory of its node that its process holds.' });
+  const state = new Gauge({
+    ...common,
+    name: 'quorate_vm_state',
+    help: 'State of the VM as reported by its node. The value is 1 for the current state.',
+    labelNames: ['vm', 'node', 'state'],
+  });
+  const memory = new Gauge({ ...common, name: 'quorate_vm_memory_bytes', help: "Host memory used by the VM's QEMU process, in bytes." });
   const counters = COUNTERS.map(([field, name, help]) => [field, new Counter({ ...common, name, help })] as const);
   const samples = new Map(answers.flatMap(({ node, vms }) => vms.map((sample) => [`${node} ${sample.id}`, sample] as const)));
   for (const { spec, node } of look.vms.map(({ value }) => value)) {

@@ -3,6 +3,7 @@ import type { DeleteVmInput, EditVmInput, GrowVmInput, RebootVmInput, StopVmInpu
 import { ComputeNameSchema, nicAddressesOf, type VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
 import { z } from 'zod';
 import type { VmRecord, VmRow } from '../../store/vms-store';
 import { wantedBy } from './confirm';
@@ -62,20 +63,26 @@ export const createLifecycle = (deps: VmsDeps) => {
     edit: request('vm.edit', (row, input: EditVmInput, signal) => planEdit(deps, { row, input }, signal)),
     grow: request('vm.grow', async ({ spec }, { disk, sizeBytes }: GrowVmInput, signal) => {
       const hasBytes = spec.disks[disk]?.sizeBytes;
-      if (hasBytes === undefined) throw new AppError('NOT_FOUND', { message: `${spec.name} has no disk ${disk}`, hint: 'Its first is 0.' });
+      if (hasBytes === undefined) throw new AppError('NOT_FOUND', { message: `VM ${spec.name} has no disk ${disk}`, hint: 'Disks are numbered from 0.' });
       if (sizeBytes <= hasBytes)
         throw new AppError('INVALID_INPUT', {
-          message: `the disk has ${hasBytes} bytes, and only grows`,
-          hint: 'Name the size that it is to have, a larger one.',
+          message: `the new size must be larger than the current disk size of ${formatBytes(hasBytes)}`,
+          hint: 'Specify a larger size. Disks cannot be shrunk.',
         });
       requireQuota(deps.config, await deps.store.look(signal), grown(spec, { disk, sizeBytes }));
       return { payload: { disk, sizeBytes } };
     }),
     snapshot: request('vm.snapshot', ({ spec }, { snapshot }: VmSnapshotInput) => {
       if (spec.snapshots.some(({ name }) => name === snapshot))
-        throw new AppError('CONFLICT', { message: `${spec.name} has a snapshot ${snapshot} already`, hint: 'Choose another name.' });
+        throw new AppError('CONFLICT', {
+          message: `VM ${spec.name} already has a snapshot named ${snapshot}`,
+          hint: 'Choose a different name, or delete the existing snapshot.',
+        });
       if (spec.snapshots.length >= SNAPSHOTS_MAX)
-        throw new AppError('QUOTA_EXCEEDED', { message: `a machine has ${SNAPSHOTS_MAX} snapshots at most`, hint: 'Delete one.' });
+        throw new AppError('QUOTA_EXCEEDED', {
+          message: `a VM can have at most ${SNAPSHOTS_MAX} snapshots`,
+          hint: 'Delete a snapshot with "quorate vm snapshot delete".',
+        });
       return { payload: { snapshot } };
     }),
     revert: request('vm.revert', async (row, { snapshot }: VmSnapshotInput, signal) => {
@@ -86,7 +93,10 @@ export const createLifecycle = (deps: VmsDeps) => {
     deleteSnapshot: request('vm.delete-snapshot', ({ spec }, { snapshot }: VmSnapshotInput) => ({ payload: { snapshot: snapshotOf(spec, snapshot).name } })),
     remove: request('vm.delete', async (found, { name, confirm }: DeleteVmInput, signal) => {
       if (confirm !== name)
-        throw new AppError('CONFIRMATION_REQUIRED', { message: `deleting ${name} destroys its disks and snapshots`, hint: `Repeat with confirm=${name}.` });
+        throw new AppError('CONFIRMATION_REQUIRED', {
+          message: `deleting VM ${name} destroys its disks and snapshots, and requires confirmation`,
+          hint: `Send the request again with confirm=${name}.`,
+        });
       const row: VmRow = { ...found, wanted: 'stopped' };
       return (await hasLostItsNode(deps, row, signal)) ? planElsewhere(deps, { row, memoryBytes: 0 }, signal) : { row };
     }),
@@ -96,7 +106,10 @@ export const createLifecycle = (deps: VmsDeps) => {
 const snapshotOf = ({ name, snapshots }: VmSpec, wanted: string) => {
   const found = snapshots.find((snapshot) => snapshot.name === wanted);
   if (found !== undefined) return found;
-  throw new AppError('NOT_FOUND', { message: `${name} has no snapshot ${wanted}`, hint: `"quorate vm show ${name}" lists them.` });
+  throw new AppError('NOT_FOUND', {
+    message: `VM ${name} has no snapshot named ${wanted}`,
+    hint: `Run "quorate vm snapshot list ${name}" to list the VM's snapshots.`,
+  });
 };
 
 const grown = (spec: VmSpec, { disk, sizeBytes }: Omit<GrowVmInput, 'name'>): VmSpec => ({
@@ -109,12 +122,12 @@ const planEdit = async (deps: VmsDeps, { row, input }: { readonly row: VmRow; re
   const { node, spec: had } = row;
   const { cpus = had.cpus, memoryBytes = had.memoryBytes, ha = had.ha, startOrder = had.startOrder } = input;
   const { look, othersThan, place, pool } = await survey(deps, signal);
-  if (ha !== had.ha) await requireStopped(deps, { row, to: 'change ha' }, signal);
+  if (ha !== had.ha) await requireStopped(deps, { row, to: 'change its high availability setting' }, signal);
   const alone = had.disks.find(({ volume }) => !pool(volume.pool.name).isShared);
   if (ha && alone !== undefined)
     throw new AppError('INVALID_INPUT', {
-      message: `ha takes a shared pool, and ${had.name} lies in ${alone.volume.pool.name}`,
-      hint: `Move it there first: "quorate vm move ${had.name} --pool …".`,
+      message: `high availability requires a shared storage pool, but VM ${had.name} has a disk in pool ${alone.volume.pool.name}, which is not shared`,
+      hint: `Migrate the VM to a shared pool first: "quorate vm migrate ${had.name} --pool POOL".`,
     });
   if (typeof input.iso === 'string') await requireImage(deps, { name: input.iso, kind: 'iso' }, signal);
   const others = othersThan(had.name);
@@ -129,7 +142,7 @@ const planEdit = async (deps: VmsDeps, { row, input }: { readonly row: VmRow; re
 
 export const lifecycleKinds = (deps: VmsDeps): readonly TaskKind[] => {
   const tell = (type: 'vm.started' | 'vm.stopped', { spec, node }: VmRow, how = '') =>
-    deps.events.record({ type, subject: spec.name, detail: `${spec.name} ${type === 'vm.started' ? 'runs' : 'has stopped'} on ${node}${how}` });
+    deps.events.record({ type, subject: spec.name, detail: `VM ${spec.name} ${type === 'vm.started' ? 'started' : 'stopped'} on node ${node}${how}` });
   const plain = (kind: TaskKindName, call: typeof vmCalls.reset) =>
     taskKind(deps, { kind, shape: {}, work: async (_, at) => void (await at.call(call, at.fenced)) });
   const snapshot = ComputeNameSchema;
@@ -147,11 +160,11 @@ export const lifecycleKinds = (deps: VmsDeps): readonly TaskKind[] => {
       kind: 'vm.stop',
       shape: { waitMs: z.number(), isForced: z.boolean() },
       work: async (how, at) => {
-        if (how.waitMs > 0) at.run.progress({ percent: null, words: 'waits for the guest to shut down' });
+        if (how.waitMs > 0) at.run.progress({ percent: null, words: 'waiting for the guest to shut down' });
         // The guard of a lost node has ended it when its claim is over.
         if (await hasLostItsNode(deps, at.row, at.run.signal)) await deps.claims.requireUnclaimed(at.row, { but: null, signal: at.run.signal });
         else await at.call(vmCalls.stop, { ...at.fenced, ...how });
-        tell('vm.stopped', at.row, how.isForced ? ', by force' : '');
+        tell('vm.stopped', at.row, how.isForced ? ' (forced power-off)' : '');
         return (row) => ({ ...row, wanted: 'stopped' });
       },
     }),

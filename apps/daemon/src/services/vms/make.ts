@@ -28,8 +28,8 @@ const DEFAULT_NICS = [{ network: 'default', forwards: [] }];
 export const requireImage = async ({ pools }: VmsDeps, { name, kind }: Pick<UsableImage, 'name' | 'kind'>, signal: AbortSignal): Promise<UsableImage> => {
   const image = await pools.image(name, signal);
   if (image.kind === kind) return image;
-  const [is, option] = image.kind === 'iso' ? ['an ISO', 'iso'] : ['a disk', 'image'];
-  throw new AppError('IMAGE_INVALID', { message: `the image ${name} is ${is}`, hint: `Name it as ${option}.` });
+  const [is, option] = image.kind === 'iso' ? ['an ISO image, not a disk image', 'iso'] : ['a disk image, not an ISO image', 'image'];
+  throw new AppError('IMAGE_INVALID', { message: `image ${name} is ${is}`, hint: `Pass the image with the "${option}" option instead.` });
 };
 
 /** Id and the fields that tell of its making; the same for each repeat of a request. */
@@ -40,7 +40,7 @@ const birthOf = ({ clock }: VmsDeps, name: string, { actor, once }: Asking) => {
 };
 
 const requireFree = (found: VmRecord | null): void => {
-  if (found !== null) throw new AppError('CONFLICT', { message: `there is a machine ${found.value.spec.name} already`, hint: 'Choose another name.' });
+  if (found !== null) throw new AppError('CONFLICT', { message: `VM ${found.value.spec.name} already exists`, hint: 'Choose a different name.' });
 };
 
 const fresh = (spec: VmSpec, node: string, isStarted: boolean): VmRecord => ({
@@ -54,8 +54,8 @@ const poolFor = ({ pool: name, ha }: CreateVmInput, { pool, pools }: Survey): Po
   const chosen = name !== undefined || !ha ? pool(name ?? 'local') : pools.filter(({ isShared }) => isShared).sort((a, b) => roomOf(b) - roomOf(a))[0];
   if (chosen !== undefined && (chosen.isShared || !ha)) return chosen.place;
   throw new AppError('INVALID_INPUT', {
-    message: `ha takes a pool that several nodes share, and ${chosen === undefined ? 'there is none' : `${chosen.place.name} is none`}`,
-    hint: 'Add one: "quorate pool create".',
+    message: `high availability requires a shared storage pool, but ${chosen === undefined ? 'the cluster has none' : `pool ${chosen.place.name} is not shared`}`,
+    hint: 'Use a shared pool, or create one with "quorate pool create --shared".',
   });
 };
 
@@ -64,8 +64,8 @@ const diskBytesOf = ({ diskBytes }: CreateVmInput, image: UsableImage | null): n
   if (diskBytes === undefined) return leastBytes || EMPTY_DISK_BYTES;
   if (diskBytes >= leastBytes) return diskBytes;
   throw new AppError('INVALID_INPUT', {
-    message: `the image ${image?.name} needs a disk of ${leastBytes / MIB} MiB or more`,
-    hint: 'Name a larger one, or none.',
+    message: `image ${image?.name} requires a disk of at least ${leastBytes / MIB} MiB`,
+    hint: 'Specify a larger disk size, or omit the size to use the default.',
   });
 };
 
@@ -103,7 +103,7 @@ const planClone = async (deps: VmsDeps, { name, as, start }: CloneVmInput, askin
   for (; !isConfirmed(deps, original.value); original = await findVm(deps, name, signal)) await confirm(deps, original, signal);
   const { spec: from, node } = original.value;
   await requireIdle(deps, original.value, signal);
-  await requireStopped(deps, { row: original.value, to: 'be cloned' }, signal);
+  await requireStopped(deps, { row: original.value, to: 'clone it' }, signal);
   const pools = from.disks.map(({ volume }) => ({ name: volume.pool.name, bytes: 0 }));
   const wishes = from.nics.map(({ network }) => ({ network: network.name, forwards: [] }));
   const nics = [...(await deps.networks.planNics({ wishes, had: [], node, others: now.othersThan(as) }, signal))];
@@ -173,7 +173,11 @@ const adoptSeed = async ({ row: { spec }, call }: Working): Promise<void> => {
 const bringToLife = async (deps: VmsDeps, { row, run, fenced, call }: Working, spec: VmSpec) => {
   if (spec.ha) await saveUnder(deps, { name: spec.name, run }, (now) => ({ ...now, isMade: true }));
   await call(row.wanted === 'running' ? vmCalls.start : vmCalls.define, { ...fenced, spec });
-  deps.events.record({ type: 'vm.created', subject: spec.name, detail: `${spec.name} is made on ${row.node}${row.wanted === 'running' ? ', and runs' : ''}` });
+  deps.events.record({
+    type: 'vm.created',
+    subject: spec.name,
+    detail: `VM ${spec.name} was created${row.wanted === 'running' ? ' and started' : ''} on node ${row.node}`,
+  });
 };
 
 const makingKind = <Shape extends z.ZodRawShape>(deps: VmsDeps, { work, ...kind }: TaskWork<Shape, void>): TaskKind =>
@@ -220,7 +224,7 @@ export const makingKinds = (deps: VmsDeps, watch: (task: VmTask) => void): reado
     work: async ({ from }, at) => {
       const { row, run, call } = at;
       const { value: original } = await findVm(deps, from, run.signal);
-      if (original.task?.jobId !== run.id) throw new AppError('CONFLICT', { message: `${from} was changed since it was to be cloned` });
+      if (original.task?.jobId !== run.id) throw new AppError('CONFLICT', { message: `VM ${from} was modified after the clone was requested` });
       if (original.spec.seed !== null && row.spec.seed !== null) await call(volumeCalls.copy, { from: original.spec.seed, to: row.spec.seed });
       await adoptSeed(at);
       for (const [index, { volume: to }] of row.spec.disks.entries()) {

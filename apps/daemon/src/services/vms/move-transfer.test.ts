@@ -62,10 +62,10 @@ describe('a migration with a 0.3.2 node', () => {
   it('gives a 0.3.2 target the actual memory size in the spec, and takes it from there on the way back', async () => {
     expect((await mark({ protocols: [NEW, OLD], size: PADDED })).inputs['move.expect']).toMatchObject({ spec: { memoryBytes: PADDED } });
     const back = await mark({ protocols: [OLD, NEW], size: PADDED });
-    expect(back).toMatchObject({ memoryBytes: PADDED, how: ', while it ran', inputs: { 'move.expect': { spec: { memoryBytes: SIZE } } } });
+    expect(back).toMatchObject({ memoryBytes: PADDED, how: ' (live migration)', inputs: { 'move.expect': { spec: { memoryBytes: SIZE } } } });
   });
 
   it('is refused for a VM that a full pool has paused', async () => {
-    await expect(mark({ protocols: [NEW, OLD], size: PADDED, state: 'out-of-space' })).rejects.toThrow('both nodes need Quorate 0.4.0');
+    await expect(mark({ protocols: [NEW, OLD], size: PADDED, state: 'out-of-space' })).rejects.toThrow('both nodes must run Quorate 0.4.0 or later');
   });
 });

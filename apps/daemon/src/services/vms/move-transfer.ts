@@ -97,8 +97,8 @@ export const markNodes = async (deps: MarkingDeps, { from, to, attempt, plan }: 
   const targetSpec = live !== null && live.hosts[1].protocol < MIGRATION_PROTOCOL ? { ...spec, memoryBytes: live.memoryBytes } : spec;
   if (!isSameNode) await target(moveCalls.expect, { ...fenced, spec: targetSpec, mark: { ...mark, role: 'target', peer: from, volumes: fresh, savedMemory } });
   if (why !== null) {
-    run.log(`${spec.name} is shut down, and started again afterwards: ${why}`, 'note');
-    run.progress({ percent: null, words: `shutting it down, since ${why}` });
+    run.log(`VM ${spec.name} will be shut down and restarted after the migration: ${why}`, 'note');
+    run.progress({ percent: null, words: `shutting down the VM because ${why}` });
   }
   const isPausedByJob = live !== null && (await pauseOnOldNode(deps, live, at));
   const own: MoveMark = isSameNode
@@ -108,12 +108,12 @@ export const markNodes = async (deps: MarkingDeps, { from, to, attempt, plan }: 
 
   const marked = { luggage: { ...left, isPaused: left.isPaused && !isPausedByJob }, memoryBytes, savedMemory };
   if (!left.isRunning) return { ...marked, how: '' };
-  if (left.board === null) return { ...marked, how: `, with a restart: ${why ?? 'it had only just started'}` };
-  if (savedMemory !== undefined) return { ...marked, how: ', with its memory and its pending disk writes' };
-  if (!isPausedByJob && !left.pausesGuest) return { ...marked, how: ', while it ran' };
-  run.log(`${spec.name} is paused while its memory is copied: ${WHY_PAUSED}`, 'note');
+  if (left.board === null) return { ...marked, how: ` (offline migration with a restart: ${why ?? 'the VM had only just started'})` };
+  if (savedMemory !== undefined) return { ...marked, how: ' (including its memory and pending disk writes)' };
+  if (!isPausedByJob && !left.pausesGuest) return { ...marked, how: ' (live migration)' };
+  run.log(`VM ${spec.name} is paused while its memory is copied: ${WHY_PAUSED}`, 'note');
   run.progress({ percent: null, words: `pausing the VM while its memory is copied: ${WHY_PAUSED}` });
-  return { ...marked, how: `, paused while its memory was copied: ${WHY_PAUSED}` };
+  return { ...marked, how: ` (paused while its memory was copied: ${WHY_PAUSED})` };
 };
 
 /** Resolves to null if the VM has no process. */
@@ -133,14 +133,17 @@ const observeProcess = async (id: string, source: Working['call'], target: Worki
  */
 const planSavedMemory = ({ spec, copies }: MovePlan, { status, hosts }: SourceProcess, attempt: string): Volume => {
   const refuse = (reason: string, hint: string): never => {
-    throw new AppError('VM_STATE', { message: `${spec.name} is paused because ${status.detail}, and cannot be migrated: ${reason}`, hint });
+    throw new AppError('VM_STATE', { message: `VM ${spec.name} is paused (${status.detail}) and cannot be migrated: ${reason}`, hint });
   };
   const resume = `free up space or repair the pool, and run "quorate vm resume ${spec.name}"`;
   const pool = copies.find(({ disk }) => disk !== null)?.to.pool;
   if (pool === undefined) return refuse('its disks would stay in the same shared pool', `Choose another pool with --pool, or ${resume}.`);
-  if (hosts.some(({ protocol }) => protocol < MIGRATION_PROTOCOL)) return refuse('both nodes need Quorate 0.4.0', `Upgrade the nodes, or ${resume}.`);
+  if (hosts.some(({ protocol }) => protocol < MIGRATION_PROTOCOL))
+    return refuse('both nodes must run Quorate 0.4.0 or later', `Upgrade the nodes, or ${resume}.`);
   const why = whyMemoryCannotMigrate({ hosts, isRestartNeeded: status.isRestartNeeded });
-  const remedy = status.isRestartNeeded ? 'Undo the edit with "quorate vm edit"' : 'Name its current node with --node and another pool with --pool';
+  const remedy = status.isRestartNeeded
+    ? 'Revert the pending changes with "quorate vm set"'
+    : "Specify the VM's current node with --node and another pool with --pool";
   if (why !== null) return refuse(why, `${remedy}, or ${resume}.`);
   return { pool, name: `${spec.name}-${spec.id.slice(0, 8)}-memory-${attempt}.raw`, format: 'raw' };
 };

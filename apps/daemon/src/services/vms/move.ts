@@ -35,11 +35,15 @@ const planTask = async (
   const { spec, node: from, wanted } = row;
   const { look, place, pool } = await survey(deps, signal);
   const isNewPool = name !== undefined && spec.disks.some(({ volume }) => volume.pool.name !== name);
-  if (node === from && !isNewPool) throw new AppError('INVALID_INPUT', { message: `${spec.name} is on ${from} already`, hint: 'Name another node, or none.' });
+  if (node === from && !isNewPool)
+    throw new AppError('INVALID_INPUT', {
+      message: `VM ${spec.name} is already on node ${from}`,
+      hint: 'Specify a different node, or omit the node to have one selected automatically.',
+    });
   if (name !== undefined && spec.ha && !pool(name).isShared)
     throw new AppError('INVALID_INPUT', {
-      message: `${spec.name} has ha, which takes a shared pool, and ${name} is none`,
-      hint: 'Choose another, or turn ha off.',
+      message: `VM ${spec.name} has high availability enabled, which requires a shared storage pool, but pool ${name} is not shared`,
+      hint: 'Choose a shared pool, or disable high availability for the VM.',
     });
   const pools = spec.disks.map(({ volume }) => ({ name: name ?? volume.pool.name, bytes: isNewPool || !pool(volume.pool.name).isShared ? 0 : null }));
   const wish = { ...needsOf(spec), pools, memoryBytes: wanted === 'running' ? spec.memoryBytes : 0 };
@@ -121,7 +125,7 @@ export const moveKind = (deps: VmsDeps) =>
       await settle(way.to, run.signal).catch((error: unknown) => {
         // The claim of a machine with ha may be the source's still.
         const isPassing = row.spec.ha && isAppError(error) && error.code !== 'QEMU_FAILED';
-        throw isPassing ? new AppError('NODE_UNREACHABLE', { message: `${name} cannot go on on ${way.to} yet: ${error.message}` }) : error;
+        throw isPassing ? new AppError('NODE_UNREACHABLE', { message: `VM ${name} cannot resume on node ${way.to} yet: ${error.message}` }) : error;
       });
       await letGo();
       return undefined;
@@ -132,13 +136,13 @@ export const moveKind = (deps: VmsDeps) =>
 const decide = async (deps: VmsDeps, { from, to, pool, attempt, run }: Attempt & Pick<Working, 'run'>, { spec, how }: Brought): Promise<void> => {
   const { events, store } = deps;
   const { name } = spec;
-  const detail = `${name} has moved ${from === to ? `on ${to}` : `from ${from} to ${to}`}${pool === null ? '' : ` into the pool ${pool}`}${how}`;
+  const detail = `VM ${name} was migrated ${from === to ? `on node ${to}` : `from ${from} to ${to}`}${pool === null ? '' : ` to storage pool ${pool}`}${how}`;
   const told = await events.toPut({ type: 'vm.moved', subject: name, detail }, run.signal);
   deps.failpoint('move.brought');
   for (;;) {
     const found = await store.get(name, run.signal);
     if (found?.value.task?.jobId !== run.id || found.value.move?.attempt !== attempt)
-      throw new AppError('CLAIM_LOST', { message: `this move of ${name} is over` });
+      throw new AppError('CLAIM_LOST', { message: `this attempt to migrate VM ${name} is no longer active` });
     const then = [store.put({ ...found.value, node: to, spec, move: undefined, pausedByJobId: undefined, movedBy: { jobId: run.id, attempt } }), told];
     if ((await commit(deps, { compares: [store.unchanged(name, found.modRevision)], then }, { signal: run.signal })).ok) return;
   }

@@ -3,12 +3,15 @@ import type { ListVmsOutput } from '@quorate/core/api/vms';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import type { Config } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
 import type { VmRow, VmsLook } from '../../store/vms-store';
 
 type Amounts = ListVmsOutput['used'];
 
 const SETTINGS = { vms: 'quota_count', cpus: 'quota_cpus', memoryBytes: 'quota_memory_bytes', diskBytes: 'quota_disk_bytes' } as const;
-const WORDS = { vms: 'machines', cpus: 'processors', memoryBytes: 'bytes of memory', diskBytes: 'bytes of disks' } as const;
+const WORDS = { vms: 'VM count', cpus: 'vCPU', memoryBytes: 'memory', diskBytes: 'disk space' } as const;
+
+const show = (what: keyof Amounts, amount: number): string => (what === 'vms' || what === 'cpus' ? String(amount) : formatBytes(amount));
 
 const amountsOf = (specs: readonly VmSpec[]): Amounts => {
   const sum = (of: (spec: VmSpec) => number) => specs.reduce((total, spec) => total + of(spec), 0);
@@ -42,8 +45,8 @@ export const requireQuota = (config: Pick<Config, 'vms'>, { vms }: VmsLook, spec
   for (const what of ['vms', 'cpus', 'memoryBytes', 'diskBytes'] as const)
     if (quota[what] > 0 && after[what] > Math.max(quota[what], before[what]))
       throw new AppError('QUOTA_EXCEEDED', {
-        message: `with ${spec.name} there would be ${after[what]} ${WORDS[what]}, and ${quota[what]} may be`,
-        hint: `Delete a machine, or raise vms.${SETTINGS[what]} on every replica.`,
+        message: `VM ${spec.name} would exceed the ${WORDS[what]} quota: ${show(what, after[what])} required in total, ${show(what, quota[what])} allowed`,
+        hint: `Delete a VM, or increase vms.${SETTINGS[what]} on every replica.`,
         data: { needed: after[what], quota: quota[what] },
       });
 };

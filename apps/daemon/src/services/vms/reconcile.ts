@@ -42,7 +42,7 @@ export const createReconciling = (deps: VmsDeps) => {
         signal.throwIfAborted();
         // Somebody else got further.
         if (!isAppError(error, 'CONFLICT')) tries += 1;
-        if (tries > TRIES) return logger.warn({ node, chain: errorChain(error) }, 'the machines of a node could not be compared with their records');
+        if (tries > TRIES) return logger.warn({ node, chain: errorChain(error) }, 'failed to reconcile the VMs on a node with their records');
         busy.set(node, true);
         await clock.sleep(AGAIN_MS * (0.5 + Math.random()), signal);
       }
@@ -118,7 +118,11 @@ const adoption = ({ vms, unreadable }: VmsLook, { node, spec, status }: Kept, ge
   if (unreadable.includes(name) || vms.some(({ value }) => value.spec.name === name)) return null;
   // The cluster cannot verify who created the VM, so the record names the node that reported it.
   const row: VmRow = { v: 1, spec: { ...spec, name, createdBy: `node:${node}` }, node, wanted: wantedBy(status), task: null, generation, isAdopted: true };
-  return { row, modRevision: 0n, told: `${node} has ${spec.name}, of which there was no record${isTaken ? `; that name is taken, it is called ${name}` : ''}` };
+  return {
+    row,
+    modRevision: 0n,
+    told: `Adopted VM ${spec.name}, which was found on node ${node} but was unknown to the cluster${isTaken ? `. The VM was renamed to ${name} because its name is in use` : ''}`,
+  };
 };
 
 /** Resolves to the look as it is after that write, and before any other. */
@@ -131,7 +135,7 @@ const write = async (deps: VmsDeps, look: VmsLook, { row, modRevision, told }: E
     { compares: [...turn.compares, store.unchanged(name, modRevision)], then: [...turn.then, store.put(row), ...event] },
     { signal },
   );
-  if (!written.ok) throw new AppError('CONFLICT', { message: `${name} was changed meanwhile` });
+  if (!written.ok) throw new AppError('CONFLICT', { message: `VM ${name} was modified concurrently` });
   const vms = [...look.vms.filter(({ value }) => value.spec.name !== name), { value: row, modRevision: written.revision }];
   return { ...look, vms, turn: store.turnAfter(written.revision) };
 };
@@ -145,19 +149,19 @@ const takeOutUnmade = async (deps: VmsDeps, record: VmRecord): Promise<void> => 
   // The original of a clone names that job as well.
   if (job?.payload['name'] !== spec.name || isAlive(job)) return;
   const plan = async (found: VmRecord | null) => {
-    if (found?.modRevision !== record.modRevision) throw new AppError('CONFLICT', { message: `${spec.name} was changed meanwhile` });
+    if (found?.modRevision !== record.modRevision) throw new AppError('CONFLICT', { message: `VM ${spec.name} was modified concurrently` });
     return { records: [{ ...found, value: { ...found.value, wanted: 'stopped' } }] } as const;
   };
   await beginTask(deps, { name: spec.name, kind: 'vm.delete', plan }, { actor: QUORATE, signal });
 };
 
 const HAPPENINGS: Partial<Record<VmStatus['state'], readonly [type: 'vm.started' | 'vm.stopped' | 'vm.failed', words: string]>> = {
-  running: ['vm.started', 'runs again'],
-  'powered-off': ['vm.stopped', 'has powered itself off'],
-  crashed: ['vm.failed', 'has lost its process'],
-  panicked: ['vm.failed', 'has panicked'],
-  'out-of-space': ['vm.failed', 'is held, for want of room'],
-  'io-error': ['vm.failed', 'is held, for an error of its disk'],
+  running: ['vm.started', 'is running again'],
+  'powered-off': ['vm.stopped', 'was shut down by the guest'],
+  crashed: ['vm.failed', 'crashed'],
+  panicked: ['vm.failed', 'had a guest kernel panic'],
+  'out-of-space': ['vm.failed', 'was paused because its storage pool is full'],
+  'io-error': ['vm.failed', 'was paused because of a disk I/O error'],
 };
 
 type Told = { readonly status: VmStatus; readonly node: string; readonly signal: AbortSignal };
@@ -173,7 +177,7 @@ export const hear = async (deps: VmsDeps, { status, node, signal }: Told): Promi
     const { name, ha } = row.spec;
     const isBusy = isAlive(await openJobOf(deps, row, signal));
     const wanted = isBusy || (ha && status.state === 'crashed') ? row.wanted : wantedBy(status);
-    const detail = `${name} ${words} on ${node}${status.detail === null ? '' : `: ${status.detail.slice(0, 300)}`}`;
+    const detail = `VM ${name} on node ${node} ${words}${status.detail === null ? '' : `: ${status.detail.slice(0, 300)}`}`;
     const then = [store.put({ ...row, wanted, heardSince: status.since }), await events.toPut({ type, subject: name, detail }, signal)];
     if ((await commit(deps, { compares: [store.unchanged(name, modRevision)], then }, { signal })).ok) break;
   }

@@ -18,7 +18,8 @@ export const requireNowhereElse = async (deps: VmsDeps, { row, run }: Working): 
   const lost = spec.ha ? (await deps.nodes(run.signal)).flatMap(({ name, isAlive }) => (isAlive ? [] : [name])) : [];
   const others = deps.links.linked().filter((one) => one !== node && !lost.includes(one));
   for (const [other, vms] of await askNodes(deps, others, run.signal))
-    if (hasProcess(vms.get(spec.id)?.state ?? 'stopped')) throw new AppError('VM_STATE', { message: `${spec.name} runs on ${other}, not on ${node}` });
+    if (hasProcess(vms.get(spec.id)?.state ?? 'stopped'))
+      throw new AppError('VM_STATE', { message: `VM ${spec.name} is running on node ${other} instead of ${node}` });
 };
 
 /** Process, then volumes, then what the node knows, then the record: cut off anywhere, it is listed until nothing of it is left. */
@@ -40,7 +41,7 @@ export const remove = async (deps: VmsDeps, at: Working): Promise<'removed'> => 
     const isShared = spec.disks.some(({ volume }) => volume.pool.path !== null);
     const then = [...turn.then, store.remove(spec.name), ...(isShared || found.value.movedBy !== undefined ? [store.putDeleted(spec.id)] : [])];
     if (!(await commit(deps, { compares: [...turn.compares, store.unchanged(spec.name, found.modRevision)], then }, { signal: run.signal })).ok) continue;
-    if (isKnown) deps.events.record({ type: 'vm.deleted', subject: spec.name, detail: `${spec.name} is deleted from ${row.node}` });
+    if (isKnown) deps.events.record({ type: 'vm.deleted', subject: spec.name, detail: `VM ${spec.name} was deleted from node ${row.node}` });
     return 'removed';
   }
 };

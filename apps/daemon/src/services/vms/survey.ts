@@ -37,7 +37,10 @@ export const survey = async (deps: VmsDeps, signal: AbortSignal, { isHopeful = f
   const pool = (name: string): UsablePool => {
     const found = pools.find(({ place }) => place.name === name);
     if (found !== undefined) return found;
-    throw new AppError('NOT_FOUND', { message: `there is no pool ${name}`, hint: `Pools: ${pools.map(({ place }) => place.name).join(', ')}.` });
+    throw new AppError('NOT_FOUND', {
+      message: `storage pool ${name} does not exist`,
+      hint: `Available pools: ${pools.map(({ place }) => place.name).join(', ')}.`,
+    });
   };
   const othersThan = (name: string) => look.vms.flatMap(({ value }) => (value.spec.name === name ? [] : [value]));
   return {

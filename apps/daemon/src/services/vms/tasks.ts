@@ -21,7 +21,7 @@ export const findVm = async ({ store }: Pick<VmsDeps, 'store'>, name: string, si
   (await store.get(name, signal)) ?? unknownVm(name);
 
 export const unknownVm = (name: string): never => {
-  throw new AppError('NOT_FOUND', { message: `there is no machine ${name}`, hint: '"quorate vm list" shows those that there are.', data: { name } });
+  throw new AppError('NOT_FOUND', { message: `VM ${name} does not exist`, hint: 'Run "quorate vm list" to list the VMs.', data: { name } });
 };
 
 /** The job of a task that has not done its work; null: it has, or is not kept any more. */
@@ -40,8 +40,8 @@ export const requireIdle = async (deps: Pick<VmsDeps, 'queue'>, row: VmRow, sign
   const job = await openJobOf(deps, row, signal);
   if (!isAlive(job)) return;
   throw new AppError('VM_BUSY', {
-    message: `the job ${job.id} (${job.kind}) works on ${row.spec.name}`,
-    hint: `Wait for it, "quorate job wait ${job.id}", or cancel it.`,
+    message: `VM ${row.spec.name} is busy with job ${job.id} (${job.kind})`,
+    hint: `Wait for the job with "quorate job wait ${job.id}", or cancel the job.`,
     data: { jobId: job.id },
   });
 };
@@ -104,7 +104,7 @@ export const beginTask = async (deps: VmsDeps, { name, kind, plan }: TaskWish, {
       },
     });
     if (jobId !== null) return taskOf(jobId);
-    if (along !== undefined) throw new AppError('CONFLICT', { message: `something has changed while ${name} was planned` });
+    if (along !== undefined) throw new AppError('CONFLICT', { message: `the cluster state changed while the operation on VM ${name} was being prepared` });
   }
 };
 
@@ -155,7 +155,8 @@ export const taskKind = <Shape extends z.ZodRawShape>(deps: VmsDeps, { kind, sha
     if (row?.task?.jobId !== run.id) throw overtaken(name);
     if (row.task.isDone) return;
     // The machine may have lived on since the snapshot: going back to a snapshot of its own, or a stop, is nothing to do twice.
-    if (row.task.generation !== deps.generation) throw new AppError('CONFLICT', { message: 'the cluster was restored or recovered since: ask for this anew' });
+    if (row.task.generation !== deps.generation)
+      throw new AppError('CONFLICT', { message: 'the cluster was restored or recovered after this operation was requested; request the operation again' });
     if (row.spec.ha && !OPEN_NO_DISK.includes(kind)) await deps.claims.requireFormerRunOut(name, run.signal);
     const outcome = await work(z.object(shape).parse(payload), workingOn(deps, row, run));
     if (outcome !== 'removed') await saveUnder(deps, { name, run }, (now) => done(outcome?.(now) ?? now));
@@ -174,4 +175,4 @@ const workingOn = ({ links }: VmsDeps, row: VmRow, run: JobRun): Working => ({
     }),
 });
 
-const overtaken = (name: string): AppError => new AppError('CLAIM_LOST', { message: `another job has taken ${name} over`, data: { isFinal: true } });
+const overtaken = (name: string): AppError => new AppError('CLAIM_LOST', { message: `another job has taken over VM ${name}`, data: { isFinal: true } });

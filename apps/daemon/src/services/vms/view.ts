@@ -41,7 +41,11 @@ export const requireStopped = async (deps: VmsDeps, { row, to }: { readonly row:
   const { name, id } = row.spec;
   const { vms } = await deps.links.call({ node: row.node, call: vmCalls.list }, {}, { signal });
   const state = vms.find((status) => status.id === id)?.state ?? 'stopped';
-  if (hasProcess(state)) throw new AppError('VM_STATE', { message: `${name} is ${state}, and must be stopped to ${to}`, hint: `"quorate vm stop ${name}"` });
+  if (hasProcess(state))
+    throw new AppError('VM_STATE', {
+      message: `VM ${name} is ${state} and must be stopped before you can ${to}`,
+      hint: `Stop the VM with "quorate vm stop ${name}".`,
+    });
 };
 
 const toVm = async (deps: VmsDeps, { row, heard }: { readonly row: VmRow; readonly heard: Heard }, signal: AbortSignal): Promise<Vm> => {
@@ -50,7 +54,7 @@ const toVm = async (deps: VmsDeps, { row, heard }: { readonly row: VmRow; readon
   const task = isAlive(job) ? { jobId: job.id, kind: job.kind } : null;
   const failed = task === null && job?.phase !== 'cancelled' ? job : null;
   const status = heard.get(node)?.get(spec.id);
-  const unknown = heard.has(node) ? `${node} does not have it${task === null ? '' : ' yet'}` : `${node} does not answer`;
+  const unknown = heard.has(node) ? `node ${node} has not reported this VM${task === null ? '' : ' yet'}` : `node ${node} is not responding`;
   return {
     ...spec,
     node,

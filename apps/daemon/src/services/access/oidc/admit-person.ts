@@ -45,9 +45,9 @@ export const admitPerson = async (deps: AdmitDeps, admission: Admission, signal:
       logRejection(deps.logger, {
         reason: 'the user is disabled',
         received: { subject, user },
-        hint: `Enable the user with "quorate user update ${user} --enable".`,
+        hint: `Enable the user with "quorate user set ${user} --enable".`,
       });
-      throw new AppError('OIDC_REFUSED', { message: 'this account is disabled here' });
+      throw new AppError('OIDC_REFUSED', { message: 'this account is disabled in Quorate' });
     }
     const admitted =
       stored === null ? await makeUser(deps, { admission, userName: names[0] ?? '' }, signal) : await follow(deps, { admission, stored }, signal);
@@ -56,7 +56,7 @@ export const admitPerson = async (deps: AdmitDeps, admission: Admission, signal:
     // Somebody else has this name, or was faster with this very person.
     if ((await deps.users.byName(names[0] ?? '', signal)) !== null && names.length > 1) names.shift();
   }
-  throw new AppError('CONFLICT', { message: 'the account is being changed by others at this very moment' });
+  throw new AppError('CONFLICT', { message: 'the account is being modified by another request; try again' });
 };
 
 /** Null: not made, the name or the subject is taken. */
@@ -72,7 +72,7 @@ const makeUser = async (
       received: { subject: person.subject },
       hint: 'Run "quorated init" on a replica first.',
     });
-    throw new AppError('SETUP_NEEDED', { message: 'the first administrator is made by set-up' });
+    throw new AppError('SETUP_NEEDED', { message: 'complete the initial setup first to create the first administrator' });
   }
   const user: UserRow = {
     v: 1,
@@ -90,7 +90,7 @@ const makeUser = async (
   const made = await deps.users.create({ user, credentials: newCredentials(user.id, { password: null, mustChange: false }), ...admins }, { signal });
   if (!made.ok) return null;
   await deps.view.settle(made.revision, signal);
-  deps.recordEvent({ type: 'user.created', subject: userName, detail: `${role}, at the first sign-in with ${deps.label}` });
+  deps.recordEvent({ type: 'user.created', subject: userName, detail: `Created with the role ${role} at the first sign-in with ${deps.label}` });
   const stored = await deps.users.get(user.id, signal);
   return stored && { stored, change: { before: null, after: user } };
 };
@@ -108,7 +108,7 @@ const follow = async (deps: AdmitDeps, { admission, stored }: { admission: Admis
     await deps.view.settle(saved.revision, signal);
   } catch (error) {
     if (!isAppError(error, 'LAST_ADMIN')) throw error;
-    deps.logger.warn({ user: before.userName, role: after.role }, 'the last administrator keeps the role, although the identity provider gives another one');
+    deps.logger.warn({ user: before.userName, role: after.role }, 'ignoring the role from the identity provider, because this user is the last administrator');
     return { stored, change: null };
   }
   const now = await deps.users.get(before.id, signal);

@@ -97,8 +97,11 @@ export type Exchange = ReturnType<typeof createExchange>;
 /** Before anything is asked of the provider: a second use, wherever and whenever, finds it used. */
 const spend = async ({ sessions, logger }: ExchangeDeps, { state }: Ticket, signal: AbortSignal): Promise<void> => {
   if (await sessions.spend({ id: `oidc-${state}`, by: randomHex(16), ttlSeconds: SPENT_SECONDS }, { signal })) return;
-  logRejection(logger, { reason: 'the response of the provider was already used', hint: 'The page was reloaded or the response was replayed. Sign in again.' });
-  throw new AppError('OIDC_REFUSED', { message: 'this answer of the identity provider was used before' });
+  logRejection(logger, {
+    reason: 'the response from the identity provider was already used',
+    hint: 'The page was reloaded or the response was replayed. Sign in again.',
+  });
+  throw new AppError('OIDC_REFUSED', { message: 'this sign-in response from the identity provider was already used' });
 };
 
 /** The query that the provider sent along. Throws OIDC_REFUSED for an answer to another sign-in, or at another address. */
@@ -108,12 +111,12 @@ const answerIn = ({ logger }: ExchangeDeps, callbackUrl: string, { redirectUri, 
   const stateMatches = url?.searchParams.getAll('state').join(' ') === state;
   if (url?.origin === origin && stateMatches) return url.search;
   logRejection(logger, {
-    reason: 'the response of the provider does not belong to the sign-in that this browser started',
+    reason: 'the response from the identity provider does not match the sign-in that this browser started',
     received: { origin: url?.origin ?? null, stateMatches, error: url?.searchParams.get('error') ?? undefined },
     expected: { origin, stateMatches: true },
     hint: 'Sign in again in a single tab. If the origins differ, check the redirect URIs of the client at the provider.',
   });
-  throw new AppError('OIDC_REFUSED', { message: 'this is not the answer to the sign-in that this browser began' });
+  throw new AppError('OIDC_REFUSED', { message: 'the response from the identity provider does not match the sign-in that this browser started' });
 };
 
 /** The check returns the redirect URI if it belongs to a replica, and throws INVALID_INPUT otherwise. */
@@ -132,7 +135,7 @@ const createAddressCheck = ({ publicUrls, clock, logger }: ExchangeDeps) => {
         hint: 'Open the dashboard at an expected address, or set listeners.public.advertise_url to the address that users open.',
       });
     }
-    throw new AppError('INVALID_INPUT', { message: 'sign in at the public address of a replica: the identity provider sends browsers to no other one' });
+    throw new AppError('INVALID_INPUT', { message: 'single sign-on works only at the advertised public URL of a replica; open the dashboard at that URL' });
   };
 };
 
@@ -142,7 +145,7 @@ const requireOwnPath = (path: string): string => {
   const url = /^\/(?![/\\])/.test(path) && URL.canParse(path, base) ? new URL(path, base) : null;
   const own = `${url?.pathname}${url?.search}${url?.hash}`;
   if (url?.origin === base && /^\/(?!\/)/.test(own)) return own.startsWith(PATH) ? '/' : own;
-  throw new AppError('INVALID_INPUT', { message: 'returnTo must be a path of this page' });
+  throw new AppError('INVALID_INPUT', { message: 'returnTo must be a path within the dashboard' });
 };
 
 const noProvider = (): AppError => new AppError('OIDC_UNAVAILABLE', { message: 'no identity provider is configured' });

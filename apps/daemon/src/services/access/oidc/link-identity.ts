@@ -36,7 +36,7 @@ export const createIdentityLink = (deps: LinkDeps) => ({
     await proveIdentity(deps, { stored, password: input.password }, change);
     // Somebody else knows it still, and would keep a way in.
     if (stored.credentials.value.mustChangePassword)
-      throw new AppError('PASSWORD_CHANGE_REQUIRED', { message: 'the password was given by an administrator: choose your own before you link the account' });
+      throw new AppError('PASSWORD_CHANGE_REQUIRED', { message: 'change the temporary password set by an administrator before you link the account' });
     return deps.exchange.start({ returnTo: PAGE, callbackUrl: input.callbackUrl, linksFor: change.actor.sessionId }, change.signal);
   },
 
@@ -47,11 +47,14 @@ export const createIdentityLink = (deps: LinkDeps) => ({
     const answer = deps.exchange.open(input);
     if (answer.ticket.linksFor === null || answer.ticket.linksFor !== actor.sessionId) {
       logRejection(deps.logger, {
-        reason: 'another session started this link',
+        reason: 'account linking was started in a different session',
         received: { user: actor.name },
         hint: 'Link the account again in a single tab.',
       });
-      throw new AppError('OIDC_REFUSED', { message: 'this session did not begin the link', hint: 'Begin it again on the page “Sign-in security”.' });
+      throw new AppError('OIDC_REFUSED', {
+        message: 'account linking was started in a different session',
+        hint: 'Link the account again on the Account page.',
+      });
     }
     // An earlier try of the same request did it: the ticket was given to a user without a link.
     if (once.isRepeat && present.user.value.oidcSubject !== null) return { revoked: 0, change: null };
@@ -63,7 +66,7 @@ export const createIdentityLink = (deps: LinkDeps) => ({
       if (owner !== null) {
         const linkedTo = owner.user.value.userName;
         const received = { subject: person.subject, user: actor.name, linkedTo };
-        logRejection(deps.logger, { reason: 'the identity belongs to another user', received, hint: `Remove the user ${linkedTo}, or sign in as that user.` });
+        logRejection(deps.logger, { reason: 'the identity belongs to another user', received, hint: `Delete the user ${linkedTo}, or sign in as that user.` });
         throw identityTaken(linkedTo);
       }
       const done = await save(deps, { stored, row: { ...stored.user.value, oidcSubject: person.subject, linkedAtMs: deps.clock.now() } }, change);
@@ -77,8 +80,8 @@ export const createIdentityLink = (deps: LinkDeps) => ({
       const stored = await ownOf(deps, change);
       if (stored.credentials.value.password === null)
         throw new AppError('CONFLICT', {
-          message: 'the identity provider is the only way in for this account',
-          hint: 'Let an administrator reset the password first: the account has one then.',
+          message: 'cannot unlink the identity provider, because this account has no password',
+          hint: 'Ask an administrator to reset your password first.',
         });
       if (!isProven) await proveIdentity(deps, { stored, password: input.password }, change);
       if (stored.user.value.oidcSubject === null) return { revoked: 0, change: null };
@@ -100,8 +103,9 @@ const save = async (deps: LinkDeps, { stored, row }: { stored: StoredUser; row: 
 };
 
 const requireUnlinked = ({ user }: StoredUser): void => {
-  if (user.value.oidcSubject !== null) throw new AppError('CONFLICT', { message: 'this account is linked already; remove that link first' });
+  if (user.value.oidcSubject !== null)
+    throw new AppError('CONFLICT', { message: 'this account is already linked to an identity provider; unlink the account first' });
 };
 
 const identityTaken = (userName: string): AppError =>
-  new AppError('IDENTITY_TAKEN', { message: `this identity belongs to the user ${userName} already`, data: { userName } });
+  new AppError('IDENTITY_TAKEN', { message: `this single sign-on identity is already linked to user ${userName}`, data: { userName } });

@@ -90,7 +90,7 @@ describe('a sign-in at the identity provider', () => {
       change: { target: 'grace.hopper', after: { role: 'admin', oidcSubject: `${provider.issuer} grace` } },
     });
     expect(callerAt(one, signedIn.answer.accessToken)).toMatchObject({ name: 'grace.hopper', role: 'admin' });
-    expect(events).toEqual([{ type: 'user.created', subject: 'grace.hopper', detail: 'admin, at the first sign-in with Example ID' }]);
+    expect(events).toEqual([{ type: 'user.created', subject: 'grace.hopper', detail: 'Created with the role admin at the first sign-in with Example ID' }]);
     const [session] = two.room.sessions.list({ limit: 50, all: false }, callerAt(two, signedIn.answer.accessToken)).sessions;
     expect(session).toMatchObject({ method: 'oidc', from: HERE.from });
   });
@@ -141,7 +141,7 @@ describe('a sign-in at the identity provider', () => {
   it('refuses a disabled user, and does not make another one', async () => {
     const { answer } = await signIn('bob');
     await one.room.users.update({ id: answer.user.id, isDisabled: true }, change(HOST));
-    expect(await refusalOf(signIn('bob', two))).toBe('OIDC_REFUSED: this account is disabled here');
+    expect(await refusalOf(signIn('bob', two))).toBe('OIDC_REFUSED: this account is disabled in Quorate');
   });
 
   it('does not demote the last administrator', async () => {
@@ -175,7 +175,7 @@ describe('what is refused', () => {
     expect(await refusalOf(finish(one, { callbackUrl: `${callbackUrl}&state=x`, ticket: mine.ticket }))).toMatch(notMine);
     expect(await refusalOf(finish(one, { callbackUrl: 'nonsense', ticket: mine.ticket }))).toMatch(notMine);
     for (const ticket of ['none', `${mine.ticket.slice(0, -3)}abc`])
-      expect(await refusalOf(finish(one, { callbackUrl, ticket }))).toBe('OIDC_REFUSED: this sign-in was not begun here');
+      expect(await refusalOf(finish(one, { callbackUrl, ticket }))).toBe('OIDC_REFUSED: this sign-in was not started in this browser tab');
     // None of these used it up.
     expect((await finish(two, { callbackUrl, ticket: mine.ticket })).answer.user.userName).toBe('bob');
   });
@@ -185,34 +185,36 @@ describe('what is refused', () => {
     const callbackUrl = await provider.visit(url, 'bob');
     const tries = await Promise.allSettled([one, two, one, two].map((at) => finish(at, { callbackUrl, ticket })));
     expect(tries.filter(({ status }) => status === 'fulfilled')).toHaveLength(1);
-    expect(await refusalOf(finish(two, { callbackUrl, ticket }))).toBe('OIDC_REFUSED: this answer of the identity provider was used before');
+    expect(await refusalOf(finish(two, { callbackUrl, ticket }))).toBe('OIDC_REFUSED: this sign-in response from the identity provider was already used');
   });
 
   it('is an answer that took longer than ten minutes', async () => {
     const { url, ticket } = await begin(one);
     const callbackUrl = await provider.visit(url, 'bob');
     replicas.clock.move(10 * 60_000);
-    expect(await refusalOf(finish(one, { callbackUrl, ticket }))).toBe('OIDC_REFUSED: the sign-in took longer than 10 minutes');
+    expect(await refusalOf(finish(one, { callbackUrl, ticket }))).toBe('OIDC_REFUSED: the sign-in expired because it took longer than 10 minutes');
   });
 
   it('is a ticket of a replica with another provider or client', async () => {
     const other = await start('n3', OTHER_CLIENT);
     const { url, ticket } = await begin(one);
     const callbackUrl = await provider.visit(url, 'bob');
-    expect(await refusalOf(finish(other, { callbackUrl, ticket }))).toBe('OIDC_REFUSED: this sign-in was not begun here');
+    expect(await refusalOf(finish(other, { callbackUrl, ticket }))).toBe('OIDC_REFUSED: this sign-in was not started in this browser tab');
   });
 
   it('is what the provider answers instead of a code', async () => {
     const { url, ticket } = await begin(one);
     const callbackUrl = `${CALLBACK}?error=access_denied&error_description=secret-words&state=${new URL(url).searchParams.get('state')}&iss=${encodeURIComponent(provider.issuer)}`;
-    expect(await refusalOf(finish(one, { callbackUrl, ticket }))).toBe('OIDC_REFUSED: the answer of the identity provider cannot be accepted (access_denied)');
+    expect(await refusalOf(finish(one, { callbackUrl, ticket }))).toBe(
+      'OIDC_REFUSED: the identity provider returned an error or an invalid response (access_denied)',
+    );
   });
 
   it('is a code that the provider did not give', async () => {
     const { url, ticket } = await begin(one);
     const callbackUrl = (await provider.visit(url, 'bob')).replace(/code=[^&]+/, 'code=guessed');
     expect(await refusalOf(finish(one, { callbackUrl, ticket }))).toContain(
-      'OIDC_REFUSED: the answer of the identity provider cannot be accepted (invalid_grant)',
+      'OIDC_REFUSED: the identity provider returned an error or an invalid response (invalid_grant)',
     );
   });
 
@@ -285,8 +287,8 @@ describe('a provider that is not as it should be', () => {
     const { url, ticket } = await begin(room);
     const callbackUrl = await gone.visit(url, 'bob');
     await gone.stop();
-    expect(await refusalOf(finish(room, { callbackUrl, ticket }))).toBe('OIDC_UNAVAILABLE: the identity provider cannot be used at the moment');
-    expect(await refusalOf(begin(room))).toBe('OIDC_UNAVAILABLE: the identity provider cannot be used at the moment');
+    expect(await refusalOf(finish(room, { callbackUrl, ticket }))).toBe('OIDC_UNAVAILABLE: the identity provider is currently unavailable');
+    expect(await refusalOf(begin(room))).toBe('OIDC_UNAVAILABLE: the identity provider is currently unavailable');
     expect(lines.join('')).toContain(`${gone.issuer}/.well-known/openid-configuration: refused`);
     const back = await startTestProvider({ host: '127.0.39.13', port: Number(new URL(gone.issuer).port), redirectUris: [CALLBACK] });
     try {

@@ -41,16 +41,18 @@ export const createOidcSignIn = (deps: OidcSignInDeps) => ({
       const answer = deps.exchange.open(input);
       if (answer.ticket.linksFor !== null) {
         logRejection(deps.logger, {
-          reason: 'the session that started to link an account has ended',
+          reason: 'the session that started account linking is no longer valid',
           hint: 'Sign in with the password and link the account again.',
         });
         throw new AppError('OIDC_REFUSED', {
-          message: 'this was begun to link an account, by somebody who is signed in no longer',
-          hint: 'Sign in, and begin the link again on the page “Sign-in security”.',
+          message: 'cannot link the account, because the user who started linking is no longer signed in',
+          hint: 'Sign in, then link the account again on the Account page.',
         });
       }
       const signedIn = await begin(deps, { known: await deps.exchange.redeem(answer, signal), origin }, signal);
-      await charge.clear(signal).catch((error: unknown) => deps.logger.warn({ err: error }, 'an attempt before a good sign-in stays counted'));
+      await charge
+        .clear(signal)
+        .catch((error: unknown) => deps.logger.warn({ err: error }, 'failed to reset the sign-in attempt counter after a successful sign-in'));
       return { ...signedIn, returnTo: answer.ticket.returnTo };
     } catch (error) {
       if (!isAppError(error, 'OIDC_REFUSED')) await charge.refund(signal).catch(() => undefined);
@@ -69,7 +71,7 @@ const begin = async (deps: OidcSignInDeps, { known, origin }: { known: Known; or
     const signedIn = await deps.maker.begin(admitted.stored, { ...how, credentials: admitted.stored.credentials.value }, signal);
     if (signedIn !== null) return { ...signedIn, change: changeOf(admitted) };
   }
-  throw new AppError('CONFLICT', { message: 'the account is being changed by others at this very moment' });
+  throw new AppError('CONFLICT', { message: 'the account is being modified by another request; try again' });
 };
 
 const changeOf = ({ change }: Admitted): Begun['change'] =>

@@ -38,7 +38,7 @@ const ChallengesSchema = z.array(z.object({ parameters: OAuthErrorSchema }));
 const CLIENT_HINT = 'Check access.oidc.client_id and the client secret, and that the client may use the authorization code flow.';
 /** By the error codes of RFC 6749, 4.1.2.1 and 5.2. */
 const OAUTH_HINTS: Readonly<Record<string, string>> = {
-  access_denied: 'The user cancelled the sign-in, or the provider does not allow this user to use this client.',
+  access_denied: 'The user canceled the sign-in, or the provider does not allow this user to use this client.',
   invalid_client: CLIENT_HINT,
   unauthorized_client: CLIENT_HINT,
   unsupported_grant_type: CLIENT_HINT,

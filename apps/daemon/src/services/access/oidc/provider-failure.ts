@@ -27,19 +27,19 @@ const CHALLENGE = 'OAUTH_WWW_AUTHENTICATE_CHALLENGE';
 /** Sorts an error of openid-client; a cancelled request comes back as it is. */
 export const providerFailure = (error: unknown): ProviderFailure => {
   const { code, error: word } = wordsOf(error);
-  const aboutUs = word !== null && ABOUT_US.has(word) ? word : code === CHALLENGE ? 'it asks for other credentials' : null;
-  if (aboutUs !== null) return { code: 'OIDC_UNAVAILABLE', reason: `the provider does not accept this cluster as a client: ${aboutUs}` };
+  const aboutUs = word !== null && ABOUT_US.has(word) ? word : code === CHALLENGE ? 'the client credentials were rejected' : null;
+  if (aboutUs !== null) return { code: 'OIDC_UNAVAILABLE', reason: `the identity provider does not accept this cluster as an OIDC client: ${aboutUs}` };
   if (word !== null) return { code: 'OIDC_REFUSED', reason: word };
   if (error instanceof TypeError) return { code: 'OIDC_UNAVAILABLE', reason: error.message };
-  if (code === null || UNAVAILABLE.has(code)) return { code: 'OIDC_UNAVAILABLE', reason: code ?? 'unexpected answer' };
+  if (code === null || UNAVAILABLE.has(code)) return { code: 'OIDC_UNAVAILABLE', reason: code ?? 'unexpected response' };
   return { code: 'OIDC_REFUSED', reason: code };
 };
 
 /** The error to answer with. Without a cause: what the library threw may hold a token. */
 export const toOidcError = ({ code, reason }: ProviderFailure): AppError =>
   code === 'OIDC_REFUSED'
-    ? new AppError(code, { message: `the answer of the identity provider cannot be accepted (${reason})` })
-    : new AppError(code, { message: 'the identity provider cannot be used at the moment' });
+    ? new AppError(code, { message: `the identity provider returned an error or an invalid response (${reason})` })
+    : new AppError(code, { message: 'the identity provider is currently unavailable' });
 
 const wordsOf = (thrown: unknown): { readonly code: string | null; readonly error: string | null } => {
   const { code, error } = (typeof thrown === 'object' && thrown !== null ? thrown : {}) as { readonly code?: unknown; readonly error?: unknown };

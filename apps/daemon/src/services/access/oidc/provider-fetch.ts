@@ -21,7 +21,7 @@ export const createProviderFetch =
   async (address: string, options: CustomFetchOptions): Promise<Response> => {
     const url = new URL(address);
     const place = `${url.origin}${url.pathname}`;
-    if (url.protocol !== 'https:' && !isLoopbackHost(url.hostname)) throw new TypeError(`${place} is not https`);
+    if (url.protocol !== 'https:' && !isLoopbackHost(url.hostname)) throw new TypeError(`${place} does not use HTTPS`);
     const limit = withTimeout(options.signal, PROVIDER_TIMEOUT_MS);
     let proxy: ForwardProxy | null = null;
     try {
@@ -50,7 +50,7 @@ const exchange = async (url: URL, { options, ca, limit, proxy }: Exchange): Prom
   let length = 0;
   for await (const chunk of incoming as AsyncIterable<Buffer>) {
     length += chunk.length;
-    if (length > MAX_BYTES) throw new Error('the answer is too large');
+    if (length > MAX_BYTES) throw new Error('the response is too large');
     chunks.push(chunk);
   }
   const status = incoming.statusCode ?? 500;

@@ -75,7 +75,7 @@ export const createProvider = (deps: ProviderDeps) => {
         const tokens = await raceAbort(client.authorizationCodeGrant(configuration, new URL(search, ticket.redirectUri), checks), signal);
         secrets.push(tokens.access_token);
         const idToken = tokens.claims();
-        if (idToken === undefined) throw new AppError('OIDC_REFUSED', { message: 'the identity provider answered without an ID token' });
+        if (idToken === undefined) throw new AppError('OIDC_REFUSED', { message: 'the response from the identity provider contains no ID token' });
         const { iss, sub } = idToken;
         const needsMore = claimAt(idToken, config.role_claim) === undefined || idToken['preferred_username'] === undefined;
         const hasMore = configuration.serverMetadata().userinfo_endpoint !== undefined;
@@ -137,7 +137,7 @@ const createKnown = ({ config, clock, logger, proxySettings }: ProviderDeps) => 
           logRejection(logger, diagnosis);
           throw toOidcError({ code: 'OIDC_UNAVAILABLE', reason });
         }
-        logger.warn({ reason: diagnosis.reason }, 'the identity provider cannot be discovered; its previous discovery document stays in use');
+        logger.warn({ reason: diagnosis.reason }, 'OIDC discovery failed; using the previous discovery document');
         retryAtMs = nowMs + RETRY_MS;
         return held;
       }
@@ -174,6 +174,6 @@ const readGiven = async (path: string | undefined, key: string): Promise<string 
   try {
     return (await readFile(path, 'utf8')).trim();
   } catch (cause) {
-    throw new TypeError(`access.oidc.${key}: ${path} cannot be read`, { cause });
+    throw new TypeError(`access.oidc.${key}: cannot read ${path}`, { cause });
   }
 };

@@ -56,9 +56,9 @@ export const openTicket = (
       expected: { issuerAndClientId: given.provider },
       hint: 'A sign-in must start and finish in the same browser tab, and access.oidc must be the same on all replicas.',
     });
-    throw new AppError('OIDC_REFUSED', { message: 'this sign-in was not begun here', cause });
+    throw new AppError('OIDC_REFUSED', { message: 'this sign-in was not started in this browser tab', cause });
   }
-  throw new AppError('OIDC_REFUSED', { message: 'the sign-in took longer than 10 minutes' });
+  throw new AppError('OIDC_REFUSED', { message: 'the sign-in expired because it took longer than 10 minutes' });
 };
 
 const contextOf = (provider: string): string => `oidc-ticket/${provider}`;

@@ -23,7 +23,8 @@ const TICKET_MS = 5 * 60_000;
 /** A ticket opens only for its `purpose`. Throws INVALID_INPUT where no browser would answer, LEARNER_READ_ONLY. */
 export const makeChallenge = (deps: ChallengeDeps, purpose: string, pageOrigin = ''): PasskeyChallenge => {
   const why = whyNoPasskeys(pageOrigin);
-  if (why !== null) throw new AppError('INVALID_INPUT', { message: why, hint: 'Open the page by a name, with a certificate that the browser trusts.' });
+  if (why !== null)
+    throw new AppError('INVALID_INPUT', { message: why, hint: 'Open the dashboard by its host name, using a TLS certificate that the browser trusts.' });
   const origin = new URL(pageOrigin).origin;
   const [challenge, rpId] = [randomBytes(32).toString('base64url'), relyingPartyOf(origin, deps.domain)];
   const ticket: Ticket = { challenge, origin, rpId, expiresAtMs: deps.clock.now() + TICKET_MS };

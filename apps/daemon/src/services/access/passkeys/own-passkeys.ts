@@ -24,7 +24,7 @@ export const createOwnPasskeys = (deps: OwnDeps) => ({
   beginPasskey: async (input: { password: string; pageOrigin: string | undefined }, change: ActorChange): Promise<BeginPasskeyOutput> => {
     const stored = await ownOf(deps, change);
     const credentials = stored.credentials.value;
-    if (credentials.mustChangePassword) throw new AppError('PASSWORD_CHANGE_REQUIRED', { message: 'a passkey takes a password of your own' });
+    if (credentials.mustChangePassword) throw new AppError('PASSWORD_CHANGE_REQUIRED', { message: 'change your temporary password before you add a passkey' });
     const challenge = makeChallenge(deps, purposeOf(change, credentials), input.pageOrigin);
     await proveIdentity(deps, { stored, password: input.password }, change);
     const known = requireRoom(credentials).map(({ credentialId }) => credentialId);
@@ -35,19 +35,19 @@ export const createOwnPasskeys = (deps: OwnDeps) => ({
   addPasskey: async ({ name, made }: AddPasskeyInput, change: ActorChange): Promise<Passkey> => {
     const before = (await ownOf(deps, change)).credentials.value;
     const ticket = openChallenge(deps, purposeOf(change, before), made.ticket);
-    if (ticket === null) throw beginAgain('this was not begun in this session, or more than five minutes ago');
+    if (ticket === null) throw beginAgain('passkey registration was started in a different session or more than 5 minutes ago');
     const key = await (await import('./webauthn')).verifyMade(made, ticket, ALGORITHMS);
-    if (key === null) throw beginAgain('the answer of the authenticator does not fit what it was asked');
+    if (key === null) throw beginAgain("the authenticator's response does not match the passkey challenge");
     const by = change.once.seed('passkey').toString('hex');
-    if (!(await spendChallenge(deps, ticket, { by, signal: change.signal }))) throw beginAgain('this challenge was used before');
+    if (!(await spendChallenge(deps, ticket, { by, signal: change.signal }))) throw beginAgain('this passkey challenge was already used');
     const { credentialId } = made;
     const row: PasskeyRow = { ...key, credentialId, rpId: ticket.rpId, origin: ticket.origin, name, createdAtMs: deps.clock.now(), lastUsedAtMs: null };
     await changeOwn(deps, change, (credentials) => {
-      if (credentials.epoch !== before.epoch) throw beginAgain('the password was changed meanwhile');
+      if (credentials.epoch !== before.epoch) throw beginAgain('the password was changed during passkey registration');
       const twin = credentials.passkeys?.find((one) => one.credentialId === credentialId);
       if (twin === undefined) return { ...credentials, passkeys: [...requireRoom(credentials), row] };
       if (change.once.isRepeat && twin.publicKey === row.publicKey) return null;
-      throw new AppError('CONFLICT', { message: `that is the passkey ${twin.name} already` });
+      throw new AppError('CONFLICT', { message: `this passkey is already registered as ${twin.name}` });
     });
     return describePasskey(row);
   },
@@ -87,7 +87,7 @@ const purposeOf = ({ actor }: ActorChange, { epoch }: CredentialsRow): string =>
 
 const requireRoom = ({ passkeys = [] }: CredentialsRow): PasskeyRow[] => {
   if (passkeys.length < PASSKEYS_MAX) return passkeys;
-  throw new AppError('CONFLICT', { message: `an account has ${PASSKEYS_MAX} passkeys at most`, hint: 'Remove one first.' });
+  throw new AppError('CONFLICT', { message: `an account can have at most ${PASSKEYS_MAX} passkeys`, hint: 'Delete an existing passkey first.' });
 };
 
 const idOf = ({ credentialId }: PasskeyRow): string => createHash('sha256').update(credentialId).digest('hex').slice(0, 12);
@@ -101,5 +101,5 @@ const describePasskey = (row: PasskeyRow): Passkey => ({
   lastUsedAt: row.lastUsedAtMs === null ? null : new Date(row.lastUsedAtMs).toISOString(),
 });
 
-const beginAgain = (message: string): AppError => new AppError('INVALID_INPUT', { message, hint: 'Begin again.' });
-const unknownPasskey = (id: string): AppError => new AppError('NOT_FOUND', { message: `you have no passkey ${id}`, data: { id } });
+const beginAgain = (message: string): AppError => new AppError('INVALID_INPUT', { message, hint: 'Try adding the passkey again.' });
+const unknownPasskey = (id: string): AppError => new AppError('NOT_FOUND', { message: `your account has no passkey with the ID ${id}`, data: { id } });

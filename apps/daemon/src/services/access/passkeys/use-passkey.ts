@@ -18,23 +18,31 @@ export const SIGN_IN = 'sign-in';
 export const usePasskey = async (deps: PasskeyDeps, credentials: CredentialsRow | null, use: Use & { signal: AbortSignal }): Promise<CredentialsRow> => {
   const { proof, isAlone } = use;
   const refused = (message: string, hint = 'Try again, or sign in with the password.') =>
-    new AppError(isAlone ? 'SIGN_IN_REFUSED' : 'SECOND_FACTOR_REFUSED', { message, hint: isAlone ? hint : 'Try again, or type a code.' });
+    new AppError(isAlone ? 'SIGN_IN_REFUSED' : 'SECOND_FACTOR_REFUSED', { message, hint: isAlone ? hint : 'Try again, or enter an authentication code.' });
   const ticket = openChallenge(deps, SIGN_IN, proof.ticket);
-  if (ticket === null) throw refused('this sign-in was not begun here, or more than five minutes ago');
+  if (ticket === null) throw refused('the passkey challenge is invalid or more than 5 minutes old');
   const passkey = credentials?.passkeys?.find(({ credentialId, rpId }) => credentialId === proof.credentialId && rpId === ticket.rpId);
   const signed = passkey && (await (await import('./webauthn')).verifyProof(proof, ticket, passkey.publicKey));
   // After a reset there is none, unless an older replica made it, which does not know of them.
   if (!credentials || credentials.mustChangePassword || !passkey || !signed)
-    throw refused('this passkey opens no account here', 'It may have been removed. Sign in with the password.');
+    throw refused('this passkey is not registered for any account in this cluster', 'The passkey may have been deleted. Sign in with your password.');
   // Any site below the relying party can have it sign, and whoever passes that on names the origin as they like.
   const isOurs = ticket.origin === passkey.origin || deps.publicUrls().some((url) => URL.canParse(url) && new URL(url).origin === ticket.origin);
-  if (!isOurs) throw refused(`${ticket.origin} is neither the address of a replica nor where this passkey was made`, `Sign in at ${passkey.origin}.`);
+  if (!isOurs)
+    throw refused(`${ticket.origin} is neither the URL of a replica nor the URL at which this passkey was registered`, `Sign in at ${passkey.origin}.`);
   // A finder of a key without a PIN could give it one.
-  if (isAlone && !(passkey.isVerifying && signed.isVerified)) throw refused('this passkey does not ask who holds it', 'Sign in with the password.');
-  if (!(await spendChallenge(deps, ticket, use))) throw refused('this answer of the passkey was used before');
+  if (isAlone && !(passkey.isVerifying && signed.isVerified))
+    throw refused('this passkey cannot replace a password, because it does not verify the user with a PIN or biometrics', 'Sign in with your password.');
+  if (!(await spendChallenge(deps, ticket, use))) throw refused('this passkey response was already used');
   if (passkey.counter > 0 && signed.counter <= passkey.counter) {
-    deps.logger.warn({ userId: credentials.id, passkey: passkey.name }, 'a passkey counts backwards: there may be a copy of it');
-    throw refused('this passkey counts fewer uses than it has had: there may be a copy of it', 'Sign in with the password, and remove it.');
+    deps.logger.warn(
+      { userId: credentials.id, passkey: passkey.name },
+      'the signature counter of a passkey did not increase; the passkey may have been cloned',
+    );
+    throw refused(
+      'the signature counter of this passkey did not increase, so the passkey may have been cloned',
+      'Sign in with your password, and delete the passkey.',
+    );
   }
   const used = { ...passkey, counter: signed.counter, lastUsedAtMs: deps.clock.now() };
   return { ...credentials, passkeys: credentials.passkeys?.map((one) => (one === passkey ? used : one)) };

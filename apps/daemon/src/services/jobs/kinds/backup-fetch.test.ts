@@ -36,7 +36,7 @@ describe('backup.fetch', () => {
   });
 
   it('has nothing to do where the file is', async () => {
-    expect((await run(false)).lines).toEqual([`note ${NAME} lies here already`]);
+    expect((await run(false)).lines).toEqual([`note ${NAME} is already on this replica`]);
   });
 
   it('takes only names of snapshots', () => {

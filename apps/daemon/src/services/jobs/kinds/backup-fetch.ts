@@ -1,5 +1,6 @@
 /** `backup.fetch`: brings a snapshot back from an object store into the directory of the replica it runs on. */
 import { SnapshotNameSchema } from '@quorate/core/api/backups';
+import { formatBytes } from '@quorate/core/text/format';
 import { z } from 'zod';
 import { anyKind, type DeclaredJobKind } from '../../../kit/job-kind';
 
@@ -16,7 +17,7 @@ export const backupFetchKind = ({ fetch }: FetchKindDeps): DeclaredJobKind =>
   anyKind({
     kind: 'backup.fetch',
     isInward: true,
-    schema: z.strictObject({ name: SnapshotNameSchema.describe('The snapshot; a copy of it lies in the object store.') }),
+    schema: z.strictObject({ name: SnapshotNameSchema.describe('The name of the cluster backup to download from the object store.') }),
     concurrency: 1,
     timeoutMs: TIMEOUT_MS,
     retry: { attempts: 3, first: 5_000, factor: 4, cap: 60_000 },
@@ -24,7 +25,12 @@ export const backupFetchKind = ({ fetch }: FetchKindDeps): DeclaredJobKind =>
       const onProgress = ({ bytes, ofBytes }: { bytes: number; ofBytes: number }) =>
         progress({ percent: Math.min(99, Math.floor((100 * bytes) / Math.max(1, ofBytes))), words: `${mebibytes(bytes)} of ${mebibytes(ofBytes)} MiB` });
       const fetched = await fetch(name, { onProgress, signal });
-      log(fetched.isNew ? `${name}: ${fetched.bytes} bytes came, as they were recorded; now it is verified` : `${name} lies here already`, 'note');
+      log(
+        fetched.isNew
+          ? `downloaded ${name} (${formatBytes(fetched.bytes)}) with a matching checksum; verification is next`
+          : `${name} is already on this replica`,
+        'note',
+      );
       return { ...fetched };
     },
   });

@@ -1,6 +1,7 @@
 /** `backup.snapshot`: takes a snapshot of the member of the replica it runs on, into the directory of that replica. */
 import type { Manifest } from '@quorate/core/backup/manifest';
 import { enqueuedAtOf } from '@quorate/core/jobs/job-id';
+import { formatBytes, formatElapsed } from '@quorate/core/text/format';
 import { z } from 'zod';
 import { anyKind, type DeclaredJobKind } from '../../../kit/job-kind';
 
@@ -29,11 +30,11 @@ export const backupSnapshotKind = ({ take }: SnapshotKindDeps): DeclaredJobKind 
     // The next one is soon due anyway; a person sees that it failed.
     retry: { attempts: 3, first: 5_000, factor: 4, cap: 60_000 },
     run: async ({ origin }, { id, signal, progress, log }) => {
-      progress({ percent: null, words: 'waits for its turn' });
+      progress({ percent: null, words: 'waiting for other backups to finish' });
       const onProgress = ({ bytes, ofBytes }: { bytes: number; ofBytes: number }) =>
         progress({ percent: Math.min(99, Math.floor((100 * bytes) / ofBytes)), words: `${mebibytes(bytes)} of ${mebibytes(ofBytes)} MiB` });
       const { name, sizeBytes: bytes, durationMs: ms, sha256 } = await take({ origin, askedAtMs: enqueuedAtOf(id), onProgress, signal });
-      log(`${name}: ${bytes} bytes in ${ms} ms`, 'note');
+      log(`created ${name} (${formatBytes(bytes)}) in ${formatElapsed(ms)}`, 'note');
       return { name, bytes, ms, sha256 };
     },
   });

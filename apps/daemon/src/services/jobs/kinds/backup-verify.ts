@@ -1,6 +1,7 @@
 /** `backup.verify`: restores a snapshot that this replica has in a throwaway etcd, and compares it with its manifest. */
 import { SnapshotNameSchema } from '@quorate/core/api/backups';
 import { isVerified, type Verification } from '@quorate/core/backup/verification';
+import { formatElapsed } from '@quorate/core/text/format';
 import { z } from 'zod';
 import { anyKind, type DeclaredJobKind } from '../../../kit/job-kind';
 
@@ -18,7 +19,7 @@ export const backupVerifyKind = ({ verify }: BackupVerifyDeps): DeclaredJobKind 
   anyKind({
     kind: 'backup.verify',
     isInward: true,
-    schema: z.strictObject({ name: SnapshotNameSchema.describe('The snapshot; this replica must have a copy.') }),
+    schema: z.strictObject({ name: SnapshotNameSchema.describe('The name of the cluster backup to verify. The replica that runs the job must have a copy.') }),
     concurrency: 1,
     timeoutMs: TIMEOUT_MS,
     run: async ({ name }, { signal, progress, log }) => {
@@ -26,7 +27,7 @@ export const backupVerifyKind = ({ verify }: BackupVerifyDeps): DeclaredJobKind 
         signal,
         onProgress: progress,
         onCheck: ({ check, outcome, detail, tookMs }) =>
-          log(`${check} ${outcome} in ${Math.round(tookMs)} ms: ${detail}`, outcome === 'failed' ? 'err' : 'note'),
+          log(`${check} check ${outcome} in ${formatElapsed(tookMs)}: ${detail}`, outcome === 'failed' ? 'err' : 'note'),
       });
       const failed = verification.checks.find(({ outcome }) => outcome === 'failed');
       return { name, verified: isVerified(verification), failed: failed?.check ?? null, detail: failed?.detail ?? null, restoreMs: verification.restoreMs };

@@ -9,7 +9,7 @@ const KEPT_BYTES = 16 * 1024;
 const TIMEOUT_MS = 10 * 60_000;
 
 const CommandRunSchema = z.strictObject({
-  command: z.string().regex(/^\/[^\0]{1,1023}$/, 'the full path of a command'),
+  command: z.string().regex(/^\/[^\0]{1,1023}$/, 'must be the absolute path of a command'),
   args: z
     .array(
       z
@@ -22,7 +22,7 @@ const CommandRunSchema = z.strictObject({
   /** Names of their own: with those that shells, linkers and languages obey, an allowed command could be made to run any other. */
   env: z
     .record(
-      z.string().regex(/^JOB_[A-Z0-9_]{1,60}$/, 'a variable begins with JOB_, as JOB_TOKEN'),
+      z.string().regex(/^JOB_[A-Z0-9_]{1,60}$/, 'environment variable names must start with JOB_, for example JOB_TOKEN'),
       z
         .string()
         .max(8_192)
@@ -40,8 +40,8 @@ export const commandRunKind = ({ allowed }: { readonly allowed: readonly string[
       // Another replica may allow it: so this is not final.
       if (!allowed.includes(command))
         throw new AppError('FORBIDDEN', {
-          message: `this replica does not allow ${command}`,
-          hint: 'Name it in workers.commands of the configuration of the replicas.',
+          message: `this replica does not allow the command ${command}`,
+          hint: 'Add the command to workers.commands in the configuration of the replicas.',
         });
       const env = { ...given, PATH: '/usr/sbin:/usr/bin:/sbin:/bin', QUORATE_JOB: id, QUORATE_FENCE: fence, QUORATE_ATTEMPT: String(attempt) };
       const lines = { out: createOutputLines((text) => log(text, 'out')), err: createOutputLines((text) => log(text, 'err')) };
@@ -59,8 +59,8 @@ export const commandRunKind = ({ allowed }: { readonly allowed: readonly string[
       });
       if (code === 0) return { code, stdout, stderr };
       throw new AppError('INTERNAL', {
-        message: `${command} ended with ${code === null ? 'a signal' : `status ${code}`}: ${stderr.slice(-1_000)}`,
-        hint: 'Look at the output of the command.',
+        message: `${command} ${code === null ? 'was killed by a signal' : `exited with status ${code}`}: ${stderr.slice(-1_000)}`,
+        hint: "Check the command's output in the job log.",
       });
     },
   });

@@ -2,6 +2,7 @@
 
 import { JsonSchema } from '@quorate/core/api/json';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatElapsed } from '@quorate/core/text/format';
 import { z } from 'zod';
 import { anyKind, type DeclaredJobKind } from '../../../kit/job-kind';
 import {
@@ -56,11 +57,11 @@ export const httpRequestKind = ({ allowLocal, proxySettings, secret, nowMs, pass
       const destination = describeDestination(new URL(url), proxySettings);
       const startedAt = performance.now();
       const answer = await send({ url, method, headers: own, body: text, allowLocal, proxySettings, maxBytes: KEPT_BYTES, signal: pass(signal) });
-      log(`${method} ${destination} answered with status ${answer.status} after ${Math.round(performance.now() - startedAt)} ms`, 'note');
+      log(`${method} ${destination} responded with HTTP status ${answer.status} after ${formatElapsed(performance.now() - startedAt)}`, 'note');
       if (answer.status < 400) return { status: answer.status, body: answer.body };
       const { status, retryAfterMs } = answer;
       throw new AppError('HOST_REFUSED', {
-        message: `${destination} answered with status ${status}: ${answer.body.slice(0, 500)}`,
+        message: `${destination} responded with HTTP status ${status}: ${answer.body.slice(0, 500)}`,
         hint: 'Check the URL, headers and body of the job, and the log of the receiver.',
         data: { isFinal: !isTemporaryStatus(status), status, retryAfterMs },
       });

@@ -2,6 +2,7 @@
  * `maintenance.compact`: drops old revisions of the records, on all members. etcd does that by itself for what is older than an hour; after a
  * great many writes this does it sooner. Free space is used again; `maintenance.defragment` gives it back to the file system.
  */
+import { formatBytes } from '@quorate/core/text/format';
 import { z } from 'zod';
 import type { EtcdClient } from '../../../etcd/api';
 import { anyKind, type DeclaredJobKind } from '../../../kit/job-kind';
@@ -11,7 +12,7 @@ const KEEP = { min: 1_000, default: 10_000, max: 100_000_000 } as const;
 const TIMEOUT_MS = 10 * 60_000;
 
 const CompactSchema = z.strictObject({
-  keep: z.number().int().min(KEEP.min).max(KEEP.max).default(KEEP.default).describe('How many of the newest revisions stay.'),
+  keep: z.number().int().min(KEEP.min).max(KEEP.max).default(KEEP.default).describe('The number of recent etcd revisions to keep.'),
 });
 
 export const compactKind = ({ etcd }: { readonly etcd: Pick<EtcdClient, 'status' | 'compact'> }): DeclaredJobKind =>
@@ -25,12 +26,15 @@ export const compactKind = ({ etcd }: { readonly etcd: Pick<EtcdClient, 'status'
       const before = await etcd.status({ signal });
       const upTo = before.revision - BigInt(keep);
       if (upTo <= 0n) {
-        log(`nothing to do: there are ${before.revision} revisions, and ${keep} stay`, 'note');
+        log(`nothing to compact: etcd is at revision ${before.revision}, and the latest ${keep} revisions are kept`, 'note');
         return { revision: Number(before.revision), compactedTo: null, bytes: sizesOf(before), bytesBefore: sizesOf(before) };
       }
       await etcd.compact(upTo, { signal, timeoutMs: TIMEOUT_MS });
       const after = await etcd.status({ signal });
-      log(`history before revision ${upTo} is gone; ${after.dbInUseBytes} of ${after.dbSizeBytes} bytes are in use`, 'note');
+      log(
+        `compacted the history before revision ${upTo}; ${formatBytes(Number(after.dbInUseBytes))} of ${formatBytes(Number(after.dbSizeBytes))} is in use`,
+        'note',
+      );
       return { revision: Number(before.revision), compactedTo: Number(upTo), bytes: sizesOf(after), bytesBefore: sizesOf(before) };
     },
   });

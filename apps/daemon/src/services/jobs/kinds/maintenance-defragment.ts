@@ -4,6 +4,7 @@
  * where the cluster does without this one: with one voter to spare, or where there is only one anyway.
  */
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatBytes, formatElapsed } from '@quorate/core/text/format';
 import { z } from 'zod';
 import type { EtcdClient } from '../../../etcd/api';
 import type { Clock } from '../../../kit/clock';
@@ -56,7 +57,10 @@ const defragment = async ({ etcd, clock }: DefragmentDeps, { signal, progress, l
   await etcd.defragment({ timeoutMs: CALL_MS });
   const tookMs = Math.round(clock.monotonic() - startedAt);
   const after = await etcd.status();
-  log(`the database had ${before.dbSizeBytes} bytes and has ${after.dbSizeBytes}; it took ${tookMs} ms`, 'note');
+  log(
+    `defragmented the database from ${formatBytes(Number(before.dbSizeBytes))} to ${formatBytes(Number(after.dbSizeBytes))} in ${formatElapsed(tookMs)}`,
+    'note',
+  );
   return { member: before.memberId.toString(16), bytesBefore: Number(before.dbSizeBytes), bytesAfter: Number(after.dbSizeBytes), tookMs };
 };
 
@@ -67,7 +71,7 @@ const takeTurn = async ({ etcd, store, clock, votes }: DefragmentDeps, run: JobR
   requireSpare(votes());
   const own = (await etcd.status({ signal })).memberId.toString(16);
   const wish = await store.wish(own, { ttlSeconds: WISH_SECONDS, by }, signal);
-  if (wish === null) throw new AppError('CONFLICT', { message: 'another job waits to defragment this member already' });
+  if (wish === null) throw new AppError('CONFLICT', { message: 'another job is already waiting to defragment this member' });
   const startedAt = clock.monotonic();
   try {
     for (;;) {
@@ -77,9 +81,12 @@ const takeTurn = async ({ etcd, store, clock, votes }: DefragmentDeps, run: JobR
       const mayBegin = !busy && (!isLeader || votes().voters <= 1 || isLast);
       const lock = mayBegin ? await store.begin({ ttlSeconds: LOCK_SECONDS, by }, signal) : null;
       if (lock !== null) return lock;
-      progress({ percent: null, words: isLeader ? 'waits for the other members, as the leader' : 'waits for its turn' });
+      progress({
+        percent: null,
+        words: isLeader ? 'waiting for the other members, because the leader is defragmented last' : 'waiting for another member to finish defragmenting',
+      });
       await clock.sleep(LOOK_MS, signal);
-      if (!(await wish.keep(signal))) throw new AppError('CONFLICT', { message: 'the place in the line for defragmenting was lost' });
+      if (!(await wish.keep(signal))) throw new AppError('CONFLICT', { message: 'the job lost its position in the defragmentation queue' });
     }
   } finally {
     await wish.release();
@@ -94,7 +101,7 @@ const leads = async (etcd: Pick<EtcdClient, 'status'>, signal: AbortSignal): Pro
 const requireSpare = ({ voters, toleranceNow }: Votes): void => {
   if (voters <= 1 || toleranceNow >= 1) return;
   throw new AppError('CLUSTER_UNSETTLED', {
-    message: 'the cluster could not do without this member while it is defragmented',
-    hint: 'Start the replicas that are down; the job is tried again.',
+    message: 'the cluster would lose quorum while this member is being defragmented',
+    hint: 'Start the replicas that are down. The job is retried automatically.',
   });
 };

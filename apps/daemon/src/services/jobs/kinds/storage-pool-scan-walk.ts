@@ -34,7 +34,7 @@ async function* walkNames(root: string, directory: string, { names, signal }: Na
     signal.throwIfAborted();
     const path = directory === '' ? text : `${directory}/${text}`;
     if (!isText) {
-      yield { kind: 'unreadable', path, isTree: true, reason: 'its name is not UTF-8' };
+      yield { kind: 'unreadable', path, isTree: true, reason: 'the file name is not valid UTF-8' };
       continue;
     }
     const seen = await look(root, path);

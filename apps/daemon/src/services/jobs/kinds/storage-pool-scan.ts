@@ -6,6 +6,7 @@ import { createHash } from 'node:crypto';
 import { opendir, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatBytes, pluralize } from '@quorate/core/text/format';
 import { z } from 'zod';
 import type { Clock } from '../../../kit/clock';
 import { anyKind, type DeclaredJobKind, type JobResult, type JobRun } from '../../../kit/job-kind';
@@ -24,7 +25,7 @@ const PoolScanSchema = z.strictObject({
   pool: z
     .string()
     .max(4_096)
-    .regex(/^\/[^\0]*$/, 'the name of a pool, or the full path of a directory'),
+    .regex(/^\/[^\0]*$/, 'must be the name of a storage pool or the absolute path of a directory'),
 });
 
 /** `pools` are full paths, as the configuration of this replica names them; `directory` is where inventories are kept. */
@@ -39,7 +40,10 @@ export const storagePoolScanKind = (deps: ScanDeps): DeclaredJobKind =>
     run: async ({ pool }, run) => {
       // Another replica may allow it: so this is not final.
       if (!deps.pools.includes(pool))
-        throw new AppError('FORBIDDEN', { message: `this replica does not allow a scan of ${pool}`, hint: 'Name it in workers.pools of its configuration.' });
+        throw new AppError('FORBIDDEN', {
+          message: `this replica does not allow scanning ${pool}`,
+          hint: "Add the directory to workers.pools in the replica's configuration.",
+        });
       return scan(deps, { pool, run });
     },
   });
@@ -67,10 +71,13 @@ const scan = async ({ directory, clock }: ScanDeps, { pool, run }: { readonly po
     const { tell, told } = createTelling(run);
     const compare: CompareDeps = { root, last, next, tally: emptyTally(), tell, signal: run.signal };
     await scanAll(compare, { run, last });
-    if (!last.isSound()) run.log('the inventory of the last scan is damaged: files behind the damage count as added', 'err');
+    if (!last.isSound()) run.log('the inventory from the previous scan is partly corrupt, so some existing files are reported as added', 'err');
     await next.finish();
     const { tally } = compare;
-    run.log(`${tally.files} files, ${tally.bytes} bytes: ${tally.added} added, ${tally.changed} changed, ${tally.removed} removed`, 'note');
+    run.log(
+      `scanned ${pluralize(tally.files, 'file')} (${formatBytes(tally.bytes)}): ${tally.added} added, ${tally.changed} changed, ${tally.removed} removed`,
+      'note',
+    );
     return { pool, isFirst, ...tally, first: told, tookMs: Math.round(clock.monotonic() - startedAt) };
   } finally {
     last.close();
@@ -88,7 +95,10 @@ const scanAll = async (compare: CompareDeps, { run, last }: Scanning): Promise<v
     seen += 1;
     if (seen % TELL_EVERY !== 1) continue;
     const share = last.share();
-    run.progress({ percent: share === null ? null : Math.min(99, Math.floor(share * 100)), words: `${tally.files} files, ${tally.hashedFiles} read` });
+    run.progress({
+      percent: share === null ? null : Math.min(99, Math.floor(share * 100)),
+      words: `${pluralize(tally.files, 'file')} scanned, ${tally.hashedFiles} hashed`,
+    });
   }
   await compareRest(compare);
 };
@@ -102,8 +112,8 @@ const rootOf = async (pool: string): Promise<string> => {
   } catch (error) {
     const reason = reasonOf(error);
     throw new AppError(reason === 'ENOENT' ? 'NOT_FOUND' : 'FILE_DENIED', {
-      message: `the pool ${pool} cannot be read: ${reason}`,
-      hint: 'See that it is there, mounted, and readable for the user of quorated.',
+      message: `cannot read storage pool ${pool}: ${reason}`,
+      hint: 'Make sure that the directory exists, is mounted, and is readable by the user that runs quorated.',
       cause: error,
     });
   }

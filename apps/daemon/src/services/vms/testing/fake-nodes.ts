@@ -96,7 +96,7 @@ export const startReplica = (etcd: EtcdClient, { nodes, generation = 1, beforeCo
   });
   const agentOf = (node: string) => {
     const agent = agents.get(node);
-    if (agent === undefined) throw new Error(`${node} is not linked with this replica`);
+    if (agent === undefined) throw new Error(`${node} is not connected to this replica`);
     return agent.here;
   };
   return {
