@@ -69,13 +69,13 @@ describe('alerts', () => {
     for (const name of ['hook', 'chat', 'phone', 'mail']) await present().replica(2).tell('alerts.testChannel', { name });
 
     const [hook, chat, phone] = ['/hook', '/chat', '/topic'].map((path) =>
-      heard.find(({ url, body }) => url.startsWith(path) && body.includes('asked for it')),
+      heard.find(({ url, body }) => url.startsWith(path) && body.includes('Test requested by')),
     );
     const [, seconds, signature] = /^t=(\d+),v1=(\w+)$/.exec(String(hook?.headers['quorate-signature'])) ?? [];
     expect(signature).toBe(createHmac('sha256', SECRET).update(`${seconds}.${hook?.body}`).digest('hex'));
-    expect(JSON.parse(chat?.body ?? '')).toEqual({ text: expect.stringContaining('*[test] This is a test.*') });
-    expect(phone).toMatchObject({ url: '/topic?title=%5Btest%5D+This+is+a+test.&priority=default', headers: { authorization: 'Bearer tk_plugh' } });
-    expect(mails.join()).toMatch(/To: ops@example.net[\s\S]*Subject: \[test\] This is a test/);
+    expect(JSON.parse(chat?.body ?? '')).toEqual({ text: expect.stringContaining('*[test] Test alert*') });
+    expect(phone).toMatchObject({ url: '/topic?title=%5Btest%5D+Test+alert&priority=default', headers: { authorization: 'Bearer tk_plugh' } });
+    expect(mails.join()).toMatch(/To: ops@example.net[\s\S]*Subject: \[test\] Test alert/);
     const audit = await present().replica(0).ask('audit.list', {});
     expect(JSON.stringify([audit, await listed()]) + present().logs(1_000)).not.toMatch(/xyzzy|plugh|is signed with/);
   });

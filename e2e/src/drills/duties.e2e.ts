@@ -104,7 +104,7 @@ describe('replicas with duties', () => {
     const asked = await Promise.allSettled(ids.map((id) => replica(0).tell('cluster.restartMember', { id })));
     const refusals = asked.flatMap((one) => (one.status === 'rejected' ? [String(one.reason)] : []));
     // By its last look the other one may have gone.
-    expect(refusals).toContainEqual(expect.stringMatching(/is not restarted.*(is starting or stopping|is unreachable)/));
+    expect(refusals).toContainEqual(expect.stringMatching(/not safe to restart.*(is starting or stopping|is unreachable)/));
     expectSuccess('failover-safe', await replica(0).quorate(['cluster', 'reboot-safe', '--wait', '30s']));
     const etcdPid = replica(1).etcdPid();
     expect(await member('restart', replica(1).name, '--yes')).toContain('was restarted, and serves');

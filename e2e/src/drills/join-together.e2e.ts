@@ -35,7 +35,7 @@ describe('joins that meet', () => {
     expectSuccess('the same command', await cluster.join(gone, { minted, again: true }));
     gone.start();
     await gone.waitReady();
-    expect(gone.log().some((line) => /undid this join: .*; beginning anew/.test(String(line['step'] ?? line.msg)))).toBe(true);
+    expect(gone.log().some((line) => /rolled back this join: .*; restarting the join/.test(String(line['step'] ?? line.msg)))).toBe(true);
     await expectJoinedOnce(cluster, gone, minted);
   });
 

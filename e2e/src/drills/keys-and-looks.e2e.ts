@@ -64,9 +64,9 @@ describe('keys of one’s own, and a look into the hosts', () => {
 
     await present().replica(2).stop();
     expect(statSync(path.join(present().replica(2).dataDir, 'trends')).size).toBeGreaterThan(0);
-    await Promise.all([said(0, 'kv put seen/b 2'), said(1, 'kv delete seen/a --yes'), hosts.says(/quorate-2 does not answer/)]);
+    await Promise.all([said(0, 'kv put seen/b 2'), said(1, 'kv delete seen/a --yes'), hosts.says(/quorate-2 is not responding/)]);
     expect(await said(0, 'metrics --span 30d')).toMatch(
-      /60 steps of 12h[\s\S]*Available memory +quorate-0 .*·[▁-█]+\n +quorate-1 [\s\S]*quorate-2 does not answer/,
+      /60 steps of 12h[\s\S]*Available memory +quorate-0 .*·[▁-█]+\n +quorate-1 [\s\S]*quorate-2 is not responding/,
     );
     present().replica(2).start();
     await Promise.all([log.says(/ ready [\s\S]* ready /), hosts.says(/does not answer[\s\S]*quorate-2 +\d+ %/), keys.says(/^(?:.+\n){3}$/)]);
@@ -92,7 +92,7 @@ describe('keys of one’s own, and a look into the hosts', () => {
           () => null,
           (error: Error) => error.message,
         );
-        if (refusal !== null) expect(refusal).toContain('was expected');
+        if (refusal !== null) expect(refusal).toContain('the request requires version');
         else [own, done] = [own + 1, done + 1];
         if (refusal === null && done === EACH) await present().replica(0).killAll();
       }
@@ -127,7 +127,7 @@ describe('keys of one’s own, and a look into the hosts', () => {
   it('are gathered in a bundle even then, which names what is missing and holds no secret', async () => {
     const last = present().replica(2);
     const file = path.join(present().dir, 'bundle.json');
-    expect(await said(2, `debug bundle --to ${file}`)).toContain('without log/quorate-0/daemon: quorate-0 does not answer');
+    expect(await said(2, `debug bundle --to ${file}`)).toContain('without log/quorate-0/daemon: replica quorate-0 is not responding');
     const text = readFileSync(file, 'utf8');
     expect(Object.keys(DebugBundleSchema.parse(JSON.parse(text)).parts)).toEqual(
       expect.arrayContaining(['cluster', 'hosts', 'settings', 'log/quorate-2/etcd']),

@@ -96,7 +96,7 @@ describe('the lab', () => {
     const answers = await sendApiExamples(present());
     // Their ids and secrets are nobody's, so many are refused; none for its form, but the one that takes a browser, and the one whose archive is cut short.
     const malformed = answers.filter(({ status }) => [0, 400, 405, 415, 500].includes(status));
-    expect(malformed).toMatchObject(['only in a browser', 'no program of Quorate'].map((words) => ({ body: expect.stringContaining(words) })));
+    expect(malformed).toMatchObject(['only in a browser', 'not a valid Quorate package'].map((words) => ({ body: expect.stringContaining(words) })));
     expect(answers.filter(({ status }) => status < 300).length).toBeGreaterThan(50);
   });
 });

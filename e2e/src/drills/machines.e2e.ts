@@ -76,7 +76,7 @@ describe.skipIf(!hasQemu())('machines', () => {
     const there = (await listed(0)).filter(({ node }) => node === 'quorate-2').map(({ name, pid }) => ({ name, pid }));
     await at(2).stop();
     await expect.poll(ready, SOON).toBe(2);
-    await expect(at(0).tell('nodes.remove', { name: 'quorate-2' })).rejects.toThrow(/machines are on quorate-2/);
+    await expect(at(0).tell('nodes.remove', { name: 'quorate-2' })).rejects.toThrow(/quorate-2 still hosts these VMs/);
     const removed = await at(0).tell('nodes.remove', { name: 'quorate-2', force: true, confirm: 'quorate-2' });
     expect(removed).toMatchObject({ forgotten: there.map(({ name }) => name) });
     at(2).start();

@@ -37,7 +37,7 @@ describe('a cluster that lost its quorum for good', () => {
   const waitFenced = async (old: Replica) => {
     const isWaiting = () => old.log().some((line) => line['code'] === 'GENERATION_FENCED' && line['exitReason'] === 'left-behind');
     await waitFor(isWaiting, { timeoutMs: 30_000, what: `${old.name} to stop its etcd` });
-    expect(old.output()).toContain('this replica is of generation 1,');
+    expect(old.output()).toContain('this replica is at generation 1,');
     expect([old.isRunning(), old.etcdPid()]).toEqual([true, null]);
     await old.stop();
   };
@@ -130,7 +130,7 @@ describe('a cluster that lost its quorum for good', () => {
     const survivor = cluster.replica(0);
     const applied = await recover(cluster, ['apply', '--confirm', 'quorate-0-g3']);
     expectSuccess('quorated recover apply', applied);
-    expect(applied.stdout).toContain('serves the same keys');
+    expect(applied.stdout).toContain('has the same keys');
     expect(readdirSync(path.join(survivor.dataDir, 'set-aside')).length).toBeGreaterThan(0);
     survivor.start();
     await survivor.waitReady();
@@ -165,7 +165,7 @@ describe('a cluster that lost its quorum for good', () => {
     await cluster.replica(0).stop();
     both[0].start();
     await waitFenced(both[0]);
-    expect(both[0].output()).toContain('it does not answer now');
+    expect(both[0].output()).toContain('currently unreachable');
     cluster.replica(0).start();
     await cluster.replica(0).waitReady();
     for (const old of both) old.wipe();

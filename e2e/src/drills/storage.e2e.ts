@@ -50,7 +50,7 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
 
   it('tries a shared pool, and says what it has found', async () => {
     mkdirSync(local('nas'));
-    expect(await refused(1, `pool create nas ${ALL} --path ${local('nas')}`)).toContain('is the same directory');
+    expect(await refused(1, `pool create nas ${ALL} --path ${local('nas')}`)).toContain('is not marked as shared');
     expect(await said(1, `pool create nas ${ALL} --path ${local('nas')} --shared`)).toContain('locks hold between its nodes');
   });
 
@@ -103,7 +103,9 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
   });
 
   it('says what a host has of machines and of backups before it is removed', async () => {
-    expect(await refused(1, 'node delete quorate-0 --yes')).toMatch(/machines are on quorate-0: .*web1; quorate-0 alone has backups of: spare/);
+    expect(await refused(1, 'node delete quorate-0 --yes')).toMatch(
+      /quorate-0 still hosts these VMs: .*web1; node quorate-0 stores the only copy of backups of these VMs: spare/,
+    );
     expect(await said(1, 'node delete quorate-0 --force --yes')).toMatch(/forgotten: .*web1/);
   });
 });

@@ -69,8 +69,8 @@ describe('upgrading three replicas', () => {
       cluster.replica(0).quorate(['ca', 'rotate', 'start', '--yes', '--no-wait']),
       cluster.replica(0).quorate(['restore', 'plan', path.basename(snapshot)]),
     ]);
-    expect(rotation.stderr).toContain('an upgrade is under way');
-    expect(`${restore.stdout}${restore.stderr}`).toContain('takes part in an upgrade');
+    expect(rotation.stderr).toContain('an upgrade is in progress');
+    expect(`${restore.stdout}${restore.stderr}`).toContain('an upgrade is in progress');
     const startedAt = performance.now();
     let told = '';
     await waitFor(

@@ -173,7 +173,7 @@ describe.runIf(canRun)('machines that outlive their host', { timeout: 120_000 },
     await heal(host, 'frozen');
     expect([gapMs > 0, node === host.name]).toEqual([true, false]);
     const told = (await at().events('web')).filter(({ type }) => type === 'vm.moved' || type === 'vm.restarted').map(({ detail }) => detail);
-    expect(told.slice(1)).toEqual([expect.stringContaining('while it ran'), expect.stringContaining(`${host.name} is unreachable`)]);
+    expect(told.slice(1)).toEqual([expect.stringContaining('(live migration)'), expect.stringContaining(`${host.name} is unreachable`)]);
   });
 
   it('stay off when their guest has powered off, and all end and come back with the quorum', async () => {

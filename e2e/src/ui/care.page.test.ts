@@ -148,7 +148,7 @@ describe.runIf(hasBrowser)('caring for the cluster', () => {
     await page.getByLabel('Replica', { exact: true }).selectOption('quorate-1');
     await page.getByLabel('Level').selectOption('Warnings and errors');
     const lines = page.getByRole('list', { name: 'Log of quorate-1' }).getByRole('listitem');
-    await expectPage(lines).toHaveText([/etcd ended unexpectedly/, /could not be pulled/]);
+    await expectPage(lines).toHaveText([/etcd exited unexpectedly/, /failed to copy a backup/]);
     played.replica().setAway('quorate-1');
     await expectPage(page.getByRole('cell', { name: /^quorate-1 does not answer/ })).toBeVisible();
     await expectPage(page.getByText(/On its host: journalctl/)).toBeVisible();

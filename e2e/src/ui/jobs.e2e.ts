@@ -108,7 +108,7 @@ describe.runIf(executablePath !== null)('the page Jobs', () => {
     await jobs.enqueue({ kind: 'http.request', payload: { url: hookUrl('/refuses') }, queue: 'hooks' });
     await expectPage(jobs.drawer).toContainText('The job failed after', shown);
     await expectPage(jobs.attempts).toContainText('Attempt 1 failed');
-    await expectPage(jobs.attempts).toContainText('answered with status 404: nobody here');
+    await expectPage(jobs.attempts).toContainText('responded with HTTP status 404: nobody here');
     await jobs.drawer.getByRole('button', { name: 'Retry…' }).click();
     await expectPage(jobs.question.getByRole('list', { name: 'Consequences' })).toContainText('queued again with the same payload');
     await jobs.question.getByRole('button', { name: 'Retry now' }).click();
@@ -120,7 +120,7 @@ describe.runIf(executablePath !== null)('the page Jobs', () => {
   it('retries by itself, and says when', { timeout: 120_000 }, async () => {
     await jobs.enqueue(shell('echo trying; exit 3'));
     await expectPage(jobs.drawer).toContainText('The job will be retried at', shown);
-    await expectPage(jobs.attempts).toContainText('ended with status 3');
+    await expectPage(jobs.attempts).toContainText('exited with status 3');
     await jobs.drawer.getByRole('button', { name: 'Cancel…' }).click();
     await jobs.question.getByRole('button', { name: 'Cancel job' }).click();
     await expectPage(jobs.drawer).toContainText('The job was canceled and will not run unless you retry it.', shown);

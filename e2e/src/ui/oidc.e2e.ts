@@ -140,7 +140,7 @@ describe.runIf(executablePath !== null)(`signing in at an identity provider, loo
     await consent(page).catch(() => undefined);
     const victim = await openPage();
     await victim.goto((await answered).url());
-    await expectPage(victim.getByRole('alert').filter({ hasText: 'was not begun here' })).toBeVisible({ timeout: WITHIN_MS });
+    await expectPage(victim.getByRole('alert').filter({ hasText: 'was not started in this browser tab' })).toBeVisible({ timeout: WITHIN_MS });
   });
 
   it('goes on at another replica when the one that began has died meanwhile', { timeout: 90_000 }, async () => {

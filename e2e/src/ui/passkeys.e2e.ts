@@ -127,7 +127,7 @@ describe.runIf(executablePath !== null)('passkeys', () => {
     await expectPage(page.getByText('You have no passkeys.')).toBeVisible(within);
     await createSignInPage(page).signOut();
     await press('Use a passkey');
-    await expectPage(page.getByRole('alert').filter({ hasText: 'This passkey opens no account here' })).toBeVisible(within);
+    await expectPage(page.getByRole('alert').filter({ hasText: 'This passkey is not registered for any account' })).toBeVisible(within);
   });
 });
 

@@ -100,7 +100,7 @@ describe.runIf(executablePath !== null)('a restore of the whole cluster from the
     await backups.rows.first().getByRole('button').click();
     await backups.drawer.getByRole('button', { name: 'Restore cluster…' }).click();
     await planned();
-    await expectPage(question().getByRole('list', { name: 'Checks' })).toContainText('same CA, keys and versions');
+    await expectPage(question().getByRole('list', { name: 'Checks' })).toContainText('matching CA, keys and versions');
     await expectPage(question().getByRole('table', { name: 'Changes by record type' })).toContainText('join-tokens');
     await expectPage(question().getByRole('button', { name: 'Restore', exact: true })).toHaveAccessibleDescription(/^Type quorate-/);
   });

@@ -73,7 +73,7 @@ describe('a replica with an object store and somebody who waits for signs of lif
     const { name = '' } = (await newestBrought()) ?? {};
     await replica.call('mutation', 'backups.remove', { name, replica: 'n0', force: true });
     await expect.poll(files, PATIENCE).not.toContain(name);
-    await expect(replica.call('mutation', 'backups.verify', { name })).rejects.toThrow('Bring it back first: quorate backup fetch');
+    await expect(replica.call('mutation', 'backups.verify', { name })).rejects.toThrow('Download the backup to a replica first: quorate backup fetch');
     await replica.call('mutation', 'backups.fetch', { name });
     const own = async () => (await list()).find((one) => one.name === name)?.copies.find((copy) => copy.replica === 'n0');
     await expect.poll(async () => (await own())?.verification.state, PATIENCE).toBe('verified');

@@ -94,7 +94,11 @@ describe('a full database', () => {
       .poll(() => replica.call('query', 'events.list', { limit: 20 }), { timeout: 10_000 })
       .toMatchObject({
         events: expect.arrayContaining([
-          expect.objectContaining({ type: 'database.reclaimed', subject: 'n0', detail: expect.stringMatching(/^by .*; n0: \d+ to \d+ bytes$/) }),
+          expect.objectContaining({
+            type: 'database.reclaimed',
+            subject: 'n0',
+            detail: expect.stringMatching(/^Requested by .*\. Database size on n0: [\d.]+ \w+ → [\d.]+ \w+$/),
+          }),
         ]),
       });
   });
@@ -117,8 +121,8 @@ describe('a full database', () => {
     }
     // As soon as this replica has looked at the etcd that began anew.
     const enqueue = () => replica.call('mutation', 'jobs.enqueue', { kind: 'backup.snapshot', payload: {}, runAt }).then(() => 'taken', String);
-    await expect.poll(enqueue).toContain('new jobs are refused');
+    await expect.poll(enqueue).toContain('new jobs are rejected');
     const { steps } = ReclaimStateSchema.parse(await replica.call('query', 'database.reclaimState'));
-    expect(steps.at(-1)?.words).toContain('delete what is not needed');
+    expect(steps.at(-1)?.words).toContain('delete unneeded data');
   }, 90_000);
 });

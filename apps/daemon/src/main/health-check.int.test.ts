@@ -31,7 +31,7 @@ describe('the health of a replica', () => {
     await etcd('SIGSTOP');
     try {
       const ready = await ask('/readyz');
-      expect(ready).toMatchObject({ status: 503, json: { reason: expect.stringContaining('etcd responds too slowly') } });
+      expect(ready).toMatchObject({ status: 503, json: { reason: expect.stringContaining('etcd on this replica is too slow') } });
       expect((await ask('/healthz')).status).toBe(200);
       expect((await ask('/v1/health/leader')).status).not.toBe(200);
     } finally {

@@ -154,7 +154,7 @@ describe.skipIf(qemuHere === null)('a machine that is moved', { timeout: 90_000 
     await done('move');
     expect(await show()).toMatchObject({ node: 'h1', state: 'running' });
     await type('DC', 'disk 1\r\ncount 3');
-    expect([traces(), await lastMove()]).toEqual([['kept by h1', 'volume on h1', 'volume on h1'], 'web has moved from r0 to h1, while it ran']);
+    expect([traces(), await lastMove()]).toEqual([['kept by h1', 'volume on h1', 'volume on h1'], 'VM web was migrated from r0 to h1 (live migration)']);
   });
 
   it('goes on where it was when the move fails after all was sent, and arrives when that is tried again', async () => {
@@ -269,7 +269,7 @@ describe.skipIf(qemuHere === null)('a migrated VM', { timeout: 120_000 }, () => 
     await restartH1();
     await untilState('running');
     expect(await migrateInRounds()).toBe(0);
-    expect([await processMemoryBytes(), await lastMove()]).toEqual([size, 'web has moved from h1 to r0, while it ran']);
+    expect([await processMemoryBytes(), await lastMove()]).toEqual([size, 'VM web was migrated from h1 to r0 (live migration)']);
     expect(await show()).toMatchObject({ memoryBytes: WRITER_BYTES, isRestartNeeded: false });
   });
 
@@ -321,7 +321,7 @@ describe.skipIf(qemuHere === null || !CAN_MOUNT)('a VM that a full pool has paus
   const expectNothingLost = async (node: string): Promise<void> => {
     expect(await show()).toMatchObject({ node, state: 'running' });
     await type('DC', 'disk 1\r\ncount 2');
-    expect(await lastMove()).toContain('with its memory and its pending disk writes');
+    expect(await lastMove()).toContain('including its memory and pending disk writes');
   };
 
   it('reports POOL_FULL with the remedy, and migrates to another node with its snapshots', async () => {

@@ -24,12 +24,12 @@ describe('networks', () => {
   it.each([
     [{ name: 'default' }, 'already'],
     [{ cidr: '10.92.4.0/24' }, 'overlaps'],
-    [{ cidr: '127.0.0.0/24' }, 'would hide'],
+    [{ cidr: '127.0.0.0/24' }, 'is a public address range'],
     [{ cidr: '10.1.1.7/24' }, '10.1.1.0/24 is'],
     [{ cidr: '10.1.1.0/31' }, 'between'],
-    [{ type: 'bridge' }, 'which bridge'],
-    [{ type: 'bridge', bridge: 'br0', cidr: '192.168.7.0/24' }, 'which range'],
-    [{ type: 'bridge', bridge: 'br0', cidr: '192.168.7.0/24', range: { first: '192.168.7.9', last: '192.168.8.9' } }, 'no address of a host'],
+    [{ type: 'bridge' }, 'requires the name of a bridge'],
+    [{ type: 'bridge', bridge: 'br0', cidr: '192.168.7.0/24' }, 'specify the range of addresses'],
+    [{ type: 'bridge', bridge: 'br0', cidr: '192.168.7.0/24', range: { first: '192.168.7.9', last: '192.168.8.9' } }, 'not a valid host address'],
   ])('are refused, and leave nothing: %j', async (input, words) => {
     await expect(create({ name: 'bad', ...input })).rejects.toThrow(words);
     expect(await list()).toHaveLength(1);
@@ -43,7 +43,7 @@ describe('networks', () => {
     for (const bad of ['api', 'example.com', '192.0.2.5/24', '192.0.2.0/33', '192.0.2.5:0', '192.0.2.5:9-8', '192.0.2.5:65536', '192.0.02.5', '::1'])
       await expect(setRules('ci', { deny: [bad] })).rejects.toThrow('a destination must be');
     await expect(setRules('lan', rules)).rejects.toThrow('does not filter traffic on a bridge');
-    await expect(setRules('missing', rules)).rejects.toThrow('there is no network');
+    await expect(setRules('missing', rules)).rejects.toThrow('network missing does not exist');
     expect((await list()).map((network) => network.rules.deny)).toEqual([[], rules.deny, []]);
     expect(JSON.stringify(await replica.call('query', 'audit.list', {}))).toContain('192.0.2.5:8000-8099');
     await Promise.all(['ci', 'lan'].map(remove));
@@ -60,10 +60,10 @@ describe('networks', () => {
     const key = keysIn('compute/vms').keyOf('db');
     await etcdctlAt(replica, 'put', key, JSON.stringify({ v: 1, spec, node: 'n7', wanted: 'stopped', task: null }));
     expect(await replica.call('query', 'networks.get', { name: 'office' })).toMatchObject({ machines: [{ name: 'db', node: 'n7', ...card }] });
-    await expect(remove('office')).rejects.toThrow('has machines on it: db');
+    await expect(remove('office')).rejects.toThrow('is in use by these VMs: db');
     await etcdctlAt(replica, 'del', key);
     await remove('office');
-    await expect(remove('office')).rejects.toThrow('there is no network');
-    await expect(remove('default')).rejects.toThrow('always there');
+    await expect(remove('office')).rejects.toThrow('network office does not exist');
+    await expect(remove('default')).rejects.toThrow('is built in');
   });
 });

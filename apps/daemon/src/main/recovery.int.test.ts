@@ -55,11 +55,11 @@ const serveAgain = async (replica: LocalReplica): Promise<void> => {
 };
 
 describe('two survivors of four, whose daemons run', () => {
-  it('do not go on alone while there is a quorum', { timeout: 60_000 }, async () => {
+  it('do not go on alone while the cluster has quorum', { timeout: 60_000 }, async () => {
     await at(0).call('mutation', 'joinTokens.create', { kind: 'cluster', name: 'kept' });
     await expect.poll(async () => (await cluster(at(0))).quorum.reachable, WAIT).toBe(4);
-    expect(await recovery(at(0))).toMatchObject({ lostForMs: null, refusal: expect.stringContaining('there is a quorum') });
-    await expect(at(0).call('mutation', 'recovery.start', { confirm: 'n0-g2' })).rejects.toThrow('there is a quorum');
+    expect(await recovery(at(0))).toMatchObject({ lostForMs: null, refusal: expect.stringContaining('the cluster has quorum') });
+    await expect(at(0).call('mutation', 'recovery.start', { confirm: 'n0-g2' })).rejects.toThrow('the cluster has quorum');
   });
 
   it('compare their logs, and know that nothing is lost', { timeout: 120_000 }, async () => {
@@ -85,7 +85,7 @@ describe('two survivors of four, whose daemons run', () => {
   it('do what is asked only for the right word', { timeout: 60_000 }, async () => {
     const refusal = () => one.call('mutation', 'recovery.start', { confirm: `${nameOf(one)}-g7` }).then(() => 'none', String);
     // Another survivor that does not answer in time is in the way, until it does.
-    await expect.poll(refusal, WAIT).toContain('is not what confirms this');
+    await expect.poll(refusal, WAIT).toContain('is not the expected confirmation text');
     expect(await recovery(one)).toMatchObject({ recovery: null });
   });
 
@@ -94,7 +94,7 @@ describe('two survivors of four, whose daemons run', () => {
     await expect.poll(start, WAIT).toMatchObject({ recovery: { outcome: 'open' } });
     await serveAgain(one);
     expect((await recovery(one)).recovery).toMatchObject({ outcome: 'done', phase: 'done', fromGeneration: 1, toGeneration: 2 });
-    expect((await recovery(one)).recovery?.steps.map(({ text }) => text)).toContain(`${nameOf(other)} stands aside`);
+    expect((await recovery(one)).recovery?.steps.map(({ text }) => text)).toContain(`${nameOf(other)} has stopped its etcd for the recovery`);
     expect(await runs.get(other)?.end).toMatchObject({ code: 'GENERATION_FENCED', message: expect.stringContaining('runs as generation 2') });
     const status = await cluster(one);
     expect([status.generation, status.members.map(({ name, role }) => `${name} ${role}`)]).toEqual([2, [`${nameOf(one)} voter`]]);

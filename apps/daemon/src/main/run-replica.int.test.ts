@@ -273,7 +273,7 @@ describe('a second replica', () => {
     await expect.poll(() => isProcessAlive(last, null), { timeout: 20_000 }).toBe(false);
     await etcdctl('del', '--prefix', keys.joins);
     await etcdctl('del', keys.admission);
-    await expectOldData(run, 'no such join');
+    await expectOldData(run, 'no record of this join');
   });
 
   it('is given its old data back when the cluster undoes the join, although its etcd is refused before it can be told', async () => {

@@ -258,7 +258,10 @@ describe.skipIf(qemuHere === null)('the trial of a pool', () => {
 
   it('refuses two directories as a shared one, one as two, and leaves nothing', async () => {
     const [one, other] = [newDir(), newDir()];
-    await expect(trial({ n1: one, n2: other }, true)).rejects.toMatchObject({ code: 'POOL_UNUSABLE', message: expect.stringContaining('not the same') });
+    await expect(trial({ n1: one, n2: other }, true)).rejects.toMatchObject({
+      code: 'POOL_UNUSABLE',
+      message: expect.stringContaining('is not shared between'),
+    });
     await expect(trial({ n1: one, n2: one }, false)).rejects.toMatchObject({ code: 'POOL_UNUSABLE', hint: expect.stringContaining('--shared') });
     await expect.poll(() => [...readdirSync(one), ...readdirSync(other)]).toEqual([]);
     expect(await trial({ n1: one, n2: other }, false)).toBeNull();

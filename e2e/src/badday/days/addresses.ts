@@ -65,7 +65,7 @@ export const addresses = clusterTopic({
         for (const index of ALL) await give(stage, index);
         startAll(stage);
         for (const one of stage.cluster.replicas)
-          await waitFor(() => one.output().includes('waiting for an address') && one.etcdPid() !== null, {
+          await waitFor(() => one.output().includes('waiting for an IP address') && one.etcdPid() !== null, {
             ...WAIT,
             what: `${one.name} to wait for an address`,
           });
@@ -263,7 +263,7 @@ export const addresses = clusterTopic({
         for (const index of ALL) await give(stage, index, `${target[index]}/64`);
         startAll(stage);
         const at = cluster.replica(0);
-        await waitFor(() => at.output().includes('has changed: https://[fd77::21]:2380'), { ...WAIT, what: `${at.name} to take its IPv6 address` });
+        await waitFor(() => /changed from \S+ to https:\/\/\[fd77::21\]:2380/.test(at.output()), { ...WAIT, what: `${at.name} to take its IPv6 address` });
         const places = [1, 2].map((index) => `${cluster.replica(index).name}=${target[index]}`);
         const tell = () => at.quorated(['address', 'set', ...places, '--config', at.configFile], WAIT);
         await waitFor(async () => (await tell()).code === 0, { ...WAIT, everyMs: 1_000, what: 'the others to be found' });

@@ -230,12 +230,13 @@ export const disks = clusterTopic({
           await other.waitReady(WAIT);
         }
         one.start();
-        await waitFor(() => one.output().includes('went back in time'), { ...WAIT, what: 'it to notice' });
+        await waitFor(() => one.output().includes('was reverted to an older state'), { ...WAIT, what: 'it to notice' });
         const approve = async () => (await first.quorate(['cluster', 'rejoin', 'approve', one.name])).code === 0;
         await waitFor(approve, { ...WAIT, what: 'its wish to be let in again', everyMs: 500 });
         await cluster.waitVoters(first, ALL, WAIT.timeoutMs);
         return (
-          /log ends at entry \d+, and it had entry \d+ before/.exec(one.output())?.[0] ?? 'The replica detected the outdated data and rejoined as a voter.'
+          /Raft log ends at index \d+, but previously reached index \d+/.exec(one.output())?.[0] ??
+          'The replica detected the outdated data and rejoined as a voter.'
         );
       },
     },

@@ -94,7 +94,7 @@ const days: readonly HostDay[] = [
       await untilHealthy(hosts);
       const errors = await first.must('journalctl -u quorated -p err -o cat --no-pager');
       const lines = errors.split('\n').filter((line) => line.startsWith('{'));
-      if (!errors.includes('etcd ended unexpectedly') || lines.some((line) => !line.includes('"level":"error"')))
+      if (!errors.includes('etcd exited unexpectedly') || lines.some((line) => !line.includes('"level":"error"')))
         throw new Error(`found: ${errors.slice(0, 500)}`);
       return `The journal returned ${lines.length} lines, all at the error level.`;
     },

@@ -50,9 +50,9 @@ export const fakeKv = (hasPast = false, mustConfirm: () => void = () => undefine
 const GIB = 1024 ** 3;
 const LINES = [
   { level: 'info', msg: 'etcd is running', component: 'supervisor', etcdPid: 812, restarts: 0 },
-  { level: 'info', msg: 'jobs of a lost worker given back', component: 'jobs', jobs: 11 },
-  { level: 'warn', msg: 'a copy of a snapshot could not be pulled', component: 'backup', from: 'quorate-2', chain: ['the connection was reset'] },
-  { level: 'error', msg: 'etcd ended unexpectedly; restarting', component: 'supervisor', restarts: 1, chain: ['etcd was terminated by SIGKILL'] },
+  { level: 'info', msg: 'released the jobs of a worker whose lease expired', component: 'jobs', jobs: 11 },
+  { level: 'warn', msg: 'failed to copy a backup from another replica', component: 'backup', from: 'quorate-2', chain: ['the connection was reset'] },
+  { level: 'error', msg: 'etcd exited unexpectedly; restarting', component: 'supervisor', restarts: 1, chain: ['etcd was terminated by SIGKILL'] },
 ];
 
 const USUAL = {

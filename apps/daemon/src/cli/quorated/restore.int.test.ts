@@ -130,7 +130,7 @@ describe('quorated restore', () => {
     await runInside('ca', 'init', '--config', host.configFile);
     expect((await runInside('restore', '--from', snapshot, '--config', host.configFile)).stderr).toContain('error CA_DIVERGED');
     const full = await runInside('restore', '--from', snapshot, '--config', first.configFile);
-    expect(full.stderr).toMatch(/error CONFLICT: .* holds data[\s\S]*--force/);
+    expect(full.stderr).toMatch(/error CONFLICT: .* already contains the data[\s\S]*--force/);
   });
 
   it('with --force sets the data aside and goes back to the snapshot', async () => {

@@ -93,5 +93,5 @@ it('says what it waits for, and what the choice rests on where that is not plain
   expect(describeAddress(known('10.0.0.1'), { ...two, sources: { 4: '10.0.0.1', 6: null } })).toBeNull();
   expect(describeAddress(known('10.0.0.1'), two)).toContain('etcd.peer_url');
   expect(describeAddress(known(null), seeing())).toContain('127.0.0.1');
-  expect(describeAddress({ ...known('10.0.0.1'), goneSinceMs: 1 }, seeing())).toContain('waiting for an address');
+  expect(describeAddress({ ...known('10.0.0.1'), goneSinceMs: 1 }, seeing())).toContain('waiting for an IP address');
 });

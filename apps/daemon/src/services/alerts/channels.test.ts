@@ -29,14 +29,14 @@ describe('a channel', () => {
   });
 
   it.each<[string, object]>([
-    ['needs its URL', { kind: 'webhook' }],
+    ['a URL is required', { kind: 'webhook' }],
     ['begins with https://', { kind: 'slack', url: 'smtp://mail.example.net' }],
     ['begins with smtp://', { ...MAIL, url: 'https://mail.example.net' }],
-    ['needs a sender', { kind: 'mail', url: 'smtp://localhost' }],
-    ['only mail has them', { ...MAIL, kind: 'ntfy', url: 'https://ntfy.example.net/a' }],
+    ['requires a sender', { kind: 'mail', url: 'smtp://localhost' }],
+    ['apply only to mail channels', { ...MAIL, kind: 'ntfy', url: 'https://ntfy.example.net/a' }],
     ['password of ada is missing', { ...MAIL, url: 'smtp://ada@mail.example.net' }],
-    ['not in the URL', { ...MAIL, url: 'smtp://ada:word@mail.example.net' }],
-    ['needs its user', { ...MAIL, url: 'smtp://mail.example.net', secret: 'word' }],
+    ['instead of including it in the URL', { ...MAIL, url: 'smtp://ada:word@mail.example.net' }],
+    ['requires a user name', { ...MAIL, url: 'smtp://mail.example.net', secret: 'word' }],
   ])('is refused: %s', (why, input) => {
     expect(() => make(input)).toThrow(why);
   });

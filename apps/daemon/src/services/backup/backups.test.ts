@@ -46,11 +46,13 @@ describe('the replica that takes a snapshot', () => {
 
   it('is the one that was asked for, if it has a directory', () => {
     expect(choose([state('n1'), state('n2')], 'n1')).toBe('n1');
-    expect(() => choose([state('n1'), state('n2', { dir: '' })], 'n2')).toThrow('n2 has not said yet that it can take backups; these can: n1');
+    expect(() => choose([state('n1'), state('n2', { dir: '' })], 'n2')).toThrow(
+      'n2 has not yet reported that it is ready to create backups; replicas that can create backups: n1',
+    );
   });
 
   it('is none where none has a directory, or none of those is there', () => {
-    expect(() => choose([state('n1', { dir: '' })])).toThrow('no replica has said yet');
+    expect(() => choose([state('n1', { dir: '' })])).toThrow('no replica has reported yet');
     expect(() => choose([state('n3')], null, there('n1'))).toThrow('is there; these can: n3');
   });
 });
@@ -94,10 +96,10 @@ describe('the copy that is verified', () => {
     });
 
     it('goes nowhere when none has access, and when there is no such copy', () => {
-      expect(() => choose([state('n1'), known('n4')])).toThrow('no replica that is there has access to s3:b');
-      expect(() => choose([known('n2')], 'n1')).toThrow('n1 has no access to s3:b; these have: n2');
+      expect(() => choose([state('n1'), known('n4')])).toThrow('no reachable replica has access to s3:b');
+      expect(() => choose([known('n2')], 'n1')).toThrow('n1 has no access to s3:b; replicas with access: n2');
       expect(() => chooseFetcher(copies(['n1', true, 'verified']), { states: [known('n1')], replicas: there('n1'), wished: null })).toThrow(
-        'no object store has a copy',
+        'is not in the object store',
       );
     });
   });

@@ -110,7 +110,7 @@ describe('the continuous copy', () => {
   });
 
   it.each([
-    ['missing', (name: string) => objects.remove(name, signal), /no segment holds revision/],
+    ['missing', (name: string) => objects.remove(name, signal), /no segment contains revision/],
     [
       'damaged',
       async (name: string) =>
@@ -140,7 +140,7 @@ describe('the continuous copy', () => {
     await brought(await write(put('after')));
     const from = { objects, key, folder: AT.changes, generation: 1, keepsKeys: true };
     const replayed = await replaySegments(from, { etcd: target.client, after: BigInt(after) }, signal);
-    expect(replayed).toMatchObject({ upToRevision: String(before), stopped: expect.stringContaining('a later recovery kit') });
+    expect(replayed).toMatchObject({ upToRevision: String(before), stopped: expect.stringContaining('a newer recovery kit') });
     expect(await target.client.get(keys.clusterKey)).toBeNull();
   });
 
@@ -171,7 +171,7 @@ describe('the continuous copy', () => {
       await source.client.compact(await write(put('lost')));
     }
     await expect.poll(async () => (await listSegments(objects, AT.changes, signal)).filter(({ last }) => last <= (afters[1] ?? 0n)), SOON).toEqual([]);
-    expect(await replay(String(afters[1]))).toMatchObject({ stopped: expect.stringContaining('no segment holds') });
+    expect(await replay(String(afters[1]))).toMatchObject({ stopped: expect.stringContaining('no segment contains') });
     expect(await replay(String(afters[2]))).toMatchObject({ stopped: null });
     expect((await held(target)).map(([name]) => name)).toEqual(['/t/brought2', '/t/brought3']);
   });

@@ -290,7 +290,7 @@ describe('another cluster with the same identity', () => {
     await clone.replica.has(5, whole(1_005));
     await expect(clone.replica.turn()).rejects.toMatchObject({
       code: 'CONFLICT',
-      message: expect.stringContaining('n1 of another cluster with this identity'),
+      message: expect.stringContaining('n1 of another cluster with the same cluster ID'),
     });
     expect([original.rivals, clone.rivals]).toEqual([[false], [true]]);
     expect(await keysIn()).toEqual(keysBefore);

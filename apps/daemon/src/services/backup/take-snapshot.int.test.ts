@@ -125,7 +125,7 @@ describe('a snapshot that cannot be taken', () => {
   it('says so when the directory is gone or is a file, and never makes it', async () => {
     const missing = join(dir, 'unmounted');
     const error = await failing(takeSnapshot(takingFrom(etcd), { ...plain(), dir: missing }));
-    expect(error).toMatchObject({ code: 'BACKUP_DIR_UNUSABLE', message: `cannot write backups to ${missing}: it is not there` });
+    expect(error).toMatchObject({ code: 'BACKUP_DIR_UNUSABLE', message: `cannot write backups to ${missing}: the directory does not exist` });
     expect(await readdir(dir)).toEqual([]);
     await writeFile(join(dir, 'file'), '');
     expect((await failing(takeSnapshot(takingFrom(etcd), { ...plain(), dir: join(dir, 'file', 'x') }))).code).toBe('BACKUP_DIR_UNUSABLE');
@@ -183,7 +183,10 @@ describe.skipIf(!canMount())('a small disk', () => {
 
   it('without room for the snapshot and the reserve is left as it is', async () => {
     await writeFile(join(dir, 'filler'), new Uint8Array(20 * MIB));
-    await expect(takeSnapshot(takingFrom(etcd), plain())).rejects.toMatchObject({ code: 'DISK_FULL', message: expect.stringContaining('a snapshot needs') });
+    await expect(takeSnapshot(takingFrom(etcd), plain())).rejects.toMatchObject({
+      code: 'DISK_FULL',
+      message: expect.stringContaining('not enough disk space for a backup'),
+    });
     expect(await readdir(dir)).toEqual(['filler']);
   });
 
@@ -195,7 +198,7 @@ describe.skipIf(!canMount())('a small disk', () => {
     };
     await expect(takeSnapshot({ ...deps, stream }, plain())).rejects.toMatchObject({
       code: 'DISK_FULL',
-      message: `the disk of ${dir} is full`,
+      message: `the disk that contains ${dir} is full`,
     });
     expect(await readdir(dir)).toEqual(['filler']);
     await rm(join(dir, 'filler'));

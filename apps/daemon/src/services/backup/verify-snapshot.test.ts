@@ -26,7 +26,7 @@ describe('a file that is compressed or encrypted', () => {
   const stored = { sha256: manifest.sha256, sizeBytes: 100, problem: null, encoding, undecodable: null };
 
   it('tells how, and what it holds; one that is neither has nothing to decode', () => {
-    expect(decodeFinding(stored)).toEqual({ outcome: 'passed', detail: 'gzip, AES-256-GCM with cluster key 0123456789abcdef: 100 bytes hold 400' });
+    expect(decodeFinding(stored)).toEqual({ outcome: 'passed', detail: 'gzip, AES-256-GCM with cluster key 0123456789abcdef: 100 B stored, 400 B decoded' });
     expect(decodeFinding({ ...stored, encoding: null })).toBeNull();
     expect(footerFinding(stored).detail).toContain('400 bytes');
   });
@@ -41,7 +41,7 @@ describe('a file that is compressed or encrypted', () => {
     expect(compareSha256(stored, { ...manifest, encoding }).outcome).toBe('passed');
     expect(compareSha256(stored, { ...manifest, encoding: { ...encoding, plainSha256: 'd'.repeat(64) } })).toMatchObject({
       outcome: 'failed',
-      detail: expect.stringContaining('it holds a snapshot with'),
+      detail: expect.stringContaining('the decoded snapshot has SHA-256'),
     });
     // A manifest that was written without it, as for what came by hand.
     expect(compareSha256(stored, manifest).outcome).toBe('passed');
@@ -103,7 +103,7 @@ describe('the CA', () => {
   });
 
   it('is not asked of foreign data', () => {
-    expect(compareCa(null, null)).toMatchObject({ outcome: 'skipped', detail: expect.stringContaining('no data of Quorate') });
+    expect(compareCa(null, null)).toMatchObject({ outcome: 'skipped', detail: expect.stringContaining('not from a Quorate cluster') });
     expect(compareCa({ fingerprint: 'sha256:ca' }, imported).outcome).toBe('skipped');
   });
 });

@@ -181,7 +181,7 @@ describe('taking it back', () => {
     await expect(cluster.room.abort('ada', NEVER)).rejects.toMatchObject({ code: 'NOT_FOUND' });
     await start();
     await runUntil('issue');
-    await expect(cluster.room.abort('ada', NEVER)).rejects.toMatchObject({ code: 'CONFLICT', hint: expect.stringContaining('goes on by itself') });
+    await expect(cluster.room.abort('ada', NEVER)).rejects.toMatchObject({ code: 'CONFLICT', hint: expect.stringContaining('continues automatically') });
   });
 });
 
@@ -222,7 +222,7 @@ describe('beginning', () => {
   it('keeps joiners out until it is done', async () => {
     await cluster.room.requireNone(NEVER);
     await start();
-    await expect(cluster.room.requireNone(NEVER)).rejects.toMatchObject({ code: 'CONFLICT', hint: expect.stringContaining('new invitation') });
+    await expect(cluster.room.requireNone(NEVER)).rejects.toMatchObject({ code: 'CONFLICT', hint: expect.stringContaining('create a new join token') });
     await runUntil('done');
     await cluster.room.requireNone(NEVER);
   });

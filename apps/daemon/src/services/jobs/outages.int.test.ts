@@ -75,7 +75,7 @@ describe('a worker from outside', () => {
     server.kill();
     await expect.poll(() => said.some((line) => line.includes('cannot reach the cluster')), poll).toBe(true);
     await server.restart();
-    await expect.poll(() => said.some((line) => line.includes('reaches the cluster again')), poll).toBe(true);
+    await expect.poll(() => said.some((line) => line.includes('reconnected to the cluster')), poll).toBe(true);
     const until = Date.now() + 4_000;
     await expect.poll(() => Date.now() > until, poll).toBe(true);
     expect(await registry.find(registration.id, NEVER)).toMatchObject({ name: 'outside' });

@@ -116,7 +116,7 @@ describe('what a handler says', () => {
     const { lines, dropped, revision } = await linesOf(id, 0, 100_000);
     const notes = lines.filter(({ stream }) => stream === 'note');
     expect(lines.length - notes.length + dropped).toBe(total);
-    expect(notes[0]?.text).toMatch(/^\d+ lines dropped/);
+    expect(notes[0]?.text).toMatch(/^dropped \d+ log line/);
     expect(lines.at(-1)?.text).toBe(`line ${total}`);
     expect(revision - before).toBeLessThan(20n);
   });

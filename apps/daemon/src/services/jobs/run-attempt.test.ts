@@ -119,7 +119,7 @@ describe('a cancellation', () => {
     const over = runAttempt(kindOf(heedful), job, { reporter });
     job.stopper.abort(STOP.cancelled);
     expect(await over).toEqual({ kind: 'cancelled', error: { code: 'CANCELLED', message: 'the job was cancelled' } });
-    expect(lines).toEqual(['note told to end: the job was cancelled']);
+    expect(lines).toEqual(['note stopping the attempt: the job was canceled']);
   });
 
   it('of one that does not heed it is recorded after its time of grace, with the deadline it missed', async () => {
@@ -127,8 +127,8 @@ describe('a cancellation', () => {
     const { lines, reporter } = hearing();
     const over = runAttempt(kindOf(forever), job, { reporter, graceMs: 10 });
     job.stopper.abort(STOP.cancelled);
-    expect(await over).toEqual({ kind: 'cancelled', error: { code: 'CANCELLED', message: 'the job was cancelled; the handler did not end within 10 ms' } });
-    expect(lines).toEqual(['note told to end: the job was cancelled', 'note did not end within 10 ms: it is left to itself']);
+    expect(await over).toEqual({ kind: 'cancelled', error: { code: 'CANCELLED', message: 'the job was canceled; the job handler did not stop within 10 ms' } });
+    expect(lines).toEqual(['note stopping the attempt: the job was canceled', 'note abandoning the job handler, which did not stop within 10 ms']);
     expect(GRACE_MS).toBe(5_000);
   });
 

@@ -89,7 +89,7 @@ describe('a host that accepts', () => {
     const asked = await pullInOf().start(wish(), tokenChange());
     expect(asked).toMatchObject({ phase: 'accepted', name: 'fresh', url: host.url, error: null });
     const [token] = await replica.tokenService.list(NEVER);
-    expect(token).toMatchObject({ id: asked.tokenId, maxUses: 1, state: 'active', name: `push to ${new URL(host.url).host}` });
+    expect(token).toMatchObject({ id: asked.tokenId, maxUses: 1, state: 'active', name: `remote join of ${new URL(host.url).host}` });
     expect(Date.parse(token?.expiresAt ?? '') - Date.parse(token?.createdAt ?? '')).toBe(15 * 60_000);
   });
 

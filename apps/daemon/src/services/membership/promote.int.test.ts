@@ -15,7 +15,7 @@ describe('a promotion that somebody asks for', () => {
     const learner = await cluster.admitLearner(1, 'https://127.0.26.200:1');
     const id = learner.id.toString(16);
     const refused = { code: 'MEMBER_NOT_READY', data: { id } };
-    await expect(promote(id)).rejects.toMatchObject({ ...refused, message: expect.stringContaining('etcd says it is not in sync') });
+    await expect(promote(id)).rejects.toMatchObject({ ...refused, message: expect.stringContaining('etcd reports that the learner is not in sync') });
     await cluster.clock.advance(60_000);
     await expect(promote(id)).rejects.toMatchObject({ ...refused, message: expect.stringContaining('unreachable') });
     expect(await cluster.learners()).toHaveLength(1);

@@ -57,22 +57,11 @@ export const openNetworksRoom = (here: NetworksHere, sources: FilterSources) => 
         if (made) return (await show([made], signal))[0] as Network;
         if ([DEFAULT_NETWORK.name, ...rows.map((row) => row.name), ...unreadable].includes(name))
           throw new AppError('IN_USE', { message: `network ${name} already exists`, hint: 'Choose a different name.' });
-        if (rows.length >= MOST_NETWORKS)
-          throw new AppError('QUOTA_EXCEEDED', {
-            message: `the limit of ${MOST_NETWORKS} networks has been reached`,
-            hint: 'Delete an unused network with "quorate network delete NAME".',
-          });
+        if (rows.length >= MOST_NETWORKS) throw tooManyNetworks();
         const plan = planNetwork(input, [DEFAULT_NETWORK, ...rows]);
         audit.change({ after: plan });
         const row: NetworkRow = { ...plan, v: 1, id, createdAt: new Date(clock.now()).toISOString(), createdBy: actor.name };
-        const told = await events.toPut(
-          {
-            type: 'network.created',
-            subject: name,
-            detail: plan.bridge === null ? `NAT network with subnet ${plan.cidr}` : `Bridge network on ${plan.bridge}`,
-          },
-          signal,
-        );
+        const told = await events.toPut({ type: 'network.created', subject: name, detail: describeNetwork(plan) }, signal);
         if (await write(look, [store.put(row), told], signal)) return (await show([row], signal))[0] as Network;
       }
     },
@@ -235,3 +224,11 @@ const shown = (network: NetworkPlan | NetworkRow, { look, heard, rules }: Seen):
     createdBy: 'id' in network ? network.createdBy : null,
   };
 };
+
+const describeNetwork = ({ bridge, cidr }: NetworkPlan): string => (bridge === null ? `NAT network with subnet ${cidr}` : `Bridge network on ${bridge}`);
+
+const tooManyNetworks = (): AppError =>
+  new AppError('QUOTA_EXCEEDED', {
+    message: `the limit of ${MOST_NETWORKS} networks has been reached`,
+    hint: 'Delete an unused network with "quorate network delete NAME".',
+  });

@@ -120,10 +120,10 @@ describe('whether it can be taken back', () => {
     expect(await why()).toMatch(/no recovery/);
     const journal = await open();
     await journal.begin({ kind: 'recover', by: BY, wish: WISH });
-    expect(await why()).toMatch(/still under way/);
+    expect(await why()).toMatch(/still in progress/);
     await journal.end('done', null);
-    expect(await why({ generation: 3 })).toMatch(/later generation/);
-    expect(await why()).toMatch(/old data are not here/);
+    expect(await why({ generation: 3 })).toMatch(/restored or recovered again/);
+    expect(await why()).toMatch(/no longer on this host/);
   });
 
   it('is told in the words of the API, with what the data say', async () => {

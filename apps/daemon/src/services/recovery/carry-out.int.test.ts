@@ -163,7 +163,7 @@ describe('taking it back', () => {
   it('is given up when the old data are gone: the new generation goes on', async () => {
     const { folder } = (await readRecoveryState(dataDir)) ?? {};
     await rm(join(dataDir, 'set-aside', folder ?? ''), { recursive: true });
-    expect(await canUndo()).toMatch(/not here any more/);
+    expect(await canUndo()).toMatch(/no longer on this host/);
     await asked('undo');
     expect((await start()).current()).toMatchObject({ outcome: 'failed', problem: expect.stringContaining('set-aside') });
     expect([await generation(), await keysServed()]).toEqual([2, 20]);

@@ -79,7 +79,7 @@ describe('a replica asks the others for their generation', () => {
     const refused = refuse({ [ONE]: 1, [TWO]: 3 });
     await expect(refused).rejects.toMatchObject({
       code: 'GENERATION_FENCED',
-      message: expect.stringContaining(`this replica is of generation 1, ${TWO} runs as generation 3`),
+      message: expect.stringContaining(`this replica is at generation 1, but ${TWO} is at generation 3`),
       hint: expect.stringContaining('quorated join --invite qri_… --name n3 --force'),
       data: { generation: 1, newerGeneration: 3, url: TWO },
     });
@@ -109,7 +109,7 @@ describe('a replica that met a newer generation', () => {
   beforeEach(() => expect(refuse({ [TWO]: 2 })).rejects.toMatchObject({ code: 'GENERATION_FENCED' }));
 
   it('stays away although nobody answers any more', async () => {
-    await expect(refuse({}, { urls: [] })).rejects.toMatchObject({ message: expect.stringContaining('it does not answer now') });
+    await expect(refuse({}, { urls: [] })).rejects.toMatchObject({ message: expect.stringContaining('currently unreachable') });
     await expect(refuse({ [ONE]: 1 })).rejects.toMatchObject({ code: 'GENERATION_FENCED' });
   });
 

@@ -103,7 +103,7 @@ describe('a survivor that goes on alone', () => {
     expect(served.revision).toBe(BigInt(state.proof?.revision ?? 0) + 1_000_000_000n);
     expect(await readdir(join(dataDir, 'set-aside', state.folder ?? ''))).toEqual(expect.arrayContaining(['identity.json', 'member', 'pki']));
     expect(await readdir(join(dataDir, 'recovery'))).toEqual(['state.json']);
-    expect(says.join('\n')).toMatch(/replayed the log to index \d+: revision \d+, 31 keys/);
+    expect(says.join('\n')).toMatch(/replayed the write-ahead log up to index \d+: revision \d+, 31 keys/);
   });
 
   it('and died after every step: does not start, and goes on with the same command', async () => {

@@ -67,7 +67,7 @@ describe('a survivor that another one goes on without', () => {
   it('stands aside for one alone, and starts again when that one lets it go', async () => {
     const { aside, ask, did } = survivor();
     await ask('n1');
-    await expect(ask('n3')).rejects.toMatchObject({ message: expect.stringContaining('stands aside for n1 already') });
+    await expect(ask('n3')).rejects.toMatchObject({ message: expect.stringContaining('already stopped its etcd for a recovery on n1') });
     await aside.obey({ order: 'release' }, { memberName: 'n3' }, NEVER);
     expect(did).toEqual(['stopped']);
     await aside.obey({ order: 'release' }, { memberName: 'n1' }, NEVER);

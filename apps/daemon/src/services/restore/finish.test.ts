@@ -117,7 +117,7 @@ describe('the first start with restored data', () => {
     await mkdir(join(dataDir, `member.before-${RESTORE_ID}`, 'snap'), { recursive: true });
     await writeFile(join(dataDir, `member.before-${RESTORE_ID}`, 'snap', 'db'), '');
     await settleRestored(deps, SIGNAL);
-    expect(journal.current()?.steps.map(({ text }) => text)).toContain('kept of the time in between: 2 entries of the audit log, 3 events');
+    expect(journal.current()?.steps.map(({ text }) => text)).toContain('preserved 2 audit log entries and 3 events recorded after the backup');
   });
 
   it('is served also when that cannot be read, and says where it lies', async () => {
@@ -132,7 +132,7 @@ describe('the first start with restored data', () => {
         .current()
         ?.steps.map(({ text }) => text)
         .join(),
-    ).toMatch(/not carried over \(torn\): they stay in .*snap\/db/);
+    ).toMatch(/failed to preserve .* \(torn\); they remain in .*snap\/db/);
   });
 
   it('is over once it serves: what earlier ones left goes, what can be taken back stays', async () => {

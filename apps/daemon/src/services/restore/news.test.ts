@@ -21,7 +21,7 @@ describe('the end of an operation', () => {
     expect(event).toEqual({
       type: 'cluster.restored',
       subject: row.id,
-      detail: 'from quorate-20260606T031500Z.db, requested by ada, completed as generation 2',
+      detail: 'Restore from quorate-20260606T031500Z.db, requested by ada, completed as generation 2',
     });
   });
 
@@ -29,13 +29,13 @@ describe('the end of an operation', () => {
     const undo = record({ kind: 'undo', undoes: 'ffeeddccbbaa9988', source: null, fromGeneration: 2, toGeneration: 3 });
     const { audit, event } = endOf(undo, { ...at, outcome: 'undone' });
     expect(audit).toMatchObject({ action: 'restore.undo', target: 'ffeeddccbbaa9988', input: '{"id":"ffeeddccbbaa9988"}' });
-    expect(event).toMatchObject({ type: 'cluster.restore-undone', detail: 'took back ffeeddccbbaa9988, requested by ada, completed as generation 3' });
+    expect(event).toMatchObject({ type: 'cluster.restore-undone', detail: 'Undo of restore ffeeddccbbaa9988, requested by ada, completed as generation 3' });
   });
 
   it('that nobody wished for is a failure of what was asked, with its reason', () => {
     const { audit, event } = endOf(record({}, { phase: 'aborted', reason: 'n2: no space' }), { ...at, outcome: 'aborted' });
     expect(audit).toMatchObject({ ...asker, action: 'restore.start', result: 'failed', code: 'RESTORE_REFUSED' });
-    expect(event.detail).toBe('from quorate-20260606T031500Z.db, asked for by ada: n2: no space; nothing has changed');
+    expect(event.detail).toBe('Restore from quorate-20260606T031500Z.db, asked for by ada: n2: no space; nothing has changed');
   });
 
   it('by hand is a deed of whoever gave it up', () => {

@@ -38,7 +38,7 @@ afterEach(() => run.abort());
 const member = (name: string) => ({ name, role: 'voter', replicaUrl: name, peerUrls: [`https://${name}:2380`] }) as unknown as Member;
 const at = (url: string): RestoreRoom => {
   const room = rooms.get(url);
-  if (room === undefined) throw new AppError('TIMEOUT', { message: `node ${url} is not responding` });
+  if (room === undefined) throw new AppError('TIMEOUT', { message: `${url} is not responding` });
   return room;
 };
 
@@ -145,8 +145,8 @@ describe('one click', () => {
 
   it('that was refused is refused again, and told for an hour', async () => {
     const room = await open('n0');
-    await expect(apply(room)).rejects.toMatchObject({ code: 'RESTORE_REFUSED', message: expect.stringContaining('node n1: is not responding') });
-    await expect(apply(await open('n1'))).rejects.toMatchObject({ message: expect.stringContaining('node n1: is not responding') });
+    await expect(apply(room)).rejects.toMatchObject({ code: 'RESTORE_REFUSED', message: expect.stringContaining('n1: the replica is not responding') });
+    await expect(apply(await open('n1'))).rejects.toMatchObject({ message: expect.stringContaining('n1: the replica is not responding') });
     expect((await room.status(signal)).refused?.reason).toContain('does not answer');
     hours = 2;
     expect((await room.status(signal)).refused).toBeNull();

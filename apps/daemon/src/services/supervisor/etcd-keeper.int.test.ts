@@ -107,7 +107,7 @@ describe('etcd that is kept running', () => {
       phase: 'restarting',
       restarts: 1,
       remedy: null,
-      reason: 'etcd was ended by SIGKILL',
+      reason: 'etcd was terminated by SIGKILL',
       lastLines: expect.arrayContaining([expect.any(String)]),
     });
   });

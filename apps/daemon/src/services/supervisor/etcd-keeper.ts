@@ -145,4 +145,4 @@ const endOf = (exit: EtcdExit): AppError => {
   return new AppError('ETCD_UNAVAILABLE', { message: describeExit(exit), ...known, data: { reason: why.data.reason, lastLines: exit.lastLines } });
 };
 
-const describeExit = (exit: EtcdExit): string => (exit.signal === null ? `etcd exited with status ${exit.code}` : `etcd was killed by ${exit.signal}`);
+const describeExit = (exit: EtcdExit): string => (exit.signal === null ? `etcd exited with status ${exit.code}` : `etcd was terminated by ${exit.signal}`);

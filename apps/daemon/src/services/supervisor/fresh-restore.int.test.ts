@@ -1,6 +1,7 @@
 import { copyFile, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { formatTime } from '@quorate/core/text/format';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { startPrivateEtcd } from '../../etcd/private-etcd';
 import { findEtcdTool, testPath } from '../../etcd/testing/etcd-binary';
@@ -186,7 +187,7 @@ describe('restoring into a host without data', () => {
     await foreign.stop();
     await expect(restoreFresh(deps(), { ...wanted(), file: other }, signal)).rejects.toMatchObject({
       code: 'CONFLICT',
-      message: expect.stringContaining("not Quorate's"),
+      message: expect.stringContaining('not a snapshot of a Quorate cluster'),
     });
   });
 });
@@ -228,7 +229,7 @@ describe('restoring with a recovery kit', () => {
     const keys = { ...(await kitKeys()), caCert: stranger.certPem, caKey: stranger.keyPem ?? '' };
     await expect(restoreFresh(deps(), wanted({ keys }), signal)).rejects.toMatchObject({
       code: 'CA_DIVERGED',
-      message: `this kit is of ${keys.createdAt} with the CA ${stranger.fingerprint}, the snapshot needs the CA ${ca.fingerprint}`,
+      message: `this recovery kit (created ${formatTime(keys.createdAt)}) contains the CA ${stranger.fingerprint}, but the backup requires the CA ${ca.fingerprint}`,
     });
     expect([await caHere(), await readdir(places.etcdDir), await hasData(places)]).toEqual([[], [], false]);
   });
@@ -237,7 +238,7 @@ describe('restoring with a recovery kit', () => {
     const keys = { ...(await kitKeys()), clusterKey: createClusterKey().text };
     await expect(restoreFresh(deps(), wanted({ keys }), signal)).rejects.toMatchObject({
       code: 'CLUSTER_KEY_DIVERGED',
-      message: expect.stringMatching(/^this kit is of \S+ with the cluster key \w+, the snapshot needs the cluster key \w+$/),
+      message: expect.stringMatching(/^this recovery kit \(created .+ UTC\) contains the cluster key \w+, but the backup requires the cluster key \w+$/),
       hint: expect.stringContaining('--drop-encrypted'),
     });
     const told: string[] = [];

@@ -60,15 +60,15 @@ describe('keys out of a recovery kit', () => {
     const ca = new AppError('CA_DIVERGED', { message: 'in /x/.restoring', data: { fileFingerprint: 'sha256:aa', rowFingerprint: 'sha256:bb' } });
     expect(tellOfKit(ca, times)).toMatchObject({
       code: 'CA_DIVERGED',
-      message: 'this kit is of 2026-11-21T16:51:00.000Z with the CA sha256:aa, the snapshot needs the CA sha256:bb',
+      message: 'this recovery kit (created 2026-11-21 16:51:00 UTC) contains the CA sha256:aa, but the backup requires the CA sha256:bb',
       hint: expect.not.stringContaining('--drop-encrypted'),
     });
     const key = new AppError('CLUSTER_KEY_DIVERGED', { message: 'x', data: { fileKeyId: 'aa', rowKeyId: 'bb' } });
     expect(tellOfKit(key, times)).toMatchObject({
-      message: 'this kit is of 2026-11-21T16:51:00.000Z with the cluster key aa, the snapshot needs the cluster key bb',
+      message: 'this recovery kit (created 2026-11-21 16:51:00 UTC) contains the cluster key aa, but the backup requires the cluster key bb',
       hint: expect.stringMatching(/made after 2026-11-21T16:53:00\.000Z .*--drop-encrypted/),
     });
-    expect(tellOfKit(key, { ...times, takenAt: null })).toMatchObject({ hint: expect.stringContaining('find a kit that was made later') });
+    expect(tellOfKit(key, { ...times, takenAt: null })).toMatchObject({ hint: expect.stringContaining('Use a recovery kit created later') });
     const other = new Error('else');
     expect(tellOfKit(other, times)).toBe(other);
   });

@@ -91,10 +91,10 @@ it('may come as a Debian package, and is an archive from then on', async () => {
 });
 
 it.each([
-  ['that is no archive', () => Buffer.from('x'), undefined, /tar cannot open it/],
+  ['that is no archive', () => Buffer.from('x'), undefined, /tar failed to extract the archive/],
   ['that lacks a part', () => archive('1.0.0', { without: 'launch.sh' }), undefined, /it has no launch\.sh/],
   ['that does not run', () => archive('not a version'), undefined, /does not run on this host/],
-  ['that changed on its way', () => archive('1.0.0'), '0'.repeat(64), /not the one that was meant/],
+  ['that changed on its way', () => archive('1.0.0'), '0'.repeat(64), /checksum mismatch/],
 ])('refuses a file %s, and keeps nothing of it', async (_what, make, sha256, message) => {
   const { one } = openReplicas();
   await expect(one.add({ archive: make(), sha256, by }, signal)).rejects.toMatchObject({ code: 'INVALID_INPUT', message: expect.stringMatching(message) });

@@ -176,7 +176,9 @@ describe('failover', () => {
     await expect.poll(() => rowOf(spec), PATIENT).toMatchObject({ node: 'n1', wanted: 'running', isStranded: true });
     n2.memoryBytes = 2 ** 32;
     await untilRestartedOn('n2', spec);
-    expect(await eventsOf('vm.failed')).toEqual([expect.stringMatching(/waits for a node: .*n1 is not ready; n2 has 384 MiB of unallocated memory/)]);
+    expect(await eventsOf('vm.failed')).toEqual([
+      expect.stringMatching(/until a suitable node is available: .*n1 is not ready; n2 has 384 MiB of unallocated memory/),
+    ]);
   });
 
   it('gives up on a VM that keeps crashing', async () => {
@@ -184,7 +186,7 @@ describe('failover', () => {
     n1.vms.set(spec.id, { spec, fence: '1', state: 'crashed' });
     await expireLease(spec);
     await expect.poll(() => rowOf(spec), PATIENT).toMatchObject({ wanted: 'stopped', task: null });
-    expect(await eventsOf('vm.failed')).toEqual([expect.stringContaining('stays stopped')]);
+    expect(await eventsOf('vm.failed')).toEqual([expect.stringContaining('will not be restarted again')]);
   });
 });
 

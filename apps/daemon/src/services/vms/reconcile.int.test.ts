@@ -118,7 +118,7 @@ describe('the machines that a node tells of', () => {
     const deps = { etcd: server.client, store: createVmsStore(server.client), generation: GENERATION, links, observer, nodes: async () => [{ name: 'n2' }] };
     const wish = { name: 'hidden', kind: 'vm.delete', plan: () => Promise.reject(new Error('it was planned')) } as const;
     await expect(beginTask(deps as unknown as VmsDeps, wish, { actor: { name: 'ada' }, signal })).rejects.toThrow(
-      'n2 has not said since whether it has hidden',
+      'cannot locate VM hidden after the cluster was restored or recovered, because these nodes have not reported their VMs yet: n2',
     );
   });
 

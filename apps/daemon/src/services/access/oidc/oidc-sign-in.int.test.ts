@@ -151,7 +151,7 @@ describe('a sign-in at the identity provider', () => {
     provider.people.set('grace', { ...before, groups: ['staff'] });
     try {
       expect((await signIn('grace', two)).answer.user).toMatchObject({ id: answer.user.id, role: 'admin' });
-      expect(lines.join('')).toContain('the last administrator keeps the role');
+      expect(lines.join('')).toContain('this user is the last administrator');
     } finally {
       provider.people.set('grace', before);
     }
@@ -169,7 +169,7 @@ describe('what is refused', () => {
     const [mine, theirs] = [await begin(one), await begin(one)];
     const callbackUrl = await provider.visit(mine.url, 'bob');
     const other = await provider.visit(theirs.url, 'eve');
-    const notMine = /^OIDC_REFUSED: this is not the answer to the sign-in that this browser began$/;
+    const notMine = /^OIDC_REFUSED: the response from the identity provider does not match the sign-in that this browser started$/;
     expect(await refusalOf(finish(one, { callbackUrl: other, ticket: mine.ticket }))).toMatch(notMine);
     expect(await refusalOf(finish(one, { callbackUrl: callbackUrl.replace(PUBLIC[0] ?? '', 'http://evil.example'), ticket: mine.ticket }))).toMatch(notMine);
     expect(await refusalOf(finish(one, { callbackUrl: `${callbackUrl}&state=x`, ticket: mine.ticket }))).toMatch(notMine);
@@ -303,7 +303,7 @@ describe('a provider that is not as it should be', () => {
     await writeFile(file, 'not the secret\n');
     const room = await start('n3', { client_secret: undefined, client_secret_path: file });
     expect(await codeOf(() => signIn('bob', room))).toBe('OIDC_UNAVAILABLE');
-    expect(lines.join('')).toContain('the provider does not accept this cluster as a client');
+    expect(lines.join('')).toContain('the identity provider does not accept this cluster as an OIDC client');
     await writeFile(file, `${CLIENT.client_secret}\n`);
     expect((await signIn('bob', room)).answer.user.userName).toBe('bob');
   });

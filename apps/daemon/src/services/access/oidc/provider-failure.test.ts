@@ -11,7 +11,7 @@ describe('what went wrong at the provider', () => {
     ['a wrong secret', { error: 'invalid_client' }, 'OIDC_UNAVAILABLE', /does not accept this cluster as a client: invalid_client/],
     ['a wrong token', clientError('OAUTH_JWT_CLAIM_COMPARISON_FAILED'), 'OIDC_REFUSED', /OAUTH_JWT_CLAIM_COMPARISON_FAILED/],
     ['a wrong code', { error: 'invalid_grant' }, 'OIDC_REFUSED', /invalid_grant/],
-    ['anything else', { some: 'thing' }, 'OIDC_UNAVAILABLE', /unexpected answer/],
+    ['anything else', { some: 'thing' }, 'OIDC_UNAVAILABLE', /unexpected response/],
   ])('is sorted: %s', (_what, error, code, reason) => {
     expect(providerFailure(error).code).toBe(code);
     expect(providerFailure(error).reason).toMatch(reason);

@@ -51,8 +51,8 @@ describe('a passkey', () => {
 
   it('opens nothing for another site below the same domain, however that names itself', async () => {
     const [key, origin] = [await add(), 'https://wiki.example.net'];
-    await expect(finish(prove(key, { origin }))).rejects.toThrow(/neither the address of a replica/);
-    await expect(finish(key.prove(one.room.session.passkeyStart(ONE), { origin }))).rejects.toThrow(/opens no account/);
+    await expect(finish(prove(key, { origin }))).rejects.toThrow(/neither the URL of a replica/);
+    await expect(finish(key.prove(one.room.session.passkeyStart(ONE), { origin }))).rejects.toThrow(/not registered for any account/);
   });
 
   it('answers a challenge once, also at two replicas at the same moment, and not after five minutes', async () => {
@@ -60,7 +60,7 @@ describe('a passkey', () => {
     const [proof, late] = [prove(key), prove(key)];
     expect((await Promise.all([one, two, two].map((at) => codeOf(() => finish(proof, at))))).sort()).toEqual(['SIGN_IN_REFUSED', 'SIGN_IN_REFUSED', null]);
     replicas.clock.move(301_000);
-    await expect(finish(late)).rejects.toThrow(/five minutes/);
+    await expect(finish(late)).rejects.toThrow(/5 minutes/);
   });
 
   it('is refused with the signature of another key, for another user, and with a ticket for adding one', async () => {
@@ -71,21 +71,21 @@ describe('a passkey', () => {
       { userHandle: 'dS8uLg' },
       { userHandle: undefined },
     ];
-    for (const part of forged) await expect(finish({ ...proof, ...part })).rejects.toThrow(/opens no account/);
-    await expect(finish(key.prove(await begin(), { origin: ONE }))).rejects.toThrow(/not begun here/);
+    for (const part of forged) await expect(finish({ ...proof, ...part })).rejects.toThrow(/not registered for any account/);
+    await expect(finish(key.prove(await begin(), { origin: ONE }))).rejects.toThrow(/challenge is invalid/);
     expect(await codeOf(() => finish(proof))).toBeNull();
   });
 
   it('is refused when it counts backwards', async () => {
     const key = await add({ counter: 1 });
     await finish(prove(key, { counter: 5 }));
-    for (const counter of [5, 4, 0]) await expect(finish(prove(key, { counter }))).rejects.toThrow(/may be a copy/);
+    for (const counter of [5, 4, 0]) await expect(finish(prove(key, { counter }))).rejects.toThrow(/may have been cloned/);
     expect(await codeOf(() => finish(prove(key, { counter: 6 })))).toBeNull();
   });
 
   it('does not do alone unless it asks who holds it, and did so when it was made', async () => {
-    await expect(finish(prove(await add(), { isVerified: false }))).rejects.toThrow(/does not ask/);
-    await expect(finish(prove(await add({ isVerified: false })))).rejects.toThrow(/does not ask/);
+    await expect(finish(prove(await add(), { isVerified: false }))).rejects.toThrow(/does not verify the user/);
+    await expect(finish(prove(await add({ isVerified: false })))).rejects.toThrow(/does not verify the user/);
   });
 
   it('does in the place of the code behind the right password, once', async () => {
