@@ -69,7 +69,7 @@ describe('keys of one’s own, and a look into the hosts', () => {
       /60 steps of 12h[\s\S]*Available memory +quorate-0 .*·[▁-█]+\n +quorate-1 [\s\S]*quorate-2 is not responding/,
     );
     present().replica(2).start();
-    await Promise.all([log.says(/ ready [\s\S]* ready /), hosts.says(/does not answer[\s\S]*quorate-2 +\d+ %/), keys.says(/^(?:.+\n){3}$/)]);
+    await Promise.all([log.says(/ ready [\s\S]* ready /), hosts.says(/is not responding[\s\S]*quorate-2 +\d+ %/), keys.says(/^(?:.+\n){3}$/)]);
     await present().replica(2).waitReady();
 
     interrupt.abort();

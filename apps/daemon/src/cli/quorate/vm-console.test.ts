@@ -73,7 +73,7 @@ describe('quorate vm console', () => {
 
   it('does not wait for one that it never had, and prints the log without one', async () => {
     const { url, guests } = await serve();
-    expect(await sit(['far', '--endpoint', url]).ended).toMatchObject({ status: 69, err: expect.stringContaining('n9, the node of far, does not answer') });
+    expect(await sit(['far', '--endpoint', url]).ended).toMatchObject({ status: 69, err: expect.stringContaining('node n9, which hosts VM far, is not responding') });
     expect(await sit(['web1', '--log', '--endpoint', url]).ended).toMatchObject({ status: 0, out: 'web1 login: ' });
     expect(guests).toEqual([]);
   });
