@@ -150,7 +150,7 @@ afterAll(async () => {
 describe.skipIf(qemuHere === null)('a machine that is moved', { timeout: 90_000 }, () => {
   it('runs on with its memory and its disk, and nothing stays behind', async () => {
     await type('CWC', 'count 2');
-    await expect(run('move', { node: 'r0' })).rejects.toThrow('is on r0 already');
+    await expect(run('move', { node: 'r0' })).rejects.toThrow('is already on node r0');
     await done('move');
     expect(await show()).toMatchObject({ node: 'h1', state: 'running' });
     await type('DC', 'disk 1\r\ncount 3');

@@ -53,7 +53,7 @@ describe('the replica that takes a snapshot', () => {
 
   it('is none where none has a directory, or none of those is there', () => {
     expect(() => choose([state('n1', { dir: '' })])).toThrow('no replica has reported yet');
-    expect(() => choose([state('n3')], null, there('n1'))).toThrow('is there; these can: n3');
+    expect(() => choose([state('n3')], null, there('n1'))).toThrow('is reachable; replicas that can create backups: n3');
   });
 });
 
@@ -79,7 +79,7 @@ describe('the copy that is verified', () => {
     const both = copies(['s3:b', true, 'not-yet'], ['n1', true, 'verified']);
     expect(chooseCopy(both as Snapshot, null)).toBe('n1');
     expect(() => chooseCopy(both as Snapshot, 's3:b')).toThrow('s3:b has no copy');
-    expect(() => chooseCopy(copies(['s3:b', true, 'verified']) as Snapshot, null)).toThrow('it lies in s3:b');
+    expect(() => chooseCopy(copies(['s3:b', true, 'verified']) as Snapshot, null)).toThrow('it is stored only in s3:b');
   });
 
   describe('that is brought back from an object store', () => {

@@ -28,7 +28,7 @@ describe('a file that is compressed or encrypted', () => {
   it('tells how, and what it holds; one that is neither has nothing to decode', () => {
     expect(decodeFinding(stored)).toEqual({ outcome: 'passed', detail: 'gzip, AES-256-GCM with cluster key 0123456789abcdef: 100 B stored, 400 B decoded' });
     expect(decodeFinding({ ...stored, encoding: null })).toBeNull();
-    expect(footerFinding(stored).detail).toContain('400 bytes');
+    expect(footerFinding(stored).detail).toContain('400 B');
   });
 
   it('tells why it cannot be decoded, or that what it holds is not whole', () => {
@@ -77,7 +77,7 @@ describe('records by kind', () => {
   it('are compared as they were when they were counted, whatever came later', () => {
     expect(compareKeys({ now: { jobs: 9, access: 2 }, then: { access: 2, jobs: 3 } }, manifest)).toEqual({
       outcome: 'passed',
-      detail: '11 records of 2 kinds',
+      detail: '11 records of 2 types',
     });
   });
 
@@ -89,7 +89,7 @@ describe('records by kind', () => {
   it('cannot be compared without a manifest, with one that counted nothing, or behind a compaction', () => {
     expect(compareKeys({ now: { other: 5 }, then: null }, null)).toMatchObject({ outcome: 'skipped', detail: expect.stringContaining('5 records') });
     expect(compareKeys({ now: { other: 5 }, then: null }, imported).outcome).toBe('skipped');
-    expect(compareKeys({ now: { other: 5 }, then: null }, manifest)).toMatchObject({ outcome: 'skipped', detail: expect.stringContaining('history') });
+    expect(compareKeys({ now: { other: 5 }, then: null }, manifest)).toMatchObject({ outcome: 'skipped', detail: expect.stringContaining('was compacted') });
   });
 });
 

@@ -18,7 +18,7 @@ describe('the end of a log', () => {
     logger.warn({ chain: ['no room'] }, 'two');
     logger.error('three');
     expect(read(tail).lines[1]).toMatchObject({ level: 'warn', message: 'two', facts: 'chain=["no room"]', at: expect.stringMatching(/Z$/) });
-    expect([messages(tail, { level: 'warn' }), messages(tail, { text: 'ROOM=j' }), messages(tail, { limit: 1 })]).toEqual([
+    expect([messages(tail, { level: 'warn' }), messages(tail, { text: 'COMPONENT=j' }), messages(tail, { limit: 1 })]).toEqual([
       ['two', 'three'],
       ['one'],
       ['three'],

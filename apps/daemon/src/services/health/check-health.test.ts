@@ -31,13 +31,13 @@ describe('whether this replica leads', () => {
   it('is not so as soon as etcd loses its leader while the read is outstanding', async () => {
     expect(await check([leading, { leaderId: 0n, raftTerm: 4n }], () => new Promise(() => undefined))).toMatchObject({
       hasQuorum: false,
-      reason: 'there is no leader',
+      reason: 'the cluster has no leader',
     });
   });
 
   it('is said at once without a leader, and the read is given up', async () => {
     const asked: AbortSignal[] = [];
     const health = await check([{ leaderId: 0n, raftTerm: 4n }], (signal) => new Promise(() => asked.push(signal)));
-    expect([health.reason, asked.map(({ aborted }) => aborted)]).toEqual(['there is no leader', [true]]);
+    expect([health.reason, asked.map(({ aborted }) => aborted)]).toEqual(['the cluster has no leader', [true]]);
   });
 });

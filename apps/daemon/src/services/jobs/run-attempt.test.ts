@@ -118,7 +118,7 @@ describe('a cancellation', () => {
     const { lines, reporter } = hearing();
     const over = runAttempt(kindOf(heedful), job, { reporter });
     job.stopper.abort(STOP.cancelled);
-    expect(await over).toEqual({ kind: 'cancelled', error: { code: 'CANCELLED', message: 'the job was cancelled' } });
+    expect(await over).toEqual({ kind: 'cancelled', error: { code: 'CANCELLED', message: 'the job was canceled' } });
     expect(lines).toEqual(['note stopping the attempt: the job was canceled']);
   });
 
@@ -152,7 +152,7 @@ describe('a worker that ends', () => {
     stopped.stopper.abort(STOP.stopping);
     lost.stopper.abort(STOP.lost);
     expect(await Promise.all(ends)).toEqual([{ kind: 'handed-back' }, null]);
-    expect(lines).toEqual(['note told to end: the worker stops']);
+    expect(lines).toEqual(['note stopping the attempt: the worker is stopping']);
   });
 });
 

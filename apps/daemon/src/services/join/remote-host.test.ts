@@ -45,8 +45,8 @@ const askRefused = async (url: string): Promise<AppError> => refusalOf((await op
 
 describe('a URL of a host', () => {
   it.each([
-    ['http://10.0.0.12:8080', 'plain http'],
-    ['http://example.com', 'plain http'],
+    ['http://10.0.0.12:8080', 'plain HTTP'],
+    ['http://example.com', 'plain HTTP'],
     ['https://user:pw@10.0.0.12:8080', 'https://host:port'],
     ['https://10.0.0.12:8080/v1', 'https://host:port'],
     ['file:///etc/passwd', 'https://host:port'],

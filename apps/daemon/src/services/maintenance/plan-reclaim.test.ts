@@ -23,7 +23,7 @@ describe('planReclaim', () => {
     const plan = planReclaim(members);
     expect(plan.defragment.map(({ name }) => name)).toEqual(['n0']);
     expect(plan.skipped.map(({ member, why }) => [member.name, why])).toEqual([
-      ['n1', expect.stringContaining('does not answer')],
+      ['n1', expect.stringContaining('is not responding')],
       ['n2', 'the address of n2 is unknown'],
     ]);
   });

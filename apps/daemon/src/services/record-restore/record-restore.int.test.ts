@@ -207,7 +207,7 @@ describe('schedules', () => {
     await clear(keys.schedules);
     const plan = await room({ limits: { schedules: 2 } }).plan({ name: NAME, prefix: 'schedules/' }, signal);
     expect(plan.counts).toMatchObject({ create: 2, refused: 1 });
-    expect(plan.records.at(-1)).toMatchObject({ path: 'schedules/weekly', action: 'refused', reason: expect.stringContaining('more than 2') });
+    expect(plan.records.at(-1)).toMatchObject({ path: 'schedules/weekly', action: 'refused', reason: expect.stringContaining('the limit of 2 records') });
   });
 });
 

@@ -27,7 +27,7 @@ describe('what was asked of a replica', () => {
     await Promise.all([journal.note('one'), journal.note('two')]);
     expect((await open()).current()).toMatchObject({
       outcome: 'open',
-      steps: [{ text: 'asked for by ada: this host goes on alone' }, { text: 'one' }, { text: 'two' }],
+      steps: [{ text: 'ada requested recovery as a single-replica cluster on this host' }, { text: 'one' }, { text: 'two' }],
     });
     await journal.end('failed', 'no room');
     expect((await open()).current()).toMatchObject({ outcome: 'failed', problem: 'no room', isTold: false });
@@ -83,7 +83,7 @@ describe('what the next generation is told', () => {
         target: 'n1',
         after: JSON.stringify({ generation: 2, losses: ['writes of n2'] }),
       }),
-      { type: 'cluster.recovered', subject: 'n1', detail: 'by ada; generation 2; may be lost: writes of n2' },
+      { type: 'cluster.recovered', subject: 'n1', detail: 'Recovered by ada as generation 2. Possible data loss: writes of n2' },
     ]);
     expect(await tell()).toEqual([]);
   });

@@ -58,7 +58,7 @@ describe('who wants to apply it', () => {
     expect(() => refuseBlocked(plan, { confirm: 'n1-g3', acceptLoss: false })).toThrow(
       expect.objectContaining({ code: 'CONFIRMATION_REQUIRED', hint: expect.stringContaining('"n1-g2"') }),
     );
-    expect(() => refuseBlocked(plan, { confirm: '', acceptLoss: false })).toThrow(expect.objectContaining({ message: 'this has to be confirmed' }));
+    expect(() => refuseBlocked(plan, { confirm: '', acceptLoss: false })).toThrow(expect.objectContaining({ message: 'this operation requires confirmation' }));
   });
 
   it('accepts what would be lost, or is told how', () => {

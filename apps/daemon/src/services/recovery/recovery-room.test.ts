@@ -70,8 +70,8 @@ const open = async (part: Partial<RecoveryRoomDeps> = {}, others: readonly Other
 
 describe('who may go on alone', () => {
   it.each([
-    ['a replica that sees a quorum', { lost: lostFor(null) }, /there is a quorum/],
-    ['one that has missed it for a moment only', { lost: lostFor(7_400) }, /for 7 s only/],
+    ['a replica that sees a quorum', { lost: lostFor(null) }, /the cluster has quorum/],
+    ['one that has missed it for a moment only', { lost: lostFor(7_400) }, /only 7 s ago/],
     ['one on which something else is under way', { obstacle: () => 'restore 5f is in progress on this replica' }, /restore 5f/],
     ['one that a majority just answered', { confirmsReads: async () => true }, /confirmed a read/],
   ] as const)('is not %s', async (_title, part, why) => {
@@ -98,10 +98,10 @@ describe('a recovery that was asked for', () => {
     const { room, journal } = await open({}, [makeRunning('n2')]);
     expect(await room.apply(YES, BY, NEVER)).toMatchObject({
       recovery: { outcome: 'open', by: 'ada', toGeneration: 2 },
-      refusal: expect.stringContaining('under way'),
+      refusal: expect.stringContaining('in progress'),
     });
     expect(room.isSwitching()).toBe(true);
-    await expect(room.apply(YES, BY, NEVER)).rejects.toMatchObject({ message: expect.stringContaining('under way') });
+    await expect(room.apply(YES, BY, NEVER)).rejects.toMatchObject({ message: expect.stringContaining('in progress') });
     expect(await room.view()).toMatchObject({ refusal: 'the replica is running its own recovery' });
     await expect.poll(() => did, { timeout: 20_000 }).toEqual(['stand-aside https://n2:8443', 'stopped', 'release https://n2:8443', 'restarted']);
     expect(journal.current()).toMatchObject({ outcome: 'failed', problem: expect.stringContaining('ENOENT') });
@@ -142,7 +142,7 @@ describe('a recovery that was asked for', () => {
 describe('taking it back', () => {
   it('is refused where there is nothing to take back, or the cluster has grown', async () => {
     const { room } = await open();
-    await expect(room.undo({ confirm: 'n1-g2' }, BY)).rejects.toMatchObject({ code: 'RECOVERY_REFUSED', message: 'there is no recovery to take back' });
+    await expect(room.undo({ confirm: 'n1-g2' }, BY)).rejects.toMatchObject({ code: 'RECOVERY_REFUSED', message: 'there is no recovery to undo' });
     expect(did).toEqual([]);
   });
 });

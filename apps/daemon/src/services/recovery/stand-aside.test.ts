@@ -41,8 +41,8 @@ describe('a survivor that another one goes on without', () => {
 
   it('does not while it sees a quorum, or while a majority confirms a read', async () => {
     const seeing = survivor({ refusal: () => 'the cluster has quorum, so no recovery is needed' });
-    await expect(seeing.ask()).rejects.toMatchObject({ code: 'RECOVERY_REFUSED', message: expect.stringContaining('there is a quorum') });
-    expect(await seeing.aside.view()).toMatchObject({ refusal: expect.stringContaining('there is a quorum') });
+    await expect(seeing.ask()).rejects.toMatchObject({ code: 'RECOVERY_REFUSED', message: expect.stringContaining('the cluster has quorum') });
+    expect(await seeing.aside.view()).toMatchObject({ refusal: expect.stringContaining('the cluster has quorum') });
     const reading = survivor({ confirmsReads: async () => true });
     await expect(reading.ask()).rejects.toMatchObject({ message: expect.stringContaining('confirmed a read') });
     expect([...seeing.did, ...reading.did]).toEqual([]);

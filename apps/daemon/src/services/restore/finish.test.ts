@@ -142,7 +142,7 @@ describe('the first start with restored data', () => {
     await finishRestore(deps);
     expect(journal.current()?.phase).toBe('done');
     expect((await readdir(dataDir)).filter((name) => name !== 'restore.json').toSorted()).toEqual(['member', `member.before-${RESTORE_ID}`]);
-    expect(reported).toEqual([`restore ${RESTORE_ID} is done`]);
+    expect(reported).toEqual([`restore ${RESTORE_ID} completed`]);
   });
 
   it('has nothing to do at any other start', async () => {

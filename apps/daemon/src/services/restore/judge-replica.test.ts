@@ -26,8 +26,8 @@ describe('a replica before a restore', () => {
   it('is told everything that is wrong, a line for each', () => {
     const wrong: [Partial<RestoreReadiness>, RegExp][] = [
       [{ generation: 2 }, /generation 2/],
-      [{ caFingerprint: 'sha256:cd' }, /another CA/],
-      [{ hasCaKey: false }, /key of the CA/],
+      [{ caFingerprint: 'sha256:cd' }, /different CA/],
+      [{ hasCaKey: false }, /CA private key/],
       [{ clusterKeyId: null }, /cluster key/],
       [{ clusterKeyId: 'k2' }, /cluster key/],
       [{ freeBytes: 1024 }, /MiB free/],

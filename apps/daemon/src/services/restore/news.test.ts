@@ -35,7 +35,7 @@ describe('the end of an operation', () => {
   it('that nobody wished for is a failure of what was asked, with its reason', () => {
     const { audit, event } = endOf(record({}, { phase: 'aborted', reason: 'n2: no space' }), { ...at, outcome: 'aborted' });
     expect(audit).toMatchObject({ ...asker, action: 'restore.start', result: 'failed', code: 'RESTORE_REFUSED' });
-    expect(event.detail).toBe('Restore from quorate-20260606T031500Z.db, asked for by ada: n2: no space; nothing has changed');
+    expect(event.detail).toBe('Restore from quorate-20260606T031500Z.db, requested by ada, was aborted without changing any data: n2: no space');
   });
 
   it('by hand is a deed of whoever gave it up', () => {

@@ -147,7 +147,7 @@ describe('one click', () => {
     const room = await open('n0');
     await expect(apply(room)).rejects.toMatchObject({ code: 'RESTORE_REFUSED', message: expect.stringContaining('n1: the replica is not responding') });
     await expect(apply(await open('n1'))).rejects.toMatchObject({ message: expect.stringContaining('n1: the replica is not responding') });
-    expect((await room.status(signal)).refused?.reason).toContain('does not answer');
+    expect((await room.status(signal)).refused?.reason).toContain('is not responding');
     hours = 2;
     expect((await room.status(signal)).refused).toBeNull();
   });

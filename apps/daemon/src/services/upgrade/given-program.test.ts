@@ -92,7 +92,7 @@ it('may come as a Debian package, and is an archive from then on', async () => {
 
 it.each([
   ['that is no archive', () => Buffer.from('x'), undefined, /tar failed to extract the archive/],
-  ['that lacks a part', () => archive('1.0.0', { without: 'launch.sh' }), undefined, /it has no launch\.sh/],
+  ['that lacks a part', () => archive('1.0.0', { without: 'launch.sh' }), undefined, /launch\.sh is missing/],
   ['that does not run', () => archive('not a version'), undefined, /does not run on this host/],
   ['that changed on its way', () => archive('1.0.0'), '0'.repeat(64), /checksum mismatch/],
 ])('refuses a file %s, and keeps nothing of it', async (_what, make, sha256, message) => {

@@ -8,7 +8,7 @@ describe('what went wrong at the provider', () => {
   it.each<[string, unknown, string, RegExp]>([
     ['no connection', new TypeError('https://id.example/token: refused'), 'OIDC_UNAVAILABLE', /^https:\/\/id\.example\/token: refused$/],
     ['no answer in time', clientError('OAUTH_TIMEOUT'), 'OIDC_UNAVAILABLE', /OAUTH_TIMEOUT/],
-    ['a wrong secret', { error: 'invalid_client' }, 'OIDC_UNAVAILABLE', /does not accept this cluster as a client: invalid_client/],
+    ['a wrong secret', { error: 'invalid_client' }, 'OIDC_UNAVAILABLE', /does not accept this cluster as an OIDC client: invalid_client/],
     ['a wrong token', clientError('OAUTH_JWT_CLAIM_COMPARISON_FAILED'), 'OIDC_REFUSED', /OAUTH_JWT_CLAIM_COMPARISON_FAILED/],
     ['a wrong code', { error: 'invalid_grant' }, 'OIDC_REFUSED', /invalid_grant/],
     ['anything else', { some: 'thing' }, 'OIDC_UNAVAILABLE', /unexpected response/],

@@ -61,5 +61,5 @@ it('reads no answer that is too large, waits no longer than it is told, and send
   await expect(get(large)).rejects.toThrow(TypeError);
   const silent = await listen(() => undefined);
   await expect(get(silent, { signal: AbortSignal.timeout(50) })).rejects.toThrow(`${silent}/: timeout`);
-  await expect(get('http://id.example.com/token')).rejects.toThrow('http://id.example.com/token is not https');
+  await expect(get('http://id.example.com/token')).rejects.toThrow('http://id.example.com/token does not use HTTPS');
 });

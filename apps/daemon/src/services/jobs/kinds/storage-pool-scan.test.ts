@@ -169,7 +169,7 @@ describe('a scan', () => {
     await writeFile(join(scans, `.${path.split('/').at(-1)}.job0-1.tmp`), 'half');
     const logged: string[] = [];
     expect(await scan({ log: (text) => logged.push(text) })).toMatchObject({ files: 10, hashedFiles: 7, added: 7, removed: 0 });
-    expect(logged[0]).toContain('damaged');
+    expect(logged[0]).toContain('corrupt');
     expect(await readdir(scans)).toHaveLength(1);
     expect(await scan()).toMatchObject({ hashedFiles: 0 });
   });
