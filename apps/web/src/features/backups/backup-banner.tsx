@@ -125,8 +125,8 @@ const DecideRetention = ({ kept }: { readonly kept: BackupStatus['replicas'][num
   const part = { retention: kept.newest, keep_hourly: kept.hourly, keep_daily: kept.daily, keep_weekly: kept.weekly, keep_monthly: kept.monthly };
   return (
     <>
-      <SetRules part={part}>Keep {kept.newest}</SetRules>
-      <EditPolicy>Keep fewer…</EditPolicy>
+      <SetRules part={part}>Keep the last {kept.newest}</SetRules>
+      <EditPolicy>Edit retention…</EditPolicy>
     </>
   );
 };

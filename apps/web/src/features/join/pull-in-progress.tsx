@@ -19,7 +19,7 @@ import { pullInStateQuery } from './pull-in-queries';
 type PullInProgressProps = {
   readonly tokenId: string;
   readonly joins: readonly JoinProgress[];
-  /** Back to the form, with what was typed. */
+  /** Edit host details, with what was typed. */
   readonly onRetry: () => void;
   /** To an empty form. */
   readonly onNext: () => void;
@@ -36,7 +36,7 @@ export const PullInProgress = ({ tokenId, joins, onRetry, onNext }: PullInProgre
         <FailureNotice failure={readFailure(query.error)} what="Failed to load the join status of this host" tone="warning" />
         <div>
           <Button icon={RotateCcw} onClick={onRetry}>
-            Back to the form
+            Edit host details
           </Button>
         </div>
       </>

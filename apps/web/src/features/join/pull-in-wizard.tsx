@@ -92,7 +92,7 @@ const Findings = ({ checked, isReady }: { readonly checked: NonNullable<PullInSt
   <>
     <Notice tone={isReady ? 'ok' : 'critical'} role="status" title={isReady ? `${checked.name ?? 'The host'} can join` : 'The host cannot join yet'}>
       <p>
-        {countChecks(checked.checks)}. No changes were made to the host or the cluster.
+        {countChecks(checked.checks)}. The host and the cluster are unchanged.
         {!isReady && ' Fix the problems below and check again.'}
       </p>
     </Notice>

@@ -37,7 +37,7 @@ export const RecoveryNext = ({ status, reader }: RecoveryNextProps) => {
           <Fact name="Generation">{recovery.toGeneration}</Fact>
           <Fact name="Keys">{recovery.proof === null ? 'Unknown' : formatCount(recovery.proof.keys)}</Fact>
           <Fact name="Replayed to revision">{recovery.proof === null ? 'Unknown' : formatCount(recovery.proof.revision)}</Fact>
-          <Fact name="Old data">
+          <Fact name="Original data">
             <span className="font-mono text-xs wrap-anywhere">{recovery.folder === null ? 'Not on this replica' : `set-aside/${recovery.folder}`}</span>
           </Fact>
         </dl>

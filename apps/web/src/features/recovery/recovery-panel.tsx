@@ -29,7 +29,7 @@ export const RecoveryPanel = ({ reader }: { readonly reader: Reader }) => {
       {status.recovery?.outcome === 'failed' && !status.recovery.isPast && (
         <Notice tone="warning" role="status" title="The last recovery attempt failed">
           <p className="wrap-anywhere">{status.recovery.problem}</p>
-          <p className="text-soft">No changes were made. {status.name} is still using its existing data.</p>
+          <p className="text-soft">Nothing was changed. {status.name} is still using its existing data.</p>
         </Notice>
       )}
       <RecoveryWizard status={status} stage={stage === 'taken-back' ? 'lost' : stage} isAway={query.isError} reader={reader} />

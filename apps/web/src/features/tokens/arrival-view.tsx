@@ -59,7 +59,7 @@ const ArrivalBody = ({ arrival: { name, outcome, join, error } }: { readonly arr
           {join && <JoinOver name={name} saga={join} />}
           {join?.checks && <CheckDetails name={name} checks={join.checks} />}
           <Notice tone="info" title="Fix the problems and retry">
-            <p>No changes were made to the host, and the invitation is still valid. Fix the failed checks, then run the same command again.</p>
+            <p>The host is unchanged, and the invitation is still valid. Fix the failed checks, then run the same command again.</p>
           </Notice>
         </>
       );
