@@ -29,7 +29,7 @@ export const eventToPage: BenchPart = {
         await page.getByRole('status', { name: 'Live updates' }).getByText('Live').waitFor();
         // Whatever happened last: the first of its page.
         await page
-          .getByText(/became a voter|was created/)
+          .getByText(/was promoted to voter|was created/)
           .first()
           .waitFor();
         await watchTexts(page);

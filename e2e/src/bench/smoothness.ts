@@ -103,7 +103,7 @@ const openMembers = async (page: Page, cluster: Cluster, at: string): Promise<re
   for (let round = 0; round < ROUNDS; round += 1) {
     for (const { name } of cluster.replicas) {
       await page.getByRole('button', { name, exact: true }).click();
-      await dialog.getByRole('region', { name: 'Links' }).waitFor();
+      await dialog.getByRole('region', { name: 'Raft links' }).waitFor();
       await page.waitForTimeout(PAUSE_MS);
       await page.keyboard.press('Escape');
       await dialog.waitFor({ state: 'detached' });

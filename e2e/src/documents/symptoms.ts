@@ -12,7 +12,7 @@ type SymptomGroup = { readonly title: string; readonly symptoms: readonly Sympto
 
 const GROUPS: readonly SymptomGroup[] = [
   {
-    title: 'Cluster',
+    title: 'The cluster',
     symptoms: [
       {
         seen: 'All writes fail with NO_QUORUM',

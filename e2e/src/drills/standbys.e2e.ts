@@ -65,7 +65,7 @@ describe('a standby', () => {
     onTestFinished(() => browser.close());
     const { page } = await browser.openPage({ width: 1500 });
     const press = (name: string) => page.getByRole('button', { name, exact: true }).last().click();
-    await page.goto(`${standby.publicUrl}/members#token=${present().adminToken()}`);
+    await page.goto(`${standby.publicUrl}/replicas#token=${present().adminToken()}`);
     await expectPage(page.getByText('3 voters, 1 standby').first()).toBeVisible({ timeout: 20_000 });
     await takePicture(page, 'standby-members');
     await press(standby.name);

@@ -24,23 +24,23 @@ export const createDashboardPage = (page: Page): DashboardPage => {
     open: async (publicUrl, adminToken) => {
       await page.goto(`${publicUrl}/#token=${adminToken}`);
     },
-    tolerance: page.getByRole('region', { name: 'Tolerance' }).getByRole('heading', { level: 1 }),
+    tolerance: page.getByRole('region', { name: 'Fault tolerance' }).getByRole('heading', { level: 1 }),
     member: (name) =>
       page
-        .getByRole('region', { name: 'Members' })
+        .getByRole('region', { name: 'Replicas' })
         .getByRole('row', { name })
-        .or(page.getByRole('list', { name: 'Members' }).getByRole('listitem', { name, exact: true })),
+        .or(page.getByRole('list', { name: 'Replicas' }).getByRole('listitem', { name, exact: true })),
     join: (name) => page.getByRole('list', { name: 'Joins in progress' }).getByRole('listitem', { name, exact: true }),
     stream: page.getByRole('status', { name: 'Live updates' }),
     dialog,
     expectFetchedAhead: async () => {
-      await page.getByRole('button', { name: 'Add a replica' }).first().click();
+      await page.getByRole('button', { name: 'Add replica' }).first().click();
       await dialog.getByLabel('Description').waitFor();
       await page.keyboard.press('Escape');
       await dialog.waitFor({ state: 'hidden' });
     },
     createToken: async ({ note, uses }) => {
-      await page.getByRole('button', { name: 'Add a replica' }).first().click();
+      await page.getByRole('button', { name: 'Add replica' }).first().click();
       await dialog.getByLabel('Description').fill(note);
       await dialog.getByLabel('Maximum uses').fill(String(uses));
       await dialog.getByRole('button', { name: 'Create token' }).click();

@@ -5,14 +5,14 @@ import { expectPage } from '../harness/expect-page';
 export const createMachinesPage = (page: Page) => {
   const press = (name: string): Promise<void> => page.getByRole('button', { name, exact: true }).click();
   const terminal = page.locator('.xterm-rows');
-  const screen = page.getByRole('application', { name: /^Screen of/ });
+  const screen = page.getByRole('application', { name: /^VNC console of/ });
   return {
     press,
     terminal,
     screen,
     state: page.getByRole('status', { name: 'State' }),
     connection: page.getByRole('status', { name: 'Connection' }),
-    tab: (name: string): Promise<void> => page.getByRole('navigation', { name: 'Parts of the machine' }).getByRole('link', { name, exact: true }).click(),
+    tab: (name: string): Promise<void> => page.getByRole('navigation', { name: 'VM sections' }).getByRole('link', { name, exact: true }).click(),
     /** A line, into the serial console. */
     type: async (line: string): Promise<void> => {
       await page.locator('.xterm-screen').click();

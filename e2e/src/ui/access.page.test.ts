@@ -22,7 +22,7 @@ describe.runIf(hasBrowser)('the access page', () => {
   const dialog = (): Locator => page.getByRole('dialog').or(page.getByRole('alertdialog')).last();
   const user = (name: string): Locator => page.getByRole('table', { name: 'Users' }).getByRole('row', { name, exact: true });
   const shown = async (label: string): Promise<string> => (await dialog().getByRole('group', { name: label, exact: true }).locator('code').textContent()) ?? '';
-  const tab = (name: string) => page.getByRole('navigation', { name: 'Access' }).getByRole('link', { name }).click();
+  const tab = (name: string) => page.getByRole('navigation', { name: 'Access control' }).getByRole('link', { name }).click();
   const createUser = async (name: string, role: string, displayName = ''): Promise<string> => {
     await page.getByRole('button', { name: 'Create user' }).click();
     await dialog().getByLabel('Username').fill(name);
@@ -166,7 +166,7 @@ describe.runIf(hasBrowser)('the access page', () => {
     await other.page.getByLabel('Confirm password').fill('a quite long phrase 7');
     await other.page.getByLabel('Current password').fill(password);
     await other.page.locator('form button[type=submit]').click();
-    await expectPage(other.page.getByRole('region', { name: 'Tolerance' })).toBeVisible();
+    await expectPage(other.page.getByRole('region', { name: 'Fault tolerance' })).toBeVisible();
     await other.page.goto(`${played.replica().url}/access`);
     await expectPage(other.page.getByText('Only administrators can view users')).toBeVisible();
     await takePicture(other.page, 'access-viewer-dark');

@@ -71,7 +71,7 @@ describe.runIf(executablePath !== null)('the page Backups', () => {
     await expectPage(createDashboardPage(page).stream).toContainText('Live', shown);
     await page.keyboard.press('g');
     await page.keyboard.press('b');
-    await expectPage(page.getByRole('heading', { level: 1, name: 'Backups' })).toBeVisible();
+    await expectPage(page.getByRole('heading', { level: 1, name: 'Cluster backups' })).toBeVisible();
     await expectPage(backups.policy('quorate-0')).toContainText(DIR, shown);
     await expectPage(backups.policy('quorate-0')).toContainText('the last 7 backups');
     // The first one comes by itself.

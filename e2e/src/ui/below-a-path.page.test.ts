@@ -43,11 +43,11 @@ describe.runIf(hasBrowser)('below a path of another site', () => {
     const { page } = await browser().openPage();
     await createSignInPage(page).signIn(`${site}${BELOW}/`, replica().administrator);
     await createDashboardPage(page).tolerance.waitFor();
-    await page.getByRole('navigation').getByRole('link', { name: 'Members' }).click();
-    await page.getByRole('heading', { level: 1, name: 'Members' }).waitFor();
+    await page.getByRole('navigation').getByRole('link', { name: 'Replicas' }).click();
+    await page.getByRole('heading', { level: 1, name: 'Replicas' }).waitFor();
     expect(new URL(page.url()).pathname).toBe(`${BELOW}/replicas`);
     await page.reload();
-    await page.getByRole('heading', { level: 1, name: 'Members' }).waitFor();
+    await page.getByRole('heading', { level: 1, name: 'Replicas' }).waitFor();
     expect(astray.filter((url) => url !== '/favicon.ico')).toEqual([]);
   });
 

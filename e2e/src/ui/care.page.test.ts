@@ -3,6 +3,7 @@ import type { Page } from '@playwright/test';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { takePicture } from '../harness/browser';
 import { expectPage } from '../harness/expect-page';
+import { selectAction } from '../pages/action-menu';
 import { goAfresh } from '../pages/all-pages';
 import { expectAccessible } from '../pages/expect-accessible';
 import { hasBrowser, usePlayedReplica } from './testing/use-played-replica';
@@ -17,12 +18,12 @@ describe.runIf(hasBrowser)('caring for the cluster', () => {
 
   it('drains a replica and ends that', async () => {
     await goAfresh(page, '/replicas');
-    await press('Drain quorate-1…');
+    await selectAction(page, 'quorate-1', 'Drain…');
     await page.getByLabel('Reason').fill('new disk');
     await press('Drain quorate-1');
     await expectPage(page.getByText('Maintenance', { exact: true })).toBeVisible();
     await takePicture(page, 'member-maintenance');
-    await press('Drain quorate-1…');
+    await selectAction(page, 'quorate-1', 'Drain…');
     await press('Uncordon');
     await expectPage(page.getByText('Maintenance', { exact: true })).toBeHidden();
   });
@@ -47,7 +48,7 @@ describe.runIf(hasBrowser)('caring for the cluster', () => {
   it('shows who holds the address of the cluster', async () => {
     await goAfresh(page, '/replicas');
     played.replica().tell({ virtual: { addresses: ['10.0.0.100', 'fd00::100'], active: 'quorate-1', problem: null } });
-    await expectPage(page.getByRole('button', { name: 'quorate-1', exact: true }).locator('..')).toContainText('Holds 10.0.0.100');
+    await expectPage(page.getByRole('button', { name: 'quorate-1', exact: true }).locator('..')).toContainText('Virtual IP 10.0.0.100');
     await takePicture(page, 'member-active');
     played.replica().tell({ virtual: null });
   });
@@ -83,7 +84,7 @@ describe.runIf(hasBrowser)('caring for the cluster', () => {
     await press('Save');
     await page.getByLabel('Key prefix').fill('mail');
     await expectPage(page.getByRole('rowheader')).toHaveText(['mail/relay']);
-    await press('Delete mail/relay…');
+    await selectAction(page, 'mail/relay', 'Delete…');
     await page.getByLabel(/to confirm/).fill('mail/relay');
     await press('Delete key');
     await expectPage(page.getByText('No keys start with mail')).toBeVisible();
@@ -137,7 +138,7 @@ describe.runIf(hasBrowser)('caring for the cluster', () => {
     await page.getByLabel('Name or SHA-256').fill('notes');
     const [download] = await Promise.all([page.waitForEvent('download'), press('Download my-notes.txt')]);
     expect([download.suggestedFilename(), await download.failure()]).toEqual(['my-notes.txt', null]);
-    await press('Delete my-notes.txt…');
+    await selectAction(page, 'my-notes.txt', 'Delete…');
     await page.getByLabel(/to confirm/).fill('my-notes.txt');
     await press('Delete file');
     await expectPage(page.getByText('No files match “notes”')).toBeVisible();

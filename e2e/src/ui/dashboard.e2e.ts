@@ -111,7 +111,7 @@ describe.runIf(executablePath !== null)(`the dashboard, looked at with ${where}`
   it('goes on with the last replica when all others die, says that there is no quorum, and when there is one again', { timeout: 60_000 }, async () => {
     const gone = [present().replica(0), present().replica(1)];
     await Promise.all(gone.map((replica) => replica.killAll()));
-    const noQuorum = page.getByRole('alert').filter({ hasText: 'No quorum' });
+    const noQuorum = page.getByRole('alert').filter({ hasText: 'Quorum lost' });
     await expectPage(noQuorum).toBeVisible({ timeout: MOVED_WITHIN_MS });
     await expectPage(dashboard.stream).toContainText('Live', { timeout: MOVED_WITHIN_MS });
     for (const replica of gone) replica.start();

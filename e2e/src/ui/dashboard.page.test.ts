@@ -58,7 +58,7 @@ describe.runIf(hasBrowser)('the dashboard of three replicas', () => {
     await expectPage(page.getByRole('status').filter({ hasText: 'Replicas respond slowly: quorate-1, quorate-2' })).toBeVisible();
     await expectPage(dashboard.member('quorate-2')).toContainText('Slow');
     await expectPage(dashboard.tolerance).toContainText('Survives 1 more failure');
-    await expectPage(page.getByRole('button', { name: 'Add a replica' }).first()).toBeEnabled();
+    await expectPage(page.getByRole('button', { name: 'Add replica' }).first()).toBeEnabled();
     await takePicture(page, 'slow-light');
     await expectAccessible(page);
     played.replica().setSlow();
@@ -71,7 +71,7 @@ describe.runIf(hasBrowser)('the dashboard of three replicas', () => {
     await takePicture(page, 'degraded-light');
     await expectAccessible(page);
     const dismiss = page.getByRole('button', { name: 'Dismiss: ' });
-    const findings = page.getByRole('list', { name: 'Findings' }).getByRole('listitem');
+    const findings = page.getByRole('list', { name: 'Health checks' }).getByRole('listitem');
     const before = [await dismiss.count(), await findings.count()] as const;
     expect(before[0]).toBeGreaterThan(0);
     await dismiss.first().click();
@@ -80,7 +80,7 @@ describe.runIf(hasBrowser)('the dashboard of three replicas', () => {
     await page.getByRole('button', { name: 'Show again' }).click();
     await expectPage(findings).toHaveCount(before[1]);
     played.replica().setAway('quorate-1', 'quorate-2');
-    await expectPage(page.getByRole('alert').filter({ hasText: 'No quorum' })).toBeVisible();
+    await expectPage(page.getByRole('alert').filter({ hasText: 'Quorum lost' })).toBeVisible();
     await takePicture(page, 'no-quorum-light');
     await expectAccessible(page);
     played.replica().setAway();

@@ -2,6 +2,7 @@
 import type { Page } from '@playwright/test';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { expectPage } from '../harness/expect-page';
+import { selectAction } from '../pages/action-menu';
 import { goAfresh } from '../pages/all-pages';
 import { expectAccessible } from '../pages/expect-accessible';
 import { expectLooks, NARROW, sidewaysPixels, USUAL } from '../pages/expect-page';
@@ -12,6 +13,8 @@ type Row = {
   readonly path: string;
   /** What opens it, where the address does not. */
   readonly button?: string | RegExp;
+  /** The row and the item of the "⋯" menu that opens it. */
+  readonly menu?: readonly [row: string, action: string];
   /** Text that it shows once it is whole. */
   readonly shows: string | RegExp;
 };
@@ -22,20 +25,22 @@ const SNAPSHOT = 'SNAPSHOT';
 const MOST_STREAMS = 5;
 
 const ROWS: readonly Row[] = [
-  { name: 'token-new', path: '/', button: /^Add a replica/, shows: 'Create token' },
+  { name: 'token-new', path: '/', button: /^Add replica/, shows: 'Create token' },
   { name: 'member', path: '/replicas', button: 'quorate-2', shows: 'Standby replicas require etcd 3.6 or newer' },
-  { name: 'member-transfer', path: '/replicas', button: /^Make leader quorate-1/, shows: 'Leadership is transferred from quorate-0 to quorate-1' },
-  { name: 'member-remove', path: '/replicas', button: /^Remove quorate-2/, shows: '2 of 2 voters up' },
+  { name: 'member-transfer', path: '/replicas', menu: ['quorate-1', 'Make leader…'], shows: 'Leadership is transferred from quorate-0 to quorate-1' },
+  { name: 'member-remove', path: '/replicas', menu: ['quorate-2', 'Remove…'], shows: '2 of 2 voters up' },
   { name: 'member-evict', path: '/replicas', button: /^Evict quorate-3/, shows: 'quorate-3' },
-  { name: 'member-drain', path: '/replicas', button: /^Drain quorate-0/, shows: 'Leadership is transferred to another voter.' },
+  { name: 'member-drain', path: '/replicas', menu: ['quorate-0', 'Drain…'], shows: 'Leadership is transferred to another voter.' },
   { name: 'alert-channel', path: '/alerts', button: 'Edit pager…', shows: 'Quiet hours' },
   { name: 'key', path: '/keys', button: 'Edit app/settings…', shows: 'Do not store secrets here' },
   { name: 'file-upload', path: '/files', button: 'Upload file', shows: 'Do not upload secrets' },
-  { name: 'network-rules', path: '/networks', button: /^Edit rules/, shows: 'The most specific rule decides.' },
+  { name: 'network-rules', path: '/networks', button: /^Edit rules/, shows: 'The most specific rule applies.' },
   { name: 'machine-edit', path: '/vms?name=db1&tab=snapshots', button: 'Edit…', shows: 'Port forwarding' },
   { name: 'machine-figures', path: '/vms?name=db1&tab=metrics', shows: "Total for all of the VM's NICs." },
-  { name: 'image-add', path: '/images?new=1', shows: 'A cloud image' },
-  { name: 'pool-add', path: '/storage?new=1', shows: 'as with NFS' },
+  { name: 'vm-shutdown', path: '/vms?name=db1', button: 'Shut down…', shows: 'ACPI shutdown request' },
+  { name: 'vm-backup-create', path: '/vms?name=web1&tab=backups', button: 'Back up now…', shows: 'Destination' },
+  { name: 'image-add', path: '/images?new=1', shows: 'Use a cloud image' },
+  { name: 'pool-add', path: '/storage?new=1', shows: 'such as NFS' },
   { name: 'pool-volumes', path: '/storage?pool=shared', shows: 'by-hand.qcow2' },
   { name: 'job-new', path: '/jobs', button: 'Create job', shows: 'runs on any available worker' },
   { name: 'job-running', path: '/jobs?id=01jobofphase2runn', shows: 'halfway there' },
@@ -85,11 +90,12 @@ describe.runIf(hasBrowser)('what opens over the pages', () => {
     await expectPage(page.getByRole('dialog', { name: 'exec.command' })).toBeVisible();
   });
 
-  it.each(ROWS)('$name: is clean in light and dark, narrow and wide', async ({ name, path, button, shows }) => {
+  it.each(ROWS)('$name: is clean in light and dark, narrow and wide', async ({ name, path, button, menu, shows }) => {
     const before = problems.length;
     streams.length = 0;
     await goAfresh(page, path.replace(SNAPSHOT, played.replica().snapshot));
     if (button !== undefined) await page.getByRole('button', { name: button, exact: true }).first().click();
+    if (menu !== undefined) await selectAction(page, ...menu);
     await expectPage(page.getByText(shows).first()).toBeVisible();
     await expectLooks(page, name);
     expect(problems.slice(before)).toEqual([]);

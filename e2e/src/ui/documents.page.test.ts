@@ -112,6 +112,6 @@ describe.runIf(hasBrowser)('the documents', () => {
       return new URL(other.url());
     };
     expect((await help(/^Help$/)).pathname).toBe('/docs/guides/monitoring');
-    expect((await help(/^More about: /)).pathname).toMatch(/^\/docs\/\w/);
+    expect((await help(/^Documentation: /)).pathname).toMatch(/^\/docs\/\w/);
   });
 });

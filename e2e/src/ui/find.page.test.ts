@@ -18,13 +18,14 @@ describe.runIf(hasBrowser)('finding things', () => {
   });
   const ask = async (text: string): Promise<void> => {
     await goAfresh(page, '/');
-    await page.getByRole('button', { name: /^Find/ }).click();
-    await page.getByRole('combobox', { name: /^Find a page/ }).fill(text);
+    await page.getByRole('button', { name: /^Search/ }).click();
+    await page.getByRole('combobox', { name: /^Search pages/ }).fill(text);
   };
 
   it('shows all of the overview in one and a half screens, with findings and a learner', async () => {
     const height = () => page.evaluate(() => document.documentElement.scrollHeight);
-    for (const name of ['Job summary', 'Backup summary', 'Members', 'Findings']) await expectPage(page.getByRole('region', { name })).toBeVisible();
+    for (const name of ['Job summary', 'Backup summary', 'VMs and nodes', 'Replicas', 'Health checks'])
+      await expectPage(page.getByRole('region', { name })).toBeVisible();
     await expectPage(page.getByRole('button', { name: 'Join tokens' })).toBeVisible();
     await takePicture(page, 'overview-1440');
     expect(await height()).toBeLessThanOrEqual(SCREEN.height * 1.5);
@@ -33,7 +34,7 @@ describe.runIf(hasBrowser)('finding things', () => {
     await takePicture(page, 'overview-390');
     expect(await height()).toBeLessThanOrEqual(844 * 3);
     await page.setViewportSize(SCREEN);
-    await page.getByRole('button', { name: 'Figures over time' }).click();
+    await page.getByRole('button', { name: 'Metrics' }).click();
     await expectPage(page.locator('main figure canvas').first()).toBeInViewport();
   });
 
@@ -65,9 +66,10 @@ describe.runIf(hasBrowser)('finding things', () => {
   });
 
   it('knows actions, documents, settings and things in the palette', async () => {
-    await ask('snap');
-    await expectPage(page.getByRole('option').first()).toContainText('Take a snapshot');
-    await expectPage(page.getByRole('option', { name: /Look into a snapshot/ })).toBeVisible();
+    await ask('snapshot');
+    await expectPage(page.getByRole('option', { name: /Help$/ }).first()).toBeVisible();
+    await ask('create cluster');
+    await expectPage(page.getByRole('option').first()).toContainText('Create cluster backup');
     await takePicture(page, 'palette-snap');
     await expectAccessible(page);
     await page.keyboard.press('Enter');
@@ -76,8 +78,8 @@ describe.runIf(hasBrowser)('finding things', () => {
       ['user7777', /^user7777/, /user7777/],
       ['harbour', /^thumbnail.make/, /harbour.jpg/],
       ['drain quorate-1', /^Drain quorate-1/, /Reason/],
-      ['new sched', /^New schedule/, /Cron expression/],
-      ['webhook', /^New alert channel/, /Quiet hours/],
+      ['create sched', /^Create schedule/, /Cron expression/],
+      ['webhook', /^Create notification channel/, /Quiet hours/],
     ] as const) {
       await ask(text);
       await page.getByRole('option', { name: option }).click();
@@ -87,14 +89,14 @@ describe.runIf(hasBrowser)('finding things', () => {
     }
     await ask('data_dir');
     await page.getByRole('option', { name: /^data_dir/ }).click();
-    await expectPage(page.getByLabel('Find', { exact: true })).toHaveValue('data_dir');
+    await expectPage(page.getByLabel('Search settings', { exact: true })).toHaveValue('data_dir');
   });
 
   it('stops a search of events that finds nothing, until it is asked to go on', async () => {
     played.replica().recordEvent({ type: 'member.promoted', subject: 'needle', detail: '' });
     for (let number = 0; number < 10_000; number += 1) played.replica().recordEvent({ type: 'member.promoted', subject: 'hay', detail: '' });
     await goAfresh(page, '/events?subject=needle');
-    await expectPage(page.getByText('0 found among the newer events')).toBeVisible();
+    await expectPage(page.getByText('Found 0 matching events so far')).toBeVisible();
     await takePicture(page, 'events-halted');
     await page.getByRole('button', { name: 'Continue searching' }).click();
     await expectPage(page.getByRole('list', { name: 'Events', exact: true })).toContainText('needle');
@@ -120,7 +122,7 @@ describe.runIf(hasBrowser)('finding things', () => {
     await expectPage(list).not.toContainText(gone);
     await takePicture(page, `search-${region}`);
     await list.getByRole('searchbox').fill('nonesuch');
-    await expectPage(list).toContainText('Nothing fits');
+    await expectPage(list).toContainText('No results');
     const { stdout } = await played.quorate([...command.split(' '), 'list', '--search', search]);
     expect([stdout.includes(found), stdout.includes(gone)]).toEqual([true, false]);
   });
@@ -132,7 +134,7 @@ describe.runIf(hasBrowser)('finding things', () => {
     await expectPage(held).toBeVisible();
     played.replica().setAway('quorate-1', 'quorate-2');
     await expectPage(createDashboardPage(page).stream).toHaveText('Live, no quorum');
-    await expectPage(page.getByRole('alert').filter({ hasText: 'No quorum: every write' })).toBeVisible();
+    await expectPage(page.getByRole('alert').filter({ hasText: 'Quorum lost' })).toBeVisible();
     await expectPage(held).toBeHidden();
     played.replica().setAway();
     await expectPage(createDashboardPage(page).stream).toHaveText('Live');

@@ -78,7 +78,7 @@ describe.runIf(executablePath !== null)('the page Jobs', () => {
     const dialog = page.getByRole('dialog', { name: 'Create job' });
     await dialog.getByLabel('Payload (JSON)').fill('{"url": }');
     await dialog.getByRole('button', { name: 'Create', exact: true }).click();
-    await expectPage(dialog.getByLabel('Payload (JSON)')).toHaveAccessibleDescription(/This is not JSON/);
+    await expectPage(dialog.getByLabel('Payload (JSON)')).toHaveAccessibleDescription(/The payload is not valid JSON/);
     await dialog.getByLabel('Payload (JSON)').fill('{"uri": "x"}');
     await dialog.getByRole('button', { name: 'Create', exact: true }).click();
     await expectPage(dialog.getByRole('alert')).toContainText('Failed to create the job');

@@ -40,7 +40,7 @@ describe.runIf(executablePath !== null)('the join page', () => {
   it('teaches while there is nothing, and makes an invitation in every form, shown once', { timeout: 90_000 }, async () => {
     const first = await present().found();
     await page.goto(`${first.publicUrl}/join#token=${present().adminToken()}`);
-    await expectPage(page.getByRole('heading', { level: 1, name: 'Join' })).toBeVisible();
+    await expectPage(page.getByRole('heading', { level: 1, name: 'Add replica' })).toBeVisible();
     await expectPage(page.getByText('A host needs a join token to join the cluster')).toBeVisible();
     await page.getByLabel('Description').fill(NOTE);
     await page.getByLabel('Maximum uses').fill('1');
@@ -68,7 +68,7 @@ describe.runIf(executablePath !== null)('the join page', () => {
     const failed = await cluster.join(cluster.replica(1), { invitation, name: 'quorate-0' });
     expect(failed.code).not.toBe(0);
     await expectPage(arrival('quorate-0')).toContainText('Checks failed', { timeout: SHOWN_WITHIN_MS });
-    await expectPage(arrival('quorate-0').getByRole('list', { name: 'Checks of quorate-0' })).toContainText('Choose a different --name');
+    await expectPage(arrival('quorate-0').getByRole('list', { name: 'Preflight checks for quorate-0' })).toContainText('Choose a different --name');
     await expectPage(arrival('quorate-0')).toContainText('the invitation is still valid');
     await expectPage(token(NOTE)).toContainText('0 of 1');
     await takePicture(page, 'join-refused-light');
@@ -131,7 +131,7 @@ describe.runIf(executablePath !== null)('the join page', () => {
     await page.getByLabel('Replica name').fill('third');
     await page.getByRole('button', { name: 'Run checks' }).click();
     await expectPage(page.getByRole('status').filter({ hasText: 'third can join' })).toBeVisible({ timeout: 40_000 });
-    await expectPage(page.getByRole('list', { name: 'Preflight checks' })).toContainText('seen by the host');
+    await expectPage(page.getByRole('list', { name: 'Preflight checks' })).toContainText('checked by the host');
     await takePicture(page, 'pull-checked-light');
     await expectAccessible(page);
     await page.getByRole('button', { name: 'Adopt third' }).click();
@@ -158,7 +158,7 @@ describe.runIf(executablePath !== null)('the join page', () => {
     await Promise.all([cluster.replica(1), cluster.replica(2)].map((replica) => replica.killAll()));
     await page.goto(`${cluster.replica(0).publicUrl}/join#token=${cluster.adminToken()}`);
     const make = page.getByRole('button', { name: 'Create invitation' });
-    await expectPage(make).toHaveAccessibleDescription(/No quorum/, { timeout: 30_000 });
+    await expectPage(make).toHaveAccessibleDescription(/lost quorum/, { timeout: 30_000 });
     await expectPage(make).toBeDisabled();
     await takePicture(page, 'join-no-quorum-light');
   });

@@ -11,13 +11,14 @@ import { expectPage } from '../harness/expect-page';
 import { hasQemu, nodeProcessesBelow } from '../harness/machines';
 import { repoRoot } from '../harness/paths';
 import { useCluster } from '../harness/test-cluster';
+import { selectAction } from '../pages/action-menu';
 import { createDashboardPage } from '../pages/dashboard-page';
 import { createMachinesPage, type MachinesPage } from '../pages/machines-page';
 import { createSignInPage } from '../pages/sign-in-page';
 
 const executablePath = chromiumPath();
 const LINUX = path.join(repoRoot(), '.quorate/tools/tiny-linux.qcow2');
-const NAME = 'machine-1';
+const NAME = 'vm-1';
 /** A guest that is emulated, on a machine that has other things to do. */
 const [slow, patient] = [{ timeout: 400_000 }, { timeout: 180_000 }];
 
@@ -50,26 +51,25 @@ describe.runIf(executablePath !== null && hasQemu() && existsSync(LINUX))('a fir
     const home = await present().found();
     await createSignInPage(page).signIn(home.publicUrl, { name: ADMINISTRATOR, password: readPassword(home) });
     await createDashboardPage(page).tolerance.waitFor();
-    await follow('Hosts');
+    await follow('Nodes');
     await expectPage(page.getByText('3 of 3 ready')).toBeVisible(patient);
-    await follow('Machines');
     await follow('Images');
-    await machines.press('Add an image');
-    await page.getByLabel('File', { exact: true }).setInputFiles(LINUX);
     await machines.press('Add image');
+    await page.getByLabel('File', { exact: true }).setInputFiles(LINUX);
+    await machines.press('Add');
     await expectPage(page.getByRole('row', { name: /tiny-linux/ })).toContainText('ready', patient);
     await takePicture(page, 'first-machine-images');
-    await follow('Machines');
+    await follow('VMs');
     await machines.press('Create your first VM');
     const [user, password] = [await page.getByLabel('User').inputValue(), await page.getByLabel('Password').inputValue()];
     // On the replica that serves the page: it is to lose both at once.
     await page.getByText('Node, storage, network, SSH keys and HA').click();
-    await page.getByRole('dialog').getByLabel('Host', { exact: true }).selectOption(home.name);
-    await page.getByLabel('Processors').fill('255');
+    await page.getByRole('dialog').getByLabel('Node', { exact: true }).selectOption(home.name);
+    await page.getByLabel('vCPUs').fill('255');
     await page.getByLabel('Disk (GiB)').fill('60000');
-    await expectPage(page.getByText(/No host has more than .* No pool has more than/)).toBeVisible();
+    await expectPage(page.getByText(/No node has more than .* No storage pool has more than/)).toBeVisible();
     await takePicture(page, 'first-machine-too-large');
-    await page.getByLabel('Processors').fill('1');
+    await page.getByLabel('vCPUs').fill('1');
     await page.getByLabel('Disk (GiB)').clear();
     await machines.press('Create and start');
     await expectPage(page.getByRole('heading', { level: 1, name: NAME })).toBeVisible(patient);
@@ -91,7 +91,7 @@ describe.runIf(executablePath !== null && hasQemu() && existsSync(LINUX))('a fir
   });
 
   it('shows its screen, which takes keys', slow, async () => {
-    await machines.tab('Screen');
+    await machines.tab('VNC console');
     await expect.poll(machines.litPixels, patient).toBeGreaterThan(0);
     const before = await machines.litPixels();
     await machines.screen.click();
@@ -99,10 +99,10 @@ describe.runIf(executablePath !== null && hasQemu() && existsSync(LINUX))('a fir
     // More than a cursor that blinks.
     await expect.poll(machines.litPixels, patient).toBeGreaterThan(before + 200);
     await takePicture(page, 'first-machine-screen');
-    await machines.tab('Figures');
+    await machines.tab('Metrics');
     await expectPage(page.getByRole('figure', { name: 'Memory' })).toContainText('MiB', patient);
     await takePicture(page, 'first-machine-figures');
-    await machines.tab('Console');
+    await machines.tab('Serial console');
     await expectSameShell('again');
     expect(problems).toEqual([]);
   });
@@ -110,7 +110,7 @@ describe.runIf(executablePath !== null && hasQemu() && existsSync(LINUX))('a fir
   it('goes on while the daemon of its host is dead, and its console comes back by itself', slow, async () => {
     const [host, before] = [present().replica(0), qemus()];
     await host.kill();
-    await expectPage(page.getByText(`Waiting for ${host.name}`)).toBeVisible(patient);
+    await expectPage(page.getByText(`Waiting for node ${host.name}`)).toBeVisible(patient);
     await takePicture(page, 'first-machine-host-away');
     host.start();
     await expectSameShell('back');
@@ -118,12 +118,12 @@ describe.runIf(executablePath !== null && hasQemu() && existsSync(LINUX))('a fir
   });
 
   it('is moved while it runs, and its console follows', slow, async () => {
-    await machines.press('Move…');
-    await page.getByRole('dialog').getByLabel('Host', { exact: true }).selectOption('quorate-2');
-    await machines.press('Move');
-    await expectPage(page.getByRole('progressbar', { name: 'Moving' })).toBeVisible(patient);
+    await machines.press('Migrate…');
+    await page.getByRole('dialog').getByLabel('Node', { exact: true }).selectOption('quorate-2');
+    await machines.press('Migrate');
+    await expectPage(page.getByRole('progressbar', { name: 'Migrating' })).toBeVisible(patient);
     await takePicture(page, 'first-machine-moving');
-    await expectPage(page.getByRole('link', { name: 'quorate-2', exact: true })).toBeVisible(patient);
+    await expectPage(page.getByText('on quorate-2', { exact: true })).toBeVisible(patient);
     await expectPage(page.getByRole('progressbar')).toHaveCount(0, patient);
     await expectSameShell('moved');
     expect(qemus()).toMatchObject([{ dir: expect.stringContaining('/quorate-2/') }]);
@@ -134,11 +134,12 @@ describe.runIf(executablePath !== null && hasQemu() && existsSync(LINUX))('a fir
     await machines.tab('Backups');
     await machines.press('Schedule…');
     await machines.press('Save schedule');
-    await expectPage(page.getByRole('link', { name: `the schedule backup-${NAME}` })).toBeVisible(patient);
-    await machines.press('Back up now');
-    await expectPage(page.getByRole('table', { name: 'Backups' })).toContainText('it started', patient);
+    await expectPage(page.getByRole('link', { name: `backup-${NAME}` })).toBeVisible(patient);
+    await machines.press('Back up now…');
+    await machines.press('Create backup');
+    await expectPage(page.getByRole('table', { name: 'Backups' })).toContainText(/(?<!not )verified/, patient);
     await takePicture(page, 'first-machine-backups');
-    await machines.tab('Console');
+    await machines.tab('Serial console');
   });
 
   it('has the same console at a terminal, through a third replica', slow, async () => {
@@ -159,7 +160,7 @@ describe.runIf(executablePath !== null && hasQemu() && existsSync(LINUX))('a fir
     await machines.tab('Events');
     await expectPage(page.getByRole('listitem').first()).toBeVisible();
     await takePicture(page, 'first-machine-events');
-    await machines.press('Delete…');
+    await selectAction(page, NAME, 'Delete…');
     await machines.confirm(NAME, 'Delete VM');
     await expectPage(page.getByText('No VMs yet')).toBeVisible(patient);
     expect(qemus()).toEqual([]);
@@ -167,12 +168,9 @@ describe.runIf(executablePath !== null && hasQemu() && existsSync(LINUX))('a fir
 
   it('leaves a backup, of which whoever would remove its host is warned', slow, async () => {
     const [backup] = ListVmBackupsOutputSchema.parse(await present().replica(0).ask('vmBackups.list', {})).backups;
-    await follow('Hosts');
-    await page
-      .getByRole('row', { name: backup?.place.kind === 'node' ? backup.place.node : '' })
-      .getByRole('button', { name: /Remove/ })
-      .click();
-    await expectPage(page.getByRole('alertdialog')).toContainText(`It alone has 1 backupOf ${NAME}.`);
+    await follow('Nodes');
+    await selectAction(page, backup?.place.kind === 'node' ? backup.place.node : '', 'Delete…');
+    await expectPage(page.getByRole('alertdialog')).toContainText(`The node stores the only copy of 1 VM backupAffected VMs: ${NAME}.`);
     await takePicture(page, 'first-machine-host-with-backup');
   });
 });

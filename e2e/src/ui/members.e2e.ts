@@ -10,6 +10,7 @@ import { type Browser, chromiumPath, launchBrowser, takePicture } from '../harne
 import { expectPage } from '../harness/expect-page';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
+import { openAction, selectAction } from '../pages/action-menu';
 import { createDashboardPage, type DashboardPage } from '../pages/dashboard-page';
 import { createSignInPage } from '../pages/sign-in-page';
 
@@ -36,14 +37,15 @@ describe.runIf(executablePath !== null)('the members page', () => {
     // Those that begin together elect whom they like.
     const leader = (await cluster.leader(cluster.replicas.slice(0, 3))).name;
     const next = leader === 'quorate-1' ? 'quorate-0' : 'quorate-1';
-    await page.goto(`${first.publicUrl}/members#token=${cluster.adminToken()}`);
-    const leads = page.getByRole('button', { name: `Make leader ${leader}…` });
+    await page.goto(`${first.publicUrl}/replicas#token=${cluster.adminToken()}`);
+    const leads = await openAction(page, leader, 'Make leader…');
     await expectPage(leads).toBeDisabled();
     await expectPage(leads).toHaveAccessibleDescription('This member is already the leader.');
-    await page.getByRole('button', { name: `Make leader ${next}…` }).click();
+    await page.keyboard.press('Escape');
+    await selectAction(page, next, 'Make leader…');
     await expectPage(dashboard.dialog.getByRole('list', { name: 'Consequences' })).toContainText(`Leadership is transferred from ${leader} to ${next}`);
     await dashboard.dialog.getByRole('button', { name: `Make ${next} the leader` }).click();
-    await expectPage(page.getByRole('status').filter({ hasText: `${next} leads now` })).toBeVisible(shown);
+    await expectPage(page.getByRole('status').filter({ hasText: `${next} is now the leader` })).toBeVisible(shown);
     await expectPage(dashboard.member(next)).toContainText('Leader', shown);
   });
 
@@ -51,7 +53,7 @@ describe.runIf(executablePath !== null)('the members page', () => {
     await page.getByRole('button', { name: 'quorate-2', exact: true }).click();
     await expectPage(page).toHaveURL(/\?id=[0-9a-f]+$/);
     await page.reload();
-    await expectPage(dashboard.dialog.getByRole('region', { name: 'Links' })).toContainText('quorate-0');
+    await expectPage(dashboard.dialog.getByRole('region', { name: 'Raft links' })).toContainText('quorate-0');
     await expectPage(dashboard.dialog.getByRole('region', { name: 'Actions' })).toContainText('Standby replicas require etcd 3.6 or newer');
     await expectPage(dashboard.dialog.getByRole('list', { name: 'Events of quorate-2' })).toContainText('quorate-2 started');
     await page.keyboard.press('Escape');
@@ -65,9 +67,10 @@ describe.runIf(executablePath !== null)('the members page', () => {
     joiner.start(dieAt('joiner:installed'));
     await expectKilled(joiner);
     await expectPage(dashboard.member('quorate-3')).toContainText('Not started', shown);
-    const promote = page.getByRole('button', { name: 'Promote quorate-3…' });
+    const promote = await openAction(page, 'quorate-3', 'Promote…');
     await expectPage(promote).toBeDisabled();
     await expectPage(promote).toHaveAccessibleDescription(/unreachable/);
+    await page.keyboard.press('Escape');
     await page.getByRole('button', { name: 'Evict quorate-3…' }).click();
     await dashboard.dialog.getByRole('textbox').fill('quorate-3');
     await dashboard.dialog.getByRole('button', { name: 'Evict quorate-3' }).click();
@@ -82,9 +85,9 @@ describe.runIf(executablePath !== null)('the members page', () => {
     const { tolerance } = createDashboardPage(there);
     await createSignInPage(there).signIn(leaving.publicUrl, { name: ADMINISTRATOR, password: readPassword(cluster.replica(0)) });
     await expectPage(tolerance).toContainText('Survives 1 more failure', shown);
-    await page.getByRole('button', { name: 'Remove quorate-2…' }).click();
+    await selectAction(page, 'quorate-2', 'Remove…');
     const { dialog } = dashboard;
-    await expectPage(dialog.getByRole('group', { name: 'Tolerance afterwards' })).toContainText('2 of 2 voters up');
+    await expectPage(dialog.getByRole('group', { name: 'Fault tolerance after the change' })).toContainText('2 of 2 voters up');
     const confirm = dialog.getByRole('button', { name: 'Remove quorate-2' });
     await expectPage(confirm).toHaveAccessibleDescription(/unsafe/);
     await dialog.getByRole('checkbox').check();
@@ -93,11 +96,13 @@ describe.runIf(executablePath !== null)('the members page', () => {
     await confirm.click();
     await expectPage(dashboard.member('quorate-2')).toHaveCount(0, shown);
     await cluster.waitVoters(cluster.replica(0), ['quorate-0', 'quorate-1']);
-    await expectPage(there.getByRole('status').filter({ hasText: 'quorate-2 was removed: this page goes on at' })).toBeVisible(shown);
+    await expectPage(there.getByRole('status').filter({ hasText: 'quorate-2 was removed from the cluster. The dashboard is now served by' })).toBeVisible(
+      shown,
+    );
     await expectPage(tolerance).toContainText('Does not survive another failure', shown);
     await expectPage(there.getByRole('alert').filter({ hasText: 'No replica is responding' })).toBeHidden();
     await takePicture(there, 'removed-host-light');
-    await there.getByRole('link', { name: /^Go on at/ }).click();
+    await there.getByRole('link', { name: /^Open the dashboard on/ }).click();
     await there.waitForURL((url) => url.origin !== leaving.publicUrl && url.hash === '');
     await expectPage(tolerance).toContainText('Does not survive another failure', shown);
     await there.reload();

@@ -39,25 +39,16 @@ describe.runIf(hasBrowser)('every page of the dashboard', () => {
     expect(problems.slice(before)).toEqual([]);
   });
 
-  it('keeps what can be done with a learner in sight where the table of members is wider than the page', async () => {
-    const wide = await played.signIn({ width: 1440 });
-    await wide.page.goto(`${played.replica().url}/replicas`);
-    await expectPage(wide.page.getByRole('table', { name: 'Members' })).toBeVisible();
-    await expectPage(wide.page.getByRole('button', { name: 'Evict quorate-3…' })).toBeInViewport({ ratio: 1 });
-    await expectPage(wide.page.getByRole('button', { name: 'Remove quorate-2…' })).toBeInViewport({ ratio: 1 });
-    await takePicture(wide.page, 'members-1440');
-  });
-
   it('goes to a page by the palette and by keys alone', async () => {
     await page.goto(played.replica().url);
     await expectPage(createDashboardPage(page).stream).toContainText('Live');
     await page.keyboard.press('Control+k');
-    await expectPage(page.getByRole('combobox', { name: /^Find a page/ })).toBeFocused();
+    await expectPage(page.getByRole('combobox', { name: /^Search pages/ })).toBeFocused();
     await page.keyboard.type('certif');
     await page.keyboard.press('Enter');
     await expectPage(page.getByRole('heading', { level: 1, name: 'Certificates' })).toBeVisible();
     // As long as it fades, the palette takes the keys.
-    await expectPage(page.getByRole('combobox', { name: /^Find a page/ })).toHaveCount(0);
+    await expectPage(page.getByRole('combobox', { name: /^Search pages/ })).toHaveCount(0);
     await page.keyboard.press('g');
     await page.keyboard.press('e');
     await expectPage(page.getByRole('heading', { level: 1, name: 'Events' })).toBeVisible();
@@ -115,7 +106,7 @@ describe.runIf(hasBrowser)('every page of the dashboard', () => {
     played.replica().setAway();
     await expectPage(banner).toHaveCount(0);
     await expectPage(createDashboardPage(page).tolerance).toContainText('Survives 1 more failure');
-    await expectPage(page.getByRole('button', { name: 'Add a replica' }).first()).toBeEnabled();
+    await expectPage(page.getByRole('button', { name: 'Add replica' }).first()).toBeEnabled();
   });
 
   it('greets a stranger, and whoever lost the way', async () => {

@@ -39,7 +39,7 @@ describe.runIf(hasBrowser)('the records of a cluster', () => {
     await expectPage(event(await mint('as it happens'))).toBeVisible();
     await page.getByRole('button', { name: 'Pause' }).click();
     const id = await mint('held back');
-    await expectPage(records.eventStream).toContainText('1 new event held back');
+    await expectPage(records.eventStream).toContainText('1 new event not shown yet');
     await expectPage(event(id)).toHaveCount(0);
     await page.getByRole('button', { name: 'Resume' }).click();
     await expectPage(event(id)).toBeVisible();
@@ -47,14 +47,14 @@ describe.runIf(hasBrowser)('the records of a cluster', () => {
   });
 
   it('narrows the log by type, subject, replica and text, in the address', async () => {
-    await page.getByLabel('What').selectOption({ label: 'Members' });
+    await page.getByLabel('Type').selectOption({ label: 'Membership' });
     await expectPage(records.events.getByRole('listitem')).toHaveCount(2);
     expect(new URL(page.url()).searchParams.get('type')).toBe('member,learner');
     await page.getByLabel('Contains').fill('nothing like it');
     await expectPage(page.getByText('No events match the filters')).toBeVisible();
     await page.getByRole('button', { name: 'Show all events' }).click();
     await page.getByLabel('Subject').fill('quorate-2');
-    await expectPage(event('quorate-2 became a voter')).toBeVisible();
+    await expectPage(event('quorate-2 was promoted to voter')).toBeVisible();
     await expectPage(event('Join token')).toHaveCount(0);
     await page.getByRole('button', { name: 'Clear' }).click();
     await expectPage(event('Join token').first()).toBeVisible();
@@ -64,8 +64,8 @@ describe.runIf(hasBrowser)('the records of a cluster', () => {
     await goTo(page, '/events?tab=timeline');
     await page.getByText('Show the timeline as tables').click();
     await expectPage(page.getByRole('table', { name: 'Leader history' }).getByRole('row')).not.toHaveCount(1);
-    await expectPage(page.getByRole('table', { name: 'Membership changes' })).toContainText('quorate-2 became a voter');
-    await expectPage(page.getByRole('region', { name: 'Membership and leadership' })).toContainText('4 changes of membership');
+    await expectPage(page.getByRole('table', { name: 'Membership changes' })).toContainText('quorate-2 was promoted to voter');
+    await expectPage(page.getByRole('region', { name: 'Membership and leadership' })).toContainText('4 membership changes');
   });
 
   it('tells who minted a token, with the input and its place in the chain, and that the chain is intact', async () => {
@@ -112,11 +112,16 @@ describe.runIf(hasBrowser)('the records of a cluster', () => {
 
   it('shows what the replica runs with, how to change it, and the cluster it belongs to', async () => {
     await goTo(page, '/settings');
-    const list = page.getByRole('region', { name: 'What quorate-0 runs with' });
-    await page.getByRole('textbox', { name: 'Find' }).fill('etcd.peer_url');
-    await expectPage(list.getByRole('definition').filter({ hasText: ':2380' }).first()).toContainText('set');
-    await page.getByRole('textbox', { name: 'Find' }).fill('no such key');
-    await expectPage(list).toContainText('No key fits');
+    const list = page.getByRole('region', { name: 'Configuration of quorate-0' });
+    await expectPage(list.getByRole('group').first()).toHaveAccessibleName('Changed from the default');
+    const logLevel = list.getByText('log.level', { exact: true });
+    await expectPage(logLevel).toBeHidden();
+    await page.getByRole('textbox', { name: 'Search settings' }).fill('logging');
+    await expectPage(logLevel).toBeVisible();
+    await page.getByRole('textbox', { name: 'Search settings' }).fill('etcd.peer_url');
+    await expectPage(list.getByRole('group', { name: 'Changed from the default' }).getByRole('definition').first()).toContainText(':2380');
+    await page.getByRole('textbox', { name: 'Search settings' }).fill('no such key');
+    await expectPage(list).toContainText('No settings match');
     await expectPage(page.getByRole('link', { name: 'quorate-1' })).toHaveAttribute('href', /quorate-1.*\/settings$/);
     await expectPage(page.getByRole('group', { name: 'Cluster ID' })).toContainText(/[0-9a-f]{16}/);
     await expectPage(list).not.toContainText('etcd.name');

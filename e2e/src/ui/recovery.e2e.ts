@@ -57,8 +57,8 @@ describe.runIf(executablePath !== null)('the page of the last survivor', () => {
     await page.goto(`${survivor().publicUrl}/#token=${cluster.adminToken()}`);
     await Promise.all([1, 2].map((index) => cluster.replica(index).killAll()));
     for (const index of [1, 2]) cluster.replica(index).wipe();
-    await page.getByRole('link', { name: 'They are gone for good' }).click({ timeout: LOST_WITHIN_MS });
-    await expectPage(page.getByRole('heading', { level: 1, name: 'Recovery' })).toBeVisible();
+    await page.getByRole('link', { name: 'recover the cluster' }).click({ timeout: LOST_WITHIN_MS });
+    await expectPage(page.getByRole('heading', { level: 1, name: 'Disaster recovery' })).toBeVisible();
     const members = page.getByRole('list', { name: 'Replica status' });
     await expectPage(members.getByRole('listitem', { name: 'quorate-0' })).toContainText('This replica');
     for (const name of ['quorate-1', 'quorate-2']) await expectPage(members.getByRole('listitem', { name })).toContainText('Unreachable');

@@ -95,7 +95,7 @@ describe.runIf(executablePath !== null)('a restore of the whole cluster from the
     present().replica(1).start(freezeAt('restore:committed'));
     await present().replica(1).waitReady();
     await door.signIn(present().replica(1).publicUrl, administrator());
-    await expectPage(page.getByRole('region', { name: 'Tolerance' })).toBeVisible();
+    await expectPage(page.getByRole('region', { name: 'Fault tolerance' })).toBeVisible();
     await backups.goTo('/backups');
     await backups.rows.first().getByRole('button').click();
     await backups.drawer.getByRole('button', { name: 'Restore cluster…' }).click();
@@ -109,7 +109,7 @@ describe.runIf(executablePath !== null)('a restore of the whole cluster from the
     const name = new URL(page.url()).searchParams.get('restore') ?? '';
     await planned();
     await question().getByRole('textbox').fill(name);
-    await watchForWords(page, ['Failed to start the restore', 'gone for good', 'No quorum']);
+    await watchForWords(page, ['Failed to start the restore', 'recover the cluster', 'Quorum lost', 'No quorum']);
     await question().getByRole('button', { name: 'Restore', exact: true }).click();
     await expectPage(panel().or(ended()).first()).toBeVisible(restored);
     await takePicture(page, 'restore-running');

@@ -14,6 +14,7 @@ import { expectStatus } from '../harness/operator';
 import type { Replica } from '../harness/replica';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
+import { openAction } from '../pages/action-menu';
 import { createDashboardPage } from '../pages/dashboard-page';
 import { createSignInPage } from '../pages/sign-in-page';
 import { createSurvivingPage } from '../pages/surviving-page';
@@ -23,7 +24,7 @@ const JOINED_WITHIN_MS = 45_000;
 /** What buttons that change something begin with; all pages use the same verbs. */
 const CHANGES =
   /^(Add|Adopt|Change|Create|Delete|Demote|Disable|Enable|Evict|Invite|Issue|Make|Mint|New|Promote|Pull|Remove|Renew|Replace|Reset|Revoke|Rotate|Save|Set|Unlock)\b/;
-const PAGES = ['Overview', 'Members', 'Join', 'Access', 'Certificates', 'Settings'];
+const PAGES = ['Overview', 'Replicas', 'Add replica', 'Access control', 'Certificates', 'Settings'];
 const executablePath = chromiumPath();
 
 describe.runIf(executablePath !== null)('work at the dashboard that replicas die under', () => {
@@ -88,7 +89,7 @@ describe.runIf(executablePath !== null)('work at the dashboard that replicas die
     await createSignInPage(page).signIn(first.publicUrl, { name: ADMINISTRATOR, password: readPassword(first) });
     await expectPage(dashboard.tolerance).toContainText('Survives 1 more failure');
     await page.evaluate(() => Object.assign(window, { notReloaded: true }));
-    await page.getByRole('button', { name: 'Add a replica' }).first().click();
+    await page.getByRole('button', { name: 'Add replica' }).first().click();
     await dashboard.dialog.getByLabel('Description').fill('in flight');
     const create = dashboard.dialog.getByRole('button', { name: 'Create token' });
     const killed = Promise.all(lost.map((replica) => replica.killAll()));
@@ -99,7 +100,7 @@ describe.runIf(executablePath !== null)('work at the dashboard that replicas die
     await takePicture(page, 'click-without-quorum-light');
     await Promise.all([killed, told]);
     await expectPage(create).toBeDisabled();
-    await expectPage(create).toHaveAccessibleDescription(/No quorum/);
+    await expectPage(create).toHaveAccessibleDescription(/lost quorum/);
     await dashboard.dialog.getByRole('button', { name: 'Cancel' }).click();
     for (const name of PAGES) {
       await goTo(page, name);
@@ -107,6 +108,11 @@ describe.runIf(executablePath !== null)('work at the dashboard that replicas die
       expect(await enabledChanges(page), `enabled on ${name}`).toEqual([]);
     }
     await takePicture(page, 'read-only-light');
+    await goTo(page, 'Replicas');
+    await expectPage(await openAction(page, 'quorate-1', 'Drain…')).toBeDisabled();
+    await expectPage(page.getByRole('menuitem', { disabled: false })).toHaveCount(0);
+    await page.keyboard.press('Escape');
+    await goTo(page, 'Settings');
     for (const replica of lost) replica.start();
     for (const replica of lost) await replica.waitReady();
     await goTo(page, 'Overview');

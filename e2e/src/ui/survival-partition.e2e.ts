@@ -68,7 +68,7 @@ describe.runIf(executablePath !== null)(`a page whose replica is cut off (${how}
     expect(await surviving.serving()).not.toBe(first);
     await takePicture(page, 'way-back-light');
     await again(first.name).click();
-    await expectPage(surviving.banner).toContainText(`Served by ${first.name} again – as you asked`);
+    await expectPage(surviving.banner).toContainText(`Served by ${first.name} again because you switched replicas`);
     await expectPage(dashboard.stream).toContainText('Live');
     expect(await surviving.serving()).toBe(first);
     await expectPage(again(first.name)).toHaveCount(0);

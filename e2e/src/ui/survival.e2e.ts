@@ -137,11 +137,11 @@ describe.runIf(executablePath !== null)(`a page that outlives its replica, looke
     const cluster = present();
     const requested = page.waitForRequest((request) => request.headers()['authorization'] !== undefined);
     await page
-      .getByRole('link', { name: 'Account' })
+      .getByRole('link', { name: 'Account settings' })
       .or(page.getByRole('button', { name: 'Account:' }))
       .first()
       .click();
-    await page.getByRole('link', { name: 'Account' }).click();
+    await page.getByRole('link', { name: 'Account settings' }).click();
     const token = ((await requested).headers()['authorization'] ?? '').replace('Bearer ', '');
     const other = await browser.openPage();
     await createSignInPage(other.page).signIn(cluster.replica(2).publicUrl, administrator());

@@ -12,12 +12,13 @@ import { Button } from '../ui/button';
 import { Skeleton } from '../ui/skeleton';
 import { AppFrame } from './app-frame';
 
+const computeSummary = createLazyPart(() => import('../features/machines/compute-summary').then((file) => file.ComputeSummary));
 const jobsGlance = createLazyPart(() => import('../features/jobs/jobs-glance').then((file) => file.JobsGlance));
 const backupsGlance = createLazyPart(() => import('../features/backups/backups-glance').then((file) => file.BackupsGlance));
 const memberSummary = createLazyPart(() => import('../features/members/member-summary').then((file) => file.MemberSummary));
 const more = createLazyPart(() => import('./overview-more').then((file) => file.OverviewMore));
 const firstSteps = createLazyPart(() => import('../features/join/first-steps-panel').then((file) => file.FirstStepsPanel));
-const parts = [jobsGlance, backupsGlance, memberSummary, more, firstSteps] as const;
+const parts = [computeSummary, jobsGlance, backupsGlance, memberSummary, more, firstSteps] as const;
 
 /** What lies below the first screen. */
 export const overviewBelow: Pick<LazyPart<never>, 'preload' | 'isHere'> = {
@@ -48,7 +49,15 @@ const Overview = ({ status, isStale, refusalFor }: Frame) => {
   );
   return (
     <>
-      <OverviewPanels status={status} isStale={isStale} />
+      <OverviewPanels
+        status={status}
+        isStale={isStale}
+        compute={
+          <Below isShown={isShown} size="h-22">
+            <computeSummary.Part />
+          </Below>
+        }
+      />
       {alone && (
         <Below isShown size="h-64">
           <firstSteps.Part action={addButton} />

@@ -14,7 +14,7 @@ import { Button } from '../ui/button';
 import { Dialog } from '../ui/dialog';
 import { Notice } from '../ui/notice';
 import { ProgressBar } from '../ui/progress-bar';
-import { Cell, Head } from '../ui/table';
+import { ActionsHead, Head } from '../ui/table';
 import { TextField } from '../ui/text-field';
 import { FailureFacts, FailureNotice } from './failure-notice';
 import { useFrame } from './frame';
@@ -250,17 +250,6 @@ export const Heads = ({ names, actions = false }: { readonly names: readonly str
     {names.map((name) => (
       <Head key={name}>{name}</Head>
     ))}
-    {actions && (
-      <Head isKept>
-        <span className="sr-only">Actions</span>
-      </Head>
-    )}
+    {actions && <ActionsHead />}
   </>
-);
-
-/** That column in a row. */
-export const Actions = ({ children }: { readonly children: ReactNode }) => (
-  <Cell align="right" isKept>
-    <span className="-my-1 inline-flex items-end gap-1 max-sm:flex-col">{children}</span>
-  </Cell>
 );

@@ -24,7 +24,8 @@ export const describeFailure = (reason: string): string => {
 };
 
 /** Why the page went on elsewhere: "r1 stopped answering", or "as you asked". */
-export const describeLeaving = (name: string, reason: string): string => (reason === ASKED_FOR ? 'you switched replicas' : `${name} ${describeFailure(reason)}`);
+export const describeLeaving = (name: string, reason: string): string =>
+  reason === ASKED_FOR ? 'you switched replicas' : `${name} ${describeFailure(reason)}`;
 
 /** `removed`: it is no member any more. `elsewhere`: it answers, at another address than that of the page. */
 export type HomeFate = { readonly kind: 'removed' } | { readonly kind: 'elsewhere'; readonly publicUrl: string };

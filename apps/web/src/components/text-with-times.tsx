@@ -1,6 +1,7 @@
 'use client';
 
 import { Fragment } from 'react';
+import { formatRawAmounts } from '../lib/format';
 import { TimeText } from './time-text';
 
 /** Matches an ISO 8601 time, or the output of `formatTime` in core. */
@@ -8,9 +9,9 @@ const TIME = /(\d{4}-\d{2}-\d{2}[T ]\d{2}:\d{2}:\d{2}(?:\.\d+)?(?:Z| UTC))/;
 
 const toIso = (time: string): string => time.replace(' UTC', 'Z').replace(' ', 'T');
 
-/** A sentence of the daemon, with the times in it told in the reader's zone. Splitting by the pattern puts the times at the odd places. */
+/** Shows text from the daemon with formatted sizes, and with times in the reader's zone. Splitting by the pattern puts the times at the odd indexes. */
 export const TextWithTimes = ({ text }: { readonly text: string }) =>
   text.split(TIME).map((part, index) => (
     // biome-ignore lint/suspicious/noArrayIndexKey: parts of one sentence have no identity but their place
-    <Fragment key={index}>{index % 2 === 1 ? <TimeText at={toIso(part)} /> : part}</Fragment>
+    <Fragment key={index}>{index % 2 === 1 ? <TimeText at={toIso(part)} /> : formatRawAmounts(part)}</Fragment>
   ));

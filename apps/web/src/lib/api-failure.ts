@@ -36,7 +36,8 @@ const foreign = (message: string | null): ApiFailure => ({
 
 /** Where the remedy of the code speaks to somebody at a command line. */
 const hintOf = (code: ErrorCode): string | null => {
-  if (code === 'DAEMON_UNREACHABLE') return 'The dashboard keeps retrying. Check that quorated is running on the replicas and that your browser can reach them.';
+  if (code === 'DAEMON_UNREACHABLE')
+    return 'The dashboard keeps retrying. Check that quorated is running on the replicas and that your browser can reach them.';
   if (code === 'UNAUTHENTICATED') return 'Sign in again.';
   return null;
 };

@@ -5,6 +5,7 @@ import {
   formatCount,
   formatList,
   formatPlural,
+  formatRawAmounts,
   formatRelative,
   formatRoundTrip,
   formatShortId,
@@ -104,4 +105,12 @@ describe('words', () => {
     expect(beginSentence('etcdutl refuses it')).toBe('etcdutl refuses it');
     expect(beginSentence('quorated stops')).toBe('quorated stops');
   });
+});
+
+describe('formatRawAmounts', () => {
+  it.each([
+    ['16056320 bytes in 1840 ms', '15.3 MiB in 1.8 s'],
+    ['after 180000 ms', 'after 3 min'],
+    ['512 bytes in 0.4567 ms, revision 123456', '512 bytes in 0.4567 ms, revision 123456'],
+  ])('formats %j as %j', (text, formatted) => expect(formatRawAmounts(text)).toBe(formatted));
 });

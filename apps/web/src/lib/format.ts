@@ -2,9 +2,10 @@
  * Figures, times and names as text. Pure, in English, and the same everywhere: the language of the browser changes nothing, so that two people
  * who look at the same cluster read the same words.
  */
+import { formatBytes } from '@quorate/core/text/format';
 import type { TimeZone } from './time-zone';
 
-export { formatBytes } from '@quorate/core/text/format';
+export { formatBytes };
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 3_600_000;
@@ -29,6 +30,14 @@ export const formatSpan = (ms: number): string => {
   if (ms < 2 * DAY_MS) return `${Math.round(ms / HOUR_MS)} h`;
   return `${Math.round(ms / DAY_MS)} d`;
 };
+
+/** Formats large byte and millisecond counts inside a sentence: "16056320 bytes" → "15.3 MiB". Events stored by earlier releases contain such values. */
+export const formatRawAmounts = (text: string): string =>
+  text.replaceAll(/(?<![\w.])(\d{4,}) (bytes|ms)\b/g, (_match, digits: string, unit: string) => {
+    const amount = Number(digits);
+    if (unit === 'bytes') return formatBytes(amount);
+    return amount < MINUTE_MS ? formatRoundTrip(amount) : formatSpan(amount);
+  });
 
 /** "just now", "20 s ago", "3 min ago"; for the future "in 3 min". */
 export const formatRelative = (atMs: number, nowMs: number): string => {

@@ -1,31 +1,42 @@
-import type { ReactNode } from 'react';
+'use client';
+
+import { type ReactNode, useLayoutEffect, useRef } from 'react';
 
 type TableProps = { readonly label: string /** The `Head` cells. */; readonly head: ReactNode; readonly children: ReactNode };
 
-/** A table that scrolls by itself where the page is too narrow for it; the region is focusable, so that the keyboard can scroll it. */
-export const Table = ({ label, head, children }: TableProps) => (
-  // biome-ignore lint/a11y/noNoninteractiveTabindex: a region that scrolls must be reachable with the keyboard
-  <section aria-label={`${label} table`} tabIndex={0} className="relative min-w-0 overflow-x-auto rounded-b-xl focus-visible:-outline-offset-2">
-    <table aria-label={label} className="w-full text-left">
-      <thead className="text-xs text-faint">
-        <tr className="border-b border-line">{head}</tr>
-      </thead>
-      <tbody className="divide-y divide-line">{children}</tbody>
-    </table>
-  </section>
-);
-
-type CellProps = {
-  readonly align?: 'left' | 'right';
-  /** Stays in sight at the right edge while the table scrolls beneath it: for what can be done with a row. */
-  readonly isKept?: boolean;
-  readonly children: ReactNode;
+/**
+ * A table that scrolls sideways if the page is too narrow for it. The region is focusable, so that the keyboard can scroll it.
+ * On a phone, a table with an `ActionsCell` shows each row as a card instead (see globals.css), so that the actions stay visible.
+ */
+export const Table = ({ label, head, children }: TableProps) => {
+  const table = useRef<HTMLTableElement>(null);
+  useLayoutEffect(() => {
+    if (table.current?.querySelector('[data-actions]')) labelCells(table.current);
+  });
+  return (
+    // biome-ignore lint/a11y/noNoninteractiveTabindex: a region that scrolls must be reachable with the keyboard
+    <section aria-label={`${label} table`} tabIndex={0} className="relative min-w-0 overflow-x-auto rounded-b-xl focus-visible:-outline-offset-2">
+      <table ref={table} aria-label={label} className="w-full text-left">
+        <thead className="text-xs text-faint">
+          <tr className="border-b border-line">{head}</tr>
+        </thead>
+        <tbody className="divide-y divide-line">{children}</tbody>
+      </table>
+    </section>
+  );
 };
-const kept = 'sticky right-0 bg-surface shadow-[-8px_0_8px_-8px_var(--color-line)]';
+
+/** Copies each column's heading to the `data-label` attribute of its cells, which the card layout shows above the value. */
+const labelCells = (table: HTMLTableElement): void => {
+  const headings = table.tHead?.rows[0]?.cells;
+  for (const cell of table.querySelectorAll('td')) cell.setAttribute('data-label', headings?.[cell.cellIndex]?.textContent ?? '');
+};
+
+type CellProps = { readonly align?: 'left' | 'right'; readonly children: ReactNode };
 const spacing = 'px-3 py-2 first:pl-4 last:pr-4 2xl:px-4';
 
-export const Head = ({ align = 'left', isKept = false, children }: CellProps) => (
-  <th scope="col" className={`font-medium whitespace-nowrap ${spacing} ${align === 'right' ? 'text-right' : ''} ${isKept ? kept : ''}`}>
+export const Head = ({ align = 'left', children }: CellProps) => (
+  <th scope="col" className={`font-medium whitespace-nowrap ${spacing} ${align === 'right' ? 'text-right' : ''}`}>
     {children}
   </th>
 );
@@ -37,6 +48,20 @@ export const RowHead = ({ children }: Pick<CellProps, 'children'>) => (
   </th>
 );
 
-export const Cell = ({ align = 'left', isKept = false, children }: CellProps) => (
-  <td className={`align-top ${spacing} ${align === 'right' ? 'text-right whitespace-nowrap tabular-nums' : ''} ${isKept ? kept : ''}`}>{children}</td>
+export const Cell = ({ align = 'left', children }: CellProps) => (
+  <td className={`align-top ${spacing} ${align === 'right' ? 'text-right whitespace-nowrap tabular-nums' : ''}`}>{children}</td>
+);
+
+/** The heading of the column of `ActionsCell`s. Only screen readers announce it. */
+export const ActionsHead = () => (
+  <Head>
+    <span className="sr-only">Actions</span>
+  </Head>
+);
+
+/** The last cell of a row. It holds at most one button and one `ActionMenu`. */
+export const ActionsCell = ({ children }: Pick<CellProps, 'children'>) => (
+  <td data-actions className={`w-0 align-top ${spacing}`}>
+    <span className="-my-1 flex items-center justify-end gap-1">{children}</span>
+  </td>
 );

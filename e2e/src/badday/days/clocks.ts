@@ -93,7 +93,8 @@ const topic = clusterTopic({
     },
     {
       name: 'clock-jumps',
-      injected: 'The clock of a running host briefly jumps more than a year ahead, past the expiry of all certificates. The clock then jumps to one day behind.',
+      injected:
+        'The clock of a running host briefly jumps more than a year ahead, past the expiry of all certificates. The clock then jumps to one day behind.',
       promised: 'Schedules keep running at the correct time. No scheduled run is postponed.',
       by: 'nobody',
       play: async (stage) => {
@@ -119,7 +120,8 @@ const topic = clusterTopic({
     },
     {
       name: 'certificates-of-another-time',
-      injected: 'A host without a clock battery boots with its clock 500 days behind, and issues certificates for that date. NTP corrects the clock after the daemon has started.',
+      injected:
+        'A host without a clock battery boots with its clock 500 days behind, and issues certificates for that date. NTP corrects the clock after the daemon has started.',
       promised: 'The replica renews its certificates as soon as the clock is corrected, and resumes as a voter without a restart.',
       by: 'nobody',
       play: async (stage) => {

@@ -83,7 +83,10 @@ describe('the chain of the audit log', () => {
   });
 
   it('shows an entry that is missing, doubled or in the wrong place', () => {
-    expect(check(entries.filter(({ seq }) => seq !== 3))).toMatchObject({ ok: false, problem: { seq: 3, words: 'audit log entry 3 is missing (the next entry is 4)' } });
+    expect(check(entries.filter(({ seq }) => seq !== 3))).toMatchObject({
+      ok: false,
+      problem: { seq: 3, words: 'audit log entry 3 is missing (the next entry is 4)' },
+    });
     expect(check([...entries.slice(0, 3), ...entries.slice(2)])).toMatchObject({ ok: false, problem: { seq: 3 } });
     expect(check(entries.slice(1))).toMatchObject({ ok: false, problem: { seq: 1 } });
   });

@@ -39,7 +39,8 @@ const EventsPage = ({ frame }: { readonly frame: Frame }) => {
 const AuditRefusal = ({ frame }: { readonly frame: Frame }) => (
   <Notice tone="info" title="The audit log requires the operator or admin role">
     <p>
-      Your role is {frame.reader.role}. The audit log shows who made each change and from which IP address, so access is restricted. An administrator can change your role on the Access control page.
+      Your role is {frame.reader.role}. The audit log shows who made each change and from which IP address, so access is restricted. An administrator can change
+      your role on the Access control page.
     </p>
   </Notice>
 );

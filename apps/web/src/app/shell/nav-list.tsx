@@ -8,7 +8,9 @@ type NavListProps = { readonly path: string /** Told when a page was chosen. */;
 /** The pages by group; the present one is marked. */
 export const NavList = ({ path, onChoose }: NavListProps) => {
   const itemsOf = (group: Route['group']) =>
-    routes.filter((route) => route.group === group).map((route) => <NavItem key={route.path} route={route} isCurrent={route.path === path} onChoose={onChoose} />);
+    routes
+      .filter((route) => route.group === group)
+      .map((route) => <NavItem key={route.path} route={route} isCurrent={route.path === path} onChoose={onChoose} />);
   return (
     <nav aria-label="Pages" className="flex flex-col gap-2.5">
       {itemsOf(null)}

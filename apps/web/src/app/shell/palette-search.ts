@@ -15,9 +15,14 @@ export const searchItems = <Item extends PaletteItem>(items: readonly Item[], te
     const searched = `${item.label} ${item.words ?? ''} ${item.group}`.toLowerCase();
     return words.every((word) => searched.includes(word));
   });
-  const rank = ({ label, isRare }: Item): number => {
-    const at = label.toLowerCase().indexOf(query);
-    return (isRare ? 3 : 0) + (at === -1 ? 2 : Math.min(at, 1));
+  const rank = ({ label, words: keywords = '', isRare }: Item): number => {
+    const name = label.toLowerCase();
+    const penalty = isRare ? 5 : 0;
+    if (name.startsWith(query)) return penalty;
+    // A whole word ranks above part of a word, so that "ha" finds high availability before "change".
+    if (name.split(/[^\w-]+/).includes(query)) return penalty + 1;
+    if (keywords.split(' ').includes(query)) return penalty + 2;
+    return penalty + (name.includes(query) ? 3 : 4);
   };
   return query === '' ? found.filter(({ isRare }) => !isRare) : found.toSorted((one, other) => rank(one) - rank(other));
 };

@@ -3,7 +3,7 @@
 import { roleAllows } from '@quorate/core/access/role-allows';
 import type { Member } from '@quorate/core/cluster/member';
 import { queryOptions, useQuery } from '@tanstack/react-query';
-import { ArrowRight, BookOpen, Clock, Keyboard, LogOut, type LucideIcon, Moon, Server, Settings, Sun, Zap } from 'lucide-react';
+import { BookOpen, Clock, Keyboard, LogOut, Moon, Server, Settings, Sun } from 'lucide-react';
 import { useState } from 'react';
 import { memberLabel } from '../../components/member-label';
 import { actionLooks, offersOf } from '../../features/members/member-action';
@@ -13,9 +13,8 @@ import { linkTo, navigate } from '../../lib/navigate';
 import { useReader, useSession } from '../../lib/session/session-context';
 import { themePreference } from '../../lib/theme';
 import { timeZonePreference } from '../../lib/time-zone';
-import { routes } from '../routes';
 import { CommandPalette, type PaletteCommand } from './command-palette';
-import { ACTIONS, TABS } from './palette-places';
+import { listCatalog } from './palette-catalog';
 import { useThings } from './use-things';
 
 type PaletteProps = { readonly members: readonly Member[]; readonly onHelp: () => void; readonly onClose: () => void };
@@ -29,17 +28,11 @@ export const Palette = ({ members, onHelp, onClose }: PaletteProps) => {
   const [text, setText] = useState('');
   const documents = useQuery(documentsQuery);
   const settings = useQuery(settingsQuery(useApi(), members.find(({ isSelf }) => isSelf)?.id ?? ''));
-  const places = (all: typeof ACTIONS, group: string, icon: LucideIcon): readonly PaletteCommand[] =>
-    all.flatMap(([label, address, words, least = 'viewer']) =>
-      roleAllows(role, least) ? [{ id: label, group, label, words, icon, run: () => navigate(address) }] : [],
-    );
   const commands: readonly PaletteCommand[] = [
-    ...routes.map((route) => ({ id: route.path, group: 'Pages', label: route.label, icon: route.icon, run: () => navigate(route.path) })),
-    ...places(TABS, 'Pages', ArrowRight),
-    ...places(ACTIONS, 'Actions', Zap),
+    ...listCatalog(role).map(({ address, isGuide, ...entry }) => ({ ...entry, run: isGuide ? read(address) : () => navigate(address) })),
     ...members.map((member) => ({
       id: member.id,
-      group: 'Members',
+      group: 'Replicas',
       label: memberLabel(member),
       words: `${member.role} ${member.id}`,
       icon: Server,
@@ -49,8 +42,6 @@ export const Palette = ({ members, onHelp, onClose }: PaletteProps) => {
     { id: 'dark', group: 'Actions', label: 'Dark theme', icon: Moon, run: () => themePreference.write('dark') },
     { id: 'utc', group: 'Actions', label: 'Show times in UTC', icon: Clock, run: () => timeZonePreference.write('utc') },
     { id: 'local', group: 'Actions', label: 'Show local times', icon: Clock, run: () => timeZonePreference.write('local') },
-    { id: 'docs', group: 'Help', label: 'Documentation', words: 'docs manual guide help', icon: BookOpen, run: read('') },
-    { id: 'symptoms', group: 'Help', label: 'Troubleshooting', words: 'docs symptoms error problem cause help', icon: BookOpen, run: read('troubleshooting/') },
     { id: 'keys', group: 'Actions', label: 'Keyboard shortcuts', icon: Keyboard, run: onHelp },
     { id: 'out', group: 'Actions', label: 'Sign out', icon: LogOut, run: () => void session.end(false).catch(() => undefined) },
     ...(roleAllows(role, 'operator') ? memberActions(members) : []),
@@ -81,7 +72,7 @@ const memberActions = (members: readonly Member[]): readonly PaletteCommand[] =>
       .filter(({ disabledReason }) => disabledReason === null)
       .map(({ action }) => ({
         id: `${action} ${member.id}`,
-        group: 'Members',
+        group: 'Replicas',
         label: `${actionLooks[action].verb} ${memberLabel(member)}…`,
         icon: actionLooks[action].icon,
         isRare: true,

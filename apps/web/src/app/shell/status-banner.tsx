@@ -15,7 +15,8 @@ import { Notice } from '../../ui/notice';
 export const RestoreBanner = () => (
   <Notice tone="info" role="status" title="A cluster restore is in progress">
     <p>
-      The replicas are restarting with the restored data. The cluster is read-only for a few seconds, and you may need to sign in again. The dashboard reconnects automatically.{' '}
+      The replicas are restarting with the restored data. The cluster is read-only for a few seconds, and you may need to sign in again. The dashboard
+      reconnects automatically.{' '}
       <PageLink href="/backups" className="font-medium text-accent underline underline-offset-4">
         View progress
       </PageLink>
@@ -42,8 +43,9 @@ export const QuorumBanner = ({ status }: { readonly status: ClusterStatus }) => 
     <Notice tone="critical" role="alert" title="Quorum lost: the cluster is read-only">
       <p>
         {reachable} of {formatPlural(voters, 'voter')} {reachable === 1 ? 'is' : 'are'} reachable, and quorum requires {needed}. Data shown by{' '}
-        {status.servedBy.name} may be out of date. {down.length > 0 && `Start ${formatList(down, down.length > needed - reachable ? 'or' : 'and')} to restore quorum.`} If
-        the failed replicas cannot be restarted,{' '}
+        {status.servedBy.name} may be out of date.{' '}
+        {down.length > 0 && `Start ${formatList(down, down.length > needed - reachable ? 'or' : 'and')} to restore quorum.`} If the failed replicas cannot be
+        restarted,{' '}
         <PageLink href="/recovery" className="font-medium text-accent underline underline-offset-4">
           recover the cluster
         </PageLink>

@@ -26,7 +26,8 @@ export const VmsRoute = () => {
     setMade(one);
     // The way back leads to the list, not into the form.
     replaceQuery('');
-    navigate(machineAddress(one.name));
+    // Show the new VM booting. Installers use the graphical console.
+    navigate(machineAddress(one.name, one.hasIso ? 'screen' : 'console'));
   };
   return name ? (
     <AppFrame title={name} ownHeading>

@@ -54,7 +54,9 @@ export const JobDraftFields = ({ draft, onDraft, problems, replicas, withDelay }
             />
           )}
         </div>
-        <p className="text-xs text-soft">{KIND_EXAMPLES[draft.choice]?.meaning ?? 'An external worker that you provide claims and runs the job through the REST or tRPC API.'}</p>
+        <p className="text-xs text-soft">
+          {KIND_EXAMPLES[draft.choice]?.meaning ?? 'An external worker that you provide claims and runs the job through the REST or tRPC API.'}
+        </p>
         {draft.choice === 'command.run' && commands !== null && <AllowedCommands commands={commands} />}
       </div>
       <TextArea
@@ -106,7 +108,9 @@ export const JobDraftFields = ({ draft, onDraft, problems, replicas, withDelay }
 
 const AllowedCommands = ({ commands }: { readonly commands: readonly string[] }) => (
   <p className="text-xs text-soft">
-    {commands.length === 0 ? 'No replica allows any command yet. List the allowed commands in the configuration key ' : 'Commands allowed on at least one replica: '}
+    {commands.length === 0
+      ? 'No replica allows any command yet. List the allowed commands in the configuration key '
+      : 'Commands allowed on at least one replica: '}
     <code className="font-mono wrap-anywhere">{commands.length === 0 ? 'workers.commands' : commands.join(', ')}</code>.
   </p>
 );

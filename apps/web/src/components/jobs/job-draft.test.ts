@@ -23,7 +23,7 @@ describe('readJobDraft', () => {
   });
 
   it.each(['[1]', '7', 'null', '"text"'])('wants an object and not %s', (payload) => {
-    expect(problemsOf({ payload }).payload).toContain('is an object');
+    expect(problemsOf({ payload }).payload).toContain('must be a JSON object');
   });
 
   it('names every field that is wrong, and no other', () => {

@@ -7,6 +7,7 @@ import { useApi } from '../../lib/api-context';
 import { type Figure, newestVerifiedFigure, nextRunFigure, offHostFigure, restoreFigure } from './backup-figures';
 import { backupStatusQuery } from './backup-queries';
 import { FigureValue } from './backup-tiles';
+import { BrowseLatestLink } from './browse-latest-link';
 
 /** Backups in four figures, for the overview. */
 export const BackupsGlance = ({ replicaCount }: { readonly replicaCount: number }) => {
@@ -19,6 +20,7 @@ export const BackupsGlance = ({ replicaCount }: { readonly replicaCount: number 
         <PageLink href="/backups" className="text-xs text-soft underline decoration-field underline-offset-4 hover:text-ink">
           View all
         </PageLink>
+        <BrowseLatestLink />
       </div>
       <dl className="grid grow grid-cols-2 gap-px overflow-hidden rounded-b-xl border-t border-line bg-line sm:grid-cols-4 sm:rounded-none sm:rounded-r-xl sm:border-t-0 sm:border-l">
         <Item name="Latest verified" figure={status && newestVerifiedFigure(status)} />

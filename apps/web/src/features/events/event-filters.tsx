@@ -52,7 +52,13 @@ export const EventFilters = ({ filter, replicas, isEmpty, onChange }: EventFilte
         <FilterField label="Contains" placeholder="Name, reason, address…" maxLength={128} value={filter.text ?? ''} onValue={(q) => onChange({ q })} />
       </div>
       <SelectField label="Type" options={typeOptions} value={filter.type ?? ''} onValue={(type) => onChange({ type })} />
-      <FilterField label="Subject" placeholder="Replica, VM, token…" maxLength={128} value={filter.subject ?? ''} onValue={(subject) => onChange({ subject })} />
+      <FilterField
+        label="Subject"
+        placeholder="Replica, VM, token…"
+        maxLength={128}
+        value={filter.subject ?? ''}
+        onValue={(subject) => onChange({ subject })}
+      />
       <SelectField
         label="Reported by"
         options={[{ value: '', label: 'Any replica' }, ...known.map((name) => ({ value: name, label: name }))]}

@@ -1,5 +1,6 @@
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { eventLooks } from '../../components/event-looks';
+import { TextWithTimes } from '../../components/text-with-times';
 import { TimeText } from '../../components/time-text';
 
 type EventLineProps = { readonly event: QuorateEvent; readonly onSubject: (subject: string) => void };
@@ -26,7 +27,11 @@ export const EventLine = ({ event, onSubject }: EventLineProps) => {
           </button>{' '}
           {after}
         </p>
-        {event.detail !== '' && <p className="min-w-0 text-xs wrap-anywhere text-soft">{event.detail}</p>}
+        {event.detail !== '' && (
+          <p className="min-w-0 text-xs wrap-anywhere text-soft">
+            <TextWithTimes text={event.detail} />
+          </p>
+        )}
       </div>
       <p className="col-start-2 flex flex-wrap gap-x-3 text-xs text-faint md:col-start-auto md:pt-0.5">
         <span className="md:hidden">

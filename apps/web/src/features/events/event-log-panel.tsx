@@ -87,7 +87,9 @@ const LogList = ({ log }: { readonly log: EventLog }) => {
       onTopChange={log.onTopChange}
       footer={
         readOn.isHalted ? (
-          <SearchHalted onGoOn={readOn.goOn}>{`Found ${formatPlural(shown.length, 'matching event')} so far. Older events have not been searched yet.`}</SearchHalted>
+          <SearchHalted
+            onGoOn={readOn.goOn}
+          >{`Found ${formatPlural(shown.length, 'matching event')} so far. Older events have not been searched yet.`}</SearchHalted>
         ) : query.hasNextPage ? (
           'Loading older events…'
         ) : (

@@ -6,6 +6,7 @@ import { History } from 'lucide-react';
 import { eventLooks } from '../../components/event-looks';
 import { ListState } from '../../components/list-state';
 import { PageLink } from '../../components/page-link';
+import { TextWithTimes } from '../../components/text-with-times';
 import { TimeText } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
 import { Empty } from '../../ui/empty';
@@ -47,7 +48,11 @@ const EventItem = ({ event }: { readonly event: QuorateEvent }) => {
         <p className="wrap-anywhere">
           {look.before} <span className="font-medium">{event.subject}</span> {look.after}
         </p>
-        {event.detail !== '' && <p className="line-clamp-1 text-xs wrap-anywhere text-soft">{event.detail}</p>}
+        {event.detail !== '' && (
+          <p className="line-clamp-1 text-xs wrap-anywhere text-soft">
+            <TextWithTimes text={event.detail} />
+          </p>
+        )}
       </div>
       <p className="flex shrink-0 flex-col items-end text-xs text-faint">
         <TimeText at={event.at} />

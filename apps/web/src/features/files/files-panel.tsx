@@ -14,12 +14,13 @@ import { formatBytes, formatPlural } from '../../lib/format';
 import { saveAddress } from '../../lib/save-file';
 import { useAddressQuery, useDoing } from '../../lib/use-address-query';
 import { useChange } from '../../lib/use-change';
+import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { CopyButton } from '../../ui/copy-button';
 import { Empty } from '../../ui/empty';
 import { FilterField } from '../../ui/filter-field';
 import { Panel } from '../../ui/panel';
-import { Cell, Head, RowHead, Table } from '../../ui/table';
+import { ActionsCell, ActionsHead, Cell, Head, RowHead, Table } from '../../ui/table';
 import type { Tone } from '../../ui/tone';
 import { ToneMark } from '../../ui/tone-mark';
 import { UploadDialog } from './upload-dialog';
@@ -82,9 +83,7 @@ export const FilesPanel = () => {
               <Head>Copies</Head>
               <Head>SHA-256</Head>
               <Head>Uploaded</Head>
-              <Head isKept>
-                <span className="sr-only">Actions</span>
-              </Head>
+              <ActionsHead />
             </>
           }
         >
@@ -127,22 +126,18 @@ const FileRow = ({ file, refusal, onDownload, onDelete }: RowProps) => {
           <RelativeTime at={file.createdAt} /> <span className="text-soft">({file.createdBy})</span>
         </span>
       </Cell>
-      <Cell align="right" isKept>
-        <span className="-my-1 inline-flex gap-1">
-          <Button
-            size="small"
-            look="quiet"
-            aria-label={`Download ${name}`}
-            disabledReason={copies === 0 ? 'No reachable replica has a complete copy of this file.' : null}
-            onClick={onDownload}
-          >
-            Download
-          </Button>
-          <Button size="small" look="quiet-danger" aria-label={`Delete ${name}…`} disabledReason={refusal} onClick={onDelete}>
-            Delete…
-          </Button>
-        </span>
-      </Cell>
+      <ActionsCell>
+        <Button
+          size="small"
+          look="quiet"
+          aria-label={`Download ${name}`}
+          disabledReason={copies === 0 ? 'No reachable replica has a complete copy of this file.' : null}
+          onClick={onDownload}
+        >
+          Download
+        </Button>
+        <ActionMenu name={name} actions={[{ label: 'Delete…', disabledReason: refusal, isDanger: true, onSelect: onDelete }]} />
+      </ActionsCell>
     </tr>
   );
 };

@@ -34,7 +34,8 @@ export const AddHostDialog = ({ onClose }: { readonly onClose: () => void }) => 
       onClose={onClose}
     >
       <p>
-        Run one command on a Linux host to add it as a node. A node runs VMs, but does not store cluster data or vote. The node must be able to reach port 8443 on the replicas.
+        Run one command on a Linux host to add it as a node. A node runs VMs, but does not store cluster data or vote. The node must be able to reach port 8443
+        on the replicas.
       </p>
       <p className="text-soft">
         To run VMs on a replica, run <Code>{ENABLE_NODE}</Code> on its host instead.
@@ -50,12 +51,18 @@ const HostCommand = ({ issued, onClose }: { readonly issued: CreateJoinTokenOutp
   return (
     <Dialog open sticky title="Add node" onClose={onClose} footer={<Button onClick={onClose}>Done</Button>}>
       <CopyBlock label="Join command" hint="if Quorate is already installed" text={issued.joinCommand} />
-      {issued.installCommand !== null && <CopyBlock label="Or install Quorate and join" hint="downloads Quorate from this replica" text={issued.installCommand} />}
+      {issued.installCommand !== null && (
+        <CopyBlock label="Or install Quorate and join" hint="downloads Quorate from this replica" text={issued.installCommand} />
+      )}
       <CopyBlock label="Then install QEMU" hint="on the new host, if QEMU is missing" text={ENABLE_NODE} />
       <p className="text-xs text-soft">
         The join token is shown only once and is valid for one node. It expires <RelativeTime at={issued.token.expiresAt} />.
       </p>
-      <Notice tone={come.length > 0 ? 'ok' : 'neutral'} role="status" title={come.length > 0 ? `${formatList(come)} joined the cluster` : 'Waiting for the node to join'} />
+      <Notice
+        tone={come.length > 0 ? 'ok' : 'neutral'}
+        role="status"
+        title={come.length > 0 ? `${formatList(come)} joined the cluster` : 'Waiting for the node to join'}
+      />
     </Dialog>
   );
 };
@@ -120,7 +127,9 @@ export const RemoveHostDialog = ({ node: { name, used, isReplica }, onClose }: P
       )}
       {backups.length > 0 && (
         <Notice tone="warning" title={`The node stores the only copy of ${formatPlural(backups.length, 'VM backup')}`}>
-          <p>Affected VMs: {formatList([...new Set(backups.map(({ vm }) => vm))])}. Backups on this node cannot be restored unless the node rejoins the cluster.</p>
+          <p>
+            Affected VMs: {formatList([...new Set(backups.map(({ vm }) => vm))])}. Backups on this node cannot be restored unless the node rejoins the cluster.
+          </p>
         </Notice>
       )}
     </ConfirmDialog>

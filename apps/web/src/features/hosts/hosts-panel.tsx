@@ -2,7 +2,7 @@
 
 import type { Node } from '@quorate/core/api/nodes';
 import { Plus, Server } from 'lucide-react';
-import { Actions, Code, ComputeFailure, ENABLE_NODE, Heads, LINK, Meter, RowButton } from '../../components/compute-parts';
+import { Code, ComputeFailure, ENABLE_NODE, Heads, LINK, Meter } from '../../components/compute-parts';
 import { useFrame } from '../../components/frame';
 import { HostsLack } from '../../components/hosts-lack';
 import { ListState } from '../../components/list-state';
@@ -12,10 +12,11 @@ import { useApi } from '../../lib/api-context';
 import { useComputeChange, useNodes } from '../../lib/compute-queries';
 import { formatBytes, formatPlural } from '../../lib/format';
 import { useDoing } from '../../lib/use-address-query';
+import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
-import { Cell, RowHead, Table } from '../../ui/table';
+import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
 import type { Tone } from '../../ui/tone';
 import { ToneMark } from '../../ui/tone-mark';
 import { AddHostDialog, DrainHostDialog, RemoveHostDialog } from './host-dialogs';
@@ -26,7 +27,7 @@ const STATES = {
   cordoned: ['cordoned', 'info'],
   maintenance: ['maintenance', 'info'],
 } as const satisfies Record<Node['state'], readonly [string, Tone]>;
-type Deed = 'drain' | 'resume' | 'remove';
+type Deed = 'cordon' | 'uncordon' | 'drain' | 'remove';
 type Doing = { readonly deed: 'add' } | { readonly deed: Deed; readonly node: Node };
 
 /** Every host: whether it answers, what it has, and how much of that is given to machines. */
@@ -35,7 +36,13 @@ export const HostsPanel = () => {
   const refusal = useFrame().refusalFor('admission');
   const query = useNodes();
   const [doing, setDoing] = useDoing<Doing>({ deed: 'add' });
-  const resume = useComputeChange({ run: (name: string, once) => api.nodes.uncordon.mutate({ name }, once) });
+  const cordon = useComputeChange({ run: (name: string, once) => api.nodes.cordon.mutate({ name }, once) });
+  const uncordon = useComputeChange({ run: (name: string, once) => api.nodes.uncordon.mutate({ name }, once) });
+  const act = (node: Node, deed: Deed): void => {
+    if (deed === 'cordon') cordon.mutate(node.name);
+    else if (deed === 'uncordon') uncordon.mutate(node.name);
+    else setDoing({ deed, node });
+  };
   const nodes = query.data?.nodes ?? [];
   const onClose = (): void => setDoing(null);
   const add = (
@@ -46,7 +53,8 @@ export const HostsPanel = () => {
   return (
     <>
       {query.data && !nodes.some(({ qemuVersion }) => qemuVersion !== null) && <HostsLack nodes={nodes} />}
-      <ComputeFailure failure={resume.failure} what={`${resume.variables} is still under maintenance`} />
+      <ComputeFailure failure={cordon.failure} what={`Failed to cordon node ${cordon.variables}`} />
+      <ComputeFailure failure={uncordon.failure} what={`Failed to uncordon node ${uncordon.variables}`} />
       <Panel
         title="All nodes"
         note={nodes.length > 0 && `${nodes.filter(({ state }) => state === 'ready').length} of ${nodes.length} ready`}
@@ -56,7 +64,7 @@ export const HostsPanel = () => {
         <ListState query={query} what="The nodes" isEmpty={nodes.length === 0} empty={<Empty icon={Server} title="No nodes" />}>
           <Table label="Nodes" head={<Heads names={['Name', 'State', 'vCPUs allocated', 'Memory allocated', 'Disk', 'Virtualization']} actions />}>
             {nodes.map((node) => (
-              <HostRow key={node.name} node={node} onDeed={(deed) => (deed === 'resume' ? resume.mutate(node.name) : setDoing({ deed, node }))} />
+              <HostRow key={node.name} node={node} onDeed={(deed) => act(node, deed)} />
             ))}
           </Table>
         </ListState>
@@ -72,16 +80,18 @@ const HostRow = ({ node, onDeed }: { readonly node: Node; readonly onDeed: (deed
   const { refusalFor } = useFrame();
   const { name, used, cpus, memoryBytes, freeMemoryBytes, freeDiskBytes } = node;
   const [word, tone] = STATES[node.state];
+  const isCordoned = node.isCordoned || node.state === 'cordoned' || node.state === 'maintenance';
   return (
     <tr>
       <RowHead>
         <span className="font-semibold whitespace-nowrap">{name}</span>
         <span className="block text-xs whitespace-nowrap text-soft">
-          {node.isReplica ? 'replica and node' : 'agent'}, {node.quorateVersion}
+          {node.isReplica ? 'replica and node' : 'node only'}, {node.quorateVersion}
         </span>
       </RowHead>
       <Cell>
         <ToneMark tone={tone}>{word}</ToneMark>
+        {isCordoned && <span className="block text-xs whitespace-nowrap text-soft">accepts no new VMs</span>}
         {!node.isAlive && (
           <span className="block text-xs whitespace-nowrap text-soft">
             last seen <RelativeTime at={node.since} />
@@ -103,21 +113,23 @@ const HostRow = ({ node, onDeed }: { readonly node: Node; readonly onDeed: (deed
         {freeMemoryBytes !== null && <span className="block pt-1 text-xs text-soft">{formatBytes(freeMemoryBytes)} currently free</span>}
       </Cell>
       <Cell>
-        <span className="whitespace-nowrap">
-          {freeDiskBytes === null ? <span className="text-faint">unknown</span> : `${formatBytes(freeDiskBytes)} free`}
-        </span>
+        <span className="whitespace-nowrap">{freeDiskBytes === null ? <span className="text-faint">unknown</span> : `${formatBytes(freeDiskBytes)} free`}</span>
       </Cell>
       <Cell>
         <Engine {...node} />
       </Cell>
-      <Actions>
-        {node.state === 'maintenance' ? (
-          <RowButton verb="Resume" name={name} refusal={refusalFor('operator')} onClick={() => onDeed('resume')} />
-        ) : (
-          <RowButton verb="Drain…" name={name} refusal={refusalFor('operator')} onClick={() => onDeed('drain')} />
-        )}
-        <RowButton verb="Remove…" name={name} refusal={refusalFor('admin')} isDanger onClick={() => onDeed('remove')} />
-      </Actions>
+      <ActionsCell>
+        <ActionMenu
+          name={name}
+          actions={[
+            isCordoned
+              ? { label: 'Uncordon', disabledReason: refusalFor('operator'), onSelect: () => onDeed('uncordon') }
+              : { label: 'Cordon', disabledReason: refusalFor('operator'), onSelect: () => onDeed('cordon') },
+            { label: 'Drain…', disabledReason: refusalFor('operator'), onSelect: () => onDeed('drain') },
+            { label: 'Delete…', disabledReason: refusalFor('admin'), isDanger: true, onSelect: () => onDeed('remove') },
+          ]}
+        />
+      </ActionsCell>
     </tr>
   );
 };

@@ -81,7 +81,9 @@ const NetworkPanel = ({ network, refusal, onDelete }: { readonly network: Networ
           {MEANINGS[type]} {machines.length === 0 && 'No VMs are attached to this network.'}
         </p>
         <p className="text-soft">{describeRules(network)}</p>
-        {lacking.length > 0 && <Notice tone="warning" title={`Bridge ${bridge} does not exist on ${formatList(lacking)}. VMs on this network cannot run there.`} />}
+        {lacking.length > 0 && (
+          <Notice tone="warning" title={`Bridge ${bridge} does not exist on ${formatList(lacking)}. VMs on this network cannot run there.`} />
+        )}
       </div>
       {machines.length > 0 && (
         <Table label={`VMs on network ${name}`} head={<Heads names={['VM', 'Node', 'IP address', 'MAC', 'Port forwarding']} />}>

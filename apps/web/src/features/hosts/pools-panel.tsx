@@ -4,7 +4,7 @@ import type { Pool, PoolScanResult, PoolTask, PoolVolume } from '@quorate/core/a
 import { useQuery } from '@tanstack/react-query';
 import { HardDrive, Plus } from 'lucide-react';
 import { useState } from 'react';
-import { Actions, ComputeFailure, Heads, JobNotice, LINK, MachineLink, MachineLinks, Meter, RowButton } from '../../components/compute-parts';
+import { ComputeFailure, Heads, JobNotice, LINK, MachineLink, MachineLinks, Meter } from '../../components/compute-parts';
 import { useFrame } from '../../components/frame';
 import { ListState } from '../../components/list-state';
 import { RelativeTime } from '../../components/time-text';
@@ -12,12 +12,13 @@ import { useApi } from '../../lib/api-context';
 import { COMPUTE, useComputeChange, usePools } from '../../lib/compute-queries';
 import { formatBytes, formatCount, formatList, formatPlural } from '../../lib/format';
 import { useAddressQuery, useDoing } from '../../lib/use-address-query';
+import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { Drawer } from '../../ui/drawer';
 import { Empty } from '../../ui/empty';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
-import { Cell, RowHead, Table } from '../../ui/table';
+import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
 import { ToneMark } from '../../ui/tone-mark';
 import { DeletePoolDialog, PoolDialog } from './pool-dialogs';
 
@@ -88,6 +89,7 @@ const PoolRow = ({ pool, onDeed }: { readonly pool: Pool; readonly onDeed: (deed
   const { refusalFor } = useFrame();
   const { name, path, machines, lastScan } = pool;
   const fixed = refusalFor('admin') ?? (path === null ? 'The built-in pool exists on every node and cannot be changed.' : null);
+  const inUse = machines.length > 0 ? 'The pool contains VM disks.' : null;
   return (
     <tr>
       <RowHead>
@@ -113,17 +115,17 @@ const PoolRow = ({ pool, onDeed }: { readonly pool: Pool; readonly onDeed: (deed
           </span>
         )}
       </Cell>
-      <Actions>
-        <RowButton verb="Scan" name={name} refusal={refusalFor('operator')} onClick={() => onDeed('scan')} />
-        <RowButton verb="Edit…" name={name} refusal={fixed} onClick={() => onDeed('edit')} />
-        <RowButton
-          verb="Delete…"
+      <ActionsCell>
+        <ActionMenu
           name={name}
-          refusal={fixed ?? (machines.length > 0 ? 'The pool contains VM disks.' : null)}
-          isDanger
-          onClick={() => onDeed('delete')}
+          actions={[
+            { label: 'Show volumes', onSelect: () => onDeed('show') },
+            { label: 'Scan', disabledReason: refusalFor('operator'), onSelect: () => onDeed('scan') },
+            { label: 'Edit…', disabledReason: fixed, onSelect: () => onDeed('edit') },
+            { label: 'Delete…', disabledReason: fixed ?? inUse, isDanger: true, onSelect: () => onDeed('delete') },
+          ]}
         />
-      </Actions>
+      </ActionsCell>
     </tr>
   );
 };
@@ -163,7 +165,9 @@ const Room = ({ name, isShared, nodes }: Pool) => {
         .filter(({ state }) => state !== 'ready')
         .map(({ node, state, problem }) => (
           <div key={node}>
-            <ToneMark tone={state === 'unusable' ? 'critical' : 'warning'}>{state === 'unusable' ? `unusable on ${node}` : `${node} is not responding`}</ToneMark>
+            <ToneMark tone={state === 'unusable' ? 'critical' : 'warning'}>
+              {state === 'unusable' ? `unusable on ${node}` : `${node} is not responding`}
+            </ToneMark>
             {state === 'unusable' && <span className="block text-xs text-soft">{problem}</span>}
           </div>
         ))}
@@ -187,7 +191,9 @@ const VolumesDrawer = ({ name, onClose }: { readonly name: string; readonly onCl
       description={query.data && `${formatCount(volumes.length)} total. Missing and new volumes are listed first.`}
       onClose={onClose}
     >
-      {query.data?.isComplete === false && <Notice tone="warning" title="This list may be incomplete, because a node did not respond or has too many volumes to list." />}
+      {query.data?.isComplete === false && (
+        <Notice tone="warning" title="This list may be incomplete, because a node did not respond or has too many volumes to list." />
+      )}
       <div>
         <ListState
           query={pages}

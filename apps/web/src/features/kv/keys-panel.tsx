@@ -10,12 +10,13 @@ import { RelativeTime } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
 import { formatBytes, formatPlural, formatSpan } from '../../lib/format';
 import { useAddressQuery, useDoing } from '../../lib/use-address-query';
+import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { FilterField } from '../../ui/filter-field';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
-import { Cell, Head, RowHead, Table } from '../../ui/table';
+import { ActionsCell, ActionsHead, Cell, Head, RowHead, Table } from '../../ui/table';
 import { DeleteKeyDialog, KeyDialog } from './key-dialogs';
 import { keyPagesQuery } from './kv-queries';
 
@@ -83,9 +84,7 @@ export const KeysPanel = () => {
               <Head>Value</Head>
               <Head align="right">Version</Head>
               <Head>Modified</Head>
-              <Head isKept>
-                <span className="sr-only">Actions</span>
-              </Head>
+              <ActionsHead />
             </>
           }
         >
@@ -118,15 +117,11 @@ const KeyRow = ({ entry: { key, value, version, updatedAt, updatedBy }, refusal,
         <RelativeTime at={updatedAt} /> <span className="text-soft">by {updatedBy}</span>
       </span>
     </Cell>
-    <Cell align="right" isKept>
-      <span className="-my-1 inline-flex gap-1">
-        <Button size="small" look="quiet" aria-label={`Edit ${key}…`} onClick={() => onAct('set')}>
-          Edit…
-        </Button>
-        <Button size="small" look="quiet-danger" aria-label={`Delete ${key}…`} disabledReason={refusal} onClick={() => onAct('delete')}>
-          Delete…
-        </Button>
-      </span>
-    </Cell>
+    <ActionsCell>
+      <Button size="small" look="quiet" aria-label={`Edit ${key}…`} onClick={() => onAct('set')}>
+        Edit…
+      </Button>
+      <ActionMenu name={key} actions={[{ label: 'Delete…', disabledReason: refusal, isDanger: true, onSelect: () => onAct('delete') }]} />
+    </ActionsCell>
   </tr>
 );

@@ -1,7 +1,8 @@
 'use client';
 
 import type { VM_BACKUP_KIND, VmBackup, VmBackupTask } from '@quorate/core/api/vm-backups';
-import { ArchiveRestore, CalendarClock, Trash2 } from 'lucide-react';
+import type { Vm } from '@quorate/core/api/vms';
+import { Archive, ArchiveRestore, CalendarClock, Trash2 } from 'lucide-react';
 import { useState } from 'react';
 import { FormDialog, machineAddress, NameField } from '../../components/compute-parts';
 import { ConfirmDialog } from '../../components/confirm-dialog';
@@ -14,6 +15,7 @@ import { Checkbox } from '../../ui/checkbox';
 import { SelectField } from '../../ui/select-field';
 import { TextField } from '../../ui/text-field';
 import { PlaceFields } from './machine-fields';
+import { useBackupDestination } from './use-backup-destination';
 
 /** Written out, so that the page need not load the schemas beside it. */
 export const BACKUP_KIND: typeof VM_BACKUP_KIND = 'vm.backup';
@@ -23,33 +25,64 @@ const DAYS = [
   { value: '0', label: 'Every Sunday' },
 ];
 
-export const ScheduleBackupsDialog = ({ name, onClose }: { readonly name: string; readonly onClose: () => void }) => {
+type VmProps = { readonly vm: Vm; readonly onClose: () => void };
+
+/** Backs up a VM now, to a destination that the user chooses. */
+export const CreateBackupDialog = ({ vm, onBegun, onClose }: VmProps & { readonly onBegun: (task: VmBackupTask) => void }) => {
   const api = useApi();
+  const destination = useBackupDestination(vm);
+  const create = useComputeChange({
+    run: (input: typeof destination.input, once) => api.vmBackups.take.mutate({ vm: vm.name, ...input }, once),
+    onSuccess: onBegun,
+  });
+  return (
+    <FormDialog
+      title={`Back up ${vm.name}`}
+      description="A running VM keeps running during the backup. Afterwards, Quorate verifies the backup by booting a temporary copy without network access."
+      verb="Create backup"
+      icon={Archive}
+      lack={destination.lack}
+      change={create}
+      what="Failed to start the backup"
+      onSubmit={() => create.mutate(destination.input, { onSuccess: onClose })}
+      onClose={onClose}
+    >
+      {destination.field}
+    </FormDialog>
+  );
+};
+
+export const ScheduleBackupsDialog = ({ vm, onClose }: VmProps) => {
+  const api = useApi();
+  const { name } = vm;
+  const destination = useBackupDestination(vm);
   const [days, setDays] = useState('*');
   const [time, setTime] = useState('03:00');
   const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
   const schedule = `backup-${name}`;
   const put = useComputeChange({
-    run: (cron: string, once) =>
-      api.schedules.put.mutate({ name: schedule, timing: { cron, zone }, job: { kind: BACKUP_KIND, payload: { vm: name } }, overlap: 'skip' }, once),
+    run: ({ cron, ...target }: typeof destination.input & { cron: string }, once) =>
+      api.schedules.put.mutate({ name: schedule, timing: { cron, zone }, job: { kind: BACKUP_KIND, payload: { vm: name, ...target } }, overlap: 'skip' }, once),
     onSuccess: onClose,
   });
   const [hour, minute] = time.split(':').map(Number);
   return (
     <FormDialog
-      title={`Back up ${name} regularly`}
-      description={`This makes the schedule ${schedule}, or replaces it. Under Jobs, Schedules it can be changed, paused and deleted.`}
+      title={`Schedule backups of ${name}`}
+      description={`This creates or replaces the schedule ${schedule}. You can edit, pause or delete the schedule on the Schedules tab of the Jobs page.`}
       verb="Save schedule"
       icon={CalendarClock}
+      lack={destination.lack}
       change={put}
-      what="The schedule was not saved"
-      onSubmit={() => put.mutate(`${minute} ${hour} * * ${days}`)}
+      what="Failed to save the schedule"
+      onSubmit={() => put.mutate({ cron: `${minute} ${hour} * * ${days}`, ...destination.input })}
       onClose={onClose}
     >
       <div className="grid grid-cols-2 gap-3">
         <SelectField label="Days" size="normal" options={DAYS} value={days} onValue={setDays} />
         <TextField label="Time" type="time" required hint={zone} value={time} onValue={setTime} />
       </div>
+      {destination.field}
     </FormDialog>
   );
 };
@@ -71,22 +104,22 @@ export const RestoreBackupDialog = ({ backup: { id, vm, isAuthenticated }, onClo
   return (
     <FormDialog
       title={`Restore a backup of ${vm}`}
-      description="It comes back as a new machine, with addresses of its own. Nothing that is there is touched."
+      description="The backup is restored as a new VM with new MAC and IP addresses. Existing VMs are not changed."
       verb="Restore"
       icon={ArchiveRestore}
       change={restore}
-      what="The backup was not restored"
+      what="Failed to restore the backup"
       onSubmit={() => restore.mutate(draft)}
       onClose={onClose}
     >
-      <NameField label="Name of the new machine" value={draft.as} onValue={(as) => set({ as })} />
-      <PlaceFields draft={draft} set={set} anyPool="The disk of its host" />
+      <NameField label="Name of the new VM" value={draft.as} onValue={(as) => set({ as })} />
+      <PlaceFields draft={draft} set={set} anyPool="Default (the node's local pool)" />
       <Checkbox checked={draft.start} onChange={(start) => set({ start })}>
-        Start it
+        Start the new VM
       </Checkbox>
       {!isAuthenticated && (
         <Checkbox checked={draft.allowUnauthenticated} onChange={(allowUnauthenticated) => set({ allowUnauthenticated })}>
-          Restore this backup although it has no valid signature. Anyone who can write to its storage could have created it.
+          Restore this backup although it has no valid signature. Anyone who can write to its storage could have created this backup.
         </Checkbox>
       )}
     </FormDialog>
@@ -105,12 +138,12 @@ export const DeleteBackupDialog = ({ backup: { id, vm, takenAt }, onBegun, onClo
       refusal={useFrame().refusalFor('operator')}
       busy={remove.isPending}
       failure={remove.failure}
-      what="The backup was not deleted"
+      what="Failed to delete the backup"
       onConfirm={() => remove.mutate(undefined, { onSuccess: onClose })}
       onClose={onClose}
     >
       <p>
-        The one of <TimeText at={takenAt} /> goes for good.
+        The backup from <TimeText at={takenAt} /> is permanently deleted.
       </p>
     </ConfirmDialog>
   );

@@ -5,7 +5,7 @@ import type { Vm } from '@quorate/core/api/vms';
 import { useQuery } from '@tanstack/react-query';
 import { Archive, CalendarClock } from 'lucide-react';
 import { useState } from 'react';
-import { Actions, ComputeFailure, Heads, JobNotice, LINK, MachineLink, RowButton } from '../../components/compute-parts';
+import { ComputeFailure, Heads, JobNotice, LINK, MachineLink, RowButton } from '../../components/compute-parts';
 import { useFrame } from '../../components/frame';
 import { ListState } from '../../components/list-state';
 import { PageLink } from '../../components/page-link';
@@ -13,15 +13,16 @@ import { RelativeTime, TimeText } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
 import { COMPUTE, useComputeChange, useVmBackups } from '../../lib/compute-queries';
 import { formatBytes } from '../../lib/format';
+import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
-import { Cell, RowHead, Table } from '../../ui/table';
+import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
 import { ToneMark } from '../../ui/tone-mark';
-import { BACKUP_KIND, DeleteBackupDialog, RestoreBackupDialog, ScheduleBackupsDialog } from './backup-dialogs';
+import { BACKUP_KIND, CreateBackupDialog, DeleteBackupDialog, RestoreBackupDialog, ScheduleBackupsDialog } from './backup-dialogs';
 import { obstacleOf } from './describe-machine';
 
-type Doing = { readonly deed: 'restore' | 'delete'; readonly backup: VmBackup } | { readonly deed: 'schedule' };
+type Doing = { readonly deed: 'restore' | 'delete'; readonly backup: VmBackup } | { readonly deed: 'create' | 'schedule' };
 type Followed = { readonly jobId: string; readonly doing: string };
 
 /** The backups of one machine; null: of all, also of those that are gone. */
@@ -32,36 +33,28 @@ export const BackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
   const [doing, setDoing] = useState<Doing | null>(null);
   const [followed, setFollowed] = useState<Followed | null>(null);
   const follow = (words: string) => (task: { readonly jobId: string }) => setFollowed({ jobId: task.jobId, doing: words });
-  const take = useComputeChange({ run: (name: string, once) => api.vmBackups.take.mutate({ vm: name }, once), onSuccess: follow('Backing up') });
-  const prove = useComputeChange({ run: (id: string, once) => api.vmBackups.prove.mutate({ id }, once), onSuccess: follow('Trying the backup') });
+  const prove = useComputeChange({ run: (id: string, once) => api.vmBackups.prove.mutate({ id }, once), onSuccess: follow('Verifying the backup') });
   const backups = query.data?.backups ?? [];
   const unauthenticated = query.data?.unauthenticated ?? [];
   const onClose = (): void => setDoing(null);
-  const scan = useComputeChange({ run: (_input: undefined, once) => api.vmBackups.scan.mutate(undefined, once), onSuccess: follow('Looking for backups') });
+  const scan = useComputeChange({ run: (_input: undefined, once) => api.vmBackups.scan.mutate(undefined, once), onSuccess: follow('Scanning for backups') });
   const actions =
     vm === null ? (
       <Button size="small" disabledReason={refusal} busy={scan.isPending} onClick={() => scan.mutate(undefined)}>
-        Look for backups that are not listed
+        Scan storage for backups
       </Button>
     ) : (
       <>
         <Button size="small" icon={CalendarClock} disabledReason={refusal} onClick={() => setDoing({ deed: 'schedule' })}>
           Schedule…
         </Button>
-        <Button
-          size="small"
-          look="primary"
-          icon={Archive}
-          disabledReason={refusal ?? obstacleOf(vm, 'snapshot')}
-          busy={take.isPending}
-          onClick={() => take.mutate(vm.name)}
-        >
-          Back up now
+        <Button size="small" look="primary" icon={Archive} disabledReason={refusal ?? obstacleOf(vm, 'snapshot')} onClick={() => setDoing({ deed: 'create' })}>
+          Back up now…
         </Button>
       </>
     );
   const tableOf = (label: string, rows: readonly VmBackup[]) => (
-    <Table label={label} head={<Heads names={['Taken', ...(vm ? [] : ['Machine']), 'Size', 'Lies', 'Started in a trial']} actions />}>
+    <Table label={label} head={<Heads names={['Created', ...(vm ? [] : ['VM']), 'Size', 'Location', 'Verification (boot test)']} actions />}>
       {rows.map((backup) => (
         <BackupRow
           key={backup.id}
@@ -73,35 +66,30 @@ export const BackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
     </Table>
   );
   const empty = (
-    <Empty icon={Archive} title="There is no backup">
+    <Empty icon={Archive} title="No VM backups yet">
       <p className="max-w-prose">
-        A backup holds all disks of a machine, on another host or in the object store, and comes back as a new machine. It is taken while the machine runs
-        {vm ? '.' : ': see the tab Backups of a machine.'}
+        A VM backup is a copy of all of a VM's disks, stored on a node or in an object store (S3). You can back up a running VM. Restoring a backup creates a
+        new VM. {vm === null && 'To create a backup, open a VM and select its Backups tab.'}
       </p>
     </Empty>
   );
   return (
     <>
       {followed && followed.jobId !== vm?.task?.jobId && <JobNotice key={followed.jobId} {...followed} />}
-      <ComputeFailure failure={take.failure} what="No backup is taken" />
-      <ComputeFailure failure={scan.failure} what="No backups are looked for" />
-      <ComputeFailure failure={prove.failure} what="The backup is not tried" />
-      <Panel
-        title={vm ? 'Backups' : 'Backups of machines'}
-        note={vm ? <Schedules name={vm.name} /> : 'also of those that were deleted'}
-        actions={actions}
-        flush
-      >
-        <ListState query={query} what="The backups" isEmpty={backups.length === 0} empty={empty}>
+      <ComputeFailure failure={scan.failure} what="Failed to scan for backups" />
+      <ComputeFailure failure={prove.failure} what="Failed to verify the backup" />
+      <Panel title={vm ? 'Backups' : 'All VM backups'} note={vm ? <Schedules name={vm.name} /> : undefined} actions={actions} flush>
+        <ListState query={query} what="The VM backups" isEmpty={backups.length === 0} empty={empty}>
           {tableOf('Backups', backups)}
         </ListState>
       </Panel>
       {unauthenticated.length > 0 && (
-        <Panel title="Unauthenticated backups" note="These have no valid signature and could be forged. Retention ignores them." flush>
+        <Panel title="Unauthenticated backups" note="These backups have no valid signature and could be forged. The retention policy ignores them." flush>
           {tableOf('Unauthenticated backups', unauthenticated)}
         </Panel>
       )}
-      {doing?.deed === 'schedule' && vm && <ScheduleBackupsDialog name={vm.name} onClose={onClose} />}
+      {doing?.deed === 'create' && vm && <CreateBackupDialog vm={vm} onBegun={follow('Backing up')} onClose={onClose} />}
+      {doing?.deed === 'schedule' && vm && <ScheduleBackupsDialog vm={vm} onClose={onClose} />}
       {doing?.deed === 'restore' && <RestoreBackupDialog backup={doing.backup} onClose={onClose} />}
       {doing?.deed === 'delete' && <DeleteBackupDialog backup={doing.backup} onBegun={follow('Deleting the backup')} onClose={onClose} />}
     </>
@@ -117,13 +105,21 @@ const Schedules = ({ name }: { readonly name: string }) => {
   });
   if (!data) return null;
   const own = data.schedules.filter(({ job }) => job.kind === BACKUP_KIND && job.payload['vm'] === name);
-  if (own.length === 0) return 'none is scheduled';
+  if (own.length === 0) return 'No backups are scheduled.';
   return own.map(({ name: schedule, next: [next] }) => (
     <span key={schedule} className="mr-3">
-      {next ? <RelativeTime at={next} /> : 'paused'}, by{' '}
+      {next ? (
+        <>
+          Next backup <RelativeTime at={next} />
+        </>
+      ) : (
+        'Scheduled backups are paused'
+      )}{' '}
+      (schedule{' '}
       <PageLink href={`/jobs?tab=schedules&search=${schedule}`} className={LINK}>
-        the schedule {schedule}
+        {schedule}
       </PageLink>
+      )
     </span>
   ));
 };
@@ -134,12 +130,12 @@ const BackupRow = ({ backup, isNamed, onDeed }: RowProps) => {
   const refusal = useFrame().refusalFor('operator');
   const restoreRefusal = useFrame().refusalFor(backup.isAuthenticated ? 'operator' : 'admin');
   const { vm, takenAt, place, proof } = backup;
-  const name = `the backup of ${vm} of ${takenAt.slice(0, 16).replace('T', ' ')} UTC`;
+  const name = `backup of ${vm} from ${takenAt.slice(0, 16).replace('T', ' ')} UTC`;
   return (
     <tr>
       <RowHead>
         <TimeText at={takenAt} />
-        <span className="block text-xs whitespace-nowrap text-soft">{backup.wasRunning ? 'while it ran' : 'while it was stopped'}</span>
+        <span className="block text-xs whitespace-nowrap text-soft">{backup.wasRunning ? 'VM was running' : 'VM was stopped'}</span>
       </RowHead>
       {isNamed && (
         <Cell>
@@ -151,26 +147,35 @@ const BackupRow = ({ backup, isNamed, onDeed }: RowProps) => {
       </Cell>
       <Cell>
         <span className="block min-w-32">
-          {place.kind === 'node' ? `on ${place.node}, in ${place.pool}` : `in the object store${place.isSealed ? ', sealed' : ''}`}
+          {place.kind === 'node' ? `Pool ${place.pool} on ${place.node}` : `Object store (S3)${place.isSealed ? ', encrypted' : ''}`}
         </span>
       </Cell>
       <Cell>
-        <ToneMark tone={proof === null ? 'neutral' : proof.isGood ? 'ok' : 'critical'}>
-          {proof === null ? 'not tried' : proof.isGood ? 'it started' : 'it failed'}
-        </ToneMark>
+        <VerificationMark backup={backup} />
         {proof && <span className="block min-w-48 text-xs text-soft">{proof.words}</span>}
         {proof?.consoleText && (
           <details className="text-xs">
-            <summary className="w-fit rounded-sm py-1 text-soft select-none">What its console said</summary>
+            <summary className="w-fit rounded-sm py-1 text-soft select-none">Console output</summary>
             <pre className="max-w-xl font-mono whitespace-pre-wrap wrap-anywhere">{proof.consoleText}</pre>
           </details>
         )}
       </Cell>
-      <Actions>
+      <ActionsCell>
         <RowButton verb="Restore…" name={name} refusal={restoreRefusal} onClick={() => onDeed('restore')} />
-        <RowButton verb="Try" name={name} refusal={refusal} onClick={() => onDeed('prove')} />
-        <RowButton verb="Delete…" name={name} refusal={refusal} isDanger onClick={() => onDeed('delete')} />
-      </Actions>
+        <ActionMenu
+          name={name}
+          actions={[
+            { label: 'Verify', disabledReason: refusal, onSelect: () => onDeed('prove') },
+            { label: 'Delete…', disabledReason: refusal, isDanger: true, onSelect: () => onDeed('delete') },
+          ]}
+        />
+      </ActionsCell>
     </tr>
   );
+};
+
+/** Shows the result of a backup's boot test. */
+export const VerificationMark = ({ backup: { proof } }: { readonly backup: VmBackup }) => {
+  if (proof === null) return <ToneMark tone="neutral">not verified</ToneMark>;
+  return proof.isGood ? <ToneMark tone="ok">verified</ToneMark> : <ToneMark tone="critical">verification failed</ToneMark>;
 };

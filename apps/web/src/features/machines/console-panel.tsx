@@ -113,7 +113,7 @@ export const ConsolePanel = ({ vm, kind, signIn }: { readonly vm: Vm; readonly k
         </div>
       </div>
       <p ref={wayOut} tabIndex={-1} className="rounded-b-xl px-4 py-2 text-xs text-faint focus-visible:-outline-offset-2">
-        Click the console to type. All keys are then sent to the guest. Press <Code>Ctrl ]</Code>{' '}to release the keyboard.
+        Click the console to type. All keys are then sent to the guest. Press <Code>Ctrl ]</Code> to release the keyboard.
       </p>
     </Panel>
   );
@@ -125,7 +125,8 @@ const LineMark = ({ isOpen }: { readonly isOpen: boolean }) => (
   </span>
 );
 
-const SignIn = ({ user, password }: NonNullable<Made['signIn']>) =>
+/** Shows the generated password of a VM that was just created. */
+export const SignIn = ({ user, password }: NonNullable<Made['signIn']>) =>
   password !== undefined && (
     <p className="flex flex-wrap items-center gap-x-1.5 border-b border-line px-4 py-2">
       <KeyRound aria-hidden className="size-4 text-faint" /> Sign in as <Code>{user}</Code> with the password <Code>{password}</Code>

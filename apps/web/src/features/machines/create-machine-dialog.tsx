@@ -16,7 +16,7 @@ import { firstDraft, type MachineDraft, nicsLack, overcommitWords, sizesFor, tak
 import { HaField, NicFields, PlaceFields, SizeFields } from './machine-fields';
 
 /** What was just made, with what its user signs in with: nobody can tell that again. */
-export type Made = { readonly name: string; readonly jobId: string; readonly signIn: CloudInit | undefined };
+export type Made = { readonly name: string; readonly jobId: string; readonly hasIso: boolean; readonly signIn: CloudInit | undefined };
 
 type CreateProps = {
   readonly images: readonly Image[];
@@ -42,7 +42,7 @@ export const CreateMachineDialog = ({ images, taken, onMade, onClose }: CreatePr
   const pool = pools.find(({ name, isShared }) => (draft.pool === '' ? isShared : name === draft.pool));
   const create = useComputeChange({
     run: (input: ReturnType<typeof toCreateInput>, once) => api.vms.create.mutate(input, once),
-    onSuccess: ({ name, jobId }, { cloudInit }) => onMade({ name, jobId, signIn: cloudInit }),
+    onSuccess: ({ name, jobId }, { cloudInit, iso }) => onMade({ name, jobId, hasIso: iso !== undefined, signIn: cloudInit }),
     gcTime: 0,
   });
   return (

@@ -13,7 +13,11 @@ export const STATES: Readonly<Record<VmState, StateWords>> = {
   paused: { word: 'paused', tone: 'info' },
   stopped: { word: 'stopped', tone: 'neutral' },
   'powered-off': { word: 'powered off', tone: 'neutral' },
-  crashed: { word: 'crashed', tone: 'critical', meaning: "The VM's QEMU process exited unexpectedly. Start the VM again. Its disks are in the same state as after a power failure." },
+  crashed: {
+    word: 'crashed',
+    tone: 'critical',
+    meaning: "The VM's QEMU process exited unexpectedly. Start the VM again. Its disks are in the same state as after a power failure.",
+  },
   panicked: { word: 'panicked', tone: 'critical', meaning: 'The guest kernel panicked. Check the console for the cause, then reset the VM.' },
   'out-of-space': {
     word: 'out of space',
@@ -25,7 +29,7 @@ export const STATES: Readonly<Record<VmState, StateWords>> = {
   unknown: {
     word: 'unknown',
     tone: 'warning',
-    meaning: "The VM may still be running. VMs keep running when the Quorate daemon on their node is stopped or unreachable.",
+    meaning: 'The VM may still be running. VMs keep running when the Quorate daemon on their node is stopped or unreachable.',
   },
 };
 
@@ -34,6 +38,7 @@ const DOINGS: Readonly<Record<string, string>> = {
   edit: 'Updating',
   start: 'Starting',
   stop: 'Stopping',
+  reboot: 'Rebooting',
   reset: 'Resetting',
   pause: 'Pausing',
   resume: 'Resuming',
@@ -52,7 +57,7 @@ export const doingOf = (kind: string): string => DOINGS[kind.replace(/^vm\./, ''
 
 export const isOff = ({ state }: Pick<Vm, 'state'>): boolean => state === 'stopped' || state === 'powered-off' || state === 'crashed';
 
-export type Deed = 'start' | 'stop' | 'reset' | 'pause' | 'resume' | 'edit' | 'grow' | 'snapshot' | 'clone' | 'move' | 'delete';
+export type Deed = 'start' | 'shutdown' | 'reboot' | 'stop' | 'reset' | 'pause' | 'resume' | 'edit' | 'grow' | 'snapshot' | 'clone' | 'move' | 'delete';
 
 const among =
   (states: readonly VmState[], why: string) =>
@@ -62,6 +67,8 @@ const among =
 const BY_STATE: Partial<Record<Deed, (vm: Pick<Vm, 'state'>) => string | null>> = {
   start: (vm) => (isOff(vm) ? null : 'The VM is already started.'),
   stop: (vm) => (isOff(vm) ? 'The VM is not running.' : null),
+  shutdown: among(['running'], 'The VM is not running.'),
+  reboot: among(['running'], 'The VM is not running.'),
   reset: among(['running', 'paused', 'panicked'], 'The VM is not running.'),
   pause: among(['running'], 'The VM is not running.'),
   resume: among(['paused', 'out-of-space', 'io-error'], 'The VM is not paused.'),

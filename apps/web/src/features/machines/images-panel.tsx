@@ -3,7 +3,7 @@
 import type { Image, ImageTask } from '@quorate/core/api/images';
 import { Disc, Plus, Trash2 } from 'lucide-react';
 import { useState } from 'react';
-import { Actions, FormDialog, Heads, JobNotice, MachineLinks, RowButton } from '../../components/compute-parts';
+import { FormDialog, Heads, JobNotice, MachineLinks, RowButton } from '../../components/compute-parts';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { useFrame } from '../../components/frame';
 import { ListState } from '../../components/list-state';
@@ -17,7 +17,7 @@ import { Button } from '../../ui/button';
 import { FileField } from '../../ui/file-field';
 import { Panel } from '../../ui/panel';
 import { Segmented } from '../../ui/segmented';
-import { Cell, RowHead, Table } from '../../ui/table';
+import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
 import { TextField } from '../../ui/text-field';
 import type { Tone } from '../../ui/tone';
 import { ToneMark } from '../../ui/tone-mark';
@@ -72,7 +72,11 @@ const ImageRow = ({ image, refusal, onDelete }: { readonly image: Image; readonl
   const { name, format, sizeBytes, virtualBytes, machines, createdAt } = image;
   const [word, tone] = PHASES[image.phase];
   const isBuiltIn = image.file === null && createdAt === null;
-  const obstacle = isBuiltIn ? 'Built-in images cannot be deleted.' : machines.length > 0 ? `The image is used by ${formatPlural(machines.length, 'VM')}.` : null;
+  const obstacle = isBuiltIn
+    ? 'Built-in images cannot be deleted.'
+    : machines.length > 0
+      ? `The image is used by ${formatPlural(machines.length, 'VM')}.`
+      : null;
   return (
     <tr>
       <RowHead>
@@ -95,9 +99,9 @@ const ImageRow = ({ image, refusal, onDelete }: { readonly image: Image; readonl
       <Cell>
         <span className="whitespace-nowrap">{createdAt === null ? 'built-in' : <RelativeTime at={createdAt} />}</span>
       </Cell>
-      <Actions>
+      <ActionsCell>
         <RowButton verb="Delete…" name={name} refusal={refusal ?? obstacle} isDanger onClick={onDelete} />
-      </Actions>
+      </ActionsCell>
     </tr>
   );
 };

@@ -6,22 +6,23 @@ import type { VmSnapshot } from '@quorate/core/compute/vm';
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { Camera, History, Network, Trash2, Undo2 } from 'lucide-react';
 import { useState } from 'react';
-import { Actions, Heads, LINK, RowButton } from '../../components/compute-parts';
+import { Heads, LINK, RowButton } from '../../components/compute-parts';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { eventLooks } from '../../components/event-looks';
 import { useFrame } from '../../components/frame';
 import { ListState } from '../../components/list-state';
 import { PageLink } from '../../components/page-link';
+import { TextWithTimes } from '../../components/text-with-times';
 import { RelativeTime, TimeText } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
-import { COMPUTE, POLL_MS, useComputeChange, usePools } from '../../lib/compute-queries';
+import { COMPUTE, POLL_MS, useComputeChange } from '../../lib/compute-queries';
 import { formatBytes } from '../../lib/format';
+import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
-import { Fact } from '../../ui/fact';
 import { Panel } from '../../ui/panel';
-import { Cell, RowHead, Table } from '../../ui/table';
-import { describeFencing, obstacleOf } from './describe-machine';
+import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
+import { obstacleOf } from './describe-machine';
 import { GrowDialog, SnapshotDialog } from './machine-dialogs';
 
 export const DetailsPanels = ({ vm }: { readonly vm: Vm }) => {
@@ -46,15 +47,14 @@ export const DetailsPanels = ({ vm }: { readonly vm: Vm }) => {
               <Cell>
                 <span className="font-mono text-xs whitespace-nowrap">{volume}</span>
               </Cell>
-              <Actions>
+              <ActionsCell>
                 <RowButton verb="Resize…" name={`disk ${at}`} refusal={refusal} onClick={() => setGrowing(at)} />
-              </Actions>
+              </ActionsCell>
             </tr>
           ))}
         </Table>
       </Panel>
       <NicsPanel vm={vm} />
-      <FactsPanel vm={vm} />
       {growing !== null && <GrowDialog vm={vm} disk={growing} onClose={() => setGrowing(null)} />}
     </>
   );
@@ -81,7 +81,7 @@ const NicsPanel = ({ vm: { nics, node } }: { readonly vm: Vm }) => (
               {forwards.length === 0 && <span className="text-faint">none</span>}
               {forwards.map(({ protocol, hostPort, guestPort }) => (
                 <span key={protocol + hostPort} className="block whitespace-nowrap">
-                  {protocol.toUpperCase()} port {hostPort} of {node} leads to its port {guestPort}
+                  {node}:{hostPort} → port {guestPort} ({protocol.toUpperCase()})
                 </span>
               ))}
             </Cell>
@@ -91,28 +91,6 @@ const NicsPanel = ({ vm: { nics, node } }: { readonly vm: Vm }) => (
     )}
   </Panel>
 );
-
-const FactsPanel = ({ vm }: { readonly vm: Vm }) => {
-  const pool = usePools().data?.pools.find(({ name }) => name === vm.disks[0]?.pool);
-  return (
-    <Panel title="Facts">
-      <dl className="grid grid-cols-2 gap-4 lg:grid-cols-4">
-        <Fact name="Created">
-          <RelativeTime at={vm.createdAt} /> <span className="text-soft">({vm.createdBy})</span>
-        </Fact>
-        <Fact name="In its present state">{vm.since ? <RelativeTime at={vm.since} /> : 'not known'}</Fact>
-        <Fact name="Start order">{vm.startOrder}</Fact>
-        <Fact name={`Process on ${vm.node}`}>{vm.pid ?? 'none'}</Fact>
-        <Fact name="When its host is lost" wide>
-          {vm.ha ? `It is started on another. ${pool ? describeFencing(pool) : ''}` : 'It waits for that host, and starts again with it if it ran.'}
-        </Fact>
-        <Fact name="Id" wide>
-          <span className="font-mono text-xs wrap-anywhere">{vm.id}</span>
-        </Fact>
-      </dl>
-    </Panel>
-  );
-};
 
 type SnapshotDeed = { readonly deed: 'revert' | 'deleteSnapshot'; readonly snapshot: VmSnapshot };
 
@@ -126,7 +104,12 @@ export const SnapshotsPanel = ({ vm }: { readonly vm: Vm }) => {
     </Button>
   );
   return (
-    <Panel title="Snapshots" note="Snapshots are stored in the VM's disks. To protect against disk loss, use backups." actions={take} flush={vm.snapshots.length > 0}>
+    <Panel
+      title="Snapshots"
+      note="Snapshots are stored in the VM's disks. To protect against disk loss, use backups."
+      actions={take}
+      flush={vm.snapshots.length > 0}
+    >
       {vm.snapshots.length === 0 ? (
         <Empty icon={Camera} title="No snapshots">
           <p>Create a snapshot before making a change that you may want to roll back.</p>
@@ -142,10 +125,15 @@ export const SnapshotsPanel = ({ vm }: { readonly vm: Vm }) => {
                 <RelativeTime at={snapshot.createdAt} />
               </Cell>
               <Cell>{snapshot.hasMemory ? 'disks and memory' : 'disks'}</Cell>
-              <Actions>
-                <RowButton verb="Go back…" name={`to ${snapshot.name}`} refusal={refusal} onClick={() => setDoing({ deed: 'revert', snapshot })} />
-                <RowButton verb="Delete…" name={snapshot.name} refusal={refusal} isDanger onClick={() => setDoing({ deed: 'deleteSnapshot', snapshot })} />
-              </Actions>
+              <ActionsCell>
+                <ActionMenu
+                  name={snapshot.name}
+                  actions={[
+                    { label: 'Revert…', disabledReason: refusal, onSelect: () => setDoing({ deed: 'revert', snapshot }) },
+                    { label: 'Delete…', disabledReason: refusal, isDanger: true, onSelect: () => setDoing({ deed: 'deleteSnapshot', snapshot }) },
+                  ]}
+                />
+              </ActionsCell>
             </tr>
           ))}
         </Table>
@@ -214,7 +202,9 @@ export const MachineEvents = ({ name }: { readonly name: string }) => {
               <span>
                 {eventLooks[type].before} {subject} {eventLooks[type].after}
               </span>
-              <span className="text-xs wrap-anywhere text-soft">{detail}</span>
+              <span className="text-xs wrap-anywhere text-soft">
+                <TextWithTimes text={detail} />
+              </span>
             </li>
           ))}
         </ul>

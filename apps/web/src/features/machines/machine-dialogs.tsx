@@ -2,7 +2,7 @@
 
 /** What is asked before something is done to one machine. */
 import type { Vm } from '@quorate/core/api/vms';
-import { ArrowRightLeft, Camera, Copy, HardDrive, Power, RotateCcw, Save, Trash2 } from 'lucide-react';
+import { ArrowRightLeft, Camera, Copy, HardDrive, Power, PowerOff, RotateCcw, RotateCw, Save, Trash2 } from 'lucide-react';
 import { useState } from 'react';
 import { FormDialog, machineAddress, NameField } from '../../components/compute-parts';
 import { ConfirmDialog } from '../../components/confirm-dialog';
@@ -20,45 +20,81 @@ import { canRunMachines, HaField, NicFields, PlaceFields, SizeFields } from './m
 
 type Props = { readonly vm: Vm; readonly onClose: () => void };
 
-const WAYS = [
-  { value: 'button', label: 'Press its power button' },
-  { value: 'both', label: 'Press it, and pull the plug if that does not help' },
-  { value: 'plug', label: 'Pull the plug now' },
-] as const;
 const WAITS = [
   { value: '30s', label: '30 seconds' },
   { value: '2m', label: '2 minutes' },
   { value: '10m', label: '10 minutes' },
 ] as const;
 
-export const StopDialog = ({ vm, onClose }: Props) => {
+type Timeout = (typeof WAITS)[number]['value'];
+
+/** Asks the guest to shut down (ACPI), and optionally powers off the VM if the guest does not. */
+export const ShutdownDialog = ({ vm: { name }, onClose }: Props) => {
   const api = useApi();
-  // Nobody would hear the button.
-  const isDeaf = vm.task !== null || vm.state !== 'running';
-  const [way, setWay] = useState<(typeof WAYS)[number]['value']>(isDeaf || vm.failure?.code === 'VM_IGNORES_STOP' ? 'plug' : 'button');
-  const [wait, setWait] = useState<(typeof WAITS)[number]['value']>('2m');
-  const input = { name: vm.name, force: way !== 'button', ...(way === 'plug' ? {} : { wait }) };
-  const stop = useComputeChange({ run: (asked: typeof input, once) => api.vms.stop.mutate(asked, once), onSuccess: onClose });
+  const [wait, setWait] = useState<Timeout>('2m');
+  const [force, setForce] = useState(false);
+  const stop = useComputeChange({ run: (input: { wait: Timeout; force: boolean }, once) => api.vms.stop.mutate({ name, ...input }, once), onSuccess: onClose });
   return (
     <FormDialog
-      title={`Stop ${vm.name}?`}
-      verb={way === 'plug' ? 'Pull the plug' : 'Shut down'}
+      title={`Shut down ${name}?`}
+      description="The guest receives an ACPI shutdown request. By default, the VM keeps running if the guest does not shut down before the timeout."
+      verb="Shut down"
       icon={Power}
-      isDanger={way !== 'button'}
-      lack={vm.task !== null && way !== 'plug' ? 'A job works on it: only its plug can be pulled.' : null}
+      isDanger={force}
       change={stop}
-      what="The machine was not stopped"
-      onSubmit={() => stop.mutate(input)}
+      what="Failed to shut down the VM"
+      onSubmit={() => stop.mutate({ wait, force })}
       onClose={onClose}
     >
-      <SelectField label="How" size="normal" options={WAYS} value={way} onValue={setWay} />
-      {way !== 'plug' && <SelectField label="Time that it has" size="normal" options={WAITS} value={wait} onValue={setWait} />}
-      <p className="text-soft">
-        {way === 'button'
-          ? 'The guest shuts itself down. If it does not, it goes on running, and you are told.'
-          : 'Without power the guest loses what it has not written to its disks.'}
-      </p>
+      <SelectField label="Timeout" size="normal" options={WAITS} value={wait} onValue={setWait} />
+      <Checkbox checked={force} onChange={setForce}>
+        Power off the VM when the timeout expires
+        <span className="block text-xs text-soft">Data that the guest has not written to disk is lost.</span>
+      </Checkbox>
     </FormDialog>
+  );
+};
+
+/** Shuts the guest down gracefully and starts the VM again, which applies pending changes. */
+export const RebootDialog = ({ vm: { name }, onClose }: Props) => {
+  const api = useApi();
+  const [wait, setWait] = useState<Timeout>('2m');
+  const reboot = useComputeChange({ run: (timeout: Timeout, once) => api.vms.reboot.mutate({ name, wait: timeout }, once), onSuccess: onClose });
+  return (
+    <FormDialog
+      title={`Reboot ${name}?`}
+      description="The VM shuts down gracefully and starts again with any pending changes applied. If the guest does not shut down before the timeout, the VM keeps running."
+      verb="Reboot"
+      icon={RotateCw}
+      change={reboot}
+      what="Failed to reboot the VM"
+      onSubmit={() => reboot.mutate(wait)}
+      onClose={onClose}
+    >
+      <SelectField label="Timeout" size="normal" options={WAITS} value={wait} onValue={setWait} />
+    </FormDialog>
+  );
+};
+
+/** Stops the VM immediately, without involving the guest. */
+export const PowerOffDialog = ({ vm: { name }, onClose }: Props) => {
+  const api = useApi();
+  const stop = useComputeChange({ run: (_input: undefined, once) => api.vms.stop.mutate({ name, force: true }, once), onSuccess: onClose });
+  return (
+    <ConfirmDialog
+      title={`Power off ${name}?`}
+      name={null}
+      verb="Power off"
+      icon={PowerOff}
+      refusal={useFrame().refusalFor('operator')}
+      busy={stop.isPending}
+      failure={stop.failure}
+      what="Failed to power off the VM"
+      onConfirm={() => stop.mutate(undefined)}
+      onClose={onClose}
+    >
+      <p>The VM stops immediately, without shutting down the guest. Data that the guest has not written to disk is lost.</p>
+    </ConfirmDialog>
   );
 };
 
@@ -214,7 +250,10 @@ export const DeleteDialog = ({ vm, onClose }: Props) => {
   const { name, disks, snapshots } = vm;
   const remove = useComputeChange({
     run: (_input: undefined, once) => api.vms.delete.mutate({ name, confirm: name }, once),
-    onSuccess: () => navigate('/vms'),
+    onSuccess: () => {
+      onClose();
+      if (new URLSearchParams(location.search).has('name')) navigate('/vms');
+    },
   });
   return (
     <ConfirmDialog
@@ -238,7 +277,7 @@ export const DeleteDialog = ({ vm, onClose }: Props) => {
   );
 };
 
-export const GrowDialog = ({ vm, disk, onClose }: Props & { readonly disk: number }) => {
+export const GrowDialog = ({ vm, disk = 0, onClose }: Props & { readonly disk?: number }) => {
   const api = useApi();
   const nowBytes = vm.disks[disk]?.sizeBytes ?? 0;
   const [gib, setGib] = useState(String(Math.floor(nowBytes / GIB) + 1));
@@ -272,7 +311,9 @@ export const SnapshotDialog = ({ vm, onClose }: Props) => {
   return (
     <FormDialog
       title={`Create a snapshot of ${vm.name}`}
-      description={isOff(vm) ? "The snapshot contains the VM's disks." : "The snapshot contains the VM's disks and memory. The VM is paused while the snapshot is written."}
+      description={
+        isOff(vm) ? "The snapshot contains the VM's disks." : "The snapshot contains the VM's disks and memory. The VM is paused while the snapshot is written."
+      }
       verb="Create"
       icon={Camera}
       change={take}

@@ -114,7 +114,9 @@ export const overcommitWords = ({ cpus, diskGib }: Pick<MachineDraft, 'cpus' | '
   const mostCpus = Math.max(0, ...nodes.map((node) => node.cpus));
   const mostBytes = Math.max(0, ...pools.flatMap((pool) => pool.nodes.map(({ freeBytes }) => freeBytes ?? 0)));
   return [
-    mostCpus > 0 && Number(cpus) > mostCpus && `No node has more than ${formatPlural(mostCpus, 'CPU')}. A VM with more vCPUs than its node has CPUs runs slower.`,
+    mostCpus > 0 &&
+      Number(cpus) > mostCpus &&
+      `No node has more than ${formatPlural(mostCpus, 'CPU')}. A VM with more vCPUs than its node has CPUs runs slower.`,
     mostBytes > 0 &&
       Number(diskGib) * 2 ** 30 > mostBytes &&
       `No storage pool has more than ${formatBytes(mostBytes)} free. Disks are thin-provisioned, and the VM is paused if its pool becomes full.`,

@@ -32,7 +32,10 @@ type PlaceProps = Part<'node' | 'pool'> & { /** The host that it is to leave. */
 export const PlaceFields = ({ draft, set, from, anyPool }: PlaceProps) => {
   const nodes = (useNodes().data?.nodes ?? []).filter((node) => canRunMachines(node) && node.name !== from);
   const pools = usePools().data?.pools ?? [];
-  const hosts = nodes.map(({ name, freeMemoryBytes: free }) => ({ value: name, label: free === null ? name : `${name} (${formatBytes(free)} of memory free)` }));
+  const hosts = nodes.map(({ name, freeMemoryBytes: free }) => ({
+    value: name,
+    label: free === null ? name : `${name} (${formatBytes(free)} of memory free)`,
+  }));
   return (
     <div className="grid gap-3 sm:grid-cols-2">
       <SelectField
@@ -85,7 +88,11 @@ export const NicFields = ({ draft: { nics }, set }: Part<'nics'>) => {
             mono
             disabled={!isNat(nic.network)}
             autoComplete="off"
-            hint={isNat(nic.network) ? '2222:22 forwards port 2222 on the node to port 22 on the VM.' : 'A VM on a bridge is reachable directly at its own IP address.'}
+            hint={
+              isNat(nic.network)
+                ? '2222:22 forwards port 2222 on the node to port 22 on the VM.'
+                : 'A VM on a bridge is reachable directly at its own IP address.'
+            }
             error={parseForwards(nic.forwards) === null ? 'Use the format 2222:22, 5353:53/udp.' : null}
             value={nic.forwards}
             onValue={(forwards) => change(nic, { forwards })}

@@ -2,18 +2,18 @@
 
 import type { Vm } from '@quorate/core/api/vms';
 import { useQuery } from '@tanstack/react-query';
-import { ArrowLeft, ArrowRightLeft, Copy, type LucideIcon, Monitor, Pause, Pencil, Play, Power, RotateCcw, Trash2 } from 'lucide-react';
+import { ArrowLeft, Monitor, Play } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
-import { ComputeFailure, JobFailure, JobNotice, LINK, machineAddress } from '../../components/compute-parts';
+import { JobFailure, JobNotice, machineAddress } from '../../components/compute-parts';
 import { ReadFailure } from '../../components/failure-notice';
-import { useFrame } from '../../components/frame';
 import { PageLink } from '../../components/page-link';
 import { PageTabs } from '../../components/page-tabs';
 import { useApi } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
-import { COMPUTE, POLL_BUSY_MS, POLL_MS, useComputeChange } from '../../lib/compute-queries';
-import { beginSentence, formatBytes, formatPlural } from '../../lib/format';
+import { COMPUTE, POLL_BUSY_MS, POLL_MS } from '../../lib/compute-queries';
+import { beginSentence } from '../../lib/format';
 import { useAddressQuery } from '../../lib/use-address-query';
+import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { Notice } from '../../ui/notice';
@@ -21,23 +21,24 @@ import { Skeleton } from '../../ui/skeleton';
 import { BackupsPanel } from './backups-panel';
 import { ConsolePanel } from './console-panel';
 import type { Made } from './create-machine-dialog';
-import { doingOf, isOff, obstacleOf, STATES } from './describe-machine';
+import { doingOf, STATES } from './describe-machine';
 import { DetailsPanels, MachineEvents, SnapshotsPanel } from './machine-details';
-import { CloneDialog, DeleteDialog, EditDialog, MoveDialog, ResetDialog, StopDialog } from './machine-dialogs';
 import { MachineState } from './machine-state';
+import { useVmActions, type VmActions } from './vm-actions';
+import { VmSummary } from './vm-summary';
 
 const TABS = [
-  ['console', 'Console'],
-  ['screen', 'Screen'],
-  ['metrics', 'Figures'],
-  ['details', 'Disks and networks'],
+  ['summary', 'Summary'],
+  ['console', 'Serial console'],
+  ['screen', 'VNC console'],
+  ['metrics', 'Metrics'],
+  ['hardware', 'Hardware'],
   ['snapshots', 'Snapshots'],
   ['backups', 'Backups'],
   ['events', 'Events'],
 ] as const;
-const DIALOGS = { stop: StopDialog, reset: ResetDialog, edit: EditDialog, clone: CloneDialog, move: MoveDialog, delete: DeleteDialog } as const;
-type Asked = keyof typeof DIALOGS;
-type AtOnce = 'start' | 'pause' | 'resume';
+/** How many actions are buttons. The remaining actions are in the menu. */
+const VISIBLE_ACTIONS = 4;
 
 type MachineViewProps = { readonly name: string /** Where it was made a moment ago. */; readonly made: Made | null; readonly charts: (vm: Vm) => ReactNode };
 
@@ -50,48 +51,37 @@ export const MachineView = ({ name, made, charts }: MachineViewProps) => {
     refetchInterval: ({ state }) => (state.data?.task && state.status !== 'error' ? POLL_BUSY_MS : POLL_MS),
   });
   const [address] = useAddressQuery();
-  const [asked, setAsked] = useState<Asked | null>(null);
-  const act = useComputeChange({ run: (deed: AtOnce, once) => api.vms[deed].mutate({ name }, once) });
-  const [isGone, vm] = [query.data === null, query.data ?? undefined];
-  // An installer speaks on the screen.
-  const tab = TABS.find(([one]) => one === address.get('tab'))?.[0] ?? (vm?.iso ? 'screen' : 'console');
+  const isGone = query.data === null;
+  const vm = query.data ?? undefined;
+  const actions = useVmActions(vm ? [vm] : []);
+  const tab = TABS.find(([one]) => one === address.get('tab'))?.[0] ?? 'summary';
   // One that could not be made leaves nothing behind: only its job tells why.
   const [lastTask, setLastTask] = useState(made && { jobId: made.jobId, kind: 'vm.create' });
   if (vm?.task && vm.task.jobId !== lastTask?.jobId) setLastTask(vm.task);
-  const Dialog = asked && DIALOGS[asked];
   return (
     <>
       <div className="flex flex-wrap items-end gap-x-4 gap-y-2">
         <Heading name={name} vm={vm} />
-        {vm && (
-          <Deeds
-            vm={vm}
-            busy={act.isPending ? act.variables : null}
-            onDeed={(deed) => (deed in DIALOGS ? setAsked(deed as Asked) : act.mutate(deed as AtOnce))}
-          />
-        )}
+        {vm && <ActionBar vm={vm} actions={actions} />}
       </div>
-      {isGone ? (
-        <Empty icon={Monitor} title={`There is no machine ${name}`} />
-      ) : (
-        <ReadFailure error={query.error} what="The machine" isShown={vm !== undefined} />
-      )}
+      {isGone ? <Empty icon={Monitor} title={`VM ${name} does not exist`} /> : <ReadFailure error={query.error} what="The VM" isShown={vm !== undefined} />}
       {isGone && lastTask && <JobNotice jobId={lastTask.jobId} doing={doingOf(lastTask.kind)} />}
       {query.isPending && <Skeleton className="h-96" />}
-      <ComputeFailure failure={act.failure} what={`${doingOf(act.variables ?? '')} was refused`} />
+      {actions.failure}
       {vm && (
         <>
-          <Notices vm={vm} onStop={() => setAsked('stop')} />
-          <PageTabs label="Parts of the machine" tabs={TABS.map(([one, label]) => ({ href: machineAddress(name, one), label, isCurrent: one === tab }))} />
+          <Notices vm={vm} actions={actions} />
+          <PageTabs label="VM sections" tabs={TABS.map(([one, label]) => ({ href: machineAddress(name, one), label, isCurrent: one === tab }))} />
+          {tab === 'summary' && <VmSummary vm={vm} signIn={made?.signIn} />}
           {(tab === 'console' || tab === 'screen') && (
             <ConsolePanel key={`${vm.id} ${tab}`} vm={vm} kind={tab === 'screen' ? 'screen' : 'serial'} signIn={made?.signIn} />
           )}
           {tab === 'metrics' && charts(vm)}
-          {tab === 'details' && <DetailsPanels vm={vm} />}
+          {tab === 'hardware' && <DetailsPanels vm={vm} />}
           {tab === 'snapshots' && <SnapshotsPanel vm={vm} />}
           {tab === 'backups' && <BackupsPanel vm={vm} />}
           {tab === 'events' && <MachineEvents name={name} />}
-          {Dialog && <Dialog vm={vm} onClose={() => setAsked(null)} />}
+          {actions.dialog}
         </>
       )}
     </>
@@ -107,68 +97,54 @@ const nullIfNone = (error: unknown): null => {
 const Heading = ({ name, vm }: { readonly name: string; readonly vm: Vm | undefined }) => (
   <div className="flex min-w-0 grow flex-col items-start gap-0.5">
     <PageLink href="/vms" className="inline-flex min-h-6 items-center gap-1 rounded-sm text-xs text-soft hover:text-ink">
-      <ArrowLeft aria-hidden className="size-3.5" /> All machines
+      <ArrowLeft aria-hidden className="size-3.5" /> All VMs
     </PageLink>
     <div className="flex flex-wrap items-center gap-x-3">
       <h1 className="text-2xl leading-tight font-semibold tracking-tight wrap-anywhere">{name}</h1>
       <span role="status" aria-label="State" className="flex">
         {vm && <MachineState vm={vm} pill />}
       </span>
+      {vm && <span className="text-soft">on {vm.node}</span>}
     </div>
-    {vm && (
-      <p className="text-soft">
-        On{' '}
-        <PageLink href="/nodes" className={LINK}>
-          {vm.node}
-        </PageLink>
-        , with {formatPlural(vm.cpus, 'processor')} and {formatBytes(vm.memoryBytes)} of memory
-      </p>
-    )}
   </div>
 );
 
-type DeedsProps = { readonly vm: Vm; readonly busy: AtOnce | null; readonly onDeed: (deed: Asked | AtOnce) => void };
+type ActionProps = { readonly vm: Vm; readonly actions: VmActions };
 
-const Deeds = ({ vm, busy, onDeed }: DeedsProps) => {
-  const refusal = useFrame().refusalFor('operator');
-  const isHeld = obstacleOf({ ...vm, task: null }, 'resume') === null;
-  const deeds: readonly (readonly [Asked | AtOnce, string, LucideIcon])[] = [
-    isOff(vm) ? ['start', 'Start', Play] : ['stop', 'Stop…', Power],
-    isHeld ? ['resume', 'Resume', Play] : ['pause', 'Pause', Pause],
-    ['reset', 'Reset…', RotateCcw],
-    ['edit', 'Edit…', Pencil],
-    ['move', 'Move…', ArrowRightLeft],
-    ['clone', 'Clone…', Copy],
-    ['delete', 'Delete…', Trash2],
-  ];
+const ActionBar = ({ vm, actions }: ActionProps) => {
+  const all = actions.actionsOf(vm);
   return (
-    <div role="group" aria-label={`What can be done with ${vm.name}`} className="flex flex-wrap items-center gap-2">
-      {deeds.map(([deed, label, icon], place) => (
-        <Button
-          // biome-ignore lint/suspicious/noArrayIndexKey: the focus stays when Start becomes Stop
-          key={place}
-          look={icon === Play ? 'primary' : deed === 'delete' ? 'quiet-danger' : 'secondary'}
-          icon={icon}
-          disabledReason={refusal ?? obstacleOf(vm, deed)}
-          busy={busy === deed}
-          onClick={() => onDeed(deed)}
-        >
-          {label}
-        </Button>
+    <div role="group" aria-label="VM actions" className="flex flex-wrap items-center gap-2">
+      {all.slice(0, VISIBLE_ACTIONS).map((action, position) => (
+        // biome-ignore lint/suspicious/noArrayIndexKey: the button keeps the focus when Start becomes Shut down
+        <ActionButton key={position} action={action} />
       ))}
+      <ActionMenu name={vm.name} size="normal" actions={all.slice(VISIBLE_ACTIONS)} />
     </div>
   );
 };
 
-const Notices = ({ vm, onStop }: { readonly vm: Vm; readonly onStop: () => void }) => {
-  const refusal = useFrame().refusalFor('operator');
+const ActionButton = ({ action, size = 'normal' }: { readonly action: ReturnType<VmActions['actionOf']>; readonly size?: 'small' | 'normal' }) => (
+  <Button
+    size={size}
+    look={action.icon === Play ? 'primary' : 'secondary'}
+    icon={action.icon}
+    disabledReason={action.disabledReason}
+    busy={action.isBusy}
+    onClick={action.onSelect}
+  >
+    {action.label}
+  </Button>
+);
+
+const Notices = ({ vm, actions }: ActionProps) => {
   const { name, task, failure, detail } = vm;
   const { word, tone, meaning } = STATES[vm.state];
   if (task) return <JobNotice key={task.jobId} jobId={task.jobId} doing={doingOf(task.kind)} isQuiet />;
   return (
     <>
       {meaning && (
-        <Notice tone={tone} role="status" title={`The state of ${name}: ${word}`}>
+        <Notice tone={tone} role="status" title={`State of ${name}: ${word}`}>
           <p className="wrap-anywhere">
             {detail && `${beginSentence(detail).replace(/\.$/, '')}. `}
             {meaning}
@@ -177,14 +153,10 @@ const Notices = ({ vm, onStop }: { readonly vm: Vm; readonly onStop: () => void 
       )}
       {failure && (
         <JobFailure title={`${doingOf(failure.kind)} failed`} jobId={failure.jobId} error={failure}>
-          {failure.code === 'VM_IGNORES_STOP' && (
-            <Button size="small" icon={Power} disabledReason={refusal ?? obstacleOf(vm, 'stop')} onClick={onStop}>
-              Pull the plug…
-            </Button>
-          )}
+          {failure.code === 'VM_IGNORES_STOP' && <ActionButton size="small" action={actions.actionOf(vm, 'stop')} />}
         </JobFailure>
       )}
-      {vm.isRestartNeeded && <Notice tone="info" title="It was changed since it started: that takes a stop and a start. A reset is not enough." />}
+      {vm.isRestartNeeded && <Notice tone="info" title="This VM has pending changes. Reboot the VM to apply them. A reset does not apply them." />}
     </>
   );
 };

@@ -2,30 +2,32 @@
 
 import type { ListVmsOutput, Vm } from '@quorate/core/api/vms';
 import { keepPreviousData, useInfiniteQuery, useQueryClient } from '@tanstack/react-query';
-import { Monitor, Play, Plus, Power } from 'lucide-react';
-import { type ReactNode, useState } from 'react';
+import { Monitor, Play, Plus, Power, SquareTerminal } from 'lucide-react';
+import type { ReactNode } from 'react';
 import type { BulkAction } from '../../components/bulk/bulk-action';
 import { BulkBar } from '../../components/bulk/bulk-bar';
 import { type Selection, Tick, useSelection } from '../../components/bulk/selection';
-import { Actions, ComputeFailure, Heads, MachineLink, RowButton } from '../../components/compute-parts';
+import { Heads, MachineLink, machineAddress } from '../../components/compute-parts';
 import { ReadFailure } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
 import { HostsLack } from '../../components/hosts-lack';
 import { countWords, ListSearch, NothingFound, searchInput, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
 import { type ApiClient, useApi } from '../../lib/api-context';
-import { COMPUTE, POLL_BUSY_MS, POLL_MS, useComputeChange, useImages, useNodes, useRefresh } from '../../lib/compute-queries';
+import { COMPUTE, POLL_BUSY_MS, POLL_MS, useImages, useNodes, useRefresh } from '../../lib/compute-queries';
 import { formatBytes, formatPlural } from '../../lib/format';
+import { navigate } from '../../lib/navigate';
 import { useAddressFlag, useAddressQuery } from '../../lib/use-address-query';
+import { ActionMenu, type MenuAction } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
 import { SelectField } from '../../ui/select-field';
-import { Cell, RowHead, Table } from '../../ui/table';
+import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
 import { CreateMachineDialog, type Made } from './create-machine-dialog';
-import { isOff, obstacleOf } from './describe-machine';
-import { StopDialog } from './machine-dialogs';
+import { obstacleOf } from './describe-machine';
 import { canRunMachines } from './machine-fields';
 import { MachineState } from './machine-state';
+import { useVmActions } from './vm-actions';
 
 const useMachines = (search: string, node: string) => {
   const api = useApi();
@@ -73,8 +75,7 @@ export const MachinesPanel = ({ onMade }: { readonly onMade: (made: Made) => voi
   const first = query.data?.pages[0];
   const selection = useSelection(vms, ({ id }) => id);
   const [isNew, setIsNew] = useAddressFlag('new');
-  const [stopping, setStopping] = useState<Vm | null>(null);
-  const start = useComputeChange({ run: (name: string, once) => api.vms.start.mutate({ name }, once) });
+  const actions = useVmActions(vms);
   const lack = refusal ?? (nodes?.some(canRunMachines) === false ? 'No node is ready to run VMs.' : null);
   const create = (words: string, size: 'small' | 'normal') => (
     <Button size={size} look="primary" icon={Plus} disabledReason={lack} onClick={() => setIsNew(true)}>
@@ -94,7 +95,7 @@ export const MachinesPanel = ({ onMade }: { readonly onMade: (made: Made) => voi
       {nodes && <HostsLack nodes={nodes} />}
       <Panel
         title="Virtual machines"
-        note={first && first.used.vms > 0 && `${countWords(query.data, { read: vms.length, search: search + host })}; ${usedWords(first)}`}
+        note={first && first.used.vms > 0 && `${countWords(query.data, { read: vms.length, search: search + host })}. ${usedWords(first)}`}
         actions={create('Create VM', 'small')}
         flush
       >
@@ -113,7 +114,7 @@ export const MachinesPanel = ({ onMade }: { readonly onMade: (made: Made) => voi
           onSettled={refresh}
         />
         <div className="p-4 empty:hidden">
-          <ComputeFailure failure={start.failure} what={`Failed to start ${start.variables}`} />
+          {actions.failure}
           {isNew && <ReadFailure error={images.error} what="The images" />}
         </div>
         <ListState
@@ -125,7 +126,7 @@ export const MachinesPanel = ({ onMade }: { readonly onMade: (made: Made) => voi
         >
           <Table label="VMs" head={<Heads names={['Name', 'State', 'Node', 'Resources', 'IP address']} actions />}>
             {vms.map((vm) => (
-              <MachineRow key={vm.id} vm={vm} selection={selection} onPower={() => (isOff(vm) ? start.mutate(vm.name) : setStopping(vm))} />
+              <MachineRow key={vm.id} vm={vm} selection={selection} actions={actions.actionsOf(vm)} />
             ))}
           </Table>
         </ListState>
@@ -133,7 +134,7 @@ export const MachinesPanel = ({ onMade }: { readonly onMade: (made: Made) => voi
       {isNew && images.data && images.isFetchedAfterMount && query.isFetchedAfterMount && (
         <CreateMachineDialog images={images.data.images} taken={vms.map(({ name }) => name)} onMade={made} onClose={() => setIsNew(false)} />
       )}
-      {stopping && <StopDialog vm={stopping} onClose={() => setStopping(null)} />}
+      {actions.dialog}
     </>
   );
 };
@@ -154,9 +155,14 @@ const NoMachine = ({ children }: { readonly children: ReactNode }) => (
   </div>
 );
 
-const MachineRow = ({ vm, selection, onPower }: { readonly vm: Vm; readonly selection: Selection<Vm>; readonly onPower: () => void }) => {
-  const refusal = useFrame().refusalFor('operator');
-  const deed = isOff(vm) ? 'start' : 'stop';
+type MachineRowProps = { readonly vm: Vm; readonly selection: Selection<Vm>; readonly actions: readonly MenuAction[] };
+
+const MachineRow = ({ vm, selection, actions }: MachineRowProps) => {
+  const openConsole: MenuAction = {
+    label: 'Open console',
+    icon: SquareTerminal,
+    onSelect: () => navigate(machineAddress(vm.name, vm.iso ? 'screen' : 'console')),
+  };
   return (
     <tr className={selection.has(vm) ? 'bg-raised' : ''}>
       <RowHead>
@@ -174,7 +180,7 @@ const MachineRow = ({ vm, selection, onPower }: { readonly vm: Vm; readonly sele
       </Cell>
       <Cell>
         <span className="whitespace-nowrap">
-          {formatPlural(vm.cpus, 'processor')}, {formatBytes(vm.memoryBytes)}
+          {formatPlural(vm.cpus, 'vCPU')}, {formatBytes(vm.memoryBytes)}
         </span>
         <span className="block text-xs text-soft">{vm.disks.map(({ sizeBytes, pool }) => `${formatBytes(sizeBytes)} disk on ${pool}`).join(', ')}</span>
       </Cell>
@@ -186,9 +192,9 @@ const MachineRow = ({ vm, selection, onPower }: { readonly vm: Vm; readonly sele
           </span>
         ))}
       </Cell>
-      <Actions>
-        <RowButton verb={deed === 'start' ? 'Start' : 'Stop…'} name={vm.name} refusal={refusal ?? obstacleOf(vm, deed)} onClick={onPower} />
-      </Actions>
+      <ActionsCell>
+        <ActionMenu name={vm.name} actions={[openConsole, ...actions]} />
+      </ActionsCell>
     </tr>
   );
 };

@@ -14,9 +14,15 @@ const rejoin = (part: Partial<Rejoin> = {}): Rejoin => ({
 
 describe('a replica that asks to come back', () => {
   it('is told with why it is away and what comes next', () => {
-    expect(describeRejoin(rejoin())).toMatchObject({ tone: 'warning', mark: 'waits', sentence: expect.stringMatching(/was removed.*once somebody approves/) });
+    expect(describeRejoin(rejoin())).toMatchObject({ tone: 'warning', mark: 'pending', sentence: expect.stringMatching(/was removed.*If you approve/) });
     expect(describeRejoin(rejoin({ reason: 'fenced' })).sentence).toContain('generation 1');
-    expect(describeRejoin(rejoin({ state: 'approved', by: 'ada' }))).toMatchObject({ mark: 'approved', sentence: expect.stringContaining('ada lets it in') });
-    expect(describeRejoin(rejoin({ state: 'refused', by: 'ada' }))).toMatchObject({ mark: 'refused', sentence: expect.stringContaining('ada keeps it out') });
+    expect(describeRejoin(rejoin({ state: 'approved', by: 'ada' }))).toMatchObject({
+      mark: 'approved',
+      sentence: expect.stringContaining('ada approved the request'),
+    });
+    expect(describeRejoin(rejoin({ state: 'refused', by: 'ada' }))).toMatchObject({
+      mark: 'denied',
+      sentence: expect.stringContaining('ada denied the request'),
+    });
   });
 });

@@ -10,7 +10,21 @@ export const describeRejoin = ({ reason, generation, state, by }: Rejoin): Rejoi
     fenced: `The cluster was restored or recovered without this replica, which still has data from generation ${generation}.`,
     damaged: "This replica's data is corrupt, so its etcd member will be replaced.",
   }[reason];
-  if (state === 'approved') return { tone: 'info', mark: 'approved', sentence: `${why} ${by ?? 'An administrator'} approved the request. The replica will rejoin within a few seconds.` };
-  if (state === 'refused') return { tone: 'neutral', mark: 'denied', sentence: `${why} ${by ?? 'An operator'} denied the request. The replica cannot rejoin unless the request is approved.` };
-  return { tone: 'warning', mark: 'pending', sentence: `${why} If you approve the request, the replica moves its old data to a backup directory and rejoins as a learner.` };
+  if (state === 'approved')
+    return {
+      tone: 'info',
+      mark: 'approved',
+      sentence: `${why} ${by ?? 'An administrator'} approved the request. The replica will rejoin within a few seconds.`,
+    };
+  if (state === 'refused')
+    return {
+      tone: 'neutral',
+      mark: 'denied',
+      sentence: `${why} ${by ?? 'An operator'} denied the request. The replica cannot rejoin unless the request is approved.`,
+    };
+  return {
+    tone: 'warning',
+    mark: 'pending',
+    sentence: `${why} If you approve the request, the replica moves its old data to a backup directory and rejoins as a learner.`,
+  };
 };

@@ -70,7 +70,9 @@ const LeadingDialog = ({ member: { id, name, leadership: before }, refusal, onCl
         value={leadership}
         onValue={setLeadership}
       />
-      <Consequences lines={why === null ? [`The replica ${roles[leadership].is}.`, ...(former ? [`${former.name} is no longer the preferred leader.`] : [])] : [why]} />
+      <Consequences
+        lines={why === null ? [`The replica ${roles[leadership].is}.`, ...(former ? [`${former.name} is no longer the preferred leader.`] : [])] : [why]}
+      />
       {change.failure && <FailureNotice failure={change.failure} what="Failed to change the role" />}
     </Dialog>
   );
@@ -146,7 +148,8 @@ export const RestartDialog = ({ member: { id, name, isLeader }, refusal, onClose
     run: (input: { readonly id: string; readonly force: boolean }, once) => api.cluster.restartMember.mutate(input, once),
     onSuccess: () => onDone(`${name} is restarting.`),
   });
-  const obstacle = safety === undefined ? 'The safety check has not finished yet.' : safety.isSafe || isForced ? null : 'Restarting this replica is currently unsafe.';
+  const obstacle =
+    safety === undefined ? 'The safety check has not finished yet.' : safety.isSafe || isForced ? null : 'Restarting this replica is currently unsafe.';
   return (
     <ConfirmDialog
       title={`Restart ${name}?`}
@@ -163,7 +166,12 @@ export const RestartDialog = ({ member: { id, name, isLeader }, refusal, onClose
     >
       {error && <FailureNotice failure={readFailure(error)} what="Failed to check whether the restart is safe" />}
       {safety ? <QuorumChange before={safety.before} after={safety.after} /> : !error && <Skeleton className="h-32 w-full" />}
-      <Consequences lines={[...(isLeader ? ['The replica transfers leadership first.'] : []), 'The replica returns its running jobs to the queue and is unavailable for a few seconds.']} />
+      <Consequences
+        lines={[
+          ...(isLeader ? ['The replica transfers leadership first.'] : []),
+          'The replica returns its running jobs to the queue and is unavailable for a few seconds.',
+        ]}
+      />
       {safety?.isSafe === false && (
         <>
           <Notice tone="warning" title="Restarting this replica is currently unsafe">

@@ -1,37 +1,39 @@
 import type { Member } from '@quorate/core/cluster/member';
 import { memberLabel } from '../../components/member-label';
+import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { danglingReason } from './count-members';
 import { type ActOnMember, actionLooks, type MemberOffer, offersOf } from './member-action';
 
 type MemberButtonsProps = { readonly members: readonly Member[]; readonly member: Member; readonly refusal: string | null; readonly onAct: ActOnMember };
 
-const IN_DETAILS: readonly MemberOffer['action'][] = ['demote', 'restart', 'set'];
-
-/** What can be done with a member, small, for its row. What never goes, and what is seldom wanted, stands only in the details. */
-export const MemberButtons = ({ members, member, refusal, onAct }: MemberButtonsProps) => (
-  <div className="flex flex-wrap items-center gap-1">
-    {offersOf(members, member, refusal)
-      .filter(({ action }) => !IN_DETAILS.includes(action))
-      .map(({ action, disabledReason }) => {
-        const look = actionLooks[action];
-        const isUrgent = action === 'evict' && danglingReason(member) !== null;
-        return (
-          <Button
-            key={action}
-            look={isUrgent ? 'danger' : look.isDestructive ? 'quiet-danger' : 'quiet'}
-            size="small"
-            icon={isUrgent ? look.icon : undefined}
-            aria-label={`${look.verb} ${memberLabel(member)}…`}
-            disabledReason={disabledReason}
-            onClick={() => onAct(action, member)}
-          >
-            {look.verb}…
-          </Button>
-        );
-      })}
-  </div>
-);
+/** The actions of a replica's row. Evicting a learner has its own button, so that it is two clicks away from the overview. */
+export const MemberButtons = ({ members, member, refusal, onAct }: MemberButtonsProps) => {
+  const offers = offersOf(members, member, refusal);
+  const eviction = offers.find(({ action }) => action === 'evict');
+  const menuActions = offers
+    .filter((offer) => offer !== eviction)
+    .map(({ action, disabledReason }) => {
+      const { verb, icon, isDestructive } = actionLooks[action];
+      return { label: `${verb}…`, icon, disabledReason, isDanger: isDestructive, onSelect: () => onAct(action, member) };
+    });
+  return (
+    <>
+      {eviction && (
+        <Button
+          look={danglingReason(member) === null ? 'quiet-danger' : 'danger'}
+          size="small"
+          aria-label={`Evict ${memberLabel(member)}…`}
+          disabledReason={eviction.disabledReason}
+          onClick={() => onAct('evict', member)}
+        >
+          Evict…
+        </Button>
+      )}
+      <ActionMenu name={memberLabel(member)} actions={menuActions} />
+    </>
+  );
+};
 
 type OfferListProps = { readonly offers: readonly MemberOffer[]; readonly label: string; readonly onAct: (action: MemberOffer['action']) => void };
 

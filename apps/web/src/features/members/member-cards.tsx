@@ -39,7 +39,7 @@ const MemberCard = ({ member, all, refusal, onOpen, onAct }: Omit<MemberListProp
     {member.join && <JoinProgressView join={member.join} />}
     <DanglingMark member={member} />
     <MemberFactList member={member} />
-    <div className="mt-auto -ml-2">
+    <div className="mt-auto flex items-center justify-end gap-1">
       <MemberButtons members={all} member={member} refusal={refusal} onAct={onAct} />
     </div>
   </li>

@@ -10,6 +10,7 @@ import { ReadFailure } from '../../components/failure-notice';
 import { JoinProgressView } from '../../components/join-progress';
 import { memberLabel } from '../../components/member-label';
 import { PhaseMark } from '../../components/phase-mark';
+import { TextWithTimes } from '../../components/text-with-times';
 import { TimeText } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
 import { formatRoundTrip } from '../../lib/format';
@@ -138,7 +139,11 @@ const EventLine = ({ event }: { readonly event: QuorateEvent }) => {
         <p className="wrap-anywhere">
           {before} <span className="font-medium">{event.subject}</span> {after}
         </p>
-        {event.detail !== '' && <p className="text-xs wrap-anywhere text-soft">{event.detail}</p>}
+        {event.detail !== '' && (
+          <p className="text-xs wrap-anywhere text-soft">
+            <TextWithTimes text={event.detail} />
+          </p>
+        )}
       </div>
       <span className="text-xs text-faint">
         <TimeText at={event.at} />

@@ -29,21 +29,23 @@ export const MemberBadges = ({ member }: FactProps) => (
     )}
     <ActiveBadge member={member} />
     {member.maintenance && <span className="rounded-full bg-raised px-1.5 py-px text-xs font-medium text-soft">Maintenance</span>}
-    {member.isSelf && <span className="text-xs font-normal text-faint">serving this dashboard</span>}
+    {member.isSelf && <span className="text-xs font-normal whitespace-nowrap text-faint">serving this dashboard</span>}
   </>
 );
 
 const ActiveBadge = ({ member }: FactProps) => {
   const { virtual } = useFrame().status;
   return (
-    virtual?.active === member.name && <span className="rounded-full bg-raised px-1.5 py-px text-xs font-medium text-soft">Virtual IP {virtual.addresses[0]}</span>
+    virtual?.active === member.name && (
+      <span className="rounded-full bg-raised px-1.5 py-px text-xs font-medium text-soft">Virtual IP {virtual.addresses[0]}</span>
+    )
   );
 };
 
 /** Name as the way to the details, what is special about it, and its id. */
 export const MemberIdentity = ({ member, onOpen }: FactProps & { readonly onOpen: (id: string) => void }) => (
   <div className="flex flex-col items-start">
-    <span className="flex flex-wrap items-center gap-x-2 font-semibold sm:flex-nowrap sm:whitespace-nowrap">
+    <span className="flex flex-wrap items-center gap-x-2 font-semibold">
       <button
         type="button"
         aria-haspopup="dialog"
@@ -98,7 +100,7 @@ export const MemberAddress = ({ member }: FactProps) => (
       <Unknown />
     ) : (
       member.peerUrls.map((url) => (
-        <span key={url} className="font-mono text-xs leading-5 max-sm:break-all sm:whitespace-nowrap">
+        <span key={url} className="font-mono text-xs leading-5 wrap-anywhere">
           {url}
         </span>
       ))

@@ -7,14 +7,13 @@ import { memberLabel, sortMembers } from '../../components/member-label';
 import { PageLink } from '../../components/page-link';
 import { PhaseMark } from '../../components/phase-mark';
 import { Panel } from '../../ui/panel';
-import { countMembers } from './count-members';
 import { DanglingMark, MemberBadges, MemberContact, MemberDatabase, MemberLag, MemberRoleText } from './member-facts';
 
 type MemberSummaryProps = { readonly status: ClusterStatus; readonly actions: ReactNode };
 
 /** Every member in a line or two, with the way to its page. Each draws its own border: a last row that is not full leaves the panel as it is. */
 export const MemberSummary = ({ status, actions }: MemberSummaryProps) => (
-  <Panel title="Replicas" note={countMembers(status.members)} actions={actions} flush>
+  <Panel title="Replicas" actions={actions} flush>
     <ul aria-label="Replicas" className="grid grid-cols-1 gap-px overflow-hidden rounded-b-xl md:grid-cols-2 wide:grid-cols-3">
       {sortMembers(status.members).map((member) => (
         <SummaryItem key={member.id} member={member} />

@@ -2,7 +2,7 @@ import type { Member } from '@quorate/core/cluster/member';
 import { JoinProgressView } from '../../components/join-progress';
 import { memberLabel } from '../../components/member-label';
 import { PhaseMark } from '../../components/phase-mark';
-import { Cell, Head, RowHead, Table } from '../../ui/table';
+import { ActionsCell, ActionsHead, Cell, Head, RowHead, Table } from '../../ui/table';
 import { danglingReason } from './count-members';
 import type { ActOnMember } from './member-action';
 import { MemberButtons } from './member-buttons';
@@ -41,7 +41,7 @@ export const MemberTable = ({ members, ...rest }: MemberListProps) => (
         <Head>Last contact</Head>
         <Head>Versions</Head>
         <Head>Peer URL</Head>
-        <Head isKept>Actions</Head>
+        <ActionsHead />
       </>
     }
   >
@@ -52,12 +52,12 @@ export const MemberTable = ({ members, ...rest }: MemberListProps) => (
 );
 
 const MemberRow = ({ member, all, refusal, onOpen, onAct }: Omit<MemberListProps, 'members'> & { readonly member: Member }) => (
-  <tr aria-label={memberLabel(member)} className={danglingReason(member) === null ? 'hover:bg-raised/50' : 'bg-warning-soft *:last:bg-warning-soft'}>
+  <tr aria-label={memberLabel(member)} className={danglingReason(member) === null ? 'hover:bg-raised/50' : 'bg-warning-soft'}>
     <RowHead>
       <MemberIdentity member={member} onOpen={onOpen} />
     </RowHead>
     <Cell>
-      <div className={`flex flex-col gap-1 ${member.join || danglingReason(member) !== null ? 'w-52' : ''}`}>
+      <div className={`flex flex-col gap-1 ${member.join || danglingReason(member) !== null ? 'max-w-52 min-w-40' : ''}`}>
         <span className="flex flex-wrap items-center gap-x-2">
           <MemberRoleText member={member} /> <PhaseMark member={member} />
         </span>
@@ -87,10 +87,8 @@ const MemberRow = ({ member, all, refusal, onOpen, onAct }: Omit<MemberListProps
     <Cell>
       <MemberAddress member={member} />
     </Cell>
-    <Cell isKept>
-      <div className="-my-1 -ml-2 w-max max-w-48">
-        <MemberButtons members={all} member={member} refusal={refusal} onAct={onAct} />
-      </div>
-    </Cell>
+    <ActionsCell>
+      <MemberButtons members={all} member={member} refusal={refusal} onAct={onAct} />
+    </ActionsCell>
   </tr>
 );

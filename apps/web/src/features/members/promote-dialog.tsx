@@ -29,14 +29,18 @@ export const PromoteDialog = ({ member, refusal, onClose, onDone }: MemberDialog
     run: (input: { readonly id: string }, once) => api.cluster.promoteMember.mutate(input, once),
     onSettled: () => queryClient.invalidateQueries({ queryKey: queryKeys.clusterStatus }),
   });
-  const reason = refusal ?? (present === undefined ? 'The replica is no longer a member of the cluster.' : present.role === 'voter' ? 'The replica is already a voter.' : null);
+  const reason =
+    refusal ??
+    (present === undefined ? 'The replica is no longer a member of the cluster.' : present.role === 'voter' ? 'The replica is already a voter.' : null);
   return (
     <Dialog
       open
       onClose={onClose}
       title={`Promote ${label}?`}
       description={
-        member.role === 'standby' ? 'The standby becomes a voter.' : 'Learners are promoted automatically when they have caught up with the leader. This action requests the promotion now.'
+        member.role === 'standby'
+          ? 'The standby becomes a voter.'
+          : 'Learners are promoted automatically when they have caught up with the leader. This action requests the promotion now.'
       }
       footer={
         <>

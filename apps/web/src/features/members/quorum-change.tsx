@@ -14,7 +14,11 @@ export const QuorumChange = ({ before, after }: QuorumChangeProps) => (
 );
 
 const Tolerance = ({ name, report }: { readonly name: string; readonly report: QuorumReport }) => (
-  <div role="group" aria-label={`Fault tolerance ${name.toLowerCase()} the change`} className="flex h-full flex-col rounded-lg border border-line bg-raised px-3 py-2.5">
+  <div
+    role="group"
+    aria-label={`Fault tolerance ${name.toLowerCase()} the change`}
+    className="flex h-full flex-col rounded-lg border border-line bg-raised px-3 py-2.5"
+  >
     <span className="text-xs text-faint">{name}</span>
     <span className="text-2xl font-semibold tabular-nums">{report.toleranceNow}</span>
     <span className="font-medium">{capitalise(report.words)}</span>

@@ -55,7 +55,7 @@ export const RemoveMemberDialog = ({ member, refusal, onClose, onDone }: MemberD
       title={`${verb} ${label}?`}
       description={
         isLearner
-          ? "The learner is removed from the cluster immediately and its join is rolled back. The host keeps its data on disk and can join again."
+          ? 'The learner is removed from the cluster immediately and its join is rolled back. The host keeps its data on disk and can join again.'
           : 'The replica is removed from the cluster immediately. Its data remains on its disk.'
       }
       footer={

@@ -91,7 +91,9 @@ export const ReplacingDialog = ({ member: { id, name, replacesAfterMs: before = 
       <Consequences
         lines={[
           `The standby ${words}.`,
-          ...(afterMs === 0 ? [] : ['Replacement requires quorum. A voter in maintenance mode is not replaced. A replaced voter that recovers rejoins as a standby.']),
+          ...(afterMs === 0
+            ? []
+            : ['Replacement requires quorum. A voter in maintenance mode is not replaced. A replaced voter that recovers rejoins as a standby.']),
         ]}
       />
       {change.failure && <FailureNotice failure={change.failure} what="Failed to change the role" />}

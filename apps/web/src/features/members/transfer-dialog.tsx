@@ -43,7 +43,10 @@ export const TransferDialog = ({ member, refusal, onClose, onDone }: MemberDialo
             disabledReason={reason}
             busy={transfer.isPending}
             onClick={() =>
-              transfer.mutate({ to: member.id }, { onSuccess: (moved) => onDone(`${moved.name} is now the leader. The transfer took ${formatRoundTrip(moved.tookMs)}.`) })
+              transfer.mutate(
+                { to: member.id },
+                { onSuccess: (moved) => onDone(`${moved.name} is now the leader. The transfer took ${formatRoundTrip(moved.tookMs)}.`) },
+              )
             }
           >
             Make {label} the leader

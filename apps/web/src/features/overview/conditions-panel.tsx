@@ -15,6 +15,10 @@ const severityOrder = { critical: 0, warning: 1, info: 2 } as const;
 
 /** Where a finding is mended with a button. */
 const MENDED_AT: Partial<Record<ConditionCode, { readonly label: string; readonly href: string }>> = {
+  LEARNER_STALLED: { label: 'View replicas', href: '/replicas' },
+  LEARNER_DANGLING: { label: 'View replicas', href: '/replicas' },
+  REJOIN_WAITING: { label: 'Review request', href: '/replicas' },
+  NODE_NOT_READY: { label: 'View nodes', href: '/nodes' },
   BACKUP_FAILING: { label: 'View cluster backups', href: '/backups' },
   BACKUP_STALE: { label: 'View cluster backups', href: '/backups' },
   BACKUP_ON_GONE_HOSTS: { label: 'View cluster backups', href: '/backups' },
@@ -74,15 +78,19 @@ const ConditionItem = ({ condition, onDismiss }: { readonly condition: Condition
               {verdict.words}
             </ToneMark>
           </div>
-          <p className="wrap-anywhere">{condition.remedy}</p>
+          <p className="wrap-anywhere">
+            <TextWithTimes text={condition.remedy} />
+          </p>
           <div hidden={!isOpen} className="max-w-3xl wrap-anywhere text-soft">
-            <p>{condition.why}</p>
+            <p>
+              <TextWithTimes text={condition.why} />
+            </p>
             <p>
               Observed: <TextWithTimes text={condition.evidence} />
             </p>
           </div>
         </div>
-        <div className="flex flex-wrap items-center gap-2">
+        <div className="flex flex-wrap items-center gap-1">
           {mended && (
             <Button size="small" onClick={() => navigate(mended.href)}>
               {mended.label}
@@ -91,7 +99,11 @@ const ConditionItem = ({ condition, onDismiss }: { readonly condition: Condition
           <Button size="small" look="quiet" aria-expanded={isOpen} aria-label={`Details: ${condition.title}`} onClick={() => setIsOpen(!isOpen)}>
             Details
           </Button>
-          <DocumentLink to={conditionDocuments[condition.code]} aria-label={`Documentation: ${condition.title}`}>
+          <DocumentLink
+            to={conditionDocuments[condition.code]}
+            aria-label={`Documentation: ${condition.title}`}
+            className="inline-flex h-7 items-center rounded-md border border-transparent px-2 text-xs font-medium text-soft hover:bg-raised hover:text-ink"
+          >
             Documentation
           </DocumentLink>
           {canDismiss(condition) && (

@@ -3,7 +3,6 @@
 import type { ClusterStatus, QuorumReport } from '@quorate/core/api/cluster';
 import { Unlink } from 'lucide-react';
 import { useEffect, useState } from 'react';
-import { memberLabel } from '../../components/member-label';
 import { PageLink } from '../../components/page-link';
 import { TimeText } from '../../components/time-text';
 import { capitalise, formatPlural, formatShortId } from '../../lib/format';
@@ -42,7 +41,7 @@ export const TolerancePanel = ({ status, isStale }: { readonly status: ClusterSt
           </p>
         )}
       </div>
-      <VoteBar quorum={quorum} />
+      <VoteBar quorum={quorum} learners={status.members.filter(({ role }) => role === 'learner').length} />
       <ClusterFacts status={status} />
     </section>
   );
@@ -65,8 +64,7 @@ const explainTolerance = (quorum: QuorumReport): string => {
   const { voters, needed, reachable, toleranceNow, toleranceNominal } = quorum;
   if (!quorum.hasQuorum && (reachable >= needed || voters === 1))
     return 'Writes require a running etcd cluster with a leader. Reads may return stale data. No data is lost as long as the disks are intact.';
-  if (!quorum.hasQuorum)
-    return 'Too few voters are reachable to accept writes. Reads may return stale data. No data is lost as long as the disks are intact.';
+  if (!quorum.hasQuorum) return 'Too few voters are reachable to accept writes. Reads may return stale data. No data is lost as long as the disks are intact.';
   if (voters === 1) return 'There is only one copy of the cluster state. With three replicas, the cluster tolerates the failure of any one replica.';
   const missing = voters - reachable;
   if (missing > 0)
@@ -75,23 +73,19 @@ const explainTolerance = (quorum: QuorumReport): string => {
   return 'The cluster accepts writes as long as a majority of voters can reach each other.';
 };
 
-const ClusterFacts = ({ status }: { readonly status: ClusterStatus }) => {
-  const leader = status.members.find((member) => member.id === status.leaderId);
-  return (
-    <dl className="mt-auto flex flex-wrap gap-x-6 gap-y-2 border-t border-line pt-4 text-xs">
-      <Fact name="Leader">{leader ? memberLabel(leader) : 'none'}</Fact>
-      <Fact name="Raft term">{status.raftTerm}</Fact>
-      <Fact name="Generation">{status.generation}</Fact>
-      <div className="flex flex-col gap-0.5">
-        <dt className="text-faint">CA fingerprint</dt>
-        <dd className="-my-1 flex items-center gap-0.5 font-mono">
-          <span title={status.caFingerprint}>{formatShortId(status.caFingerprint.replace(/^sha256:/, ''))}</span>
-          <CopyButton text={status.caFingerprint} what="CA fingerprint" />
-        </dd>
-      </div>
-    </dl>
-  );
-};
+const ClusterFacts = ({ status }: { readonly status: ClusterStatus }) => (
+  <dl className="mt-auto flex flex-wrap gap-x-6 gap-y-2 border-t border-line pt-4 text-xs">
+    <Fact name="Raft term">{status.raftTerm}</Fact>
+    <Fact name="Generation">{status.generation}</Fact>
+    <div className="flex flex-col gap-0.5">
+      <dt className="text-faint">CA fingerprint</dt>
+      <dd className="-my-1 flex items-center gap-0.5 font-mono">
+        <span title={status.caFingerprint}>{formatShortId(status.caFingerprint.replace(/^sha256:/, ''))}</span>
+        <CopyButton text={status.caFingerprint} what="CA fingerprint" />
+      </dd>
+    </div>
+  </dl>
+);
 
 const Fact = ({ name, children }: { readonly name: string; readonly children: string | number }) => (
   <div className="flex flex-col gap-0.5">

@@ -2,7 +2,7 @@ import type { QuorumReport } from '@quorate/core/api/cluster';
 import { Fragment } from 'react';
 
 /** The votes as a row: filled ones can be had, and the mark stands behind the last that is needed. The figures below say the same. */
-export const VoteBar = ({ quorum }: { readonly quorum: QuorumReport }) => (
+export const VoteBar = ({ quorum, learners }: { readonly quorum: QuorumReport; readonly learners: number }) => (
   <div className="flex flex-col gap-2.5">
     <div aria-hidden="true" className="flex items-center gap-1">
       {Array.from({ length: quorum.voters }, (_, index) => (
@@ -17,6 +17,7 @@ export const VoteBar = ({ quorum }: { readonly quorum: QuorumReport }) => (
       <Figure name={quorum.voters === 1 ? 'voter' : 'voters'} value={quorum.voters} />
       <Figure name="required for quorum" value={quorum.needed} />
       <Figure name="reachable" value={quorum.reachable} />
+      {learners > 0 && <Figure name={learners === 1 ? 'learner' : 'learners'} value={learners} />}
     </dl>
   </div>
 );

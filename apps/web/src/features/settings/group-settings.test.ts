@@ -7,25 +7,22 @@ const settings = [
   { key: 'listeners.public.address', value: '0.0.0.0:8080', isDefault: true, description: 'host:port to listen on.' },
   { key: 'etcd.binary', value: null, isDefault: true, description: 'The etcd executable.' },
 ];
-const told = (text: string, onlySet = false) => groupSettings(settings, text, onlySet).map(({ title, settings: own }) => [title, own.map(({ key }) => key)]);
+const told = (text: string) => groupSettings(settings, text).map(({ title, settings: own }) => [title, own.map(({ key }) => key)]);
 
 describe('settings', () => {
-  it('stand in groups, each group once', () => {
+  it('are grouped by section, with changed values first', () => {
     expect(told('')).toEqual([
+      ['Changed from the default', ['etcd.name']],
       ['General', ['data_dir']],
-      ['etcd', ['etcd.name', 'etcd.binary']],
+      ['etcd', ['etcd.binary']],
       ['Public listener', ['listeners.public.address']],
     ]);
   });
 
   it('are found by key, value and description, in whatever case', () => {
     expect(told('LISTEN ON')).toEqual([['Public listener', ['listeners.public.address']]]);
-    expect(told('r1')).toEqual([['etcd', ['etcd.name']]]);
+    expect(told('r1')).toEqual([['Changed from the default', ['etcd.name']]]);
     expect(told('nothing like it')).toEqual([]);
-  });
-
-  it('can be narrowed to those that somebody set', () => {
-    expect(told('', true)).toEqual([['etcd', ['etcd.name']]]);
   });
 
   it('are shown as they stand in the file', () => {

@@ -2,7 +2,11 @@ import type { Setting } from '@quorate/core/api/settings';
 
 export type SettingGroup = { readonly key: string; readonly title: string; readonly settings: readonly Setting[] };
 
+/** The key of the group that holds every setting whose value was changed from the default. */
+export const CHANGED = '(changed)';
+
 const titles: Readonly<Record<string, string>> = {
+  [CHANGED]: 'Changed from the default',
   '': 'General',
   etcd: 'etcd',
   cluster_join: 'Joining a cluster',
@@ -10,24 +14,37 @@ const titles: Readonly<Record<string, string>> = {
   'listeners.public': 'Public listener',
   'listeners.replica': 'Replica listener',
   'listeners.admin_socket': 'Admin socket',
+  virtual_ip: 'Virtual IP',
   membership: 'Membership',
+  maintenance: 'Database maintenance',
+  access: 'Access control',
   'access.oidc': 'Single sign-on (OIDC)',
+  kv: 'Key-value store',
+  files: 'Files',
+  node: 'Node',
+  vms: 'VM quotas',
+  workers: 'Job workers',
   'workers.backup': 'Cluster backups',
   'workers.backup.s3': 'Object store (S3)',
   log: 'Logging',
 };
 
-/** By what stands before the last dot, in the order of the schema; only those that contain the text in key, value or description. */
-export const groupSettings = (settings: readonly Setting[], text: string, onlySet: boolean): readonly SettingGroup[] => {
+/**
+ * Groups the settings that match a search. Changed settings come first, in one group. The other settings are grouped by the part of their key before the
+ * last dot, in the order of the schema.
+ *
+ * @param text - Matched against key, value, description and section title, ignoring case.
+ */
+export const groupSettings = (settings: readonly Setting[], text: string): readonly SettingGroup[] => {
   const wanted = text.toLowerCase();
-  const groups = new Map<string, Setting[]>();
+  const groups = new Map<string, Setting[]>([[CHANGED, []]]);
   for (const setting of settings) {
-    if (onlySet && setting.isDefault) continue;
-    if (!`${setting.key} ${setting.value ?? ''} ${setting.description}`.toLowerCase().includes(wanted)) continue;
-    const key = setting.key.split('.').slice(0, -1).join('.');
+    const section = setting.key.split('.').slice(0, -1).join('.');
+    if (!`${setting.key} ${setting.value ?? ''} ${setting.description} ${titles[section] ?? ''}`.toLowerCase().includes(wanted)) continue;
+    const key = setting.isDefault ? section : CHANGED;
     groups.set(key, [...(groups.get(key) ?? []), setting]);
   }
-  return [...groups].map(([key, own]) => ({ key, title: titles[key] ?? key, settings: own }));
+  return [...groups].filter(([, own]) => own.length > 0).map(([key, own]) => ({ key, title: titles[key] ?? key, settings: own }));
 };
 
 /** As it stands in the file: "etcd.name" is "etcd:" with "  name: …" below. */

@@ -13,7 +13,9 @@ export const IdentityPanel = ({ status }: { readonly status: ClusterStatus }) =>
         <Fact name="Generation">{status.generation}</Fact>
         <Fact name="Raft term">{status.raftTerm}</Fact>
       </dl>
-      <p className="text-xs text-faint">Each restore or disaster recovery increments the generation. Replicas from an older generation cannot connect to the cluster.</p>
+      <p className="text-xs text-faint">
+        Each restore or disaster recovery increments the generation. Replicas from an older generation cannot connect to the cluster.
+      </p>
     </div>
   </Panel>
 );

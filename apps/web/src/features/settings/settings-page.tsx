@@ -30,7 +30,7 @@ export const SettingsPage = () => {
         {query.isPending && <Skeleton className="h-96" />}
         {query.data && <SettingsList shown={query.data} />}
       </div>
-      <div className="flex min-w-0 flex-col gap-4 max-xl:-order-1">
+      <div className="flex min-w-0 flex-col gap-4">
         {query.data && <ReplicaPanel shown={query.data} status={status} />}
         <IdentityPanel status={status} />
         <PreferencesPanel />

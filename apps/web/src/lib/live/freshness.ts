@@ -23,7 +23,8 @@ export const isRestoring = ({ conditions }: Pick<ClusterStatus, 'conditions'>): 
   conditions.some(({ code, severity }) => code === 'RESTORE_RUNNING' && severity === 'info');
 
 /** When lists that etcd must confirm can be read again; null while nothing stands in the way. */
-export const readObstacle = (status: ClusterStatus): string | null => (status.quorum.hasQuorum ? null : 'This data is available again when quorum is restored.');
+export const readObstacle = (status: ClusterStatus): string | null =>
+  status.quorum.hasQuorum ? null : 'This data is available again when quorum is restored.';
 
 /** Why the serving replica would refuse every write now; null when it would not. */
 export const writeRefusal = (status: ClusterStatus): string | null => {

@@ -1,7 +1,7 @@
 'use client';
 
 import { eventLooks } from '../../../components/event-looks';
-import { formatClock, formatDate, formatTimestamp } from '../../../lib/format';
+import { formatClock, formatDate, formatRawAmounts, formatTimestamp } from '../../../lib/format';
 import type { TimeZone } from '../../../lib/time-zone';
 import { useElementSize } from '../../../lib/use-element-size';
 import { type Lane, type Range, ticksOf } from './plan-timeline';
@@ -73,7 +73,7 @@ export const TimelineDrawing = ({ lanes, range, zone }: TimelineDrawingProps) =>
                 return (
                   // biome-ignore lint/suspicious/noArrayIndexKey: two marks may share their time and type
                   <g key={place} transform={`translate(${Math.min(Math.max(x(mark.atMs) - MARK_SIZE / 2, 0), width - MARK_SIZE)} ${LANE_HEIGHT - 21})`}>
-                    <title>{`${formatTimestamp(mark.atMs, zone)}: ${before} ${lane.name} ${after}. ${mark.detail}`}</title>
+                    <title>{`${formatTimestamp(mark.atMs, zone)}: ${before} ${lane.name} ${after}. ${formatRawAmounts(mark.detail)}`}</title>
                     <circle cx={MARK_SIZE / 2} cy={MARK_SIZE / 2} r={MARK_SIZE / 2 + 2} className="fill-surface stroke-field" />
                     <Icon width={MARK_SIZE} height={MARK_SIZE} className="text-ink" />
                   </g>

@@ -35,8 +35,8 @@ export const TimelinePanel = () => {
         <div className="flex flex-col gap-3">
           <ReadFailure error={query.error} what="The event history" />
           <p className="text-soft">
-            {formatPlural(leads.length, 'leadership period')}, {formatPlural(inRange.filter(({ type }) => type === 'replica.started').length, 'replica start')} and{' '}
-            {formatPlural(inRange.filter(({ type }) => /^(member|learner|join)\./.test(type)).length, 'membership change')} since{' '}
+            {formatPlural(leads.length, 'leadership period')}, {formatPlural(inRange.filter(({ type }) => type === 'replica.started').length, 'replica start')}{' '}
+            and {formatPlural(inRange.filter(({ type }) => /^(member|learner|join)\./.test(type)).length, 'membership change')} since{' '}
             <TimeText at={new Date(range.fromMs).toISOString()} />.
           </p>
           <ul className="flex flex-wrap gap-x-5 gap-y-1 text-xs text-soft">

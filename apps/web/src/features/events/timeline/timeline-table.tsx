@@ -3,6 +3,7 @@
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { useState } from 'react';
 import { eventLooks } from '../../../components/event-looks';
+import { TextWithTimes } from '../../../components/text-with-times';
 import { TimeText } from '../../../components/time-text';
 import { formatSpan } from '../../../lib/format';
 import { Cell, Head, RowHead, Table } from '../../../ui/table';
@@ -67,7 +68,9 @@ export const TimelineTable = ({ leads, changes, range }: TimelineTableProps) => 
                   <Cell>
                     {eventLooks[event.type].before} {event.subject} {eventLooks[event.type].after}
                   </Cell>
-                  <Cell>{event.detail}</Cell>
+                  <Cell>
+                    <TextWithTimes text={event.detail} />
+                  </Cell>
                 </tr>
               ))}
             </Table>

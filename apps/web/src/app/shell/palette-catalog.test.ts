@@ -1,0 +1,48 @@
+import { existsSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import { findRoute } from '../routes';
+import { listCatalog } from './palette-catalog';
+import { searchItems } from './palette-search';
+
+const catalog = listCatalog('admin');
+
+describe('the command palette', () => {
+  it.each([
+    ['migrate', '/vms'],
+    ['live migration', 'guides/virtual-machines'],
+    ['resize', 'guides/virtual-machines'],
+    ['reboot', '/vms'],
+    ['shutdown', '/vms'],
+    ['high availability', 'guides/vm-high-availability'],
+    ['HA', 'guides/vm-high-availability'],
+    ['failover', 'guides/vm-high-availability'],
+    ['fencing', 'guides/vm-high-availability'],
+    ['2fa', '/account'],
+    ['totp', '/account'],
+    ['sso', 'guides/authentication'],
+    ['rbac', '/access'],
+    ['vip', 'guides/virtual-ip'],
+    ['troubleshoot', 'troubleshooting/'],
+    ['disaster', '/recovery'],
+    ['rollback', 'guides/restore-a-cluster'],
+    ['notification', '/alerts?new=1'],
+    ['slack', '/alerts?new=1'],
+    ['email', '/alerts?new=1'],
+    ['cloud-init', 'guides/virtual-machines'],
+    ['vnc', 'guides/vm-console'],
+    ['defrag', 'troubleshooting/full-or-corrupt-database'],
+    ['cordon', '/nodes'],
+    ['learner', '/replicas'],
+    ['members', '/replicas'],
+    ['machines', '/vms'],
+  ])('leads from %j to %s', (term, address) => expect(searchItems(catalog, term)[0]?.address).toBe(address));
+
+  it('links only to pages and guides that exist', () => {
+    const guideExists = (address: string): boolean => {
+      const file = address === '' || address.endsWith('/') ? `${address}README.md` : `${address}.md`;
+      return existsSync(new URL(`../../../../../docs/${file}`, import.meta.url));
+    };
+    const broken = catalog.filter(({ address, isGuide }) => (isGuide ? !guideExists(address) : findRoute(address.split('?')[0] ?? '') === null));
+    expect(broken).toEqual([]);
+  });
+});

@@ -1,0 +1,24 @@
+/** The command palette's fixed entries: pages, actions and guides. */
+import type { Role } from '@quorate/core/access/role';
+import { roleAllows } from '@quorate/core/access/role-allows';
+import { ArrowRight, BookOpen, type LucideIcon, Zap } from 'lucide-react';
+import { routes } from '../routes';
+import { ACTIONS, GUIDES, PAGE_WORDS, TABS } from './palette-places';
+import type { PaletteItem } from './palette-search';
+
+/** `address` is a URL of the dashboard, or a path below `/docs/` if `isGuide` is true. */
+type CatalogEntry = PaletteItem & { readonly icon: LucideIcon; readonly address: string; readonly isGuide: boolean };
+
+/** Lists the entries that are useful to a user with this role. */
+export const listCatalog = (role: Role): readonly CatalogEntry[] => {
+  const entriesOf = (places: typeof ACTIONS, group: string, icon: LucideIcon): CatalogEntry[] =>
+    places
+      .filter(([, , , leastRole = 'viewer']) => roleAllows(role, leastRole))
+      .map(([label, address, words]) => ({ id: `${group} ${label}`, group, label, words, icon, address, isGuide: places === GUIDES }));
+  return [
+    ...routes.map(({ path, label, icon }) => ({ id: path, group: 'Pages', label, words: PAGE_WORDS[path] ?? '', icon, address: path, isGuide: false })),
+    ...entriesOf(TABS, 'Pages', ArrowRight),
+    ...entriesOf(ACTIONS, 'Actions', Zap),
+    ...entriesOf(GUIDES, 'Help', BookOpen),
+  ];
+};

@@ -1,0 +1,28 @@
+'use client';
+
+import { roleAllows } from '@quorate/core/access/role-allows';
+import { useQuery } from '@tanstack/react-query';
+import { useFrame } from '../../components/frame';
+import { PageLink } from '../../components/page-link';
+import { useApi } from '../../lib/api-context';
+
+const REFRESH_MS = 60_000;
+
+/** A link to the contents of the latest cluster backup. Renders nothing if there is no backup, or if the user's role cannot browse backups. */
+export const BrowseLatestLink = () => {
+  const api = useApi();
+  const canBrowse = roleAllows(useFrame().reader.role, 'operator');
+  const query = useQuery({
+    queryKey: ['backups', 'latest'],
+    queryFn: ({ signal }) => api.backups.list.query({ limit: 1 }, { signal }),
+    refetchInterval: REFRESH_MS,
+    enabled: canBrowse,
+  });
+  const latest = query.data?.snapshots[0];
+  if (latest === undefined) return null;
+  return (
+    <PageLink href={`/backups?browse=${latest.name}`} className="text-xs text-soft underline decoration-field underline-offset-4 hover:text-ink sm:py-1">
+      Browse latest
+    </PageLink>
+  );
+};

@@ -1,0 +1,81 @@
+'use client';
+
+import { Menu } from '@base-ui/react/menu';
+import { Ellipsis, type LucideIcon } from 'lucide-react';
+import { useId, useRef } from 'react';
+
+/** One entry of an `ActionMenu`. */
+export type MenuAction = {
+  /** Ends with "…" if the action opens a dialog. */
+  readonly label: string;
+  readonly icon?: LucideIcon;
+  /** Why the action is unavailable, or null if it is available. The reason is shown below the label. */
+  readonly disabledReason?: string | null;
+  readonly isDanger?: boolean;
+  readonly onSelect: () => void;
+};
+
+type ActionMenuProps = {
+  /** The resource that the actions apply to. The button's accessible name is "Actions for NAME". */
+  readonly name: string;
+  readonly actions: readonly MenuAction[];
+  /** `small` fits a table row. `normal` matches the buttons next to a page heading. */
+  readonly size?: 'small' | 'normal';
+};
+
+/** A "⋯" button that opens a menu of actions. Arrow keys, Enter and Escape operate the menu. */
+export const ActionMenu = ({ name, actions, size = 'small' }: ActionMenuProps) => {
+  const trigger = useRef<HTMLButtonElement>(null);
+  const select = (action: MenuAction): void => {
+    // A dialog returns the focus to the element that had it when the dialog opened, and the menu item is about to be removed.
+    trigger.current?.focus();
+    action.onSelect();
+  };
+  const frame = size === 'small' ? 'size-7' : 'size-8 border border-line bg-surface shadow-panel';
+  return (
+    <Menu.Root modal={false}>
+      <Menu.Trigger
+        ref={trigger}
+        aria-label={`Actions for ${name}`}
+        className={`inline-grid shrink-0 place-items-center rounded-md text-soft hover:bg-raised hover:text-ink data-popup-open:bg-raised ${frame}`}
+      >
+        <Ellipsis aria-hidden className="size-4" />
+      </Menu.Trigger>
+      <Menu.Portal>
+        <Menu.Positioner align="end" sideOffset={4} collisionPadding={8} className="z-40">
+          <Menu.Popup className="max-h-(--available-height) w-64 overflow-y-auto rounded-lg border border-line bg-surface p-1 shadow-float outline-none">
+            {actions.map((action) => (
+              <ActionItem key={action.label} action={action} onSelect={() => select(action)} />
+            ))}
+          </Menu.Popup>
+        </Menu.Positioner>
+      </Menu.Portal>
+    </Menu.Root>
+  );
+};
+
+const ActionItem = ({ action, onSelect }: { readonly action: MenuAction; readonly onSelect: () => void }) => {
+  const { label, icon: Icon, disabledReason = null, isDanger = false } = action;
+  const reasonId = useId();
+  const isDisabled = disabledReason !== null;
+  const color = isDisabled ? 'cursor-not-allowed text-faint' : `cursor-pointer ${isDanger ? 'text-critical' : ''}`;
+  return (
+    <Menu.Item
+      disabled={isDisabled}
+      aria-label={label}
+      aria-describedby={isDisabled ? reasonId : undefined}
+      onClick={onSelect}
+      className={`flex items-start gap-2 rounded-md px-2 py-1.5 -outline-offset-2 select-none data-highlighted:bg-raised ${color}`}
+    >
+      {Icon && <Icon aria-hidden className="mt-0.5 size-4 shrink-0" />}
+      <span className="flex min-w-0 flex-col">
+        <span className="font-medium">{label}</span>
+        {isDisabled && (
+          <span id={reasonId} className="text-xs">
+            {disabledReason}
+          </span>
+        )}
+      </span>
+    </Menu.Item>
+  );
+};
