@@ -17,14 +17,14 @@ groups:
           summary: "Nothing can be written: a majority of voters is down"
           description: "Start the replicas that are down. Remove no member and delete no data. Are they gone for good: /docs/troubleshooting/lost-quorum on any replica."
       - alert: QuorateNoTolerance
-        expr: max(quorate_tolerance) == 0 and max(quorate_voters) > 1
+        expr: max(quorate_failure_tolerance) == 0 and max(quorate_voters) > 1
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "The next failure stops all writes"
           description: '"quorate cluster status" names the voters that are down.'
       - alert: QuorateCondition
-        expr: max(quorate_conditions{severity="critical"}) > 0
+        expr: max(quorate_health_checks_failing{severity="critical"}) > 0
         for: 1m
         labels: { severity: critical }
         annotations:

@@ -270,7 +270,7 @@ const pasteAndUndo = async (from: SystemdHost, to: SystemdHost): Promise<string>
   await waitFor(hasStarted, { timeoutMs: WAIT_MS, everyMs: 500, what: 'the learner to start' });
   await from.must(`quorate cluster member remove ${to.name} --yes`);
   const { code, stdout, stderr } = await pasted;
-  if (code === 0 || !stderr.includes('JOIN_UNDONE') || !stdout.includes('etcd started as a learner'))
+  if (code === 0 || !stderr.includes('JOIN_ROLLED_BACK') || !stdout.includes('etcd started as a learner'))
     throw new Error(`it exited with ${code}: ${stdout}${stderr}`);
   // The host must not go on to create a cluster of its own, now or at the next boot.
   await to.must('! systemctl is-active quorated && ! systemctl is-enabled quorated');

@@ -77,7 +77,7 @@ const members: readonly Step[] = [
   oneReplica,
   type(1, ['umask 077;', 'quorated join --cp-url'], { before: `${INSTALL}; ${START}`, sees: A_VOTER }),
   type(2, 'quorated init --user admin', { before: `${INSTALL}; ${START}`, after: 'keep host_pin "$(quorated ca fingerprint)"' }),
-  type(0, ['jq -n --rawfile', "jq '. +", 'token=', 'until q', 'q $url/v1/cluster/hosts/$token'], { sees: /promoted/, after: 'voters 3' }),
+  type(0, ['jq -n --rawfile', "jq '. +", 'token=', 'until q', 'q $url/v1/cluster/replicas/$token'], { sees: /promoted/, after: 'voters 3' }),
   type(0, 'quorate cluster leader transfer quorate-1', { after: `soon 'q $url/v1/cluster/leader | jq -e ".leader.name == \\"quorate-1\\""'` }),
   type(0, 'q $url/v1/cluster/leader -d', { before: 'member quorate-0' }),
   type(0, ['q -X POST $url/v1/cluster/leader', 'quorate cluster leader transfer']),

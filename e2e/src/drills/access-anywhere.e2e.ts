@@ -76,11 +76,11 @@ describe('a session', () => {
     await waitFor(async () => open.messages.length > 0 || undefined, { timeoutMs: 5_000, what: 'the first message' });
     expectStatus('signing out', await second.call({ method: 'POST', path: '/v1/session/end', body: {}, token: session.accessToken }), 200);
     await open.ended;
-    expect(open.text()).toContain('SESSION_ENDED');
+    expect(open.text()).toContain('SESSION_EXPIRED');
     for (const replica of cluster.replicas)
       await waitFor(
         async () => {
-          expect(codeOf(await replica.call({ path: '/v1/cluster', token: session.accessToken }))).toEqual([401, 'SESSION_ENDED']);
+          expect(codeOf(await replica.call({ path: '/v1/cluster', token: session.accessToken }))).toEqual([401, 'SESSION_EXPIRED']);
           return true;
         },
         { timeoutMs: HEARD_WITHIN_MS, what: `${replica.name} to know that the session has ended` },

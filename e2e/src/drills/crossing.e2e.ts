@@ -185,7 +185,8 @@ describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_
     await untilVmsRun();
     await checkKeysAndFile('old-undo');
     const { job, fence } = await claimJob();
-    await first().tell('workers.handBack', { id: workerId, jobId: job.id, fence });
+    // The cluster still runs the earlier release, in which `workers.release` had this name.
+    await first().tell('workers.release', { id: workerId, jobId: job.id, fence });
     expect(BigInt((await claimJob()).fence)).toBeLessThan(highest.fence);
   });
 
@@ -246,7 +247,7 @@ describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_
     const { job, fence } = await waitFor(claimed, { ...PATIENCE, what: 'a lost replica to hand out the job' });
     expect(BigInt(fence)).toBeGreaterThan(highest.fence);
     highest.fence = BigInt(fence);
-    await present().replica(1).tell('workers.handBack', { id: workerId, jobId: job.id, fence });
+    await present().replica(1).tell('workers.release', { id: workerId, jobId: job.id, fence });
 
     first().start();
     await first().waitReady();

@@ -44,7 +44,7 @@ describe('etcd under a cluster is exchanged', () => {
 
   it('says that a version which was installed would not start, while the old one still runs', { timeout: 60_000 }, async () => {
     etcd.install('3.7');
-    await waitFor(async () => (await codes(1)).includes('ETCD_UNFIT'), { ...WAIT, what: 'the condition ETCD_UNFIT' });
+    await waitFor(async () => (await codes(1)).includes('ETCD_BINARY_INCOMPATIBLE'), { ...WAIT, what: 'the condition ETCD_BINARY_INCOMPATIBLE' });
     expect((await writes.write(present().replica(1))).kind).toBe('acknowledged');
   });
 
@@ -63,7 +63,7 @@ describe('etcd under a cluster is exchanged', () => {
     const one = present().replica(2);
     etcd.install('3.5');
     // Until the data are those of 3.6, which takes all members some seconds together, 3.5 can still serve them.
-    await waitFor(async () => (await codes(2)).includes('ETCD_UNFIT'), { ...WAIT, what: 'the condition ETCD_UNFIT' });
+    await waitFor(async () => (await codes(2)).includes('ETCD_BINARY_INCOMPATIBLE'), { ...WAIT, what: 'the condition ETCD_BINARY_INCOMPATIBLE' });
     await one.stop();
     one.start();
     await waitFor(() => one.output().includes('ETCD_CHANGE_REFUSED'), { ...WAIT, what: `${one.name} to say why it waits` });

@@ -164,7 +164,7 @@ const fingerprintOf = async (host: Replica): Promise<string> => ClusterStatusSch
 const pushAnswer = async (cluster: Cluster, host: Replica, wish: Wish) => {
   const { credential = credentialOf(host), hostCaFingerprint = await fingerprintOf(host) } = wish;
   const body = { url: secureUrl(host), ...wish, credential, hostCaFingerprint };
-  return cluster.replica(0).call({ method: 'POST', path: '/v1/cluster/hosts', token: cluster.adminToken(), body, timeoutMs: 60_000 });
+  return cluster.replica(0).call({ method: 'POST', path: '/v1/cluster/replicas', token: cluster.adminToken(), body, timeoutMs: 60_000 });
 };
 
 const pushRefused = async (cluster: Cluster, host: Replica, wish: Wish): Promise<Problem> => {
@@ -186,7 +186,8 @@ const followToVoter = (via: Replica, asked: PullInState): Promise<PullInState> =
 const hostState = async (host: Replica): Promise<HostJoinState> => HostJoinStateSchema.parse(await host.ask('host.joinState'));
 
 /** Over the admin socket: a replica that was pushed speaks TLS on its public listener. */
-const stateAnswer = async (via: Replica, tokenId: string): Promise<PullInState> => PullInStateSchema.parse(await via.ask('cluster.pullInState', { tokenId }));
+const stateAnswer = async (via: Replica, tokenId: string): Promise<PullInState> =>
+  PullInStateSchema.parse(await via.ask('cluster.addReplicaStatus', { tokenId }));
 
 const expectNoUsableToken = async (cluster: Cluster): Promise<void> => {
   const usable = (await cluster.tokens(cluster.replica(0))).filter((token) => token.state === 'active');

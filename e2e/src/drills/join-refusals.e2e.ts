@@ -90,7 +90,7 @@ describe('a join that must not be', () => {
     if (!existsSync(FAKETIME_LIBRARY)) context.skip('needs libfaketime (Debian package "faketime") to set a clock off');
     const cluster = present();
     const env = { LD_PRELOAD: FAKETIME_LIBRARY, FAKETIME: '+2h', FAKETIME_DONT_FAKE_MONOTONIC: '1' };
-    expectRefusal(await cluster.join(cluster.replica(1), { minted, env }), 'JOIN_CLOCK_OFF');
+    expectRefusal(await cluster.join(cluster.replica(1), { minted, env }), 'JOIN_CLOCK_SKEW');
     await expectNothingSpent(cluster, minted);
   });
 

@@ -25,7 +25,7 @@ describe('joins that meet', () => {
     expectSuccess('quorated join', await cluster.join(gone, { minted }));
     gone.start(dieAt('joiner:installed'));
     await expectKilled(gone);
-    await waitFor(async () => (await cluster.events(first)).some((event) => event.type === 'join.undone' && event.subject === gone.name), {
+    await waitFor(async () => (await cluster.events(first)).some((event) => event.type === 'join.rolled-back' && event.subject === gone.name), {
       timeoutMs: 40_000,
       what: 'the join without progress to be undone',
     });

@@ -73,7 +73,7 @@ describe.skipIf(!hasQemu())('a move', () => {
   const dieAt = async (point: string, to: string) => {
     await restartMover(`move.${point}`);
     await expect.poll(async () => (await said('node list')).match(/ ready/g)?.length, SOON).toBe(3);
-    const { jobId } = VmTaskSchema.parse(await at(0).tell('vms.move', { name: 'web', node: to }));
+    const { jobId } = VmTaskSchema.parse(await at(0).tell('vms.migrate', { name: 'web', node: to }));
     expect(await at(MOVER).exited()).toMatchObject({ signal: 'SIGKILL' });
     return jobId;
   };

@@ -63,7 +63,7 @@ describe('an address that a script moves', () => {
     count: 3,
     founders: 3,
     block: 124,
-    config: { virtual: { address: '192.0.2.7', interface: 'eth0', script: '/SCRIPT' } },
+    config: { virtual_ip: { address: '192.0.2.7', interface: 'eth0', script: '/SCRIPT' } },
   });
 
   it('is taken away before it is given to another, passes a host on which that fails, and goes with the quorum', async () => {
@@ -87,7 +87,7 @@ describe('an address that a script moves', () => {
     await expect.poll(() => last(2)).toEqual([`${first.name} remove eth0 192.0.2.7`, `${second.name} add eth0 192.0.2.7`]);
 
     expectSuccess('drain', await second.quorate(['cluster', 'member', 'drain', second.name]));
-    const problems = async () => (await cluster.status(broken ?? first)).conditions.filter(({ code }) => code === 'VIRTUAL_ADDRESS_FAILING');
+    const problems = async () => (await cluster.status(broken ?? first)).conditions.filter(({ code }) => code === 'VIRTUAL_IP_FAILING');
     await expect.poll(problems, { timeout: 30_000 }).toMatchObject([{ evidence: expect.stringContaining('the provider says no') }]);
     expectSuccess('resume', await second.quorate(['cluster', 'member', 'uncordon', second.name]));
     await expect.poll(() => last(1)).toEqual([`${second.name} add eth0 192.0.2.7`]);

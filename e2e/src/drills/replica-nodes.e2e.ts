@@ -40,7 +40,7 @@ describe('the node of a replica', () => {
     joiner.start();
     // Without its etcd the learner cannot be promoted, while its agent connects to the cluster as usual.
     process.kill(await waitFor(() => joiner.etcdPid(), { ...WAIT, everyMs: 5, what: "the learner's etcd" }), 'SIGSTOP');
-    await waitFor(async () => (await eventTypes(joiner)).includes('join.undone'), { ...WAIT, everyMs: 500, what: 'the eviction' });
+    await waitFor(async () => (await eventTypes(joiner)).includes('join.rolled-back'), { ...WAIT, everyMs: 500, what: 'the eviction' });
     await joiner.killAll();
     expect(await eventTypes(joiner)).not.toContain('node.joined');
     expect(await nodeNames()).toEqual(['quorate-0', 'quorate-1']);

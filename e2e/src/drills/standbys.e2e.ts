@@ -54,8 +54,8 @@ describe('a standby', () => {
     expect(await run(standby, 'kv', 'get', 'master', '--local')).toContain('19');
     await run(standby, 'file', 'put', standby.configFile);
     await expect.poll(() => run(voter, 'file', 'list'), { timeout: 30_000 }).toContain('4 of 4');
-    expect((await standby.call({ method: 'POST', path: '/v1/cluster/database/reclaim', token: present().adminToken() })).status).toBe(202);
-    const state = () => standby.ask('database.reclaimState');
+    expect((await standby.call({ method: 'POST', path: '/v1/cluster/database/defragment', token: present().adminToken() })).status).toBe(202);
+    const state = () => standby.ask('database.defragmentStatus');
     await waitFor(async () => expect(await state()).toMatchObject({ phase: 'done' }) ?? true, { ...WAIT, what: 'the space to be given back' });
   });
 
@@ -101,7 +101,10 @@ describe('a standby', () => {
     await untilRoles(standby, replicas.map((one) => (one === dead ? 'standby' : 'voter')).join());
     expect(await dead.ask('kv.get', { key: 'master' })).toMatchObject({ value: 'later' });
     const told = async (name: string) => (await events(standby, name)).map(({ type }) => type).reverse();
-    expect((await told(standby.name)).filter((type) => ['member.stood-by', 'member.promoted'].includes(type))).toEqual(['member.stood-by', 'member.promoted']);
+    expect((await told(standby.name)).filter((type) => ['member.standby-ready', 'member.promoted'].includes(type))).toEqual([
+      'member.standby-ready',
+      'member.promoted',
+    ]);
     expect(await told(standby.name)).toContain('certificates.rotated');
   });
 

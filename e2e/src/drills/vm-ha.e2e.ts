@@ -168,11 +168,11 @@ describe.runIf(canRun)('machines that outlive their host', { timeout: 120_000 },
 
   it('take their claim along when they move, and are guarded where they arrive', async () => {
     const host = hostAt(0);
-    await at().task('move', { name: 'web', node: host.name });
+    await at().task('migrate', { name: 'web', node: host.name });
     const { gapMs, node } = await failOver('web', await pidOf('web'), () => strike(host, 'frozen'));
     await heal(host, 'frozen');
     expect([gapMs > 0, node === host.name]).toEqual([true, false]);
-    const told = (await at().events('web')).filter(({ type }) => type === 'vm.moved' || type === 'vm.restarted').map(({ detail }) => detail);
+    const told = (await at().events('web')).filter(({ type }) => type === 'vm.migrated' || type === 'vm.restarted').map(({ detail }) => detail);
     expect(told.slice(1)).toEqual([expect.stringContaining('(live migration)'), expect.stringContaining(`${host.name} is unreachable`)]);
   });
 

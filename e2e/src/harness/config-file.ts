@@ -31,7 +31,7 @@ export type ReplicaConfig = {
   /** The part `node`. */
   readonly node?: Tree;
   /** The part `virtual`; with it the public listener is on every address. */
-  readonly virtual?: Tree;
+  readonly virtual_ip?: Tree;
   /** Takes backups by itself, as a new installation does; others do so only when `workers` says it. */
   readonly isAsShipped?: boolean;
 };
@@ -57,7 +57,7 @@ export const configText = (config: ReplicaConfig): string => {
     },
     listeners: {
       public: {
-        address: `${config.virtual?.['interface'] === undefined ? listensOn : '[::]'}:${address.publicPort}`,
+        address: `${config.virtual_ip?.['interface'] === undefined ? listensOn : '[::]'}:${address.publicPort}`,
         tls: config.advertiseUrl === undefined ? 'off' : undefined,
         behind_proxy: config.behindProxy || config.advertiseUrl !== undefined || undefined,
         advertise_url: config.advertiseUrl,
@@ -65,7 +65,7 @@ export const configText = (config: ReplicaConfig): string => {
       replica: { address: `${listensOn}:${address.replicaPort}` },
       admin_socket: { path: config.socketPath },
     },
-    virtual: config.virtual,
+    virtual_ip: config.virtual_ip,
     node: config.node,
     cluster_ca: config.rotateEvery === undefined ? undefined : { rotate_every: config.rotateEvery },
     membership: {

@@ -12,7 +12,7 @@ const KINDS: readonly (readonly [EventType, string])[] = [
   ['replica.started', 'version 0.1.0'],
   ['leader.changed', 'term 7'],
   ['member.promoted', 'Member 8e9e05c52164694d was promoted to voter'],
-  ['join.undone', 'the host did not answer for 30 s'],
+  ['join.rolled-back', 'the host did not answer for 30 s'],
 ];
 
 /** Writes events of the past into a replica's etcd, as a cluster that has lived for weeks has them: one every two minutes, the newest an hour ago. */

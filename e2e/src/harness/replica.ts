@@ -40,7 +40,7 @@ export type ReplicaSpec = {
     | 'hashInterval'
     | 'timerProfile'
     | 'timers'
-    | 'virtual'
+    | 'virtual_ip'
     | 'workers'
     | 'node'
     | 'isAsShipped'

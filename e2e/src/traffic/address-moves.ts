@@ -18,7 +18,7 @@ export const addressesOf = (block: number) => ({ v4: `10.99.${block}.100`, v6: `
 /** What a cluster with these addresses is made with. */
 export const withAddresses = (block: number) => {
   const { v4, v6 } = addressesOf(block);
-  return { count: 3, founders: 3, block, isolated: true, config: { virtual: { address: `${v4}/24, ${v6}`, interface: 'eth0' } } } as const;
+  return { count: 3, founders: 3, block, isolated: true, config: { virtual_ip: { address: `${v4}/24, ${v6}`, interface: 'eth0' } } } as const;
 };
 
 /** Runs a command on the host of a replica, or on the operator's. */

@@ -154,7 +154,7 @@ describe.runIf(executablePath !== null)('the page Backups', () => {
     const dialog = page.getByRole('dialog', { name: 'Import backup' });
     await dialog.getByLabel('File').setInputFiles({ name: 'broken.db', mimeType: 'application/octet-stream', buffer: Buffer.from('not a snapshot') });
     await dialog.getByRole('button', { name: 'Import' }).click();
-    await expectPage(dialog.getByRole('alert')).toContainText('SNAPSHOT_BROKEN', shown);
+    await expectPage(dialog.getByRole('alert')).toContainText('SNAPSHOT_CORRUPT', shown);
     await lookAt('import');
     await dialog
       .getByLabel('File')

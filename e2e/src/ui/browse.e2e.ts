@@ -223,7 +223,7 @@ describe.runIf(executablePath !== null)('looking into snapshots in the page', ()
     await cluster.grow(cluster.replica(1));
     const elsewhere = await takeOn(cluster.replica(1));
     await page.goto(`${cluster.replica(0).publicUrl}/backups?browse=${elsewhere}`);
-    await expectPage(page.getByText('SNAPSHOT_ELSEWHERE')).toBeVisible(shown);
+    await expectPage(page.getByText('SNAPSHOT_NOT_LOCAL')).toBeVisible(shown);
     await lookAt('elsewhere', ['light']);
     await page.getByRole('button', { name: 'Open on quorate-1' }).click();
     await expectPage(browse.kinds).toBeVisible(shown);
@@ -237,7 +237,7 @@ describe.runIf(executablePath !== null)('looking into snapshots in the page', ()
     writeSync(file, Buffer.from([0xff, 0x00, 0xff]), 0, 3, 20_000);
     closeSync(file);
     await page.goto(`${home.publicUrl}/backups?browse=${broken}`);
-    await expectPage(page.getByText('SNAPSHOT_BROKEN')).toBeVisible(shown);
+    await expectPage(page.getByText('SNAPSHOT_CORRUPT')).toBeVisible(shown);
     await lookAt('broken');
     const made = CreateApiTokenOutputSchema.parse(await call('POST', '/v1/api-tokens', 201, { name: 'a viewer', role: 'viewer', ttl: '1d' }));
     const other = await browser.openPage();

@@ -140,7 +140,7 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
     await machines.press('Shut down');
     await expectPage(machines.state).toHaveText('stopped');
     expect(asked.at(-1)).toEqual({ name: 'db1', force: false, wait: 120_000 });
-    const failure = { jobId: RUNNING_JOB, kind: 'vm.stop', code: 'VM_IGNORES_STOP', message: 'db1 still runs 2m after its power button was pressed' };
+    const failure = { jobId: RUNNING_JOB, kind: 'vm.stop', code: 'VM_SHUTDOWN_TIMEOUT', message: 'db1 still runs 2m after its power button was pressed' };
     await show('/vms?name=db1&tab=events', { vm: { state: 'running', failure } });
     await machines.press('Power off…');
     await takePicture(page, 'page-machine-stop');

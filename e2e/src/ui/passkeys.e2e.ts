@@ -104,8 +104,8 @@ describe.runIf(executablePath !== null)('passkeys', () => {
     const { password } = person();
     const post = async (path: string, body: object, token?: string) => jsonOf(await replica.call({ method: 'POST', path, body, ...(token ? { token } : {}) }));
     const { accessToken } = (await post('/v1/session', { userName: ADMINISTRATOR, password })) as { accessToken: string };
-    const { secret } = (await post('/v1/account/second-factor', { password }, accessToken)) as { secret: string };
-    ({ recoveryCodes } = (await post('/v1/account/second-factor/confirm', { code: codeNow(secret) }, accessToken)) as { recoveryCodes: string[] });
+    const { secret } = (await post('/v1/account/2fa', { password }, accessToken)) as { secret: string };
+    ({ recoveryCodes } = (await post('/v1/account/2fa/confirm', { code: codeNow(secret) }, accessToken)) as { recoveryCodes: string[] });
     await createSignInPage(page).signIn(`${urlOf(replica)}/account`, person());
     await expectPage(page.getByLabel('Code')).toBeVisible(within);
     await press('Use a passkey');

@@ -106,7 +106,7 @@ const prove = async (deps: Deps, { cpus, memoryBytes, disks, seed }: Proving, { 
   const seedFlaw = seed === undefined ? null : await flawOf(deps, seed, signal);
   if (seedFlaw !== null) return { isGood: false, words: `the cloud-init seed ${seedFlaw}`, consoleText: '' };
   if (freemem() < memoryBytes)
-    throw new AppError('NODE_UNFIT', {
+    throw new AppError('NODE_UNSCHEDULABLE', {
       message: `the boot test requires ${formatBytes(memoryBytes)} of memory, but this node has only ${formatBytes(freemem())} free`,
     });
   const id = randomUUID();

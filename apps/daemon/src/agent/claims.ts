@@ -86,7 +86,7 @@ const createKeeping = ({ ask, clock, logger }: Here, { launcher, files }: { read
     holding.guard = await startGuard(launcher, { process, file: files.pathOf(spec.id), logPath: join(process.dir, FILES.log) });
     over.signal.throwIfAborted();
     if (holding.guard === null)
-      throw new AppError('NODE_UNFIT', { message: `the self-fencing watchdog of VM ${spec.name} exited immediately after it started` });
+      throw new AppError('NODE_UNSCHEDULABLE', { message: `the self-fencing watchdog of VM ${spec.name} exited immediately after it started` });
     files.write(holding);
   };
 
@@ -155,4 +155,4 @@ const openFiles = (dir: string) => {
   };
 };
 
-const ranOut = (): AppError => new AppError('CLAIM_LOST', { message: 'the HA lease was not renewed in time' });
+const ranOut = (): AppError => new AppError('JOB_LEASE_LOST', { message: 'the HA lease was not renewed in time' });

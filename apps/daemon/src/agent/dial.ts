@@ -59,7 +59,7 @@ const PASSING: readonly ErrorCode[] = [
   'LEARNER_READ_ONLY',
   'NO_LEADER',
   'NO_QUORUM',
-  'OUTWARD_HELD',
+  'CLONE_SUSPENDED',
   'RATE_LIMITED',
   'STARTING',
   'STOPPING',
@@ -187,7 +187,7 @@ const connect = async (url: string, credentials: Credentials) => {
   return { socket, generation, serial };
 };
 
-const removed = (url: string): AppError => new AppError('CERTIFICATE_ENDED', { message: `the replica at ${url} was removed from the cluster` });
+const removed = (url: string): AppError => new AppError('CERTIFICATE_REVOKED', { message: `the replica at ${url} was removed from the cluster` });
 
 const outdated = (url: string, its: number, obeyed: number): AppError =>
   new AppError('GENERATION_FENCED', {

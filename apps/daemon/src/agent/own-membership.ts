@@ -101,7 +101,7 @@ const joinAt = async (url: string, { dir, name, invitation }: Joining, signal: A
   try {
     // The key of a node that was removed has ended with it.
     const { keyPem, certPem } = await ask(before?.name === name ? before.keyPem : await pendingKey()).catch(async (error: unknown) => {
-      if (!isAppError(error, 'CERTIFICATE_ENDED')) throw error;
+      if (!isAppError(error, 'CERTIFICATE_REVOKED')) throw error;
       if (before?.name !== name) await removeFile(pendingFile);
       return ask(await pendingKey());
     });

@@ -43,7 +43,7 @@ describe('a call', () => {
     here.handle(call, () => Promise.reject(new AppError('POOL_FULL', { message: 'full', data: { isFinal: true } })));
     await expect(links.call({ node, call }, { n: 1 }, { signal })).rejects.toMatchObject({ code: 'POOL_FULL', message: 'full', data: { isFinal: true } });
     await expect(links.call({ node, call }, { n: Number.NaN }, { signal })).rejects.toMatchObject({ code: 'INVALID_INPUT' });
-    await expect(links.call({ node, call: { ...call, name: 'newer' } }, { n: 1 }, { signal })).rejects.toMatchObject({ code: 'NODE_UNFIT' });
+    await expect(links.call({ node, call: { ...call, name: 'newer' } }, { n: 1 }, { signal })).rejects.toMatchObject({ code: 'NODE_UNSCHEDULABLE' });
   });
 
   it('ends on the node when its link breaks', async () => {

@@ -32,7 +32,7 @@ export const createSwitchboard = (here: Pick<AgentHere, 'clock' | 'logger' | 'si
   const answer = async ({ name, input, operation }: WireRequest, serving: Serving): Promise<unknown> => {
     const work = works.get(name);
     if (work === undefined)
-      throw new AppError('NODE_UNFIT', {
+      throw new AppError('NODE_UNSCHEDULABLE', {
         message: `this node does not support the operation ${name}`,
         hint: 'Upgrade Quorate on that node.',
         data: { isFinal: true },

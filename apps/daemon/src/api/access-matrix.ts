@@ -113,7 +113,7 @@ Every route of every listener, and who is let through. A test tries all of this 
 ## Public listener (port 8080)
 
 By the role of the session or API token; the same over tRPC. An API token that is narrowed to scopes needs the one that is named as well.
-*setting*: operators may where \`membership.admitted_by\` is \`operator\`. These calls let a host into the cluster, and root on such a host is an administrator
+*setting*: operators may where \`membership.admission_role\` is \`operator\`. These calls let a host into the cluster, and root on such a host is an administrator
 and holds the keys of the cluster; so by default only administrators make them.
 `;
 

@@ -32,8 +32,8 @@ describe('roles and scopes at the public listener', () => {
     expect(await refusal(await minting(VIEWER_TOKEN))).toEqual([403, 'FORBIDDEN']);
     expect(ProblemSchema.parse(await (await minting(OPERATOR_TOKEN)).json())).toMatchObject({
       code: 'FORBIDDEN',
-      hint: expect.stringContaining('membership.admitted_by: operator'),
-      data: { neededRole: 'admin', setting: 'membership.admitted_by' },
+      hint: expect.stringContaining('membership.admission_role: operator'),
+      data: { neededRole: 'admin', setting: 'membership.admission_role' },
     });
     expect((await minting(ADMIN_TOKEN)).status).toBe(201);
     const refused = ProblemSchema.parse(await (await fetch(`${url}/v1/users`, { headers: bearer(OPERATOR_TOKEN) })).json());
@@ -85,7 +85,8 @@ describe('roles and scopes at the public listener', () => {
 
   it('say that a session has ended, and do not count that as a wrong secret', async () => {
     const { url } = await serve({ limits: { failuresPerMinute: 2 } });
-    for (let at = 0; at < 4; at += 1) expect(await refusal(await fetch(`${url}/v1/cluster`, { headers: bearer(ENDED_TOKEN) }))).toEqual([401, 'SESSION_ENDED']);
+    for (let at = 0; at < 4; at += 1)
+      expect(await refusal(await fetch(`${url}/v1/cluster`, { headers: bearer(ENDED_TOKEN) }))).toEqual([401, 'SESSION_EXPIRED']);
     // An access token that ran out must not keep anybody from signing in.
     expect((await post(`${url}/v1/session`, bearer(ENDED_TOKEN), signInBody)).status).toBe(201);
   });
@@ -105,7 +106,7 @@ describe('roles and scopes at the public listener', () => {
     const text = response.text();
     await expect.poll(fake.watchers).toBe(1);
     fake.endSession();
-    expect(await text).toMatch(/event: problem\ndata: .*SESSION_ENDED/);
+    expect(await text).toMatch(/event: problem\ndata: .*SESSION_EXPIRED/);
     await expect.poll(fake.watchers).toBe(0);
   });
 });

@@ -111,7 +111,7 @@ const isOwn = (site: Site): boolean => site === 'own' || site === 'none';
 
 const whyEnded = ({ actor, refusal }: Caller): AppError | null => {
   if (actor !== null) return null;
-  return refusal ?? new AppError('SESSION_ENDED', { message: 'the credentials of this stream are no longer valid' });
+  return refusal ?? new AppError('SESSION_EXPIRED', { message: 'the credentials of this stream are no longer valid' });
 };
 
 /** Built when it is first asked for: most replicas never are. */

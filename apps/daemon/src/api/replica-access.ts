@@ -122,7 +122,7 @@ const claimsNode = ({ certificate }: ReturnType<Shown>): boolean => certificate 
 
 /**
  * The replica that holds the connection, by the rule of the route. Throws UNAUTHENTICATED without a certificate of ours, FORBIDDEN for one of another kind,
- * cluster or generation, CERTIFICATE_ENDED for that of a former member.
+ * cluster or generation, CERTIFICATE_REVOKED for that of a former member.
  */
 export const peerOf = (request: FastifyRequest, check: Checking): Peer => {
   const { certificate, identity: peer } = check.shown(request.raw.socket as TLSSocket);
@@ -148,7 +148,7 @@ const mismatchOf = (peer: PeerIdentity, self: Pick<PeerCheck, 'clusterId' | 'gen
 
 const ended = (name: string, atMs: number): AppError => {
   const at = new Date(atMs).toISOString();
-  return new AppError('CERTIFICATE_ENDED', {
+  return new AppError('CERTIFICATE_REVOKED', {
     message: `this certificate of ${name} ended at ${at}, when its member was taken out of the cluster`,
     data: { memberName: name, endedAt: at },
   });

@@ -5,6 +5,7 @@
  * anew for every request. Nothing else is served.
  */
 
+import { withLegacyErrorCodes } from '@quorate/core/versions/legacy-names';
 import { constants } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 import { SnapshotNameSchema } from '@quorate/core/api/backups';
@@ -89,6 +90,7 @@ export const createReplicaServer = async (given: ReplicaServerDeps): Promise<Tcp
   const deps: Serving = { ...given, shown: createShown(given.identify) };
   const app = createApp({ logger: deps.logger, tls: tlsOf(deps), maxConnections: MAX_CONNECTIONS, stopping: deps.stopping });
   const routes = collectRoutes(app.fastify);
+  sendLegacyErrorCodes(app.fastify);
   checkReplicas(app.fastify, deps);
   closeWhenRevoked(app.fastify, deps);
   const failures = await registerRateLimits(app.fastify, { ...DEFAULT_LIMITS, ...deps.limits }, () => false);
@@ -124,6 +126,15 @@ export const createReplicaServer = async (given: ReplicaServerDeps): Promise<Tcp
     },
   });
   return tcpServer(app, { isTls: true, routes });
+};
+
+/** Replicas, joining hosts and nodes that run 0.3.2 act on error codes, so errors and join checks carry the legacy codes. */
+const sendLegacyErrorCodes = (fastify: FastifyInstance): void => {
+  fastify.addHook('onSend', (_request, reply, payload, done) => {
+    if (!String(reply.getHeader('content-type')).includes('json')) return done(null, payload);
+    if (Buffer.isBuffer(payload)) return done(null, Buffer.from(withLegacyErrorCodes(payload.toString())));
+    done(null, typeof payload === 'string' ? withLegacyErrorCodes(payload) : payload);
+  });
 };
 
 /** No session tickets: every connection shows its certificate, and none lives on in a ticket. */

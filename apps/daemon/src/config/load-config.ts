@@ -4,6 +4,7 @@
  * Everything that is wrong is found at once and refused together, each with file, line, key, value and rule. Nothing is corrected
  * silently: an unknown key or variable is a mistyped one.
  */
+import { applyRenamedKeys } from './renamed-keys';
 import { readFile } from 'node:fs/promises';
 import { checkRules } from '@quorate/core/config/rules';
 import { type Config, ConfigSchema } from '@quorate/core/config/schema';
@@ -34,6 +35,8 @@ export type LoadedConfig = {
   readonly sources: Readonly<Record<string, ConfigOrigin>>;
   /** The file that was read; null when there is none. */
   readonly file: string | null;
+  /** One message for each deprecated key that is in use. */
+  readonly warnings: readonly string[];
 };
 
 /** Path of the configuration file: flag, then QUORATE_CONFIG, then the default. */
@@ -50,10 +53,11 @@ export const chooseConfigPath = (flag: string | undefined, env: Environment): Pi
 export const loadConfig = async (options: LoadConfigOptions): Promise<LoadedConfig> => {
   const text = await readConfigFile(options);
   const file = text === null ? null : options.path;
-  const yaml: YamlSource = text === null ? { values: {}, lines: new Map(), problems: [] } : readYaml(text, options.path);
+  const source: YamlSource = text === null ? { values: {}, lines: new Map(), problems: [] } : readYaml(text, options.path);
+  const { yaml, warnings, ...renamed } = applyRenamedKeys({ yaml: source, env: options.env, flags: options.flags }, options.path);
   const known = listConfigKeys();
-  const environment = overlayEnvironment(options.env, known.keys);
-  const flags = overlayFlags(options.flags, known.keys);
+  const environment = overlayEnvironment(renamed.env, known.keys);
+  const flags = overlayFlags(renamed.flags, known.keys);
   const overrides = [...environment.overrides, ...flags.overrides];
   const input: Input = { values: applyOverrides(withoutNulls(yaml.values, known), overrides), overrides, lines: yaml.lines, file };
   const problems = [...yaml.problems, ...environment.problems, ...flags.problems];
@@ -61,7 +65,7 @@ export const loadConfig = async (options: LoadConfigOptions): Promise<LoadedConf
   const judged = yaml.problems.length > 0 ? { config: null, problems: [] } : judge(input, known);
   problems.push(...judged.problems);
   if (judged.config === null || problems.length > 0) throw configInvalid(sortByLine(problems));
-  return Object.freeze({ config: deepFreeze(judged.config), sources: Object.freeze(sourcesOf(input, known.keys)), file });
+  return Object.freeze({ config: deepFreeze(judged.config), sources: Object.freeze(sourcesOf(input, known.keys)), file, warnings });
 };
 
 type Known = { readonly keys: readonly ConfigKey[]; readonly groups: readonly ConfigGroup[] };

@@ -27,7 +27,8 @@ describe('the generated reference', () => {
     const defaults = ConfigSchema.parse({});
     for (const { key, type, fallback, description } of rows) {
       expect(description, key).not.toBe('');
-      if (fallback === '' || fallback === 'required' || type === 'duration' || /^(cluster_join|virtual|access\.oidc|workers\.backup\.s3)\./.test(key)) continue;
+      if (fallback === '' || fallback === 'required' || type === 'duration' || /^(cluster_join|virtual_ip|access\.oidc|workers\.backup\.s3)\./.test(key))
+        continue;
       expect(`\`${JSON.stringify(getAt(defaults, key)).replace(/^"(.+)"$/, '$1')}\``).toBe(fallback);
     }
   });

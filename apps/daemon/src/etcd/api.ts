@@ -100,7 +100,7 @@ export type CallOptions = {
 
 /**
  * Errors thrown (all AppError): NO_LEADER, NO_QUORUM, TIMEOUT, ETCD_UNAVAILABLE, NO_SPACE, ETCD_CORRUPT, LEARNER_READ_ONLY,
- * CANCELLED; membership calls add MEMBER_NOT_FOUND, CLUSTER_UNSETTLED, JOIN_QUEUED (too many learners), JOIN_PEER_URL_TAKEN.
+ * CANCELLED; membership calls add MEMBER_NOT_FOUND, MEMBERSHIP_NOT_STABLE, JOIN_QUEUED (too many learners), JOIN_PEER_URL_TAKEN.
  * A write that fails with TIMEOUT or ETCD_UNAVAILABLE may have been applied: only `store/txn.ts` decides what to do then.
  * `data.outcome` ('not-applied' | 'unknown') says it for each error, `data.etcd` names etcd's own reason (errors.ts).
  */

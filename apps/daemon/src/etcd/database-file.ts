@@ -26,7 +26,7 @@ type Head = { readonly pageSize: number; readonly root: bigint; readonly pages: 
 type Element = { readonly isBucket: boolean; readonly key: Buffer; readonly value: Buffer };
 type Bucket = ReadonlyMap<string, Buffer>;
 
-/** The named buckets, by name; one that does not exist is missing. Throws DATA_DIR_DAMAGED for what is no whole database, and what the file system says. */
+/** The named buckets, by name; one that does not exist is missing. Throws DATA_DIR_CORRUPT for what is no whole database, and what the file system says. */
 export const readBuckets = async (file: string, names: readonly string[]): Promise<ReadonlyMap<string, Bucket>> => {
   const handle = await open(file, 'r');
   const read = pagesOf(handle);
@@ -218,4 +218,4 @@ const fnv1a = (bytes: Uint8Array): bigint => {
 };
 
 const damaged = (file: string, why: string, cause?: unknown): AppError =>
-  new AppError('DATA_DIR_DAMAGED', { message: `${file} is corrupt: ${why}`, ...(cause === undefined ? {} : { cause }), data: { file } });
+  new AppError('DATA_DIR_CORRUPT', { message: `${file} is corrupt: ${why}`, ...(cause === undefined ? {} : { cause }), data: { file } });

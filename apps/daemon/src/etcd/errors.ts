@@ -110,14 +110,14 @@ const rows = [
   {
     text: 'etcdserver: unhealthy cluster',
     kind: 'unhealthy',
-    code: 'CLUSTER_UNSETTLED',
+    code: 'MEMBERSHIP_NOT_STABLE',
     outcome: 'not-applied',
     message: 'etcd rejected the membership change because not all members have been connected for long enough',
   },
   {
     text: 'not enough started members',
     kind: 'not-enough-started',
-    code: 'CLUSTER_UNSETTLED',
+    code: 'MEMBERSHIP_NOT_STABLE',
     outcome: 'not-applied',
     message: 'the membership change would leave too few running voters',
   },
@@ -131,7 +131,7 @@ const rows = [
   {
     text: 'can only promote a learner member which is in sync with leader',
     kind: 'learner-behind',
-    code: 'CLUSTER_UNSETTLED',
+    code: 'MEMBERSHIP_NOT_STABLE',
     outcome: 'not-applied',
     message: 'the learner has not caught up with the leader',
   },

@@ -38,6 +38,6 @@ describe('what a database says of versions and members', () => {
     const file = databaseFileOf(join(directory, 'damaged'));
     await mkdir(dirname(file), { recursive: true });
     await writeFile(file, Buffer.alloc(32_768, 0x5a));
-    await expect(readEtcdData(join(directory, 'damaged'))).rejects.toMatchObject({ code: 'DATA_DIR_DAMAGED' });
+    await expect(readEtcdData(join(directory, 'damaged'))).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT' });
   });
 });

@@ -9,7 +9,7 @@ const DowngradeSchema = z.object({ 'target-version': z.string().default(''), ena
 
 export const databaseFileOf = (etcdDir: string): string => join(etcdDir, 'member', 'snap', 'db');
 
-/** Of a member that is stopped; of one that runs as it was a tenth of a second ago. Null: there is no database yet. Throws DATA_DIR_DAMAGED. */
+/** Of a member that is stopped; of one that runs as it was a tenth of a second ago. Null: there is no database yet. Throws DATA_DIR_CORRUPT. */
 export const readEtcdData = async (etcdDir: string): Promise<EtcdData | null> => {
   const buckets = await readBuckets(databaseFileOf(etcdDir), ['cluster', 'members', 'meta']).catch((error: unknown) => {
     if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return null;

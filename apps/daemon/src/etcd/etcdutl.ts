@@ -27,7 +27,7 @@ export type RestoreTarget = {
 };
 export type Etcdutl = { readonly binary: string /** PATH. */; readonly path: string; readonly isBackground?: boolean };
 
-/** Throws SNAPSHOT_BROKEN when it refuses the file, NO_SPACE when the disk is full, ETCD_NOT_FOUND when it cannot be run, TIMEOUT, the signal's reason. */
+/** Throws SNAPSHOT_CORRUPT when it refuses the file, NO_SPACE when the disk is full, ETCD_NOT_FOUND when it cannot be run, TIMEOUT, the signal's reason. */
 export const restoreSnapshot = async (etcdutl: Etcdutl, target: RestoreTarget, signal: AbortSignal): Promise<void> => {
   const command = await endingWithUs({ file: etcdutl.binary, args: restoreArguments(target) }, { ...etcdutl, by: 'SIGKILL' });
   const result = await exec(command.file, command.args, { signal, timeoutMs: TIMEOUT_MS, env: { PATH: etcdutl.path } }).catch((error: unknown) => {
@@ -65,8 +65,8 @@ export const restoreFailure = ({ file, dataDir }: Pick<RestoreTarget, 'file' | '
       data,
     });
   if (/permission denied|read-only file system|data-dir .* not empty|already exists/.test(stderr))
-    return new AppError('FILE_DENIED', { message: `etcdutl cannot write to ${dataDir}: ${words}`, data });
-  return new AppError('SNAPSHOT_BROKEN', { message: `etcdutl failed to restore ${file}: ${words}`, data });
+    return new AppError('FILE_PERMISSION_DENIED', { message: `etcdutl cannot write to ${dataDir}: ${words}`, data });
+  return new AppError('SNAPSHOT_CORRUPT', { message: `etcdutl failed to restore ${file}: ${words}`, data });
 };
 
 const wordsOf = (stderr: string): string => {

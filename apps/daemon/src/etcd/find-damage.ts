@@ -13,13 +13,13 @@ export const findDamage = async (etcdDir: string): Promise<string | null> => {
   try {
     return await findLostLog(etcdDir);
   } catch (error) {
-    return isAppError(error, 'DATA_DIR_DAMAGED') ? error.message : null;
+    return isAppError(error, 'DATA_DIR_CORRUPT') ? error.message : null;
   }
 };
 
 /**
  * Whether the log lacks entries that the database holds: confirmed ones were lost, and etcd 3.6 and newer wait for them without a word. Also of one that
- * runs, since the log always goes first. Throws DATA_DIR_DAMAGED for what cannot be read, which means nothing while etcd writes.
+ * runs, since the log always goes first. Throws DATA_DIR_CORRUPT for what cannot be read, which means nothing while etcd writes.
  */
 export const findLostLog = async (etcdDir: string): Promise<string | null> => {
   const applied = await appliedIndex(etcdDir);

@@ -81,7 +81,7 @@ describe('the members of a cluster that grows', () => {
     const codes = new Set<string>();
     const add = async () => codes.add(await codeOf(client.memberAddLearner('https://127.0.21.13:1', quick)));
     await expect.poll(async () => (await add()).has('done'), settle).toBe(true);
-    for (const code of codes) expect(['done', 'TIMEOUT', 'CLUSTER_UNSETTLED']).toContain(code);
+    for (const code of codes) expect(['done', 'TIMEOUT', 'MEMBERSHIP_NOT_STABLE']).toContain(code);
     const id = (await client.memberList()).find((member) => member.isLearner)?.id ?? 0n;
     await client.memberRemove(id);
     expect(await client.memberList()).toHaveLength(2);

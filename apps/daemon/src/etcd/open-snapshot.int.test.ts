@@ -80,7 +80,7 @@ describe('opening a snapshot', () => {
     const bytes = await readFile(stored);
     bytes[bytes.length - 10] = (bytes[bytes.length - 10] ?? 0) ^ 1;
     await writeFile(stored, bytes);
-    await expect(opener().openWhole(stored, signal)).rejects.toMatchObject({ code: 'SNAPSHOT_BROKEN' });
+    await expect(opener().openWhole(stored, signal)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
     expect(await leftOver()).toEqual([]);
   });
 
@@ -98,11 +98,11 @@ describe('opening a snapshot', () => {
     const broken = join(directory, 'broken.db');
     await writeFile(broken, bytes);
     await truncate(broken, bytes.length - 1_000);
-    await expect(opener().open(broken, signal)).rejects.toMatchObject({ code: 'SNAPSHOT_BROKEN' });
+    await expect(opener().open(broken, signal)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
     bytes[5_000] = (bytes[5_000] ?? 0) ^ 1;
     await writeFile(broken, bytes);
     await expect(opener().open(broken, signal)).rejects.toMatchObject({
-      code: 'SNAPSHOT_BROKEN',
+      code: 'SNAPSHOT_CORRUPT',
       message: expect.stringContaining('etcdutl failed to restore'),
     });
     expect(await leftOver()).toEqual([]);

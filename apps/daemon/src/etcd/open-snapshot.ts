@@ -82,8 +82,8 @@ const openIn = async (deps: OpenerDeps, { file, skipHashCheck, isBackground = fa
     return { client: etcd.client, restoreMs, close };
   } catch (error) {
     await remove().catch(() => undefined);
-    throw error instanceof AppError && error.code === 'DATA_DIR_DAMAGED'
-      ? new AppError('SNAPSHOT_BROKEN', { message: `etcd failed to start from ${file}: ${error.message}`, cause: error, data: { file } })
+    throw error instanceof AppError && error.code === 'DATA_DIR_CORRUPT'
+      ? new AppError('SNAPSHOT_CORRUPT', { message: `etcd failed to start from ${file}: ${error.message}`, cause: error, data: { file } })
       : error;
   }
 };

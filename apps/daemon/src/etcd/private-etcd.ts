@@ -44,7 +44,7 @@ export type PrivateEtcd = {
   readonly stop: (options?: { readonly isKept: boolean }) => Promise<void>;
 };
 
-/** Resolves when it answers. Throws ETCD_START_FAILED, DATA_DIR_DAMAGED, ETCD_NOT_FOUND, or the signal's reason; nothing runs then. */
+/** Resolves when it answers. Throws ETCD_START_FAILED, DATA_DIR_CORRUPT, ETCD_NOT_FOUND, or the signal's reason; nothing runs then. */
 export const startPrivateEtcd = async (options: PrivateEtcdOptions, signal: AbortSignal): Promise<PrivateEtcd> => {
   const sockets = await socketDirectory(options.directory);
   const client = createEtcdClient({ socketPath: join(sockets, CLIENT_SOCKET) });

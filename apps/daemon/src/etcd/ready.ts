@@ -22,7 +22,7 @@ export type WaitReadyOptions = {
  * Resolves with the first status that etcd answers: its client port is open, which a member of a new cluster does once there is
  * a leader. Says nothing about being a voter, a leader or up to date.
  *
- * Throws, as soon as etcd exits, ETCD_START_FAILED or DATA_DIR_DAMAGED (see start-failure.ts); ETCD_START_FAILED when it runs but
+ * Throws, as soon as etcd exits, ETCD_START_FAILED or DATA_DIR_CORRUPT (see start-failure.ts); ETCD_START_FAILED when it runs but
  * does not serve in time; what the signal says when it aborts.
  */
 export const waitReady = async (options: WaitReadyOptions): Promise<EtcdStatus> => {

@@ -27,7 +27,7 @@ export async function* sealChunks(key: Uint8Array, plain: AsyncIterable<Uint8Arr
   }
 }
 
-/** The stream that was sealed with the same key. Throws SNAPSHOT_BROKEN at the first chunk that is not as it was; what came before it is right. */
+/** The stream that was sealed with the same key. Throws SNAPSHOT_CORRUPT at the first chunk that is not as it was; what came before it is right. */
 export async function* openChunks(key: Uint8Array, sealed: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   let at = 0;
   for await (const { chunk, isLast } of inChunks(sealed, CHUNK_BYTES + TAG_BYTES)) {
@@ -61,7 +61,7 @@ const brokenAt = (key: Uint8Array, numbered: NumberedChunk): AppError => {
   const message = isCut
     ? `the encrypted file is truncated after chunk ${at}`
     : `chunk ${at} of the encrypted file was modified, reordered or truncated, or was encrypted with a different key`;
-  return new AppError('SNAPSHOT_BROKEN', { message, data: { chunk: at } });
+  return new AppError('SNAPSHOT_CORRUPT', { message, data: { chunk: at } });
 };
 
 /** Eleven bytes of its number, one of whether it is the last. */

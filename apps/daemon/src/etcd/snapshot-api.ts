@@ -23,5 +23,5 @@ export type OpenedSnapshot = {
   readonly close: () => Promise<void>;
 };
 
-/** Throws SNAPSHOT_BROKEN when etcd refuses the file, NO_SPACE when there is no room for it beside the file. */
+/** Throws SNAPSHOT_CORRUPT when etcd refuses the file, NO_SPACE when there is no room for it beside the file. */
 export type OpenSnapshot = (file: string, signal: AbortSignal) => Promise<OpenedSnapshot>;

@@ -79,25 +79,25 @@ describe('a file that is not as it was written', () => {
     const gzip = await encoded(plain, { compression: 'gzip', key: null });
     for (const length of [10, 1_000, gzip.length - 9, gzip.length - 1])
       await expect(decode(gzip.subarray(0, length)), `${length}`).rejects.toMatchObject({
-        code: 'SNAPSHOT_BROKEN',
+        code: 'SNAPSHOT_CORRUPT',
         message: expect.stringContaining('truncated'),
       });
     const stored = await sealed('gzip');
     for (const length of [30, stored.indexOf('\n') + 1, stored.length - 1])
-      await expect((async () => decode(stored.subarray(0, length)))()).rejects.toMatchObject({ code: 'SNAPSHOT_BROKEN' });
+      await expect((async () => decode(stored.subarray(0, length)))()).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
   });
 
   it('is told when it was changed and is only compressed', async () => {
     const changed = Buffer.from(await encoded(plain, { compression: 'gzip', key: null }));
     changed[100_000] = (changed[100_000] ?? 0) ^ 1;
-    await expect(decode(changed)).rejects.toMatchObject({ code: 'SNAPSHOT_BROKEN' });
+    await expect(decode(changed)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
   });
 
   it('does not take the line of one file for another', async () => {
     const stored = await sealed('none');
     const other = headerLine({ compression: 'none', keyId: fileKey.keyId, wrapped: fileKey.wrapped, databaseBytes: 7 });
     const mixed = Buffer.concat([other, stored.subarray(stored.indexOf('\n') + 1)]);
-    await expect(decode(mixed)).rejects.toMatchObject({ code: 'SNAPSHOT_BROKEN', data: { chunk: 0 } });
+    await expect(decode(mixed)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT', data: { chunk: 0 } });
   });
 });
 

@@ -46,7 +46,7 @@ export async function* encodeSnapshot(plain: AsyncIterable<Uint8Array>, { compre
   yield* sealChunks(payloadKey(key.fileKey, line), body);
 }
 
-/** The snapshot as etcd wrote it, from the whole file. Throws SNAPSHOT_BROKEN, what `keys` throws, and what the stream throws. */
+/** The snapshot as etcd wrote it, from the whole file. Throws SNAPSHOT_CORRUPT, what `keys` throws, and what the stream throws. */
 export async function* decodeSnapshot(stored: AsyncIterable<Uint8Array>, form: SnapshotForm, keys: OpenFileKey): AsyncGenerator<Uint8Array> {
   if (form.kind === 'plain') return yield* stored;
   if (form.kind === 'gzip') return yield* gunzipped(stored);
@@ -102,7 +102,7 @@ async function* gunzipped(stored: AsyncIterable<Uint8Array>): AsyncGenerator<Uin
     const code = cause instanceof Error && 'code' in cause ? String(cause.code) : '';
     if (!code.startsWith('Z_')) throw cause;
     const message = code === 'Z_BUF_ERROR' ? 'the compressed file is truncated' : 'the compressed file is corrupt and cannot be decompressed';
-    throw new AppError('SNAPSHOT_BROKEN', { message, cause });
+    throw new AppError('SNAPSHOT_CORRUPT', { message, cause });
   }
 }
 
@@ -132,7 +132,7 @@ export type SnapshotForm =
   /** `line`: as it stands in the file, with its end. */
   | { readonly kind: 'sealed'; readonly header: SnapshotHeader; readonly line: Buffer };
 
-/** From the first bytes of a file, a kilobyte if it has so many. Throws SNAPSHOT_BROKEN for a line that cannot be read. */
+/** From the first bytes of a file, a kilobyte if it has so many. Throws SNAPSHOT_CORRUPT for a line that cannot be read. */
 export const formOf = (head: Buffer): SnapshotForm => {
   const kind = kindOf(head);
   if (kind === 'gzip') return { kind, databaseBytes: databaseBytesIn(head) };
@@ -140,10 +140,10 @@ export const formOf = (head: Buffer): SnapshotForm => {
   const end = head.indexOf('\n');
   const header = HeaderSchema.safeParse(parseJson(head.subarray(MAGIC.length, Math.max(end, 0)).toString('utf8')));
   if (end !== -1 && header.success) return { kind: 'sealed', header: header.data, line: Buffer.from(head.subarray(0, end + 1)) };
-  throw new AppError('SNAPSHOT_BROKEN', { message: 'the header of the encrypted file is corrupt or truncated' });
+  throw new AppError('SNAPSHOT_CORRUPT', { message: 'the header of the encrypted file is corrupt or truncated' });
 };
 
-/** The form of a file. Throws NOT_FOUND, INVALID_INPUT for what is no file, SNAPSHOT_BROKEN, and what the file system throws. */
+/** The form of a file. Throws NOT_FOUND, INVALID_INPUT for what is no file, SNAPSHOT_CORRUPT, and what the file system throws. */
 export const readForm = async (file: string): Promise<SnapshotForm> => {
   const handle = await open(file, 'r').catch((cause: unknown) => {
     if (isMissing(cause))

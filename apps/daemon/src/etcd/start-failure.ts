@@ -8,7 +8,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
 import type { EtcdExit } from './api';
 
-/** `data.reason` of a DATA_DIR_DAMAGED that only new data help against. */
+/** `data.reason` of a DATA_DIR_CORRUPT that only new data help against. */
 export const DATA_DAMAGED = 'data-damaged';
 
 type Cause = {
@@ -95,7 +95,7 @@ const causes = [
   {
     text: /crc mismatch|walpb: |wal: (max entry size|file not found|slice bounds)|invalid database|snap: no available snapshot|failed to recover v3 backend|checksum error|page \d+ already freed|found data inconsistency with peers|failed initial corrupt|unexpected EOF.*wal|freepages: failed|assertion failed|cannot use none as id|raft log corrupted, truncated, or lost/,
     reason: DATA_DAMAGED,
-    code: 'DATA_DIR_DAMAGED',
+    code: 'DATA_DIR_CORRUPT',
     message: 'the etcd data directory is corrupt',
     permanent: true,
   },
@@ -151,7 +151,7 @@ const causes = [
 
 /** Of an etcd whose data are found to be damaged, whatever it said itself. */
 export const damagedData = (why: string, lastLines: readonly string[]): AppError =>
-  new AppError('DATA_DIR_DAMAGED', {
+  new AppError('DATA_DIR_CORRUPT', {
     message: `the etcd data directory is corrupt: ${why}`,
     data: { reason: DATA_DAMAGED, permanent: true, lastLines: lastLines.slice(-SHOWN_LINES) },
   });

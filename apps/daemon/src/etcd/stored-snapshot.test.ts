@@ -109,9 +109,9 @@ describe('a plain file of a stored snapshot', () => {
     await expect(withPlainSnapshot(storedDeps, { file, at, signal }, () => Promise.reject(new Error('no')))).rejects.toThrow('no');
     await expect(withPlainSnapshot({ ...storedDeps, keys: otherKeys }, { file, at, signal }, use)).rejects.toMatchObject({ code: 'SNAPSHOT_KEY_UNKNOWN' });
     await flip(-1);
-    await expect(withPlainSnapshot(storedDeps, { file, at, signal }, use)).rejects.toMatchObject({ code: 'SNAPSHOT_BROKEN' });
+    await expect(withPlainSnapshot(storedDeps, { file, at, signal }, use)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
     await writeFile(file, await encoded(plain.subarray(0, -100), SEALED));
-    await expect(withPlainSnapshot(storedDeps, { file, at, signal }, use)).rejects.toMatchObject({ code: 'SNAPSHOT_BROKEN' });
+    await expect(withPlainSnapshot(storedDeps, { file, at, signal }, use)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
     await expect(withPlainSnapshot(storedDeps, { file, at, signal: AbortSignal.abort(new Error('enough')) }, use)).rejects.toThrow('enough');
     expect(await readdir(directory)).toEqual(['a.db']);
   });
@@ -152,7 +152,7 @@ describe('decoding a snapshot by hand', () => {
   it('leaves nothing of a file that is broken', async () => {
     await writeFile(file, await encoded(plain, SEALED));
     await flip(-1);
-    await expect(decodeSnapshotFile(storedDeps, { file, to: to() }, signal)).rejects.toMatchObject({ code: 'SNAPSHOT_BROKEN' });
+    await expect(decodeSnapshotFile(storedDeps, { file, to: to() }, signal)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
     expect(await readdir(directory)).toEqual(['a.db']);
   });
 });

@@ -16,7 +16,7 @@ import { decodeSnapshot, type OpenFileKey, readForm, type SnapshotForm } from '.
 export type StoredSnapshot = SnapshotFile & {
   /** How it is stored and what it holds; null: as etcd wrote it, or it cannot be decoded. */
   readonly encoding: SnapshotEncoding | null;
-  /** Why it cannot be decoded: SNAPSHOT_BROKEN or SNAPSHOT_KEY_UNKNOWN. Null: it can, or there is nothing to decode. */
+  /** Why it cannot be decoded: SNAPSHOT_CORRUPT or SNAPSHOT_KEY_UNKNOWN. Null: it can, or there is nothing to decode. */
   readonly undecodable: AppError | null;
 };
 export type PlainDeps = { readonly keys: OpenFileKey; readonly freeBytes: (directory: string) => Promise<number> };
@@ -32,7 +32,7 @@ const LOG_BYTES = 160 * 1024 * 1024;
  */
 export const inspectStored = async (file: string, keys: OpenFileKey, signal: AbortSignal): Promise<StoredSnapshot> => {
   const broken = async (error: unknown): Promise<StoredSnapshot> => {
-    if (!isAppError(error, 'SNAPSHOT_BROKEN') && !isAppError(error, 'SNAPSHOT_KEY_UNKNOWN')) throw error;
+    if (!isAppError(error, 'SNAPSHOT_CORRUPT') && !isAppError(error, 'SNAPSHOT_KEY_UNKNOWN')) throw error;
     const found = await inspectSnapshotFile(file, signal);
     return { ...found, problem: error.message, encoding: null, undecodable: error };
   };
@@ -80,7 +80,7 @@ const footerProblem = ({ sizeBytes }: FooterSum): string =>
   `the decoded content (${formatBytes(sizeBytes)}) is not a complete etcd snapshot, because it does not end with a matching SHA-256 checksum`;
 
 /**
- * Gives `use` the snapshot as a plain file: the file itself, or one that is decoded to `at` and removed afterwards. Throws SNAPSHOT_BROKEN,
+ * Gives `use` the snapshot as a plain file: the file itself, or one that is decoded to `at` and removed afterwards. Throws SNAPSHOT_CORRUPT,
  * SNAPSHOT_KEY_UNKNOWN, CLUSTER_KEY_MISSING, NO_SPACE before anything is written, and what `use` throws.
  */
 export const withPlainSnapshot = async <T>(
@@ -131,7 +131,7 @@ export const writePlain = async ({ file, to, form, keys }: Writing, signal: Abor
   }
   const plain = sum.end();
   if (plain.isWhole) return plain;
-  throw new AppError('SNAPSHOT_BROKEN', { message: `${file}: ${footerProblem(plain)}`, data: { file } });
+  throw new AppError('SNAPSHOT_CORRUPT', { message: `${file}: ${footerProblem(plain)}`, data: { file } });
 };
 
 const requireRoom = async (

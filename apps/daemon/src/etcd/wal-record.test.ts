@@ -40,7 +40,7 @@ describe('records of the log', () => {
     expect(read(second, first.crc).indexes).toEqual([2n]);
     // The first file that is left has none before it.
     expect(read(second).indexes).toEqual([2n]);
-    expect(() => read(second, first.crc + 1)).toThrow(expect.objectContaining({ code: 'DATA_DIR_DAMAGED' }));
+    expect(() => read(second, first.crc + 1)).toThrow(expect.objectContaining({ code: 'DATA_DIR_CORRUPT' }));
   });
 
   it.each([
@@ -62,7 +62,7 @@ describe('records of the log', () => {
   it('that were changed later are damage, never a shorter log', () => {
     const { bytes } = logOf([entry(1n), entry(2n), entry(3n)]);
     bytes[70] = (bytes[70] ?? 0) ^ 1;
-    expect(() => read(bytes)).toThrow(expect.objectContaining({ code: 'DATA_DIR_DAMAGED' }));
+    expect(() => read(bytes)).toThrow(expect.objectContaining({ code: 'DATA_DIR_CORRUPT' }));
   });
 });
 

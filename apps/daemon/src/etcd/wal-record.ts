@@ -16,7 +16,7 @@ const TYPE_TAG = 8;
 /** Where a file of the log ends. `isTorn`: the last record was being written when the host died; etcd drops it as well. */
 export type WalEnd = { readonly offset: number; readonly crc: number; readonly isTorn: boolean };
 
-/** Hands over each record of a file, in order. `crc` is that of the file before. Throws DATA_DIR_DAMAGED for a record that was whole once and is not now. */
+/** Hands over each record of a file, in order. `crc` is that of the file before. Throws DATA_DIR_CORRUPT for a record that was whole once and is not now. */
 export const scanWalFile = (file: Uint8Array, crc: number, onRecord: (type: number, data: Uint8Array) => void): WalEnd => {
   const bytes = Buffer.from(file.buffer, file.byteOffset, file.byteLength);
   let offset = 0;
@@ -30,7 +30,7 @@ export const scanWalFile = (file: Uint8Array, crc: number, onRecord: (type: numb
     const record = readRecord(bytes.subarray(start, start + frame.length));
     if (record === null || sumWith(record, sum) !== record.crc) {
       if (isTornAt(bytes.subarray(offset, end), offset)) return { offset, crc: sum, isTorn: true };
-      throw new AppError('DATA_DIR_DAMAGED', { message: `the write-ahead log is corrupt at offset ${offset}` });
+      throw new AppError('DATA_DIR_CORRUPT', { message: `the write-ahead log is corrupt at offset ${offset}` });
     }
     sum = record.crc;
     if (record.type !== WAL_RECORD.crc) onRecord(record.type, record.data);

@@ -101,14 +101,14 @@ describe('the log of a leader that died with writes which its followers never sa
     expect(await replay(dataDir)).toMatchObject({ tail: 'there' });
   });
 
-  it('with a flipped byte is DATA_DIR_DAMAGED', async () => {
+  it('with a flipped byte is DATA_DIR_CORRUPT', async () => {
     const dataDir = await copyTo('flipped');
     const { end } = await readWal(dataDir);
     const file = await open(end.file, 'r+');
     await file.write(Buffer.from([0x77]), 0, 1, end.offset - 12);
     await file.close();
-    await expect(readWal(dataDir)).rejects.toMatchObject({ code: 'DATA_DIR_DAMAGED', data: { file: end.file } });
-    await expect(lookAtWal(dataDir)).rejects.toMatchObject({ code: 'DATA_DIR_DAMAGED' });
+    await expect(readWal(dataDir)).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT', data: { file: end.file } });
+    await expect(lookAtWal(dataDir)).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT' });
   });
 
   it('is looked at without the files before its last entry, also where a newer one holds only an older snapshot', async () => {
@@ -118,13 +118,13 @@ describe('the log of a leader that died with writes which its followers never sa
     await rename(end.file, named(1));
     await writeFile(named(0), Buffer.alloc(64, 0x11));
     await writeFile(named(2), encodeWalRecord(WAL_RECORD.snapshot, varintField(1, facts.lastIndex - 1n), end.crc));
-    await expect(readWal(dataDir)).rejects.toMatchObject({ code: 'DATA_DIR_DAMAGED' });
+    await expect(readWal(dataDir)).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT' });
     expect(await lookAtWal(dataDir)).toMatchObject({ lastIndex: facts.lastIndex, term: facts.term });
   });
 });
 
 describe('a directory without a log', () => {
-  it('is DATA_DIR_DAMAGED', async () => {
-    await expect(readWal('/nowhere/at/all')).rejects.toMatchObject({ code: 'DATA_DIR_DAMAGED' });
+  it('is DATA_DIR_CORRUPT', async () => {
+    await expect(readWal('/nowhere/at/all')).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT' });
   });
 });

@@ -28,7 +28,7 @@ type Draft = { -readonly [Field in Exclude<keyof WalFacts, 'end' | 'lastWriteAtM
 
 export const walDirOf = (etcdDir: string): string => join(etcdDir, 'member', 'wal');
 
-/** Checks every byte: some five files of 64 MB, after a while of use. Throws DATA_DIR_DAMAGED when there is no log, or when it is damaged. */
+/** Checks every byte: some five files of 64 MB, after a while of use. Throws DATA_DIR_CORRUPT when there is no log, or when it is damaged. */
 export const readWal = async (etcdDir: string): Promise<WalFacts> => {
   expectHardWork();
   const directory = walDirOf(etcdDir);
@@ -130,7 +130,7 @@ const scan = (bytes: Uint8Array, { file, crc, facts }: { file: string; crc: numb
 };
 
 const note = (facts: Draft, type: number, numbers: Numbers): void => {
-  if (numbers === null) throw new AppError('DATA_DIR_DAMAGED', { message: `cannot parse a write-ahead log record of type ${type}` });
+  if (numbers === null) throw new AppError('DATA_DIR_CORRUPT', { message: `cannot parse a write-ahead log record of type ${type}` });
   const number = (field: number): bigint => numbers.get(field) ?? 0n;
   if (type === WAL_RECORD.metadata) Object.assign(facts, { memberId: number(1), clusterId: number(2) });
   if (type === WAL_RECORD.state) Object.assign(facts, { term: number(1), vote: number(2), commitIndex: number(3) });
@@ -140,4 +140,4 @@ const note = (facts: Draft, type: number, numbers: Numbers): void => {
 };
 
 const damaged = (file: string, why: string, cause?: unknown): AppError =>
-  new AppError('DATA_DIR_DAMAGED', { message: `${file} is corrupt: ${why}`, ...(cause === undefined ? {} : { cause }), data: { file } });
+  new AppError('DATA_DIR_CORRUPT', { message: `${file} is corrupt: ${why}`, ...(cause === undefined ? {} : { cause }), data: { file } });

@@ -15,13 +15,13 @@ const VolumeSchema = z.object({ v: z.literal(1), dataDir: z.string() });
 type Place = { readonly configFile: string | null; readonly paths: { readonly dataDir: string } };
 const noteOf = (configFile: string): string => `${configFile}.volume.json`;
 
-/** Before anything is made in the data directory. Throws DATA_DIR_DAMAGED with the reason that they are away. */
+/** Before anything is made in the data directory. Throws DATA_DIR_CORRUPT with the reason that they are away. */
 export const refuseAwayVolume = async ({ configFile, paths: { dataDir } }: Place): Promise<void> => {
   if (configFile === null) return;
   const text = await readFileIfExists(noteOf(configFile)).catch(() => null);
   if (text === null || VolumeSchema.safeParse(parse(text)).data?.dataDir !== dataDir) return;
   if ((await isOnOwn(dataDir)) || (await readFileIfExists(join(dataDir, 'identity.json')).catch(() => '')) !== null) return;
-  throw new AppError('DATA_DIR_DAMAGED', {
+  throw new AppError('DATA_DIR_CORRUPT', {
     message: `${dataDir} is empty and is on the system disk, but this replica stored its data on a separate volume that is not mounted`,
     hint: `Mount the volume, and the replica starts automatically. To start over without that data, delete ${noteOf(configFile)}.`,
     data: { reason: DATA_AWAY },

@@ -9,7 +9,7 @@ const BLOCK_BYTES = 4_096;
 
 export type FsyncLatency = { readonly p50Ms: number; readonly p99Ms: number; readonly samples: number };
 
-/** Milliseconds that appending 4 KiB and fdatasync take in a directory. The file is removed afterwards. Throws DATA_DIR_DAMAGED when the directory cannot be written. */
+/** Milliseconds that appending 4 KiB and fdatasync take in a directory. The file is removed afterwards. Throws DATA_DIR_CORRUPT when the directory cannot be written. */
 export const measureFsync = async (dir: string, options: { readonly samples?: number; readonly signal?: AbortSignal } = {}): Promise<FsyncLatency> => {
   const { samples = 30, signal } = options;
   const path = join(dir, `.fsync-${process.pid}-${randomBytes(6).toString('hex')}.tmp`);
@@ -31,7 +31,7 @@ export const measureFsync = async (dir: string, options: { readonly samples?: nu
     }
   } catch (error) {
     signal?.throwIfAborted();
-    throw new AppError('DATA_DIR_DAMAGED', {
+    throw new AppError('DATA_DIR_CORRUPT', {
       message: `cannot write to ${dir}`,
       hint: 'Check that the directory exists, is writable and has free space.',
       cause: error,

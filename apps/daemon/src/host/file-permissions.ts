@@ -49,7 +49,7 @@ export type CheckedFiles = {
  * Checks the files, repairs what it can, and logs each repair.
  *
  * @returns The problems that remain, each with the command that fixes it.
- * @throws AppError `FILE_DENIED` if the daemon cannot read its own keys or data because another user owns them.
+ * @throws AppError `FILE_PERMISSION_DENIED` if the daemon cannot read its own keys or data because another user owns them.
  */
 export const checkFilePermissions = async (files: CheckedFiles, logger: Pick<Logger, 'warn'>): Promise<readonly PermissionProblem[]> => {
   const problems: PermissionProblem[] = [];
@@ -88,7 +88,11 @@ const checkOwner = async (path: string, found: Stats): Promise<PermissionProblem
     () => false,
   );
   if (!isReadable)
-    throw new AppError('FILE_DENIED', { message: `${path} ${problem}`, hint: `Run "sudo ${command}", or start Quorate as user ${found.uid}.`, data: { path } });
+    throw new AppError('FILE_PERMISSION_DENIED', {
+      message: `${path} ${problem}`,
+      hint: `Run "sudo ${command}", or start Quorate as user ${found.uid}.`,
+      data: { path },
+    });
   // Root can read every file anyway, and may provide a key to a daemon that runs as another user.
   return found.uid === 0 ? null : { path, problem, command };
 };

@@ -37,7 +37,7 @@ describe('what an object store refuses', () => {
   });
 
   it('stays what it is when it is ours', () => {
-    const own = new AppError('SNAPSHOT_BROKEN', { message: 'changed' });
+    const own = new AppError('SNAPSHOT_CORRUPT', { message: 'changed' });
     expect(toStoreFailure(own, at)).toBe(own);
   });
 });

@@ -38,7 +38,7 @@ export type StoredObject = { readonly key: string; readonly sizeBytes: number; r
 export type ObjectStore = {
   readonly putText: (key: string, text: string, signal: OutwardPass) => Promise<void>;
   /**
-   * The whole file or nothing, compared when it is there: its size, and the checksum of every part as the store computed it. Throws SNAPSHOT_BROKEN when
+   * The whole file or nothing, compared when it is there: its size, and the checksum of every part as the store computed it. Throws SNAPSHOT_CORRUPT when
    * the file is not the one that was meant, or did not arrive as it was sent.
    */
   readonly putFile: (key: string, file: FileToSend, options: SendOptions) => Promise<void>;

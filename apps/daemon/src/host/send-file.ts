@@ -78,7 +78,7 @@ const streamReader = (pieces: AsyncIterator<Uint8Array>, sizeBytes: number): Rea
   };
   const requireWhole = async (): Promise<void> => {
     await next(Buffer.alloc(1));
-    if (given !== sizeBytes) throw new AppError('FILE_DAMAGED', { message: `the data to upload does not have the expected size of ${formatBytes(sizeBytes)}` });
+    if (given !== sizeBytes) throw new AppError('FILE_CORRUPT', { message: `the data to upload does not have the expected size of ${formatBytes(sizeBytes)}` });
   };
   return { next, requireWhole };
 };
@@ -102,7 +102,7 @@ const createReader = (handle: FileHandle, file: FileToSend): Reader => {
     },
     requireWhole: (): void => {
       if (at === file.sizeBytes && sum.digest('hex') === file.sha256) return;
-      throw new AppError('SNAPSHOT_BROKEN', {
+      throw new AppError('SNAPSHOT_CORRUPT', {
         message: `${file.path} has changed since it was verified (SHA-256 mismatch)`,
         hint: 'Run "quorate backup verify". If verification fails, delete this copy, and it is replaced with a verified copy from another replica.',
       });
@@ -183,7 +183,7 @@ const compare = async (
   const shown = head.ETag?.replaceAll('"', '') ?? '';
   const isOwnSum = head.ServerSideEncryption?.startsWith('aws:') !== true && head.SSECustomerAlgorithm === undefined && /^[0-9a-f]{32}(-\d+)?$/.test(shown);
   if (head.ContentLength === file.sizeBytes && (!isOwnSum || sums.includes(shown))) return;
-  throw new AppError('SNAPSHOT_BROKEN', {
+  throw new AppError('SNAPSHOT_CORRUPT', {
     message: `the stored object ${Key} (${head.ContentLength} bytes, checksum ${shown}) does not match the uploaded file (${file.sizeBytes} bytes, checksum ${sums[0]})`,
     hint: 'The upload is retried automatically. If the problem persists, check the object store.',
   });

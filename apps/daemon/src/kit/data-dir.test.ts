@@ -20,8 +20,8 @@ it('makes the directory for this user alone, and takes one that is there', async
 it('says in words that the directory cannot be used, and does not call that a defect', async () => {
   await writeFile(join(home, 'file'), '');
   await expect(openDataDir(join(home, 'file'))).rejects.toMatchObject({
-    code: 'FILE_DENIED',
+    code: 'FILE_PERMISSION_DENIED',
     message: expect.stringContaining('a file with that name already exists'),
   });
-  await expect(openDataDir(join(home, 'file', 'data'))).rejects.toMatchObject({ code: 'FILE_DENIED', data: { path: join(home, 'file', 'data') } });
+  await expect(openDataDir(join(home, 'file', 'data'))).rejects.toMatchObject({ code: 'FILE_PERMISSION_DENIED', data: { path: join(home, 'file', 'data') } });
 });

@@ -1,13 +1,13 @@
 /** What the system refuses for want of permission: a matter of whoever runs the program, no defect of it. */
 import { AppError } from '@quorate/core/errors/app-error';
 
-/** FILE_DENIED with data.path for a refusal of the file system, however deep it lies among the causes; null for any other error. */
+/** FILE_PERMISSION_DENIED with data.path for a refusal of the file system, however deep it lies among the causes; null for any other error. */
 export const toFileDenied = (error: unknown): AppError | null => {
   for (let at: unknown = error; at instanceof Error && !(at instanceof AppError); at = at.cause) {
     const { code, path } = at as NodeJS.ErrnoException;
     const reason = REASONS[code ?? ''];
     if (reason !== undefined && path !== undefined)
-      return new AppError('FILE_DENIED', { message: `cannot access ${path}: ${reason}`, data: { path }, cause: error });
+      return new AppError('FILE_PERMISSION_DENIED', { message: `cannot access ${path}: ${reason}`, data: { path }, cause: error });
   }
   return null;
 };

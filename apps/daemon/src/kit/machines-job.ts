@@ -22,7 +22,7 @@ export const machinesJob = (kind: BuiltInKind, payload: EnqueueJob['payload']): 
 export const mayPass = ({ code, data }: AppError): boolean =>
   typeof data.isFinal === 'boolean'
     ? !data.isFinal
-    : errorRow(code).http === 503 || ['TIMEOUT', 'HOST_UNREACHABLE', 'FILE_UNAVAILABLE', 'OUTWARD_HELD'].includes(code);
+    : errorRow(code).http === 503 || ['TIMEOUT', 'HOST_UNREACHABLE', 'FILE_UNAVAILABLE', 'CLONE_SUSPENDED'].includes(code);
 
 export const machinesKind = <S extends z.ZodType>({ run, ...kind }: JobKind<S, BuiltInKind>): DeclaredJobKind =>
   anyKind({

@@ -12,7 +12,7 @@ describe('the gate', () => {
     expect([gate.isOpen(), done]).toEqual([false, []]);
     expect(() => gate.pass(signal)).toThrow(expect.objectContaining({ code: 'STARTING' }));
     gate.set(false);
-    expect(() => gate.pass(signal)).toThrow(expect.objectContaining({ code: 'OUTWARD_HELD' }));
+    expect(() => gate.pass(signal)).toThrow(expect.objectContaining({ code: 'CLONE_SUSPENDED' }));
     gate.set(true);
     await waiting;
     expect([gate.isOpen(), done]).toEqual([true, ['sent']]);
@@ -34,7 +34,7 @@ describe('the gate', () => {
     under.catch(() => undefined);
     await begun;
     gate.set(false);
-    await expect(under).rejects.toMatchObject({ code: 'OUTWARD_HELD' });
+    await expect(under).rejects.toMatchObject({ code: 'CLONE_SUSPENDED' });
     gate.set(true);
     expect(await gate.during(signal, async (pass) => pass.aborted)).toBe(false);
   });

@@ -17,11 +17,11 @@ export type OutwardGate = {
   readonly set: (isOpen: boolean) => void;
   /** Waits until it is open. Throws the signal's reason. */
   readonly opened: (signal: AbortSignal) => Promise<void>;
-  /** Runs once it is open. Throws the signal's reason, and OUTWARD_HELD where the gate closes meanwhile. */
+  /** Runs once it is open. Throws the signal's reason, and CLONE_SUSPENDED where the gate closes meanwhile. */
   readonly during: <T>(signal: AbortSignal, run: (pass: OutwardPass) => Promise<T>) => Promise<T>;
   /** Runs what stays within the cluster until the gate opens, or the signal aborts. */
   readonly whileClosed: <T>(signal: AbortSignal, run: (signal: AbortSignal) => Promise<T>) => Promise<T>;
-  /** For what runs within `during` already and has only a signal of its own. Throws OUTWARD_HELD, or STARTING until the state is known. */
+  /** For what runs within `during` already and has only a signal of its own. Throws CLONE_SUSPENDED, or STARTING until the state is known. */
   readonly pass: (signal: AbortSignal) => OutwardPass;
 };
 
@@ -87,6 +87,6 @@ export const bounded = (leave: OutwardPass, ms: number): OutwardPass => AbortSig
 export const stateUnknown = (): AppError => new AppError('STARTING', { message: 'this replica is still reading the state of the cluster' });
 
 const held = (): AppError =>
-  new AppError('OUTWARD_HELD', {
+  new AppError('CLONE_SUSPENDED', {
     message: 'this cluster was restored or cloned from another cluster, so jobs, schedules, alerts and S3 uploads are suspended',
   });

@@ -3,6 +3,7 @@
  * Why not HTTP/2: docs/decisions/0013.
  */
 import { formatBytes } from '@quorate/core/text/format';
+import { currentErrorCode, legacyErrorCode } from '@quorate/core/versions/legacy-names';
 import { Duplex } from 'node:stream';
 import type { Progress } from '@quorate/core/compute/link';
 import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
@@ -15,7 +16,12 @@ const RequestSchema = z.object({ name: z.string().max(64), input: z.unknown(), o
 export type WireRequest = z.infer<typeof RequestSchema>;
 const ProgressSchema = z.object({ percent: z.number().nullable(), words: z.string().transform((words) => words.slice(0, 256)) });
 const AnswerSchema = z.object({ output: z.unknown().optional(), isStream: z.boolean().optional() });
-const FailureSchema = z.object({ code: z.string(), message: z.string(), hint: z.string(), data: z.record(z.string(), z.unknown()) });
+const FailureSchema = z.object({
+  code: z.string().overwrite(currentErrorCode),
+  message: z.string(),
+  hint: z.string(),
+  data: z.record(z.string(), z.unknown()),
+});
 
 /** `signal` aborts with CANCELLED when whoever asked wants the work ended, and with another reason when it has merely gone. */
 export type Serving = { readonly signal: AbortSignal; readonly progress: (progress: Progress) => void };
@@ -183,7 +189,9 @@ const encode = (value: unknown): Buffer => {
 /** Causes do not travel: their words do. */
 const failureOf = (thrown: unknown): Buffer => {
   const error = toAppError(thrown);
-  return Buffer.from(JSON.stringify({ code: error.code, message: errorChain(error).join(': ').slice(0, WORDS_MAX), hint: error.hint, data: error.data }));
+  return Buffer.from(
+    JSON.stringify({ code: legacyErrorCode(error.code), message: errorChain(error).join(': ').slice(0, WORDS_MAX), hint: error.hint, data: error.data }),
+  );
 };
 
 const failureIn = (body: Buffer): AppError => {

@@ -164,7 +164,7 @@ const replicaLetsThrough = async ({ route }: ReplicaRow, pair: KeyAndCert | null
     (error: unknown) => toAppError(error).code,
   );
   client.close();
-  return code !== 'UNAUTHENTICATED' && code !== 'FORBIDDEN' && code !== 'CERTIFICATE_ENDED';
+  return code !== 'UNAUTHENTICATED' && code !== 'FORBIDDEN' && code !== 'CERTIFICATE_REVOKED';
 };
 
 /** Whether the peer port of etcd answers whoever shows this. */

@@ -117,7 +117,7 @@ describe('a replica with an object store and somebody who waits for signs of lif
       await cp(join(replica.dataDir, 'ca'), join(copy.dataDir, 'ca'), { recursive: true });
       await copy.serve({ ...configured(copyDir, 1, '/ping/copy'), etcd: { restore_from: join(dir, (await result())?.name ?? '') } });
       const codes = async () => ((await copy.call('query', 'cluster.status')) as { conditions: { code: string }[] }).conditions.map(({ code }) => code);
-      expect(await codes()).toContain('OUTWARD_HELD');
+      expect(await codes()).toContain('CLONE_SUSPENDED');
       const phase = async () => ((await copy.call('query', 'jobs.show', { id: job.id })) as { phase: string }).phase;
       await copy.call('mutation', 'queues.resume', { name: 'held' });
       const until = Date.now() + 2_000;
@@ -149,7 +149,7 @@ describe('a replica with an object store and somebody who waits for signs of lif
       expect(await copy.call('mutation', 'cluster.takeOver', {})).toEqual({ wasHeld: true });
       await expect.poll(phase, PATIENCE).toBe('succeeded');
       expect(asked).toContain('/hook');
-      await expect.poll(codes, PATIENCE).not.toContain('OUTWARD_HELD');
+      await expect.poll(codes, PATIENCE).not.toContain('CLONE_SUSPENDED');
       // The next by schedule comes five minutes after a restore.
       await copy.call('mutation', 'backups.create', {});
       const placesOf = async () =>

@@ -59,8 +59,6 @@ describe('a replica that takes backups', () => {
       .poll(async () => (await events()).filter(({ type }) => type === 'backup.verification-failed').map(({ subject }) => subject), PATIENCE)
       .toEqual([name]);
     const conditions = async () => ((await replica.call('query', 'cluster.status')) as { conditions: { code: string; subject: string }[] }).conditions;
-    await expect
-      .poll(async () => (await conditions()).filter(({ code }) => code === 'SNAPSHOT_BROKEN_FOUND').map(({ subject }) => subject), PATIENCE)
-      .toEqual(['n0']);
+    await expect.poll(async () => (await conditions()).filter(({ code }) => code === 'BACKUP_CORRUPT').map(({ subject }) => subject), PATIENCE).toEqual(['n0']);
   });
 });

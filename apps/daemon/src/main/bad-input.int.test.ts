@@ -64,9 +64,9 @@ describe('cookies and access tokens', () => {
     const stream = await fetch(`${url}/v1/events/watch`, { headers: { authorization: `Bearer ${session.accessToken}` } });
     expect((await call('/v1/session/end', { headers: { cookie }, body: {} })).status).toBe(200);
     expect(await refusal(await call('/v1/session/refresh', { headers: { cookie } }))).toEqual([401, 'UNAUTHENTICATED']);
-    expect(await refusal(await call('/v1/cluster', { method: 'GET', token: session.accessToken }))).toEqual([401, 'SESSION_ENDED']);
-    expect(await refusal(await call('/v1/session/hand-over', { body: { code: session.handOverCode } }))).toEqual([401, 'SESSION_ENDED']);
-    expect(await stream.text()).toContain('SESSION_ENDED');
+    expect(await refusal(await call('/v1/cluster', { method: 'GET', token: session.accessToken }))).toEqual([401, 'SESSION_EXPIRED']);
+    expect(await refusal(await call('/v1/session/transfer', { body: { code: session.handOverCode } }))).toEqual([401, 'SESSION_EXPIRED']);
+    expect(await stream.text()).toContain('SESSION_EXPIRED');
   });
 
   it('do not stand in for each other', async () => {

@@ -91,7 +91,7 @@ describe('snapshots of a replica that serves', () => {
     await expect.poll(async () => (await search()).found?.name, { timeout: 40_000, interval: 500 }).toBe(BEFORE);
     await expect(replica.call('query', 'browse.kinds', { name: 'quorate-20200101T000000Z.db' })).rejects.toThrow('NOT_FOUND');
     await writeFile(join(dir, 'quorate-20260103T000000Z.db'), 'no snapshot');
-    await expect(replica.call('query', 'browse.kinds', { name: 'quorate-20260103T000000Z.db' })).rejects.toThrow('SNAPSHOT_BROKEN');
+    await expect(replica.call('query', 'browse.kinds', { name: 'quorate-20260103T000000Z.db' })).rejects.toThrow('SNAPSHOT_CORRUPT');
   });
 
   it('are closed when the replica stops, with nothing left behind', async () => {

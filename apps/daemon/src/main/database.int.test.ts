@@ -30,7 +30,7 @@ afterAll(async () => {
 });
 
 let kept = 0;
-const BY_HAND = { auto_reclaim: false };
+const BY_HAND = { auto_defragment: false };
 
 /** Writes until etcd refuses. One key over and over: nearly all of it is history. */
 const fillUp = async (key: () => string): Promise<void> => {
@@ -47,9 +47,9 @@ const fillUp = async (key: () => string): Promise<void> => {
 const status = async () => ClusterStatusSchema.parse(await replica.call('query', 'cluster.status'));
 const write = (name: string) => replica.call('mutation', 'joinTokens.create', { kind: 'cluster', name });
 const reclaimed = async (): Promise<ReclaimState> => {
-  const begun = ReclaimStateSchema.parse(await replica.call('mutation', 'database.reclaim'));
+  const begun = ReclaimStateSchema.parse(await replica.call('mutation', 'database.defragment'));
   expect(begun).toMatchObject({ phase: 'running', replica: 'n0' });
-  const state = async () => ReclaimStateSchema.parse(await replica.call('query', 'database.reclaimState'));
+  const state = async () => ReclaimStateSchema.parse(await replica.call('query', 'database.defragmentStatus'));
   await expect.poll(async () => (await state()).phase, { timeout: 30_000 }).not.toBe('running');
   return state();
 };
@@ -89,13 +89,15 @@ describe('a full database', () => {
 
   it('leaves an entry of the audit log and an event behind', async () => {
     const audit = async () => ListAuditOutputSchema.parse(await replica.call('query', 'audit.list', { limit: 20 })).entries;
-    await expect.poll(async () => (await audit()).map(({ action, result }) => `${action} ${result}`), { timeout: 10_000 }).toContain('database.reclaim done');
+    await expect
+      .poll(async () => (await audit()).map(({ action, result }) => `${action} ${result}`), { timeout: 10_000 })
+      .toContain('database.defragment done');
     await expect
       .poll(() => replica.call('query', 'events.list', { limit: 20 }), { timeout: 10_000 })
       .toMatchObject({
         events: expect.arrayContaining([
           expect.objectContaining({
-            type: 'database.reclaimed',
+            type: 'database.defragmented',
             subject: 'n0',
             detail: expect.stringMatching(/^Requested by .*\. Database size on n0: [\d.]+ \w+ → [\d.]+ \w+$/),
           }),
@@ -122,7 +124,7 @@ describe('a full database', () => {
     // As soon as this replica has looked at the etcd that began anew.
     const enqueue = () => replica.call('mutation', 'jobs.enqueue', { kind: 'backup.snapshot', payload: {}, runAt }).then(() => 'taken', String);
     await expect.poll(enqueue).toContain('new jobs are rejected');
-    const { steps } = ReclaimStateSchema.parse(await replica.call('query', 'database.reclaimState'));
+    const { steps } = ReclaimStateSchema.parse(await replica.call('query', 'database.defragmentStatus'));
     expect(steps.at(-1)?.words).toContain('delete unneeded data');
   }, 90_000);
 });

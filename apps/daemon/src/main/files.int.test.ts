@@ -71,7 +71,7 @@ describe('files on a replica', () => {
 
   it('are refused with other bytes than were announced, and under a name that is taken', async () => {
     const bytes = randomBytes(100);
-    expect(await ask('PUT', `/v1/files/c/content?sha256=${sumOf(bytes)}`, { body: randomBytes(100) })).toMatchObject({ status: 422, code: 'FILE_DAMAGED' });
+    expect(await ask('PUT', `/v1/files/c/content?sha256=${sumOf(bytes)}`, { body: randomBytes(100) })).toMatchObject({ status: 422, code: 'FILE_CORRUPT' });
     expect(await onDisk(bytes)).toEqual([]);
     expect(await put('a.iso', bytes)).toMatchObject({ code: 'CONFLICT' });
     expect(await put('.hidden', bytes)).toMatchObject({ code: 'INVALID_INPUT' });
@@ -133,7 +133,7 @@ describe('files on a replica', () => {
     await writeFile(path, randomBytes(100));
     await utimes(path, 1, 1);
     await writeFile(`${path}.json`, JSON.stringify({ ...JSON.parse(await readFile(`${path}.json`, 'utf8')), modifiedAtMs: 1_000 }));
-    expect(await ask('GET', '/v1/files/rots/content')).toMatchObject({ code: 'FILE_DAMAGED' });
+    expect(await ask('GET', '/v1/files/rots/content')).toMatchObject({ code: 'FILE_CORRUPT' });
     expect(await listed('rots')).toMatchObject({ copies: 0, isSafe: false });
     expect(await put('rots', bytes)).toMatchObject({ status: 201 });
     expect([await fetched('rots'), await onDisk(bytes)]).toEqual([bytes, ['', '.json']]);

@@ -96,7 +96,7 @@ describe('timers', () => {
 describe('the disk that timers are judged by', () => {
   it("is that of etcd's data", async () => {
     const etcd = { heartbeat_interval: '200ms', election_timeout: '2s', data_dir: '/proc/quorate' };
-    await expect(resolve(config({ etcd }), [peer('n2', neighbourUrl)])).rejects.toMatchObject({ code: 'DATA_DIR_DAMAGED', data: { dir: '/proc' } });
+    await expect(resolve(config({ etcd }), [peer('n2', neighbourUrl)])).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT', data: { dir: '/proc' } });
   });
 });
 

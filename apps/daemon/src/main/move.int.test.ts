@@ -52,7 +52,7 @@ const run = async (procedure: string, input: object = {}) =>
   outcome(VmTaskSchema.parse(await replica.call('mutation', `vms.${procedure}`, { name: 'web', ...input })).jobId);
 const done = async (procedure: string, input: object = {}) => expect(await run(procedure, input)).toBe('succeeded');
 const lastMove = async () =>
-  ListEventsOutputSchema.parse(await replica.call('query', 'events.list', { subject: 'web' })).events.find(({ type }) => type === 'vm.moved')?.detail;
+  ListEventsOutputSchema.parse(await replica.call('query', 'events.list', { subject: 'web' })).events.find(({ type }) => type === 'vm.migrated')?.detail;
 
 /** Types at the one process that there is, and waits for the answer. */
 const type = async (keys: string, answer: string): Promise<void> => {
@@ -150,8 +150,8 @@ afterAll(async () => {
 describe.skipIf(qemuHere === null)('a machine that is moved', { timeout: 90_000 }, () => {
   it('runs on with its memory and its disk, and nothing stays behind', async () => {
     await type('CWC', 'count 2');
-    await expect(run('move', { node: 'r0' })).rejects.toThrow('is already on node r0');
-    await done('move');
+    await expect(run('migrate', { node: 'r0' })).rejects.toThrow('is already on node r0');
+    await done('migrate');
     expect(await show()).toMatchObject({ node: 'h1', state: 'running' });
     await type('DC', 'disk 1\r\ncount 3');
     expect([traces(), await lastMove()]).toEqual([['kept by h1', 'volume on h1', 'volume on h1'], 'VM web was migrated from r0 to h1 (live migration)']);
@@ -163,11 +163,11 @@ describe.skipIf(qemuHere === null)('a machine that is moved', { timeout: 90_000 
       throw new AppError(code, { message: 'a trap' });
     };
     traps.set('move.brought', trap('QEMU_FAILED'));
-    expect(await run('move', { pool: 'shared' })).toBe('failed: a trap');
+    expect(await run('migrate', { pool: 'shared' })).toBe('failed: a trap');
     expect([await show(), traces()]).toMatchObject([{ node: 'h1', state: 'running', pid }, ['kept by h1', 'volume on h1', 'volume on h1']]);
     await type('CW', 'disk 4');
     traps.set('move.mirrored', trap('NODE_UNREACHABLE'));
-    await done('move', { pool: 'shared' });
+    await done('migrate', { pool: 'shared' });
     await type('DC', 'disk 4\r\ncount 5');
     expect([traps.size, traces()]).toEqual([0, ['kept by r0', 'shared volume', 'shared volume']]);
   });
@@ -176,7 +176,7 @@ describe.skipIf(qemuHere === null)('a machine that is moved', { timeout: 90_000 
     await done('snapshot', { snapshot: 'five' });
     await type('CW', 'disk 6');
     await done('pause');
-    await done('move');
+    await done('migrate');
     expect(await show()).toMatchObject({ node: 'h1', state: 'paused' });
     await done('resume');
     await type('DC', 'disk 6\r\ncount 7');
@@ -184,7 +184,7 @@ describe.skipIf(qemuHere === null)('a machine that is moved', { timeout: 90_000 
   });
 
   it('is shut down and started again where a copy would lose its snapshots, and says so', async () => {
-    await done('move', { pool: 'local', node: 'r0' });
+    await done('migrate', { pool: 'local', node: 'r0' });
     expect(await lastMove()).toMatch(/from h1 to r0 into the pool local, with a restart: .*snapshots/);
     await untilBooted(2);
     await type('DC', 'disk 6\r\ncount 1');
@@ -199,7 +199,7 @@ describe.skipIf(qemuHere === null)('a machine that is moved', { timeout: 90_000 
       expect(await Promise.all(tasks.map(({ jobId }) => outcome(jobId)))).toEqual(['succeeded']);
     };
     await done('stop', { force: true });
-    await done('move', { pool: 'shared' });
+    await done('migrate', { pool: 'shared' });
     expect([await show(), traces()]).toMatchObject([{ node: 'r0', state: 'stopped' }, ['kept by r0', 'shared volume', 'shared volume']]);
     await drain('r0');
     expect(await show()).toMatchObject({ node: 'h1', state: 'stopped' });
@@ -252,7 +252,7 @@ describe.skipIf(qemuHere === null)('a migrated VM', { timeout: 120_000 }, () => 
       await untilRound(5);
       await qmp.run('migrate-set-parameters', { 'downtime-limit': 60_000 });
     };
-    await Promise.all([done('move'), allowSwitchover().finally(qmp.close)]);
+    await Promise.all([done('migrate'), allowSwitchover().finally(qmp.close)]);
     return differentPages;
   };
   const bootMemoryWriter = async (node: string): Promise<void> => {
@@ -277,7 +277,7 @@ describe.skipIf(qemuHere === null)('a migrated VM', { timeout: 120_000 }, () => 
     await recreate({ node: 'h1' });
     await withoutPaddingOnH1(() => bootMemoryWriter('h1'));
     failAt('move.brought');
-    expect([await run('move'), (await show()).state]).toEqual(['failed: a trap', 'running']);
+    expect([await run('migrate'), (await show()).state]).toEqual(['failed: a trap', 'running']);
     await done('snapshot', { snapshot: 'old' });
     await done('revert', { snapshot: 'old' });
     for (const node of ['r0', 'h1']) {
@@ -299,7 +299,7 @@ describe.skipIf(qemuHere === null)('a migrated VM', { timeout: 120_000 }, () => 
     });
     if (when === 'after a restart of the agent') restartH1At('move.decided');
     if (when === 'after a pause') await done('pause');
-    await done('move');
+    await done('migrate');
     if (when === 'after a pause') await done('resume');
     await expect.poll(() => announcements(), PATIENT).toBeGreaterThanOrEqual(5);
   });
@@ -332,10 +332,10 @@ describe.skipIf(qemuHere === null || !CAN_MOUNT)('a VM that a full pool has paus
     expect(await run('snapshot', { snapshot: 'full' })).toMatch(/^failed: storage pool local is full/);
     await pauseByFullPool();
     expect(await run('snapshot', { snapshot: 'full' })).toMatch(/storage pool local is full/);
-    const { jobId } = z.object({ jobId: z.string() }).parse(await replica.call('mutation', 'vmBackups.take', { vm: 'web' }));
+    const { jobId } = z.object({ jobId: z.string() }).parse(await replica.call('mutation', 'vmBackups.create', { vm: 'web' }));
     await outcome(jobId);
     expect(JobSchema.parse(await replica.call('query', 'jobs.show', { id: jobId })).error).toMatchObject({ code: 'POOL_FULL' });
-    await done('move');
+    await done('migrate');
     await expectNothingLost('r0');
     expect(traces()).toEqual(['kept by r0', 'volume on r0']);
     await done('revert', { snapshot: 'before' });
@@ -347,10 +347,10 @@ describe.skipIf(qemuHere === null || !CAN_MOUNT)('a VM that a full pool has paus
     await untilBooted(1);
     await pauseByFullPool();
     failAt('move.brought');
-    expect(await run('move', { node: 'h1', pool: 'shared' })).toBe('failed: a trap');
+    expect(await run('migrate', { node: 'h1', pool: 'shared' })).toBe('failed: a trap');
     await vi.waitFor(async () => expect([(await show()).state, traces()]).toEqual(['out-of-space', ['kept by h1', 'volume on h1']]), PATIENT);
     restartH1At('move.decided');
-    await done('move', { node: 'h1', pool: 'shared' });
+    await done('migrate', { node: 'h1', pool: 'shared' });
     await expectNothingLost('h1');
     expect(traces()).toEqual(['kept by h1', 'shared volume']);
   });
@@ -366,7 +366,7 @@ describe.skipIf(qemuHere === null || !CAN_MOUNT)('a VM that a full pool has paus
     expect(() => writeFileSync(join(path, 'ballast'), Buffer.alloc(40 * MIB))).toThrow(/ENOSPC/);
     await type('CW', 'count 1');
     await untilState('out-of-space');
-    await done('move', { node: 'r0', pool: 'local' });
+    await done('migrate', { node: 'r0', pool: 'local' });
     await expectNothingLost('r0');
   });
 });

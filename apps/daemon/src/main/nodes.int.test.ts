@@ -122,7 +122,7 @@ describe('nodes of a real replica', { timeout: 60_000 }, () => {
     expect(await replica.call('mutation', 'nodes.drain', { name: 'h1' })).toMatchObject({ node: { state: 'maintenance' }, tasks: [] });
     await replica.call('mutation', 'nodes.drain', { name: 'h1' });
     expect(await replica.call('mutation', 'nodes.uncordon', { name: 'h1' })).toMatchObject({ state: 'ready' });
-    expect(await eventsOf('h1')).toEqual(['node.joined', 'node.ready', 'node.not-ready', 'node.ready', 'node.drained', 'node.undrained']);
+    expect(await eventsOf('h1')).toEqual(['node.joined', 'node.ready', 'node.not-ready', 'node.ready', 'node.drained', 'node.uncordoned']);
   });
 
   it.skipIf(qemuHere === null)("warns of a node whose VMs must run as the daemon's user, until that is accepted", async () => {
@@ -176,7 +176,7 @@ describe('nodes of a real replica', { timeout: 60_000 }, () => {
     ]);
 
     await replica.call('mutation', 'nodes.remove', { name });
-    await vi.waitFor(async () => expect(await linkAs(joined)).toBe('CERTIFICATE_ENDED'), PATIENT);
+    await vi.waitFor(async () => expect(await linkAs(joined)).toBe('CERTIFICATE_REVOKED'), PATIENT);
     expect(await stateOf(name)).toBeUndefined();
     await stop();
     expect((await joinAsNode({ dir, name, invitation: await invite() }, never)).keyPem).not.toBe(joined.keyPem);
@@ -252,7 +252,7 @@ describe('nodes of a real replica', { timeout: 60_000 }, () => {
     const { joined } = await joinAndRun('h7');
     const held = { ...ORIGINAL, hold: { why: 'restored', what: 'a test', sinceMs: Date.now() } };
     await etcdctlAt(replica, 'put', keys.outwardState, JSON.stringify(held));
-    await vi.waitFor(async () => expect(await linkAs(joined)).toBe('OUTWARD_HELD'), PATIENT);
+    await vi.waitFor(async () => expect(await linkAs(joined)).toBe('CLONE_SUSPENDED'), PATIENT);
     expect((await nodes()).filter(({ freeDiskBytes }) => freeDiskBytes !== null)).toEqual([]);
   });
 });

@@ -14,12 +14,12 @@ const TELL_MS = 3_000;
  * Throws DATA_DIR_LOCKED while the daemon runs, and what keeps the address from being taken away.
  */
 export const releaseAddress = async ({ config, paths, searchPath }: Pick<RunOptions, 'config' | 'paths' | 'searchPath'>): Promise<boolean | null> => {
-  const identity = config.virtual && (await knownIdentity(paths.dataDir));
-  if (!config.virtual || !identity) return null;
+  const identity = config.virtual_ip && (await knownIdentity(paths.dataDir));
+  if (!config.virtual_ip || !identity) return null;
   const lock = await acquireLock(join(paths.dataDir, 'quorated.lock'));
   const peers = await openFormerPeers({ config, paths });
   try {
-    await handsFor(config.virtual, { name: identity.memberName, searchPath }).drop();
+    await handsFor(config.virtual_ip, { name: identity.memberName, searchPath }).drop();
     const call = { method: 'POST', path: '/v1/replica/release', body: {}, schema: z.object({ wasActive: z.boolean() }), timeoutMs: TELL_MS } as const;
     const told = peers?.urls.map((url) => peers.client.call({ ...call, url, signal: AbortSignal.timeout(TELL_MS) })) ?? [];
     // All are waited for: one that arrived after the next start would end the lease of that run.

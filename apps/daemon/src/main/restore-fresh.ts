@@ -53,7 +53,7 @@ export const restorePlaces = (paths: RunOptions['paths']): RestorePlaces => {
   return { ...places, caFiles: { certFile: caCertFile, keyFile: caKeyFile } };
 };
 
-/** Under the lock of the data directory. Throws SNAPSHOT_BROKEN for a snapshot that fails a check, and what `restoreFresh` throws. */
+/** Under the lock of the data directory. Throws SNAPSHOT_CORRUPT for a snapshot that fails a check, and what `restoreFresh` throws. */
 export const restoreHere = async (options: RestoreOptions, signal: AbortSignal): Promise<Restored> => {
   const { config, host, file, kit, paths } = options;
   if (kit !== null) checkKit(kit);
@@ -147,7 +147,7 @@ const prove = async (options: RestoreOptions, signal: AbortSignal): Promise<Veri
 const requireProven = (verification: Verification, file: string): void => {
   if (isVerified(verification)) return;
   const failed = verification.checks.find(({ outcome }) => outcome === 'failed');
-  throw new AppError('SNAPSHOT_BROKEN', {
+  throw new AppError('SNAPSHOT_CORRUPT', {
     message: `${file} failed the "${failed?.check ?? 'restore'}" check: ${failed?.detail ?? ''}`,
     data: { file, checks: verification.checks },
   });

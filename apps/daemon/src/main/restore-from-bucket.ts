@@ -65,7 +65,7 @@ export const restoreFromBucket = async (options: Options, signal: AbortSignal): 
           tries.unshift({ ...one, keepsKeys: true });
           continue;
         }
-        if (!isAppError(error, 'SNAPSHOT_BROKEN')) throw error;
+        if (!isAppError(error, 'SNAPSHOT_CORRUPT')) throw error;
         report(`cannot use ${one.name}: ${error.message}`);
         failure = error;
       }

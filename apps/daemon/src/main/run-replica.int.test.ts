@@ -255,7 +255,7 @@ describe('a second replica', () => {
     wire.cut();
     wire.mute(false);
     expect(await run.end).toBe('restart');
-    expect(run.joinFailures).toMatchObject([{ code: 'JOIN_UNDONE', message: expect.stringContaining(why) }]);
+    expect(run.joinFailures).toMatchObject([{ code: 'JOIN_ROLLED_BACK', message: expect.stringContaining(why) }]);
     expect(await sidecar()).toBe(false);
     const after = await second.serve();
     expect(await members(second)).toMatchObject([{ name: 'n1', role: 'voter' }]);

@@ -265,7 +265,7 @@ const finishJoin = async (serving: Serving, joinId: string): Promise<void> => {
   try {
     runLog.step((await followJoin(deps, joinId, signal)) === 'voter' ? 'promoted to voter' : 'kept as a standby');
   } catch (error) {
-    if (isAppError(error, 'JOIN_UNDONE')) await serving.failedJoin.takeBack({ error, isFromEarlierRun: serving.resumesJoin });
+    if (isAppError(error, 'JOIN_ROLLED_BACK')) await serving.failedJoin.takeBack({ error, isFromEarlierRun: serving.resumesJoin });
     throw error;
   }
   failpoint('joiner:promoted');

@@ -101,21 +101,21 @@ describe('a change of the own account whose answer is lost', () => {
     const { account } = api;
     expect(await askThrice((once) => account.changePassword.mutate({ current: FIRST_PASSWORD, next: NEXT_PASSWORD }, once), 'change')).toEqual({ revoked: 0 });
     const password = NEXT_PASSWORD;
-    const { secret } = await askThrice((once) => account.beginSecondFactor.mutate({ password }, once), 'begin');
+    const { secret } = await askThrice((once) => account.enableTwoFactor.mutate({ password }, once), 'begin');
     const code = codeAt(secret);
-    const first = await askThrice((once) => account.confirmSecondFactor.mutate({ code }, once), 'confirm');
+    const first = await askThrice((once) => account.confirmTwoFactor.mutate({ code }, once), 'confirm');
     const second = await askThrice((once) => account.newRecoveryCodes.mutate({ password }, once), 'codes');
     expect(second.recoveryCodes).toHaveLength(10);
     expect(second.recoveryCodes).not.toEqual(first.recoveryCodes);
-    expect(await askThrice((once) => account.removeSecondFactor.mutate({ password }, once), 'remove')).toEqual({});
+    expect(await askThrice((once) => account.disableTwoFactor.mutate({ password }, once), 'remove')).toEqual({});
     const { entries } = ListAuditOutputSchema.parse(await replica.call('query', 'audit.list', { limit: 200 }));
     const done = entries.filter(({ action, result }) => action.startsWith('account.') && result === 'done').map(({ action }) => action);
     expect(done.toReversed()).toEqual([
       'account.changePassword',
-      'account.beginSecondFactor',
-      'account.confirmSecondFactor',
+      'account.enableTwoFactor',
+      'account.confirmTwoFactor',
       'account.newRecoveryCodes',
-      'account.removeSecondFactor',
+      'account.disableTwoFactor',
     ]);
     stop();
     (await signIn(NEXT_PASSWORD)).stop();

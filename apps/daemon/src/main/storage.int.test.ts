@@ -81,7 +81,7 @@ describe.skipIf(qemuHere === null)('pools and images of a replica that is a node
     expect(await scan()).toMatchObject({ volumes: 0, first: { missing: ['by hand.qcow2'] } });
     expect(await volumes()).toEqual(['by hand.qcow2 missing']);
     expect(await scan()).toMatchObject({ missing: 0 });
-    await expect.poll(() => eventsOf('fast'), PATIENT).toEqual(['pool.created', 'pool.volumes-appeared', 'pool.volumes-missed']);
+    await expect.poll(() => eventsOf('fast'), PATIENT).toEqual(['pool.created', 'pool.volumes-appeared', 'pool.volumes-missing']);
   });
 
   it('still scans a directory of workers.pools by its path', async () => {
@@ -113,9 +113,7 @@ describe.skipIf(qemuHere === null)('pools and images of a replica that is a node
   });
 
   it('makes no image of a file for a token that may not read files', async () => {
-    const { plaintext } = z
-      .object({ plaintext: z.string() })
-      .parse(await tell('access.tokens.create', { name: 'vms', role: 'operator', scopes: ['machines'] }));
+    const { plaintext } = z.object({ plaintext: z.string() }).parse(await tell('access.tokens.create', { name: 'vms', role: 'operator', scopes: ['vms'] }));
     const headers = { authorization: `Bearer ${plaintext}`, 'content-type': 'application/json' };
     const answer = await fetch(`http://${ADDRESS}:8080/v1/images`, {
       method: 'POST',
@@ -129,7 +127,7 @@ describe.skipIf(qemuHere === null)('pools and images of a replica that is a node
     const bytes = qcow2();
     served.set('/there', bytes);
     const wish = { name: 'base', url: `http://${ADDRESS}:8099/moved?key=sesame`, sha256: sumOf(bytes) };
-    expect((await job('images.add', { ...wish, sha256: '0'.repeat(64) })).error).toMatchObject({ code: 'FILE_DAMAGED' });
+    expect((await job('images.add', { ...wish, sha256: '0'.repeat(64) })).error).toMatchObject({ code: 'FILE_CORRUPT' });
     expect((await job('images.add', { ...wish, url: `http://${ADDRESS}:8099/none` })).error).toMatchObject({ code: 'HOST_REFUSED' });
     expect([await images(), await files()]).toEqual([['tiny ready'], []]);
     expect(await done('images.add', wish)).toMatchObject({ format: 'qcow2', virtualBytes: 4 * 2 ** 20 });

@@ -30,7 +30,7 @@ let [replica, store, objects] = [] as unknown as [LocalReplica, TestStore, Objec
 const { ask, done, eventsOf, job, tell, untilReady } = askingOf(() => replica);
 
 const backups = async () => (await ask(ListVmBackupsOutputSchema, 'vmBackups.list')).backups;
-const take = async (wish: object) => z.object({ id: z.string() }).parse(await done('vmBackups.take', { vm: 'web1', ...wish })).id;
+const take = async (wish: object) => z.object({ id: z.string() }).parse(await done('vmBackups.create', { vm: 'web1', ...wish })).id;
 const pool = (): string => join(replica.dataDir, 'node', 'pools', 'local');
 const inPool = () => readdirSync(pool()).filter((name) => name.includes('backup-') || name.startsWith('.'));
 const inBucket = async () => (await objects.list('', signal)).map(({ key }) => key).filter((key) => key.includes('.machines/'));
@@ -131,14 +131,14 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
   it('leave nothing when the store refuses, and cost none that is there', async () => {
     const before = [await backups(), await inBucket()];
     store.refuse({ status: 403, code: 'AccessDenied' });
-    expect((await job('vmBackups.take', { vm: 'web1' })).error).toMatchObject({ code: 'OBJECT_STORE_DENIED' });
+    expect((await job('vmBackups.create', { vm: 'web1' })).error).toMatchObject({ code: 'OBJECT_STORE_DENIED' });
     store.refuse(null);
     expect([await backups(), await inBucket(), inPool()]).toEqual([...before, []]);
     await expect.poll(() => eventsOf('web1'), PATIENT).toEqual(expect.arrayContaining(['vm.backed-up', 'vm.backup-failed']));
   });
 
   it('are kept as snapshots are, and the newest that was proven in any case', async () => {
-    await expect(tell('vmBackups.take', { vm: 'web1', to: 'node' })).rejects.toThrow(/NODE_UNFIT/);
+    await expect(tell('vmBackups.create', { vm: 'web1', to: 'node' })).rejects.toThrow(/NODE_UNSCHEDULABLE/);
     await done('vms.stop', { name: 'web1' });
     const [outside] = await backups();
     const proven = await take({ node: 'n1' });
@@ -172,8 +172,8 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
     const path = join(pool(), inPool().find((name) => name.includes(id) && name.endsWith('.qcow2')) ?? '');
     const bytes = readFileSync(path);
     writeFileSync(path, bytes.fill(0x58, bytes.indexOf(TINY_GREETING), bytes.indexOf(TINY_GREETING) + 1));
-    expect((await job('vmBackups.prove', { id })).error).toMatchObject({ code: 'BACKUP_UNPROVEN', message: expect.stringContaining('SHA-256') });
-    expect((await job('vmBackups.restore', { id, as: 'bad' })).error).toMatchObject({ code: 'FILE_DAMAGED' });
+    expect((await job('vmBackups.verify', { id })).error).toMatchObject({ code: 'BACKUP_VERIFICATION_FAILED', message: expect.stringContaining('SHA-256') });
+    expect((await job('vmBackups.restore', { id, as: 'bad' })).error).toMatchObject({ code: 'FILE_CORRUPT' });
     await expect.poll(async () => JSON.stringify(await replica.call('query', 'vms.list')), PATIENT).not.toContain('"bad"');
   });
 
@@ -213,7 +213,7 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
   });
 
   it('refuse an operator who asks to restore an unauthenticated backup', async () => {
-    const { plaintext } = CreateApiTokenOutputSchema.parse(await tell('access.tokens.create', { name: 'ci', role: 'operator', scopes: ['machines'] }));
+    const { plaintext } = CreateApiTokenOutputSchema.parse(await tell('access.tokens.create', { name: 'ci', role: 'operator', scopes: ['vms'] }));
     const answer = await fetch(`http://${ADDRESS}:8080/v1/vm-backups/unsigned0001/restore`, {
       method: 'POST',
       headers: { authorization: `Bearer ${plaintext}`, 'content-type': 'application/json' },
@@ -231,7 +231,7 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
     await etcdctlAt(replica, 'del', '--prefix', keysIn('compute/vm-backups').prefix);
     await done('vmBackups.scan', {});
     expect([await backups(), await unauthenticatedIds()]).toMatchObject([[{ id, isAuthenticated: true, place: { isSealed: true } }], []]);
-    await done('vmBackups.prove', { id });
+    await done('vmBackups.verify', { id });
     for (const part of ['manifest.json', 'disk0.qcow2']) await objects.remove(await keyOf(`${id}-0-`, part), openPass(signal));
   });
 
@@ -241,7 +241,7 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
     const plain = readFileSync(join(pool(), readdirSync(pool()).find((name) => name.startsWith('web1-')) ?? ''));
     for (const [as, bytes] of Object.entries({ swapped: await readObject(await keyOf(other, '.qcow2')), plain })) {
       await putObject(await keyOf(id, '.qcow2'), bytes);
-      expect((await job('vmBackups.restore', { id, as })).error).toMatchObject({ code: 'SNAPSHOT_BROKEN' });
+      expect((await job('vmBackups.restore', { id, as })).error).toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
     }
   });
 

@@ -122,7 +122,7 @@ describe.skipIf(qemuHere === null)('volumes', () => {
       code: 'IMAGE_INVALID',
       message: expect.stringContaining('damaged'),
     });
-    await expect(write('a.qcow2', made(), '0'.repeat(64))).rejects.toMatchObject({ code: 'FILE_DAMAGED' });
+    await expect(write('a.qcow2', made(), '0'.repeat(64))).rejects.toMatchObject({ code: 'FILE_CORRUPT' });
     expect(inPool()).toEqual([]);
   });
 

@@ -11,7 +11,7 @@ const RECHECK_MS = 15_000;
  * check without a restart.
  *
  * @returns A function that gives the current problems.
- * @throws AppError `FILE_DENIED` if the replica cannot read its own keys or data.
+ * @throws AppError `FILE_PERMISSION_DENIED` if the replica cannot read its own keys or data.
  */
 export const watchFilePermissions = async (options: RunOptions, signal: AbortSignal): Promise<() => readonly PermissionProblem[]> => {
   const { logger } = options;

@@ -136,6 +136,6 @@ describe('several keys', () => {
 
   it('still refuse what was sealed with none of them', () => {
     const both = withKey(old, next);
-    expect(() => both.key.sealer.open(createClusterKey().key.sealer.seal('s', 'c'), 'c')).toThrow(expect.objectContaining({ code: 'SEAL_BROKEN' }));
+    expect(() => both.key.sealer.open(createClusterKey().key.sealer.seal('s', 'c'), 'c')).toThrow(expect.objectContaining({ code: 'DECRYPTION_FAILED' }));
   });
 });

@@ -107,13 +107,13 @@ describe('fetchPinnedCa', () => {
   it('tells an expired certificate and one from the future from a wrong one, with both clocks', async () => {
     const hour = 3_600_000;
     const expired = await serve(await leafOf(ca, 'server', { nowMs: Date.now() - 2 * hour, validForMs: hour }), [ca]);
-    await expect(fetch(expired.port)).rejects.toEqual(refused('JOIN_CLOCK_OFF', { validity: 'expired' }));
+    await expect(fetch(expired.port)).rejects.toEqual(refused('JOIN_CLOCK_SKEW', { validity: 'expired' }));
     const early = await serve(await leafOf(ca, 'server', { nowMs: Date.now() + 60 * 24 * hour }), [ca]);
-    await expect(fetch(early.port)).rejects.toEqual(refused('JOIN_CLOCK_OFF', { validity: 'not-yet-valid' }));
+    await expect(fetch(early.port)).rejects.toEqual(refused('JOIN_CLOCK_SKEW', { validity: 'not-yet-valid' }));
     const behind = await serve(await leafOf(ca), [ca]);
     const year = 365 * 24 * hour;
     await expect(fetch(behind.port, ca.fingerprint, { now: () => Date.now() - year })).rejects.toEqual(
-      refused('JOIN_CLOCK_OFF', { validity: 'not-yet-valid' }),
+      refused('JOIN_CLOCK_SKEW', { validity: 'not-yet-valid' }),
     );
   });
 
@@ -123,7 +123,7 @@ describe('fetchPinnedCa', () => {
     await expect(fetch(port)).rejects.toEqual(refused('JOIN_CERTIFICATE_DATES', { validity: 'not-yet-valid' }));
     const year = 365 * 24 * 3_600_000;
     await expect(fetch(port, ca.fingerprint, { now: () => Date.now() - year })).rejects.toEqual(
-      refused('JOIN_CLOCK_OFF', { clusterTime: expect.stringContaining(String(new Date().getUTCFullYear())) }),
+      refused('JOIN_CLOCK_SKEW', { clusterTime: expect.stringContaining(String(new Date().getUTCFullYear())) }),
     );
   });
 

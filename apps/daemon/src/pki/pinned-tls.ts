@@ -44,7 +44,7 @@ export type PinnedCa = {
 /**
  * The CA certificate behind a replica listener, proven by its fingerprint. Throws INVALID_INPUT (fingerprint), JOIN_UNREACHABLE
  * (data.reason: a SocketFailure or "wrong-port"), JOIN_FINGERPRINT_MISMATCH (data.expected, data.presented), and for a certificate that is expired or
- * not valid yet JOIN_CLOCK_OFF, or JOIN_CERTIFICATE_DATES when both clocks agree; rejects with `signal.reason`.
+ * not valid yet JOIN_CLOCK_SKEW, or JOIN_CERTIFICATE_DATES when both clocks agree; rejects with `signal.reason`.
  */
 export const fetchPinnedCa = async (request: PinRequest): Promise<PinnedCa> => {
   const expected = normalizeFingerprint(request.fingerprint);
@@ -141,7 +141,7 @@ const assertValidNow = async (chain: readonly X509Certificate[], request: PinReq
         : `That replica renews its certificate automatically if it has the CA key. Check "quorate cluster status" on that replica, or join through another replica.`,
       data,
     });
-  throw new AppError('JOIN_CLOCK_OFF', {
+  throw new AppError('JOIN_CLOCK_SKEW', {
     message: `${what}; the time is ${formatTime(here)} on this host${there === null ? '' : ` and ${formatTime(there)} on ${where}`}`,
     hint: 'Synchronize the wrong clock with NTP. A replica that joins at startup retries automatically. If you ran "quorated join", run it again.',
     data,

@@ -4,7 +4,7 @@ import { createSealer, keyIdOf, openClusterKey } from './seal';
 
 const key = randomBytes(32);
 const { seal, open } = createSealer(key);
-const broken = expect.objectContaining({ code: 'SEAL_BROKEN' });
+const broken = expect.objectContaining({ code: 'DECRYPTION_FAILED' });
 
 /** The text with one character replaced by another of the same alphabet. */
 const changed = (text: string, at: number): string => `${text.slice(0, at)}${text[at] === 'A' ? 'B' : 'A'}${text.slice(at + 1)}`;
@@ -34,7 +34,9 @@ describe('a sealed secret', () => {
   it('opens with its own key only, and says that the key is another', () => {
     const sealed = seal('secret', 'c');
     const other = createSealer(randomBytes(32));
-    expect(() => other.open(sealed, 'c')).toThrow(expect.objectContaining({ code: 'SEAL_BROKEN', message: expect.stringContaining('another cluster key') }));
+    expect(() => other.open(sealed, 'c')).toThrow(
+      expect.objectContaining({ code: 'DECRYPTION_FAILED', message: expect.stringContaining('another cluster key') }),
+    );
     // Also when somebody writes the right id in front of it.
     const [, , body] = sealed.split('.');
     const foreign = createSealer(randomBytes(32)).seal('secret', 'c').split('.')[2];

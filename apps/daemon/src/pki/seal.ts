@@ -11,7 +11,7 @@ export type Sealer = {
    * the same context only.
    */
   readonly seal: (plaintext: string | Buffer, context: string) => string;
-  /** What was sealed. Throws SEAL_BROKEN for another key, another context, or a single changed character. */
+  /** What was sealed. Throws DECRYPTION_FAILED for another key, another context, or a single changed character. */
   readonly open: (sealed: string, context: string) => Buffer;
 };
 
@@ -58,7 +58,7 @@ export const createSealer = (key: Buffer): Sealer => {
       try {
         return Buffer.concat([decipher.update(body.subarray(NONCE_BYTES, -TAG_BYTES)), decipher.final()]);
       } catch (cause) {
-        throw new AppError('SEAL_BROKEN', {
+        throw new AppError('DECRYPTION_FAILED', {
           message: 'failed to decrypt a secret: it was modified, or was encrypted for a different purpose',
           cause,
           data: { keyId },
@@ -87,9 +87,9 @@ const bodyOf = (sealed: string, keyId: string): Buffer => {
   const body = Buffer.from(text, 'base64url');
   // Compared with its own encoding, so that there is exactly one text for these bytes.
   if (prefix !== PREFIX || rest.length > 0 || body.length < NONCE_BYTES + TAG_BYTES || body.toString('base64url') !== text)
-    throw new AppError('SEAL_BROKEN', { message: 'an encrypted secret has an invalid format' });
+    throw new AppError('DECRYPTION_FAILED', { message: 'an encrypted secret has an invalid format' });
   if (sealedWith !== keyId)
-    throw new AppError('SEAL_BROKEN', {
+    throw new AppError('DECRYPTION_FAILED', {
       message: 'a secret was encrypted with a different cluster key',
       data: { keyId, sealedWith: (sealedWith ?? '').slice(0, 16) },
     });

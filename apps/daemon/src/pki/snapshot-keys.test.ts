@@ -45,7 +45,7 @@ describe('the key of an encrypted snapshot', () => {
       now.key.sealer.seal('12345678901234567890123456789012', 'totp/1'),
       now.key.sealer.seal('short', 'snapshot file'),
     ])
-      await expect(keysOf(now).open({ keyId, wrapped: bad }), bad).rejects.toMatchObject({ code: 'SNAPSHOT_BROKEN' });
+      await expect(keysOf(now).open({ keyId, wrapped: bad }), bad).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
   });
 });
 

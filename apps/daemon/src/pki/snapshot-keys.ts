@@ -12,7 +12,7 @@ export type FileKey = { readonly keyId: string; readonly fileKey: Buffer; readon
 /** Which cluster key opens a file, and its own key as it stands in it. */
 type WrappedKey = Omit<FileKey, 'fileKey'>;
 export type SnapshotKeys = {
-  /** Throws CLUSTER_KEY_MISSING where there is no cluster key yet, SNAPSHOT_KEY_UNKNOWN where there are others, SNAPSHOT_BROKEN when it was changed. */
+  /** Throws CLUSTER_KEY_MISSING where there is no cluster key yet, SNAPSHOT_KEY_UNKNOWN where there are others, SNAPSHOT_CORRUPT when it was changed. */
   readonly open: (wrapped: WrappedKey) => Promise<Buffer>;
 };
 
@@ -50,7 +50,7 @@ const unseal = ({ sealer }: ClusterKey, wrapped: string): Buffer => {
     const fileKey = sealer.open(wrapped, CONTEXT);
     if (fileKey.length === KEY_BYTES) return fileKey;
   } catch (cause) {
-    if (!isAppError(cause, 'SEAL_BROKEN')) throw cause;
+    if (!isAppError(cause, 'DECRYPTION_FAILED')) throw cause;
   }
-  throw new AppError('SNAPSHOT_BROKEN', { message: 'the header of the encrypted file was modified, so the file key cannot be decrypted' });
+  throw new AppError('SNAPSHOT_CORRUPT', { message: 'the header of the encrypted file was modified, so the file key cannot be decrypted' });
 };

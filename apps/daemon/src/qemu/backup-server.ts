@@ -44,7 +44,7 @@ const unitPrefixOf = ({ id }: VmSpec): string => `quorate-helper-backup-${id}`;
  *
  * @returns `finish` makes the server close its files, and throws POOL_FULL or QEMU_FAILED if they may be incomplete.
  * `detach` closes the connection to the server's monitor.
- * @throws AppError QEMU_FAILED or NODE_UNFIT.
+ * @throws AppError QEMU_FAILED or NODE_UNSCHEDULABLE.
  */
 export const startBackupServer = async ({ launcher, spec, dir: vmDir }: BackupSource, { program, runName, files }: Exports, signal: AbortSignal) => {
   const dir = join(vmDir, SERVER_DIR);

@@ -96,7 +96,10 @@ const createUnits = ({ searchPath, agentDir, signal: agentSignal }: Host) => {
       const { name } = unit;
       const { code, stderr } = await exec('systemd-run', argumentsOf(unit), { timeoutMs: START_MS, env, signal });
       if (code !== 0)
-        throw new AppError('NODE_UNFIT', { message: `systemd could not start ${name}: ${stderr.trim()}`, hint: `Run "journalctl -u ${name}" on that node.` });
+        throw new AppError('NODE_UNSCHEDULABLE', {
+          message: `systemd could not start ${name}: ${stderr.trim()}`,
+          hint: `Run "journalctl -u ${name}" on that node.`,
+        });
       const shown = await request('systemctl', ['show', '--value', '--property=MainPID', name]);
       if (shown.code !== 0) throw new AppError('TIMEOUT', { message: `failed to get the PID of ${name} from systemd: ${shown.stderr.trim()}` });
       return Number(shown.stdout);

@@ -1,3 +1,4 @@
+import { legacyHealthCode } from '@quorate/core/versions/legacy-names';
 import { type ChannelRow, ChannelRowSchema, type MuteRow, MuteRowSchema } from '@quorate/core/alerts/channel';
 import { findingKey, type Incident, IncidentSchema } from '@quorate/core/alerts/incident';
 import type { EtcdClient, Op } from '../etcd/api';
@@ -10,8 +11,9 @@ export const CHANNELS = keysIn('alerts/channels');
 const MUTES = keysIn('alerts/mutes');
 const INCIDENTS = keysIn('alerts/incidents');
 export const channelCodec = createCodec(ChannelRowSchema);
-const muteCodec = createCodec(MuteRowSchema);
-const incidentCodec = createCodec(IncidentSchema);
+const withLegacyCode = (row: { readonly code: string }) => ({ ...row, code: legacyHealthCode(row.code) });
+const muteCodec = createCodec(MuteRowSchema, withLegacyCode);
+const incidentCodec = createCodec(IncidentSchema, withLegacyCode);
 
 /** Everything about alerts at one revision; what cannot be read is left out, and replaced by the next write. */
 export type StoredAlerts = {

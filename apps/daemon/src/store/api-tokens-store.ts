@@ -1,3 +1,4 @@
+import { legacyScope } from '@quorate/core/versions/legacy-names';
 import { RoleSchema, ScopeSchema } from '@quorate/core/access/role';
 import { z } from 'zod';
 import type { EtcdClient } from '../etcd/api';
@@ -26,7 +27,7 @@ export const ApiTokenRowSchema = z.object({
   lastUsedFrom: z.string().nullable(),
 });
 export type ApiTokenRow = z.infer<typeof ApiTokenRowSchema>;
-export const apiTokenCodec = createCodec(ApiTokenRowSchema);
+export const apiTokenCodec = createCodec(ApiTokenRowSchema, (row) => ({ ...row, scopes: row.scopes?.map(legacyScope) ?? null }));
 
 /** How long a token stays listed after its end, so that its last use can be looked up. */
 const KEEP_SECONDS = 7 * 24 * 3600;

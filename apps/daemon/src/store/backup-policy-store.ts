@@ -1,4 +1,5 @@
 /** The one policy of backups that holds for the whole cluster. Absent: each replica goes by its configuration file. */
+import { withLegacyRuleNames } from '@quorate/core/versions/legacy-names';
 import { type BackupPolicyRow, BackupPolicyRowSchema } from '@quorate/core/backup/catalogue';
 import { type BackupRules, BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -12,7 +13,7 @@ import { type CommitOptions, type CommitResult, commit } from './txn';
 export type FoundBackupPolicy = { readonly modRevision: bigint; readonly row: BackupPolicyRow | null };
 
 const KEY = keys.backupPolicy;
-const codec = createCodec(BackupPolicyRowSchema);
+const codec = createCodec(BackupPolicyRowSchema, (row) => ({ ...row, rules: withLegacyRuleNames(row.rules) }));
 
 /** With durations in milliseconds. */
 export const rulesOf = ({ rules }: Pick<BackupPolicyRow, 'rules'>): BackupRules => BackupRulesSchema.parse(rules);

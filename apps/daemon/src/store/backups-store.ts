@@ -2,6 +2,7 @@
  * What the cluster knows of snapshots: a record for each file on each replica, how backups go on each replica, and files that a replica shall delete
  * when it comes back. Records of a replica are written by that replica alone, but by several of its parts: each change compares what it has read.
  */
+import { withLegacyRuleNames } from '@quorate/core/versions/legacy-names';
 import { type BackupState, BackupStateSchema, type CatalogueRecord, CatalogueRecordSchema } from '@quorate/core/backup/catalogue';
 import { z } from 'zod';
 import type { Compare, EtcdClient, KeyValue } from '../etcd/api';
@@ -22,7 +23,11 @@ export type FoundSnapshot = { readonly replica: string; readonly name: string; r
 export type FoundDeletion = { readonly replica: string; readonly name: string; readonly deletion: SnapshotDeletion | null };
 
 const records = createCodec(CatalogueRecordSchema);
-const states = createCodec(BackupStateSchema);
+const states = createCodec(BackupStateSchema, (state) => ({
+  ...state,
+  fileRules: withLegacyRuleNames(state.fileRules),
+  said: withLegacyRuleNames(state.said),
+}));
 const deletions = createCodec(DeletionSchema);
 
 /** Records read at once; a manifest with its verification is some 3 KB. */

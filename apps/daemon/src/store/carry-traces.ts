@@ -37,7 +37,7 @@ const PAUSE_MS = 200;
 export const isTrace = (key: string): boolean =>
   key.startsWith(keys.events) || key.startsWith(keys.audit) || key.startsWith(keys.auditOwed) || key === keys.auditAnchor;
 
-/** Repeatable. Resolves to what was behind the newest entry that both have. Throws as a write does, RECORD_UNREADABLE, CONFLICT, DATA_DIR_DAMAGED. */
+/** Repeatable. Resolves to what was behind the newest entry that both have. Throws as a write does, RECORD_UNREADABLE, CONFLICT, DATA_DIR_CORRUPT. */
 export const carryTraces = async (etcd: Etcd, { read, unused }: Carrying, write: CommitOptions): Promise<Carried> => {
   let first: Carried | null = null;
   for (let round = 0; round < ROUNDS; round += 1) {

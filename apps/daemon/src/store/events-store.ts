@@ -1,3 +1,4 @@
+import { currentEventType, legacyEventType } from '@quorate/core/versions/legacy-names';
 import { keyAfter, laterOf } from '@quorate/core/browse/key-order';
 import { EventSchema, type QuorateEvent } from '@quorate/core/events/event';
 import type { EtcdClient, KeyValue, Op, WatchBatch } from '../etcd/api';
@@ -5,16 +6,21 @@ import { confirmedRead } from './confirmed-read';
 import { keys } from './keys';
 import { readingNear } from './near-reads';
 import { watchRecent } from './recent-watch';
-import { createRecords, createSharedLease, type RecordsEtcd, sieveOf } from './records';
+import { createRecords, createSharedLease, type RecordsEtcd, sieveOf, textIn } from './records';
 import type { Span } from './search-index';
 import type { CommitOptions } from './txn';
 
 /** Events live for 30 days; those of an hour share a lease (no wall clock decides, etcd's lease does). */
 const EVENT_TTL_SECONDS = 30 * 24 * 3600;
 
+const toStored = (event: QuorateEvent) => ({ ...event, type: legacyEventType(event.type) });
+
+/** Returns the lower-case text of a stored event with its current type name, which is the name that users search for. */
+export const searchTextOfEvent = (kv: KeyValue): string => textIn(kv).replace(/(?<="type":")[^"]+/, currentEventType);
+
 /** What happened, newest first. */
 export const createEventsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' | 'watch'>) => {
-  const rows = createRecords(etcd, { schema: EventSchema, prefix: keys.events, keyOf: (id) => keys.event(newestFirst(id)) });
+  const rows = createRecords(etcd, { schema: EventSchema, prefix: keys.events, keyOf: (id) => keys.event(newestFirst(id)), toStored });
   const shared = createSharedLease(etcd, EVENT_TTL_SECONDS);
   const near = readingNear(etcd);
   const readable = (kv: KeyValue): QuorateEvent[] => {
@@ -54,7 +60,7 @@ export const createEventsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
       if (within !== undefined && within.last < behind) return { events: [], more: false, revision: 0n };
       const bounds = within === undefined ? { from: behind } : { from: laterOf(within.first, behind), before: keyAfter(within.last) };
       const { kvs, more, revision } = await confirmedRead(etcd, () => near.range({ prefix: keys.events, limit, ...bounds }, signal ? { signal } : {}));
-      const events = kvs.filter(sieveOf(options.holding ?? [])).flatMap(readable);
+      const events = kvs.filter(sieveOf(options.holding ?? [], searchTextOfEvent)).flatMap(readable);
       // The events of a span may all have expired.
       const last = ((more ? undefined : within?.last) ?? kvs.at(-1)?.key)?.slice(keys.events.length);
       return { events, more, revision, lastId: last !== undefined && /^[0-9a-f]+$/.test(last) ? newestFirst(last) : events.at(-1)?.id };

@@ -27,7 +27,7 @@ const readable = (read: () => Uint8Array | null): Uint8Array | null => {
   try {
     return read();
   } catch (error) {
-    if (isAppError(error, 'RECORD_UNREADABLE') || isAppError(error, 'SEAL_BROKEN')) return null;
+    if (isAppError(error, 'RECORD_UNREADABLE') || isAppError(error, 'DECRYPTION_FAILED')) return null;
     throw error;
   }
 };

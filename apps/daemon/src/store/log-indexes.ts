@@ -1,4 +1,5 @@
 /** The indexes of the three logs that are too long to be gone through: which keys each is of, and what it tells in the terms of that log's list. */
+import { searchTextOfEvent } from './events-store';
 import { laterOf } from '@quorate/core/browse/key-order';
 import { idInPage, newestFirst } from '@quorate/core/jobs/job-id';
 import { shownPayload } from '@quorate/core/jobs/payload-secrets';
@@ -31,7 +32,7 @@ export type EventsIndex = SearchIndex<readonly Span[]>;
 
 export const createEventsIndex = (deps: IndexDeps): EventsIndex => {
   const log = { watched: keys.events, prefixes: [keys.events], pageSize: 1_000, newest: { prefix: keys.events, limit: 1 } };
-  return telling(createSearchIndex(deps, log), (below) => below(keys.events));
+  return telling(createSearchIndex(deps, { ...log, textOf: searchTextOfEvent }), (below) => below(keys.events));
 };
 
 /** Where the list of a phase may go on instead of behind `after`, as `readPage` takes it: '' is its beginning. Null: nothing further fits. */

@@ -29,13 +29,18 @@ const PAGE = 1_000;
 const HOT = { records: 100, withinMs: 2_000 };
 const UTF_8 = new TextDecoder();
 
+/** Converts a validated record to the form in which it is stored. The schema must accept that form. */
+type ToStored<T> = (record: T) => unknown;
+
+type RecordsOptions<S extends z.ZodType> = { schema: S; prefix: string; keyOf: (id: string) => string; toStored?: ToStored<z.output<S>> };
+
 /**
  * Records of one noun below one prefix. All writes are compare-and-set: `create` wants the key absent, `replace` and `remove` want the
  * revision that was read. They resolve to null / false when somebody else was faster.
  */
-export const createRecords = <S extends z.ZodType>(etcd: RecordsEtcd, options: { schema: S; prefix: string; keyOf: (id: string) => string }) => {
+export const createRecords = <S extends z.ZodType>(etcd: RecordsEtcd, options: RecordsOptions<S>) => {
   type T = z.output<S>;
-  const codec = createCodec(options.schema);
+  const codec = createCodec(options.schema, options.toStored);
   const call = (read: ReadOptions) => ({ ...(read.signal ? { signal: read.signal } : {}), ...(read.serializable ? { serializable: true } : {}) });
   return {
     codec,
@@ -85,12 +90,12 @@ export type Codec<T> = {
  * JSON in UTF-8, checked by the schema in both directions. Records carry `v`; a later version migrates here, on read. What the schema does not know, at any
  * depth, is of a newer version: it stays with a record that is read, copied with changes, and written.
  */
-export const createCodec = <S extends z.ZodType>(schema: S): Codec<z.output<S>> => {
+export const createCodec = <S extends z.ZodType>(schema: S, toStored: ToStored<z.output<S>> = (record) => record): Codec<z.output<S>> => {
   const used = compileWhenHot([schema], HOT.records, HOT.withinMs);
   return {
     encode: (value) => {
       used();
-      return Buffer.from(JSON.stringify(withUnknown(value, schema.parse(value))));
+      return Buffer.from(JSON.stringify(toStored(withUnknown(value, schema.parse(value)) as z.output<S>)));
     },
     decode: (kv) => {
       used();
@@ -125,11 +130,11 @@ export const textIn = ({ value }: KeyValue): string => UTF_8.decode(value).toLow
  * Tells from its bytes that a record cannot fit a search, without decoding it. True: each word of these texts may occur in it, in
  * capitals or not.
  */
-export const sieveOf = (texts: readonly (string | undefined)[]): ((kv: KeyValue) => boolean) => {
+export const sieveOf = (texts: readonly (string | undefined)[], textOf = textIn): ((kv: KeyValue) => boolean) => {
   const words = wordsAsWritten(texts);
   if (words.length === 0) return () => true;
   return (kv) => {
-    const text = textIn(kv);
+    const text = textOf(kv);
     return words.every((word) => text.includes(word));
   };
 };

@@ -1,5 +1,6 @@
+import { legacyEventType } from '@quorate/core/versions/legacy-names';
 import { MemberIdSchema } from '@quorate/core/cluster/member';
-import { EventTypeSchema, type QuorateEvent } from '@quorate/core/events/event';
+import { EventSchema, type QuorateEvent } from '@quorate/core/events/event';
 import { z } from 'zod';
 import type { Compare, EtcdClient, Op } from '../etcd/api';
 import { endCertificates } from './ended-certificates-store';
@@ -13,7 +14,7 @@ import { type CommitOptions, commit, grantLease } from './txn';
 const RemovalRowSchema = z.object({
   v: z.literal(1),
   memberId: MemberIdSchema,
-  event: z.object({ type: EventTypeSchema, subject: z.string(), detail: z.string() }),
+  event: EventSchema.pick({ type: true, subject: true, detail: true }),
   begunAtMs: z.number().int(),
 });
 export type RemovalRow = z.infer<typeof RemovalRowSchema>;
@@ -23,7 +24,8 @@ export type RemovalRow = z.infer<typeof RemovalRowSchema>;
  * and whoever finds the member gone tells it: row and event change places in one transaction, which has one winner.
  */
 export const createRemovalsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant'>, events: Pick<EventsStore, 'toPut'>) => {
-  const rows = createRecords(etcd, { schema: RemovalRowSchema, prefix: keys.removals, keyOf: keys.removal });
+  const toStored = (row: RemovalRow) => ({ ...row, event: { ...row.event, type: legacyEventType(row.event.type) } });
+  const rows = createRecords(etcd, { schema: RemovalRowSchema, prefix: keys.removals, keyOf: keys.removal, toStored });
   const unchanged = (stored: Stored<RemovalRow>): Compare => ({ kind: 'mod-revision', key: keys.removal(stored.value.memberId), equals: stored.modRevision });
   /** Where its replica was is known for as long as a page that it served may live: that page goes on elsewhere. */
   const leave = async (memberId: string, write: CommitOptions): Promise<Op[]> => {

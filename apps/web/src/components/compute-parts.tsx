@@ -26,11 +26,11 @@ export const ENABLE_NODE = 'sudo quorated node enable';
 /** What to do on the page, where the remedy of a code names a command; a job keeps none at all. */
 const REMEDIES: Readonly<Record<string, string>> = {
   NODE_UNREACHABLE: 'On the Nodes page, check that the node is running and can reach the replicas.',
-  NODE_UNFIT: 'Request fewer resources, choose another node or storage pool, or add capacity to a node.',
+  NODE_UNSCHEDULABLE: 'Request fewer resources, choose another node or storage pool, or add capacity to a node.',
   QEMU_MISSING: `Run "${ENABLE_NODE}" on the node to install QEMU.`,
   QEMU_FAILED: 'QEMU reported this error. Fix the cause and try again.',
   VM_BUSY: 'Wait for the running job on this VM to finish, or cancel the job.',
-  VM_IGNORES_STOP: 'Shut down the guest from its console, retry with a longer timeout, or power off the VM.',
+  VM_SHUTDOWN_TIMEOUT: 'Shut down the guest from its console, retry with a longer timeout, or power off the VM.',
   POOL_FULL: 'Free up space in the storage pool, choose another pool, or migrate a VM to another pool.',
   BACKUP_UNAUTHENTICATED: 'Choose another backup. If you trust this backup, an administrator can override the signature check in the restore dialog.',
   POOL_UNUSABLE: 'Check that the directory of the storage pool exists on the node, is mounted, and is writable by Quorate.',

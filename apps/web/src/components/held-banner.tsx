@@ -16,7 +16,7 @@ const takeOverDialog = createLazyDialog(() => import('./take-over-dialog').then(
 export const HeldBanner = ({ conditions }: Pick<ClusterStatus, 'conditions'>) => {
   const { refusalFor } = useFrame();
   const [isAsking, setIsAsking] = useState(false);
-  const held = conditions.find(({ code }) => code === 'OUTWARD_HELD') ?? conditions.find(({ code }) => code === 'BACKUP_PLACE_CONTESTED');
+  const held = conditions.find(({ code }) => code === 'CLONE_SUSPENDED') ?? conditions.find(({ code }) => code === 'BACKUP_LOCATION_CONFLICT');
   if (held === undefined) return null;
   return (
     <Notice

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { endsSession, isOutcomeUnknown, readFailure } from './api-failure';
 
 const thrown = (error: Error): unknown => new Error(error.message, { cause: error });
-const refused = (message: string, code: 'NO_QUORUM' | 'SESSION_ENDED' | 'FORBIDDEN' | 'INTERNAL' = 'NO_QUORUM') =>
+const refused = (message: string, code: 'NO_QUORUM' | 'SESSION_EXPIRED' | 'FORBIDDEN' | 'INTERNAL' = 'NO_QUORUM') =>
   thrown(new AppError(code, { message, hint: 'Start the replicas that are down.', data: { requestId: 'abc' } }));
 
 describe('readFailure', () => {
@@ -29,7 +29,7 @@ describe('readFailure', () => {
   });
 
   it('knows what ends the session, and when nobody knows whether a change was made', () => {
-    expect(endsSession(readFailure(refused('x', 'SESSION_ENDED')))).toBe(true);
+    expect(endsSession(readFailure(refused('x', 'SESSION_EXPIRED')))).toBe(true);
     expect(endsSession(readFailure(refused('x')))).toBe(false);
     expect(isOutcomeUnknown(readFailure(thrown(new AppError('DAEMON_UNREACHABLE', { message: 'x' }))))).toBe(true);
     expect(isOutcomeUnknown(readFailure(refused('x', 'NO_QUORUM')))).toBe(true);

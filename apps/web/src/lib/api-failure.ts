@@ -58,7 +58,7 @@ const UNKNOWN_OUTCOMES: ReadonlySet<string> = new Set([
 export const isOutcomeUnknown = (failure: ApiFailure): boolean => failure.outcome !== undefined || UNKNOWN_OUTCOMES.has(failure.code);
 
 /** True when the credentials are no longer good: the reader has to sign in. */
-export const endsSession = (failure: ApiFailure): boolean => failure.code === 'UNAUTHENTICATED' || failure.code === 'SESSION_ENDED';
+export const endsSession = (failure: ApiFailure): boolean => failure.code === 'UNAUTHENTICATED' || failure.code === 'SESSION_EXPIRED';
 
 /** The daemon writes messages as parts of a sentence. */
 const sentence = (text: string): string => {

@@ -6,7 +6,7 @@ const ADVICE: Readonly<Record<string, string>> = {
   'access.tokens.create': 'The API token could not be shown. Revoke the token and create a new one.',
   'access.users.create': "The generated password could not be shown. Reset the user's password to get a new password.",
   'access.users.resetPassword': 'The new password could not be shown. Reset the password again.',
-  'account.confirmSecondFactor': NEW_RECOVERY_CODES,
+  'account.confirmTwoFactor': NEW_RECOVERY_CODES,
   'account.newRecoveryCodes': NEW_RECOVERY_CODES,
   'alerts.putChannel': 'If this created a webhook channel, its signing secret could not be shown. Edit the channel and set a secret.',
   'joinTokens.create': 'The join token could not be shown. Revoke the token and create a new one.',

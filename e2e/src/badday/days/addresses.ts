@@ -242,7 +242,7 @@ export const addresses = clusterTopic({
         startAll(stage);
         const at = cluster.replica(1);
         const told = async () =>
-          (await cluster.status(at)).conditions.find(({ code }) => code === 'ADDRESS_MOVED')?.remedy.includes('quorated address set') ?? false;
+          (await cluster.status(at)).conditions.find(({ code }) => code === 'ADDRESS_CHANGED')?.remedy.includes('quorated address set') ?? false;
         await waitFor(told, { ...WAIT, what: `${at.name} to say that all have moved`, everyMs: 500 });
         const startedAt = performance.now();
         const places = [`${cluster.replica(0).name}=${target[0]}`, `${cluster.replica(2).name}=https://${target[2]}:2380`];

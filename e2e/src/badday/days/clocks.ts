@@ -150,7 +150,7 @@ const topic = clusterTopic({
         expectSuccess('quorated join', await cluster.join(joiner));
         const clock = createHostClock(path.join(joiner.dir, 'clock'), '-90m');
         joiner.start({ env: clock.env });
-        await waitFor(() => joiner.output().includes('JOIN_CLOCK_OFF'), { ...WAIT, what: 'the joiner to name its clock' });
+        await waitFor(() => joiner.output().includes('JOIN_CLOCK_SKEW'), { ...WAIT, what: 'the joiner to name its clock' });
         clock.set('+0');
         await joiner.waitReady({ timeoutMs: 120_000 });
         return 'The host reported the clock skew, waited, and became a voter automatically.';

@@ -46,8 +46,8 @@ export const etcdVersions = clusterTopic({
         const one = stage.cluster.replica(2);
         etcd.install('3.5');
         // Until the data are those of 3.6, which takes all members some seconds together, 3.5 can still serve them.
-        const isUnfit = async () => (await stage.cluster.status(one)).conditions.some(({ code }) => code === 'ETCD_UNFIT');
-        await waitFor(isUnfit, { ...WAIT, what: 'the condition ETCD_UNFIT' });
+        const isUnfit = async () => (await stage.cluster.status(one)).conditions.some(({ code }) => code === 'ETCD_BINARY_INCOMPATIBLE');
+        await waitFor(isUnfit, { ...WAIT, what: 'the condition ETCD_BINARY_INCOMPATIBLE' });
         await one.stop();
         one.start();
         await untilRefused(one);

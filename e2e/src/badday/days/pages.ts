@@ -90,7 +90,7 @@ export const pages = clusterTopic({
           const preflight = await one.call({ method: 'OPTIONS', path: '/trpc/cluster.status', headers });
           if (preflight.headers['access-control-allow-origin'] !== headers.origin) throw new Error(`${one.name} refuses the page: ${preflight.status}`);
         }
-        const handedOver = await left.call({ method: 'POST', path: '/v1/session/hand-over', body: { code: handOverCode } });
+        const handedOver = await left.call({ method: 'POST', path: '/v1/session/transfer', body: { code: handOverCode } });
         if (handedOver.status !== 200) throw new Error(`the session does not go on: ${handedOver.text}`);
         return 'Both other replicas accepted the dashboard, and the user stayed signed in.';
       },
@@ -111,7 +111,7 @@ export const pages = clusterTopic({
         expectSuccess('quorate schedule set', await set(...made, '--replica', leaving.name));
         const plan = await remove(left, leaving.name);
         if (!plan.includes('the schedule often')) throw new Error(`the plan does not name it: ${plan}`);
-        const holds = async () => (await cluster.status(left)).conditions.some(({ code }) => code === 'WORK_FOR_NOBODY');
+        const holds = async () => (await cluster.status(left)).conditions.some(({ code }) => code === 'JOBS_WITHOUT_WORKER');
         await waitFor(holds, { ...WAIT, what: 'the condition' });
         expectSuccess('quorate schedule set', await set('--replica', left.name));
         await waitFor(async () => !(await holds()), { ...WAIT, what: 'the condition to end' });

@@ -164,7 +164,7 @@ export const processes = clusterTopic({
         renameSync(etcd, `${etcd}.volume`);
         mkdirSync(etcd);
         one.start();
-        await untilWaits(one, 'DATA_DIR_DAMAGED');
+        await untilWaits(one, 'DATA_DIR_CORRUPT');
         await new Promise((resolve) => setTimeout(resolve, 15_000));
         rmSync(etcd, { recursive: true });
         renameSync(`${etcd}.volume`, etcd);

@@ -2,6 +2,7 @@
  * Who may do what. A role is a rung of one ladder: each may do all that the rungs below it may. A scope narrows an API token to some
  * nouns; a person's session has no scopes.
  */
+import { currentScope } from '../versions/legacy-names';
 import { z } from 'zod';
 
 /** From least to most: reads everything but secrets · runs the cluster · also grants access. */
@@ -11,26 +12,14 @@ export type Role = z.infer<typeof RoleSchema>;
 
 /**
  * What a procedure asks for: nothing at all, a signed-in caller of any role, or a role. `admission`: it lets a host in. Root on a host of the cluster is an
- * administrator, and holds its keys; so only administrators may, unless `membership.admitted_by` says otherwise.
+ * administrator, and holds its keys; so only administrators may, unless `membership.admission_role` says otherwise.
  */
 export type AccessRule = 'open' | 'self' | 'admission' | Role;
 
 /** The nouns an API token can be narrowed to: those that the API is divided into. */
-export const SCOPES = [
-  'cluster',
-  'join-tokens',
-  'events',
-  'access',
-  'audit',
-  'certificates',
-  'settings',
-  'jobs',
-  'backups',
-  'kv',
-  'files',
-  'machines',
-] as const;
-export const ScopeSchema = /*#__PURE__*/ z.enum(SCOPES);
+export const SCOPES = ['cluster', 'join-tokens', 'events', 'access', 'audit', 'certificates', 'settings', 'jobs', 'backups', 'kv', 'files', 'vms'] as const;
+/** Also accepts the legacy scope names, which stored tokens and existing scripts use. */
+export const ScopeSchema = /*#__PURE__*/ z.preprocess(currentScope, /*#__PURE__*/ z.enum(SCOPES));
 export type Scope = z.infer<typeof ScopeSchema>;
 
 /** Scopes that a token with the role admin can make itself everything with, and how: told wherever scopes are chosen. */

@@ -1,4 +1,5 @@
 /** Where alerts go, and which of them go there now. Pure. */
+import { currentHealthCode } from '../versions/legacy-names';
 import { z } from 'zod';
 import { SeveritySchema } from '../health/condition';
 import { type AlertState, type Incident, isAtLeast } from './incident';
@@ -53,7 +54,7 @@ export type Target = z.infer<typeof TargetSchema>;
 /** No alert is sent for this finding; `subject` null: whatever it is about. */
 export const MuteRowSchema = z.object({
   v: z.literal(1),
-  code: z.string(),
+  code: z.string().overwrite(currentHealthCode),
   subject: z.string().nullable(),
   untilMs: z.number().int(),
   reason: z.string(),

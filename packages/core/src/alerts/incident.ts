@@ -4,6 +4,7 @@
  * Every change is a `Step` that applies to one state of the record and to no other. So steps that were noted without a quorum can be written later, and by
  * several replicas, and each happens once.
  */
+import { currentHealthCode, legacyHealthCode } from '../versions/legacy-names';
 import { z } from 'zod';
 import type { ClusterStatus } from '../api/cluster';
 import { isUp, type Member } from '../cluster/member';
@@ -18,7 +19,7 @@ export type AlertState = z.infer<typeof AlertStateSchema>;
 export const IncidentSchema = ConditionSchema.extend({
   v: z.literal(1),
   /** Any text: a newer version has more. */
-  code: z.string(),
+  code: z.string().overwrite(currentHealthCode),
   /** Counts the times. With cluster, code and subject it makes the id of the alert, so that replicas which cannot reach each other arrive at the same. */
   episode: z.number().int().positive(),
   /** The replica that tells of it, as long as that is in contact. */
@@ -32,8 +33,8 @@ export const IncidentSchema = ConditionSchema.extend({
 export type Incident = z.infer<typeof IncidentSchema>;
 
 type Finding = { readonly code: string; readonly subject: string | null };
-/** Names a finding among all. */
-export const findingKey = ({ code, subject }: Finding): string => (subject === null ? code : `${code}/${encodeURIComponent(subject)}`);
+/** Identifies an alert in etcd keys and alert IDs. It uses the legacy code, so that all versions compute the same key. */
+export const findingKey = ({ code, subject }: Finding): string => `${legacyHealthCode(code)}${subject === null ? '' : `/${encodeURIComponent(subject)}`}`;
 
 export type StepEvent = { readonly type: EventType; readonly subject: string; readonly detail: string; readonly atMs: number };
 

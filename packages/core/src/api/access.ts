@@ -65,7 +65,7 @@ export const ResetPasswordInputSchema = z.object({
 
 /** `POST /v1/account/password`: of the caller. Ends all other sessions of the user. */
 export const ChangePasswordInputSchema = z.object({ current: z.string().min(1).max(256), next: z.string().min(1).max(256) });
-/** `POST /v1/account/second-factor`: begins; nothing holds until it is confirmed with a code. Asks for the password again. */
+/** `POST /v1/account/2fa`: begins; nothing holds until it is confirmed with a code. Asks for the password again. */
 export const BeginSecondFactorInputSchema = z.object({ password: z.string().min(1).max(256) });
 export const BeginSecondFactorOutputSchema = z.object({
   /** otpauth://totp/… for the QR code. */

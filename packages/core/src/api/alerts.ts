@@ -55,7 +55,7 @@ export type PutChannelOutput = z.infer<typeof PutChannelOutputSchema>;
 export const ChannelOutputSchema = z.object({ channel: ChannelSchema });
 
 export const UnmuteInputSchema = z.object({
-  finding: ConditionCodeSchema.describe('Code of the finding.'),
+  code: ConditionCodeSchema.describe('Code of the finding.'),
   subject: z.string().min(1).max(128).optional().describe('What it is about, mostly a replica; when absent, whatever it is about.'),
 });
 export type UnmuteInput = z.output<typeof UnmuteInputSchema>;
@@ -69,7 +69,7 @@ export const MuteInputSchema = UnmuteInputSchema.extend({
 export type MuteInput = z.output<typeof MuteInputSchema>;
 
 /** Times: ISO 8601, UTC. */
-export const MuteSchema = z.object({ finding: z.string(), subject: z.string().nullable(), until: z.string(), reason: z.string(), by: z.string() });
+export const MuteSchema = z.object({ code: z.string(), subject: z.string().nullable(), until: z.string(), reason: z.string(), by: z.string() });
 export type Mute = z.infer<typeof MuteSchema>;
 export const MutesOutputSchema = z.object({ mutes: z.array(MuteSchema) });
 

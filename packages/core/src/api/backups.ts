@@ -1,4 +1,5 @@
 /** Snapshots of the whole state: taken, verified by restoring them, copied to other replicas. `/v1/backups`. */
+import { currentErrorCode } from '../versions/legacy-names';
 import { z } from 'zod';
 import { ContinuousStatusSchema } from '../backup/continuous';
 import { SnapshotEncodingSchema } from '../backup/encoding';
@@ -72,7 +73,12 @@ export const ListSnapshotsOutputSchema = z.object({ snapshots: z.array(SnapshotS
 export const SnapshotInputSchema = z.object({ name: SnapshotNameSchema });
 export const SnapshotOutputSchema = z.object({ snapshot: SnapshotSchema });
 
-const FailureSchema = z.object({ at: z.string(), code: z.string(), message: z.string(), hint: z.string().optional().describe('How to fix the failure.') });
+const FailureSchema = z.object({
+  at: z.string(),
+  code: z.string().overwrite(currentErrorCode),
+  message: z.string(),
+  hint: z.string().optional().describe('How to fix the failure.'),
+});
 
 /** How backups stand: what each replica is set to do, how it went, and how old the newest proven copies are. */
 export const BackupStatusSchema = z.object({

@@ -40,7 +40,7 @@ export const ClusterStatusSchema = z.object({
   /** Joins that are under way, those still waiting in the queue included. */
   joins: z.array(JoinProgressSchema),
   conditions: z.array(ConditionSchema),
-  /** The least role that may let hosts in: `membership.admitted_by`. */
+  /** The least role that may let hosts in: `membership.admission_role`. */
   admittedBy: RoleSchema.default('admin'),
   /** Replica listeners, for --cp-url and invitations. */
   replicaUrls: z.array(z.string()),
@@ -127,7 +127,7 @@ export const RebuildMemberInputSchema = z.object({ id: RemoveMemberInputSchema.s
 export const RebuildMemberOutputSchema = z.object({
   name: z.string(),
   removedId: MemberIdSchema,
-  /** Public id of the token it joins with: GET /v1/cluster/hosts/{tokenId} tells how far it is. */
+  /** Public id of the token it joins with: GET /v1/cluster/replicas/{tokenId} tells how far it is. */
   tokenId: z.string(),
 });
 export type RebuildMemberOutput = z.infer<typeof RebuildMemberOutputSchema>;

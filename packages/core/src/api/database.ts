@@ -1,4 +1,5 @@
 /** The database of the cluster: how full it is, what fills it, and getting it back when it is full. */
+import { currentErrorCode } from '../versions/legacy-names';
 import { z } from 'zod';
 import { MemberIdSchema } from '../cluster/member';
 
@@ -47,7 +48,7 @@ export const ReclaimStepSchema = z.object({
 });
 export type ReclaimStep = z.infer<typeof ReclaimStepSchema>;
 
-/** `POST` and `GET /v1/cluster/database/reclaim` */
+/** `POST` and `GET /v1/cluster/database/defragment` */
 export const ReclaimStateSchema = z.object({
   /** `none`: no replica that is heard of has done it since it started. */
   phase: z.enum(['none', 'running', 'done', 'failed']),
@@ -57,7 +58,7 @@ export const ReclaimStateSchema = z.object({
   endedAt: z.string().nullable(),
   steps: z.array(ReclaimStepSchema).max(64),
   /** Why it failed; null otherwise. */
-  error: z.object({ code: z.string(), message: z.string(), hint: z.string() }).nullable(),
+  error: z.object({ code: z.string().overwrite(currentErrorCode), message: z.string(), hint: z.string() }).nullable(),
 });
 export type ReclaimState = z.infer<typeof ReclaimStateSchema>;
 

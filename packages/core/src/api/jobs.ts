@@ -1,4 +1,5 @@
 /** Jobs as the API, the command line and the page see them. */
+import { currentErrorCode } from '../versions/legacy-names';
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { DurationSchema } from '../config/duration';
@@ -55,7 +56,11 @@ export type EnqueueJob = z.output<typeof EnqueueJobSchema>;
 export const EnqueueJobsInputSchema = z.object({ jobs: z.array(EnqueueJobSchema).min(1).max(JOB_BULK_MAX) });
 
 /** Why an attempt failed. `hint` is absent if the worker gave none, or if a version before 0.4.0 recorded the error. */
-export const JobErrorSchema = z.object({ code: z.string(), message: z.string(), hint: z.string().optional().describe('How to fix the error.') });
+export const JobErrorSchema = z.object({
+  code: z.string().overwrite(currentErrorCode),
+  message: z.string(),
+  hint: z.string().optional().describe('How to fix the error.'),
+});
 
 export const JobAttemptSchema = z.object({
   number: z.number().int().positive(),

@@ -2,6 +2,7 @@
  * Push: a replica of a running cluster asks a fresh host to join it. The host runs the same saga as `quorated join`; these are the words
  * between an operator and the cluster (pull-in), and between the cluster and the host (host join).
  */
+import { currentErrorCode } from '../versions/legacy-names';
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { JoinCheckSchema, JoinProgressSchema } from '../join/saga';
@@ -14,7 +15,7 @@ const UrlInput = z
 const FingerprintInput = z.string().max(160);
 
 /** Why something failed, as a problem document says it. */
-export const FailureSchema = z.object({ code: z.string().max(64), message: z.string().max(2_000), hint: z.string().max(2_000) });
+export const FailureSchema = z.object({ code: z.string().max(64).overwrite(currentErrorCode), message: z.string().max(2_000), hint: z.string().max(2_000) });
 export type Failure = z.infer<typeof FailureSchema>;
 
 /** `POST /v1/host/join`, asked of the fresh host. */
@@ -54,7 +55,7 @@ export const HostJoinStateSchema = z.object({
 });
 export type HostJoinState = z.infer<typeof HostJoinStateSchema>;
 
-/** `POST /v1/cluster/hosts`, asked of the cluster. */
+/** `POST /v1/cluster/replicas`, asked of the cluster. */
 export const PullInInputSchema = z.object({
   url: UrlInput.describe('Public listener of the fresh host, https://host:8080. Plain http only for a loopback address.'),
   credential: z
@@ -82,7 +83,7 @@ export const PullInStateInputSchema = z.object({
     .describe('`tokenId` of the answer to the request.'),
 });
 
-/** `GET /v1/cluster/hosts/{tokenId}`, and the answer to the request itself. */
+/** `GET /v1/cluster/replicas/{tokenId}`, and the answer to the request itself. */
 export const PullInStateSchema = z.object({
   /** Id of the single-use join token that was minted for this host. */
   tokenId: z.string(),

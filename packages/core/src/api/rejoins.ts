@@ -17,5 +17,5 @@ export type Rejoin = z.infer<typeof RejoinSchema>;
 
 /** `GET /v1/cluster/rejoins`. */
 export const ListRejoinsOutputSchema = z.object({ rejoins: z.array(RejoinSchema) });
-/** `POST /v1/cluster/rejoins/{name}/approve` and `…/refuse`. */
+/** `POST /v1/cluster/rejoins/{name}/approve` and `…/deny`. */
 export const DecideRejoinInputSchema = z.object({ name: MemberNameSchema });

@@ -1,4 +1,5 @@
 /** Jobs that come again: by a cron expression in a time zone, or at an interval. One run for each tick in the whole cluster. */
+import { currentErrorCode } from '../versions/legacy-names';
 import { z } from 'zod';
 import { DurationSchema } from '../config/duration';
 import { EnqueueJobSchema, JobIdSchema } from './jobs';
@@ -74,7 +75,7 @@ export const ScheduleSchema = z.object({
   /** Ticks that made no job since it was made: missed, skipped for an overlap, or impossible. */
   missedTicks: z.number().int().nonnegative(),
   /** Why the newest tick could not make its job; null: it could. The schedule goes on with the next tick. */
-  problem: z.object({ code: z.string(), message: z.string(), at: z.string() }).nullable(),
+  problem: z.object({ code: z.string().overwrite(currentErrorCode), message: z.string(), at: z.string() }).nullable(),
   etag,
 });
 export type Schedule = z.infer<typeof ScheduleSchema>;

@@ -28,7 +28,7 @@ export const SetupInputSchema = z.object({
 });
 export type SetupInput = z.output<typeof SetupInputSchema>;
 
-/** `POST /v1/session`. A user with a second factor gets SECOND_FACTOR_REQUIRED until `code` or `proof` is there; `data.passkeys` names the credentials that would do. */
+/** `POST /v1/session`. A user with a second factor gets TWO_FACTOR_REQUIRED until `code` or `proof` is there; `data.passkeys` names the credentials that would do. */
 export const SignInInputSchema = z.object({
   userName: z.string().min(1).max(64),
   password: PasswordInput,
@@ -71,7 +71,7 @@ export const SessionAnswerSchema = z.object({
 export type SessionAnswer = z.infer<typeof SessionAnswerSchema>;
 
 /** `POST /v1/session/refresh`: by cookie (own origin) or with the present access token. */
-/** `POST /v1/session/hand-over`. */
+/** `POST /v1/session/transfer`. */
 export const RedeemHandOverInputSchema = z.object({ code: z.string().min(1).max(512) });
 
 /** `POST /v1/session/end`. `everywhere` ends all sessions of the user. */

@@ -100,7 +100,7 @@ export const FailJobInputSchema = z.object({
   }),
   isFinal: z.boolean().default(false).describe('Another attempt cannot do better.'),
 });
-/** `POST /v1/workers/{id}/jobs/{jobId}/hand-back`: no attempt is counted. */
+/** `POST /v1/workers/{id}/jobs/{jobId}/release`: no attempt is counted. */
 export const HandBackJobInputSchema = z.object(Attempt);
 /** `DELETE /v1/workers/{id}`: ends the registration; what it had runs elsewhere at once. */
 

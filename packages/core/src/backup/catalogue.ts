@@ -1,4 +1,5 @@
 /** What the cluster knows of the snapshots on the disks of its replicas: one record for each file on each replica, written by the replica that has it. */
+import { withCurrentRuleNames } from '../versions/legacy-names';
 import { z } from 'zod';
 import { BackupPlaceSchema, BackupRulesSchema } from '../config/backup-schema';
 import { OffSiteStateSchema, PingStateSchema, StoredFailureSchema } from './follow-up';
@@ -22,6 +23,8 @@ export const CatalogueRecordSchema = z.object({
 });
 export type CatalogueRecord = z.output<typeof CatalogueRecordSchema>;
 
+const StoredRulesSchema = z.preprocess(withCurrentRuleNames, BackupRulesTextSchema);
+
 const RetentionSchema = z.object({ newest: z.number(), hourly: z.number(), daily: z.number(), weekly: z.number(), monthly: z.number() });
 
 /** How the newest attempts of one replica went: for conditions, metrics and the page. */
@@ -39,9 +42,9 @@ export const BackupStateSchema = z.object({
     targetAgeMs: z.number(),
   }),
   /** What its configuration says, which holds while no policy is set for the cluster. Absent: an older version. */
-  fileRules: BackupRulesTextSchema.optional(),
+  fileRules: StoredRulesSchema.optional(),
   /** Keys that its configuration says itself, and where: they go before the policy of the cluster. Absent: an older version. */
-  said: z.record(z.string(), z.string()).optional(),
+  said: z.preprocess(withCurrentRuleNames, z.record(z.string(), z.string())).optional(),
   /** What the policy would keep, where nobody has said since a restore that so few are enough; null: there is no such doubt. */
   wantedRetention: RetentionSchema.nullable().optional(),
   /** Whether the directory lies on the disk of the data. Absent: not known. */
@@ -68,10 +71,7 @@ export const BackupPolicyRowSchema = z.object({
   /** What the configuration of a replica says goes before it. Absent: it was set by a version that had it hold over the files, and does so until it is set anew. */
   isBelowFiles: z.boolean().optional(),
   place: BackupPlaceSchema.optional(),
-  rules: BackupRulesTextSchema.refine(
-    (rules) => BackupRulesSchema.safeParse(rules).success,
-    'contains backup rules that this version of Quorate does not support',
-  ),
+  rules: StoredRulesSchema.refine((rules) => BackupRulesSchema.safeParse(rules).success, 'contains backup rules that this version of Quorate does not support'),
   setBy: z.string(),
   setAtMs: z.number(),
   /** Another one with every change, and never one that was there before. */

@@ -13,7 +13,7 @@ export const planningPolicyOf = (rules: BackupRules, dir: string): BackupState['
     weekly: rules.keep_weekly,
     monthly: rules.keep_monthly,
   },
-  each: rules.each,
+  each: rules.per_replica,
   copies: rules.copies,
   targetAgeMs: rules.target_age,
 });

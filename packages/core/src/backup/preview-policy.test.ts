@@ -94,7 +94,7 @@ describe('when the next one would be taken', () => {
       ).next;
     expect(under({})).toEqual([{ replica: 'n2', atMs: NOW + 5 * HOUR }]);
     expect(under({ interval: HOUR / 2 })).toEqual([{ replica: 'n2', atMs: NOW }]);
-    expect(under({ each: true })).toEqual([
+    expect(under({ per_replica: true })).toEqual([
       { replica: 'n2', atMs: NOW },
       { replica: 'n1', atMs: NOW + 5 * HOUR },
     ]);

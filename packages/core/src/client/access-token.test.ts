@@ -56,7 +56,7 @@ describe('the access token', () => {
   });
 
   it('is forgotten when the session has ended, and that is told once', async () => {
-    const { keeper, onEnded } = keep(() => Promise.reject(new AppError('SESSION_ENDED', { message: 'revoked' })));
+    const { keeper, onEnded } = keep(() => Promise.reject(new AppError('SESSION_EXPIRED', { message: 'revoked' })));
     keeper.set(tokenOf('first', 300_000));
     expect(await keeper.renew('first')).toBe(false);
     expect(keeper.get()).toBeNull();

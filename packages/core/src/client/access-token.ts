@@ -98,4 +98,5 @@ export const createAccessTokenKeeper = <Token extends AccessToken>(options: Keep
 };
 
 /** True for refusals that another try, here or elsewhere, will not change. */
-const endsSession = (error: AppError): boolean => isAppError(error, 'UNAUTHENTICATED') || isAppError(error, 'SESSION_ENDED') || isAppError(error, 'FORBIDDEN');
+const endsSession = (error: AppError): boolean =>
+  isAppError(error, 'UNAUTHENTICATED') || isAppError(error, 'SESSION_EXPIRED') || isAppError(error, 'FORBIDDEN');

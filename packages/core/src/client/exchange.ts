@@ -1,4 +1,5 @@
 /** One question to one endpoint over tRPC's HTTP form; every refusal becomes the AppError it describes. Knows nothing of other endpoints. */
+import { currentErrorCode } from '../versions/legacy-names';
 import { isErrorCode } from '#codes';
 import { AppError, isAppError } from '../errors/app-error';
 import type { Problem } from '../errors/problem';
@@ -148,7 +149,8 @@ const foreign = (url: string, status: number): AppError =>
 const errorOfProblem = (problem: Problem, response: Response | null): AppError => {
   const retryAfter = response?.headers.get('retry-after') ?? null;
   const data = { ...problem.data, requestId: problem.requestId, ...(retryAfter === null ? {} : { retryAfter }) };
+  const code = currentErrorCode(problem.code);
   // A newer daemon may know more codes; what it says is passed on as it is.
-  if (!isErrorCode(problem.code)) return new AppError('INTERNAL', { message: `${problem.code}: ${problem.detail}`, hint: problem.hint, data });
-  return new AppError(problem.code, { message: problem.detail, hint: problem.hint, data });
+  if (!isErrorCode(code)) return new AppError('INTERNAL', { message: `${problem.code}: ${problem.detail}`, hint: problem.hint, data });
+  return new AppError(code, { message: problem.detail, hint: problem.hint, data });
 };

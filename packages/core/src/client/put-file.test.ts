@@ -27,7 +27,7 @@ describe('putting a file', () => {
   it('goes on behind what the cluster has, and from the beginning when that was wrong', async () => {
     const { done, offsets } = play([
       [0, 'DAEMON_UNREACHABLE'],
-      [40, 'FILE_DAMAGED'],
+      [40, 'FILE_CORRUPT'],
       [40, null],
     ]);
     await done;
@@ -36,8 +36,8 @@ describe('putting a file', () => {
 
   it('gives up when nothing more arrives, and at once when the file itself is wrong', async () => {
     await expect(play([[40, 'DAEMON_UNREACHABLE']]).done).rejects.toMatchObject({ code: 'DAEMON_UNREACHABLE' });
-    const wrong = play([[0, 'FILE_DAMAGED']]);
-    await expect(wrong.done).rejects.toMatchObject({ code: 'FILE_DAMAGED' });
+    const wrong = play([[0, 'FILE_CORRUPT']]);
+    await expect(wrong.done).rejects.toMatchObject({ code: 'FILE_CORRUPT' });
     expect(wrong.offsets).toEqual([0]);
   });
 

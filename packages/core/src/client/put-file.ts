@@ -36,7 +36,7 @@ export const putFile = async (ports: PutFilePorts): Promise<StoredFile> => {
         throw error;
       },
     );
-    isAnew ||= failure?.code === 'FILE_DAMAGED';
+    isAnew ||= failure?.code === 'FILE_CORRUPT';
     const file = failure === null ? await untilCopied(ports) : null;
     if (file?.isSafe) return file;
     if (file !== null && tries >= TRIES) throw notSafe(file);
@@ -48,7 +48,7 @@ export const putFile = async (ports: PutFilePorts): Promise<StoredFile> => {
 
 /** What the cluster had of it may be what was wrong, or be gone with its replica. */
 const mayGoBetter = ({ code }: AppError, offset: number): boolean =>
-  code === 'FILE_DAMAGED' || code === 'FILE_UNAVAILABLE' ? offset > 0 : decideRetry({ kind: 'query', hasKey: false, code }).next !== 'give-up';
+  code === 'FILE_CORRUPT' || code === 'FILE_UNAVAILABLE' ? offset > 0 : decideRetry({ kind: 'query', hasKey: false, code }).next !== 'give-up';
 
 /** Resolves when it is safe, or when nobody has it whole any more. */
 const untilCopied = async ({ look, sleep }: PutFilePorts): Promise<StoredFile> => {

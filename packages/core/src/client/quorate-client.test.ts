@@ -334,9 +334,9 @@ describe('a stream', () => {
 
   it('ends with a refusal that no other replica would give differently', async () => {
     const { api, cluster } = open();
-    cluster.replica(r1).answer = () => refusalBody('SESSION_ENDED', 401);
+    cluster.replica(r1).answer = () => refusalBody('SESSION_EXPIRED', 401);
     const { errors } = follow(api);
-    await vi.waitFor(() => expect(errors).toEqual(['SESSION_ENDED']));
+    await vi.waitFor(() => expect(errors).toEqual(['SESSION_EXPIRED']));
     expect(cluster.asked).toHaveLength(1);
   });
 

@@ -54,7 +54,7 @@ describe('a change whose outcome is unknown', () => {
   });
 
   it('stays unknown when the session ends or the time runs out', async () => {
-    expect(isOutcomeUnknown(await changeAgainst([lost, () => refusalBody('SESSION_ENDED', 401)], 600_000).result)).toBe(true);
+    expect(isOutcomeUnknown(await changeAgainst([lost, () => refusalBody('SESSION_EXPIRED', 401)], 600_000).result)).toBe(true);
     expect(isOutcomeUnknown(await changeAgainst([lost], 120_000).result)).toBe(true);
   });
 });

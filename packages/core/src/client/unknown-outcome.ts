@@ -11,7 +11,7 @@ import { isTransient, mayHaveRun } from './retry';
 const NEVER_SENT: ReadonlySet<unknown> = new Set(['refused', 'dns', 'no-route', 'no-socket', 'tls']);
 /** A replica returns these before it looks up the idempotency key, so they say nothing about an earlier attempt. */
 const OVERLOADED: ReadonlySet<string> = new Set(['RATE_LIMITED', 'TOO_MANY_UPDATES', 'CLUSTER_KEY_MISSING']);
-const DENIED: ReadonlySet<string> = new Set(['UNAUTHENTICATED', 'SESSION_ENDED', 'FORBIDDEN']);
+const DENIED: ReadonlySet<string> = new Set(['UNAUTHENTICATED', 'SESSION_EXPIRED', 'FORBIDDEN']);
 /** These mutations only check something or issue a ticket. After a lost response, there is no result to find out. */
 const WITHOUT_EFFECT: ReadonlySet<string> = new Set(['audit.verify', 'backups.download', 'backups.upload', 'recordRestore.plan', 'vms.console']);
 /** A replica stores no result for these changes, so it may reject a second attempt because the first attempt succeeded. */

@@ -55,7 +55,7 @@ const answerOf = async ({ api, worker, handler }: AttemptDeps, { job, fence, att
     return signal.reason === ENDED.lost ? null : () => api.workers.complete.mutate({ ...at, result });
   } catch (thrown) {
     if (signal.reason === ENDED.lost) return null;
-    if (signal.reason === ENDED.stopping || signal.reason === ENDED.unsure) return () => api.workers.handBack.mutate(at);
+    if (signal.reason === ENDED.stopping || signal.reason === ENDED.unsure) return () => api.workers.release.mutate(at);
     const failure = signal.aborted ? signal.reason : thrown;
     const error = { code: codeOf(failure, running.timeout), message: messageOf(failure), ...hintOf(failure) };
     return () => api.workers.fail.mutate({ ...at, error, isFinal: flagOf(failure, 'isFinal') });
@@ -76,7 +76,7 @@ const tell = async ({ ports, failed, lost }: AttemptDeps, answer: Answer): Promi
   }
 };
 
-const FINAL: ReadonlySet<string> = new Set(['CLAIM_LOST', 'WORKER_UNKNOWN', 'INVALID_INPUT', 'PAYLOAD_TOO_LARGE', 'NOT_FOUND', 'FORBIDDEN']);
+const FINAL: ReadonlySet<string> = new Set(['JOB_LEASE_LOST', 'WORKER_UNKNOWN', 'INVALID_INPUT', 'PAYLOAD_TOO_LARGE', 'NOT_FOUND', 'FORBIDDEN']);
 const isFinalRefusal = (thrown: unknown): boolean => FINAL.has(toClientError(thrown).code);
 
 const codeOf = (failure: unknown, timeout: Error): string => {

@@ -172,7 +172,7 @@ describe('a worker', () => {
 
   it('answers again until it is heard, and not when the claim is lost', async () => {
     const cluster = createCluster();
-    cluster.refuse('complete', 'DAEMON_UNREACHABLE', 'NO_QUORUM', 'CLAIM_LOST');
+    cluster.refuse('complete', 'DAEMON_UNREACHABLE', 'NO_QUORUM', 'JOB_LEASE_LOST');
     const { errors } = start(cluster, () => null);
     cluster.give(1);
     await vi.waitFor(() => expect(errors).toHaveLength(3));

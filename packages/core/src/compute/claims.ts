@@ -9,7 +9,7 @@ const OfRun = z.object({ id: VmIdSchema, run: z.string().regex(/^[\w-]{1,80}$/) 
 export const claimAsks = {
   /**
    * Takes it, or renews it. `isHeld`: this run had it, and its time is not over. Refused with VM_BUSY while another run has it or may have, and with
-   * CLAIM_LOST when the machine is not this node's to run.
+   * JOB_LEASE_LOST when the machine is not this node's to run.
    */
   hold: nodeAsk('claim.hold', OfRun.extend({ isHeld: z.boolean() }), z.object({ ttlSeconds: z.number().int().positive() })),
   /** Only when the process is gone. */

@@ -24,7 +24,7 @@ describe('placing a machine', () => {
 
   it('promises no memory twice, and does not count the machine against itself', () => {
     const nodes = [node('n1')];
-    expect(() => placeVm(wish(), { nodes, vms: [vm('a', 'n1', 7)] })).toThrow(refusal('NODE_UNFIT', 'n1 has 512 MiB of unallocated memory'));
+    expect(() => placeVm(wish(), { nodes, vms: [vm('a', 'n1', 7)] })).toThrow(refusal('NODE_UNSCHEDULABLE', 'n1 has 512 MiB of unallocated memory'));
     expect(placeVm(wish({ memoryBytes: 7 * GIB }), { nodes, vms: [vm('web', 'n1', 7)] })).toBe('n1');
   });
 
@@ -40,10 +40,10 @@ describe('placing a machine', () => {
     const pools = [{ pool, bytes: 0 }];
     expect(() => placeVm(wish(), { nodes: [node('n1', { qemuVersion: null })], vms: [] })).toThrow(refusal('QEMU_MISSING', 'n1 does not have QEMU installed'));
     expect(() => placeVm(wish({ pools, node: 'n1' }), { nodes: three, vms: [] })).toThrow(refusal('POOL_FULL', '1 MiB free in storage pool fast'));
-    expect(() => placeVm(wish({ pools }), { nodes: three, vms: [] })).toThrow(refusal('NODE_UNFIT', 'n2 does not have storage pool fast'));
+    expect(() => placeVm(wish({ pools }), { nodes: three, vms: [] })).toThrow(refusal('NODE_UNSCHEDULABLE', 'n2 does not have storage pool fast'));
     expect(placeVm(wish({ pools: [{ pool, bytes: null }] }), { nodes: three, vms: [] })).toBe('n1');
     expect(() => placeVm(wish({ node: 'n9' }), { nodes: three, vms: [] })).toThrow(refusal('NOT_FOUND', 'node n9 does not exist'));
-    expect(() => placeVm(wish({ notOn: ['n1'] }), { nodes: [node('n1')], vms: [] })).toThrow(refusal('NODE_UNFIT', 'no other node'));
+    expect(() => placeVm(wish({ notOn: ['n1'] }), { nodes: [node('n1')], vms: [] })).toThrow(refusal('NODE_UNSCHEDULABLE', 'no other node'));
   });
 });
 

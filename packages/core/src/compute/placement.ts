@@ -39,13 +39,13 @@ export type PlacementWish = {
 type Cluster = { readonly nodes: readonly PlacedNode[]; readonly vms: readonly PlacedVm[] };
 type Unfit = { readonly code: ErrorCode; readonly words: string; readonly isSentence?: true };
 
-const CORDONED: Unfit = { code: 'NODE_UNFIT', words: 'is cordoned' };
+const CORDONED: Unfit = { code: 'NODE_UNSCHEDULABLE', words: 'is cordoned' };
 
 /**
  * The name of the node: fewest machines that it is to keep away from, then the smallest part of its memory taken, then fewest machines. Memory is never
  * promised twice; processors and thin disks are.
  *
- * @throws AppError NOT_FOUND, NODE_UNREACHABLE, QEMU_MISSING, POOL_FULL or NODE_UNFIT, with the reason of each node.
+ * @throws AppError NOT_FOUND, NODE_UNREACHABLE, QEMU_MISSING, POOL_FULL or NODE_UNSCHEDULABLE, with the reason of each node.
  */
 export const placeVm = (wish: PlacementWish, { nodes, vms }: Cluster): string => {
   const wanted = nodes.filter(({ name }) => (wish.node === undefined ? !wish.notOn?.includes(name) : name === wish.node));
@@ -63,26 +63,26 @@ export const placeVm = (wish: PlacementWish, { nodes, vms }: Cluster): string =>
     .filter(({ unfit }) => unfit === null)
     .sort((one, other) => one.near - other.near || one.part - other.part || one.count - other.count || inNaturalOrder(one.name, other.name));
   if (best !== undefined) return best.name;
-  const [code = 'NODE_UNFIT', ...otherCodes] = new Set(judged.map(({ unfit }) => unfit?.code));
+  const [code = 'NODE_UNSCHEDULABLE', ...otherCodes] = new Set(judged.map(({ unfit }) => unfit?.code));
   const reasons = judged.slice(0, 8).map(({ name, unfit }) => (unfit?.isSentence ? unfit.words : `${name} ${unfit?.words}`));
-  throw new AppError(otherCodes.length === 0 ? code : 'NODE_UNFIT', { message: `no node can run VM ${wish.name}: ${reasons.join('; ')}` });
+  throw new AppError(otherCodes.length === 0 ? code : 'NODE_UNSCHEDULABLE', { message: `no node can run VM ${wish.name}: ${reasons.join('; ')}` });
 };
 
 const unfitOf = (node: PlacedNode, wish: PlacementWish, takenBytes: number): Unfit | null => {
   if (node.state === 'not-ready') return { code: 'NODE_UNREACHABLE', words: 'is not ready' };
-  if (node.state === 'maintenance') return { code: 'NODE_UNFIT', words: 'is cordoned' };
+  if (node.state === 'maintenance') return { code: 'NODE_UNSCHEDULABLE', words: 'is cordoned' };
   if (node.qemuVersion === null) return { code: 'QEMU_MISSING', words: 'does not have QEMU installed' };
   for (const { pool, bytes } of wish.pools) {
     const freeBytes = pool.nodes.find((one) => one.node === node.name)?.freeBytes;
-    if (freeBytes === undefined) return { code: 'NODE_UNFIT', words: `does not have storage pool ${pool.name}` };
+    if (freeBytes === undefined) return { code: 'NODE_UNSCHEDULABLE', words: `does not have storage pool ${pool.name}` };
     if (bytes !== null && freeBytes !== null && freeBytes < bytes + LEAST_FREE_BYTES)
       return { code: 'POOL_FULL', words: `has ${mib(freeBytes)} free in storage pool ${pool.name}, but ${mib(bytes + LEAST_FREE_BYTES)} is required` };
   }
   const lacking = wish.lacks?.(node.name) ?? null;
-  if (lacking !== null) return { code: 'NODE_UNFIT', words: lacking, isSentence: true };
+  if (lacking !== null) return { code: 'NODE_UNSCHEDULABLE', words: lacking, isSentence: true };
   const leftBytes = Math.max(0, node.memoryBytes - Math.min(HOST_BYTES, node.memoryBytes / 4) - takenBytes);
   return wish.memoryBytes > leftBytes
-    ? { code: 'NODE_UNFIT', words: `has ${mib(leftBytes)} of unallocated memory, but ${mib(wish.memoryBytes)} is required` }
+    ? { code: 'NODE_UNSCHEDULABLE', words: `has ${mib(leftBytes)} of unallocated memory, but ${mib(wish.memoryBytes)} is required` }
     : null;
 };
 
@@ -93,7 +93,7 @@ const noNode = ({ name, node }: PlacementWish, nodes: readonly PlacedNode[]): Ap
   const names = nodes.map((one) => one.name).join(', ');
   const hint = nodes.length === 0 ? NO_NODES_HINT : `Existing nodes: ${names}.`;
   if (node !== undefined) return new AppError('NOT_FOUND', { message: `node ${node} does not exist`, hint });
-  return new AppError('NODE_UNFIT', { message: `no ${nodes.length === 0 ? '' : 'other '}node is available to run VM ${name}`, hint });
+  return new AppError('NODE_UNSCHEDULABLE', { message: `no ${nodes.length === 0 ? '' : 'other '}node is available to run VM ${name}`, hint });
 };
 
 const mib = (bytes: number): string => `${Math.floor(bytes / MIB)} MiB`;

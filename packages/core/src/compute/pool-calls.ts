@@ -1,4 +1,5 @@
 /** What is asked of a node about its pools and the volumes in them. Each call may be repeated. All throw POOL_UNUSABLE for a pool that is not there. */
+import { currentErrorCode } from '../versions/legacy-names';
 import { z } from 'zod';
 import { nodeCall, nodeStream } from './link';
 import { PoolPlaceSchema, VolumeSchema } from './vm';
@@ -65,4 +66,4 @@ export const volumeStreams = {
    */
   write: nodeStream('volume.write', OfVolume.extend({ sizeBytes: Bytes, as: z.enum(['disk', 'standalone', 'image', 'sample']) })),
 };
-export const WrittenSchema = z.object({ error: z.object({ code: z.string(), message: z.string() }).nullable() });
+export const WrittenSchema = z.object({ error: z.object({ code: z.string().overwrite(currentErrorCode), message: z.string() }).nullable() });

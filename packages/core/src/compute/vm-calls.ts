@@ -4,7 +4,7 @@ import { nodeAsk, nodeCall, nodeStream } from './link';
 import { ComputeNameSchema, VmIdSchema, VmSampleSchema, VmSnapshotSchema, VmSpecSchema, VmStatusSchema } from './vm';
 
 const One = z.object({ id: VmIdSchema });
-/** `fence`: of the job's attempt. A node keeps the highest for each machine, and refuses a lower one with CLAIM_LOST. */
+/** `fence`: of the job's attempt. A node keeps the highest for each machine, and refuses a lower one with JOB_LEASE_LOST. */
 export const FencedSchema = One.extend({ fence: z.string().regex(/^\d{1,20}$/) });
 const OfSnapshot = FencedSchema.extend({ name: ComputeNameSchema });
 
@@ -33,7 +33,7 @@ export const vmCalls = {
   undefine: nodeCall('vm.undefine', FencedSchema, z.object({})),
   /** Defines it and answers when the guest runs. From then on it starts again after a power cut. */
   start: nodeCall('vm.start', FencedSchema.extend({ spec: VmSpecSchema }), VmStatusSchema),
-  /** Presses the button and waits `waitMs` (0: no button); then ends the process if `isForced`, else throws VM_IGNORES_STOP. */
+  /** Presses the button and waits `waitMs` (0: no button); then ends the process if `isForced`, else throws VM_SHUTDOWN_TIMEOUT. */
   stop: nodeCall('vm.stop', FencedSchema.extend({ waitMs: z.number().int().min(0), isForced: z.boolean() }), VmStatusSchema),
   reset: nodeCall('vm.reset', FencedSchema, VmStatusSchema),
   pause: nodeCall('vm.pause', FencedSchema, VmStatusSchema),

@@ -15,7 +15,7 @@ const rules = {
   keep_daily: z.number().int().min(0).max(10_000).describe('The same for days, in UTC.'),
   keep_weekly: z.number().int().min(0).max(10_000).describe('The same for weeks, from Monday, in UTC.'),
   keep_monthly: z.number().int().min(0).max(10_000).describe('The same for months, in UTC.'),
-  each: z
+  per_replica: z
     .boolean()
     .describe('Whether each replica with backups enabled takes its own; otherwise one of them takes one for the cluster, a follower if there is one.'),
   copies: z.boolean().describe('Whether this replica pulls and verifies what other replicas have taken, so that one lost host loses no backup.'),
@@ -36,7 +36,7 @@ export const BackupConfigSchema = z.strictObject({
   keep_daily: rules.keep_daily.default(0),
   keep_weekly: rules.keep_weekly.default(0),
   keep_monthly: rules.keep_monthly.default(0),
-  each: rules.each.default(false),
+  per_replica: rules.per_replica.default(false),
   copies: rules.copies.default(true),
   target_age: rules.target_age.prefault('12h'),
   compression: rules.compression.default('none'),

@@ -114,7 +114,7 @@ export const ConfigSchema = z.strictObject({
         .prefault({}),
     })
     .prefault({}),
-  virtual: VirtualSchema.optional().describe('One address for the whole cluster, held by the replica that is active.'),
+  virtual_ip: VirtualSchema.optional().describe('One address for the whole cluster, held by the replica that is active.'),
   membership: z
     .strictObject({
       promote_interval: duration('15s').describe('Tick of the promote loop, which also wakes on "caught up".'),
@@ -123,7 +123,7 @@ export const ConfigSchema = z.strictObject({
       slow_leader: duration('100ms').describe(
         'A leader whose writes to its disk, or whose answers, take this long three times in a row hands over to a voter that is five times as quick. "1h" keeps it from ever doing so.',
       ),
-      admitted_by: z
+      admission_role: z
         .enum(['admin', 'operator'])
         .default('admin')
         .describe(
@@ -145,7 +145,7 @@ export const ConfigSchema = z.strictObject({
     .prefault({}),
   maintenance: z
     .strictObject({
-      auto_reclaim: z
+      auto_defragment: z
         .boolean()
         .default(true)
         .describe(

@@ -33,15 +33,15 @@ const addressIn = (item: string): string | null => {
 };
 
 type Around = {
-  readonly virtual?: Virtual | undefined;
+  readonly virtual_ip?: Virtual | undefined;
   readonly etcd: { readonly peer_url: string };
   readonly listeners: { readonly public: { readonly address: string } };
 };
 
-export const checkVirtual = ({ virtual, etcd, listeners }: Around): RuleProblem[] => {
+export const checkVirtual = ({ virtual_ip: virtual, etcd, listeners }: Around): RuleProblem[] => {
   if (virtual === undefined) return [];
   const problem = (key: keyof Virtual, rule: string, related: readonly string[] = []): RuleProblem[] => [
-    { key: `virtual.${key}`, value: virtual[key], rule, related: [...related] },
+    { key: `virtual_ip.${key}`, value: virtual[key], rule, related: [...related] },
   ];
   const addresses = virtualAddresses(virtual);
   const families = new Set(addresses.map((address) => address.includes(':')));
@@ -52,11 +52,11 @@ export const checkVirtual = ({ virtual, etcd, listeners }: Around): RuleProblem[
   if (virtual.load_balanced)
     return virtual.interface === undefined && virtual.script === undefined
       ? []
-      : problem('load_balanced', 'must not be given beside virtual.interface or virtual.script: the balancer holds the address', [
-          'virtual.interface',
-          'virtual.script',
+      : problem('load_balanced', 'must not be given beside virtual_ip.interface or virtual_ip.script: the balancer holds the address', [
+          'virtual_ip.interface',
+          'virtual_ip.script',
         ]);
-  if (virtual.interface === undefined) return problem('interface', 'is required, unless virtual.load_balanced is true', ['virtual.load_balanced']);
+  if (virtual.interface === undefined) return problem('interface', 'is required, unless virtual_ip.load_balanced is true', ['virtual_ip.load_balanced']);
   const listensOn = parseAddress(listeners.public.address)?.host ?? '::';
   const isHeard = virtual.script !== undefined || listensOn === '::' || (listensOn === '0.0.0.0' && !families.has(true));
   return isHeard ? [] : problem('address', 'would not be answered: listeners.public.address must be every address, "[::]:8080"', ['listeners.public.address']);

@@ -20,11 +20,11 @@ describe('what a failure comes to', () => {
   it('tells whoever sets a host up what it lacks, with a status after which systemd does not try again', () => {
     const lacking = endsProcess({ hasServed: false }).filter((code) => code !== 'INTERNAL');
     expect(lacking).toEqual(expect.arrayContaining(['ETCD_NOT_FOUND', 'CA_MISSING', 'JOIN_TOKEN_INVALID', 'LISTEN_FAILED']));
-    for (const code of lacking.filter((one) => one !== 'SNAPSHOT_BROKEN' && one !== 'PARTIAL_JOIN'))
+    for (const code of lacking.filter((one) => one !== 'SNAPSHOT_CORRUPT' && one !== 'PARTIAL_JOIN'))
       expect([73, 77, 78], code).toContain(errorTable[code].exit);
   });
 
-  it.each(['JOIN_CLOCK_OFF', 'JOIN_NAME_TAKEN', 'JOIN_PEER_URL_TAKEN', 'JOIN_UNREACHABLE', 'TIMEOUT', 'NO_QUORUM', 'DISK_FULL'] as const)(
+  it.each(['JOIN_CLOCK_SKEW', 'JOIN_NAME_TAKEN', 'JOIN_PEER_URL_TAKEN', 'JOIN_UNREACHABLE', 'TIMEOUT', 'NO_QUORUM', 'DISK_FULL'] as const)(
     'waits after %s, also at the first start of a host',
     (code) => {
       expect(endOf(code, { hasServed: false })).toBe('waiting');
@@ -33,7 +33,7 @@ describe('what a failure comes to', () => {
   );
 
   it('tells data that are away from data that are damaged', () => {
-    expect(endOf('DATA_DIR_DAMAGED', { reason: DATA_AWAY })).toBe('data-away');
-    expect(endOf('DATA_DIR_DAMAGED')).toBe('data-damaged');
+    expect(endOf('DATA_DIR_CORRUPT', { reason: DATA_AWAY })).toBe('data-away');
+    expect(endOf('DATA_DIR_CORRUPT')).toBe('data-damaged');
   });
 });

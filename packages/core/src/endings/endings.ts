@@ -251,7 +251,7 @@ const NOT_THIS_WAY: ReadonlySet<ErrorCode> = new Set<ErrorCode>(['CONFIG_INVALID
 
 /** The same on a host that is being set up. On one that has served it may be a mount, an address or a copy that is not there yet. */
 const AT_FIRST_START: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
-  'FILE_DENIED',
+  'FILE_PERMISSION_DENIED',
   'LISTEN_FAILED',
   'ETCD_NOT_FOUND',
   'ETCD_VERSION_UNSUPPORTED',
@@ -259,7 +259,7 @@ const AT_FIRST_START: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'CA_MISSING',
   'CERT_INVALID',
   'CLUSTER_KEY_INVALID',
-  'SNAPSHOT_BROKEN',
+  'SNAPSHOT_CORRUPT',
   'PARTIAL_JOIN',
   'JOIN_TOKEN_INVALID',
   'JOIN_TOKEN_EXHAUSTED',
@@ -284,11 +284,11 @@ export const endingOf = ({ code, reason, hasServed, isFirstRun }: FailedRun): En
   if (code === 'INTERNAL') return 'defect';
   if (code === 'GENERATION_FENCED') return 'left-behind';
   if (code === 'MEMBER_REMOVED') return 'removed';
-  if (code === 'DATA_DIR_DAMAGED') return reason === DATA_AWAY ? 'data-away' : 'data-damaged';
+  if (code === 'DATA_DIR_CORRUPT') return reason === DATA_AWAY ? 'data-away' : 'data-damaged';
   if (isFirstRun && NOT_THIS_WAY.has(code)) return 'not-this-way';
   if (isFirstRun && !hasServed && AT_FIRST_START.has(code)) return 'first-start-refused';
   return 'waiting';
 };
 
-/** `data.reason` of a DATA_DIR_DAMAGED: there are none, and there were some. */
+/** `data.reason` of a DATA_DIR_CORRUPT: there are none, and there were some. */
 export const DATA_AWAY = 'data-away';

@@ -37,13 +37,13 @@ export const clusterRows = {
     exit: 75,
     remedy: 'Replace the corrupt member: remove it from the cluster, move its data directory to a backup location, and join it again.',
   },
-  SNAPSHOT_BROKEN: {
+  SNAPSHOT_CORRUPT: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 65,
     remedy: 'The backup file is incomplete or corrupt. Use another backup or another copy. Check a file with "quorated backup verify FILE".',
   },
-  SNAPSHOT_ELSEWHERE: {
+  SNAPSHOT_NOT_LOCAL: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 65,
@@ -159,7 +159,7 @@ export const clusterRows = {
     exit: 75,
     remedy: 'This replica is still downloading the cluster key from another voter. Use another replica until it finishes.',
   },
-  SEAL_BROKEN: {
+  DECRYPTION_FAILED: {
     http: 500,
     trpc: 'INTERNAL_SERVER_ERROR',
     exit: 65,
@@ -213,11 +213,11 @@ export const clusterRows = {
     exit: 75,
     remedy: 'A cluster certificate has expired or is not valid yet. If it is the CA certificate, run "quorate ca rotate start" on a replica, then join again.',
   },
-  JOIN_CLOCK_OFF: { http: 409, trpc: 'CONFLICT', exit: 75, remedy: 'Synchronize the clock of this host with NTP, then run the same command again.' },
+  JOIN_CLOCK_SKEW: { http: 409, trpc: 'CONFLICT', exit: 75, remedy: 'Synchronize the clock of this host with NTP, then run the same command again.' },
   JOIN_QUEUED: { http: 409, trpc: 'CONFLICT', exit: 75, remedy: 'Another replica is joining, so this join is queued. The join token is still valid.' },
-  JOIN_GONE: { http: 410, trpc: 'CONFLICT', exit: 75, remedy: 'The join was rolled back. Run the same command again.' },
+  JOIN_NOT_ACTIVE: { http: 410, trpc: 'CONFLICT', exit: 75, remedy: 'The join was rolled back. Run the same command again.' },
   JOIN_TIMEOUT: { http: 504, trpc: 'TIMEOUT', exit: 75, remedy: 'Run the same command again to resume the join.' },
-  JOIN_UNDONE: { http: 409, trpc: 'CONFLICT', exit: 75, remedy: 'Fix the reported problem and run the same command again.' },
+  JOIN_ROLLED_BACK: { http: 409, trpc: 'CONFLICT', exit: 75, remedy: 'Fix the reported problem and run the same command again.' },
   JOIN_UNFINISHED: {
     http: 409,
     trpc: 'CONFLICT',
@@ -259,7 +259,7 @@ export const clusterRows = {
     exit: 78,
     remedy: 'A removed member cannot reuse its old data. Run "quorated join …", which moves the old data to a backup directory.',
   },
-  CERTIFICATE_ENDED: {
+  CERTIFICATE_REVOKED: {
     http: 403,
     trpc: 'FORBIDDEN',
     exit: 77,
@@ -295,7 +295,7 @@ export const clusterRows = {
     exit: 75,
     remedy: 'Start the voters that are down, or wait for running operations to finish. Then check again with "quorate cluster reboot-safe NAME --wait 5m".',
   },
-  CLUSTER_UNSETTLED: {
+  MEMBERSHIP_NOT_STABLE: {
     http: 503,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 75,
@@ -309,7 +309,7 @@ export const clusterRows = {
     exit: 75,
     remedy: 'The cluster was recovered or restored without this replica. Run "quorated join … --force" to move its old data to a backup directory and rejoin.',
   },
-  OUTWARD_HELD: {
+  CLONE_SUSPENDED: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 75,

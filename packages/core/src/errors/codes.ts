@@ -38,7 +38,7 @@ export const errorTable = {
     exit: 64,
     remedy: 'Delete unused resources, or raise the quota (kv, files or vms) in the configuration of every replica.',
   },
-  FILE_DAMAGED: {
+  FILE_CORRUPT: {
     http: 422,
     trpc: 'BAD_REQUEST',
     exit: 65,
@@ -99,19 +99,19 @@ export const errorTable = {
     exit: 75,
     remedy: 'Wait until the lockout expires. To unlock the account earlier, ask an administrator or run "quorated user unlock" as root on a replica.',
   },
-  SECOND_FACTOR_REQUIRED: {
+  TWO_FACTOR_REQUIRED: {
     http: 401,
     trpc: 'UNAUTHORIZED',
     exit: 77,
     remedy: 'Send the six-digit code from your authenticator app, or a recovery code, in the "code" field.',
   },
-  SECOND_FACTOR_REFUSED: {
+  TWO_FACTOR_INVALID: {
     http: 401,
     trpc: 'UNAUTHORIZED',
     exit: 77,
     remedy: 'Wait for the next six-digit code and check the clock on your phone, or use a recovery code.',
   },
-  SESSION_ENDED: { http: 401, trpc: 'UNAUTHORIZED', exit: 77, remedy: 'The session has expired or was revoked. Sign in again.' },
+  SESSION_EXPIRED: { http: 401, trpc: 'UNAUTHORIZED', exit: 77, remedy: 'The session has expired or was revoked. Sign in again.' },
   PASSWORD_REFUSED: { http: 400, trpc: 'BAD_REQUEST', exit: 64, remedy: 'Choose a password of at least 12 characters that is not easily guessed.' },
   PASSWORD_CHANGE_REQUIRED: { http: 403, trpc: 'FORBIDDEN', exit: 77, remedy: 'You must change your password before you can continue.' },
   USER_NAME_TAKEN: { http: 409, trpc: 'CONFLICT', exit: 65, remedy: 'Choose a different user name.' },
@@ -160,7 +160,7 @@ export const errorTable = {
     exit: 64,
     remedy: 'This Idempotency-Key was already used for a different request. Use a new key for each new request.',
   },
-  AUDIT_BROKEN: {
+  AUDIT_CHAIN_INVALID: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 65,
@@ -175,7 +175,7 @@ export const errorTable = {
     exit: 73,
     remedy: 'A command created a secret that is shown only once, but could not write it. Fix the output file or pipe, then create a new secret.',
   },
-  FILE_DENIED: {
+  FILE_PERMISSION_DENIED: {
     http: 500,
     trpc: 'INTERNAL_SERVER_ERROR',
     exit: 73,
@@ -187,7 +187,7 @@ export const errorTable = {
     exit: 73,
     remedy: 'Another quorated process is using this data directory. Stop that process, or use a different data_dir.',
   },
-  DATA_DIR_DAMAGED: {
+  DATA_DIR_CORRUPT: {
     http: 500,
     trpc: 'INTERNAL_SERVER_ERROR',
     exit: 65,
@@ -246,7 +246,7 @@ export const errorTable = {
     exit: 12,
     remedy: 'The job was quarantined because it repeatedly crashed its worker or its record is unreadable. Inspect the job, then retry, cancel or delete it.',
   },
-  CLAIM_LOST: { http: 409, trpc: 'CONFLICT', exit: 65, remedy: 'This worker no longer owns the job attempt. Discard the result and claim another job.' },
+  JOB_LEASE_LOST: { http: 409, trpc: 'CONFLICT', exit: 65, remedy: 'This worker no longer owns the job attempt. Discard the result and claim another job.' },
   WORKER_UNKNOWN: {
     http: 404,
     trpc: 'NOT_FOUND',

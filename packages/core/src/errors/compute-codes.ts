@@ -10,12 +10,12 @@ export const computeRows = {
     exit: 69,
     remedy: 'Check that the node is running and can reach the replicas. Run "quorate node list" to see its status.',
   },
-  NODE_UNFIT: { ...refused, remedy: 'Choose another node, or fix the problem described in the error message.' },
+  NODE_UNSCHEDULABLE: { ...refused, remedy: 'Choose another node, or fix the problem described in the error message.' },
   QEMU_MISSING: { ...refused, remedy: 'Run "sudo quorated node enable" on that host. The command installs QEMU.' },
   QEMU_FAILED: { http: 502, trpc: 'INTERNAL_SERVER_ERROR', exit: 70, remedy: 'Fix the problem that QEMU reported, then retry.' },
   VM_BUSY: { ...refused, exit: 75, remedy: 'Another job is running on this VM. Find the job with "quorate vm show", then wait for it or cancel it.' },
   VM_STATE: { ...refused, remedy: 'The VM does not allow this operation in its current state. Check the state with "quorate vm show".' },
-  VM_IGNORES_STOP: { ...refused, remedy: 'Shut down the VM from inside the guest, use a longer timeout, or power it off with "quorate vm poweroff".' },
+  VM_SHUTDOWN_TIMEOUT: { ...refused, remedy: 'Shut down the VM from inside the guest, use a longer timeout, or power it off with "quorate vm poweroff".' },
   POOL_FULL: {
     http: 507,
     trpc: 'PRECONDITION_FAILED',
@@ -28,7 +28,7 @@ export const computeRows = {
     remedy: 'Make sure that the directory of the storage pool exists on the node, is mounted and is writable by Quorate.',
   },
   IMAGE_INVALID: { http: 422, trpc: 'BAD_REQUEST', exit: 65, remedy: 'Use a qcow2, raw or ISO image that has no backing file or external data file.' },
-  BACKUP_UNPROVEN: {
+  BACKUP_VERIFICATION_FAILED: {
     ...refused,
     remedy: 'Run "quorate vm backup show" to see the verification result. If the VM itself is the cause, fix it and create a new backup.',
   },

@@ -1,3 +1,4 @@
+import { currentErrorCode } from '../versions/legacy-names';
 import { z } from 'zod';
 import type { AppError } from './app-error';
 import { errorRow } from './codes';
@@ -7,7 +8,7 @@ export const ProblemSchema = z.object({
   type: z.string(),
   title: z.string(),
   status: z.number().int(),
-  code: z.string(),
+  code: z.string().overwrite(currentErrorCode),
   detail: z.string(),
   hint: z.string(),
   requestId: z.string(),

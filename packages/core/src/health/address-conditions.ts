@@ -4,14 +4,14 @@ import { list } from './list';
 
 export type AddressFacts = {
   /** `others` hold names. */
-  ADDRESS_MOVED: { readonly name: string; readonly from: string; readonly to: string; readonly others: readonly string[] };
+  ADDRESS_CHANGED: { readonly name: string; readonly from: string; readonly to: string; readonly others: readonly string[] };
   ADDRESS_MISSING: { readonly name: string; readonly formerUrl: string | null; readonly isAlone: boolean };
   ADDRESS_REFUSED: { readonly name: string; readonly url: string; readonly why: string };
-  VIRTUAL_ADDRESS_FAILING: { readonly name: string; readonly why: string };
+  VIRTUAL_IP_FAILING: { readonly name: string; readonly why: string };
 };
 
 export const aboutAddresses = {
-  VIRTUAL_ADDRESS_FAILING: ({ name, why }) => ({
+  VIRTUAL_IP_FAILING: ({ name, why }) => ({
     severity: 'warning',
     title: `${name} cannot manage the virtual IP.`,
     why: 'If no other replica can take over the virtual IP, clients that use it cannot reach the cluster.',
@@ -19,7 +19,7 @@ export const aboutAddresses = {
     remedy: `Compare virtual_ip.address, virtual_ip.interface and virtual_ip.script in the configuration of ${name} with the output of "ip address" on that host. The replica retries automatically.`,
     subject: name,
   }),
-  ADDRESS_MOVED: ({ name, from, to, others }) => ({
+  ADDRESS_CHANGED: ({ name, from, to, others }) => ({
     severity: 'critical',
     title: `The IP address of ${name} has changed, and it cannot find the other replicas.`,
     why: 'The other replicas still use its old address, and their addresses may have changed too. No data is lost, so do not start a quorum recovery.',

@@ -14,14 +14,14 @@ export type BackupFacts = {
   BACKUP_STALE: { readonly ageMs: number | null; readonly targetAgeMs: number };
   /** `name`: the replica that alone has the newest one. `isAlone`: there is no other. */
   BACKUP_ON_ONE_DISK: { readonly name: string; readonly isAlone: boolean };
-  BACKUP_ON_GONE_HOSTS: { readonly names: readonly string[] };
+  BACKUP_ON_REMOVED_REPLICAS: { readonly names: readonly string[] };
   /** `kept`: as before a restore; `wanted`: what the rules that came back with the data would keep. */
-  BACKUP_RETENTION_HELD: { readonly kept: Retention; readonly wanted: Retention };
+  BACKUP_RETENTION_SUSPENDED: { readonly kept: Retention; readonly wanted: Retention };
   RECOVERY_KIT_MISSING: Record<string, never>;
   RECOVERY_KIT_OUTDATED: { readonly problem: Exclude<KitProblem, 'never'> };
   BACKUP_OFF_SITE_FAILING: Failing & { readonly place: string };
   BACKUP_PING_FAILING: Failing;
-  BACKUP_COPY_BEHIND: { readonly place: string; readonly lagMs: number; readonly problem: string | null };
+  CONTINUOUS_BACKUP_LAGGING: { readonly place: string; readonly lagMs: number; readonly problem: string | null };
 };
 
 export const aboutBackups = {
@@ -52,7 +52,7 @@ export const aboutBackups = {
       : 'Enable copies on the other replicas with "quorate backup policy set --copies yes". If copies are already enabled, run "quorate backup status" to see why they fail.',
     subject: name,
   }),
-  BACKUP_ON_GONE_HOSTS: ({ names }) => ({
+  BACKUP_ON_REMOVED_REPLICAS: ({ names }) => ({
     severity: 'warning',
     title: 'The latest verified cluster backups are stored only on removed replicas.',
     why: `${list(names)} ${names.length === 1 ? 'is' : 'are'} no longer in the cluster, so the backups stored there are not available for a restore.`,
@@ -60,7 +60,7 @@ export const aboutBackups = {
     remedy: 'Run "quorate backup create". After the new backup is verified, the unavailable backups are removed from the list.',
     subject: null,
   }),
-  BACKUP_RETENTION_HELD: ({ kept, wanted }) => ({
+  BACKUP_RETENTION_SUSPENDED: ({ kept, wanted }) => ({
     severity: 'warning',
     title: 'Backup pruning is paused until you confirm the retention policy.',
     why: 'A restore brought back an older policy that keeps fewer backups. Applying that policy would delete backups that you may still need.',
@@ -100,7 +100,7 @@ export const aboutBackups = {
     remedy: `Check ping_url with "quorate backup policy show", and make sure that ${name} can reach that URL. The ping is retried automatically.`,
     subject: name,
   }),
-  BACKUP_COPY_BEHIND: ({ place, lagMs, problem }) => ({
+  CONTINUOUS_BACKUP_LAGGING: ({ place, lagMs, problem }) => ({
     severity: 'warning',
     title: `Continuous backup to ${place} is lagging.`,
     why: 'If all replicas fail now, the changes that have not been uploaded are lost. Continuous backup catches up automatically when it can.',

@@ -31,7 +31,7 @@ export type ConditionFacts = AddressFacts &
     NO_LEADER: { readonly reachable: number; readonly voters: number };
     TOLERANCE_ZERO: { readonly voters: number; readonly reachable: number; readonly down: readonly string[] };
     EVEN_VOTERS: { readonly voters: number; readonly toleranceNominal: number };
-    RECOVERED_ALONE: { readonly name: string; readonly at: string; readonly fromGeneration: number };
+    RECOVERED_SINGLE_REPLICA: { readonly name: string; readonly at: string; readonly fromGeneration: number };
     /** `other`: who runs as another generation of the same cluster, a name or a URL. */
     GENERATIONS_DIVERGED: { readonly generation: number; readonly other: string; readonly otherGeneration: number };
     /** `told`: its quorated answers, and says why its etcd does not serve; null: it does not answer. */
@@ -46,7 +46,7 @@ export type ConditionFacts = AddressFacts &
     MEMBER_IN_MAINTENANCE: Maintenance & { readonly name: string; readonly isUp: boolean };
     LEARNER_STALLED: { readonly name: string; readonly reason: string };
     LEARNER_DANGLING: { readonly id: string; readonly name: string; readonly peerUrl: string };
-    JOIN_UNDONE: { readonly name: string; readonly reason: string; readonly agoMs: number };
+    JOIN_ROLLED_BACK: { readonly name: string; readonly reason: string; readonly agoMs: number };
     /** `fullInMs`: until it is full if it goes on as it did; null: not known, or it does not grow. */
     DATABASE_NEARLY_FULL: { readonly name: string; readonly sizeBytes: number; readonly quotaBytes: number; readonly fullInMs: number | null };
     ALARM_NOSPACE: { readonly message: string };
@@ -60,16 +60,16 @@ export type ConditionFacts = AddressFacts &
     };
     /** `remedy`: where the reason is known. */
     ETCD_RESTARTING: { readonly name: string; readonly restarts: number; readonly reason: string; readonly remedy: string | null };
-    TLS_FILES_BROKEN: { readonly name: string; readonly reason: string };
+    TLS_FILES_INVALID: { readonly name: string; readonly reason: string };
     CA_KEY_MISSING: { readonly name: string };
     NODE_NOT_READY: { readonly name: string; readonly since: string };
     NODE_SHARED_USER: { readonly name: string };
-    FILES_LACKING: { readonly name: string; readonly files: readonly { readonly file: string; readonly why: string }[] };
+    FILES_UNDER_REPLICATED: { readonly name: string; readonly files: readonly { readonly file: string; readonly why: string }[] };
     CLUSTER_KEY_MISSING: { readonly name: string };
     /** `stoppedWhy`: nobody restarts until a person lets it go on; null: it goes on by itself. */
     UPGRADE_RUNNING: { readonly to: string; readonly now: string | null; readonly stoppedWhy: string | null; readonly sinceMs: number };
     MODE_IGNORED: { readonly name: string };
-    SNAPSHOT_BROKEN_FOUND: { readonly replica: string; readonly name: string; readonly check: string; readonly detail: string; readonly hasOther: boolean };
+    BACKUP_CORRUPT: { readonly replica: string; readonly name: string; readonly check: string; readonly detail: string; readonly hasOther: boolean };
     RECORD_UNREADABLE: { readonly keys: readonly string[] };
     /** `name`: of the snapshot; null: an earlier restore is taken back. */
     RESTORE_RUNNING: { readonly id: string; readonly name: string | null; readonly phase: RestorePhase; readonly coordinator: string; readonly agoMs: number };
@@ -132,7 +132,7 @@ const aboutQuorum = {
       'Decide which cluster to keep. On each host of the other cluster, stop quorated or run "quorated join --invite qri_… --force". The join moves the old data to a backup directory.',
     subject: null,
   }),
-  RECOVERED_ALONE: ({ name, at, fromGeneration }) => ({
+  RECOVERED_SINGLE_REPLICA: ({ name, at, fromGeneration }) => ({
     severity: 'warning',
     title: `${name} is the only replica after a quorum recovery.`,
     why: 'The cluster has no redundancy. If the disk of this replica fails, the cluster data is lost.',
@@ -182,7 +182,7 @@ const aboutMembers = {
     remedy: `Run "quorate cluster member remove ${id}". Otherwise, the learner is evicted automatically if it makes no progress.`,
     subject: name || id,
   }),
-  JOIN_UNDONE: ({ name, reason, agoMs }) => ({
+  JOIN_ROLLED_BACK: ({ name, reason, agoMs }) => ({
     severity: 'warning',
     title: `The join of ${name} was rolled back.`,
     why: 'The cluster membership is unchanged, and the attempt does not count toward the usage limit of the join token.',
@@ -222,7 +222,7 @@ const aboutMembers = {
     remedy: 'Run the daemon as root, as the packages do, and restart the VMs. If you trust all guests, set "node.allow_shared_user: true" on that host.',
     subject: name,
   }),
-  FILES_LACKING: ({ name, files }) => ({
+  FILES_UNDER_REPLICATED: ({ name, files }) => ({
     severity: 'warning',
     title: `${name} cannot replicate ${files.length === 1 ? 'a file' : `${files.length} files`}.`,
     why: 'The affected files have fewer copies than intended, and backups do not include file contents.',
@@ -292,7 +292,7 @@ const aboutThisReplica = {
     remedy: 'Identify the corrupt member, remove it from the cluster, move its data directory to a backup location, and join it again.',
     subject: null,
   }),
-  TLS_FILES_BROKEN: ({ name, reason }) => ({
+  TLS_FILES_INVALID: ({ name, reason }) => ({
     severity: 'warning',
     title: `${name} cannot load its TLS certificate or key.`,
     why: 'The public listener keeps using the previous certificate, or a certificate from the cluster CA if there was none. That certificate may expire, or browsers may not trust it.',
@@ -309,7 +309,7 @@ const aboutThisReplica = {
       'To join the other cluster, run "quorated join" on that host. The command moves the existing data to a backup directory. To keep the current cluster, set etcd.mode to "single".',
     subject: name,
   }),
-  SNAPSHOT_BROKEN_FOUND: ({ replica, name, check, detail, hasOther }) => ({
+  BACKUP_CORRUPT: ({ replica, name, check, detail, hasOther }) => ({
     severity: 'warning',
     title: `Cluster backup ${name} on ${replica} is corrupt.`,
     why: hasOther

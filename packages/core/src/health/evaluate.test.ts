@@ -169,7 +169,7 @@ describe('evaluateConditions', () => {
           { replica: 'n9', schedules: ['nightly'], waitingJobs: 2 },
         ],
       },
-      ['WORK_FOR_NOBODY warning: the schedule nightly and 2 waiting jobs'],
+      ['JOBS_WITHOUT_WORKER warning: the schedule nightly and 2 waiting jobs'],
     ],
     [
       'a restore that runs',
@@ -210,12 +210,12 @@ describe('evaluateConditions', () => {
     [
       'backups on hosts that are gone',
       { backups: { ...NO_BACKUPS, gone: ['old1', 'old2'] } },
-      ['BACKUP_ON_GONE_HOSTS warning: no current replica has an equally recent verified backup'],
+      ['BACKUP_ON_REMOVED_REPLICAS warning: no current replica has an equally recent verified backup'],
     ],
     [
       'a stricter policy that a restore brought back',
       { backups: { ...NO_BACKUPS, heldRetention: { kept: keeps(60, 14), wanted: keeps(7) } } },
-      ['BACKUP_RETENTION_HELD warning: retention before the restore: 60 latest, 14 daily; restored retention: 7 latest'],
+      ['BACKUP_RETENTION_SUSPENDED warning: retention before the restore: 60 latest, 14 daily; restored retention: 7 latest'],
     ],
     ['no recovery kit where nothing is backed up', { backups: { ...NO_BACKUPS, kit: 'never' } }, []],
     [
@@ -241,7 +241,7 @@ describe('evaluateConditions', () => {
     [
       'a continuous copy that is behind',
       { backups: { ...NO_BACKUPS, continuous: { replica: 'n0', place: 's3:b', base: 's', lagMs: 45_000, problem: 'no answer', isBehind: true } } },
-      ['BACKUP_COPY_BEHIND warning: the last 45s of changes are not uploaded: no answer'],
+      ['CONTINUOUS_BACKUP_LAGGING warning: the last 45s of changes are not uploaded: no answer'],
     ],
     ['an election', { hasLeader: false }, ['NO_LEADER critical: 3 of 3 voters are up, but none is the leader']],
     ['four voters', { members: [...three, member('n3')] }, ['EVEN_VOTERS info: 4 voters, fault tolerance 1']],
@@ -259,7 +259,7 @@ describe('evaluateConditions', () => {
     [
       'a join undone ten minutes ago',
       { undoneJoins: [{ name: 'n3', reason: 'no progress', atMs: NOW - 600_000 }] },
-      ['JOIN_UNDONE warning: no progress; 10 min ago'],
+      ['JOIN_ROLLED_BACK warning: no progress; 10 min ago'],
     ],
     ['a join undone yesterday', { undoneJoins: [{ name: 'n3', reason: 'no progress', atMs: NOW - DAY }] }, []],
     ['a database at 80 %', { members: replace('n1', { dbSizeBytes: 1.6 * GiB }) }, ['DATABASE_NEARLY_FULL warning: 1.6 GiB of 2 GiB used (80%)']],
@@ -292,7 +292,7 @@ describe('evaluateConditions', () => {
     [
       'an etcd that was installed too early',
       { etcdUnfit: { version: '3.7.4', why: 'the database lists voters as learners', fix: 'Install 3.5.26 first.' } },
-      ['ETCD_UNFIT warning: the database lists voters as learners'],
+      ['ETCD_BINARY_INCOMPATIBLE warning: the database lists voters as learners'],
     ],
     [
       'records that an earlier etcd left',
@@ -347,7 +347,7 @@ describe('evaluateConditions', () => {
       { caRotation: { phase: 'drop-old', now: null, isHeld: false, phaseAtMs: NOW - 2 * 3_600_000 } },
       ['CA_ROTATION_RUNNING warning: phase drop-old for 2 hours'],
     ],
-    ['TLS files that do not fit together', { tlsFilesProblem: 'a is not the key of b' }, ['TLS_FILES_BROKEN warning: a is not the key of b']],
+    ['TLS files that do not fit together', { tlsFilesProblem: 'a is not the key of b' }, ['TLS_FILES_INVALID warning: a is not the key of b']],
     ['a voter without the CA key', { hasCaKey: false }, ['CA_KEY_MISSING warning: the CA key file is missing; a new voter downloads it from another voter']],
     [
       'a voter without the cluster key',
@@ -377,12 +377,12 @@ describe('evaluateConditions', () => {
     [
       'a CA that has expired, and not of the certificates that ended with it',
       { ca: { validFromMs: 0, validToMs: NOW - 1 }, certificates: [{ file: 'peer.crt', notAfterMs: NOW - 1, isRenewed: true }] },
-      ['CA_DATES critical: valid from 1970-01-01 00:00:00 UTC to 2026-03-01 11:59:59 UTC'],
+      ['CA_VALIDITY critical: valid from 1970-01-01 00:00:00 UTC to 2026-03-01 11:59:59 UTC'],
     ],
     [
       'a CA that is not valid yet',
       { ca: { validFromMs: NOW + 1, validToMs: NOW * 2 } },
-      ['CA_DATES critical: valid from 2026-03-01 12:00:00 UTC to 2082-04-30 00:00:00 UTC'],
+      ['CA_VALIDITY critical: valid from 2026-03-01 12:00:00 UTC to 2082-04-30 00:00:00 UTC'],
     ],
     ['a mode that has no effect', { modeIgnored: true }, ['MODE_IGNORED info: etcd.mode is "join", but the data directory was not created by a join']],
     [
@@ -393,12 +393,12 @@ describe('evaluateConditions', () => {
     [
       'a broken snapshot',
       { brokenSnapshots: [{ replica: 'n1', name: 'quorate-20260606T031500Z.db', check: 'footer', detail: 'it is truncated', hasOther: false }] },
-      ['SNAPSHOT_BROKEN_FOUND warning: the check "footer" failed: it is truncated'],
+      ['BACKUP_CORRUPT warning: the check "footer" failed: it is truncated'],
     ],
     [
       'a replica that goes on alone since a recovery',
       { recovered: { atMs: NOW, fromGeneration: 1 }, members: [member('n0')] },
-      ['RECOVERED_ALONE warning: recovered from generation 1 at 2026-03-01 12:00:00 UTC; 1 voter', 'TOLERANCE_ZERO info: 1 voter'],
+      ['RECOVERED_SINGLE_REPLICA warning: recovered from generation 1 at 2026-03-01 12:00:00 UTC; 1 voter', 'TOLERANCE_ZERO info: 1 voter'],
     ],
     ['nothing of a recovery once the cluster has grown again', { recovered: { atMs: NOW, fromGeneration: 1 } }, []],
     ['records that cannot be read', { unreadableKeys: ['a', 'b'] }, ['RECORD_UNREADABLE warning: a, b']],
@@ -419,7 +419,7 @@ describe('the address of this replica', () => {
   const [from, to] = ['https://10.0.0.1:2380', 'https://10.0.1.1:2380'];
 
   it('names old and new one and the command that helps, when all have moved and nobody finds anybody', () => {
-    const found = evaluateConditions(view({ address: { state: 'moved', from, to } })).find(({ code }) => code === 'ADDRESS_MOVED');
+    const found = evaluateConditions(view({ address: { state: 'moved', from, to } })).find(({ code }) => code === 'ADDRESS_CHANGED');
     expect(found).toMatchObject({ evidence: expect.stringMatching(/10\.0\.0\.1.*10\.0\.1\.1/), severity: 'critical' });
     expect(found?.remedy).toContain('quorated address set n1=ADDRESS n2=ADDRESS');
   });

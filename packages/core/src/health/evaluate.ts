@@ -69,7 +69,7 @@ export type HealthView = {
   readonly hasCaKey: boolean;
   readonly hasClusterKey: boolean;
   /** Copies of snapshots that failed their verification. `hasOther`: another copy of the same one is good. */
-  readonly brokenSnapshots: readonly ConditionFacts['SNAPSHOT_BROKEN_FOUND'][];
+  readonly brokenSnapshots: readonly ConditionFacts['BACKUP_CORRUPT'][];
   /** This replica is what a recovery left of the cluster, since then; null: it is not. */
   readonly recovered: { readonly atMs: number; readonly fromGeneration: number } | null;
   /** Others that run as another generation of this cluster, beside its living quorum. */
@@ -84,8 +84,8 @@ export type HealthView = {
   /** Names of the nodes whose VMs unexpectedly run as the daemon's user. */
   readonly sharedUserNodes?: readonly string[];
   readonly silentNodes?: readonly ConditionFacts['NODE_NOT_READY'][];
-  readonly lackingFiles?: ConditionFacts['FILES_LACKING']['files'];
-  readonly boundWork: readonly ConditionFacts['WORK_FOR_NOBODY'][];
+  readonly lackingFiles?: ConditionFacts['FILES_UNDER_REPLICATED']['files'];
+  readonly boundWork: readonly ConditionFacts['JOBS_WITHOUT_WORKER'][];
   /** Null: the CA is not being replaced. */
   readonly caRotation: (Omit<ConditionFacts['CA_ROTATION_RUNNING'], 'sinceMs'> & { readonly phaseAtMs: number }) | null;
   /** Null: no upgrade is under way. */
@@ -120,7 +120,7 @@ export const evaluateConditions = (view: HealthView): Condition[] =>
     ...evaluateSlowness(view),
     ...view.rejoins.map(({ name, reason, askedAtMs }) => buildCondition('REJOIN_WAITING', { name, reason, agoMs: Math.max(0, view.nowMs - askedAtMs) })),
     ...view.boundWork.flatMap((work) =>
-      work.kind === undefined && view.members.some(({ name }) => name === work.replica) ? [] : [buildCondition('WORK_FOR_NOBODY', work)],
+      work.kind === undefined && view.members.some(({ name }) => name === work.replica) ? [] : [buildCondition('JOBS_WITHOUT_WORKER', work)],
     ),
     ...view.failingChannels.map((failing) => buildCondition('ALERTS_FAILING', failing)),
     ...evaluateUpgrade(view),
@@ -131,7 +131,7 @@ export const evaluateConditions = (view: HealthView): Condition[] =>
     ...view.corrupt.map(({ name, revision, hash, majorityHash, majority }) =>
       buildCondition('MEMBER_CORRUPT', { name, revision, hash, majorityHash, majority }),
     ),
-    ...view.brokenSnapshots.map((broken) => buildCondition('SNAPSHOT_BROKEN_FOUND', broken)),
+    ...view.brokenSnapshots.map((broken) => buildCondition('BACKUP_CORRUPT', broken)),
     ...view.rivals.map(({ name, generation }) =>
       buildCondition('GENERATIONS_DIVERGED', { generation: view.generation, other: name, otherGeneration: generation }),
     ),
@@ -142,7 +142,7 @@ export const evaluateConditions = (view: HealthView): Condition[] =>
     ...evaluateSelf(view),
     ...view.undoneJoins.flatMap(({ name, reason, atMs }) => {
       const agoMs = Math.max(0, view.nowMs - atMs);
-      return agoMs <= UNDONE_NEWS_MS ? [buildCondition('JOIN_UNDONE', { name, reason, agoMs })] : [];
+      return agoMs <= UNDONE_NEWS_MS ? [buildCondition('JOIN_ROLLED_BACK', { name, reason, agoMs })] : [];
     }),
   ]).sort((a, b) => RANK[a.severity] - RANK[b.severity]);
 
@@ -274,8 +274,8 @@ const evaluateRestore = ({ restore, nowMs }: HealthView): Condition[] => {
 };
 
 const evaluateOutward = ({ outward: { hold, contested, waiting }, nowMs }: HealthView): Condition[] => [
-  ...(hold === null ? [] : [buildCondition('OUTWARD_HELD', { why: hold.why, what: hold.what, agoMs: Math.max(0, nowMs - hold.sinceMs), ...waiting })]),
-  ...(contested === null ? [] : [buildCondition('BACKUP_PLACE_CONTESTED', { what: contested.what, agoMs: Math.max(0, nowMs - contested.sinceMs) })]),
+  ...(hold === null ? [] : [buildCondition('CLONE_SUSPENDED', { why: hold.why, what: hold.what, agoMs: Math.max(0, nowMs - hold.sinceMs), ...waiting })]),
+  ...(contested === null ? [] : [buildCondition('BACKUP_LOCATION_CONFLICT', { what: contested.what, agoMs: Math.max(0, nowMs - contested.sinceMs) })]),
 ];
 
 const evaluateBackups = ({ backups, members, nowMs }: HealthView): Condition[] => {
@@ -287,10 +287,10 @@ const evaluateBackups = ({ backups, members, nowMs }: HealthView): Condition[] =
     ),
     ...(stale === null ? [] : [buildCondition('BACKUP_STALE', stale)]),
     ...(lone === null ? [] : [buildCondition('BACKUP_ON_ONE_DISK', { name: lone, isAlone: members.length <= 1 })]),
-    ...(backups.gone.length === 0 ? [] : [buildCondition('BACKUP_ON_GONE_HOSTS', { names: backups.gone })]),
-    ...(backups.heldRetention === null ? [] : [buildCondition('BACKUP_RETENTION_HELD', backups.heldRetention)]),
+    ...(backups.gone.length === 0 ? [] : [buildCondition('BACKUP_ON_REMOVED_REPLICAS', { names: backups.gone })]),
+    ...(backups.heldRetention === null ? [] : [buildCondition('BACKUP_RETENTION_SUSPENDED', backups.heldRetention)]),
     ...(backups.targetAgeMs === null ? [] : aboutKit(backups.kit)),
-    ...(backups.continuous?.isBehind ? [buildCondition('BACKUP_COPY_BEHIND', backups.continuous)] : []),
+    ...(backups.continuous?.isBehind ? [buildCondition('CONTINUOUS_BACKUP_LAGGING', backups.continuous)] : []),
     ...backups.following.map(({ what, place, atMs, ...rest }) => {
       const facts = { ...rest, agoMs: Math.max(0, nowMs - atMs) };
       return what === 'ping' ? buildCondition('BACKUP_PING_FAILING', facts) : buildCondition('BACKUP_OFF_SITE_FAILING', { ...facts, place });
@@ -313,7 +313,7 @@ const evaluateCaDates = ({ ca, nowMs }: HealthView): Condition[] => {
   const [untilValidMs, leftMs] = [ca.validFromMs - nowMs, ca.validToMs - nowMs];
   if (untilValidMs <= 0 && leftMs > CA_WARN_MS) return [];
   const [notBefore, notAfter] = [new Date(ca.validFromMs).toISOString(), new Date(ca.validToMs).toISOString()];
-  return [buildCondition('CA_DATES', { untilValidMs, leftMs, notBefore, notAfter })];
+  return [buildCondition('CA_VALIDITY', { untilValidMs, leftMs, notBefore, notAfter })];
 };
 
 const evaluateNodes = ({ silentNodes = [], sharedUserNodes = [] }: HealthView): Condition[] => [
@@ -326,11 +326,13 @@ const evaluateSelf = (view: HealthView): Condition[] => {
   const name = self ? labelOf(self) : 'this replica';
   const found: Condition[] = [];
   if (view.recovered !== null && view.quorum.voters === 1)
-    found.push(buildCondition('RECOVERED_ALONE', { name, at: new Date(view.recovered.atMs).toISOString(), fromGeneration: view.recovered.fromGeneration }));
+    found.push(
+      buildCondition('RECOVERED_SINGLE_REPLICA', { name, at: new Date(view.recovered.atMs).toISOString(), fromGeneration: view.recovered.fromGeneration }),
+    );
   found.push(...evaluateAddress(view, name));
-  if (view.virtualProblem !== null) found.push(buildCondition('VIRTUAL_ADDRESS_FAILING', { name, why: view.virtualProblem }));
+  if (view.virtualProblem !== null) found.push(buildCondition('VIRTUAL_IP_FAILING', { name, why: view.virtualProblem }));
   if (view.etcdRestarting) found.push(buildCondition('ETCD_RESTARTING', { name, ...view.etcdRestarting }));
-  if (view.etcdUnfit) found.push(buildCondition('ETCD_UNFIT', { name, ...view.etcdUnfit }));
+  if (view.etcdUnfit) found.push(buildCondition('ETCD_BINARY_INCOMPATIBLE', { name, ...view.etcdUnfit }));
   const caDates = evaluateCaDates(view);
   found.push(...caDates);
   for (const { file, notAfterMs, isRenewed } of view.certificates) {
@@ -340,10 +342,10 @@ const evaluateSelf = (view: HealthView): Condition[] => {
     if (leftMs < (isRenewed ? CERTIFICATE_WARN_MS : OWN_CERTIFICATE_WARN_MS))
       found.push(buildCondition('CERTIFICATE_EXPIRING', { name, file, leftMs, notAfter: new Date(notAfterMs).toISOString(), isRenewed }));
   }
-  if (view.tlsFilesProblem !== null) found.push(buildCondition('TLS_FILES_BROKEN', { name, reason: view.tlsFilesProblem }));
+  if (view.tlsFilesProblem !== null) found.push(buildCondition('TLS_FILES_INVALID', { name, reason: view.tlsFilesProblem }));
   if (view.permissionProblems?.length) found.push(buildCondition('FILE_PERMISSIONS_UNSAFE', { name, problems: view.permissionProblems }));
   found.push(...evaluateNodes(view));
-  if (view.lackingFiles?.length) found.push(buildCondition('FILES_LACKING', { name, files: view.lackingFiles }));
+  if (view.lackingFiles?.length) found.push(buildCondition('FILES_UNDER_REPLICATED', { name, files: view.lackingFiles }));
   if (self?.role === 'voter' && !view.hasCaKey) found.push(buildCondition('CA_KEY_MISSING', { name }));
   if (self?.role === 'voter' && !view.hasClusterKey) found.push(buildCondition('CLUSTER_KEY_MISSING', { name }));
   if (view.modeIgnored) found.push(buildCondition('MODE_IGNORED', { name }));
@@ -358,7 +360,7 @@ const evaluateAddress = ({ address, members }: HealthView, name: string): Condit
     case 'missing':
       return [buildCondition('ADDRESS_MISSING', { name, formerUrl: address.formerUrl, isAlone: others.length === 0 })];
     case 'moved':
-      return others.length === 0 ? [] : [buildCondition('ADDRESS_MOVED', { name, from: address.from, to: address.to, others })];
+      return others.length === 0 ? [] : [buildCondition('ADDRESS_CHANGED', { name, from: address.from, to: address.to, others })];
     case 'refused':
       return [buildCondition('ADDRESS_REFUSED', { name, url: address.url, why: address.why })];
   }

@@ -16,8 +16,8 @@ export type OutwardHealth = {
 export const ACTS: OutwardHealth = { hold: null, contested: null, waiting: { schedules: 0, jobs: 0 } };
 
 export type OutwardFacts = {
-  OUTWARD_HELD: { readonly why: Reason; readonly what: string; readonly agoMs: number; readonly schedules: number; readonly jobs: number };
-  BACKUP_PLACE_CONTESTED: { readonly what: string; readonly agoMs: number };
+  CLONE_SUSPENDED: { readonly why: Reason; readonly what: string; readonly agoMs: number; readonly schedules: number; readonly jobs: number };
+  BACKUP_LOCATION_CONFLICT: { readonly what: string; readonly agoMs: number };
 };
 
 type Entry<Code extends keyof OutwardFacts> = (facts: OutwardFacts[Code]) => Omit<Condition, 'code'>;
@@ -29,7 +29,7 @@ const WHY = {
 } as const satisfies Record<Reason, string>;
 
 export const aboutOutward: { readonly [Code in keyof OutwardFacts]: Entry<Code> } = {
-  OUTWARD_HELD: ({ why, what, agoMs, schedules, jobs }) => ({
+  CLONE_SUSPENDED: ({ why, what, agoMs, schedules, jobs }) => ({
     severity: 'warning',
     title: 'This cluster may be a clone, so jobs, schedules, alerts and S3 uploads are suspended.',
     why: `${WHY[why]}. If both were active, they would run the same jobs, send the same requests and delete each other's backups.`,
@@ -38,7 +38,7 @@ export const aboutOutward: { readonly [Code in keyof OutwardFacts]: Entry<Code> 
       'If this cluster replaces the original, make sure that the original is permanently shut down. Then run "quorate cluster take-over", or use the banner in the dashboard. If this cluster is only a test copy, no action is needed.',
     subject: null,
   }),
-  BACKUP_PLACE_CONTESTED: ({ what, agoMs }) => ({
+  BACKUP_LOCATION_CONFLICT: ({ what, agoMs }) => ({
     severity: 'critical',
     title: 'A clone of this cluster is running.',
     why: 'Both clusters run the same jobs and use the same backup location. This cluster has stopped uploading and deleting backups in that location.',

@@ -9,7 +9,7 @@ export type TimeFacts = {
   /** `latestAt`: the time of the newest event, ISO 8601. */
   CLOCK_BEHIND_DATA: { readonly name: string; readonly behindMs: number; readonly latestAt: string };
   /** Milliseconds until it holds (above 0: it does not yet), and until it ends. */
-  CA_DATES: { readonly untilValidMs: number; readonly leftMs: number; readonly notBefore: string; readonly notAfter: string };
+  CA_VALIDITY: { readonly untilValidMs: number; readonly leftMs: number; readonly notBefore: string; readonly notAfter: string };
   CERTIFICATE_EXPIRING: {
     readonly name: string;
     readonly file: string;
@@ -43,7 +43,7 @@ export const aboutTime = {
     remedy: `Run "date -u" on ${name}. If the clock is wrong, run "timedatectl set-ntp true". If it is right, no action is needed.`,
     subject: name,
   }),
-  CA_DATES: ({ untilValidMs, leftMs, notBefore, notAfter }) => {
+  CA_VALIDITY: ({ untilValidMs, leftMs, notBefore, notAfter }) => {
     const isValid = untilValidMs <= 0 && leftMs > 0;
     const title = leftMs <= 0 ? 'The cluster CA has expired.' : `The cluster CA is ${isValid ? 'about to expire' : 'not valid yet'}.`;
     return {

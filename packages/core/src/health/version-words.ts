@@ -5,7 +5,7 @@ import soundEtcd from './sound-etcd.json';
 
 export type VersionFacts = {
   /** `version`: of the etcd that is installed; another one still runs. */
-  ETCD_UNFIT: { readonly name: string; readonly version: string; readonly why: string; readonly fix: string };
+  ETCD_BINARY_INCOMPATIBLE: { readonly name: string; readonly version: string; readonly why: string; readonly fix: string };
   /** `versions`: with defects, run by `names`. `stale`: whose database lists members wrongly because of them. */
   ETCD_ADVISORY: { readonly versions: readonly string[]; readonly names: readonly string[]; readonly stale: readonly string[] };
   /** `downgradeTo`: where the cluster is being led back to; `defects`: which of the versions have known ones. */
@@ -18,7 +18,7 @@ export type VersionFacts = {
 };
 
 export const aboutVersions: { readonly [Code in keyof VersionFacts]: (facts: VersionFacts[Code]) => Omit<Condition, 'code'> } = {
-  ETCD_UNFIT: ({ name, version, why, fix }) => ({
+  ETCD_BINARY_INCOMPATIBLE: ({ name, version, why, fix }) => ({
     severity: 'warning',
     title: `etcd ${version} is installed on ${name}, but is incompatible with the existing data.`,
     why: 'The previous etcd version is still running. After that process exits, the replica stays down until a compatible version is installed.',

@@ -6,7 +6,7 @@ import { ago, duration } from './spans';
 
 export type WaitsFacts = {
   REJOIN_WAITING: { readonly name: string; readonly reason: RejoinReason; readonly agoMs: number };
-  WORK_FOR_NOBODY: BoundWork;
+  JOBS_WITHOUT_WORKER: BoundWork;
   ALERTS_FAILING: { readonly channel: string; readonly failure: string };
   /** `now`: what it does or waits for; null: not known here. `isHeld`: somebody has to let it go on. */
   CA_ROTATION_RUNNING: { readonly phase: string; readonly now: string | null; readonly isHeld: boolean; readonly sinceMs: number };
@@ -30,7 +30,7 @@ export const aboutWaits = {
     remedy: `To approve the request, run "quorate cluster rejoin approve ${name}". The replica moves its old data to a backup directory and joins as a learner. To deny the request, run "quorate cluster rejoin deny ${name}".`,
     subject: name,
   }),
-  WORK_FOR_NOBODY: ({ replica, kind, schedules, waitingJobs }) => ({
+  JOBS_WITHOUT_WORKER: ({ replica, kind, schedules, waitingJobs }) => ({
     severity: 'warning',
     evidence: describeBoundWork({ schedules, waitingJobs }),
     ...(kind === undefined

@@ -23,7 +23,7 @@ export type KindRule = {
 const GENERAL = { role: 'operator', scope: 'jobs' } as const;
 const MAINTENANCE = { role: 'operator', scope: 'cluster', queue: 'cluster-maintenance' } as const;
 const CLUSTER_BACKUP = { role: 'operator', scope: 'backups', queue: 'backup' } as const;
-const COMPUTE = { role: 'operator', scope: 'machines', queue: 'machines' } as const;
+const COMPUTE = { role: 'operator', scope: 'vms', queue: 'machines' } as const;
 
 export const BUILT_IN_KINDS = {
   'http.request': GENERAL,

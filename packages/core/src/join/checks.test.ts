@@ -101,7 +101,7 @@ const cases: readonly [title: string, check: JoinCheck, verdict: JoinCheck['verd
   ['a clock whose offset the line may explain', clock(1500, 1200), 'pass', /1500 ms/],
   ['a clock two seconds ahead', clock(2000), 'warn', /is 2 s ahead of/],
   ['a clock five minutes behind, just', clock(-300_001), 'warn', /300 s behind/],
-  ['a clock more than five minutes off', clock(-300_100), 'fail', /300\.1 s behind/, 'JOIN_CLOCK_OFF'],
+  ['a clock more than five minutes off', clock(-300_100), 'fail', /300\.1 s behind/, 'JOIN_CLOCK_SKEW'],
   [
     'a short round trip',
     evaluateRoundTrip({ rttMs: 0.31, timers: standard }),
@@ -209,7 +209,7 @@ describe('evaluateVoters', () => {
 
   it('fails with the names of those that are not, before anything is spent', () => {
     const check = evaluateVoters({ voters: 3, down: ['quorate-2'] });
-    expect(check).toMatchObject({ verdict: 'fail', code: 'CLUSTER_UNSETTLED' });
+    expect(check).toMatchObject({ verdict: 'fail', code: 'MEMBERSHIP_NOT_STABLE' });
     expect(check.detail).toContain('quorate-2');
     expect(check.fix).toContain('quorate cluster member remove quorate-2');
   });

@@ -71,7 +71,7 @@ export const evaluateVoters = ({ voters, down }: { readonly voters: number; read
     ...common,
     detail: `${names} ${down.length === 1 ? 'is' : 'are'} unreachable, and etcd adds a member only when all ${voters} voters are reachable`,
     fix: `Start ${names}. If a replica is permanently gone, remove it first with "quorate cluster member remove ${down[0]}".`,
-    code: 'CLUSTER_UNSETTLED',
+    code: 'MEMBERSHIP_NOT_STABLE',
   });
 };
 
@@ -119,7 +119,7 @@ export const evaluateClock = (facts: {
   if (sureMs <= CLOCK_WARN_MS) return passCheck({ ...common, detail: `the clocks differ by at most ${Math.max(1, Math.round(Math.abs(offsetMs)))} ms` });
   const detail = `the clock of this host is ${Math.round(Math.abs(offsetMs) / 100) / 10} s ${offsetMs > 0 ? 'ahead of' : 'behind'} the cluster's`;
   const fix = 'Synchronize the clock of this host with chrony or systemd-timesyncd.';
-  return sureMs > CLOCK_FAIL_MS ? failCheck({ ...common, detail, fix, code: 'JOIN_CLOCK_OFF' }) : warnCheck({ ...common, detail, fix });
+  return sureMs > CLOCK_FAIL_MS ? failCheck({ ...common, detail, fix, code: 'JOIN_CLOCK_SKEW' }) : warnCheck({ ...common, detail, fix });
 };
 
 /** How long a joiner waits for the response to its `prepare` request. */

@@ -1,3 +1,4 @@
+import { currentErrorCode } from '../versions/legacy-names';
 import { z } from 'zod';
 
 /**
@@ -73,7 +74,7 @@ export const JoinCheckSchema = z.object({
   /** What to do; null when the verdict is pass. */
   fix: z.string().nullable(),
   /** Error code that a failed check stands for (an ErrorCode); null when it did not fail. */
-  code: z.string().nullable(),
+  code: z.string().overwrite(currentErrorCode).nullable(),
 });
 export type JoinCheck = z.infer<typeof JoinCheckSchema>;
 

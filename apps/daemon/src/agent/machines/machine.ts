@@ -98,10 +98,10 @@ export class Machine {
     throw new AppError('VM_STATE', { message: `VM ${this.record.spec.name} is in the ${this.status().state} state: ${wish}` });
   }
 
-  /** Throws CLAIM_LOST for a fence below the highest. */
+  /** Throws JOB_LEASE_LOST for a fence below the highest. */
   admit(fence: string): void {
     if (BigInt(fence) < BigInt(this.record.fence))
-      throw new AppError('CLAIM_LOST', { message: `a newer job attempt has already modified VM ${this.record.spec.name}` });
+      throw new AppError('JOB_LEASE_LOST', { message: `a newer job attempt has already modified VM ${this.record.spec.name}` });
     if (fence !== this.record.fence) this.record = { ...this.record, fence };
   }
 

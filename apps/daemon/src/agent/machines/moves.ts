@@ -130,7 +130,7 @@ const leave = async (machine: Machine, { mark, isLive, waitMs, ...input }: z.out
   const process = isRunning && isLive ? { board: await boardOf(monitorOf(machine)), memoryBytes: machine.processMemoryBytes() } : undefined;
   // A 0.3.2 replica does not pass the size on, so the target would reject the memory. The next attempt may run on another replica.
   if (process !== undefined && process.memoryBytes !== (input.memoryBytes ?? machine.record.spec.memoryBytes))
-    throw new AppError('NODE_UNFIT', {
+    throw new AppError('NODE_UNSCHEDULABLE', {
       message: `the replica that runs this job needs Quorate 0.4.0 to migrate ${name}`,
       hint: 'Finish upgrading the replicas (see "quorate upgrade plan"), then retry.',
       data: { isFinal: false },
@@ -162,10 +162,10 @@ const awaitQemu = async (path: string): Promise<Duplex> => {
   return near.once('close', close);
 };
 
-/** Aborts when the move is decided. Throws CLAIM_LOST for one that is, or that the machine is not marked for. */
+/** Aborts when the move is decided. Throws JOB_LEASE_LOST for one that is, or that the machine is not marked for. */
 const undecided = (machine: Machine, attempt: string): AbortSignal => {
   if (machine.record.move?.attempt !== attempt || machine.moving.signal.aborted)
-    throw new AppError('CLAIM_LOST', { message: `this migration attempt for VM ${machine.record.spec.name} is no longer active` });
+    throw new AppError('JOB_LEASE_LOST', { message: `this migration attempt for VM ${machine.record.spec.name} is no longer active` });
   return machine.moving.signal;
 };
 

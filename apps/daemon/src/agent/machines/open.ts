@@ -29,7 +29,7 @@ export type HeldMachine = {
 };
 
 export type Machines = {
-  /** Runs `work` in the turn of a machine; a stop by force aborts its signal. Throws NOT_FOUND, CLAIM_LOST. */
+  /** Runs `work` in the turn of a machine; a stop by force aborts its signal. Throws NOT_FOUND, JOB_LEASE_LOST. */
   readonly use: <T>(which: MaybeFenced, signal: AbortSignal, work: (machine: HeldMachine, signal: AbortSignal) => Promise<T>) => Promise<T>;
   /** Of all that the node keeps. */
   readonly specs: () => readonly VmSpec[];

@@ -44,7 +44,7 @@ describe.skipIf(qemuHere === null)('a machine', () => {
     await node.call(vmCalls.undefine, { ...vm, fence: '7' });
     expect([node.told, [...node.connected], qemusBelow(node.dir), existsSync(vm.dir)]).toEqual([[], [], [], false]);
     await node.restart();
-    await expect(node.call(vmCalls.start, { ...vm, fence: '6' })).rejects.toMatchObject({ code: 'CLAIM_LOST' });
+    await expect(node.call(vmCalls.start, { ...vm, fence: '6' })).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
     expect(await node.status(vm)).toBeUndefined();
   });
 
@@ -106,14 +106,14 @@ describe.skipIf(qemuHere === null)('a machine', () => {
     const node = await openTestNode();
     const vm = await node.boot();
     await vm.terminal.type('I', 'ignoring');
-    await expect(node.call(vmCalls.stop, { ...vm, waitMs: 100, isForced: false })).rejects.toMatchObject({ code: 'VM_IGNORES_STOP' });
+    await expect(node.call(vmCalls.stop, { ...vm, waitMs: 100, isForced: false })).rejects.toMatchObject({ code: 'VM_SHUTDOWN_TIMEOUT' });
     const waiting = node.call(vmCalls.stop, { ...vm, ...BY_BUTTON, fence: '9' }).catch((error: unknown) => error);
     await vm.terminal.type('C', 'count 1');
-    await expect(node.call(vmCalls.stop, { ...vm, ...BY_FORCE, fence: '8' })).rejects.toMatchObject({ code: 'CLAIM_LOST' });
+    await expect(node.call(vmCalls.stop, { ...vm, ...BY_FORCE, fence: '8' })).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
     expect(await node.call(vmCalls.stop, { ...vm, ...BY_FORCE, fence: '10' })).toMatchObject({ state: 'stopped' });
     expect(await waiting).toMatchObject({ code: 'CANCELLED' });
     await node.restart();
-    await expect(node.call(vmCalls.start, { ...vm, fence: '9' })).rejects.toMatchObject({ code: 'CLAIM_LOST' });
+    await expect(node.call(vmCalls.start, { ...vm, fence: '9' })).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
   });
 
   it('that cannot start says why in the words of QEMU, and leaves nothing', async () => {
@@ -175,13 +175,13 @@ describe.skipIf(qemuHere === null)('a machine', () => {
     const claims: Claims = {
       hold: async ({ name }, { dir }) => {
         steps.push(`hold ${((await askSpare(dir, 'query-status')) as { status: string }).status}`);
-        if (name === 'taken') throw new AppError('CLAIM_LOST', { message: 'another node has it' });
+        if (name === 'taken') throw new AppError('JOB_LEASE_LOST', { message: 'another node has it' });
       },
       resume: () => void steps.push('resume'),
       release: () => void steps.push('release'),
     };
     const node = await openTestNode({ claims });
-    await expect(node.call(vmCalls.start, node.make({ ha: true, name: 'taken' }))).rejects.toMatchObject({ code: 'CLAIM_LOST' });
+    await expect(node.call(vmCalls.start, node.make({ ha: true, name: 'taken' }))).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
     expect(qemusBelow(node.dir)).toEqual([]);
     const vm = node.make({ ha: true });
     await node.call(vmCalls.start, vm);
@@ -189,7 +189,7 @@ describe.skipIf(qemuHere === null)('a machine', () => {
     await node.call(vmCalls.stop, { ...vm, ...BY_FORCE });
     expect(steps).toEqual(['hold prelaunch', 'release', 'hold prelaunch', 'resume', 'release']);
     const without = await openTestNode();
-    await expect(without.call(vmCalls.start, without.make({ ha: true }))).rejects.toMatchObject({ code: 'NODE_UNFIT' });
+    await expect(without.call(vmCalls.start, without.make({ ha: true }))).rejects.toMatchObject({ code: 'NODE_UNSCHEDULABLE' });
   });
 
   it('is held when its pool is full, and loses nothing', async ({ skip }) => {

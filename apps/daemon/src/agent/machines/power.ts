@@ -46,7 +46,8 @@ type How = {
 export const launch = async (machine: Machine, spec: VmSpec, { signal, board = null, memoryBytes, isIncoming = false, andThen }: How): Promise<void> => {
   const { around, dir } = machine;
   const { system, accel, version } = qemuOf(around);
-  if (spec.ha && around.claims === undefined) throw new AppError('NODE_UNFIT', { message: `this node cannot hold the HA lease that VM ${spec.name} requires` });
+  if (spec.ha && around.claims === undefined)
+    throw new AppError('NODE_UNSCHEDULABLE', { message: `this node cannot hold the HA lease that VM ${spec.name} requires` });
   const run = { name: `quorate-vm-${spec.name}-${randomBytes(3).toString('hex')}`, boot: around.boot, spec };
   const [disks, others] = [spec.disks.map(({ volume }) => around.pathOf(volume)), around.runs()];
   machine.passing = 'starting';
@@ -198,7 +199,7 @@ export const stop = async (machine: Machine, { waitMs, isForced, state = machine
   if (canHear && waitMs > 0) await pressButton(machine, waitMs, signal);
   if (machine.live !== null && !isForced && state !== 'panicked') {
     if (!canHear) machine.refuse('a graceful shutdown is not possible, so the VM can only be powered off');
-    throw new AppError('VM_IGNORES_STOP', {
+    throw new AppError('VM_SHUTDOWN_TIMEOUT', {
       message: `VM ${machine.record.spec.name} is still running ${Math.round(waitMs / 1_000)} s after the ACPI shutdown request`,
     });
   }

@@ -51,12 +51,12 @@ export const planNat = (spec: VmSpec, { network, mac, address, forwards }: VmNic
 /** Where forwarded ports listen, and which they may be. */
 export type Forwarding = Pick<Config['node'], 'forward_address' | 'forward_ports'>;
 
-/** Of one that is taken QEMU would only say that it could not. Throws NODE_UNFIT. */
+/** Of one that is taken QEMU would only say that it could not. Throws NODE_UNSCHEDULABLE. */
 export const requireFreePort = async ({ protocol, hostPort }: Forward, { forward_address: address, forward_ports: ports }: Forwarding): Promise<void> => {
   const ranges = ports.split(',').map((range) => range.split('-').map(Number));
   // A machine would keep the port of a service that is down just then, and be asked in its place.
   if (!ranges.some(([first = 0, last = first]) => hostPort >= first && hostPort <= last))
-    throw new AppError('NODE_UNFIT', {
+    throw new AppError('NODE_UNSCHEDULABLE', {
       message: `this node does not allow forwarding port ${hostPort} (allowed ports: ${ports || 'none'})`,
       hint: 'Choose an allowed port, or change node.forward_ports on that node.',
     });
@@ -65,7 +65,11 @@ export const requireFreePort = async ({ protocol, hostPort }: Forward, { forward
     await once(trial, 'listening');
   } catch (cause) {
     const why = (cause as NodeJS.ErrnoException).code === 'EADDRINUSE' ? 'the port is in use by another process' : `cannot listen on ${address}`;
-    throw new AppError('NODE_UNFIT', { message: `cannot forward port ${hostPort}/${protocol} on this node: ${why}`, hint: 'Choose another port.', cause });
+    throw new AppError('NODE_UNSCHEDULABLE', {
+      message: `cannot forward port ${hostPort}/${protocol} on this node: ${why}`,
+      hint: 'Choose another port.',
+      cause,
+    });
   } finally {
     await new Promise((closed) => trial.close(() => closed(null)));
   }
@@ -116,7 +120,9 @@ export const createSwitchKeeper = ({ clock, logger, dir }: Pick<AgentHere, 'cloc
       logger.info({ pid: said.pid }, 'started the virtual switch for NAT networks');
       return said;
     }
-    throw new AppError('NODE_UNFIT', { message: `the virtual switch on this node failed to start: ${(await readFileIfExists(logFile))?.slice(-500) ?? ''}` });
+    throw new AppError('NODE_UNSCHEDULABLE', {
+      message: `the virtual switch on this node failed to start: ${(await readFileIfExists(logFile))?.slice(-500) ?? ''}`,
+    });
   };
 
   return {

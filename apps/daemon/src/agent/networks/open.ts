@@ -46,7 +46,7 @@ const NAT_QEMU = '7.2.0';
 
 const requireNat = ({ nics }: VmSpec, qemuVersion = NAT_QEMU): void => {
   if (inNaturalOrder(qemuVersion, NAT_QEMU) >= 0 || nics.every(({ network }) => network.bridge !== null)) return;
-  throw new AppError('NODE_UNFIT', {
+  throw new AppError('NODE_UNSCHEDULABLE', {
     message: `NAT networks require QEMU ${NAT_QEMU} or newer, but this node has ${qemuVersion}; use a bridge network or another node`,
   });
 };
@@ -105,7 +105,7 @@ export const openNetworks = async (here: NetworksHere, { qemuVersion, forwarding
   };
 
   return {
-    /** Arguments for a QEMU that runs in `dir`. Throws NODE_UNFIT, and then leaves nothing. */
+    /** Arguments for a QEMU that runs in `dir`. Throws NODE_UNSCHEDULABLE, and then leaves nothing. */
     connect: async (spec: VmSpec, { dir: runDir }: { readonly dir: string }, until: AbortSignal) => {
       requireNat(spec, qemuVersion);
       for (const forward of spec.nics.flatMap(({ forwards }) => forwards)) await requireFreePort(forward, forwarding);

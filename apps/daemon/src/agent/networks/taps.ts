@@ -29,14 +29,14 @@ export const createTaps = ({ dir, searchPath }: Pick<AgentHere, 'dir' | 'searchP
     const env = { PATH: `${searchPath}:/usr/sbin:/sbin`, LC_ALL: 'C' };
     const { code, stdout, stderr } = await exec('ip', args, { input, env, signal, maxBytes: 2 ** 24 }).catch((cause: unknown) => {
       if (!isAppError(cause, 'UNSUPPORTED')) throw cause;
-      throw new AppError('NODE_UNFIT', {
+      throw new AppError('NODE_UNSCHEDULABLE', {
         message: 'bridge networks require the "ip" command, which is not installed on this node',
         hint: 'Run "apt install iproute2" on that node.',
         cause,
       });
     });
     if (code === 0) return stdout;
-    throw new AppError('NODE_UNFIT', {
+    throw new AppError('NODE_UNSCHEDULABLE', {
       message: `failed to attach the VM to a bridge on this node: ${stderr.trim().split('\n')[0]}`,
       hint: 'Bridge networks require /dev/net/tun and the CAP_NET_ADMIN capability. NAT networks require neither.',
     });
@@ -57,13 +57,13 @@ export const createTaps = ({ dir, searchPath }: Pick<AgentHere, 'dir' | 'searchP
     nameOf: (vm: string, index: number): string => `${prefix}${hashed(vm, 8)}${index}`,
     /** None where `ip` is missing. */
     bridges: async (signal: AbortSignal): Promise<string[]> => (await links(signal).catch(() => [])).filter(isBridge).map(({ ifname }) => ifname),
-    /** Anew; only our user may open them. Throws NODE_UNFIT. */
+    /** Anew; only our user may open them. Throws NODE_UNSCHEDULABLE. */
     make: async (taps: readonly Tap[], signal: AbortSignal): Promise<void> => {
       const found = await links(signal);
       const lines = taps.flatMap(({ name, bridge }) => {
         const master = found.find((link) => link.ifname === bridge && isBridge(link));
         if (!master)
-          throw new AppError('NODE_UNFIT', {
+          throw new AppError('NODE_UNSCHEDULABLE', {
             message: `bridge ${bridge} does not exist on this node`,
             hint: 'Create the bridge on that node, or migrate the VM to another node.',
           });

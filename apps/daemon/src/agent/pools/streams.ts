@@ -1,5 +1,6 @@
 /** The bytes of a volume, out of this node and into it. Their SHA-256 follows them, so that nobody takes a part for the whole. */
 import { formatBytes } from '@quorate/core/text/format';
+import { legacyErrorCode } from '@quorate/core/versions/legacy-names';
 import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { chmod, type FileHandle, open } from 'node:fs/promises';
@@ -35,7 +36,7 @@ export const serveVolumes = ({ serve }: Pick<AgentHere, 'serve'>, deps: StreamsD
     const length = await driver.lengthOf(volume.name);
     if (length === null) throw new AppError('NOT_FOUND', { message: `volume ${volume.name} does not exist in storage pool ${volume.pool.name}` });
     if (length !== sizeBytes)
-      throw new AppError('FILE_DAMAGED', { message: `volume ${volume.name} has the wrong size (${length} bytes instead of ${sizeBytes})` });
+      throw new AppError('FILE_CORRUPT', { message: `volume ${volume.name} has the wrong size (${length} bytes instead of ${sizeBytes})` });
     await deps.requireIdle(volume, signal);
     const file = await open(driver.pathOf(volume.name), constants.O_RDONLY | constants.O_NOFOLLOW);
     const { stream, input, output } = duplexOf();
@@ -48,7 +49,7 @@ export const serveVolumes = ({ serve }: Pick<AgentHere, 'serve'>, deps: StreamsD
     const { stream, input, output } = duplexOf();
     const answer = (error: Pick<AppError, 'code' | 'message'> | null): void => {
       input.resume();
-      if (!output.destroyed) output.end(`${JSON.stringify({ error: error && { code: error.code, message: error.message } })}\n`);
+      if (!output.destroyed) output.end(`${JSON.stringify({ error: error && { code: legacyErrorCode(error.code), message: error.message } })}\n`);
     };
     write(deps, { ...wanted, content: input.iterator({ destroyOnReturn: false }) }, signal).then(
       () => answer(null),
@@ -108,6 +109,6 @@ const takeIn = async (file: FileHandle, { volume, sizeBytes, content }: Written 
       message: `the transfer of volume ${volume.name} was interrupted after ${formatBytes(at)} of ${formatBytes(sizeBytes)}`,
     });
   if (!digest.equals(hash.digest()))
-    throw new AppError('FILE_DAMAGED', { message: `the received copy of volume ${volume.name} does not match its SHA-256 checksum` });
+    throw new AppError('FILE_CORRUPT', { message: `the received copy of volume ${volume.name} does not match its SHA-256 checksum` });
   await file.truncate(sizeBytes);
 };

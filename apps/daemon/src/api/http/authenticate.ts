@@ -30,10 +30,10 @@ export const lookUp = (request: FastifyRequest, services: ApiServices | null): C
 
 /**
  * An access token that ran out says nothing of its session, which the cookie or a newer token goes on with: clients renew on UNAUTHENTICATED, and
- * take SESSION_ENDED for the end.
+ * take SESSION_EXPIRED for the end.
  */
 const renewable = (error: AppError): AppError =>
-  error.code === 'SESSION_ENDED' && error.data['reason'] === 'access-token-expired'
+  error.code === 'SESSION_EXPIRED' && error.data['reason'] === 'access-token-expired'
     ? new AppError('UNAUTHENTICATED', { message: error.message, hint: 'Renew it: POST /v1/session/refresh.', cause: error, data: error.data })
     : error;
 
@@ -47,7 +47,7 @@ export const hasCredentials = (request: FastifyRequest, services: ApiServices | 
 /**
  * Finds the caller of a request by its `Authorization` header. A right secret always passes, also from an address that is over its
  * allowance of wrong ones: secrets hold 256 random bits, so the limit only protects log and processor, and must not let a stranger
- * behind the same proxy lock the operator out. One that was right once (SESSION_ENDED) is not counted as wrong.
+ * behind the same proxy lock the operator out. One that was right once (SESSION_EXPIRED) is not counted as wrong.
  */
 export const authenticate = async (request: FastifyRequest, services: ApiServices | null, countFailure: CountFailure): Promise<Caller> => {
   if (services === null || request.headers.authorization === undefined) return STRANGER;

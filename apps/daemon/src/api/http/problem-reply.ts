@@ -49,7 +49,7 @@ const BROKEN: ReadonlyMap<string, AppError> = new Map([
 
 /** Headers that belong to an error, whatever the edge. */
 export const headersOf = (error: AppError): Readonly<Record<string, string>> => {
-  if (error.code === 'UNAUTHENTICATED' || error.code === 'SESSION_ENDED') return { 'www-authenticate': 'Bearer realm="quorate"' };
+  if (error.code === 'UNAUTHENTICATED' || error.code === 'SESSION_EXPIRED') return { 'www-authenticate': 'Bearer realm="quorate"' };
   const { retryAfterSeconds } = error.data;
   return typeof retryAfterSeconds === 'number' ? { 'retry-after': String(Math.max(1, Math.ceil(retryAfterSeconds))) } : {};
 };

@@ -19,7 +19,7 @@ from the same procedures, so they take, check, refuse and answer the same. The O
   cookie is taken by \`POST /v1/session/refresh\` and \`POST /v1/session/end\` alone, from its own origin. After 20 wrong secrets within a minute an address
   gets 429; a right one always passes. While there are no users, calls answer \`SETUP_NEEDED\`.
 - **Roles.** Each call names the role it needs: \`viewer\` reads, \`operator\` runs the cluster, \`admin\` also lets hosts in and grants access; each may do all that those
-  before it may. \`admission\` is for administrators, and for operators where \`membership.admitted_by\` says so. \`self\` is for every signed-in caller, \`open\` for everybody. An API token may be narrowed to scopes, the nouns that calls are grouped by. What is
+  before it may. \`admission\` is for administrators, and for operators where \`membership.admission_role\` says so. \`self\` is for every signed-in caller, \`open\` for everybody. An API token may be narrowed to scopes, the nouns that calls are grouped by. What is
   not allowed answers 403 and names the role or scope in \`data\`.
 - **Browsers.** Pages of the cluster's own replicas (their advertised public URLs) may call every replica; requests that change something on behalf of any
   other site are refused with \`CROSS_SITE\`.
@@ -125,7 +125,7 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'joinTokens.create': '{"kind":"cluster","ttl":"15m"}',
   'session.setup': '{"secret":"qrt_setup_…","userName":"ada","password":"…"}',
   'session.signIn': '{"userName":"ada","password":"…"}',
-  'session.handOver': '{"code":"qrt_handover_…"}',
+  'session.transfer': '{"code":"qrt_handover_…"}',
   'session.end': '{"everywhere":true}',
   'session.oidcFinish': '{"callbackUrl":"https://10.0.0.10:8080/sign-in?code=…&state=…","ticket":"qs1.…"}',
   'session.passkeyFinish': '{"proof":{"ticket":"qs1.…","credentialId":"AQ","clientData":"AQ","authenticatorData":"AQ","signature":"AQ","userHandle":"AQ"}}',
@@ -134,9 +134,9 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'account.passkeys.rename': '{"name":"old laptop"}',
   'account.passkeys.remove': '{"password":"…"}',
   'account.changePassword': '{"current":"…","next":"…"}',
-  'account.beginSecondFactor': '{"password":"…"}',
-  'account.confirmSecondFactor': '{"code":"123456"}',
-  'account.removeSecondFactor': '{"password":"…"}',
+  'account.enableTwoFactor': '{"password":"…"}',
+  'account.confirmTwoFactor': '{"code":"123456"}',
+  'account.disableTwoFactor': '{"password":"…"}',
   'account.newRecoveryCodes': '{"password":"…"}',
   'account.beginIdentityLink': '{"password":"…"}',
   'account.confirmIdentityLink': '{"callbackUrl":"https://10.0.0.10:8080/sign-in?code=…&state=…","ticket":"qs1.…"}',
@@ -150,13 +150,13 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'workers.claim': '{"kinds":["mail.send"]}',
   'workers.complete': '{"fence":"4711","result":"sent"}',
   'workers.fail': '{"fence":"4711","error":{"code":"MAIL_REFUSED","message":"no such mailbox"}}',
-  'workers.handBack': '{"fence":"4711"}',
+  'workers.release': '{"fence":"4711"}',
   'workers.progress': '{"fence":"4711","percent":50}',
   'access.tokens.create': '{"name":"backup script","role":"operator","scopes":["backups"],"ttl":"30d"}',
-  'cluster.pullIn': `{"url":"https://10.0.0.12:8080","credential":"qrt_api_…","hostCaFingerprint":"sha256:…","checkOnly":true}`,
+  'cluster.addReplica': `{"url":"https://10.0.0.12:8080","credential":"qrt_api_…","hostCaFingerprint":"sha256:…","checkOnly":true}`,
   'host.join': '{"cpUrls":["https://10.0.0.11:8443"],"token":"qrt_join_…","caFingerprint":"sha256:…"}',
   'ca.start': '{"confirm":"sha256:…"}',
-  'upgrade.giveProgram': '{"archive":"H4sI…"}',
+  'upgrade.uploadPackage': '{"archive":"H4sI…"}',
   'upgrade.start': '{"confirm":"etcd 3.6.17"}',
   'queues.change': '{"cluster":10,"replica":4}',
   'backups.policy.set':
@@ -164,12 +164,12 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'alerts.putChannel': '{"kind":"webhook","url":"https://example.net/alerts"}',
   'alerts.mute': '{"for":"2h","reason":"the backup disk is being replaced"}',
   'vms.create': '{"name":"web1","image":"tiny","memoryBytes":268435456}',
-  'vmBackups.take': '{"vm":"web1"}',
+  'vmBackups.create': '{"vm":"web1"}',
   'vmBackups.restore': '{"as":"web1-again"}',
   'vms.clone': '{"as":"web2"}',
   'vms.edit': '{"cpus":2}',
   'vms.stop': '{"wait":"30s","force":true}',
-  'vms.grow': '{"sizeBytes":2147483648}',
+  'vms.resize': '{"sizeBytes":2147483648}',
   'kv.put': '{"value":"10.0.0.5"}',
   'pools.create': '{"name":"fast","path":"/srv/fast","nodes":["n1"]}',
   'pools.edit': '{"nodes":["n1","n2"]}',

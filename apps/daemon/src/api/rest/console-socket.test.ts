@@ -81,7 +81,7 @@ describe('the console of a machine', () => {
     const { open, ticket, services, guests } = await serve();
     const [own, other] = [await open(await ticket(ACCESS_TOKEN)), await open([], asAdmin)];
     services.endSession();
-    expect(await own.closed).toBe('SESSION_ENDED');
+    expect(await own.closed).toBe('SESSION_EXPIRED');
     expect(guests.map(({ destroyed }) => destroyed)).toEqual([true, false]);
     guests[1]?.push(null);
     expect(await other.closed).toBe(1_000);

@@ -101,8 +101,8 @@ const ticketAmong = (protocols: readonly string[]): string | undefined => protoc
 
 const whyNot = (actor: Actor | null): AppError | null =>
   actor === null
-    ? new AppError('SESSION_ENDED', { message: 'the session or token that opened this console has ended' })
-    : refusalOf(actor, { access: 'operator', scope: 'machines' });
+    ? new AppError('SESSION_EXPIRED', { message: 'the session or token that opened this console has ended' })
+    : refusalOf(actor, { access: 'operator', scope: 'vms' });
 
 /** Bytes both ways, each no faster than the other end takes them. Gives what looks whether it may go on, and ends it if not. */
 const pass = (viewer: WebSocket, guest: Duplex, refusal: () => AppError | null): (() => boolean) => {

@@ -53,7 +53,7 @@ describe('the OpenAPI document', () => {
       'get /v1/ca/successor',
       'get /v1/session/start',
       'post /v1/session',
-      'post /v1/session/hand-over',
+      'post /v1/session/transfer',
       'post /v1/session/oidc/finish',
       'post /v1/session/oidc/start',
       'post /v1/session/passkey/finish',

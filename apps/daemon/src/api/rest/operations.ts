@@ -80,7 +80,7 @@ const aliased = (operation: RestOperation, path: `/v1/${string}`): RestOperation
 export const accessWords = ({ access, scope }: Pick<RestOperation, 'access' | 'scope'>): string => {
   if (access === 'open') return 'Open to everybody.';
   if (access === 'self') return 'For every signed-in caller.';
-  if (access === 'admission') return `Needs the role admin, or operator where \`membership.admitted_by\` says so; an API token with scopes needs ${scope}.`;
+  if (access === 'admission') return `Needs the role admin, or operator where \`membership.admission_role\` says so; an API token with scopes needs ${scope}.`;
   return `Needs the role ${access}${scope === null ? '' : `; an API token with scopes needs ${scope}`}.`;
 };
 

@@ -85,7 +85,7 @@ export const wholeFileOperations = () =>
     },
     {
       tags: ['vms'],
-      description: `A WebSocket (RFC 6455). Offer the \`protocols\` of POST /v1/vms/{name}/console, or show credentials. ${accessWords({ access: 'operator', scope: 'machines' })}`,
+      description: `A WebSocket (RFC 6455). Offer the \`protocols\` of POST /v1/vms/{name}/console, or show credentials. ${accessWords({ access: 'operator', scope: 'vms' })}`,
       path: CONSOLE_SOCKET_PATH,
       method: 'get',
       operationId: 'vms.socket',

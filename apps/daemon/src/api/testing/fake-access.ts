@@ -123,7 +123,7 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
   let needsSetup = false;
   const tickets: { readonly who: Actor; readonly purpose: string }[] = [];
   const usedTickets = new Set<string>();
-  const ended = (): AppError => new AppError('SESSION_ENDED', { message: 'the session has ended', data: { reason: 'session-ended' } });
+  const ended = (): AppError => new AppError('SESSION_EXPIRED', { message: 'the session has ended', data: { reason: 'session-ended' } });
   return {
     endSession: () => {
       isEnded = true;
@@ -145,7 +145,7 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
       byBearer: (secret, { from }) => {
         if (secret === ENDED_TOKEN || (isEnded && secret === ACCESS_TOKEN)) throw ended();
         if (secret === EXPIRED_TOKEN)
-          throw new AppError('SESSION_ENDED', { message: 'the access token has expired', data: { reason: 'access-token-expired' } });
+          throw new AppError('SESSION_EXPIRED', { message: 'the access token has expired', data: { reason: 'access-token-expired' } });
         const found = callers[secret];
         return found === undefined ? null : { ...found, from };
       },

@@ -32,15 +32,15 @@ const past = (): AlertsOutput => ({
     },
     { ...CHANNEL, name: 'pager', kind: 'webhook', origin: 'https://hooks.example.net', quiet: { from: '22:00', to: '07:00', timeZone: 'Europe/Berlin' } },
   ],
-  mutes: [{ finding: 'RECOVERY_KIT_MISSING', subject: null, until: ago(-4_000), reason: 'after the move', by: 'ada' }],
+  mutes: [{ code: 'RECOVERY_KIT_MISSING', subject: null, until: ago(-4_000), reason: 'after the move', by: 'ada' }],
 });
 
 /** Channels and mutes in memory; nothing is sent. */
 export const fakeAlerts = (hasPast = false): ApiServices['alerts'] => {
   let all: AlertsOutput = hasPast ? past() : { alerts: [], channels: [], mutes: [] };
   const others = (name: string) => all.channels.filter((one) => one.name !== name);
-  const withMutes = async ({ finding, subject }: { readonly finding: string; readonly subject?: string | undefined }, more: readonly Mute[]) => {
-    all = { ...all, mutes: [...all.mutes.filter((one) => one.finding !== finding || one.subject !== (subject ?? null)), ...more] };
+  const withMutes = async ({ code, subject }: { readonly code: string; readonly subject?: string | undefined }, more: readonly Mute[]) => {
+    all = { ...all, mutes: [...all.mutes.filter((one) => one.code !== code || one.subject !== (subject ?? null)), ...more] };
     return { mutes: all.mutes };
   };
   return {
@@ -60,9 +60,7 @@ export const fakeAlerts = (hasPast = false): ApiServices['alerts'] => {
       all = { ...all, channels: others(name) };
     },
     mute: (input, { actor }) =>
-      withMutes(input, [
-        { finding: input.finding, subject: input.subject ?? null, until: ago(-input.for / 60_000), reason: input.reason ?? '', by: actor.name },
-      ]),
+      withMutes(input, [{ code: input.code, subject: input.subject ?? null, until: ago(-input.for / 60_000), reason: input.reason ?? '', by: actor.name }]),
     unmute: (input) => withMutes(input, []),
   };
 };

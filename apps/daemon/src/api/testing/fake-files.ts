@@ -44,7 +44,7 @@ export const fakeFiles = (hasPast = false): ApiServices['files'] => {
       const body = Buffer.concat(await Readable.from({ [Symbol.asyncIterator]: () => content }).toArray());
       if (name === 'stuck.bin') await new Promise((resolve) => signal.addEventListener('abort', resolve));
       signal.throwIfAborted();
-      if (sumOf(body) !== sha256) throw new AppError('FILE_DAMAGED', { message: 'it has another SHA-256' });
+      if (sumOf(body) !== sha256) throw new AppError('FILE_CORRUPT', { message: 'it has another SHA-256' });
       bodies.set(name, body);
       files.set(name, fileOf({ name, sha256, sizeBytes: body.length }, 'stored', ['all', 'all', 'all']));
       return shown(name).file;

@@ -9,7 +9,7 @@ const OPEN = [
   'session.start',
   'session.setup',
   'session.signIn',
-  'session.handOver',
+  'session.transfer',
   'session.oidcStart',
   'session.passkeyStart',
   'session.passkeyFinish',

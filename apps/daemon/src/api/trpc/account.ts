@@ -33,19 +33,19 @@ const changePassword = selfProcedure
   .output(RevokedSessionsSchema)
   .mutation(({ ctx, input, signal }) => ctx.services.account.changePassword(input, changeOf(ctx, signal)));
 
-const beginSecondFactor = selfProcedure
+const enableTwoFactor = selfProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/account/second-factor', status: 201, summary: 'Begin a second factor; it holds once it is confirmed', tag: 'account' },
+    rest: { method: 'POST', path: '/v1/account/2fa', status: 201, summary: 'Begin a second factor; it holds once it is confirmed', tag: 'account' },
   })
   .input(BeginSecondFactorInputSchema.strict())
   .output(BeginSecondFactorOutputSchema)
   .mutation(({ ctx, input, signal }) => ctx.services.account.beginSecondFactor(input, changeOf(ctx, signal)));
 
-const confirmSecondFactor = selfProcedure
+const confirmTwoFactor = selfProcedure
   .meta({
     rest: {
       method: 'POST',
-      path: '/v1/account/second-factor/confirm',
+      path: '/v1/account/2fa/confirm',
       status: 200,
       summary: 'Confirm the second factor with six digits; answers the recovery codes',
       tag: 'account',
@@ -55,9 +55,9 @@ const confirmSecondFactor = selfProcedure
   .output(RecoveryCodesOutputSchema)
   .mutation(({ ctx, input, signal }) => ctx.services.account.confirmSecondFactor(input, changeOf(ctx, signal)));
 
-const removeSecondFactor = selfProcedure
+const disableTwoFactor = selfProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/account/second-factor/remove', status: 200, summary: 'Remove the own second factor', tag: 'account' },
+    rest: { method: 'POST', path: '/v1/account/2fa/disable', status: 200, summary: 'Remove the own second factor', tag: 'account' },
   })
   .input(RemoveSecondFactorInputSchema.strict())
   .output(z.object({}))
@@ -68,7 +68,7 @@ const removeSecondFactor = selfProcedure
 
 const newRecoveryCodes = selfProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/account/second-factor/recovery-codes', status: 200, summary: 'Replace all own recovery codes', tag: 'account' },
+    rest: { method: 'POST', path: '/v1/account/2fa/recovery-codes', status: 200, summary: 'Replace all own recovery codes', tag: 'account' },
   })
   .input(RemoveSecondFactorInputSchema.strict())
   .output(RecoveryCodesOutputSchema)
@@ -173,9 +173,9 @@ const passkeys = t.router({
 export const accountRouter = t.router({
   passkeys,
   changePassword,
-  beginSecondFactor,
-  confirmSecondFactor,
-  removeSecondFactor,
+  enableTwoFactor,
+  confirmTwoFactor,
+  disableTwoFactor,
   newRecoveryCodes,
   beginIdentityLink,
   confirmIdentityLink,

@@ -53,13 +53,13 @@ export const alertsRouter = t.router({
     }),
 
   mute: operatorProcedure
-    .meta({ rest: { ...rest, method: 'PUT', path: '/v1/alerts/mutes/{finding}', summary: 'Send no alerts for a finding for some time' } })
+    .meta({ rest: { ...rest, method: 'PUT', path: '/v1/alerts/mutes/{code}', summary: 'Send no alerts for a finding for some time' } })
     .input(MuteInputSchema.strict())
     .output(MutesOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.alerts.mute(input, changeOf(ctx, signal))),
 
   unmute: operatorProcedure
-    .meta({ rest: { ...rest, method: 'DELETE', path: '/v1/alerts/mutes/{finding}', summary: 'Send alerts for a finding again' } })
+    .meta({ rest: { ...rest, method: 'DELETE', path: '/v1/alerts/mutes/{code}', summary: 'Send alerts for a finding again' } })
     .input(UnmuteInputSchema.strict())
     .output(MutesOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.alerts.unmute(input, changeOf(ctx, signal))),

@@ -25,7 +25,9 @@ const create = viewerProcedure
   .output(CreateApiTokenOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
     const change = changeOf(ctx, signal);
-    for (const scope of ['kv', 'files', 'machines'] as const) if (input.scopes?.includes(scope)) requireFeature(scope, ctx.services.cluster.status().members);
+    const { members } = ctx.services.cluster.status();
+    for (const scope of ['kv', 'files'] as const) if (input.scopes?.includes(scope)) requireFeature(scope, members);
+    if (input.scopes?.includes('vms')) requireFeature('machines', members);
     // A session ends; what it leaves behind for ever is the wish of the very person.
     if (input.ttl === null && ctx.actor.kind === 'session') await ctx.services.account.confirm({ password: input.password }, change);
     const made = await ctx.services.apiTokens.create(input, change);

@@ -43,7 +43,7 @@ const port: Browse = {
   }),
   lastSeen: async (input) => {
     asked.push(input);
-    throw new AppError('SNAPSHOT_ELSEWHERE', { message: 'n2 has one', data: { replicas: ['n2'] } });
+    throw new AppError('SNAPSHOT_NOT_LOCAL', { message: 'n2 has one', data: { replicas: ['n2'] } });
   },
 };
 
@@ -93,7 +93,7 @@ describe('browsing snapshots over REST', () => {
 
   it('says what is in the way', async () => {
     const elsewhere = await get(`${NAME}/records/last-seen?path=a`);
-    expect([elsewhere.status, await elsewhere.json()]).toMatchObject([409, { code: 'SNAPSHOT_ELSEWHERE', data: { replicas: ['n2'] } }]);
+    expect([elsewhere.status, await elsewhere.json()]).toMatchObject([409, { code: 'SNAPSHOT_NOT_LOCAL', data: { replicas: ['n2'] } }]);
     expect(asked).toEqual([{ name: NAME, path: 'a', limit: 5 }]);
     expect((await get(`${NAME}/diff?cursor=old`)).status).toBe(412);
     for (const path of [

@@ -83,18 +83,18 @@ const promoteMember = operatorProcedure
   });
 
 /** How far a host is that was pulled in; on any replica. */
-const pullInState = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/cluster/hosts/{tokenId}', status: 200, summary: 'Show how far a host is that was pulled in', tag: 'cluster' } })
+const addReplicaStatus = viewerProcedure
+  .meta({ rest: { method: 'GET', path: '/v1/cluster/replicas/{tokenId}', status: 200, summary: 'Show how far a host is that was pulled in', tag: 'cluster' } })
   .input(PullInStateInputSchema.strict())
   .output(PullInStateSchema)
   .query(({ ctx, input, signal }) => ctx.services.pullIn.state(input.tokenId, signal ?? ctx.closing));
 
 /** Pulls a fresh host into this cluster by its URL; its credential goes to that host alone. */
-const pullIn = admissionProcedure
+const addReplica = admissionProcedure
   .meta({
     rest: {
       method: 'POST',
-      path: '/v1/cluster/hosts',
+      path: '/v1/cluster/replicas',
       status: 202,
       summary: 'Pull a fresh host into the cluster, or only check whether it could join',
       tag: 'cluster',
@@ -146,11 +146,11 @@ const approveRejoin = admissionProcedure
   .output(RejoinSchema)
   .mutation(({ ctx, input, signal }) => ctx.services.rejoins.decide(input.name, { state: 'approved', by: ctx.actor.name }, signal ?? ctx.closing));
 
-const refuseRejoin = operatorProcedure
+const denyRejoin = operatorProcedure
   .meta({
     rest: {
       method: 'POST',
-      path: '/v1/cluster/rejoins/{name}/refuse',
+      path: '/v1/cluster/rejoins/{name}/deny',
       status: 200,
       summary: 'Do not let a replica in again, whatever the policy',
       tag: 'cluster',
@@ -266,13 +266,13 @@ export const clusterRouter = t.router({
   members: clusterMembers,
   previewRemoval,
   removeMember,
-  pullIn,
-  pullInState,
+  addReplica,
+  addReplicaStatus,
   promoteMember,
   rebuildMember,
   rejoins,
   approveRejoin,
-  refuseRejoin,
+  denyRejoin,
   previewLeadership,
   transferLeadership,
   ...dutiesProcedures,

@@ -9,11 +9,11 @@ const usage = viewerProcedure
   .query(({ ctx, signal }) => ctx.services.database.usage(signal ?? ctx.closing));
 
 /** Nothing can be written while the database is full, the audit log included: the entry is written when it is over, by the replica that does it. */
-const reclaim = operatorProcedure
+const defragment = operatorProcedure
   .meta({
     rest: {
       method: 'POST',
-      path: '/v1/cluster/database/reclaim',
+      path: '/v1/cluster/database/defragment',
       status: 202,
       summary: 'Compact, defragment every member, and take the alarm of a full database back; works while nothing can be written',
       tag: 'cluster',
@@ -24,11 +24,11 @@ const reclaim = operatorProcedure
   .output(ReclaimStateSchema)
   .mutation(({ ctx }) => ctx.services.database.reclaim({ actor: ctx.actor, from: ctx.from, requestId: ctx.requestId }));
 
-const reclaimState = viewerProcedure
+const defragmentStatus = viewerProcedure
   .meta({
-    rest: { method: 'GET', path: '/v1/cluster/database/reclaim', status: 200, summary: 'Show how far the newest reclaiming of space is', tag: 'cluster' },
+    rest: { method: 'GET', path: '/v1/cluster/database/defragment', status: 200, summary: 'Show how far the newest reclaiming of space is', tag: 'cluster' },
   })
   .output(ReclaimStateSchema)
   .query(({ ctx }) => ctx.services.database.reclaimState());
 
-export const databaseRouter = t.router({ usage, reclaim, reclaimState });
+export const databaseRouter = t.router({ usage, defragment, defragmentStatus });

@@ -25,7 +25,7 @@ export type ApiContext = {
   readonly services: ApiServices | null;
   /** Null when the caller showed no valid credentials. */
   readonly actor: Actor | null;
-  /** Why the credentials that were shown are not valid, where that may be said: SESSION_ENDED, RATE_LIMITED; null: for no reason given. */
+  /** Why the credentials that were shown are not valid, where that may be said: SESSION_EXPIRED, RATE_LIMITED; null: for no reason given. */
   readonly refusal: AppError | null;
   /** Asks again, during a long answer, whether the caller still is who it was; the reason when not. */
   readonly recheck: () => AppError | null;
@@ -85,12 +85,11 @@ export const restTags = {
   backups: 'backups',
   kv: 'kv',
   files: 'files',
-  nodes: 'machines',
-  'storage pools': 'machines',
-  images: 'machines',
-  networks: 'machines',
-  vms: 'machines',
-  'machine backups': 'machines',
+  nodes: 'vms',
+  'storage pools': 'vms',
+  images: 'vms',
+  networks: 'vms',
+  vms: 'vms',
   diagnostics: 'cluster',
 } as const satisfies Record<string, Scope | null>;
 type RestTag = keyof typeof restTags;

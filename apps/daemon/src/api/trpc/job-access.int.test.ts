@@ -139,7 +139,7 @@ describe.each(KINDS)('the job kind $kind', ({ kind, role, scope, queue, command,
     const jobId = await createJob(kind);
     const { id } = await workers.register({ name: 'external' });
     await expectErrors('INVALID_INPUT', { claim: () => workers.claim({ id, kinds: [kind] }) });
-    await expectErrors('CLAIM_LOST', {
+    await expectErrors('JOB_LEASE_LOST', {
       complete: () => workers.complete({ id, jobId, fence: '1' }),
       progress: () => workers.progress({ id, jobId, fence: '1', words: 'forged' }),
     });

@@ -226,8 +226,8 @@ export const refusalOf = (actor: Actor, meta: ProcedureMeta, admittedBy: Role = 
   if (!roleAllows(actor.role, rule, admittedBy) && rule === 'admission')
     return new AppError('FORBIDDEN', {
       message: `this lets a host in, which needs the role ${admittedBy}; ${actor.name} has the role ${actor.role}`,
-      hint: 'Root on a host of the cluster is an administrator. To let operators do it all the same, set membership.admitted_by: operator on every replica.',
-      data: { neededRole: admittedBy, role: actor.role, setting: 'membership.admitted_by' },
+      hint: 'Root on a host of the cluster is an administrator. To let operators do it all the same, set membership.admission_role: operator on every replica.',
+      data: { neededRole: admittedBy, role: actor.role, setting: 'membership.admission_role' },
     });
   if (!roleAllows(actor.role, rule, admittedBy))
     return new AppError('FORBIDDEN', {
@@ -286,7 +286,7 @@ const runOpen = async (call: Call, execute: (once: Once) => Promise<Ran>): Promi
 
 /** What failed is not the stranger's doing; being asked for the second factor is the usual way in. */
 const isRefusedStranger = ({ code }: AppError): boolean =>
-  errorRow(code).http < 500 && !['INVALID_INPUT', 'CANCELLED', 'SECOND_FACTOR_REQUIRED', 'SETUP_NEEDED'].includes(code);
+  errorRow(code).http < 500 && !['INVALID_INPUT', 'CANCELLED', 'TWO_FACTOR_REQUIRED', 'SETUP_NEEDED'].includes(code);
 
 const notesInto = (noted: Noted): AuditNotes => ({
   change: (part) => {

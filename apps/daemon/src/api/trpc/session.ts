@@ -59,11 +59,11 @@ const refresh = selfProcedure
   .output(SessionAnswerSchema)
   .mutation(async ({ ctx, signal }) => answerOf(ctx, await ctx.services.session.refresh(ctx.actor, signal ?? ctx.closing)));
 
-const handOver = openProcedure
+const transfer = openProcedure
   .meta({
     rest: {
       method: 'POST',
-      path: '/v1/session/hand-over',
+      path: '/v1/session/transfer',
       status: 200,
       summary: 'Go on with a session at another replica, with its hand-over code',
       tag: 'session',
@@ -141,4 +141,4 @@ const passkeyFinish = openProcedure
   .output(SessionAnswerSchema)
   .mutation(async ({ ctx, input, signal }) => answerOf(ctx, await ctx.services.session.passkeyFinish(input.proof, originOf(ctx), signal ?? ctx.closing)));
 
-export const sessionRouter = t.router({ start, setup, signIn, refresh, handOver, end, whoAmI, oidcStart, oidcFinish, passkeyStart, passkeyFinish });
+export const sessionRouter = t.router({ start, setup, signIn, refresh, transfer, end, whoAmI, oidcStart, oidcFinish, passkeyStart, passkeyFinish });

@@ -30,11 +30,11 @@ const plan = adminProcedure
   .output(UpgradePlanSchema)
   .query(({ ctx, input, signal }) => ctx.services.upgrade.plan(input, signal ?? ctx.closing));
 
-const giveProgram = adminProcedure
+const uploadPackage = adminProcedure
   .meta({
     rest: {
       method: 'POST',
-      path: '/v1/upgrade/program',
+      path: '/v1/upgrade/package',
       bodyLimitBytes: GIVE_PROGRAM_MAX_BYTES,
       status: 201,
       summary: 'Give the cluster another Quorate, which every replica keeps for the next upgrade',
@@ -71,4 +71,4 @@ const resume = adminProcedure
   .output(UpgradeOutputSchema)
   .mutation(({ ctx, signal }) => ctx.services.upgrade.resume(changeOf(ctx, signal)));
 
-export const upgradeRouter = t.router({ status, plan, giveProgram, start, pause, resume });
+export const upgradeRouter = t.router({ status, plan, uploadPackage, start, pause, resume });

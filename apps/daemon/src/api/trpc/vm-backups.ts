@@ -41,14 +41,14 @@ export const vmBackupsRouter = t.router({
     .input(OneVmBackupSchema.strict())
     .output(VmBackupSchema)
     .query(async ({ ctx, input, signal }) => visibleTo(ctx.actor, await ctx.services.vmBackups.get(input.id, signal ?? ctx.closing))),
-  take: task('POST', ALL, 'Back a machine up, also while it runs')
+  create: task('POST', ALL, 'Back a machine up, also while it runs')
     .input(TakeVmBackupInputSchema.strict())
     .output(VmBackupTaskSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.vmBackups.take(input, changeOf(ctx, signal))),
   scan: task('POST', `${ALL}/scan`, 'Find the backups that lie in pools and in the object store, and forget those that are gone')
     .output(ScanVmBackupsOutputSchema)
     .mutation(({ ctx, signal }) => ctx.services.vmBackups.scan(changeOf(ctx, signal))),
-  prove: task('POST', `${ONE}/prove`, 'Check a backup, and start it in a machine that is thrown away')
+  verify: task('POST', `${ONE}/verify`, 'Check a backup, and start it in a machine that is thrown away')
     .input(OneVmBackupSchema.strict())
     .output(VmBackupTaskSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.vmBackups.prove(input.id, changeOf(ctx, signal))),

@@ -41,8 +41,8 @@ export const vmsRouter = t.router({
     .input(Named)
     .output(VmSchema)
     .query(({ ctx, input, signal }) => ctx.services.vms.get(input.name, signal ?? ctx.closing)),
-  figures: viewerProcedure
-    .meta(read(`${ONE}/figures`, 'Read what a machine has used of processor, memory, disk and network'))
+  metrics: viewerProcedure
+    .meta(read(`${ONE}/metrics`, 'Read what a machine has used of processor, memory, disk and network'))
     .input(Named)
     .output(VmFiguresSchema)
     .query(({ ctx, input, signal }) => ctx.services.vms.figures(input.name, signal ?? ctx.closing)),
@@ -61,7 +61,7 @@ export const vmsRouter = t.router({
   clone: task('POST', `${ONE}/clone`, 'Make a copy of a machine that is stopped')
     .input(CloneVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.clone(input, changeOf(ctx, signal))),
-  move: task('POST', `${ONE}/move`, 'Move a machine to another node or pool; one that runs goes on running where that can be done')
+  migrate: task('POST', `${ONE}/migrate`, 'Move a machine to another node or pool; one that runs goes on running where that can be done')
     .input(MoveVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.move(input, changeOf(ctx, signal))),
   edit: task('PATCH', ONE, 'Change a machine; one that runs takes it up with its next start')
@@ -85,7 +85,7 @@ export const vmsRouter = t.router({
   resume: task('POST', `${ONE}/resume`, 'Let a machine go on that is paused, or was out of space')
     .input(Named)
     .mutation(({ ctx, input, signal }) => ctx.services.vms.resume(input, changeOf(ctx, signal))),
-  grow: task('POST', `${ONE}/grow`, 'Make a disk of a machine larger')
+  resize: task('POST', `${ONE}/resize`, 'Make a disk of a machine larger')
     .input(GrowVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.grow(input, changeOf(ctx, signal))),
   snapshot: task('PUT', SNAPSHOT, 'Take a snapshot of a machine, with its memory if it runs')

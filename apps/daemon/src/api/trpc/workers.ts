@@ -50,7 +50,7 @@ const heartbeat = operatorProcedure
   .output(HeartbeatOutputSchema)
   .mutation(({ ctx, input, signal }) => ctx.services.workers.heartbeat(input.id, signal ?? ctx.closing));
 
-// What a worker from outside tells of an attempt. Each names the fence of its claim: what comes under a stale one is refused with CLAIM_LOST.
+// What a worker from outside tells of an attempt. Each names the fence of its claim: what comes under a stale one is refused with JOB_LEASE_LOST.
 
 /** Shown with the job while it runs; lines go to its log. */
 const reportProgress = operatorProcedure
@@ -86,7 +86,7 @@ const failJob = operatorProcedure
 /** No attempt is counted. */
 const handBackJob = operatorProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/workers/{id}/jobs/{jobId}/hand-back', status: 200, summary: 'Hand back a claimed job', tag: 'jobs' },
+    rest: { method: 'POST', path: '/v1/workers/{id}/jobs/{jobId}/release', status: 200, summary: 'Hand back a claimed job', tag: 'jobs' },
     record: 'never',
   })
   .input(HandBackJobInputSchema.strict())
@@ -128,5 +128,5 @@ export const workersRouter = t.router({
   progress: reportProgress,
   complete: completeJob,
   fail: failJob,
-  handBack: handBackJob,
+  release: handBackJob,
 });

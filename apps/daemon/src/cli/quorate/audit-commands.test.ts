@@ -115,7 +115,7 @@ describe('quorate audit verify', () => {
     const file = inDirectory('copy');
     await quorate('audit', 'export', '--to', file);
     expect((await readFile(file, 'utf8')).split('\n')).toHaveLength(5);
-    expect(await quorate('audit', 'verify', '--file', file, '--json')).toMatchObject({ status: 65, err: expect.stringContaining('AUDIT_BROKEN') });
+    expect(await quorate('audit', 'verify', '--file', file, '--json')).toMatchObject({ status: 65, err: expect.stringContaining('AUDIT_CHAIN_INVALID') });
   });
 
   it('refuses what is no copy of a log', async () => {

@@ -44,8 +44,8 @@ const jsonOf = (text: string): unknown => {
   }
 };
 
-/** Throws AUDIT_BROKEN with what is wrong. */
+/** Throws AUDIT_CHAIN_INVALID with what is wrong. */
 export const refuseBroken = (report: VerifyAuditOutput, what: string): void => {
   if (report.problem === null) return;
-  throw new AppError('AUDIT_BROKEN', { message: `${what} is broken at entry ${report.problem.seq}: ${report.problem.words}`, data: { ...report } });
+  throw new AppError('AUDIT_CHAIN_INVALID', { message: `${what} is broken at entry ${report.problem.seq}: ${report.problem.words}`, data: { ...report } });
 };

@@ -47,7 +47,7 @@ const browse: Browse = {
   }),
   lastSeen: async (input) => {
     asked.push(input);
-    if (input.name === OTHER) throw new AppError('SNAPSHOT_ELSEWHERE', { message: 'this replica has no copy; n2 has one' });
+    if (input.name === OTHER) throw new AppError('SNAPSHOT_NOT_LOCAL', { message: 'this replica has no copy; n2 has one' });
     return { found: { name: input.name, record: head(input.path) }, searched: [{ name: input.name, outcome: 'there' }], nextName: null };
   },
 };

@@ -234,7 +234,7 @@ describe('quorate backup download', () => {
   });
 
   it('names the replicas that have it when this one has not', async () => {
-    const elsewhere = new AppError('SNAPSHOT_ELSEWHERE', {
+    const elsewhere = new AppError('SNAPSHOT_NOT_LOCAL', {
       message: 'these replicas have: n2',
       data: { name: NAME, replicas: [{ name: 'n2', publicUrl: 'https://n2:8080' }] },
     });
@@ -276,7 +276,7 @@ describe('quorate backup import', () => {
     port = {
       ...port,
       receive: async () => {
-        throw new AppError('SNAPSHOT_BROKEN', { message: 'no whole snapshot' });
+        throw new AppError('SNAPSHOT_CORRUPT', { message: 'no whole snapshot' });
       },
     };
     const large = path.join(directory, 'large.db');

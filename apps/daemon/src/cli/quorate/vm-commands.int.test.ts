@@ -86,7 +86,7 @@ describe.skipIf(qemuHere === null)('quorate vm', () => {
     ['vm create other --node n9', 'NOT_FOUND'],
     ['vm create other --pool none', 'NOT_FOUND'],
     ['vm create other --network nowhere', 'NOT_FOUND'],
-    ['vm create other --memory 3T', 'NODE_UNFIT'],
+    ['vm create other --memory 3T', 'NODE_UNSCHEDULABLE'],
     ['vm create other --memory much', 'INVALID_INPUT'],
     ['vm create other --cpus 4', 'QUOTA_EXCEEDED'],
     ['vm create other --ha', 'INVALID_INPUT'],
@@ -128,7 +128,7 @@ describe.skipIf(qemuHere === null)('quorate vm', () => {
 
   it('lets one job work on a machine, and a stop by force take over from a stop that waits', async () => {
     await said('vm create deaf --memory 16M --network none --disk 1M');
-    expect(await refused('vm stop deaf --timeout 100ms')).toContain('error VM_IGNORES_STOP');
+    expect(await refused('vm stop deaf --timeout 100ms')).toContain('error VM_SHUTDOWN_TIMEOUT');
     const waiting = (await said('vm stop deaf --no-wait')).trim();
     expect(await refused('vm start deaf')).toContain('error VM_BUSY');
     await said('vm stop deaf --force');

@@ -68,7 +68,7 @@ const verify = async (file: string, options: VerifyOptions): Promise<void> => {
   process.stdout.write(
     options.json ? `${JSON.stringify({ file, verified: isVerified(verification), ...verification, checks: results })}\n` : `${verdictOf(verification)}\n`,
   );
-  if (!isVerified(verification)) process.exitCode = errorRow('SNAPSHOT_BROKEN').exit;
+  if (!isVerified(verification)) process.exitCode = errorRow('SNAPSHOT_CORRUPT').exit;
 };
 
 const lineOf = ({ check, outcome, tookMs, detail }: CheckResult): string =>

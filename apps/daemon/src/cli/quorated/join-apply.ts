@@ -23,7 +23,7 @@ const POLL_MS = 300;
 const SILENCE_MS = 15_000;
 
 /** What becomes of a join that was pushed to this host and is still under way. */
-const OVERTAKEN = { code: 'JOIN_UNDONE', message: '"quorated join" on this host took its place', hint: 'See what that command says.' };
+const OVERTAKEN = { code: 'JOIN_ROLLED_BACK', message: '"quorated join" on this host took its place', hint: 'See what that command says.' };
 
 /**
  * Writes the token and the configuration, starts or restarts the daemon, and prints its progress until this host is a
@@ -94,7 +94,7 @@ const launch = async (daemon: Daemon, { paths }: JoinPlan, say: Say): Promise<vo
 const cleanUp = async (plan: JoinPlan, { daemon, error, say }: { readonly daemon: Daemon; readonly error: unknown; readonly say: Say }): Promise<void> => {
   if (daemon === 'stopped-service') {
     // Unless the cluster undid the join, this host may be a member, so its service and configuration must stay.
-    if (!isAppError(error, 'JOIN_UNDONE')) {
+    if (!isAppError(error, 'JOIN_ROLLED_BACK')) {
       if ((await unitState()) === 'active') say(`${UNIT} is still running and may retry the join; see "systemctl status quorated"`);
       return;
     }

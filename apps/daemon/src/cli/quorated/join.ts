@@ -84,7 +84,7 @@ const checkSettled = async ({ check }: Pick<JoinPlan, 'check'>, say: (line: stri
   for (;;) {
     const checks = await check();
     const failure = checksError(checks);
-    if (!isAppError(failure, 'CLUSTER_UNSETTLED') || performance.now() > until) return checks;
+    if (!isAppError(failure, 'MEMBERSHIP_NOT_STABLE') || performance.now() > until) return checks;
     say(`waiting: ${failure.message}`);
     await sleep(UNSETTLED_MS.every);
   }

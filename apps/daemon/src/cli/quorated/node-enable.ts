@@ -31,7 +31,7 @@ const say = (line: string): void => void process.stdout.write(`${line}\n`);
 /**
  * Installs QEMU, sets `node.enabled`, restarts the replica or the agent if necessary, and waits until the node is ready.
  *
- * @throws AppError `FILE_DENIED`, `CONFIG_INVALID`, `QEMU_MISSING`, `NOT_SAFE`, `TIMEOUT` or `NODE_UNREACHABLE`.
+ * @throws AppError `FILE_PERMISSION_DENIED`, `CONFIG_INVALID`, `QEMU_MISSING`, `NOT_SAFE`, `TIMEOUT` or `NODE_UNREACHABLE`.
  */
 export const enableNode = async (options: ConfigOptions): Promise<void> => {
   const configPath = configPathOf(options);
@@ -71,7 +71,7 @@ const requireWritable = async (configPath: string): Promise<void> => {
       process.getuid?.() === 0
         ? 'Make the file and its directory writable, or install QEMU, set node.enabled: true and restart quorated yourself.'
         : 'Run the command as root: "sudo quorated node enable".';
-    throw new AppError('FILE_DENIED', { message: `cannot write ${configPath}`, hint, cause });
+    throw new AppError('FILE_PERMISSION_DENIED', { message: `cannot write ${configPath}`, hint, cause });
   }
 };
 

@@ -59,7 +59,7 @@ describe('a command', () => {
   it('that may not use a file says so, naming the file, and is no defect', async () => {
     const denied = Object.assign(new Error("EACCES: permission denied, mkdir '/var/lib/quorate'"), { code: 'EACCES', path: '/var/lib/quorate' });
     await runCommand(() => Promise.reject(denied));
-    expect(printed).toMatch(/^error FILE_DENIED: \/var\/lib\/quorate cannot be used/);
+    expect(printed).toMatch(/^error FILE_PERMISSION_DENIED: \/var\/lib\/quorate cannot be used/);
     expect(process.exitCode).toBe(73);
   });
 
@@ -78,8 +78,8 @@ describe('the last error of the daemon', () => {
 
   it('is there for commands that waited for it, until it is cleared', async () => {
     expect(await readLastError(dataDir)).toBeNull();
-    await writeLastError(dataDir, new AppError('JOIN_UNDONE', { message: 'evicted', hint: 'Join again.' }));
-    expect(await readLastError(dataDir)).toEqual({ code: 'JOIN_UNDONE', message: 'evicted', hint: 'Join again.', pid: process.pid });
+    await writeLastError(dataDir, new AppError('JOIN_ROLLED_BACK', { message: 'evicted', hint: 'Join again.' }));
+    expect(await readLastError(dataDir)).toEqual({ code: 'JOIN_ROLLED_BACK', message: 'evicted', hint: 'Join again.', pid: process.pid });
     await clearLastError(dataDir);
     await clearLastError(dataDir);
     expect(await readLastError(dataDir)).toBeNull();

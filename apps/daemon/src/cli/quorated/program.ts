@@ -175,6 +175,7 @@ const check = async (options: ConfigOptions & { json?: boolean }): Promise<void>
   let file: string | null = null;
   try {
     const loaded = await loadFrom(options);
+    for (const warning of loaded.warnings) process.stderr.write(`warning: ${warning}\n`);
     await checkPlaces(loaded);
     file = loaded.file;
   } catch (error) {
@@ -226,7 +227,7 @@ const addressCommand = (): Command => {
 
 const release = async (options: ConfigOptions): Promise<void> => {
   const { config } = await loadFrom(options);
-  if (config.virtual === undefined) return;
+  if (config.virtual_ip === undefined) return;
   const { releaseAddress } = await import('../../main/release-address');
   const wasActive = await releaseAddress({ config, paths: resolvePaths(config), searchPath: readEnvironment().PATH ?? '' });
   const told =

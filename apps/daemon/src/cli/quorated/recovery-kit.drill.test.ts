@@ -55,10 +55,10 @@ beforeAll(async () => {
   expect((await quorated.feed(PASSWORD, 'init', '--user', 'ada', '--password-stdin', '--config', host.configFile)).code).toBe(0);
   const token = String((await post('/v1/session', { userName: 'ada', password: PASSWORD })).json.accessToken);
   // A secret that lies in etcd sealed with the cluster key.
-  const begun = await post('/v1/account/second-factor', { password: PASSWORD }, token);
+  const begun = await post('/v1/account/2fa', { password: PASSWORD }, token);
   totp = new TOTP({ secret: Secret.fromBase32(String(begun.json.secret).replaceAll(' ', '')) });
   usedStep = 0;
-  expect((await post('/v1/account/second-factor/confirm', { code: nextCode() }, token)).status).toBe(200);
+  expect((await post('/v1/account/2fa/confirm', { code: nextCode() }, token)).status).toBe(200);
 
   expect((await post('/v1/recovery-kit', { passphrase: PASSPHRASE, password: 'wrong, and long enough' }, token)).status).toBe(401);
   const made = await post('/v1/recovery-kit', { passphrase: PASSPHRASE, password: PASSWORD }, token);

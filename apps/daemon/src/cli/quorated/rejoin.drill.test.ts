@@ -100,7 +100,7 @@ describe('a replica that was removed', { timeout: 240_000 }, () => {
     const held = await kept.holdEtcd();
     await remove('n1');
     await expect.poll(held.isOpen, WAIT).toBe(false);
-    await expect.poll(kept.tryReplicaListener, WAIT).toEqual(['CERTIFICATE_ENDED', 'CERTIFICATE_ENDED', 'CERTIFICATE_ENDED']);
+    await expect.poll(kept.tryReplicaListener, WAIT).toEqual(['CERTIFICATE_REVOKED', 'CERTIFICATE_REVOKED', 'CERTIFICATE_REVOKED']);
     await expect.poll(kept.reachesEtcd, WAIT).toBe(false);
     await expect.poll(asking, WAIT).toEqual(['n1 waiting']);
     expect(leaver.stdout()).toContain('quorate cluster rejoin approve n1');
@@ -113,7 +113,7 @@ describe('a replica that was removed', { timeout: 240_000 }, () => {
   it('ends as before once it is refused, and says that it was removed', async () => {
     await remove('n1');
     await expect.poll(asking, WAIT).toEqual(['n1 waiting']);
-    await first.call('mutation', 'cluster.refuseRejoin', { name: 'n1' });
+    await first.call('mutation', 'cluster.denyRejoin', { name: 'n1' });
     expect(await leaver.ended).toBe(errorRow('MEMBER_REMOVED').exit);
     expect(leaver.stderr()).toContain('MEMBER_REMOVED');
     expect(await asking()).toEqual(['n1 refused']);

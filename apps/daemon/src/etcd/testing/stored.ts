@@ -25,7 +25,7 @@ export const fileKey: FileKeyOf = { keyId: '0123456789abcdef', fileKey: randomBy
 export const keys: OpenFileKey = {
   open: async ({ keyId, wrapped }) => {
     if (keyId !== fileKey.keyId) throw new AppError('SNAPSHOT_KEY_UNKNOWN', { message: `there is no cluster key ${keyId} here` });
-    if (wrapped !== fileKey.wrapped) throw new AppError('SNAPSHOT_BROKEN', { message: 'its key was changed' });
+    if (wrapped !== fileKey.wrapped) throw new AppError('SNAPSHOT_CORRUPT', { message: 'its key was changed' });
     return fileKey.fileKey;
   },
 };

@@ -97,8 +97,8 @@ describe('a session', () => {
     const { answer } = await replicas.setUp(one);
     expect(callerAt(two, answer.accessToken)).toMatchObject({ kind: 'session', name: 'ada', role: 'admin', sessionId: answer.sessionId });
     expect(await one.room.session.end(callerAt(one, answer.accessToken), false, NEVER)).toEqual({ revoked: 1, provider: null });
-    expect(await codeOf(() => callerAt(one, answer.accessToken))).toBe('SESSION_ENDED');
-    await until(async () => (await codeOf(() => callerAt(two, answer.accessToken))) === 'SESSION_ENDED');
+    expect(await codeOf(() => callerAt(one, answer.accessToken))).toBe('SESSION_EXPIRED');
+    await until(async () => (await codeOf(() => callerAt(two, answer.accessToken))) === 'SESSION_EXPIRED');
   });
 
   it('is accepted by a replica that has not heard of it yet, and not by one that heard of its end', async () => {
@@ -113,7 +113,7 @@ describe('a session', () => {
     expect(callerAt(behind, signedIn.answer.accessToken)).toMatchObject({ name: 'bob', mustChangePassword: true });
     await one.room.sessions.revoke(signedIn.answer.sessionId, change(callerAt(one, answer.accessToken)));
     const fresh = await replicas.start('n4');
-    expect(await codeOf(() => callerAt(fresh, signedIn.answer.accessToken))).toBe('SESSION_ENDED');
+    expect(await codeOf(() => callerAt(fresh, signedIn.answer.accessToken))).toBe('SESSION_EXPIRED');
   });
 
   it('is proven by its cookie, at every replica, and by no other text', async () => {
@@ -139,9 +139,9 @@ describe('a session', () => {
     const { answer } = await replicas.setUp(one);
     const redeem = (at: typeof one) => at.room.session.redeemHandOver(answer.handOverCode, HERE, NEVER);
     const codes = await Promise.all([codeOf(() => redeem(one)), codeOf(() => redeem(two))]);
-    expect(codes.toSorted()).toEqual(['SESSION_ENDED', null].toSorted());
-    expect(await codeOf(() => redeem(two))).toBe('SESSION_ENDED');
-    expect(await codeOf(() => two.room.session.redeemHandOver(answer.accessToken, HERE, NEVER))).toBe('SESSION_ENDED');
+    expect(codes.toSorted()).toEqual(['SESSION_EXPIRED', null].toSorted());
+    expect(await codeOf(() => redeem(two))).toBe('SESSION_EXPIRED');
+    expect(await codeOf(() => two.room.session.redeemHandOver(answer.accessToken, HERE, NEVER))).toBe('SESSION_EXPIRED');
     expect(two.room.authenticate.byBearer(answer.handOverCode, HERE)).toBeNull();
   });
 
@@ -151,14 +151,14 @@ describe('a session', () => {
     const redeem = (at: typeof one, key: string | null) => at.room.session.redeemHandOver(answer.handOverCode, { ...HERE, key }, NEVER);
     await redeem(one, 'mine');
     expect((await redeem(two, 'mine')).answer.sessionId).toBe(answer.sessionId);
-    expect([await codeOf(() => redeem(two, 'another')), await codeOf(() => redeem(two, null))]).toEqual(['SESSION_ENDED', 'SESSION_ENDED']);
+    expect([await codeOf(() => redeem(two, 'another')), await codeOf(() => redeem(two, null))]).toEqual(['SESSION_EXPIRED', 'SESSION_EXPIRED']);
   });
 
   it('ends when it is idle for twelve hours, and in any case after seven days; an access token after ten minutes', async () => {
     const one = await replicas.start('n1');
     const { answer, cookie } = await replicas.setUp(one);
     replicas.clock.move(11 * 60_000);
-    expect(await codeOf(() => callerAt(one, answer.accessToken))).toBe('SESSION_ENDED');
+    expect(await codeOf(() => callerAt(one, answer.accessToken))).toBe('SESSION_EXPIRED');
     expect(one.room.authenticate.byCookie(cookie, HERE)).not.toBeNull();
     for (let used = 0; used < 14; used += 1) {
       replicas.clock.move(11.9 * 3_600_000);

@@ -88,7 +88,7 @@ export const createAccount = (deps: AccountDeps) => ({
     return { uri, secret: (base32.match(/.{1,4}/g) ?? []).join(' ') };
   },
 
-  /** Throws SECOND_FACTOR_REFUSED for a wrong code, CONFLICT when nothing was begun. */
+  /** Throws TWO_FACTOR_INVALID for a wrong code, CONFLICT when nothing was begun. */
   confirmSecondFactor: async (input: { code: string }, change: ActorChange): Promise<{ recoveryCodes: string[] }> => {
     const recoveryCodes = makeRecoveryCodes(change);
     const recovery = recoveryCodes.map(recoveryDigest);
@@ -105,7 +105,7 @@ export const createAccount = (deps: AccountDeps) => ({
         throw new AppError('CONFLICT', { message: 'the setup of two-factor authentication was not started or has expired; start the setup again' });
       const base32 = requireKey(deps.key).sealer.open(pending.sealed, sealContext(id)).toString('utf8');
       const step = checkTotp(base32, input.code, { nowMs, lastStep: 0 });
-      if (step === null) throw new AppError('SECOND_FACTOR_REFUSED', { message: 'the authentication code does not match the new TOTP secret' });
+      if (step === null) throw new AppError('TWO_FACTOR_INVALID', { message: 'the authentication code does not match the new TOTP secret' });
       return { ...credentials, pending: null, secondFactor: { sealed: pending.sealed, confirmedAtMs: nowMs, lastStep: step, recovery } };
     });
     return { recoveryCodes };

@@ -56,11 +56,11 @@ describe('an access token of a session that this replica has not heard of', () =
   });
 
   it('is over when this replica would have heard of it', () => {
-    expect(ask({ issuedAtMs: NOW - 1_000, revision: 8n }, { revision: 8n })).toThrow(expect.objectContaining({ code: 'SESSION_ENDED' }));
+    expect(ask({ issuedAtMs: NOW - 1_000, revision: 8n }, { revision: 8n })).toThrow(expect.objectContaining({ code: 'SESSION_EXPIRED' }));
   });
 
   it('is over when it is of other data, whatever their revisions: a restore was made, or taken back, since', () => {
     const ofRestored = { issuedAtMs: NOW - 60_000, revision: 1_000_000_041n };
-    expect(ask(ofRestored, { revision: 60n, dataSinceMs: NOW - 30_000 })).toThrow(expect.objectContaining({ code: 'SESSION_ENDED' }));
+    expect(ask(ofRestored, { revision: 60n, dataSinceMs: NOW - 30_000 })).toThrow(expect.objectContaining({ code: 'SESSION_EXPIRED' }));
   });
 });

@@ -169,4 +169,4 @@ export const isDigestOf = (hex: string, text: string): boolean => {
   return timingSafeEqual(FOUND, EXPECTED);
 };
 
-const ended = (message: string, reason: string): AppError => new AppError('SESSION_ENDED', { message, data: { reason } });
+const ended = (message: string, reason: string): AppError => new AppError('SESSION_EXPIRED', { message, data: { reason } });

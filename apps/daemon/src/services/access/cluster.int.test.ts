@@ -27,7 +27,7 @@ describe('three replicas', () => {
       await until(() => three.room.authenticate.byCookie(cookie, HERE));
       const from = performance.now();
       await one.room.session.end(callerAt(one, answer.accessToken), false, NEVER);
-      await until(async () => (await codeOf(() => callerAt(three, answer.accessToken))) === 'SESSION_ENDED');
+      await until(async () => (await codeOf(() => callerAt(three, answer.accessToken))) === 'SESSION_EXPIRED');
       waits.push(performance.now() - from);
     }
     expect(waits.toSorted((a, b) => a - b)[5]).toBeLessThan(250);
@@ -73,7 +73,7 @@ describe('three replicas', () => {
     for (const code of await Promise.all(changes.map(codeOf))) expect(code).toMatch(/^(NO_QUORUM|NO_LEADER|TIMEOUT)$/);
     await cluster.members[0]?.start();
     await until(async () => (await codeOf(() => two.room.session.end(ada, false, NEVER))) === null);
-    expect(await codeOf(() => callerAt(two, answer.accessToken))).toBe('SESSION_ENDED');
+    expect(await codeOf(() => callerAt(two, answer.accessToken))).toBe('SESSION_EXPIRED');
     await replicas.clear();
   }, 60_000);
 });

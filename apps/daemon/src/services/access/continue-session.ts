@@ -24,14 +24,14 @@ type ContinueDeps = {
 const SPENT_SECONDS = (2 * ACCESS_TOKEN_MS) / 1_000;
 
 export const createContinueSession = (deps: ContinueDeps) => ({
-  /** Writes nothing unless the cluster key changed: works without a quorum. Throws SESSION_ENDED, LEARNER_READ_ONLY. */
+  /** Writes nothing unless the cluster key changed: works without a quorum. Throws SESSION_EXPIRED, LEARNER_READ_ONLY. */
   refresh: async (actor: Actor, signal: AbortSignal): Promise<SignedIn> => {
     if (actor.sessionId === null) throw noSession();
     return resume(deps, actor.sessionId, signal);
   },
 
   /**
-   * Throws SESSION_ENDED for a code that is wrong, old, used, or of a session that ended: nobody learns which. Whoever used it may repeat the request
+   * Throws SESSION_EXPIRED for a code that is wrong, old, used, or of a session that ended: nobody learns which. Whoever used it may repeat the request
    * with the same idempotency key, because the answer was lost.
    */
   redeemHandOver: async (code: string, { key = null }: Origin & { readonly key?: string | null }, signal: AbortSignal): Promise<SignedIn> => {

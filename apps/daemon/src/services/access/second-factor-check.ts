@@ -22,7 +22,7 @@ export const checkTotp = (base32: string, code: string, at: { nowMs: number; las
   return step > at.lastStep ? step : null;
 };
 
-/** The second factor without the code that was just used; null when the code is not good. Throws SEAL_BROKEN. */
+/** The second factor without the code that was just used; null when the code is not good. Throws DECRYPTION_FAILED. */
 export const useCode = (key: AccessKey, second: SecondFactor, use: { code: string; userId: string; nowMs: number }): SecondFactor | null => {
   const code = use.code.replace(/[\s-]/g, '').toLowerCase();
   if (/^\d{6}$/.test(code)) {

@@ -102,4 +102,4 @@ export const createSessionMaker = (deps: MakerDeps) => {
 export type SessionMaker = ReturnType<typeof createSessionMaker>;
 
 export const noSession = (): AppError =>
-  new AppError('SESSION_ENDED', { message: 'the session has expired or was signed out', data: { reason: 'session-ended' } });
+  new AppError('SESSION_EXPIRED', { message: 'the session has expired or was signed out', data: { reason: 'session-ended' } });

@@ -194,19 +194,19 @@ describe('the second factor', () => {
   });
 
   it('is asked for, and its code lets in, once, also at another replica', async () => {
-    expect(await tryIt()).toBe('SECOND_FACTOR_REQUIRED');
+    expect(await tryIt()).toBe('TWO_FACTOR_REQUIRED');
     const code = codeNow();
     const codes = await Promise.all([tryIt({ code }), tryIt({ at: two, code })]);
-    expect(codes.toSorted()).toEqual(['SECOND_FACTOR_REFUSED', null].toSorted());
-    expect(await tryIt({ at: two, code })).toBe('SECOND_FACTOR_REFUSED');
+    expect(codes.toSorted()).toEqual(['TWO_FACTOR_INVALID', null].toSorted());
+    expect(await tryIt({ at: two, code })).toBe('TWO_FACTOR_INVALID');
   });
 
   it('allows a telephone to be one step off, not two, and none that lies before one used', async () => {
-    expect(await tryIt({ code: codeNow(-2) })).toBe('SECOND_FACTOR_REFUSED');
-    expect(await tryIt({ code: codeNow(2) })).toBe('SECOND_FACTOR_REFUSED');
+    expect(await tryIt({ code: codeNow(-2) })).toBe('TWO_FACTOR_INVALID');
+    expect(await tryIt({ code: codeNow(2) })).toBe('TWO_FACTOR_INVALID');
     expect(await tryIt({ code: codeNow(1) })).toBeNull();
-    expect(await tryIt({ code: codeNow() })).toBe('SECOND_FACTOR_REFUSED');
-    expect(await tryIt({ code: codeNow(-1) })).toBe('SECOND_FACTOR_REFUSED');
+    expect(await tryIt({ code: codeNow() })).toBe('TWO_FACTOR_INVALID');
+    expect(await tryIt({ code: codeNow(-1) })).toBe('TWO_FACTOR_INVALID');
   });
 
   it('is not asked for after a wrong password, whatever the code', async () => {
@@ -215,8 +215,8 @@ describe('the second factor', () => {
 
   it('cannot be guessed: wrong codes count, and asking for it does not start afresh', async () => {
     for (let at = 0; at < 5; at += 1) {
-      expect(await tryIt({ code: '000000' })).toBe('SECOND_FACTOR_REFUSED');
-      if (at < 4) expect(await tryIt()).toBe('SECOND_FACTOR_REQUIRED');
+      expect(await tryIt({ code: '000000' })).toBe('TWO_FACTOR_INVALID');
+      if (at < 4) expect(await tryIt()).toBe('TWO_FACTOR_REQUIRED');
     }
     expect(await tryIt({ at: two, code: codeNow() })).toBe('SIGN_IN_LOCKED');
   });
@@ -225,7 +225,7 @@ describe('the second factor', () => {
     expect(new Set(recoveryCodes).size).toBe(10);
     const [first = '', second = ''] = recoveryCodes;
     expect(await tryIt({ code: first.toUpperCase().replaceAll('-', ' ') })).toBeNull();
-    expect(await tryIt({ at: two, code: first })).toBe('SECOND_FACTOR_REFUSED');
+    expect(await tryIt({ at: two, code: first })).toBe('TWO_FACTOR_INVALID');
     expect(await tryIt({ at: two, code: second })).toBeNull();
   });
 
@@ -249,7 +249,7 @@ describe('the second factor', () => {
   it('gives new recovery codes, which void the old, and is removed, each for the password', async () => {
     expect(await codeOf(() => one.room.account.newRecoveryCodes(WRONG, change(ada)))).toBe('SIGN_IN_REFUSED');
     const fresh = await one.room.account.newRecoveryCodes({ password: PASSWORD }, change(ada));
-    expect(await tryIt({ code: recoveryCodes[0] ?? '' })).toBe('SECOND_FACTOR_REFUSED');
+    expect(await tryIt({ code: recoveryCodes[0] ?? '' })).toBe('TWO_FACTOR_INVALID');
     expect(await tryIt({ code: fresh.recoveryCodes[0] ?? '' })).toBeNull();
     expect(await codeOf(() => one.room.account.beginSecondFactor({ password: PASSWORD }, change(ada)))).toBe('CONFLICT');
     await one.room.account.removeSecondFactor({ password: PASSWORD }, change(ada));
@@ -260,7 +260,7 @@ describe('the second factor', () => {
     await one.room.account.removeSecondFactor({ password: PASSWORD }, change(ada));
     expect(await codeOf(() => one.room.account.confirmSecondFactor({ code: codeNow() }, change(ada)))).toBe('CONFLICT');
     await one.room.account.beginSecondFactor({ password: PASSWORD }, change(ada));
-    expect(await codeOf(() => one.room.account.confirmSecondFactor({ code: codeNow() }, change(ada)))).toBe('SECOND_FACTOR_REFUSED');
+    expect(await codeOf(() => one.room.account.confirmSecondFactor({ code: codeNow() }, change(ada)))).toBe('TWO_FACTOR_INVALID');
     expect(await tryIt()).toBeNull();
   });
 });

@@ -37,7 +37,7 @@ const MAX_CONFLICTS = 8;
 export const createSignIn = (deps: SignInDeps) => ({
   /**
    * Throws SIGN_IN_REFUSED (unknown name, wrong password, disabled: one text, the same work), SIGN_IN_LOCKED, RATE_LIMITED,
-   * SECOND_FACTOR_REQUIRED, SECOND_FACTOR_REFUSED, LEARNER_READ_ONLY, NO_QUORUM.
+   * TWO_FACTOR_REQUIRED, TWO_FACTOR_INVALID, LEARNER_READ_ONLY, NO_QUORUM.
    */
   signIn: async (input: SignInInput, origin: Origin, signal: AbortSignal): Promise<SignedIn> => {
     const attempt = { account: input.userName, from: origin.from, isTrusted: isAtHome(deps, input.userName, origin.from) };
@@ -74,7 +74,7 @@ const charged = async (deps: SignInDeps, { attempt, signal }: { attempt: Attempt
   } catch (error) {
     // Whatever else went wrong was no guess. The charge of a right password without a code is taken back, not cleared: whoever knows the
     // password must not get a fresh start for guessing codes.
-    if (!isAppError(error, 'SIGN_IN_REFUSED') && !isAppError(error, 'SECOND_FACTOR_REFUSED')) await charge.refund(signal).catch(() => undefined);
+    if (!isAppError(error, 'SIGN_IN_REFUSED') && !isAppError(error, 'TWO_FACTOR_INVALID')) await charge.refund(signal).catch(() => undefined);
     throw error;
   }
 };
@@ -108,14 +108,14 @@ const verify = async (deps: SignInDeps, { input, origin }: { input: SignInInput;
   throw changedByOthers();
 };
 
-/** The credentials without the code that was used. Throws SECOND_FACTOR_REQUIRED, SECOND_FACTOR_REFUSED. */
+/** The credentials without the code that was used. Throws TWO_FACTOR_REQUIRED, TWO_FACTOR_INVALID. */
 const passSecondFactor = (deps: SignInDeps, stored: StoredUser, code: string | undefined): CredentialsRow => {
   const credentials = stored.credentials.value;
   if (credentials.secondFactor === null) return credentials;
   const passkeys = (credentials.passkeys ?? []).map(({ credentialId }) => credentialId);
-  if (code === undefined) throw new AppError('SECOND_FACTOR_REQUIRED', { message: 'a two-factor authentication code is required', data: { passkeys } });
+  if (code === undefined) throw new AppError('TWO_FACTOR_REQUIRED', { message: 'a two-factor authentication code is required', data: { passkeys } });
   const secondFactor = useCode(requireKey(deps.key), credentials.secondFactor, { code, userId: credentials.id, nowMs: deps.clock.now() });
-  if (secondFactor === null) throw new AppError('SECOND_FACTOR_REFUSED', { message: 'the authentication code is incorrect or was already used' });
+  if (secondFactor === null) throw new AppError('TWO_FACTOR_INVALID', { message: 'the authentication code is incorrect or was already used' });
   return { ...credentials, secondFactor };
 };
 

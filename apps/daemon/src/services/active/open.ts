@@ -35,7 +35,7 @@ const CONFIRM_MS = 5_000;
 const LAST_ANSWERS_MS = { step: 10, most: 80 };
 
 export const openActiveRoom = (here: ActiveHere) => {
-  const { virtual } = here.config;
+  const { virtual_ip: virtual } = here.config;
   const store = createActiveStore(here.etcd);
   const addresses = [...virtualAddresses(virtual)];
   const { name } = here.self();

@@ -7,7 +7,7 @@ import type { Sealer } from '../../pki/seal';
 /** What URL and secret of a channel are sealed for. */
 export const channelContext = (name: string): string => `alert channel/${name}`;
 
-/** Throws SEAL_BROKEN. */
+/** Throws DECRYPTION_FAILED. */
 export const targetOf = ({ name, sealed }: ChannelRow, sealer: Sealer): Target =>
   TargetSchema.parse(JSON.parse(sealer.open(sealed, channelContext(name)).toString('utf8')));
 

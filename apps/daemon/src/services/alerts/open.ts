@@ -60,7 +60,7 @@ export const openAlertsRoom = (here: AlertsHere) => {
 
     ...editChannels(here, store),
 
-    /** From this replica, whatever severity and quiet times say. Throws NOT_FOUND, OUTWARD_HELD, HOST_UNREACHABLE, HOST_REFUSED. */
+    /** From this replica, whatever severity and quiet times say. Throws NOT_FOUND, CLONE_SUSPENDED, HOST_UNREACHABLE, HOST_REFUSED. */
     testChannel: async ({ name }: Named, { actor, signal }: AuditedChange) => {
       const channel = (await store.read({ signal })).channels.find((one) => one.name === name) ?? noChannel(name);
       const words = {
@@ -75,7 +75,7 @@ export const openAlertsRoom = (here: AlertsHere) => {
     },
 
     /** In the place of one for the same finding. Throws CONFLICT when there are too many. */
-    mute: async ({ finding: code, subject, for: forMs, reason = '' }: MuteInput, { actor, audit, signal }: AuditedChange) => {
+    mute: async ({ code, subject, for: forMs, reason = '' }: MuteInput, { actor, audit, signal }: AuditedChange) => {
       const mute: MuteRow = { v: 1, code, subject: subject ?? null, untilMs: Math.round(clock.now() + forMs), reason, by: actor.name };
       const others = (await store.read({ signal })).mutes.filter((one) => findingKey(one) !== findingKey(mute) && one.untilMs > clock.now());
       if (others.length >= MUTES_MAX)
@@ -84,14 +84,14 @@ export const openAlertsRoom = (here: AlertsHere) => {
           hint: 'Unmute an alert, or mute a health check without a subject to cover all of its alerts at once.',
         });
       await store.mute(mute, Math.ceil(forMs / 1_000) + MUTE_SPARE_SECONDS, { signal });
-      audit.change({ target: findingKey(mute) });
+      audit.change({ target: auditTargetOf(mute) });
       return mutesNow(signal);
     },
     /** That it is not muted is no error. */
-    unmute: async ({ finding: code, subject }: UnmuteInput, { audit, signal }: AuditedChange) => {
+    unmute: async ({ code, subject }: UnmuteInput, { audit, signal }: AuditedChange) => {
       const finding = { code, subject: subject ?? null };
       await store.unmute(finding, { signal });
-      audit.change({ target: findingKey(finding) });
+      audit.change({ target: auditTargetOf(finding) });
       return mutesNow(signal);
     },
   };
@@ -177,9 +177,7 @@ const alertOf = ({ clusterId, generation }: AlertsHere, incident: Incident): Ale
 const shownChannel = (row: ChannelRow) => ChannelSchema.parse(row);
 
 const shownMutes = (mutes: readonly MuteRow[], nowMs: number): Mute[] =>
-  mutes.flatMap(({ code, subject, untilMs, reason, by }) =>
-    untilMs > nowMs ? [{ finding: code, subject, until: new Date(untilMs).toISOString(), reason, by }] : [],
-  );
+  mutes.flatMap(({ code, subject, untilMs, reason, by }) => (untilMs > nowMs ? [{ code, subject, until: new Date(untilMs).toISOString(), reason, by }] : []));
 
 const sealerOf = ({ clusterKey }: AlertsHere) => {
   const key = clusterKey();
@@ -190,3 +188,5 @@ const sealerOf = ({ clusterKey }: AlertsHere) => {
 const noChannel = (name: string): never => {
   throw new AppError('NOT_FOUND', { message: `alert channel ${name} does not exist`, hint: 'Run "quorate alert channel list" to list the alert channels.' });
 };
+
+const auditTargetOf = ({ code, subject }: Pick<Incident, 'code' | 'subject'>): string => (subject === null ? code : `${code}/${encodeURIComponent(subject)}`);

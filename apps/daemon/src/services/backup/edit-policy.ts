@@ -108,7 +108,7 @@ const seal = ({ clusterKey }: PolicyDeps, secret: string, use: 's3' | 'ping'): s
   });
 };
 
-/** What was sealed here; a text that is not sealed is as somebody wrote it into a configuration. Throws CLUSTER_KEY_MISSING, SEAL_BROKEN. */
+/** What was sealed here; a text that is not sealed is as somebody wrote it into a configuration. Throws CLUSTER_KEY_MISSING, DECRYPTION_FAILED. */
 export const openSecret = (clusterKey: () => ClusterKey | null, text: string, use: 's3' | 'ping'): string => {
   if (!isSealed(text)) return text;
   const key = clusterKey();

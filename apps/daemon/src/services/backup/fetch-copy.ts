@@ -17,7 +17,7 @@ export type FetchDeps = Omit<PullDeps, 'fetch' | 'snapshots' | 'clock' | 'store'
 };
 export type Fetched = { readonly name: string; readonly bytes: number; readonly isNew: boolean };
 
-/** Throws NOT_FOUND where no copy is on record, SNAPSHOT_BROKEN, DISK_FULL, BACKUP_DIR_UNUSABLE, and what the store refuses. */
+/** Throws NOT_FOUND where no copy is on record, SNAPSHOT_CORRUPT, DISK_FULL, BACKUP_DIR_UNUSABLE, and what the store refuses. */
 export const fetchCopy = async (
   deps: FetchDeps,
   name: string,

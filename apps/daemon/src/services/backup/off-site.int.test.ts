@@ -169,9 +169,9 @@ describe('a snapshot that is verified', () => {
     const name = await replica.has(2, bad);
     bad[8_500_000] = (bad[8_500_000] ?? 0) ^ 1;
     await writeFile(join(replica.dir, name), bad);
-    await expect(replica.turn()).rejects.toMatchObject({ code: 'SNAPSHOT_BROKEN' });
+    await expect(replica.turn()).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
     expect((await keysIn()).filter((key) => key.endsWith('.db'))).toEqual([`site/c1/${nameOf(1)}`]);
-    expect(replica.state.now().offSite).toMatchObject({ failuresInRow: 1, lastFailure: { code: 'SNAPSHOT_BROKEN' } });
+    expect(replica.state.now().offSite).toMatchObject({ failuresInRow: 1, lastFailure: { code: 'SNAPSHOT_CORRUPT' } });
   });
 });
 
@@ -414,7 +414,7 @@ describe('a copy that is fetched', () => {
     const content = whole(1_000);
     await writeFile(swapped, content);
     await objects.putFile(`site/c1/${name}`, { path: swapped, sizeBytes: content.length, sha256: sha256(content) }, { pace: async () => undefined, signal });
-    await expect(fetchTo(other, name)).rejects.toMatchObject({ code: 'SNAPSHOT_BROKEN' });
+    await expect(fetchTo(other, name)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
     await objects.remove(`site/c1/${name}`, signal);
     await expect(fetchTo(other, name)).rejects.toMatchObject({ code: 'NOT_FOUND' });
     expect((await readdir(other.dir)).sort()).toEqual([]);

@@ -128,7 +128,7 @@ const work = async (deps: OffSiteDeps, todo: Todo & { readonly places: OffSitePl
       try {
         if (await bringCopy(bucket, upload, signal)) brought += 1;
       } catch (error) {
-        if (!isAppError(error, 'SNAPSHOT_BROKEN')) throw error;
+        if (!isAppError(error, 'SNAPSHOT_CORRUPT')) throw error;
         deps.logger.warn({ name: upload.name, chain: errorChain(error) }, 'failed to upload a backup to the object store');
         broken.push(error);
       }

@@ -48,7 +48,7 @@ describe('periodic backups', () => {
     await replica.turn(signal);
     const [, second = ''] = await snapshots();
     expect(replica.verified).toEqual([first, second]);
-    expect(replica.events).toEqual([first, second].map((subject) => ({ type: 'backup.taken', subject })));
+    expect(replica.events).toEqual([first, second].map((subject) => ({ type: 'backup.created', subject })));
   });
 
   it('go on where they were after a restart', async () => {

@@ -74,7 +74,7 @@ export const pullOne = async (deps: PullDeps, source: CopySource, signal: AbortS
     const pace = async (bytes: number): Promise<void> => void (await Promise.all([limit(bytes, signal), rest()]));
     const file = await writeSnapshotFile(temporary, deps.fetch(source.from, source.name, signal), pace);
     if (file.sha256 !== source.sha256)
-      throw new AppError('SNAPSHOT_BROKEN', {
+      throw new AppError('SNAPSHOT_CORRUPT', {
         message: `the copy of backup ${source.name} received from ${source.from} is corrupt: SHA-256 checksum mismatch`,
         hint: `Verify the copy on ${source.from}: quorate backup verify ${source.name} --replica ${source.from}.`,
       });

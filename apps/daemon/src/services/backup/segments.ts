@@ -155,7 +155,7 @@ const readSegment = async ({ objects, key, folder }: Replaying, segment: Segment
     return parsed(contentSchema(), plain.toString('utf8')) ?? `segment ${name} has a format that this version of Quorate cannot read`;
   } catch (error) {
     if (isAppError(error, 'NOT_FOUND')) return `segment ${name} is missing`;
-    if (!isAppError(error, 'SEAL_BROKEN')) throw error;
+    if (!isAppError(error, 'DECRYPTION_FAILED')) throw error;
     return error.data.sealedWith === undefined ? `segment ${name} is corrupt` : `segment ${name} is corrupt or requires a newer recovery kit`;
   }
 };

@@ -117,7 +117,7 @@ describe('a snapshot that cannot be taken', () => {
         throw new AppError('ETCD_UNAVAILABLE', { message: 'gone' });
       }
     };
-    expect((await failing(takeSnapshot({ ...deps, stream: cut }, plain()))).code).toBe('SNAPSHOT_BROKEN');
+    expect((await failing(takeSnapshot({ ...deps, stream: cut }, plain()))).code).toBe('SNAPSHOT_CORRUPT');
     expect((await failing(takeSnapshot({ ...deps, stream: gone }, plain()))).code).toBe('ETCD_UNAVAILABLE');
     expect(await readdir(dir)).toEqual([]);
   });

@@ -71,7 +71,7 @@ export const createBackupTaker = (deps: TakerDeps) => {
     deps.notes.taken(manifest);
     const { name, sizeBytes: bytes, durationMs: ms } = manifest;
     logger.info({ name, bytes, ms, origin: wish.origin }, 'backup created');
-    deps.recordEvent({ type: 'backup.taken', subject: name, detail: `Created on ${replica} in ${formatElapsed(ms)} (${formatBytes(bytes)})` });
+    deps.recordEvent({ type: 'backup.created', subject: name, detail: `Created on ${replica} in ${formatElapsed(ms)} (${formatBytes(bytes)})` });
     const isOfCopy = deps.isHeldAsCopy() ? { isOfCopy: true } : {};
     const enter = (before: CatalogueRecord | null) => ({ ...(before ?? recordOf(manifest)), ...isOfCopy });
     await later('add the backup to the catalog', () => deps.store.change({ replica, name }, enter, { signal }));
@@ -244,7 +244,7 @@ type TakeOptions = {
 };
 
 /**
- * Resolves to the manifest of a whole file under its name, which is durable then. Needs no quorum. Throws DISK_FULL, BACKUP_DIR_UNUSABLE, SNAPSHOT_BROKEN,
+ * Resolves to the manifest of a whole file under its name, which is durable then. Needs no quorum. Throws DISK_FULL, BACKUP_DIR_UNUSABLE, SNAPSHOT_CORRUPT,
  * CLUSTER_KEY_MISSING (what shall be encrypted is never written otherwise), ETCD_UNAVAILABLE, and the signal's reason; then nothing stays but perhaps,
  * when the manifest cannot be written, the whole snapshot without it.
  */

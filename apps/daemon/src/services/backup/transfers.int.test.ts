@@ -120,7 +120,7 @@ describe('a copy', () => {
     ];
     const codes: unknown[] = [];
     for (const fetch of bad) await pullCopies({ ...deps, fetch }, signal).catch((error: AppError) => codes.push(error.code));
-    expect([codes, await readdir(dir), await store.listOf(here, signal)]).toEqual([['SNAPSHOT_BROKEN', 'SNAPSHOT_BROKEN', 'DAEMON_UNREACHABLE'], [], []]);
+    expect([codes, await readdir(dir), await store.listOf(here, signal)]).toEqual([['SNAPSHOT_CORRUPT', 'SNAPSHOT_CORRUPT', 'DAEMON_UNREACHABLE'], [], []]);
   });
 
   it('of what somebody deletes meanwhile is dropped', async () => {
@@ -204,7 +204,11 @@ describe('a file that people bring', () => {
     const sealed = await encoded(content, { compression: 'gzip', key: fileKey });
     const strange = await encoded(content, { compression: 'none', key: { ...fileKey, keyId: 'f'.repeat(16) } });
     const cut = await encoded(content.subarray(0, -40), { compression: 'gzip', key: null });
-    expect([await send(sealed.subarray(0, -1)), await send(strange), await send(cut)]).toEqual(['SNAPSHOT_BROKEN', 'SNAPSHOT_KEY_UNKNOWN', 'SNAPSHOT_BROKEN']);
+    expect([await send(sealed.subarray(0, -1)), await send(strange), await send(cut)]).toEqual([
+      'SNAPSHOT_CORRUPT',
+      'SNAPSHOT_KEY_UNKNOWN',
+      'SNAPSHOT_CORRUPT',
+    ]);
     expect([await readdir(dir), await store.listOf(here, signal)]).toEqual([[], []]);
   });
 
@@ -213,8 +217,8 @@ describe('a file that people bring', () => {
     const content = whole();
     const send = async (from: Buffer, sizeBytes: number | null) =>
       transfers.receive({ name, ticket: ticketOf((await transfers.upload(name)).file), sizeBytes }, pieces(from), signal).catch(({ code }: AppError) => code);
-    expect(await send(content.subarray(0, -1), null)).toBe('SNAPSHOT_BROKEN');
-    expect(await send(Buffer.alloc(0), 0)).toBe('SNAPSHOT_BROKEN');
+    expect(await send(content.subarray(0, -1), null)).toBe('SNAPSHOT_CORRUPT');
+    expect(await send(Buffer.alloc(0), 0)).toBe('SNAPSHOT_CORRUPT');
     expect(await send(content, 1e15)).toBe('DISK_FULL');
     expect([await readdir(dir), await store.listOf(here, signal)]).toEqual([[], []]);
   });
@@ -244,7 +248,7 @@ describe('a file that people bring', () => {
     expect((await textOf(part.stream)).equals(content.subarray(70_000, 2_000_000))).toBe(true);
     expect(await transfers.openManifest({ name, ticket })).toEqual(manifest);
     isThere = false;
-    await expect(transfers.download(name, signal)).rejects.toMatchObject({ code: 'SNAPSHOT_ELSEWHERE', data: { replicas: [there] } });
+    await expect(transfers.download(name, signal)).rejects.toMatchObject({ code: 'SNAPSHOT_NOT_LOCAL', data: { replicas: [there] } });
   });
 });
 

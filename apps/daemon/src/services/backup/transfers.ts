@@ -87,7 +87,7 @@ type Source = { readonly sizeBytes: number; readonly manifest: Manifest | null; 
 
 /**
  * The file here, or on another replica, through this one: whoever asks a balancer cannot choose whom it asks.
- * Throws NOT_FOUND when no replica has it, SNAPSHOT_ELSEWHERE when none of those that have it can be reached.
+ * Throws NOT_FOUND when no replica has it, SNAPSHOT_NOT_LOCAL when none of those that have it can be reached.
  */
 const findSource = async ({ store, dir, replica, replicas, fetch }: TransferDeps, name: string, signal: AbortSignal): Promise<Source> => {
   const file = await readSnapshot(dir, name);
@@ -103,7 +103,7 @@ const findSource = async ({ store, dir, replica, replicas, fetch }: TransferDeps
     return { sizeBytes: manifest.sizeBytes, manifest, open };
   }
   const having = copies.flatMap((copy) => (isOffSite(copy.replica) ? [] : [copy.replica]));
-  throw new AppError('SNAPSHOT_ELSEWHERE', {
+  throw new AppError('SNAPSHOT_NOT_LOCAL', {
     message: `replica ${replica} has no copy of backup ${name}, and the replicas that have a copy are not responding: ${having.join(', ')}`,
     data: { name, replicas: having },
   });
@@ -138,7 +138,7 @@ const receive = async (deps: TransferDeps, { name, ticket, sizeBytes, content }:
   const temporary = join(dir, temporaryNameOf(name, replica));
   try {
     const file = await writeSnapshotFile(temporary, bounded(content, { limit, signal }), async () => undefined).catch((error: unknown) => {
-      throw isAppError(error, 'SNAPSHOT_BROKEN') ? notWhole(name, error) : error;
+      throw isAppError(error, 'SNAPSHOT_CORRUPT') ? notWhole(name, error) : error;
     });
     const { encoding, problem, undecodable } = await deps.inspect(temporary, signal);
     if (problem !== null) throw undecodable ?? notWhole(name, null);
@@ -174,7 +174,7 @@ async function* bounded(
 const isExisting = (error: unknown): boolean => error instanceof Error && 'code' in error && error.code === 'EEXIST';
 
 const notWhole = (name: string, cause: unknown): AppError =>
-  new AppError('SNAPSHOT_BROKEN', {
+  new AppError('SNAPSHOT_CORRUPT', {
     message: `the uploaded file ${name} is not a complete etcd snapshot: its trailing SHA-256 checksum does not match`,
     hint: 'Upload the complete, unmodified file written by Quorate or "etcdctl snapshot save". A database file produced by "etcdctl snapshot restore" is not a snapshot.',
     cause,

@@ -49,7 +49,7 @@ type VerifyHooks = {
   readonly onProgress?: (at: { readonly percent: number; readonly words: string }) => void;
 };
 
-/** Throws NOT_FOUND, CLUSTER_KEY_MISSING, NO_SPACE, ETCD_NOT_FOUND, ETCD_START_FAILED, FILE_DENIED, TIMEOUT, or the signal's reason. */
+/** Throws NOT_FOUND, CLUSTER_KEY_MISSING, NO_SPACE, ETCD_NOT_FOUND, ETCD_START_FAILED, FILE_PERMISSION_DENIED, TIMEOUT, or the signal's reason. */
 export const verifySnapshot = async (deps: VerifyDeps, file: string, options: VerifyHooks & { readonly signal: AbortSignal }): Promise<Verification> => {
   const run = startRun(deps, options);
   options.onProgress?.({ percent: 0, words: 'reading and test-restoring the snapshot' });
@@ -169,7 +169,7 @@ const openOrTell = async (opened: Promise<OpenedSnapshot>): Promise<{ finding: F
     const value = await opened;
     return { finding: { outcome: 'passed', detail: `the snapshot was restored into a temporary etcd in ${formatElapsed(value.restoreMs)}` }, value };
   } catch (error) {
-    if (!isAppError(error, 'SNAPSHOT_BROKEN')) throw error;
+    if (!isAppError(error, 'SNAPSHOT_CORRUPT')) throw error;
     return { finding: { outcome: 'failed', detail: error.message }, value: null };
   }
 };

@@ -115,7 +115,7 @@ type How = { readonly pace: Pace /** So much is flushed at once. */; readonly fl
 type Encode = (plain: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>;
 
 /**
- * Writes what comes to a new file, mode 0600, and flushes it: a snapshot as etcd sends it, or as it is stored elsewhere. Throws SNAPSHOT_BROKEN when etcd's
+ * Writes what comes to a new file, mode 0600, and flushes it: a snapshot as etcd sends it, or as it is stored elsewhere. Throws SNAPSHOT_CORRUPT when etcd's
  * footer does not fit, so that nothing was lost on the way (in an encoded file nobody looks for it here); else what the stream or the file system throws.
  * The file stays then: the caller removes it.
  */
@@ -135,7 +135,7 @@ export const writeSnapshotFile = async (path: string, stream: AsyncIterable<Uint
 /** A snapshot that is hashed where it comes from. */
 type Summed = (sum: RunningSum) => AsyncIterable<Uint8Array>;
 
-/** The same for what etcd has in this moment. Throws SNAPSHOT_BROKEN when its footer does not fit. */
+/** The same for what etcd has in this moment. Throws SNAPSHOT_CORRUPT when its footer does not fit. */
 const writeSummedFile = async (path: string, snapshot: Summed, { pace, flushBytes }: How): Promise<WrittenFile> => {
   const sum = createFooterSum();
   await writeFlushed(path, inBatches(snapshot(sum), pace), flushBytes);
@@ -167,7 +167,7 @@ const requireWhole = (sum: FooterSum): FooterSum => {
 };
 
 const notWhole = (sizeBytes: number): AppError =>
-  new AppError('SNAPSHOT_BROKEN', { message: `etcd sent an incomplete snapshot (${formatBytes(sizeBytes)}): its trailing SHA-256 checksum does not match` });
+  new AppError('SNAPSHOT_CORRUPT', { message: `etcd sent an incomplete snapshot (${formatBytes(sizeBytes)}): its trailing SHA-256 checksum does not match` });
 
 async function* tapped<T extends Uint8Array>(stream: AsyncIterable<T>, see: (chunk: T) => Promise<void>): AsyncGenerator<T> {
   for await (const chunk of stream) {

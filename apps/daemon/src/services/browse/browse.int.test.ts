@@ -147,7 +147,7 @@ describe('browsing a snapshot', () => {
             ),
           { timeout: 20_000 },
         )
-        .toBe('SNAPSHOT_BROKEN');
+        .toBe('SNAPSHOT_CORRUPT');
     } finally {
       counted = null;
     }
@@ -181,9 +181,9 @@ describe('browsing a snapshot', () => {
   });
 
   it('says where a snapshot lies that is not here, and that there is none, and that one is broken', async () => {
-    await expect(browse.kinds(AWAY, signal)).rejects.toMatchObject({ code: 'SNAPSHOT_ELSEWHERE', data: { replicas: ['n2', 'n3'] } });
+    await expect(browse.kinds(AWAY, signal)).rejects.toMatchObject({ code: 'SNAPSHOT_NOT_LOCAL', data: { replicas: ['n2', 'n3'] } });
     await expect(browse.kinds('quorate-20200101T000000Z.db', signal)).rejects.toMatchObject({ code: 'NOT_FOUND' });
-    await expect(browse.kinds(BROKEN, signal)).rejects.toMatchObject({ code: 'SNAPSHOT_BROKEN' });
+    await expect(browse.kinds(BROKEN, signal)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
   });
 });
 

@@ -235,8 +235,8 @@ const lookInto = async (deps: SidesDeps, { name, path }: { readonly name: string
       return kv === null ? none('not-there') : { outcome: 'there' as const, record: headOf(kv) };
     });
   } catch (error) {
-    if (isAppError(error, 'SNAPSHOT_ELSEWHERE') || isAppError(error, 'NOT_FOUND')) return none('elsewhere');
-    if (isAppError(error, 'SNAPSHOT_BROKEN')) return none('broken');
+    if (isAppError(error, 'SNAPSHOT_NOT_LOCAL') || isAppError(error, 'NOT_FOUND')) return none('elsewhere');
+    if (isAppError(error, 'SNAPSHOT_CORRUPT')) return none('broken');
     throw error;
   }
 };

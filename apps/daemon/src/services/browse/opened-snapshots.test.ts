@@ -84,8 +84,8 @@ describe('open snapshots', () => {
 
   it('that cannot be opened are tried again by the next caller', async () => {
     const { opened } = make();
-    failWith = new AppError('SNAPSHOT_BROKEN', { message: 'no' });
-    await expect(opened.use(of('a'), async () => undefined, signal)).rejects.toMatchObject({ code: 'SNAPSHOT_BROKEN' });
+    failWith = new AppError('SNAPSHOT_CORRUPT', { message: 'no' });
+    await expect(opened.use(of('a'), async () => undefined, signal)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
     failWith = null;
     await opened.use(of('a'), async () => undefined, signal);
     expect(log).toEqual(['open a', 'open a']);

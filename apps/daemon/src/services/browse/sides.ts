@@ -22,12 +22,12 @@ export type SidesDeps = { readonly opened: OpenedSnapshots; readonly find: FindS
 
 export const LIVE = 'live';
 
-/** The file on this replica. Throws NOT_FOUND, SNAPSHOT_ELSEWHERE. */
+/** The file on this replica. Throws NOT_FOUND, SNAPSHOT_NOT_LOCAL. */
 export const fileOf = async (find: FindSnapshot, name: string, signal: AbortSignal): Promise<SnapshotFile> => {
   const { file, elsewhere } = await find(name, signal);
   if (file !== null) return { name, file };
   if (elsewhere.length === 0) throw new AppError('NOT_FOUND', { message: `cluster backup ${name} does not exist`, data: { name } });
-  throw new AppError('SNAPSHOT_ELSEWHERE', {
+  throw new AppError('SNAPSHOT_NOT_LOCAL', {
     message: `this replica has no copy of backup ${name}; copies exist on: ${elsewhere.join(', ')}`,
     data: { name, replicas: elsewhere },
   });

@@ -12,7 +12,7 @@ const VIEWERS_OF_ALL = 256;
 type Machine = { readonly id: string; readonly name: string; readonly node: string };
 
 export type Consoles = {
-  /** Throws NOT_FOUND, and why it could not be opened now: OUTWARD_HELD, NODE_UNREACHABLE, RATE_LIMITED. */
+  /** Throws NOT_FOUND, and why it could not be opened now: CLONE_SUSPENDED, NODE_UNREACHABLE, RATE_LIMITED. */
   readonly find: (name: string, signal: AbortSignal) => Promise<Machine>;
   /** Ends with the signal. Throws the same, and what the node refuses with. */
   readonly open: (machine: Machine, kind: VmConsoleInput['kind'], signal: AbortSignal) => Promise<Duplex>;

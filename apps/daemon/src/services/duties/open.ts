@@ -76,7 +76,7 @@ export const openDutiesRoom = (here: DutiesHere, { handOver, isStopping, mayRest
       const member = requireAble(members(), id);
       const mark = { untilMs: Math.round(clock.now() + forMs), reason, by: asked.actor.name };
       const detail = `Started by ${mark.by}, until ${formatTime(mark.untilMs)}${reason === '' ? '' : `. Reason: ${reason}`}`;
-      return change(member, (before) => ({ duties: withMaintenance(before, member.name, mark), type: 'member.maintenance-began', detail }), asked);
+      return change(member, (before) => ({ duties: withMaintenance(before, member.name, mark), type: 'member.maintenance-started', detail }), asked);
     },
     /** That it has no mark is no error. Throws MEMBER_NOT_FOUND. */
     endMaintenance: async ({ id }: { readonly id: string }, asked: AuditedChange): Promise<MemberOutput> => {

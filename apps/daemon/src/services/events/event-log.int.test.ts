@@ -100,7 +100,7 @@ describe('things that happened', () => {
 
   it('that cannot be kept never stop what they report, and are in the log instead', async () => {
     const failing = { ...createEventsStore(server.client), append: () => Promise.reject(new AppError('NO_QUORUM', { message: 'no' })) };
-    expect(() => create(failing).record({ type: 'join.undone', subject: 'n2', detail: 'why' })).not.toThrow();
+    expect(() => create(failing).record({ type: 'join.rolled-back', subject: 'n2', detail: 'why' })).not.toThrow();
     await expect
       .poll(() => logged)
       .toEqual([
@@ -112,7 +112,7 @@ describe('things that happened', () => {
   it('are not complained about when this replica is stopping', async () => {
     const abort = new AbortController();
     abort.abort(new AppError('STOPPING', { message: 'stop' }));
-    create(createEventsStore(server.client), abort.signal).record({ type: 'join.undone', subject: 'n2', detail: 'why' });
+    create(createEventsStore(server.client), abort.signal).record({ type: 'join.rolled-back', subject: 'n2', detail: 'why' });
     await expect.poll(() => logged.length).toBe(1);
     expect(logged).toEqual([{ level: 'info', message: 'event' }]);
   });

@@ -45,7 +45,7 @@ export const createFiles = (deps: FilesDeps) => {
     },
     /** Takes the name and the room, or finds them taken for the same bytes. Throws CONFLICT, PAYLOAD_TOO_LARGE, QUOTA_EXCEEDED, DISK_FULL. */
     upload: (wanted: FileContent, change: AuditedChange): Promise<FileUpload> => beginUpload(deps, wanted, change),
-    /** Takes in bytes from an offset on. Throws FORBIDDEN, NOT_FOUND, FILE_DAMAGED, FILE_UNAVAILABLE, DISK_FULL. */
+    /** Takes in bytes from an offset on. Throws FORBIDDEN, NOT_FOUND, FILE_CORRUPT, FILE_UNAVAILABLE, DISK_FULL. */
     receive: (leave: Leave, body: Body, signal: AbortSignal): Promise<StoredFile> =>
       admit(deps, { what: 'upload', leave }, signal).then((file) => receive(deps, { file, ...body }, signal)),
     /** From this disk, or from another replica through this one. Throws FORBIDDEN, NOT_FOUND, FILE_UNAVAILABLE. */

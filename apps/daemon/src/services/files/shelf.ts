@@ -65,12 +65,12 @@ export const createShelf = (deps: ShelfDeps) => {
       }
       return found;
     },
-    /** Adds to what there is of it, of which `keepBytes` stay at most. Resolves to whether it is whole. Throws FILE_DAMAGED, DISK_FULL, and what the source throws. */
+    /** Adds to what there is of it, of which `keepBytes` stay at most. Resolves to whether it is whole. Throws FILE_CORRUPT, DISK_FULL, and what the source throws. */
     fill: (file: FileContent, from: { readonly keepBytes: number; readonly source: Source }, signal: AbortSignal): Promise<boolean> =>
       alone(file.sha256, (stop) => fill(deps, { file, ...from }, AbortSignal.any([stop, signal]))).catch((error: unknown) => {
         throw asDiskFailure(error, dir);
       }),
-    /** From one byte up to another. Who reads all of it has it compared on the way: that ends with FILE_DAMAGED in the place of its last piece. */
+    /** From one byte up to another. Who reads all of it has it compared on the way: that ends with FILE_CORRUPT in the place of its last piece. */
     read: (sha256: string, part: { readonly from: number; readonly to: number }) => read(deps, sha256, part),
     /** Reads it back; one that differs is put aside. */
     compare: (sha256: string, name: string): Promise<void> =>
@@ -146,7 +146,7 @@ const fill = async (deps: ShelfDeps, filling: Filling, signal: AbortSignal): Pro
   if ((await append({ handle, dir }, filling, signal).finally(() => handle.close())) < sizeBytes) return false;
   if ((await sumOf(path, deps.signal)) !== sha256) {
     await rm(path);
-    throw new AppError('FILE_DAMAGED', {
+    throw new AppError('FILE_CORRUPT', {
       message: `the data received for ${name} was discarded, because it does not match the SHA-256 checksum ${sha256}`,
       data: { name },
     });
@@ -215,7 +215,7 @@ async function* read(deps: ShelfDeps, sha256: string, { from, to }: { readonly f
       hash?.update(piece.subarray(0, bytesRead));
       if (bytesRead === 0 || (at === to && hash !== null && hash.digest('hex') !== sha256)) {
         if (!isPart) await putAside(deps, sha256);
-        throw new AppError('FILE_DAMAGED', { message: "this replica's copy of the file is corrupt and will be replaced from another replica" });
+        throw new AppError('FILE_CORRUPT', { message: "this replica's copy of the file is corrupt and will be replaced from another replica" });
       }
       yield piece.subarray(0, bytesRead);
     }

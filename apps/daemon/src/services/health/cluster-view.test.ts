@@ -234,7 +234,7 @@ describe('the progress of a join', () => {
     const undone = makeLiveJoin(1, { phase: 'undone', undoneReason: 'no progress for 300 s', updatedAtMs: NOON_MS - 60_000 });
     const status = draw({ joins: [undone, makeLiveJoin(2, { phase: 'promoted' })] });
     expect(status.joins).toEqual([]);
-    expect(status.conditions).toMatchObject([{ code: 'JOIN_UNDONE', evidence: expect.stringContaining('no progress for 300 s') }]);
+    expect(status.conditions).toMatchObject([{ code: 'JOIN_ROLLED_BACK', evidence: expect.stringContaining('no progress for 300 s') }]);
   });
 
   it('that never got past its checks is no finding when it ends', () => {
@@ -253,7 +253,7 @@ describe('findings about this replica', () => {
       { certificates: [{ file: 'peer.crt', notAfter: new Date(NOON_MS + 86_400_000), isRenewed: true }] },
       'CERTIFICATE_EXPIRING',
     ],
-    ['TLS files that cannot be used', { tlsFilesProblem: 'cannot read own.key (ENOENT)' }, 'TLS_FILES_BROKEN'],
+    ['TLS files that cannot be used', { tlsFilesProblem: 'cannot read own.key (ENOENT)' }, 'TLS_FILES_INVALID'],
     ['records that cannot be read', { unreadableKeys: ['/quorate/v1/joins/x'] }, 'RECORD_UNREADABLE'],
     ['a database that is nearly full', { quotaBytes: 24_000 }, 'DATABASE_NEARLY_FULL'],
     ['an alarm of etcd', { etcd: makeEtcdStatus({ errors: ['memberID:10 alarm:NOSPACE '] }) }, 'ALARM_NOSPACE'],

@@ -140,10 +140,10 @@ describe('a look at the cluster', () => {
     await writeJoin({ phase: 'undone', memberId: null, undoneReason: 'gave up', updatedAtMs: NOON_MS });
     const observer = observe();
     await observer.look(NEVER);
-    expect(observer.feed.get().conditions.map(({ code }) => code)).toContain('JOIN_UNDONE');
+    expect(observer.feed.get().conditions.map(({ code }) => code)).toContain('JOIN_ROLLED_BACK');
     await clock.advance(3_600_000);
     await observer.look(NEVER);
-    expect(observer.feed.get().conditions.map(({ code }) => code)).not.toContain('JOIN_UNDONE');
+    expect(observer.feed.get().conditions.map(({ code }) => code)).not.toContain('JOIN_ROLLED_BACK');
   });
 
   it('rejects with the reason of its signal, and shows nothing then', async () => {

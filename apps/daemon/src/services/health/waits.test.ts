@@ -25,7 +25,7 @@ it('a kind that no worker takes is known at once, and worth a word when it stays
   for (let look = 0; look < 3; look += 1) await waits.look(NEVER);
   const [work] = waits.boundWork();
   expect(work).toEqual({ replica: '', kind: 'report.make', schedules: [], waitingJobs: 5 });
-  expect(work && buildCondition('WORK_FOR_NOBODY', work)).toMatchObject({
+  expect(work && buildCondition('JOBS_WITHOUT_WORKER', work)).toMatchObject({
     title: 'No worker is available for report.make jobs.',
     subject: 'report.make',
     evidence: '5 waiting jobs',

@@ -21,7 +21,7 @@ export type ExternalReportDeps = {
   readonly withLane: <T>(work: (lane: Lane) => Promise<T>) => Promise<T>;
 };
 
-/** Throws CLAIM_LOST when the worker does not hold the job under this fence. */
+/** Throws JOB_LEASE_LOST when the worker does not hold the job under this fence. */
 export const createExternalReport = ({ etcd, clock, buckets, withLane }: ExternalReportDeps) => {
   const writeOnce = async (worker: ExternalWorker, input: ReportProgressInput, signal: AbortSignal): Promise<boolean> => {
     const { jobId: id, percent, words, lines } = input;
@@ -55,5 +55,5 @@ export const createExternalReport = ({ etcd, clock, buckets, withLane }: Externa
 const claimOf = (claims: readonly FoundClaim[], { id, jobId, fence }: ReportProgressInput): FoundClaim => {
   const claim = claims.find((one) => fenceOf(one) === fence && one.jobs.some((job) => job.id === jobId));
   if (claim !== undefined) return claim;
-  throw new AppError('CLAIM_LOST', { message: `worker ${id} does not hold job ${jobId} with fencing token ${fence}`, data: { jobId, fence } });
+  throw new AppError('JOB_LEASE_LOST', { message: `worker ${id} does not hold job ${jobId} with fencing token ${fence}`, data: { jobId, fence } });
 };

@@ -37,7 +37,7 @@ export type ExternalSettleDeps = {
 };
 
 export type ExternalSettler = {
-  /** Resolves when the end is written, or was before. Throws CLAIM_LOST. */
+  /** Resolves when the end is written, or was before. Throws JOB_LEASE_LOST. */
   readonly end: (ended: ExternalEnd) => Promise<void>;
 };
 
@@ -138,7 +138,7 @@ const answerMissing = async (etcd: JobsEtcd, { worker, jobId, fence, end, resolv
   // What fails while somebody wishes to cancel it ends as cancelled.
   if (known !== undefined && (known.outcome === end.kind || (known.outcome === 'cancelled' && end.kind === 'failed'))) return resolve();
   reject(
-    new AppError('CLAIM_LOST', {
+    new AppError('JOB_LEASE_LOST', {
       message: `worker ${worker.registration.id} does not hold job ${jobId} with fencing token ${fence}${known === undefined ? '' : `: the attempt has already finished (${known.outcome})`}`,
       data: { jobId, fence },
     }),

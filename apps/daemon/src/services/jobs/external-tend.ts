@@ -81,7 +81,7 @@ export const createExternalTending = (deps: ExternalTendDeps): ((signal: AbortSi
 
 /** Ended meanwhile: nothing is left to do. */
 const noneWhenUnknown = (error: unknown): null => {
-  if (isAppError(error, 'WORKER_UNKNOWN') || isAppError(error, 'CLAIM_LOST')) return null;
+  if (isAppError(error, 'WORKER_UNKNOWN') || isAppError(error, 'JOB_LEASE_LOST')) return null;
   throw error;
 };
 

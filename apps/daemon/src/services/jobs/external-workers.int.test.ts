@@ -106,7 +106,7 @@ describe('a worker from outside', () => {
     const done = await n3.workers.end({ ...attemptOf(id, claimed), ...succeed('ok') }, NEVER);
     expect(done).toMatchObject({ phase: 'succeeded', result: 'ok', attempts: 1, history: [{ replica: 'gpu-1', worker: id, outcome: 'succeeded' }] });
     expect(await n1.workers.end({ ...attemptOf(id, claimed), ...succeed('ok') }, NEVER)).toEqual(done);
-    await expect(n1.workers.end({ ...attemptOf(id, claimed), ...FAILED }, NEVER)).rejects.toMatchObject({ code: 'CLAIM_LOST' });
+    await expect(n1.workers.end({ ...attemptOf(id, claimed), ...FAILED }, NEVER)).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
     expect((await n2.jobs.queues(NEVER))[0]?.counts).toMatchObject({ queued: 0, running: 0, succeeded: 1 });
     expect([await rest(keys.jobs.claims), await rest(keys.jobs.opens)]).toEqual([0, 0]);
   });
@@ -224,7 +224,7 @@ describe('a worker from outside', () => {
       ['err', 'frame 2'],
     ]);
     await n1.workers.end({ ...attempt, ...succeed('ok') }, NEVER);
-    await expect(n1.workers.progress({ ...attempt, percent: 60, lines: [] }, NEVER)).rejects.toMatchObject({ code: 'CLAIM_LOST' });
+    await expect(n1.workers.progress({ ...attempt, percent: 60, lines: [] }, NEVER)).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
     expect((await n1.jobs.show(jobId, NEVER)).progress).toBeNull();
   });
 });
@@ -239,7 +239,7 @@ describe('a worker from outside that is gone', () => {
     const again = first(await claim(n2, next, { wait: 30 }));
     expect([again.job.id, again.attempt, BigInt(again.fence) > BigInt(old.fence)]).toEqual([jobId, 2, true]);
     await expect(n1.workers.end({ ...attemptOf(lost, old), ...succeed('late') }, NEVER)).rejects.toMatchObject({ code: 'WORKER_UNKNOWN' });
-    await expect(n1.workers.end({ ...attemptOf(next, old), ...succeed('late') }, NEVER)).rejects.toMatchObject({ code: 'CLAIM_LOST' });
+    await expect(n1.workers.end({ ...attemptOf(next, old), ...succeed('late') }, NEVER)).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
     await expect(n2.workers.heartbeat(lost, NEVER)).rejects.toMatchObject({ code: 'WORKER_UNKNOWN' });
     const done = await n1.workers.end({ ...attemptOf(next, again), ...succeed('second') }, NEVER);
     expect(done).toMatchObject({
@@ -305,7 +305,7 @@ describe('an attempt that does not end by itself', () => {
     const claimed = first(await claim(n1, id));
     await expect.poll(async () => (await n1.jobs.show(jobId, NEVER)).phase, poll).toBe('failed');
     expect(await n1.jobs.show(jobId, NEVER)).toMatchObject({ error: { code: 'TIMEOUT' }, attempts: 1 });
-    await expect(n1.workers.end({ ...attemptOf(id, claimed), ...succeed('late') }, NEVER)).rejects.toMatchObject({ code: 'CLAIM_LOST' });
+    await expect(n1.workers.end({ ...attemptOf(id, claimed), ...succeed('late') }, NEVER)).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
   });
 
   it('is taken away when somebody cancelled it and the worker does not heed', async () => {

@@ -41,7 +41,7 @@ export type ExternalWorkers = {
   readonly claim: (input: ClaimJobsInput, waiting: Waiting) => Promise<readonly ClaimedJob[]>;
   readonly heartbeat: (id: string, signal: AbortSignal) => Promise<{ leaseSeconds: number; cancelled: string[] }>;
   readonly progress: (input: ReportProgressInput, signal: AbortSignal) => Promise<void>;
-  /** The job as it is then. Throws CLAIM_LOST; the same answer again for a repeated call. */
+  /** The job as it is then. Throws JOB_LEASE_LOST; the same answer again for a repeated call. */
   readonly end: (ended: Ended, signal: AbortSignal) => Promise<Job>;
   /** Hands back what it has, and ends the registration. */
   readonly unregister: (id: string, signal: AbortSignal) => Promise<void>;

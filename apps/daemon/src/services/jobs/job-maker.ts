@@ -36,7 +36,7 @@ export const createJobMaker = ({ engine, service, etcd, clock }: MakerDeps) => (
       return canonicalJson(engine.vault.open(kind, one)) === canonicalJson(engine.vault.open(kind, other));
     } catch (error) {
       // Sealed with a key that is gone: whatever comes now is new.
-      if (isAppError(error, 'SEAL_BROKEN')) return false;
+      if (isAppError(error, 'DECRYPTION_FAILED')) return false;
       throw error;
     }
   },

@@ -12,7 +12,7 @@ export type KeptPayload = { readonly payload: Payload; readonly sealed?: string 
 export type PayloadVault = {
   /** `marked`: fields that are secret as a whole. Throws INVALID_INPUT, CONFLICT, CA_KEY_MISSING. */
   readonly keep: (kind: string, payload: Payload, marked?: readonly string[]) => KeptPayload;
-  /** Whole again. Throws CA_KEY_MISSING, SEAL_BROKEN. */
+  /** Whole again. Throws CA_KEY_MISSING, DECRYPTION_FAILED. */
   readonly open: (kind: string, kept: KeptPayload) => Payload;
 };
 

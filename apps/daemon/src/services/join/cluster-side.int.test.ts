@@ -130,7 +130,7 @@ describe('admitting a join', () => {
     const { id, plaintext } = await replica.mint();
     await replica.prepare(first, plaintext);
     const codes = await Promise.all(Array.from({ length: 10 }, () => codeOf(replica.admit(first, plaintext))));
-    for (const code of codes) expect(['done', 'CONFLICT', 'JOIN_QUEUED', 'JOIN_PEER_URL_TAKEN', 'CLUSTER_UNSETTLED']).toContain(code);
+    for (const code of codes) expect(['done', 'CONFLICT', 'JOIN_QUEUED', 'JOIN_PEER_URL_TAKEN', 'MEMBERSHIP_NOT_STABLE']).toContain(code);
     await replica.admit(first, plaintext);
     expect((await replica.token(id)).uses).toHaveLength(1);
     expect(await replica.learners()).toEqual([first.peerUrl]);
@@ -138,10 +138,10 @@ describe('admitting a join', () => {
 
   it('is refused when the checks did not pass, or the reservation died', async () => {
     const { id, plaintext } = await replica.mint();
-    expect(await codeOf(replica.admit(first, plaintext))).toBe('JOIN_GONE');
+    expect(await codeOf(replica.admit(first, plaintext))).toBe('JOIN_NOT_ACTIVE');
     replica.failChecks(true);
     await replica.prepare(first, plaintext);
-    expect(await codeOf(replica.admit(first, plaintext))).toBe('JOIN_GONE');
+    expect(await codeOf(replica.admit(first, plaintext))).toBe('JOIN_NOT_ACTIVE');
     expect((await replica.token(id)).uses).toEqual([]);
   });
 
@@ -192,7 +192,10 @@ describe('admitting a join', () => {
     await replica.prepare(first, plaintext);
     const { record } = await replica.admit(first, plaintext);
     await replica.etcd.memberRemove(BigInt(`0x${record.memberId}`));
-    await expect(replica.admit(first, plaintext)).rejects.toMatchObject({ code: 'JOIN_GONE', data: { undoneReason: expect.stringContaining('removed') } });
+    await expect(replica.admit(first, plaintext)).rejects.toMatchObject({
+      code: 'JOIN_NOT_ACTIVE',
+      data: { undoneReason: expect.stringContaining('removed') },
+    });
     expect((await replica.token(id)).uses).toEqual([]);
     expect(await replica.joins.admitted()).toBeNull();
   });
@@ -317,7 +320,7 @@ describe('undoing a join', () => {
     expect((await replica.token(id)).uses).toEqual([]);
     expect((await replica.record(first)).value).toMatchObject({ phase: 'undone', undoneReason: 'the disk is full' });
     expect(await replica.joins.admitted()).toBeNull();
-    expect(replica.events.at(-1)).toEqual({ type: 'join.undone', subject: 'n1', detail: 'the disk is full' });
+    expect(replica.events.at(-1)).toEqual({ type: 'join.rolled-back', subject: 'n1', detail: 'the disk is full' });
   });
 
   it('may be repeated, and is told once', async () => {
@@ -326,17 +329,17 @@ describe('undoing a join', () => {
     expect(await replica.undo(first.joinId, 'two')).toBe('undone');
     expect(await replica.undo(joinIdOf(99), 'never was')).toBe('undone');
     expect((await replica.record(first)).value.undoneReason).toBe('one');
-    expect(replica.events.filter(({ type }) => type === 'join.undone')).toHaveLength(1);
+    expect(replica.events.filter(({ type }) => type === 'join.rolled-back')).toHaveLength(1);
   });
 
   it('is told to its joiner when it comes back, so that it begins anew under another id', async () => {
     const { plaintext } = await admitted();
     await replica.undo(first.joinId, 'no progress for 300 s');
-    await expect(replica.prepare(first, plaintext)).rejects.toMatchObject({ code: 'JOIN_GONE', data: { undoneReason: 'no progress for 300 s' } });
+    await expect(replica.prepare(first, plaintext)).rejects.toMatchObject({ code: 'JOIN_NOT_ACTIVE', data: { undoneReason: 'no progress for 300 s' } });
     const again = { ...first, joinId: joinIdOf(12) };
     await replica.prepare(again, plaintext);
     // Within the second of its removal etcd does not take the same address again.
-    expect(['done', 'CLUSTER_UNSETTLED']).toContain(await codeOf(replica.admit(again, plaintext)));
+    expect(['done', 'MEMBERSHIP_NOT_STABLE']).toContain(await codeOf(replica.admit(again, plaintext)));
     await expect.poll(() => codeOf(replica.admit(again, plaintext))).toBe('done');
   });
 
@@ -446,10 +449,10 @@ describe('the reports of a joiner', () => {
     expect((await report('18446744073709551615')).appliedIndex).toBe('18446744073709551615');
   });
 
-  it('of another key are FORBIDDEN, of an unknown join JOIN_GONE', async () => {
+  it('of another key are FORBIDDEN, of an unknown join JOIN_NOT_ACTIVE', async () => {
     const request = { phase: 'started', appliedIndex: null, dbSizeBytes: null } as const;
     expect(await codeOf(replica.side.progress({ joinId: first.joinId, request, peer: peerOf(second), leaderIndex: null }, NEVER))).toBe('FORBIDDEN');
-    expect(await codeOf(replica.side.progress({ joinId: joinIdOf(98), request, peer: peerOf(), leaderIndex: null }, NEVER))).toBe('JOIN_GONE');
+    expect(await codeOf(replica.side.progress({ joinId: joinIdOf(98), request, peer: peerOf(), leaderIndex: null }, NEVER))).toBe('JOIN_NOT_ACTIVE');
   });
 
   it('after the end are answered with the end', async () => {

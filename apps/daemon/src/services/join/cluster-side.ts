@@ -63,7 +63,7 @@ const KNOWN_CERTIFICATES = 60;
 const CHANGE_TIMEOUT_MS = 2_000;
 
 export const createClusterSide = (deps: ClusterSideDeps & { readonly runChecks: RunClusterChecks }) => ({
-  /** Reserves a place on the token for this joiner's key and runs the checks. Spends nothing. Throws JOIN_TOKEN_INVALID, JOIN_TOKEN_EXHAUSTED, JOIN_GONE, FORBIDDEN. */
+  /** Reserves a place on the token for this joiner's key and runs the checks. Spends nothing. Throws JOIN_TOKEN_INVALID, JOIN_TOKEN_EXHAUSTED, JOIN_NOT_ACTIVE, FORBIDDEN. */
   prepare: async (request: PrepareRequest, from: string, signal: AbortSignal): Promise<PrepareResponse['checks']> => {
     const token = await proveToken({ store: deps.tokens, clock: deps.clock }, { plaintext: request.token, joinId: request.joiner.joinId }, signal);
     const stored = await ownRecord(deps, request.joiner, signal);
@@ -89,33 +89,33 @@ export const createClusterSide = (deps: ClusterSideDeps & { readonly runChecks: 
 
   /**
    * Admits the joiner: spends the token, adds the learner. Resolves to the record with its member id and to the present members.
-   * Throws JOIN_QUEUED while it is not its turn, JOIN_GONE when the reservation ran out, JOIN_NAME_TAKEN, JOIN_PEER_URL_TAKEN,
-   * CLUSTER_UNSETTLED; nothing is spent then.
+   * Throws JOIN_QUEUED while it is not its turn, JOIN_NOT_ACTIVE when the reservation ran out, JOIN_NAME_TAKEN, JOIN_PEER_URL_TAKEN,
+   * MEMBERSHIP_NOT_STABLE; nothing is spent then.
    */
   admit: async (request: CommitRequest, from: string, signal: AbortSignal): Promise<{ record: JoinRecord; members: readonly EtcdMember[] }> => {
     const token = await proveToken({ store: deps.tokens, clock: deps.clock }, { plaintext: request.token, joinId: request.joiner.joinId }, signal);
     let stored = await ownRecord(deps, request.joiner, signal);
     if (!stored || stored.value.phase === 'reserved')
-      throw new AppError('JOIN_GONE', { message: 'the reservation for this join has expired, or its preflight checks failed' });
+      throw new AppError('JOIN_NOT_ACTIVE', { message: 'the reservation for this join has expired, or its preflight checks failed' });
     if (stored.value.admittedAtMs === null) stored = await spend(deps, { stored, token, joiner: request.joiner, from }, signal);
     return addLearner(deps, stored, signal);
   },
 
-  /** Writes down what a joiner is given, before it has it: it ends with the join. Throws JOIN_GONE when that was undone meanwhile. */
+  /** Writes down what a joiner is given, before it has it: it ends with the join. Throws JOIN_NOT_ACTIVE when that was undone meanwhile. */
   noteCertificates: async (joinId: string, serials: readonly string[], signal: AbortSignal): Promise<void> => {
     for (;;) {
       const stored = await deps.joins.get(joinId, { signal });
       if (!stored || stored.value.phase === 'undone')
-        throw new AppError('JOIN_GONE', { message: 'this join was rolled back while the request was being processed' });
+        throw new AppError('JOIN_NOT_ACTIVE', { message: 'this join was rolled back while the request was being processed' });
       const certificates = [...serials, ...(stored.value.certificates ?? [])].slice(0, KNOWN_CERTIFICATES);
       if (await deps.joins.replace(stored, { ...stored.value, certificates }, { signal })) return;
     }
   },
 
-  /** Takes the joiner's report. Throws JOIN_GONE for an unknown join and FORBIDDEN for another key's. */
+  /** Takes the joiner's report. Throws JOIN_NOT_ACTIVE for an unknown join and FORBIDDEN for another key's. */
   progress: async ({ joinId, request, peer, leaderIndex }: JoinReport, signal: AbortSignal): Promise<JoinRecord> => {
     const stored = await deps.joins.get(joinId, { signal });
-    if (!stored) throw new AppError('JOIN_GONE', { message: 'the cluster has no record of this join' });
+    if (!stored) throw new AppError('JOIN_NOT_ACTIVE', { message: 'the cluster has no record of this join' });
     const record = stored.value;
     if (record.joiner.publicKeySha256 !== peer.publicKeySha256) throw new AppError('FORBIDDEN', { message: 'this join was started with a different host key' });
     if (record.phase === 'promoted' || record.phase === 'undone') return record;
@@ -162,7 +162,7 @@ export const undoJoin = async (deps: UndoDeps, { joinId, reason }: { joinId: str
     const finished = await deps.joins.finish({ join: stored, record: undone, token: token && row ? { stored: token, row } : undefined }, { signal });
     if (!finished) continue;
     // Before that nothing had happened: it was a look, or a refusal.
-    if (record.admittedAtMs !== null) deps.recordEvent({ type: 'join.undone', subject: record.joiner.name, detail: `The join was rolled back: ${reason}` });
+    if (record.admittedAtMs !== null) deps.recordEvent({ type: 'join.rolled-back', subject: record.joiner.name, detail: `The join was rolled back: ${reason}` });
     return 'undone';
   }
 };
@@ -182,7 +182,7 @@ const ownRecord = async (deps: ClusterSideDeps, joiner: Joiner, signal: AbortSig
   if (stored.value.joiner.publicKeySha256 !== joiner.publicKeySha256)
     throw new AppError('FORBIDDEN', { message: 'this join ID is already in use with a different host key' });
   if (stored.value.phase === 'undone')
-    throw new AppError('JOIN_GONE', {
+    throw new AppError('JOIN_NOT_ACTIVE', {
       message: `this join was rolled back: ${stored.value.undoneReason ?? 'no reason recorded'}`,
       data: { undoneReason: stored.value.undoneReason },
     });
@@ -215,7 +215,7 @@ const spend = async (deps: ClusterSideDeps, input: SpendInput, signal: AbortSign
   deps.failpoint('admit:admitted');
   deps.recordEvent({ type: 'join.admitted', subject: joiner.name, detail: `Admitted from ${from} with join token ${token.value.id}` });
   const fresh = await deps.joins.get(joiner.joinId, { signal });
-  if (!fresh) throw new AppError('JOIN_GONE', { message: 'this join was rolled back while the request was being processed' });
+  if (!fresh) throw new AppError('JOIN_NOT_ACTIVE', { message: 'this join was rolled back while the request was being processed' });
   return fresh;
 };
 
@@ -303,7 +303,7 @@ const addMember = async (deps: ClusterSideDeps, peerUrl: string, signal: AbortSi
     return await deps.etcd.memberAddLearner(peerUrl, { signal, timeoutMs: CHANGE_TIMEOUT_MS });
   } catch (error) {
     if (!isAppError(error, 'MEMBER_NOT_FOUND')) throw error;
-    throw new AppError('CLUSTER_UNSETTLED', {
+    throw new AppError('MEMBERSHIP_NOT_STABLE', {
       message: `a member with the peer URL ${peerUrl} was just removed, and etcd cannot add it again yet`,
       cause: error,
     });
@@ -314,7 +314,7 @@ const addMember = async (deps: ClusterSideDeps, peerUrl: string, signal: AbortSi
 const takeBackRemoved = async (deps: ClusterSideDeps, record: JoinRecord, signal: AbortSignal): Promise<AppError> => {
   const undoneReason = `learner ${record.memberId} was removed`;
   await undoJoin(deps, { joinId: record.id, reason: undoneReason }, signal);
-  return new AppError('JOIN_GONE', { message: 'the joining learner was removed from the cluster', data: { undoneReason } });
+  return new AppError('JOIN_NOT_ACTIVE', { message: 'the joining learner was removed from the cluster', data: { undoneReason } });
 };
 
 type ReservationFacts = {

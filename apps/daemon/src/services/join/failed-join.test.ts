@@ -28,7 +28,7 @@ it('moves the old data back once when the failure here and the word of the clust
   }
   await writeJoinerState(dataDir, { ...newJoinerState('n1', true), phase: 'started', setAside: FOLDER });
   const told: string[] = [];
-  const there = new AppError('JOIN_UNDONE', { message: 'the joining host aborted the join' });
+  const there = new AppError('JOIN_ROLLED_BACK', { message: 'the joining host aborted the join' });
   let heard: Promise<void> | null = null;
   const failed = createFailedJoin({
     config,

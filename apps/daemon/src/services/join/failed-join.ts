@@ -99,7 +99,7 @@ const mayPass = (error: AppError): boolean => {
     case 'JOIN_UNREACHABLE':
     case 'JOIN_TIMEOUT':
     case 'DAEMON_UNREACHABLE':
-    case 'JOIN_UNDONE':
+    case 'JOIN_ROLLED_BACK':
       return true;
     case 'ETCD_START_FAILED':
       return !isLocalFailure(error);

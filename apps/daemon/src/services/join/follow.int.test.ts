@@ -71,7 +71,7 @@ const progress = (phase: ProgressResponse['phase'], part: Partial<ProgressRespon
   undoneReason: null,
   ...part,
 });
-const gone = (code: 'JOIN_GONE' | 'FORBIDDEN') => () => new AppError(code, { message: 'not yours' });
+const gone = (code: 'JOIN_NOT_ACTIVE' | 'FORBIDDEN') => () => new AppError(code, { message: 'not yours' });
 
 describe('following a join', () => {
   it('ends without a word when the own etcd knows that it is a voter', async () => {
@@ -122,14 +122,17 @@ describe('following a join', () => {
     expect(lines).toEqual(['catching up: 10%, about 13 s left', 'catching up: 99%', 'catching up: 100%']);
   });
 
-  it('ends as JOIN_UNDONE with the reason of the cluster', async () => {
+  it('ends as JOIN_ROLLED_BACK with the reason of the cluster', async () => {
     one.script(() => progress('undone', { undoneReason: 'no progress for 300 s' }));
-    await expect(followJoin(deps(), JOIN, NEVER)).rejects.toMatchObject({ code: 'JOIN_UNDONE', message: expect.stringContaining('no progress for 300 s') });
+    await expect(followJoin(deps(), JOIN, NEVER)).rejects.toMatchObject({
+      code: 'JOIN_ROLLED_BACK',
+      message: expect.stringContaining('no progress for 300 s'),
+    });
   });
 
-  it.each(['JOIN_GONE', 'FORBIDDEN'] as const)('takes %s for the end of the join: it is not known any more, or another key has it', async (code) => {
+  it.each(['JOIN_NOT_ACTIVE', 'FORBIDDEN'] as const)('takes %s for the end of the join: it is not known any more, or another key has it', async (code) => {
     one.script(gone(code));
-    await expect(followJoin(deps(), JOIN, NEVER)).rejects.toMatchObject({ code: 'JOIN_UNDONE' });
+    await expect(followJoin(deps(), JOIN, NEVER)).rejects.toMatchObject({ code: 'JOIN_ROLLED_BACK' });
   });
 
   it('asks the next replica while one is down, restarts or has no quorum', async () => {
@@ -169,7 +172,7 @@ describe('the CA key', () => {
 
   it('is not waited for by a member that was removed meanwhile', async () => {
     one.script(gone('FORBIDDEN'));
-    await expect(fetchCaKey(deps(), NEVER)).rejects.toMatchObject({ code: 'JOIN_UNDONE' });
+    await expect(fetchCaKey(deps(), NEVER)).rejects.toMatchObject({ code: 'JOIN_ROLLED_BACK' });
   });
 
   it('comes with the cluster key from whoever holds both, also when another one answers first', async () => {

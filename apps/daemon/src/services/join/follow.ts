@@ -31,7 +31,7 @@ const CALL_TIMEOUT_MS = 3_000;
 const STATUS_TIMEOUT_MS = 300;
 
 /**
- * Reports until this replica is a voter or a standby, and resolves to which. Throws JOIN_UNDONE when the cluster undid the join (evicted, removed by an operator), with the
+ * Reports until this replica is a voter or a standby, and resolves to which. Throws JOIN_ROLLED_BACK when the cluster undid the join (evicted, removed by an operator), with the
  * reason. Rejects with `signal.reason`.
  */
 export const followJoin = async (deps: FollowDeps, joinId: string, signal: AbortSignal): Promise<'voter' | 'standby'> => {
@@ -52,7 +52,7 @@ export const followJoin = async (deps: FollowDeps, joinId: string, signal: Abort
     };
     const answer = await askAny(deps, { path: `/v1/cluster/join/${joinId}/progress`, body: report, schema: ProgressResponseSchema }, signal);
     if (answer?.phase === 'undone')
-      throw new AppError('JOIN_UNDONE', { message: `the cluster rolled back this join: ${answer.undoneReason ?? 'no reason recorded'}` });
+      throw new AppError('JOIN_ROLLED_BACK', { message: `the cluster rolled back this join: ${answer.undoneReason ?? 'no reason recorded'}` });
     if (answer !== null) show(answer);
     if (answer?.phase === 'promoted') return answer.standby ? 'standby' : 'voter';
     await deps.clock.sleep(own === null ? REPORT_EVERY_MS : pauses.next(), signal);
@@ -117,7 +117,8 @@ const askAny = async <S extends Parameters<ReplicaClient['call']>[0]['schema']>(
       return await call(deps, { ...request, url }, signal);
     } catch (error) {
       signal.throwIfAborted();
-      if (isAppError(error, 'JOIN_GONE') || isAppError(error, 'FORBIDDEN')) throw new AppError('JOIN_UNDONE', { message: error.message, cause: error });
+      if (isAppError(error, 'JOIN_NOT_ACTIVE') || isAppError(error, 'FORBIDDEN'))
+        throw new AppError('JOIN_ROLLED_BACK', { message: error.message, cause: error });
     }
   }
   return null;

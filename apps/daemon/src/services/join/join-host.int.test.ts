@@ -180,15 +180,15 @@ describe('a join on its host', () => {
 
   it('that the cluster undid meanwhile begins anew, once, under another id and with another key', async () => {
     commit = (_asked, count) =>
-      count === 1 ? new AppError('JOIN_GONE', { message: 'this join was rolled back: evicted', data: { undoneReason: 'evicted' } }) : answer;
+      count === 1 ? new AppError('JOIN_NOT_ACTIVE', { message: 'this join was rolled back: evicted', data: { undoneReason: 'evicted' } }) : answer;
     const { lines } = await run();
     expect(lines).toContain('this join was rolled back: evicted; restarting the join');
     const joiners = commits().map(({ joiner }) => joiner);
     expect(new Set(joiners.map(({ joinId }) => joinId)).size).toBe(2);
     expect(new Set(joiners.map(({ publicKeySha256: key }) => key)).size).toBe(2);
     await removeDataDir(join(dataDir, 'join'));
-    commit = () => new AppError('JOIN_GONE', { message: 'again', data: { undoneReason: 'evicted' } });
-    expect(await codeOf(run())).toBe('JOIN_GONE');
+    commit = () => new AppError('JOIN_NOT_ACTIVE', { message: 'again', data: { undoneReason: 'evicted' } });
+    expect(await codeOf(run())).toBe('JOIN_NOT_ACTIVE');
     expect(commits()).toHaveLength(4);
   });
 });

@@ -74,7 +74,7 @@ const admit = async (deps: JoinHostDeps, task: AdmitTask, signal: AbortSignal): 
   try {
     return await admitOnce(deps, task, signal);
   } catch (error) {
-    if (!isAppError(error, 'JOIN_GONE')) throw error;
+    if (!isAppError(error, 'JOIN_NOT_ACTIVE')) throw error;
     deps.report(`${error.message}; restarting the join`);
     const { dataDir } = task.host.paths;
     await removeJoinerState(dataDir);

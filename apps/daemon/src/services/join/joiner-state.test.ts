@@ -51,10 +51,10 @@ describe('the sidecar of a join', () => {
     ['is empty', ''],
     ['is cut off', '{"v":1,"joinId":"'],
     ['is of another version', '{"v":2}'],
-  ])('that %s is DATA_DIR_DAMAGED with what to remove, never silently a new join', async (_title, text) => {
+  ])('that %s is DATA_DIR_CORRUPT with what to remove, never silently a new join', async (_title, text) => {
     await mkdir(joinDir(dataDir), { recursive: true });
     await writeFile(join(joinDir(dataDir), 'state.json'), text);
-    await expect(readJoinerState(dataDir)).rejects.toMatchObject({ code: 'DATA_DIR_DAMAGED', hint: expect.stringContaining(joinDir(dataDir)) });
+    await expect(readJoinerState(dataDir)).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT', hint: expect.stringContaining(joinDir(dataDir)) });
   });
 
   it('goes as a whole, key included; going twice is no error', async () => {

@@ -42,14 +42,14 @@ export const joinDir = (dataDir: string): string => join(dataDir, 'join');
 const stateFile = (dataDir: string): string => join(joinDir(dataDir), 'state.json');
 const keyFile = (dataDir: string): string => join(joinDir(dataDir), 'join.key');
 
-/** The sidecar; null when no join is under way. Throws DATA_DIR_DAMAGED when it cannot be understood. */
+/** The sidecar; null when no join is under way. Throws DATA_DIR_CORRUPT when it cannot be understood. */
 export const readJoinerState = async (dataDir: string): Promise<JoinerState | null> => {
   const text = await readFileIfExists(stateFile(dataDir));
   if (text === null) return null;
   try {
     return JoinerStateSchema.parse(JSON.parse(text));
   } catch (error) {
-    throw new AppError('DATA_DIR_DAMAGED', {
+    throw new AppError('DATA_DIR_CORRUPT', {
       message: `cannot read the join state file ${stateFile(dataDir)}`,
       cause: error,
       hint: `Remove ${joinDir(dataDir)} and run "quorated join" again.`,

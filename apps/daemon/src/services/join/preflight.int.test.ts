@@ -135,7 +135,7 @@ describe("the joiner's part of the preflight", () => {
   it('finds a clock that is off, a voter that cannot be reached, and a disk that is too small', async () => {
     one.script(() => response({ serverTime: new Date(Date.now() - 3_600_000).toISOString(), peerUrls: ['https://127.0.24.53:9'], dbSizeBytes: 10 ** 15 }));
     const { checks } = await preflight();
-    expect(verdict(checks, 'clock')).toMatchObject({ verdict: 'fail', code: 'JOIN_CLOCK_OFF' });
+    expect(verdict(checks, 'clock')).toMatchObject({ verdict: 'fail', code: 'JOIN_CLOCK_SKEW' });
     expect(verdict(checks, 'dial-peer')).toMatchObject({ verdict: 'fail', detail: expect.stringContaining('127.0.24.53:9') });
     expect(verdict(checks, 'free-space')?.verdict).toBe('fail');
   });
@@ -156,7 +156,7 @@ describe("the joiner's part of the preflight", () => {
       expect(verdict(apart, 'free-space')?.detail).toContain(` in ${host().paths.dataDir};`);
       expect(await readdir(elsewhere)).toEqual([]);
       etcdDir = '/proc/quorate';
-      await expect(preflight()).rejects.toMatchObject({ code: 'DATA_DIR_DAMAGED', data: { dir: '/proc' } });
+      await expect(preflight()).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT', data: { dir: '/proc' } });
     } finally {
       etcdDir = null;
       await rm(elsewhere, { recursive: true, force: true });
@@ -255,7 +255,7 @@ describe("the cluster's part of the preflight", () => {
       ['peer-url', 'JOIN_PEER_URL_TAKEN'],
       ['versions', 'JOIN_VERSION_INCOMPATIBLE'],
       ['timers', 'JOIN_CHECK_FAILED'],
-      ['clock', 'JOIN_CLOCK_OFF'],
+      ['clock', 'JOIN_CLOCK_SKEW'],
       ['dial-back-peer', 'JOIN_CHECK_FAILED'],
       ['dial-back-replica', 'JOIN_CHECK_FAILED'],
     ]);

@@ -124,7 +124,7 @@ describe('a host that accepts', () => {
     const pullIn = pullInOf({ joins });
     tokenId = (await pullIn.start(wish(), tokenChange())).tokenId;
     const failed = await until(pullIn, tokenId, 'failed');
-    expect(failed.error).toMatchObject({ code: 'JOIN_UNDONE', message: expect.stringContaining('no progress for 5m') });
+    expect(failed.error).toMatchObject({ code: 'JOIN_ROLLED_BACK', message: expect.stringContaining('no progress for 5m') });
   });
 });
 

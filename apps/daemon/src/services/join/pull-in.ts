@@ -235,7 +235,7 @@ const hearFailure = async (deps: PullInDeps, { push, host }: Following): Promise
 };
 
 const undoneFailure = (record: JoinRecord): Failure => ({
-  code: 'JOIN_UNDONE',
+  code: 'JOIN_ROLLED_BACK',
   message: `the join was rolled back: ${record.undoneReason ?? 'no reason recorded'}`,
   hint: "Fix the cause, then add the host again. The joining host's log may have more details.",
 });
@@ -274,4 +274,4 @@ const describeForeign = (deps: PullInDeps, known: { tokenId: string; token: Join
   };
 };
 
-const NEVER_JOINED: Failure = { code: 'JOIN_UNDONE', message: 'the join token expired or was revoked before the host joined', hint: 'Add the host again.' };
+const NEVER_JOINED: Failure = { code: 'JOIN_ROLLED_BACK', message: 'the join token expired or was revoked before the host joined', hint: 'Add the host again.' };

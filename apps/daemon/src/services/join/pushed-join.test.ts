@@ -107,7 +107,7 @@ describe('a crash between the end of a pushed join and the word of it', () => {
   it('is made good by the CA on disk: a host with its own has failed', async () => {
     await writePushedJoin(dataDir, pushed());
     expect((await boot({})).etcd.name).toBe('fresh');
-    expect(await readPushedJoin(dataDir)).toMatchObject({ phase: 'failed', error: { code: 'JOIN_UNDONE' } });
+    expect(await readPushedJoin(dataDir)).toMatchObject({ phase: 'failed', error: { code: 'JOIN_ROLLED_BACK' } });
   });
 });
 

@@ -158,7 +158,7 @@ describe('a refusal', () => {
 
   it.each([
     'CONFLICT',
-    'CLUSTER_UNSETTLED',
+    'MEMBERSHIP_NOT_STABLE',
     'NO_LEADER',
     'NO_QUORUM',
     'TIMEOUT',
@@ -182,15 +182,15 @@ describe('a refusal', () => {
   });
 
   it('because the reservation ran out makes a new one', async () => {
-    one.script(refuse('JOIN_GONE', 1));
+    one.script(refuse('JOIN_NOT_ACTIVE', 1));
     expect(await run([one.url])).toEqual(answer);
     expect(preparations).toBe(2);
     expect(points).toEqual(['joiner:checked', 'joiner:checked']);
   });
 
   it('because the join was undone is final: it needs a new id', async () => {
-    one.script(refuse('JOIN_GONE', 99, { undoneReason: 'evicted' }));
-    await expect(run([one.url])).rejects.toMatchObject({ code: 'JOIN_GONE', data: { undoneReason: 'evicted' } });
+    one.script(refuse('JOIN_NOT_ACTIVE', 99, { undoneReason: 'evicted' }));
+    await expect(run([one.url])).rejects.toMatchObject({ code: 'JOIN_NOT_ACTIVE', data: { undoneReason: 'evicted' } });
     expect(preparations).toBe(1);
   });
 

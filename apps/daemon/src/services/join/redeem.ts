@@ -155,7 +155,7 @@ const createPatience = (deps: Pick<RedeemDeps, 'clock' | 'report'>, patienceMs: 
     judge,
     /** Takes a refusal that is about to pass; throws every other. */
     asksAgain: (error: unknown): null => {
-      if (!isAppError(error, 'JOIN_QUEUED') && !isAppError(error, 'CLUSTER_UNSETTLED')) throw error;
+      if (!isAppError(error, 'JOIN_QUEUED') && !isAppError(error, 'MEMBERSHIP_NOT_STABLE')) throw error;
       eagerUntil ??= deps.clock.monotonic() + EAGER.forMs;
       if (deps.clock.monotonic() >= eagerUntil) throw error;
       judge(error);
@@ -170,11 +170,11 @@ const judgeRefusal = (error: unknown): 'queue' | 'prepare' | 'elsewhere' | null 
   switch (error.code) {
     case 'JOIN_QUEUED':
       return 'queue';
-    case 'JOIN_GONE':
+    case 'JOIN_NOT_ACTIVE':
       // An undone join needs a new id; a reservation that ran out only has to be made again.
       return error.data.undoneReason === undefined ? 'prepare' : null;
     case 'CONFLICT':
-    case 'CLUSTER_UNSETTLED':
+    case 'MEMBERSHIP_NOT_STABLE':
     case 'NO_LEADER':
     case 'NO_QUORUM':
     case 'TIMEOUT':

@@ -35,7 +35,7 @@ const MAX_ANSWER_BYTES = 256 * 1024;
 /** Longest text of the host that is shown. */
 const MAX_TEXT = 1_000;
 
-/** Connects once to prove who it is; sends nothing yet. Throws INVALID_INPUT, HOST_UNREACHABLE, HOST_FINGERPRINT_MISMATCH, JOIN_CLOCK_OFF. */
+/** Connects once to prove who it is; sends nothing yet. Throws INVALID_INPUT, HOST_UNREACHABLE, HOST_FINGERPRINT_MISMATCH, JOIN_CLOCK_SKEW. */
 export const openRemoteHost = async (target: RemoteHostTarget, signal: AbortSignal): Promise<RemoteHost> => {
   const url = parseHostUrl(target.url);
   const tls = url.protocol === 'https:' ? await pin(url, target.caFingerprint, signal) : plain(url, target.caFingerprint);
@@ -131,7 +131,7 @@ const refusal = (url: URL, response: JsonResponse): AppError => {
   if (!problem.success || !/^[A-Z][A-Z_]{1,63}$/.test(problem.data.code))
     return unreachable(url, `responded with HTTP status ${response.status} and does not appear to be a Quorate replica`);
   const { code, detail, hint, data } = problem.data;
-  if (code === 'UNAUTHENTICATED' || code === 'FORBIDDEN' || code === 'RATE_LIMITED' || code === 'SESSION_ENDED')
+  if (code === 'UNAUTHENTICATED' || code === 'FORBIDDEN' || code === 'RATE_LIMITED' || code === 'SESSION_EXPIRED')
     return new AppError('HOST_CREDENTIAL_REFUSED', { message: `${url.origin} rejected the credential (${code})` });
   const failed = FailedChecksSchema.safeParse(data.failed);
   const host = { code, message: detail.slice(0, MAX_TEXT), hint: hint.slice(0, MAX_TEXT) };

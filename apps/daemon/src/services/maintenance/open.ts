@@ -83,10 +83,10 @@ export const openMaintenanceRoom = (here: MaintenanceHere, given: Given) => {
     /** The newest, on whichever replica. */
     reclaimState: (): ReclaimState => newestState(here, reclaim),
     /** For whoever was refused a change because the database is full: true once another try makes sense. */
-    untilRoom: async (at: AbortSignal): Promise<boolean> => config.maintenance.auto_reclaim && (await whenFull.untilRoom(at)),
+    untilRoom: async (at: AbortSignal): Promise<boolean> => config.maintenance.auto_defragment && (await whenFull.untilRoom(at)),
     /** Reclaims by itself from now on, where the configuration says so. Ends with this run. */
     follow: (enqueue: EnqueueOne): void => {
-      if (!config.maintenance.auto_reclaim) return;
+      if (!config.maintenance.auto_defragment) return;
       const enqueueOnce = async (...[job, idempotencyKey, at]: Parameters<Parameters<typeof createAutoReclaim>[0]['enqueue']>): Promise<string> =>
         (await enqueue(job, { by: 'quorate', identity: 'auto-reclaim', idempotencyKey, signal: at })).job.id;
       whenFull.follow();
@@ -185,11 +185,11 @@ const writeDown = async ({ events, self, signal }: MaintenanceHere, { asked, end
   const { kind, name, id, role } = actor;
   if (end.phase === 'done')
     events.record({
-      type: 'database.reclaimed',
+      type: 'database.defragmented',
       subject: self().name,
       detail: `Requested by ${name}. Database size on ${summaryOf(end) || 'all members is unchanged'}`,
     });
-  const record = { actor: { kind, name, id, role }, from, action: 'database.reclaim', target: '', input: '{}', requestId, before: null };
+  const record = { actor: { kind, name, id, role }, from, action: 'database.defragment', target: '', input: '{}', requestId, before: null };
   const result = end.phase === 'done' ? ('done' as const) : ('failed' as const);
   await appendAudit({ ...record, after: JSON.stringify({ summary: summaryOf(end) }), result, code: codeOf(end) }, { signal, totalMs: AUDIT_MS });
 };

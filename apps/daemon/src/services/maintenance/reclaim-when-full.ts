@@ -27,7 +27,7 @@ export const createReclaimWhenFull = ({ etcd, events, logger, observer, self, si
   const begin = (): void => {
     logger.warn('the etcd database is full; starting compaction and defragmentation');
     reclaim.start(async ({ phase }) => {
-      if (phase === 'done') events.record({ type: 'database.reclaimed', subject: self().name, detail: 'Started automatically because the database was full' });
+      if (phase === 'done') events.record({ type: 'database.defragmented', subject: self().name, detail: 'Started automatically because the database was full' });
     });
   };
   const isUnderWay = (): boolean =>

@@ -118,7 +118,7 @@ const compact = async ({ etcd, signal }: ReclaimDeps, isFull: boolean): Promise<
 const requireSpare = (members: readonly Member[], isFull: boolean): void => {
   const { voters, toleranceNow } = reportDependableQuorum(members);
   if (isFull || voters <= 1 || toleranceNow >= 1) return;
-  throw new AppError('CLUSTER_UNSETTLED', {
+  throw new AppError('MEMBERSHIP_NOT_STABLE', {
     message: 'the cluster would lose quorum while a member is being defragmented',
     hint: 'Start the replicas that are down, then retry.',
   });

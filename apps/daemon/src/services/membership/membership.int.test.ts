@@ -46,7 +46,7 @@ describe('a learner that does not come', () => {
     expect(await cluster.uses(number)).toBe(0);
     expect(await cluster.joins.admitted()).toBeNull();
     expect(cluster.events.map(({ type, subject }) => [type, subject])).toEqual([
-      ['join.undone', `n${number}`],
+      ['join.rolled-back', `n${number}`],
       ['learner.evicted', member.id.toString(16)],
     ]);
   });

@@ -121,7 +121,7 @@ describe('the removal of a learner', () => {
     expect(await cluster.learners()).toEqual([]);
     expect(await cluster.record(3)).toMatchObject({ phase: 'undone', undoneReason: 'removed by administrator' });
     expect(await cluster.uses(3)).toBe(0);
-    expect(cluster.events.map(({ type }) => type)).toEqual(['join.undone']);
+    expect(cluster.events.map(({ type }) => type)).toEqual(['join.rolled-back']);
     expect(await told(cluster.etcd)).toMatchObject([{ type: 'learner.evicted', detail: expect.stringContaining('by administrator') }]);
     expect(await removalsOf(cluster.etcd).list()).toEqual([]);
   });
@@ -152,7 +152,7 @@ describe('the removal of a learner', () => {
 
   it('waits while etcd settles, and gives up when it does not', async () => {
     const learner = await cluster.etcd.memberAddLearner('https://127.0.24.200:5');
-    const unsettled = new AppError('CLUSTER_UNSETTLED', { message: 'not yet' });
+    const unsettled = new AppError('MEMBERSHIP_NOT_STABLE', { message: 'not yet' });
     let [calls, sleptMs] = [0, 0];
     const clock = {
       now: systemClock.now,

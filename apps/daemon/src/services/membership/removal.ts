@@ -111,7 +111,7 @@ const removeSettled = async (deps: RemovalDeps, id: bigint, signal: AbortSignal)
       if (members.some((member) => member.id === id)) await deps.etcd.memberRemove(id, { signal, timeoutMs: CHANGE_TIMEOUT_MS });
       return;
     } catch (error) {
-      const isWorthAnother = isAppError(error, 'CLUSTER_UNSETTLED') || isAppError(error, 'TIMEOUT');
+      const isWorthAnother = isAppError(error, 'MEMBERSHIP_NOT_STABLE') || isAppError(error, 'TIMEOUT');
       if (!isWorthAnother || attempt === SETTLE_TRIES) throw error;
       await deps.clock.sleep(SETTLE_PAUSE_MS, signal);
     }

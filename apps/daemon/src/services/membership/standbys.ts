@@ -42,7 +42,7 @@ const promoted = (name: string, by: By): Told => ({ type: 'member.promoted', sub
 
 /** The learner of a join is kept from now on. */
 export const keepStandby = async (here: StandbysHere, { name, memberId }: { name: string; memberId: string }, signal: AbortSignal): Promise<void> => {
-  const told = [{ type: 'member.stood-by', subject: name, detail: `Member ${memberId} is now a standby` }] as const;
+  const told = [{ type: 'member.standby-ready', subject: name, detail: `Member ${memberId} is now a standby` }] as const;
   await note(
     here,
     (duties) => (has(duties, name)?.memberId === memberId ? null : { duties: withStandby(duties, name, { memberId, demotedAtMs: null }), told }),

@@ -78,10 +78,10 @@ it('tells the figures of the picture of the cluster at the moment it is asked', 
   const metrics = createExposition(() => current, ports);
   metrics.noteWrite(3);
   const before = await metrics.text();
-  expect(lineOf(before, 'quorate_tolerance ')).toBe('quorate_tolerance 1');
+  expect(lineOf(before, 'quorate_failure_tolerance ')).toBe('quorate_failure_tolerance 1');
   expect(lineOf(before, 'quorate_is_leader ')).toBe('quorate_is_leader 1');
   expect(lineOf(before, 'quorate_write_duration_seconds_bucket{le="0.004"}')).toMatch(/ 1$/);
-  expect(lineOf(before, 'quorate_conditions{severity="critical"}')).toMatch(/ 0$/);
+  expect(lineOf(before, 'quorate_health_checks_failing{severity="critical"}')).toMatch(/ 0$/);
 
   current = clusterStatus({ leaderId: null, links: [{ fromId: '1', toId: '2', state: 'cut', rttMs: null }] });
   const after = await metrics.text();

@@ -46,7 +46,7 @@ export const createExposition = (status: () => ClusterStatus, ports: ExpositionP
     ['quorate_voters', 'Voters of the cluster.', ({ quorum }) => quorum.voters],
     ['quorate_voters_reachable', 'Voters in contact.', ({ quorum }) => quorum.reachable],
     ['quorate_members_slow', 'Voters and standbys that are up but respond slowly.', ({ members }) => members.filter(({ phase }) => phase === 'slow').length],
-    ['quorate_tolerance', 'Further failures that the cluster survives.', ({ quorum }) => quorum.toleranceNow],
+    ['quorate_failure_tolerance', 'Further failures that the cluster survives.', ({ quorum }) => quorum.toleranceNow],
     ['quorate_joins', 'Joins that are under way.', ({ joins }) => joins.length],
     [
       'quorate_links_down',
@@ -76,7 +76,7 @@ export const createExposition = (status: () => ClusterStatus, ports: ExpositionP
     });
   }
   const conditions: Gauge<'severity'> = new Gauge({
-    name: 'quorate_conditions',
+    name: 'quorate_health_checks_failing',
     help: 'Health findings that hold, by severity.',
     labelNames: ['severity'],
     registers: [registry],

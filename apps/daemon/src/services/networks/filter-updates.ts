@@ -62,7 +62,7 @@ export const startFilterUpdates = (here: FilterUpdatesHere, { links, nodes, obje
       await links.call({ node, call: networkCalls.filter }, update, { signal: withTimeout(signal, SEND_TIMEOUT_MS) });
     } catch (err) {
       // A node older than 0.4.0 does not know the call. It links again after its upgrade.
-      if (isAppError(err, 'NODE_UNFIT') || signal.aborted) return;
+      if (isAppError(err, 'NODE_UNSCHEDULABLE') || signal.aborted) return;
       logger.debug({ node, err }, 'failed to apply the network filter on a node');
       sent.delete(node);
       await clock.sleep(CHECK_EVERY_MS, signal).catch(() => undefined);

@@ -8,7 +8,7 @@ import type { KnownMember } from '@quorate/core/join/known-member';
 
 export type ObjectStoreAddress = Pick<S3Config, 'bucket' | 'endpoint' | 'path_style'>;
 type Seen = {
-  readonly config: Pick<Config, 'etcd' | 'listeners' | 'virtual'>;
+  readonly config: Pick<Config, 'etcd' | 'listeners' | 'virtual_ip'>;
   readonly selfName: string;
   readonly members: readonly Pick<KnownMember, 'name' | 'peerUrls' | 'publicUrl' | 'replicaUrl'>[];
   readonly ownAddresses: readonly string[];
@@ -31,7 +31,7 @@ export const planProtection = ({ config, selfName, members, ownAddresses, nodeAd
     'cluster',
     members.flatMap(({ peerUrls, replicaUrl }) => [...peerUrls, replicaUrl]),
   );
-  const thisReplica = [...ownAddresses, ...virtualAddresses(config.virtual)];
+  const thisReplica = [...ownAddresses, ...virtualAddresses(config.virtual_ip)];
   const endpoints: Endpoints[] = [
     { service: 'cluster', hosts: [...thisReplica, ...nodeAddresses, ...internal.flatMap(({ hosts }) => hosts)], ports },
     ...internal,

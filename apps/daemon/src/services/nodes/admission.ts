@@ -83,7 +83,7 @@ export const createAdmission = (here: AdmissionHere, { store, proveToken }: { re
     if (row === null ? isMember : row.publicKeyPem !== publicKeyPem) throw taken(name);
   };
 
-  /** Throws JOIN_TOKEN_INVALID, JOIN_TOKEN_EXHAUSTED, CONFLICT for a name that is taken, CERTIFICATE_ENDED for the key of a node that was removed. */
+  /** Throws JOIN_TOKEN_INVALID, JOIN_TOKEN_EXHAUSTED, CONFLICT for a name that is taken, CERTIFICATE_REVOKED for the key of a node that was removed. */
   const join = async ({ token: plaintext, name, csrPem, facts }: NodeJoinRequest, from: string, signal: AbortSignal): Promise<{ certPem: string }> => {
     const { publicKeyPem } = await readCsr(csrPem);
     const serial = serialOfKey(publicKeyPem);
@@ -121,7 +121,7 @@ const hasUsed = ({ uses, maxUses }: JoinTokenRow, { serial, name }: { readonly s
 };
 
 const removed = (name: string): AppError =>
-  new AppError('CERTIFICATE_ENDED', {
+  new AppError('CERTIFICATE_REVOKED', {
     message: `node ${name} was removed from the cluster`,
     hint: 'To add the node again, run "quorate node token create", then run the printed command on the node.',
   });
@@ -135,6 +135,6 @@ const taken = (name: string): AppError =>
 const gateClosed = ({ gate }: Pick<AdmissionHere, 'gate'>): AppError =>
   !gate.isKnown()
     ? stateUnknown()
-    : new AppError('OUTWARD_HELD', {
+    : new AppError('CLONE_SUSPENDED', {
         message: 'this cluster is suspended because it was cloned or restored from another cluster, so it does not manage nodes',
       });

@@ -32,7 +32,7 @@ export const createLinks = (here: Pick<Here, 'signal'>, isAlive: (node: string) 
   const links: NodeLinks = {
     call: async ({ node, call }, input, { signal, onProgress, operation }) => {
       // The job goes on at another replica, which joins the work.
-      const isLeaving = () => here.signal.aborted || isAppError(signal.reason, 'STOPPING') || isAppError(signal.reason, 'CLAIM_LOST');
+      const isLeaving = () => here.signal.aborted || isAppError(signal.reason, 'STOPPING') || isAppError(signal.reason, 'JOB_LEASE_LOST');
       const request = { name: call.name, input, ...(operation === undefined ? {} : { operation }) };
       return parseMessage(
         call.output,
@@ -43,7 +43,7 @@ export const createLinks = (here: Pick<Here, 'signal'>, isAlive: (node: string) 
     open: async ({ node, stream }, input, signal) => {
       const opened = await wireTo(node).request({ name: stream.name, input }, { signal });
       if (opened instanceof Duplex) return opened;
-      throw new AppError('NODE_UNFIT', { message: `node ${node} did not return a stream for the ${stream.name} request` });
+      throw new AppError('NODE_UNSCHEDULABLE', { message: `node ${node} did not return a stream for the ${stream.name} request` });
     },
     answer: ({ name, input, output }, answer) =>
       void answers.set(name, async (given, by) => output.parse(await answer(parseMessage(input, given, `the ${name} request`), by))),

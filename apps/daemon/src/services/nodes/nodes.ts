@@ -56,8 +56,7 @@ const markCordoned: SchedulingChange = (row) => (row.isDrained || row.isCordoned
 
 const markSchedulable: SchedulingChange = (row) => {
   if (!row.isDrained && !row.isCordoned) return null;
-  // Replicas of 0.3.2 can read `node.undrained`. A node can be cordoned only after all of them are upgraded.
-  return { row: { ...row, isDrained: false, isCordoned: false }, type: row.isDrained ? 'node.undrained' : 'node.uncordoned' };
+  return { row: { ...row, isDrained: false, isCordoned: false }, type: 'node.uncordoned' };
 };
 
 export const createNodes = (deps: Deps) => {

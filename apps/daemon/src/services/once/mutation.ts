@@ -1,4 +1,5 @@
 /** What the room `once` is asked to do, and what both of its ways share: the seed, the kept answer, the entry. */
+import { currentErrorCode, legacyErrorCode } from '@quorate/core/versions/legacy-names';
 import { createHmac } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type ErrorCode, errorRow, isErrorCode } from '@quorate/core/errors/codes';
@@ -141,7 +142,7 @@ const StoredOutcomeSchema = z.union([
   z
     .object({
       kind: z.literal('refusal'),
-      problem: z.object({ code: z.string(), message: z.string(), hint: z.string(), data: z.record(z.string(), z.unknown()) }),
+      problem: z.object({ code: z.string().overwrite(currentErrorCode), message: z.string(), hint: z.string(), data: z.record(z.string(), z.unknown()) }),
     })
     .strict(),
 ]);
@@ -150,7 +151,7 @@ const StoredOutcomeSchema = z.union([
 export const outcomeText = (outcome: Outcome): string => {
   if (outcome.ok) return JSON.stringify({ kind: 'answer', data: outcome.data });
   const { code, message, hint, data } = outcome.error;
-  return JSON.stringify({ kind: 'refusal', problem: { code, message, hint, data } });
+  return JSON.stringify({ kind: 'refusal', problem: { code: legacyErrorCode(code), message, hint, data } });
 };
 
 /** The very outcome that was stored. Throws RECORD_UNREADABLE. */

@@ -176,7 +176,7 @@ const begin = async (deps: OnceDeps, { id, digest, mutation }: Request): Promise
 
 const mismatch = (): AppError => new AppError('IDEMPOTENCY_MISMATCH', { message: 'this idempotency key was already used for a different request' });
 
-/** The first answer to a key. Throws IDEMPOTENCY_MISMATCH for another request, SEAL_BROKEN when it can no longer be read. */
+/** The first answer to a key. Throws IDEMPOTENCY_MISMATCH for another request, DECRYPTION_FAILED when it can no longer be read. */
 const firstAnswer = (deps: OnceDeps, id: string, { row, digest }: { row: AnswerRow; digest: string | null }): Outcome => {
   if (row.digest !== digest) throw mismatch();
   const key = deps.clusterKey();

@@ -29,7 +29,7 @@ const piecesOf = async function* (stream: Duplex, node: string): AsyncGenerator<
   }
 };
 
-/** The volume is there whole afterwards; one that was there stays. Throws POOL_FULL, IMAGE_INVALID, FILE_DAMAGED, NODE_UNREACHABLE, and what `content` does. */
+/** The volume is there whole afterwards; one that was there stays. Throws POOL_FULL, IMAGE_INVALID, FILE_CORRUPT, NODE_UNREACHABLE, and what `content` does. */
 export const writeVolume = async (links: NodeLinks, { node, volume, as, sizeBytes, content, sha256 }: Target & VolumeBytes, run: Run): Promise<void> => {
   const over = new AbortController();
   const signal = AbortSignal.any([run.signal, over.signal]);
@@ -53,7 +53,7 @@ export const writeVolume = async (links: NodeLinks, { node, volume, as, sizeByte
       sent += piece.length;
       run.progress({ percent: Math.floor((100 * sent) / sizeBytes), words: `copying ${volume.name} to node ${node}` });
     }
-    if (sent !== sizeBytes) throw new AppError('FILE_DAMAGED', { message: `received ${sent} bytes for volume ${volume.name}, but expected ${sizeBytes}` });
+    if (sent !== sizeBytes) throw new AppError('FILE_CORRUPT', { message: `received ${sent} bytes for volume ${volume.name}, but expected ${sizeBytes}` });
     stream.write(Buffer.from(sha256(), 'hex'));
   };
   const answer = hear();

@@ -71,7 +71,7 @@ export const importImage = async (deps: PoolsDeps, { name, url, format }: Import
   } catch (thrown) {
     const error = toAppError(thrown);
     if (!run.signal.aborted && !mayPass(error) && (await forget(deps, row, run)))
-      deps.events.record({ type: 'image.refused', subject: name, detail: `The image was rejected: ${error.message}` });
+      deps.events.record({ type: 'image.rejected', subject: name, detail: `The image was rejected: ${error.message}` });
     throw thrown;
   }
 };

@@ -28,7 +28,7 @@ export const createImages = (deps: PoolsDeps) => {
     /** Throws NOT_FOUND. */
     get: async (name: string, signal: AbortSignal): Promise<Image> =>
       (await list(signal)).images.find((one) => one.name === name) ?? Promise.reject(unknownImage(name)),
-    /** Throws INVALID_INPUT, NOT_FOUND, CONFLICT, FILE_DAMAGED, QUOTA_EXCEEDED. */
+    /** Throws INVALID_INPUT, NOT_FOUND, CONFLICT, FILE_CORRUPT, QUOTA_EXCEEDED. */
     add: (input: AddImageInput, change: AuditedChange): Promise<ImageTask> => add(deps, input, change),
     /** Throws NOT_FOUND, IN_USE, CONFIRMATION_REQUIRED. */
     remove: (input: DeleteImageInput, change: AuditedChange): Promise<ImageTask> => remove(deps, input, change),
@@ -50,7 +50,7 @@ const sourceOf = async ({ files }: PoolsDeps, { name, file, url, sha256 }: AddIm
   if (!found.isWhole)
     throw new AppError('CONFLICT', { message: `the upload of ${file} is incomplete`, hint: 'Finish the upload with "quorate file put" first.' });
   if (sha256 !== undefined && sha256 !== found.sha256)
-    throw new AppError('FILE_DAMAGED', { message: `checksum mismatch: the SHA-256 of ${file} is ${found.sha256}, but ${sha256} was expected` });
+    throw new AppError('FILE_CORRUPT', { message: `checksum mismatch: the SHA-256 of ${file} is ${found.sha256}, but ${sha256} was expected` });
   return { file, sha256: found.sha256, url: null };
 };
 

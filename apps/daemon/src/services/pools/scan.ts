@@ -129,7 +129,7 @@ const note = async (
   const newlyMissing = missing.filter((name) => !last?.value.missing.includes(name));
   const where = node === null ? '' : ` on ${node}`;
   if (appeared.length > 0) deps.events.record({ type: 'pool.volumes-appeared', subject: pool, detail: `New volumes found${where}: ${some(appeared)}` });
-  if (newlyMissing.length > 0) deps.events.record({ type: 'pool.volumes-missed', subject: pool, detail: `Volumes missing${where}: ${some(newlyMissing)}` });
+  if (newlyMissing.length > 0) deps.events.record({ type: 'pool.volumes-missing', subject: pool, detail: `Volumes missing${where}: ${some(newlyMissing)}` });
   return row;
 };
 

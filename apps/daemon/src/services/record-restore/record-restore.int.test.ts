@@ -121,11 +121,11 @@ describe('schedules', () => {
     await putAll([schedule('same', { job, edit: 'e9' })]);
     const paths = ['schedules/same'];
     const input = { name: NAME, paths, revision: (await room().plan({ name: NAME, paths }, signal)).live.revision };
-    await expect(room().apply(input, changeWith(['backups', 'jobs']))).rejects.toMatchObject({ data: { neededScope: 'machines' } });
-    await expect(room().apply(input, changeWith(['backups', 'machines']))).rejects.toMatchObject({ data: { neededScope: 'jobs' } });
-    const { restore } = await room({ recordEvent: () => undefined }).apply(input, changeWith(['backups', 'jobs', 'machines']));
+    await expect(room().apply(input, changeWith(['backups', 'jobs']))).rejects.toMatchObject({ data: { neededScope: 'vms' } });
+    await expect(room().apply(input, changeWith(['backups', 'vms']))).rejects.toMatchObject({ data: { neededScope: 'jobs' } });
+    const { restore } = await room({ recordEvent: () => undefined }).apply(input, changeWith(['backups', 'jobs', 'vms']));
     const undo = room().undo({ id: restore?.id ?? '', skipChanged: true }, changeWith(['backups', 'jobs']));
-    await expect(undo).rejects.toMatchObject({ data: { neededScope: 'machines' } });
+    await expect(undo).rejects.toMatchObject({ data: { neededScope: 'vms' } });
     await putAll([schedule('same')]);
     await clear(keys.recordRestores);
   });

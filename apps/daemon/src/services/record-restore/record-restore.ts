@@ -32,7 +32,7 @@ import { type PlannedRestore, planRestore, type ReadSide, type Selection, type S
 import { undoParts } from './undo-restore';
 
 export type RecordRestoreDeps = {
-  /** Lends a snapshot that is open. Throws NOT_FOUND, SNAPSHOT_ELSEWHERE, SNAPSHOT_BROKEN. */
+  /** Lends a snapshot that is open. Throws NOT_FOUND, SNAPSHOT_NOT_LOCAL, SNAPSHOT_CORRUPT. */
   readonly withSnapshot: <T>(name: string, act: (side: ReadSide) => Promise<T>, signal: AbortSignal) => Promise<T>;
   readonly live: Pick<EtcdClient, 'range' | 'status'>;
   readonly store: RecordRestoresStore;

@@ -53,11 +53,11 @@ describe('what was asked of a replica', () => {
     expect((await open()).current()).toMatchObject({ kind: 'undo', outcome: 'done', isTold: false });
   });
 
-  it('and cannot be read is DATA_DIR_DAMAGED, never "nothing"', async () => {
+  it('and cannot be read is DATA_DIR_CORRUPT, never "nothing"', async () => {
     await (await open()).keep({ kind: 'recover', by: BY, wish: WISH });
     const file = join(dataDir, 'recovery', 'asked.json');
     await writeFile(file, (await readFile(file, 'utf8')).slice(0, 20));
-    await expect(open()).rejects.toMatchObject({ code: 'DATA_DIR_DAMAGED' });
+    await expect(open()).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT' });
   });
 });
 

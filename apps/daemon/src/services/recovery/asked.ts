@@ -63,7 +63,7 @@ export type AskedJournal = {
 
 type Deps = { readonly dataDir: string; readonly clock: Pick<Clock, 'now'>; readonly failpoint: Failpoint };
 
-/** Throws DATA_DIR_DAMAGED when the file is there and cannot be understood: whether data were to change places is written in it. */
+/** Throws DATA_DIR_CORRUPT when the file is there and cannot be understood: whether data were to change places is written in it. */
 export const openAskedJournal = async ({ dataDir, clock, failpoint }: Deps): Promise<AskedJournal> => {
   const file = join(recoveryDirOf(dataDir), 'asked.json');
   let asked = await readAsked(file);
@@ -119,7 +119,7 @@ const readAsked = async (file: string): Promise<AskedRecovery | null> => {
   try {
     return AskedSchema.parse(JSON.parse(text));
   } catch (cause) {
-    throw new AppError('DATA_DIR_DAMAGED', {
+    throw new AppError('DATA_DIR_CORRUPT', {
       message: `cannot parse the recovery record ${file}`,
       hint: 'Run "quorated recover status". If the status is "done" or "undone", you can delete this file.',
       cause,

@@ -48,7 +48,7 @@ export type RebuildInput = {
 /** Where `rebuildMember` leaves what becomes `<etcd data dir>/member`. */
 export const rebuiltMemberDir = (workDir: string): string => join(workDir, 'rebuilt', 'member');
 
-/** Throws NO_SPACE, DATA_DIR_DAMAGED, ETCD_START_FAILED, RECOVERY_REFUSED (what was made is not what was replayed). */
+/** Throws NO_SPACE, DATA_DIR_CORRUPT, ETCD_START_FAILED, RECOVERY_REFUSED (what was made is not what was replayed). */
 export const rebuildMember = async (deps: RebuildDeps, input: RebuildInput): Promise<{ proof: Proof; firstRevision: string }> => {
   const copy = join(input.workDir, 'copy');
   const rebuilt = join(input.workDir, 'rebuilt');

@@ -157,7 +157,7 @@ describe('a survivor that goes on alone', () => {
   });
 
   it('whose database etcdutl refuses keeps its data where they are', async () => {
-    await expect(recoverMember(deps(null, { etcdutl: '/bin/false' }), WISH)).rejects.toMatchObject({ code: 'SNAPSHOT_BROKEN' });
+    await expect(recoverMember(deps(null, { etcdutl: '/bin/false' }), WISH)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
     expect(await readWal(join(dataDir, 'etcd'))).toMatchObject({ memberId: facts.memberId, commitIndex: facts.commitIndex });
     await undoRecovery(deps());
     expect(await generation()).toBe(1);
@@ -178,14 +178,14 @@ describe('the report of a survivor', () => {
   });
 
   it('needs to know whose data these are', () => {
-    expect(() => reportSurvivor({ ...sources(), identity: null })).toThrow(expect.objectContaining({ code: 'DATA_DIR_DAMAGED' }));
+    expect(() => reportSurvivor({ ...sources(), identity: null })).toThrow(expect.objectContaining({ code: 'DATA_DIR_CORRUPT' }));
   });
 });
 
 describe('the state of a recovery', () => {
-  it('that cannot be read is DATA_DIR_DAMAGED, never "no recovery"', async () => {
+  it('that cannot be read is DATA_DIR_CORRUPT, never "no recovery"', async () => {
     await mkdir(join(dataDir, 'recovery'));
     await writeFile(join(dataDir, 'recovery', 'state.json'), '{"v":1');
-    await expect(refuseUnfinishedRecovery(dataDir)).rejects.toMatchObject({ code: 'DATA_DIR_DAMAGED' });
+    await expect(refuseUnfinishedRecovery(dataDir)).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT' });
   });
 });

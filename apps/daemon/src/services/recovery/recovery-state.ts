@@ -35,7 +35,7 @@ export type RecoveryState = z.output<typeof RecoveryStateSchema>;
 export const recoveryDirOf = (dataDir: string): string => join(dataDir, 'recovery');
 const stateFile = (dataDir: string): string => join(recoveryDirOf(dataDir), 'state.json');
 
-/** Null: there was no recovery here. Throws DATA_DIR_DAMAGED. */
+/** Null: there was no recovery here. Throws DATA_DIR_CORRUPT. */
 export const readRecoveryState = async (dataDir: string): Promise<RecoveryState | null> => {
   const file = stateFile(dataDir);
   const text = await readFileIfExists(file);
@@ -43,7 +43,7 @@ export const readRecoveryState = async (dataDir: string): Promise<RecoveryState 
   try {
     return RecoveryStateSchema.parse(JSON.parse(text));
   } catch (cause) {
-    throw new AppError('DATA_DIR_DAMAGED', { message: `cannot parse the recovery state file ${file}`, cause, data: { file } });
+    throw new AppError('DATA_DIR_CORRUPT', { message: `cannot parse the recovery state file ${file}`, cause, data: { file } });
   }
 };
 

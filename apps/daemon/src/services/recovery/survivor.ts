@@ -11,10 +11,10 @@ export type SurvivorSources = {
   readonly nowMs: number;
 };
 
-/** Throws DATA_DIR_DAMAGED for data without an identity. */
+/** Throws DATA_DIR_CORRUPT for data without an identity. */
 export const reportSurvivor = ({ identity, wal, hasCaKey, members, nowMs }: SurvivorSources): SurvivorReport => {
   if (identity === null)
-    throw new AppError('DATA_DIR_DAMAGED', {
+    throw new AppError('DATA_DIR_CORRUPT', {
       message: 'this host has etcd data but no identity.json, so the replica that owns the data is unknown',
       hint: 'Restore identity.json from a backup of this host.',
     });

@@ -127,8 +127,8 @@ describe('a start within a restore', () => {
   it('refuses to guess where neither set of data is, or the record cannot be read', async () => {
     await begin('committed');
     await rm(join(etcdDir, 'member'), { recursive: true });
-    await expect(boot('n1')).rejects.toMatchObject({ code: 'DATA_DIR_DAMAGED' });
+    await expect(boot('n1')).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT' });
     await writeFile(join(dataDir, 'restore.json'), '{');
-    await expect(open()).rejects.toMatchObject({ code: 'DATA_DIR_DAMAGED' });
+    await expect(open()).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT' });
   });
 });

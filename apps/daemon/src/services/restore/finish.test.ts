@@ -124,7 +124,7 @@ describe('the first start with restored data', () => {
     const { deps, journal, ends } = await served({});
     await mkdir(join(dataDir, `member.before-${RESTORE_ID}`, 'snap'), { recursive: true });
     await writeFile(join(dataDir, `member.before-${RESTORE_ID}`, 'snap', 'db'), '');
-    const carry = () => Promise.reject(new AppError('DATA_DIR_DAMAGED', { message: 'torn' }));
+    const carry = () => Promise.reject(new AppError('DATA_DIR_CORRUPT', { message: 'torn' }));
     await settleRestored({ ...deps, store: { ...deps.store, carry } }, SIGNAL);
     expect(ends).toHaveLength(1);
     expect(

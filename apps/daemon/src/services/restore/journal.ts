@@ -33,7 +33,7 @@ type Step = { readonly text: string; readonly reason?: string /** Who gave it up
 
 type JournalDeps = { readonly dataDir: string; readonly clock: Pick<Clock, 'now'>; readonly failpoint: Failpoint };
 
-/** Throws DATA_DIR_DAMAGED when the file is there and cannot be understood: what it says decides which data are the right ones. */
+/** Throws DATA_DIR_CORRUPT when the file is there and cannot be understood: what it says decides which data are the right ones. */
 export const openJournal = async ({ dataDir, clock, failpoint }: JournalDeps): Promise<Journal> => {
   const file = join(dataDir, 'restore.json');
   let record = await readRecord(file);
@@ -103,7 +103,7 @@ const readRecord = async (file: string): Promise<RestoreRecord | null> => {
   try {
     return RestoreRecordSchema.parse(JSON.parse(text));
   } catch (cause) {
-    throw new AppError('DATA_DIR_DAMAGED', {
+    throw new AppError('DATA_DIR_CORRUPT', {
       message: `cannot parse the restore record ${file}`,
       hint: 'This file records whether the replica uses the restored data or the previous data. Restore the file from a backup, or delete it if "quorate restore status" on the other replicas shows no restore in progress.',
       cause,

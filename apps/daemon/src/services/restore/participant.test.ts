@@ -49,7 +49,7 @@ const prepare = async () => {
     inspect: () => Promise.reject(new Error('a whole file is read for nothing')),
     makeMember: async ({ file }) => {
       restoredFrom.push(await readFile(file, 'utf8'));
-      if (restoredFrom.at(-1) !== WHOLE) throw new AppError('SNAPSHOT_BROKEN', { message: 'expected another hash' });
+      if (restoredFrom.at(-1) !== WHOLE) throw new AppError('SNAPSHOT_CORRUPT', { message: 'expected another hash' });
     },
     clock: createFakeClock(0),
     restartSoon: () => undefined,

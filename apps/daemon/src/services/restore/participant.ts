@@ -41,7 +41,7 @@ export type ParticipantDeps = {
   readonly fileOf: (name: string) => string;
   /** Of a file of this host. Reads it, unless it was read before and is the same still. */
   readonly inspect: (file: string, signal: AbortSignal) => Promise<{ readonly sha256: string }>;
-  /** Compares what the file holds with the hash that ends it. Throws SNAPSHOT_BROKEN. */
+  /** Compares what the file holds with the hash that ends it. Throws SNAPSHOT_CORRUPT. */
   readonly makeMember: (member: MakeMember, signal: AbortSignal) => Promise<void>;
   readonly clock: Pick<Clock, 'sleep'>;
   /** Ends this run and begins another, once the answer to whoever asked is on its way. */
@@ -176,7 +176,7 @@ const makeFromCopy = async (deps: ParticipantDeps, { operation, source, makeFrom
       (thrown: unknown) => thrown,
     );
     if (error === null) return;
-    if (!isAppError(error, 'SNAPSHOT_BROKEN')) throw error;
+    if (!isAppError(error, 'SNAPSHOT_CORRUPT')) throw error;
     deps.logger.warn({ file: own, chain: errorChain(error) }, 'the local copy of the backup is corrupt; downloading the backup from the coordinating replica');
     await discardPrepared(deps.etcdDir, operation.id);
   }
@@ -187,7 +187,7 @@ const makeFromCopy = async (deps: ParticipantDeps, { operation, source, makeFrom
 };
 
 const changed = ({ name }: RestoreSource, sha256: string, file: string): AppError =>
-  new AppError('SNAPSHOT_BROKEN', { message: `backup ${name} differs from the file in the restore plan: its SHA-256 is ${sha256}`, data: { file } });
+  new AppError('SNAPSHOT_CORRUPT', { message: `backup ${name} differs from the file in the restore plan: its SHA-256 is ${sha256}`, data: { file } });
 
 async function* summed(body: AsyncIterable<Uint8Array>, hash: Hash): AsyncGenerator<Uint8Array> {
   for await (const piece of body) {

@@ -102,7 +102,7 @@ export const createRestoreRoom = (deps: RoomDeps) => {
       if (record.phase === 'switched') await journal.fail(record.operation.id, errorChain(error).join(': '));
       for await (const reason of own.alone.watch(signal))
         if (reason !== null)
-          return new AppError('DATA_DIR_DAMAGED', {
+          return new AppError('DATA_DIR_CORRUPT', {
             message: `etcd cannot start with the restored data on this replica, and ${reason}`,
             cause: error,
             data: error.data,

@@ -28,7 +28,7 @@ export const receivedOf = (etcdDir: string, id: string): string => join(etcdDir,
 export const sourceOf = (etcdDir: string, { id, kind, undoes }: Operation): string =>
   kind === 'undo' && undoes !== null ? asideOf(etcdDir, undoes) : join(restoredOf(etcdDir, id), 'member');
 
-/** Puts the new data in the place of the present ones. Throws DATA_DIR_DAMAGED when neither lie where they should. */
+/** Puts the new data in the place of the present ones. Throws DATA_DIR_CORRUPT when neither lie where they should. */
 export const swapForward = async (etcdDir: string, operation: Operation, failpoint: Failpoint): Promise<void> => {
   const [member, source, aside] = [memberOf(etcdDir), sourceOf(etcdDir, operation), asideOf(etcdDir, operation.id)];
   if (await exists(source)) {
@@ -77,7 +77,7 @@ const exists = (path: string): Promise<boolean> =>
   );
 
 const lost = (etcdDir: string, id: string): AppError =>
-  new AppError('DATA_DIR_DAMAGED', {
+  new AppError('DATA_DIR_CORRUPT', {
     message: `${etcdDir} contains neither the previous data nor the data of restore ${id}`,
     hint: `The directories "member", "${ASIDE}${id}" and "${RESTORED}${id}/member" were moved or deleted. Find one of them and move it back to the etcd data directory as "member".`,
     data: { etcdDir, id },

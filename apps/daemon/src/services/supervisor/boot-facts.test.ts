@@ -70,8 +70,8 @@ describe('identity.json', () => {
     ['no JSON', '{'],
     ['of another version', '{"v":2}'],
     ['of a name that cannot be', JSON.stringify({ ...IDENTITY, memberName: '-' })],
-  ])('that is %s is DATA_DIR_DAMAGED, never a new member', async (_title, text) => {
+  ])('that is %s is DATA_DIR_CORRUPT, never a new member', async (_title, text) => {
     await writeFile(join(dataDir, 'identity.json'), text);
-    await expect(observe()).rejects.toMatchObject({ code: 'DATA_DIR_DAMAGED', data: { file: join(dataDir, 'identity.json') } });
+    await expect(observe()).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT', data: { file: join(dataDir, 'identity.json') } });
   });
 });

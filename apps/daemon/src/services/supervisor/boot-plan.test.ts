@@ -57,8 +57,8 @@ describe('planBoot', () => {
   it.each([
     ['bootstrap without the CA', { ...empty, mode: 'bootstrap' }, 'CA_MISSING'],
     ['files of a join that nobody can continue', { ...empty, mode: 'join', hasCaCert: true }, 'PARTIAL_JOIN'],
-    ['data without identity', { ...withData, identity: null }, 'DATA_DIR_DAMAGED'],
-    ['identity without data', { ...withData, hasWal: false }, 'DATA_DIR_DAMAGED'],
+    ['data without identity', { ...withData, identity: null }, 'DATA_DIR_CORRUPT'],
+    ['identity without data', { ...withData, hasWal: false }, 'DATA_DIR_CORRUPT'],
     ['another name', { ...withData, configuredName: 'quorate-9' }, 'IDENTITY_MISMATCH'],
   ] as const)('refuses %s', (_title, facts, code) => {
     expect(() => planBoot(facts as BootFacts)).toThrow(expect.objectContaining({ code }));

@@ -33,7 +33,7 @@ export type BootPlan =
  * Decides how a replica starts. A member with a write-ahead log always resumes, whatever the mode says; only a join that was asked for
  * explicitly (`quorated join`) and has not installed its member yet goes before local data.
  *
- * Throws DATA_DIR_DAMAGED (identity and data disagree), IDENTITY_MISMATCH (another name is configured), PARTIAL_JOIN (files of a join that
+ * Throws DATA_DIR_CORRUPT (identity and data disagree), IDENTITY_MISMATCH (another name is configured), PARTIAL_JOIN (files of a join that
  * nobody can continue), CA_MISSING (bootstrap without the shared CA and cluster key).
  */
 export const planBoot = (facts: BootFacts): BootPlan => {
@@ -59,7 +59,7 @@ export const planBoot = (facts: BootFacts): BootPlan => {
 
 const planResume = (facts: BootFacts): BootPlan => {
   if (facts.identity === null)
-    throw new AppError('DATA_DIR_DAMAGED', {
+    throw new AppError('DATA_DIR_CORRUPT', {
       message: `${facts.etcdDir} contains etcd data, but ${facts.dataDir}/identity.json is missing`,
       hint: 'Restore identity.json from a backup of this host, or move the data directory elsewhere and join this replica again.',
       data: { reason: DATA_DAMAGED },
@@ -73,7 +73,7 @@ const planResume = (facts: BootFacts): BootPlan => {
 };
 
 const lostData = (facts: BootFacts): AppError =>
-  new AppError('DATA_DIR_DAMAGED', {
+  new AppError('DATA_DIR_CORRUPT', {
     message: `${facts.dataDir}/identity.json identifies this host as member ${facts.identity?.memberName ?? ''}, but ${facts.etcdDir} contains no etcd data`,
     hint: `If the data is on another disk, mount that disk, and the replica continues automatically. If the disk was replaced, move ${facts.dataDir} elsewhere, run "quorate cluster member remove" on another replica, and join again. If etcd.data_dir was changed, revert the change.`,
     data: { reason: DATA_AWAY },

@@ -174,7 +174,7 @@ describe('etcd that cannot start', () => {
     await keeper.ready(NEVER);
     process.kill(member.process().pid, 'SIGKILL');
     const state = await untilPhase(keeper, 'failed');
-    expect(state).toMatchObject({ error: { code: 'DATA_DIR_DAMAGED' } });
+    expect(state).toMatchObject({ error: { code: 'DATA_DIR_CORRUPT' } });
   });
 });
 

@@ -130,7 +130,7 @@ export const startEtcdKeeper = (deps: KeeperDeps): EtcdKeeper => {
 };
 
 /** Errors after which another try cannot help: damaged data, or a member that was removed from its cluster. */
-const isHopeless = (error: AppError): boolean => error.code === 'DATA_DIR_DAMAGED' || error.data.permanent === true;
+const isHopeless = (error: AppError): boolean => error.code === 'DATA_DIR_CORRUPT' || error.data.permanent === true;
 
 /** The disk is full, or takes no writes: that passes, and meanwhile this replica can tell why it does not serve. */
 const isAboutDisk = ({ code, data }: AppError): boolean =>

@@ -68,7 +68,7 @@ export type Restored = { readonly generation: number; readonly revision: string;
 
 /**
  * The lock of the data directory must be held. Throws CONFLICT when there are data and they shall not be replaced, CA_MISSING, CA_KEY_MISSING,
- * CA_DIVERGED, CLUSTER_KEY_INVALID or CLUSTER_KEY_DIVERGED naming the file that does not belong to the snapshot, SNAPSHOT_BROKEN, SNAPSHOT_KEY_UNKNOWN, NO_SPACE.
+ * CA_DIVERGED, CLUSTER_KEY_INVALID or CLUSTER_KEY_DIVERGED naming the file that does not belong to the snapshot, SNAPSHOT_CORRUPT, SNAPSHOT_KEY_UNKNOWN, NO_SPACE.
  */
 export const restoreFresh = async (deps: FreshRestoreDeps, wanted: FreshRestore, signal: AbortSignal): Promise<Restored> => {
   const { places, failpoint, report } = deps;

@@ -27,7 +27,7 @@ export type Identity = z.infer<typeof IdentitySchema>;
 
 const identityFile = (dataDir: string): string => join(dataDir, 'identity.json');
 
-/** The identity in the data directory, null when there is none. Throws DATA_DIR_DAMAGED when the file cannot be understood. */
+/** The identity in the data directory, null when there is none. Throws DATA_DIR_CORRUPT when the file cannot be understood. */
 export const readIdentity = async (dataDir: string): Promise<Identity | null> => {
   const file = identityFile(dataDir);
   const text = await readFileIfExists(file);
@@ -35,7 +35,7 @@ export const readIdentity = async (dataDir: string): Promise<Identity | null> =>
   try {
     return IdentitySchema.parse(JSON.parse(text));
   } catch (error) {
-    throw new AppError('DATA_DIR_DAMAGED', { message: `cannot parse the replica identity file ${file}`, cause: error, data: { file, reason: DATA_DAMAGED } });
+    throw new AppError('DATA_DIR_CORRUPT', { message: `cannot parse the replica identity file ${file}`, cause: error, data: { file, reason: DATA_DAMAGED } });
   }
 };
 

@@ -19,7 +19,7 @@ type OlderDataHere = Pick<Here, 'client' | 'generation' | 'logger' | 'observer' 
 };
 
 export type OlderData = {
-  /** Resolves when etcd may start on the data that are here. Throws DATA_DIR_DAMAGED when they are older than they were, and a quorum lives without them. */
+  /** Resolves when etcd may start on the data that are here. Throws DATA_DIR_CORRUPT when they are older than they were, and a quorum lives without them. */
   readonly check: (signal: AbortSignal) => Promise<void>;
   /** What a member that is about to start is told of itself. */
   readonly known: (memberId: string) => KnownMemberAnswer;
@@ -106,7 +106,7 @@ const wordsOf = ({ ownIndex, newest }: Compared): string =>
   `this member's data was reverted to an older state: its Raft log ends at index ${ownIndex}, but previously reached index ${newest}`;
 
 const olderData = (compared: Compared): AppError =>
-  new AppError('DATA_DIR_DAMAGED', {
+  new AppError('DATA_DIR_CORRUPT', {
     message: `${wordsOf(compared)} (the host may have been restored from a snapshot, or the data directory was copied)`,
     hint: 'Join this host again. Its data is moved to a backup directory and replaced with the complete data from the other replicas.',
     data: { reason: DATA_DAMAGED, wentBack: true, lastEntry: String(compared.ownIndex), hadOnce: String(compared.newest), permanent: true },

@@ -49,7 +49,7 @@ export const resolveUrls = (config: Config, host: HostAddresses): ReplicaUrls =>
       publicListener.advertise_url === 'auto'
         ? `${publicScheme}://${bracket(advertisedHost(publicListener.address, peerHost))}:${portOf(publicListener.address)}`
         : publicListener.advertise_url,
-    virtual: virtualAddresses(config.virtual).map((address) => `${publicScheme}://${bracket(address)}:${portOf(publicListener.address)}`),
+    virtual: virtualAddresses(config.virtual_ip).map((address) => `${publicScheme}://${bracket(address)}:${portOf(publicListener.address)}`),
   };
 };
 

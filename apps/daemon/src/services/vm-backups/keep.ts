@@ -62,7 +62,7 @@ export const rescue = async (deps: BackupsDeps, row: VmBackupRow, signal: AbortS
   if (row.phase !== 'taking') return row;
   const text = await shelfAt(deps, row.place)
     .getText(manifestFileOf(row), signal)
-    .catch((error: unknown) => (['NOT_FOUND', 'NODE_UNFIT'].includes(toAppError(error).code) ? null : Promise.reject(error)));
+    .catch((error: unknown) => (['NOT_FOUND', 'NODE_UNSCHEDULABLE'].includes(toAppError(error).code) ? null : Promise.reject(error)));
   const read = readManifest(text, { key: requireClusterKey(deps), place: row.place });
   // The signed manifest of another backup can have been copied to this name.
   if (read === null || manifestFileOf(read.manifest) !== manifestFileOf(row)) return row;

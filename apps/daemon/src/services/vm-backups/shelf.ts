@@ -49,7 +49,8 @@ export const shelfAt = (deps: BackupsDeps, place: Place): Shelf => (place.kind =
 const inPool = (deps: BackupsDeps, place: Extract<Place, { kind: 'node' }>): Shelf => {
   const { links, pools } = deps;
   const requireNode = async (signal: AbortSignal): Promise<string> =>
-    (await nodeFor(deps, place, signal)) ?? Promise.reject(new AppError('NODE_UNFIT', { message: `${inWords(place)} is no longer part of this cluster` }));
+    (await nodeFor(deps, place, signal)) ??
+    Promise.reject(new AppError('NODE_UNSCHEDULABLE', { message: `${inWords(place)} is no longer part of this cluster` }));
   const read = async (name: string, signal: AbortSignal) => pools.readVolume({ node: await requireNode(signal), volume: volumeIn(place, name) }, signal);
   return {
     put: async (name, bytes, run) => pools.writeVolume({ node: await requireNode(run.signal), volume: volumeIn(place, name), as: 'disk', ...bytes }, run),
@@ -141,7 +142,7 @@ export const putDisk = async (deps: BackupsDeps, { row, index, bytes }: { row: V
   return key;
 };
 
-/** Brings the disks of a backup to a node, one volume for each. Throws FILE_DAMAGED, SNAPSHOT_BROKEN or NOT_FOUND for what is not as it was, and POOL_FULL. */
+/** Brings the disks of a backup to a node, one volume for each. Throws FILE_CORRUPT, SNAPSHOT_CORRUPT or NOT_FOUND for what is not as it was, and POOL_FULL. */
 export const bringDisks = async (
   deps: BackupsDeps,
   to: { readonly row: VmBackupRow; readonly node: string; readonly volumes: readonly Volume[] },

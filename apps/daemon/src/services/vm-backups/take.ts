@@ -23,7 +23,7 @@ import { bringDisks, inWords, nodeFor, type Place, putDisk, shelfAt, volumeIn } 
 const BACKUPS_MAX = 5_000;
 const UNDO_MS = 4_000;
 /** What says of a backup that it is not as it was. */
-const DAMAGE = ['FILE_DAMAGED', 'SNAPSHOT_BROKEN', 'SNAPSHOT_KEY_UNKNOWN', 'IMAGE_INVALID', 'NOT_FOUND'];
+const DAMAGE = ['FILE_CORRUPT', 'SNAPSHOT_CORRUPT', 'SNAPSHOT_KEY_UNKNOWN', 'IMAGE_INVALID', 'NOT_FOUND'];
 
 /** Of the nodes that are ready and have the pool, those with most room first. Throws NOT_FOUND. */
 const byRoom = async (deps: BackupsDeps, name: string, signal: AbortSignal) => {
@@ -35,7 +35,7 @@ const byRoom = async (deps: BackupsDeps, name: string, signal: AbortSignal) => {
   return { pool, ready: sorted.flatMap(({ node }) => nodes.filter((one) => one.name === node && isInService(one))) };
 };
 
-/** Throws INVALID_INPUT, NOT_FOUND, CONFLICT, NODE_UNFIT. */
+/** Throws INVALID_INPUT, NOT_FOUND, CONFLICT, NODE_UNSCHEDULABLE. */
 export const choosePlace = async (
   deps: BackupsDeps,
   { wish, vm }: { readonly wish: TakeVmBackupInput; readonly vm: VmRow },
@@ -54,7 +54,7 @@ export const choosePlace = async (
   const { pool, ready } = await byRoom(deps, wish.pool ?? LOCAL_POOL, signal);
   const node = wish.node === undefined ? ready.find(({ name }) => name !== vm.node)?.name : pool.nodes.find((one) => one.node === wish.node)?.node;
   if (node !== undefined) return { kind: 'node', node, pool: pool.place };
-  throw new AppError('NODE_UNFIT', {
+  throw new AppError('NODE_UNSCHEDULABLE', {
     message: `${wish.node === undefined ? `no ready node other than ${vm.node} has` : `node ${wish.node} does not exist or does not have`} storage pool ${pool.place.name}`,
     hint: `Add a node or configure an object store. You can use --node ${vm.node} to store the backup on the VM's own node, but the backup is then lost if that node fails.`,
   });
@@ -109,7 +109,7 @@ const begin = async (deps: BackupsDeps, wish: TakeVmBackupInput, { id, fence, si
   }
 };
 
-const overtaken = (): AppError => new AppError('CLAIM_LOST', { message: 'another job attempt has taken over this VM backup' });
+const overtaken = (): AppError => new AppError('JOB_LEASE_LOST', { message: 'another job attempt has taken over this VM backup' });
 
 /** It is a backup from the moment that its record says `kept`: by then all its files are on disk where they belong. */
 const take = async (deps: BackupsDeps, wish: TakeVmBackupInput, run: JobRun): Promise<VmBackupRow> => {
@@ -188,7 +188,7 @@ export const takeBackup = (deps: BackupsDeps, wish: TakeVmBackupInput, run: JobR
     }
   });
 
-/** Throws NOT_FOUND, BACKUP_UNPROVEN, and QEMU_MISSING or NODE_UNFIT where no proof can be made. */
+/** Throws NOT_FOUND, BACKUP_VERIFICATION_FAILED, and QEMU_MISSING or NODE_UNSCHEDULABLE where no proof can be made. */
 export const proveBackup = async (deps: BackupsDeps, id: string, run: JobRun) =>
   told(deps, { vm: (await findKept(deps, id, run.signal)).vm.name, run }, async () => ({ id, proof: await prove(deps, id, run) }));
 
@@ -198,11 +198,11 @@ const benchFor = async (deps: BackupsDeps, row: VmBackupRow, { fence, signal }: 
   if (place.kind === 'node') {
     const node = await nodeFor(deps, place, signal);
     if (node !== null) return { node, volumes: disks.map((_, at) => volumeIn(place, diskFileOf(row, at))) };
-    throw new AppError('NODE_UNFIT', { message: `${inWords(place)} is no longer part of this cluster` });
+    throw new AppError('NODE_UNSCHEDULABLE', { message: `${inWords(place)} is no longer part of this cluster` });
   }
   const { pool, ready } = await byRoom(deps, LOCAL_POOL, signal);
   const node = ready.find(({ qemuVersion }) => qemuVersion !== null)?.name;
-  if (node === undefined) throw new AppError('NODE_UNFIT', { message: 'cannot run a boot test of the VM backup, because no node with QEMU is ready' });
+  if (node === undefined) throw new AppError('NODE_UNSCHEDULABLE', { message: 'cannot run a boot test of the VM backup, because no node with QEMU is ready' });
   return {
     node,
     volumes: disks.map((_, at): Volume => ({ pool: pool.place, name: backupFileOf({ id: row.id, fence }, `proof${at}.qcow2`), format: 'qcow2' })),
@@ -235,7 +235,7 @@ const prove = async (deps: BackupsDeps, id: string, run: JobRun): Promise<string
     const proof = { ...(await look()), at: new Date(deps.clock.now()).toISOString() };
     await changeRow(deps, { row, change: (now) => ({ ...now, proof }) }, signal);
     if (proof.isGood) return proof.words;
-    throw new AppError('BACKUP_UNPROVEN', { message: `backup ${id} of VM ${row.vm.name} failed verification: ${proof.words}` });
+    throw new AppError('BACKUP_VERIFICATION_FAILED', { message: `backup ${id} of VM ${row.vm.name} failed verification: ${proof.words}` });
   } finally {
     await endWork(deps, row, AbortSignal.timeout(UNDO_MS)).catch(() => undefined);
   }

@@ -43,11 +43,11 @@ export const createClaims = ({ clock, config, etcd, gate, generation, signal: li
       if (found !== null) {
         const left = await claims.renew(found.lease, signal);
         if (left > 0) return { ttlSeconds: left };
-        throw new AppError('CLAIM_LOST', { message: "the VM's HA lease has expired" });
+        throw new AppError('JOB_LEASE_LOST', { message: "the VM's HA lease has expired" });
       }
       const record = (await store.look(signal)).vms.find(({ value }) => value.spec.id === id);
       if (record?.value.node !== node || (!isHeld && isToStayStopped(record.value)))
-        throw new AppError('CLAIM_LOST', { message: `this VM is not supposed to run on node ${node}` });
+        throw new AppError('JOB_LEASE_LOST', { message: `this VM is not supposed to run on node ${node}` });
       const { name } = record.value.spec;
       // One that still runs within its time is the former holder, and has answered.
       if (!isHeld) await requireFormerRunOut(name, signal);

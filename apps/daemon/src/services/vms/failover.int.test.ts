@@ -90,9 +90,9 @@ describe('the lease of a VM', () => {
   it('is refused to a node that the record does not name, for an unknown VM, and for a VM that is to stay stopped', async () => {
     const spec = await recordVm({ wanted: 'stopped' });
     const replica = startReplica(server.client, { nodes });
-    await expect(replica.hold('n2', firstRun(spec, true))).rejects.toMatchObject({ code: 'CLAIM_LOST' });
-    await expect(replica.hold('n1', { id: randomUUID(), run: 'first', isHeld: true })).rejects.toMatchObject({ code: 'CLAIM_LOST' });
-    await expect(replica.hold('n1', firstRun(spec))).rejects.toMatchObject({ code: 'CLAIM_LOST' });
+    await expect(replica.hold('n2', firstRun(spec, true))).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
+    await expect(replica.hold('n1', { id: randomUUID(), run: 'first', isHeld: true })).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
+    await expect(replica.hold('n1', firstRun(spec))).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
     expect(await holderOf(spec)).toBeUndefined();
   });
 
@@ -107,7 +107,7 @@ describe('the lease of a VM', () => {
     };
     const replica = startReplica({ ...server.client, leaseGrant }, { nodes });
     isArmed = true;
-    await expect(replica.hold('n1', firstRun(spec, true))).rejects.toMatchObject({ code: 'CLAIM_LOST' });
+    await expect(replica.hold('n1', firstRun(spec, true))).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
     expect(await holderOf(spec)).toBeUndefined();
   });
 });
@@ -215,7 +215,7 @@ describe('after a restore of the cluster, which contains no leases', () => {
     n2.vms.set(spec.id, { spec, fence: '1000000', state: 'running' });
     const replica = startReplica(server.client, { nodes, generation: 2 });
     await expect.poll(() => rowOf(spec), PATIENT).toMatchObject({ node: 'n2', generation: 2 });
-    await expect(replica.hold('n1', firstRun(spec, true))).rejects.toMatchObject({ code: 'CLAIM_LOST' });
+    await expect(replica.hold('n1', firstRun(spec, true))).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
     await replica.hold('n2', firstRun(spec, true));
     expect([await holderOf(spec), replica.commitAttempts()]).toEqual(['n2', 0]);
   });

@@ -17,7 +17,7 @@ const LATER_MS = 3_000;
 /** It is woken. */
 const NEVER_MS = 3_600_000;
 const QUORATE = { name: 'quorate' };
-const REFUSALS = ['NODE_UNFIT', 'NODE_UNREACHABLE', 'QEMU_MISSING', 'POOL_FULL', 'NOT_FOUND'];
+const REFUSALS = ['NODE_UNSCHEDULABLE', 'NODE_UNREACHABLE', 'QEMU_MISSING', 'POOL_FULL', 'NOT_FOUND'];
 
 /** `holdsUp`: machines that start later wait for it. */
 type Looked = { readonly againMs: number; readonly holdsUp?: boolean };

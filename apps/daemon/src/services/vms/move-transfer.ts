@@ -16,7 +16,7 @@ import { saveUnder, type Working } from './tasks';
 
 /** `from` and `to` are node names. `pool` is the target pool, or null if the disks stay in their pools. */
 export type Attempt = { readonly from: string; readonly to: string; readonly pool: string | null; readonly attempt: string };
-/** `spec` is the VM's spec on the target. `how` ends the sentence of the event `vm.moved`. */
+/** `spec` is the VM's spec on the target. `how` ends the sentence of the event `vm.migrated`. */
 export type Brought = { readonly spec: VmSpec; readonly how: string };
 
 /** The VM's process on the source node. `memoryBytes` is its actual memory size. `hosts` are the source and the target. */

@@ -21,7 +21,7 @@ import { type Asking, beginTask, isAlive, openJobOf, requireIdle, saveUnder, typ
 const TAKE_BACK_MS = 15_000;
 /** For a node that is to let go of a guest which stands still. */
 const LET_GO_MS = 5_000;
-const UNFIT = ['NODE_UNFIT', 'NODE_UNREACHABLE', 'QEMU_MISSING', 'POOL_FULL'];
+const UNFIT = ['NODE_UNSCHEDULABLE', 'NODE_UNREACHABLE', 'QEMU_MISSING', 'POOL_FULL'];
 
 const Payload = { from: z.string(), to: z.string(), pool: ComputeNameSchema.nullable() };
 type Way = z.output<z.ZodObject<typeof Payload>>;
@@ -137,12 +137,12 @@ const decide = async (deps: VmsDeps, { from, to, pool, attempt, run }: Attempt &
   const { events, store } = deps;
   const { name } = spec;
   const detail = `VM ${name} was migrated ${from === to ? `on node ${to}` : `from ${from} to ${to}`}${pool === null ? '' : ` to storage pool ${pool}`}${how}`;
-  const told = await events.toPut({ type: 'vm.moved', subject: name, detail }, run.signal);
+  const told = await events.toPut({ type: 'vm.migrated', subject: name, detail }, run.signal);
   deps.failpoint('move.brought');
   for (;;) {
     const found = await store.get(name, run.signal);
     if (found?.value.task?.jobId !== run.id || found.value.move?.attempt !== attempt)
-      throw new AppError('CLAIM_LOST', { message: `this attempt to migrate VM ${name} is no longer active` });
+      throw new AppError('JOB_LEASE_LOST', { message: `this attempt to migrate VM ${name} is no longer active` });
     const then = [store.put({ ...found.value, node: to, spec, move: undefined, pausedByJobId: undefined, movedBy: { jobId: run.id, attempt } }), told];
     if ((await commit(deps, { compares: [store.unchanged(name, found.modRevision)], then }, { signal: run.signal })).ok) return;
   }

@@ -121,7 +121,7 @@ export type Working = {
 /** What the work makes of the record, with the end of the task; nothing: it stays as it is. `removed`: the work has taken it out itself. */
 type Outcome = ((row: VmRow) => VmRow) | 'removed' | undefined;
 
-/** Changes a record as long as it names this job. Throws CLAIM_LOST when it does not. */
+/** Changes a record as long as it names this job. Throws JOB_LEASE_LOST when it does not. */
 export const saveUnder = async (deps: VmsDeps, { name, run }: { readonly name: string; readonly run: JobRun }, change: (row: VmRow) => VmRow) => {
   const { store } = deps;
   for (;;) {
@@ -175,4 +175,4 @@ const workingOn = ({ links }: VmsDeps, row: VmRow, run: JobRun): Working => ({
     }),
 });
 
-const overtaken = (name: string): AppError => new AppError('CLAIM_LOST', { message: `another job has taken over VM ${name}`, data: { isFinal: true } });
+const overtaken = (name: string): AppError => new AppError('JOB_LEASE_LOST', { message: `another job has taken over VM ${name}`, data: { isFinal: true } });

@@ -10,7 +10,7 @@ export const scopeWords = {
   backups: 'Cluster backups',
   kv: 'Key-value store',
   files: 'Files',
-  machines: 'VMs, nodes, storage, images, networks',
+  vms: 'VMs, nodes, storage, images, networks',
   certificates: 'Certificates',
   settings: 'Settings',
   access: 'Users, API tokens, sessions',

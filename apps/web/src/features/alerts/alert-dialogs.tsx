@@ -207,7 +207,7 @@ export const MuteDialog = ({ alert: { code, subject, title }, onClose }: Closing
   const api = useApi();
   const [span, setSpan] = useState<keyof typeof SPANS>('1d');
   const [reason, setReason] = useState('');
-  const input = { finding: code as ConditionCode, for: span, ...(subject === null ? {} : { subject }), ...(reason.trim() === '' ? {} : { reason }) };
+  const input = { code: code as ConditionCode, for: span, ...(subject === null ? {} : { subject }), ...(reason.trim() === '' ? {} : { reason }) };
   const change = useChange({ run: (asked: typeof input, once) => api.alerts.mute.mutate(asked, once), onSuccess: onClose, onSettled: useReadAlertsAgain() });
   return (
     <ConfirmDialog

@@ -97,7 +97,7 @@ export const AlertsPage = () => {
         <Panel title="Muted alerts" flush>
           <ul aria-label="Muted alerts" className="divide-y divide-line">
             {mutes.map((mute) => (
-              <MuteItem key={`${mute.finding} ${mute.subject}`} mute={mute} />
+              <MuteItem key={`${mute.code} ${mute.subject}`} mute={mute} />
             ))}
           </ul>
         </Panel>
@@ -195,12 +195,12 @@ const AlertItem = ({ alert: { title, severity, since, until, told, isMuted }, on
   );
 };
 
-const MuteItem = ({ mute: { finding, subject, until, reason, by } }: { readonly mute: Mute }) => {
+const MuteItem = ({ mute: { code, subject, until, reason, by } }: { readonly mute: Mute }) => {
   const api = useApi();
   const { refusalFor } = useFrame();
   const label = subject === null ? finding : `${finding} (${subject})`;
   const unmute = useChange({
-    run: (_input: undefined, once) => api.alerts.unmute.mutate({ finding: finding as ConditionCode, ...(subject === null ? {} : { subject }) }, once),
+    run: (_input: undefined, once) => api.alerts.unmute.mutate({ code: code as ConditionCode, ...(subject === null ? {} : { subject }) }, once),
     onSettled: useReadAlertsAgain(),
   });
   return (

@@ -71,7 +71,7 @@ const SetRules = ({ part, icon, refusal = null, children }: SetRulesProps) => {
   );
 };
 
-const FINDINGS = ['BACKUP_RETENTION_HELD', 'BACKUP_ON_ONE_DISK', 'BACKUP_ON_GONE_HOSTS', 'RECOVERY_KIT_MISSING', 'RECOVERY_KIT_OUTDATED'] as const;
+const FINDINGS = ['BACKUP_RETENTION_SUSPENDED', 'BACKUP_ON_ONE_DISK', 'BACKUP_ON_REMOVED_REPLICAS', 'RECOVERY_KIT_MISSING', 'RECOVERY_KIT_OUTDATED'] as const;
 type Finding = (typeof FINDINGS)[number];
 const isFinding = (code: string): code is Finding => FINDINGS.some((one) => one === code);
 
@@ -99,7 +99,7 @@ const Words = ({ condition }: { readonly condition: Condition }) => (
 
 const mendOf = (code: Finding, replicas: BackupStatus['replicas']): ReactNode => {
   switch (code) {
-    case 'BACKUP_RETENTION_HELD':
+    case 'BACKUP_RETENTION_SUSPENDED':
       return <DecideRetention kept={replicas.find(({ enabled }) => enabled)?.retention ?? replicas[0]?.retention} />;
     case 'BACKUP_ON_ONE_DISK':
       return replicas.length > 1 ? (
@@ -107,7 +107,7 @@ const mendOf = (code: Finding, replicas: BackupStatus['replicas']): ReactNode =>
       ) : (
         <EditPolicy>Change backup location</EditPolicy>
       );
-    case 'BACKUP_ON_GONE_HOSTS':
+    case 'BACKUP_ON_REMOVED_REPLICAS':
       return <TakeSnapshotButton replica={null} look="primary" />;
     case 'RECOVERY_KIT_MISSING':
     case 'RECOVERY_KIT_OUTDATED':

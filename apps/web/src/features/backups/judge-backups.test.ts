@@ -3,7 +3,7 @@ import { judgeBackups } from './judge-backups';
 import { replicaStatus, statusOf } from './testing/snapshots';
 
 const HOUR_MS = 3_600_000;
-const failure = { at: '2026-11-21T03:15:00.000Z', code: 'FILE_DENIED', message: 'permission denied: /var/backups/quorate' };
+const failure = { at: '2026-11-21T03:15:00.000Z', code: 'FILE_PERMISSION_DENIED', message: 'permission denied: /var/backups/quorate' };
 const OFF = replicaStatus('r1', { enabled: false, lastSuccessAt: null, nextAt: null });
 
 describe('judgeBackups', () => {

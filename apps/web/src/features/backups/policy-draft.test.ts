@@ -33,11 +33,11 @@ describe('the form of the policy', () => {
   });
 
   it('tells where it differs from what somebody else has set', () => {
-    const mine = { ...rules, retention: 3, each: true, rate_limit: 52_428_800 };
+    const mine = { ...rules, retention: 3, per_replica: true, rate_limit: 52_428_800 };
     expect(isSameRules(rules, { ...rules })).toBe(true);
     expect(ruleChanges(rules, mine)).toEqual([
       { rule: 'retention', name: 'Keep last', now: '7', mine: '3' },
-      { rule: 'each', name: 'Run on', now: 'one replica', mine: 'every replica' },
+      { rule: 'per_replica', name: 'Run on', now: 'one replica', mine: 'every replica' },
       { rule: 'rate_limit', name: 'Bandwidth limit (bytes/s)', now: 'no limit', mine: '50 MiB' },
     ]);
   });

@@ -18,7 +18,7 @@ export const ruleNames: Record<keyof Rules, string> = {
   keep_daily: 'Keep daily',
   keep_weekly: 'Keep weekly',
   keep_monthly: 'Keep monthly',
-  each: 'Run on',
+  per_replica: 'Run on',
   copies: 'Copies on other replicas',
   target_age: 'Target age',
   compression: 'Compression',
@@ -74,7 +74,7 @@ export const isSameRules = (one: Rules, other: Rules): boolean => RULES.every((r
 /** A rule's value in words. */
 export const ruleText = (rules: Rules, rule: keyof Rules): string => {
   const value = rules[rule];
-  if (rule === 'each') return value === true ? 'every replica' : 'one replica';
+  if (rule === 'per_replica') return value === true ? 'every replica' : 'one replica';
   if (rule === 'rate_limit') return value === 0 ? 'no limit' : formatBytes(Number(value));
   if (typeof value === 'boolean') return value ? 'on' : 'off';
   return String(value);

@@ -64,10 +64,10 @@ export const PolicyFields = ({ draft, problems, onChange }: PolicyFieldsProps) =
       <div className="grid grid-cols-1 gap-3 sm:grid-cols-2">
         <SelectField
           size="normal"
-          label={ruleNames.each}
+          label={ruleNames.per_replica}
           options={takers}
-          value={draft.each ? 'each' : 'one'}
-          onValue={(value) => onChange({ each: value === 'each' })}
+          value={draft.per_replica ? 'each' : 'one'}
+          onValue={(value) => onChange({ per_replica: value === 'each' })}
         />
         {text('rate_limit', limit > 0 ? `${formatBytes(limit)}/s` : '0 means unlimited.')}
         <SelectField

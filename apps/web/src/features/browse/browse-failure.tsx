@@ -22,7 +22,7 @@ type BrowseFailureProps = {
 export const BrowseFailure = ({ error, what, others = [], onRetry }: BrowseFailureProps) => {
   const { readObstacle, status } = useFrame();
   const failure = readFailure(error);
-  const holders = failure.code === 'SNAPSHOT_ELSEWHERE' ? toClientError(error).data.replicas : failure.code === 'SNAPSHOT_BROKEN' ? others : null;
+  const holders = failure.code === 'SNAPSHOT_NOT_LOCAL' ? toClientError(error).data.replicas : failure.code === 'SNAPSHOT_CORRUPT' ? others : null;
   const place = placeToGo(holders, status.members);
   // A comparison that the live store has forgotten is begun again, not continued.
   const again = failure.code === 'STALE_EDIT' ? 'Restart comparison' : 'Retry';
@@ -38,11 +38,11 @@ export const BrowseFailure = ({ error, what, others = [], onRetry }: BrowseFailu
 };
 
 const hintOf = (code: string, canGo: boolean): string | null => {
-  if (code === 'SNAPSHOT_ELSEWHERE')
+  if (code === 'SNAPSHOT_NOT_LOCAL')
     return canGo
       ? 'You can open the backup on that replica. The dashboard stays connected to that replica until you switch back.'
       : 'The dashboard cannot reach any replica that has this backup. Replicas copy backups from each other automatically if "copies" is enabled in the backup policy.';
-  if (code === 'SNAPSHOT_BROKEN')
+  if (code === 'SNAPSHOT_CORRUPT')
     return canGo
       ? 'Another replica has a separate copy, which may be intact.'
       : 'No other replica currently has a copy. See the verification results on the Cluster backups page.';

@@ -49,7 +49,7 @@ export const CertificatesPage = () => {
     <>
       {failure}
       {status.conditions
-        .filter(({ code }) => code === 'CERTIFICATE_EXPIRING' || code === 'TLS_FILES_BROKEN' || code === 'CA_KEY_MISSING' || code === 'CA_ROTATION_RUNNING')
+        .filter(({ code }) => code === 'CERTIFICATE_EXPIRING' || code === 'TLS_FILES_INVALID' || code === 'CA_KEY_MISSING' || code === 'CA_ROTATION_RUNNING')
         .map((condition) => (
           <Notice key={`${condition.code} ${condition.evidence}`} tone={condition.severity} title={condition.title}>
             <p>{condition.why}</p>

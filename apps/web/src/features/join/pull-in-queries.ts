@@ -13,7 +13,7 @@ const POLL_MS = 1_000;
 export const pullInStateQuery = (api: ApiClient, tokenId: string) =>
   queryOptions({
     queryKey: ['pull-in', tokenId],
-    queryFn: ({ signal }): Promise<PullInState> => api.cluster.pullInState.query({ tokenId }, { signal }),
+    queryFn: ({ signal }): Promise<PullInState> => api.cluster.addReplicaStatus.query({ tokenId }, { signal }),
     refetchInterval: ({ state }) => (state.data && isOver(state.data) ? false : POLL_MS),
     refetchIntervalInBackground: true,
   });
@@ -26,7 +26,7 @@ export const usePullIn = (): Change<PullInInput, PullInState> => {
   const api = useApi();
   const queryClient = useQueryClient();
   return useChange({
-    run: (input: PullInInput, once) => api.cluster.pullIn.mutate(input, once),
+    run: (input: PullInInput, once) => api.cluster.addReplica.mutate(input, once),
     onSettled: async () => {
       await Promise.all([queryKeys.joinTokens, queryKeys.events].map((queryKey) => queryClient.invalidateQueries({ queryKey })));
     },

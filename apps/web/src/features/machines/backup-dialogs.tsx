@@ -32,7 +32,7 @@ export const CreateBackupDialog = ({ vm, onBegun, onClose }: VmProps & { readonl
   const api = useApi();
   const destination = useBackupDestination(vm);
   const create = useComputeChange({
-    run: (input: typeof destination.input, once) => api.vmBackups.take.mutate({ vm: vm.name, ...input }, once),
+    run: (input: typeof destination.input, once) => api.vmBackups.create.mutate({ vm: vm.name, ...input }, once),
     onSuccess: onBegun,
   });
   return (

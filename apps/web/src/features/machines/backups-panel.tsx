@@ -33,7 +33,7 @@ export const BackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
   const [doing, setDoing] = useState<Doing | null>(null);
   const [followed, setFollowed] = useState<Followed | null>(null);
   const follow = (words: string) => (task: { readonly jobId: string }) => setFollowed({ jobId: task.jobId, doing: words });
-  const prove = useComputeChange({ run: (id: string, once) => api.vmBackups.prove.mutate({ id }, once), onSuccess: follow('Verifying the backup') });
+  const prove = useComputeChange({ run: (id: string, once) => api.vmBackups.verify.mutate({ id }, once), onSuccess: follow('Verifying the backup') });
   const backups = query.data?.backups ?? [];
   const unauthenticated = query.data?.unauthenticated ?? [];
   const onClose = (): void => setDoing(null);

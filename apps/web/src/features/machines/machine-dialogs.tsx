@@ -215,7 +215,7 @@ export const MoveDialog = ({ vm, onClose }: Props) => {
   const staysPut = usePools().data?.pools.some(({ name, isShared }) => name === own && isShared) === true && [own, ''].includes(draft.pool);
   const isAlone = useNodes().data?.nodes.every((node) => node.name === vm.node || !canRunMachines(node)) === true;
   const move = useComputeChange({
-    run: ({ node, pool }: typeof draft, once) => api.vms.move.mutate({ name: vm.name, ...(node ? { node } : {}), ...(pool ? { pool } : {}) }, once),
+    run: ({ node, pool }: typeof draft, once) => api.vms.migrate.mutate({ name: vm.name, ...(node ? { node } : {}), ...(pool ? { pool } : {}) }, once),
     onSuccess: onClose,
   });
   return (
@@ -281,7 +281,7 @@ export const GrowDialog = ({ vm, disk = 0, onClose }: Props & { readonly disk?: 
   const api = useApi();
   const nowBytes = vm.disks[disk]?.sizeBytes ?? 0;
   const [gib, setGib] = useState(String(Math.floor(nowBytes / GIB) + 1));
-  const grow = useComputeChange({ run: (sizeBytes: number, once) => api.vms.grow.mutate({ name: vm.name, disk, sizeBytes }, once), onSuccess: onClose });
+  const grow = useComputeChange({ run: (sizeBytes: number, once) => api.vms.resize.mutate({ name: vm.name, disk, sizeBytes }, once), onSuccess: onClose });
   return (
     <FormDialog
       title={`Resize disk ${disk} of ${vm.name}`}

@@ -153,7 +153,7 @@ const Notices = ({ vm, actions }: ActionProps) => {
       )}
       {failure && (
         <JobFailure title={`${doingOf(failure.kind)} failed`} jobId={failure.jobId} error={failure}>
-          {failure.code === 'VM_IGNORES_STOP' && <ActionButton size="small" action={actions.actionOf(vm, 'stop')} />}
+          {failure.code === 'VM_SHUTDOWN_TIMEOUT' && <ActionButton size="small" action={actions.actionOf(vm, 'stop')} />}
         </JobFailure>
       )}
       {vm.isRestartNeeded && <Notice tone="info" title="This VM has pending changes. Reboot the VM to apply them. A reset does not apply them." />}

@@ -46,7 +46,7 @@ const RejoinLine = ({ rejoin, refusal }: { readonly rejoin: Rejoin; readonly ref
   const queryClient = useQueryClient();
   const onSettled = () => queryClient.invalidateQueries({ queryKey: rejoinsQuery(api).queryKey });
   const approve = useChange({ run: (input: { readonly name: string }, once) => api.cluster.approveRejoin.mutate(input, once), onSettled });
-  const refuse = useChange({ run: (input: { readonly name: string }, once) => api.cluster.refuseRejoin.mutate(input, once), onSettled });
+  const refuse = useChange({ run: (input: { readonly name: string }, once) => api.cluster.denyRejoin.mutate(input, once), onSettled });
   const { name, state, askedAt } = rejoin;
   const words = describeRejoin(rejoin);
   const failure = approve.failure ?? refuse.failure;

@@ -18,7 +18,7 @@ const LEAST_SECONDS = 300;
 /** What a machine takes of its host, over time. */
 export const MachineCharts = ({ vm: { id, name, node, cpus, pid } }: { readonly vm: Vm }) => {
   const api = useApi();
-  const query = useQuery({ queryKey: ['machine-figures', id], queryFn: ({ signal }) => api.vms.figures.query({ name }, { signal }), refetchInterval: POLL_MS });
+  const query = useQuery({ queryKey: ['machine-figures', id], queryFn: ({ signal }) => api.vms.metrics.query({ name }, { signal }), refetchInterval: POLL_MS });
   const charts = useMemo(() => buildMachineCharts(query.data?.samples ?? [], cpus), [query.data, cpus]);
   const times = charts[0]?.times ?? [];
   const end = times.at(-1) ?? 0;

@@ -21,10 +21,10 @@ const MENDED_AT: Partial<Record<ConditionCode, { readonly label: string; readonl
   NODE_NOT_READY: { label: 'View nodes', href: '/nodes' },
   BACKUP_FAILING: { label: 'View cluster backups', href: '/backups' },
   BACKUP_STALE: { label: 'View cluster backups', href: '/backups' },
-  BACKUP_ON_GONE_HOSTS: { label: 'View cluster backups', href: '/backups' },
-  BACKUP_RETENTION_HELD: { label: 'Review retention', href: '/backups' },
+  BACKUP_ON_REMOVED_REPLICAS: { label: 'View cluster backups', href: '/backups' },
+  BACKUP_RETENTION_SUSPENDED: { label: 'Review retention', href: '/backups' },
   BACKUP_ON_ONE_DISK: { label: 'Edit backup policy', href: '/backups?policy=edit' },
-  WORK_FOR_NOBODY: { label: 'View jobs', href: '/jobs?stranded=1' },
+  JOBS_WITHOUT_WORKER: { label: 'View jobs', href: '/jobs?stranded=1' },
   RECOVERY_KIT_MISSING: { label: 'Create recovery kit', href: '/certificates?kit=new' },
   RECOVERY_KIT_OUTDATED: { label: 'Create recovery kit', href: '/certificates?kit=new' },
 };

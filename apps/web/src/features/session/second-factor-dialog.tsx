@@ -30,10 +30,10 @@ export const SecondFactorDialog = ({ aim, userName, onClose }: SecondFactorDialo
   const [code, setCode] = useState('');
   /** What the session says about the user is as old as the last renewal. */
   const refresh = async (): Promise<void> => session.accept(await sessions.refresh.mutate());
-  const begin = useChange({ run: (input: { password: string }, once) => account.beginSecondFactor.mutate(input, once) });
-  const confirm = useChange({ run: (input: { code: string }, once) => account.confirmSecondFactor.mutate(input, once) });
+  const begin = useChange({ run: (input: { password: string }, once) => account.enableTwoFactor.mutate(input, once) });
+  const confirm = useChange({ run: (input: { code: string }, once) => account.confirmTwoFactor.mutate(input, once) });
   const renew = useChange({ run: (input: { password: string }, once) => account.newRecoveryCodes.mutate(input, once) });
-  const remove = useChange({ run: (input: { password: string }, once) => account.removeSecondFactor.mutate(input, once) });
+  const remove = useChange({ run: (input: { password: string }, once) => account.disableTwoFactor.mutate(input, once) });
   const changes = { begin, codes: renew } as const;
   const codes = confirm.data?.recoveryCodes ?? renew.data?.recoveryCodes ?? null;
   const close = (): void => {

@@ -64,7 +64,7 @@ export const SignInForm = ({ options, refusal, onUseToken }: SignInFormProps) =>
         const ask = () => session.api.session.signIn.mutate({ userName: userName.trim(), password, ...given });
         session.accept(await (mark === null ? ask() : throughRestore(ask)));
       } catch (error) {
-        if (step === 'code' || readFailure(error).code !== 'SECOND_FACTOR_REQUIRED') throw error;
+        if (step === 'code' || readFailure(error).code !== 'TWO_FACTOR_REQUIRED') throw error;
         setPasskeys([toClientError(error).data['passkeys'] ?? []].flat().map(String));
         setStep('code');
       }

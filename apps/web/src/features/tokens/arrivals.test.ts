@@ -22,7 +22,7 @@ const join = (name: string, part: Partial<JoinProgress> = {}): JoinProgress => (
 const taken = failCheck({ id: 'name', side: 'cluster', detail: 'taken', fix: 'another', code: 'JOIN_NAME_TAKEN' });
 const refused = join('a', { phase: 'reserved', checks: [taken] });
 const use = { joinId: 'join-a', memberName: 'a', at: '2026-01-02T03:00:00Z', from: '10.0.0.9' };
-const undone = { code: 'JOIN_UNDONE', message: 'the join was undone: no progress', hint: 'again' };
+const undone = { code: 'JOIN_ROLLED_BACK', message: 'the join was undone: no progress', hint: 'again' };
 const last: PullInState = { tokenId: 'mine', phase: 'failed', name: 'a', url: null, checks: [], join: null, error: undone, startedAt: '2026-01-02T03:00:00Z' };
 const outcomes = (known: Partial<Parameters<typeof arrivalsOf>[0]>) =>
   arrivalsOf({ tokenId: 'mine', joins: [], members: [], uses: [], seen: [], last: undefined, ...known }).map(({ name, outcome }) => [name, outcome]);

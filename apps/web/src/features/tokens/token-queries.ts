@@ -33,7 +33,7 @@ export const joinTokenPagesQuery = (api: ApiClient, search: string) =>
 export const lastJoinQuery = (api: ApiClient, tokenId: string) =>
   queryOptions({
     queryKey: [...queryKeys.joinTokens, 'last-join', tokenId],
-    queryFn: ({ signal }): Promise<PullInState> => api.cluster.pullInState.query({ tokenId }, { signal }),
+    queryFn: ({ signal }): Promise<PullInState> => api.cluster.addReplicaStatus.query({ tokenId }, { signal }),
     refetchInterval: LAST_JOIN_EVERY_MS,
     refetchIntervalInBackground: false,
   });

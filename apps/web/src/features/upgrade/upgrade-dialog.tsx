@@ -38,7 +38,7 @@ export const UpgradeDialog = ({ refusal, onClose }: UpgradeDialogProps) => {
   });
   const given = useChange({
     run: async ({ file }: { readonly file: File /** Tells one file from another. */; readonly mark: string }, once) =>
-      (await api.upgrade.giveProgram.mutate({ archive: await readBase64(file) }, once)).program,
+      (await api.upgrade.uploadPackage.mutate({ archive: await readBase64(file) }, once)).program,
     onSuccess: () => queryClient.invalidateQueries({ queryKey: upgradePlanQuery(api, wish).queryKey.slice(0, 2) }),
   });
   const confirm = plan.data?.confirm ?? null;

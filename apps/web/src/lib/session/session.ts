@@ -209,7 +209,7 @@ const mustChangePassword = (state: SignedIn): SignedIn => ({ ...state, user: sta
 const redeem = async (api: ApiClient, code: string, signal: AbortSignal): Promise<SessionAnswer> => {
   const options = { signal, context: { isRenewal: true } };
   try {
-    return await api.session.handOver.mutate({ code }, options);
+    return await api.session.transfer.mutate({ code }, options);
   } catch (error) {
     if (isPassing(readFailure(error))) throw error;
     return api.session.refresh.mutate(undefined, options);
@@ -223,7 +223,7 @@ const findSession = async (api: ApiClient, code: string | null, signal: AbortSig
     return await api.session.refresh.mutate(undefined, options);
   } catch (error) {
     if (code === null || isPassing(readFailure(error))) throw error;
-    return api.session.handOver.mutate({ code }, options);
+    return api.session.transfer.mutate({ code }, options);
   }
 };
 

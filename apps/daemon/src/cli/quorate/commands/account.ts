@@ -74,7 +74,7 @@ Examples:
         const { userName, password } = person;
         const act = 'sign in with the password alone from now on';
         if (!options.yes) await confirm(session, { word: userName, doing: 'removing the second factor', act, done: 'removed' });
-        await signInTo(session, person, ({ client }) => client.ask(z.unknown(), (api, at) => api.account.removeSecondFactor.mutate({ password }, at)));
+        await signInTo(session, person, ({ client }) => client.ask(z.unknown(), (api, at) => api.account.disableTwoFactor.mutate({ password }, at)));
         show(session, { removed: true }, () => `${userName} signs in with the password alone\n`);
       }),
     );
@@ -95,10 +95,10 @@ Examples:
         if (!terminal.canAsk) throw new AppError('INVALID_INPUT', { message: 'there is nobody at the terminal', hint: 'Do it at a terminal, or on the page.' });
         const { person } = await readPerson(session, options);
         await showRecoveryCodes(session, person, async ({ client }) => {
-          const begun = await client.ask(BeginSecondFactorOutputSchema, (api, at) => api.account.beginSecondFactor.mutate({ password: person.password }, at));
+          const begun = await client.ask(BeginSecondFactorOutputSchema, (api, at) => api.account.enableTwoFactor.mutate({ password: person.password }, at));
           terminal.err(`Put this secret into the authenticator app:\n\n  ${begun.secret}\n  ${begun.uri}\n\n`);
           const code = (await terminal.ask('Code that it shows: ', signal)).trim();
-          return client.ask(RecoveryCodesOutputSchema, (api, at) => api.account.confirmSecondFactor.mutate({ code }, at));
+          return client.ask(RecoveryCodesOutputSchema, (api, at) => api.account.confirmTwoFactor.mutate({ code }, at));
         });
       }),
     );

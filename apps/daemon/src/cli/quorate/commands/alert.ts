@@ -47,8 +47,8 @@ const alertsView = ({ alerts, channels, mutes }: AlertsOutput, { terminal }: Ses
 const mutesView = ({ mutes }: Pick<AlertsOutput, 'mutes'>): string =>
   mutes
     .map(
-      ({ finding, subject, until, reason, by }) =>
-        `${oneLine(`muted until ${until}: ${finding}${subject === null ? '' : ` of ${subject}`}, by ${by}${reason === '' ? '' : ` (${reason})`}`)}\n`,
+      ({ code, subject, until, reason, by }) =>
+        `${oneLine(`muted until ${until}: ${code}${subject === null ? '' : ` of ${subject}`}, by ${by}${reason === '' ? '' : ` (${reason})`}`)}\n`,
     )
     .join('') || 'Nothing is muted.\n';
 
@@ -93,7 +93,7 @@ const muteCommand: AddCommand = (run) =>
     .option('--reason <text>', 'for whoever wonders')
     .action(
       run(async (session, options: { for: string; reason?: string }, [finding, subject]) => {
-        const input = checkInput(MuteInputSchema, { finding: findingOf(finding), subject, for: options.for, reason: options.reason });
+        const input = checkInput(MuteInputSchema, { code: findingOf(finding), subject, for: options.for, reason: options.reason });
         const now = await (await session.connect()).ask(MutesOutputSchema, (api, at) => api.alerts.mute.mutate(input, at));
         show(session, now, () => mutesView(now));
       }),
@@ -105,14 +105,14 @@ const unmuteCommand: AddCommand = (run) =>
     .argument(...SUBJECT)
     .action(
       run(async (session, _options, [finding, subject]) => {
-        const input = checkInput(UnmuteInputSchema, { finding: findingOf(finding), subject });
+        const input = checkInput(UnmuteInputSchema, { code: findingOf(finding), subject });
         const now = await (await session.connect()).ask(MutesOutputSchema, (api, at) => api.alerts.unmute.mutate(input, at));
         show(session, now, () => mutesView(now));
       }),
     );
 
 const findingOf = (text = ''): ConditionCode => {
-  const parsed = UnmuteInputSchema.shape.finding.safeParse(text.toUpperCase());
+  const parsed = UnmuteInputSchema.shape.code.safeParse(text.toUpperCase());
   if (parsed.success) return parsed.data;
   throw new AppError('INVALID_INPUT', {
     message: `there is no finding ${JSON.stringify(text)}`,

@@ -48,7 +48,7 @@ const RULES = {
   keep_daily: ['<n>', 'the same for days'],
   keep_weekly: ['<n>', 'the same for weeks'],
   keep_monthly: ['<n>', 'the same for months'],
-  each: ['<yes|no>', 'each replica takes its own, not one for the cluster'],
+  per_replica: ['<yes|no>', 'each replica takes its own, not one for the cluster'],
   copies: ['<yes|no>', 'replicas pull what others have taken'],
   target_age: ['<duration>', 'the newest verified one should never be older'],
   compression: ['<mode>', 'none or gzip'],

@@ -130,7 +130,7 @@ const save = async (chunks: AsyncIterable<Buffer>, { file, snapshot, session }: 
       await handle.close();
     }
     if (hash.digest('hex') !== snapshot.sha256)
-      throw new AppError('SNAPSHOT_BROKEN', {
+      throw new AppError('SNAPSHOT_CORRUPT', {
         message: `what came is not the file that was recorded: its SHA-256 differs`,
         hint: 'Verify the copies ("quorate backup verify"), and download from another replica: --endpoint.',
       });

@@ -43,7 +43,7 @@ const activeCommand: AddCommand = (run) =>
       const { virtual = { addresses: [], active: null } } = await (await session.connect()).status();
       const { addresses, active } = virtual;
       show(session, virtual, () =>
-        addresses.length === 0 ? 'The cluster has no address of its own: see virtual.address.\n' : `${active ?? 'nobody'} holds ${addresses.join(', ')}\n`,
+        addresses.length === 0 ? 'The cluster has no address of its own: see virtual_ip.address.\n' : `${active ?? 'nobody'} holds ${addresses.join(', ')}\n`,
       );
     }),
   );
@@ -109,7 +109,7 @@ const reclaim = async (session: Session, { yes }: { yes?: boolean }): Promise<vo
   say(`${databaseView(usage)}\n`);
   const act = 'compact, and defragment each member in its turn';
   if (yes !== true) await confirm(session, { word: 'defrag', doing: 'reclaiming space', act, done: 'reclaimed' });
-  const begun = await client.ask(ReclaimStateSchema, (api, at) => api.database.reclaim.mutate(undefined, at));
+  const begun = await client.ask(ReclaimStateSchema, (api, at) => api.database.defragment.mutate(undefined, at));
   const end = await follow(session, { client, begun });
   if (end.error !== null) {
     const { code, message, hint } = end.error;
@@ -132,7 +132,7 @@ const follow = async ({ terminal, isJson, signal }: Session, { client, begun }: 
     if (state.phase === 'done' || state.phase === 'failed') return state;
     await sleep(LOOK_EVERY_MS, undefined, { signal });
     try {
-      const next = await client.ask(ReclaimStateSchema, (api, at) => api.database.reclaimState.query(undefined, at));
+      const next = await client.ask(ReclaimStateSchema, (api, at) => api.database.defragmentStatus.query(undefined, at));
       // Another replica may not have heard of it yet.
       if ((next.startedAt ?? '') >= (state.startedAt ?? '')) state = next;
       heardAt = performance.now();

@@ -103,7 +103,7 @@ const fetchRest = async (session: Session, { client, file, part }: Fetching): Pr
           told(size);
         }
       } catch (error) {
-        if (!isAppError(error) || tries >= TRIES || !(mayPass(error) || error.code === 'FILE_DAMAGED')) throw error;
+        if (!isAppError(error) || tries >= TRIES || !(mayPass(error) || error.code === 'FILE_CORRUPT')) throw error;
         await systemClock.sleep(PAUSE_MS * tries, session.signal);
       }
     }
@@ -121,7 +121,7 @@ const save = async (session: Session, { client, file, to }: Omit<Fetching, 'part
     if ((await sumOf(part, session.signal)) === file.sha256) return rename(part, to);
     await rm(part);
   }
-  throw new AppError('FILE_DAMAGED', { message: `what came for ${file.name} does not have its SHA-256` });
+  throw new AppError('FILE_CORRUPT', { message: `what came for ${file.name} does not have its SHA-256` });
 };
 
 const getCommand: AddCommand = (run) =>

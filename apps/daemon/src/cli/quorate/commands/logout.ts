@@ -38,7 +38,7 @@ const revoke = async (session: Session, name: string, id: string): Promise<boole
     await client.ask(RevokeApiTokenOutputSchema, (api, at) => api.access.tokens.revoke.mutate({ id }, at));
     return true;
   } catch (error) {
-    if (isAppError(error, 'UNAUTHENTICATED') || isAppError(error, 'SESSION_ENDED') || isAppError(error, 'NOT_FOUND')) return false;
+    if (isAppError(error, 'UNAUTHENTICATED') || isAppError(error, 'SESSION_EXPIRED') || isAppError(error, 'NOT_FOUND')) return false;
     throw error;
   }
 };

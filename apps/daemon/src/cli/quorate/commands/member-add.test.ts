@@ -11,7 +11,7 @@ import { silentLogger } from '../../../kit/logger';
 import { type CommandOptions, runCommand } from '../testing/run-command';
 
 const PASSED: JoinCheck = { id: 'name', side: 'cluster', verdict: 'pass', detail: 'the name n4 is available', fix: null, code: null };
-const FAILED: JoinCheck = { id: 'clock', side: 'joiner', verdict: 'fail', detail: 'two hours off', fix: 'Set the clock.', code: 'JOIN_CLOCK_OFF' };
+const FAILED: JoinCheck = { id: 'clock', side: 'joiner', verdict: 'fail', detail: 'two hours off', fix: 'Set the clock.', code: 'JOIN_CLOCK_SKEW' };
 const STATE: PullInState = {
   tokenId: 'aaaabbbbcc',
   phase: 'accepted',
@@ -106,11 +106,11 @@ n4 is a voter of this cluster
   });
 
   it('ends with what the failed check stands for, its fix printed', async () => {
-    await serve({ checked: { checks: [PASSED, FAILED], error: { code: 'JOIN_CLOCK_OFF', message: 'two hours off', hint: 'Set the clock.' } } });
+    await serve({ checked: { checks: [PASSED, FAILED], error: { code: 'JOIN_CLOCK_SKEW', message: 'two hours off', hint: 'Set the clock.' } } });
     const { status, out, err } = await add(['--check-only']);
     expect(status).toBe(75);
     expect(out).toContain('      fix: Set the clock.\n');
-    expect(err).toContain('error JOIN_CLOCK_OFF: two hours off');
+    expect(err).toContain('error JOIN_CLOCK_SKEW: two hours off');
   });
 
   it('tells a refusal in the words of the host', async () => {
@@ -125,8 +125,8 @@ n4 is a voter of this cluster
   });
 
   it('ends with the reason of a join that failed after the host had accepted', async () => {
-    await serve({ states: [{ phase: 'failed', error: { code: 'JOIN_UNDONE', message: 'no progress', hint: 'Look there.' } }] });
-    expect(await add(['--yes'])).toMatchObject({ status: 75, err: expect.stringContaining('error JOIN_UNDONE: no progress') });
+    await serve({ states: [{ phase: 'failed', error: { code: 'JOIN_ROLLED_BACK', message: 'no progress', hint: 'Look there.' } }] });
+    expect(await add(['--yes'])).toMatchObject({ status: 75, err: expect.stringContaining('error JOIN_ROLLED_BACK: no progress') });
   });
 
   it('gives the last state as JSON, and nothing else', async () => {

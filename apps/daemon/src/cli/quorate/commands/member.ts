@@ -94,14 +94,14 @@ const addMember = async (session: Session, options: AddOptions): Promise<void> =
     ...(name === undefined ? {} : { name }),
   };
   if (options.checkOnly || !options.yes) {
-    const checked = await client.ask(PullInStateSchema, (api, at) => api.cluster.pullIn.mutate({ ...ask, checkOnly: true }, at));
+    const checked = await client.ask(PullInStateSchema, (api, at) => api.cluster.addReplica.mutate({ ...ask, checkOnly: true }, at));
     say(checksView(checked.checks));
     if (checked.error !== null) throw toError(checked.error);
     if (options.checkOnly) return isJson ? terminal.out(`${JSON.stringify(checked)}\n`) : say(`all checks passed; ${pullInLine(checked)}\n`);
     const word = checked.name ?? url;
     await confirm(session, { word, doing: `adding ${word}`, act: `add ${url} to this cluster; what it holds is set aside`, done: 'added' });
   }
-  const asked = await client.ask(PullInStateSchema, (api, at) => api.cluster.pullIn.mutate({ ...ask, checkOnly: false }, at));
+  const asked = await client.ask(PullInStateSchema, (api, at) => api.cluster.addReplica.mutate({ ...ask, checkOnly: false }, at));
   const end = await follow(session, { client, asked, role: options.standby ? 'standby' : 'voter' });
   if (isJson) terminal.out(`${JSON.stringify(end)}\n`);
 };
@@ -125,7 +125,7 @@ const follow = async (
       throw new AppError('JOIN_TIMEOUT', { message: `${line}, and is not a ${role} yet`, hint: 'It may still become one: "quorate cluster status".' });
     await sleep(LOOK_EVERY_MS, undefined, { signal });
     try {
-      state = await client.ask(PullInStateSchema, (api, at) => api.cluster.pullInState.query({ tokenId: asked.tokenId }, at));
+      state = await client.ask(PullInStateSchema, (api, at) => api.cluster.addReplicaStatus.query({ tokenId: asked.tokenId }, at));
       heardAt = performance.now();
     } catch (thrown) {
       const error = toAppError(thrown);

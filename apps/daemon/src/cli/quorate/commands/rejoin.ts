@@ -48,7 +48,7 @@ const refuseCommand: AddCommand = (run) =>
     .action(
       run(async (session, _options, [name = '']) => {
         const client = await session.connect();
-        const decided = await client.ask(RejoinSchema, (api, at) => api.cluster.refuseRejoin.mutate({ name }, at));
+        const decided = await client.ask(RejoinSchema, (api, at) => api.cluster.denyRejoin.mutate({ name }, at));
         show(session, decided, () => `${oneLine(name)} is not let in again\n`);
       }),
     );

@@ -34,8 +34,8 @@ const passing = ({ signal }: Session, id: string, thrown: unknown): null => {
   signal.throwIfAborted();
   const error = toAppError(thrown);
   // Sessions do not outlive a restore: whoever came with one has to sign in again.
-  if (isAppError(error, 'UNAUTHENTICATED') || isAppError(error, 'SESSION_ENDED'))
-    throw new AppError('SESSION_ENDED', {
+  if (isAppError(error, 'UNAUTHENTICATED') || isAppError(error, 'SESSION_EXPIRED'))
+    throw new AppError('SESSION_EXPIRED', {
       message: `the restore ${id} goes on; this session ended with it`,
       hint: 'Sign in again ("quorate login"), then "quorate restore status".',
     });

@@ -20,7 +20,7 @@ Examples:
       run(async (session, options: { readonly yes?: boolean }) => {
         const client = await session.connect();
         const { conditions } = await client.ask(ClusterStatusSchema, (api, at) => api.cluster.status.query(undefined, at));
-        const held = conditions.find(({ code }) => code === 'OUTWARD_HELD' || code === 'BACKUP_PLACE_CONTESTED');
+        const held = conditions.find(({ code }) => code === 'CLONE_SUSPENDED' || code === 'BACKUP_LOCATION_CONFLICT');
         if (held !== undefined && options.yes !== true) {
           session.terminal.out(`${held.title}\n${held.why}\nSeen: ${held.evidence}\n`);
           await confirm(session, { word: 'take-over', doing: 'taking over', act: 'let this cluster take the place of the other one', done: 'changed' });

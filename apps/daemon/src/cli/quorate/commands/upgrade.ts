@@ -88,7 +88,7 @@ const giveCommand: AddCommand = (run) =>
         if (content.length > PROGRAM_MAX_BYTES)
           throw new AppError('PAYLOAD_TOO_LARGE', { message: `${file} is larger than any Quorate`, hint: 'The runtime is no part of it.' });
         const input = { archive: content.toString('base64'), sha256: createHash('sha256').update(content).digest('hex') };
-        const answer = await (await session.connect()).ask(GiveProgramOutputSchema, (api, at) => api.upgrade.giveProgram.mutate(input, at));
+        const answer = await (await session.connect()).ask(GiveProgramOutputSchema, (api, at) => api.upgrade.uploadPackage.mutate(input, at));
         show(session, answer, () => `the cluster has Quorate ${answer.program.version} now; "quorate upgrade start" brings it into use\n`);
       }),
     );

@@ -68,7 +68,7 @@ const takeCommand: AddCommand = (run) =>
     .action(
       run(async (session, { wait, to, node, pool, verify: prove }: Placed & Pick<TakeVmBackupInput, 'to'> & { readonly verify: boolean }, [vm = '']) => {
         const input = checkInput(TakeVmBackupInputSchema, { vm, to, node, pool, prove }, 'vm backup take');
-        await runOn(session, wait, (api, at) => api.vmBackups.take.mutate(input, at));
+        await runOn(session, wait, (api, at) => api.vmBackups.create.mutate(input, at));
       }),
     );
 
@@ -116,7 +116,7 @@ const proveCommand: AddCommand = (run) =>
     .action(
       run(async (session, { wait }: TaskOptions, [id = '']) => {
         checkInput(OneVmBackupSchema, { id }, 'vm backup prove');
-        await runOn(session, wait, (api, at) => api.vmBackups.prove.mutate({ id }, at));
+        await runOn(session, wait, (api, at) => api.vmBackups.verify.mutate({ id }, at));
       }),
     );
 

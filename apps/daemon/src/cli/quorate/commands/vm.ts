@@ -202,7 +202,7 @@ const growCommand: AddCommand = (run) =>
     .action(
       run((session, { wait, disk }: TaskOptions & { readonly disk: string }, [name = '', size = '']) => {
         const input = checkInput(GrowVmInputSchema, { name, disk: wholeNumber('--disk', disk), sizeBytes: parseSize('the size', size) }, 'vm grow');
-        return runTask(session, { wait, ask: (api, at) => api.vms.grow.mutate(input, at), done: () => `disk ${disk} of ${name} has ${size}` });
+        return runTask(session, { wait, ask: (api, at) => api.vms.resize.mutate(input, at), done: () => `disk ${disk} of ${name} has ${size}` });
       }),
     );
 
@@ -229,7 +229,7 @@ const moveCommand: AddCommand = (run) =>
         const input = checkInput(MoveVmInputSchema, { name, node, pool }, 'vm move');
         return runTask(session, {
           wait,
-          ask: (api, at) => api.vms.move.mutate(input, at),
+          ask: (api, at) => api.vms.migrate.mutate(input, at),
           done: (task) => `${name} is on ${task.node}${pool ? `, in ${pool}` : ''}`,
         });
       }),

@@ -109,7 +109,7 @@ describe('quorate login', () => {
   it('asks for name and password at a terminal, and for the second factor where one is needed', async () => {
     const { signIn } = fake.session;
     const withCode: typeof signIn = (input, origin, signal) => {
-      if (input.code === undefined) throw new AppError('SECOND_FACTOR_REQUIRED', { message: 'a code is needed' });
+      if (input.code === undefined) throw new AppError('TWO_FACTOR_REQUIRED', { message: 'a code is needed' });
       return signIn({ ...input, password: PASSWORD }, origin, signal);
     };
     fake = { ...fake, session: { ...fake.session, signIn: withCode } };

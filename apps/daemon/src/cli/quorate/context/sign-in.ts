@@ -14,7 +14,7 @@ export type SignedIn = { readonly client: QuorateClient; readonly answer: Sessio
 
 /**
  * Signs in, does `act`, and ends the session. Asks for the second factor when one is needed and somebody is there. Throws as the sign-in does:
- * SIGN_IN_REFUSED, SIGN_IN_LOCKED, SECOND_FACTOR_REQUIRED, …
+ * SIGN_IN_REFUSED, SIGN_IN_LOCKED, TWO_FACTOR_REQUIRED, …
  */
 export const withSignIn = async <T>(session: Session, { where, person }: SignIn, act: (signedIn: SignedIn) => Promise<T>): Promise<T> => {
   if (where.targets.some((target) => target.kind === 'socket')) {
@@ -40,7 +40,7 @@ const signIn = async (session: Session, client: QuorateClient, person: Person): 
   try {
     return await ask(person);
   } catch (error) {
-    const canAsk = isAppError(error, 'SECOND_FACTOR_REQUIRED') && person.code === undefined && session.terminal.canAsk;
+    const canAsk = isAppError(error, 'TWO_FACTOR_REQUIRED') && person.code === undefined && session.terminal.canAsk;
     if (!canAsk) throw withCodeHint(error);
     const code = await session.terminal.ask('Code of the authenticator app, or a recovery code: ', session.signal);
     return ask({ ...person, code: code.trim() });
@@ -48,8 +48,8 @@ const signIn = async (session: Session, client: QuorateClient, person: Person): 
 };
 
 const withCodeHint = (error: unknown): unknown =>
-  isAppError(error, 'SECOND_FACTOR_REQUIRED')
-    ? new AppError('SECOND_FACTOR_REQUIRED', {
+  isAppError(error, 'TWO_FACTOR_REQUIRED')
+    ? new AppError('TWO_FACTOR_REQUIRED', {
         message: error.message,
         cause: error.cause,
         hint: 'Repeat with --code and the six digits of the authenticator app.',

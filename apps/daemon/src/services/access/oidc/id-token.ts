@@ -13,7 +13,7 @@ export const openIdToken = (key: AccessKeyPort, { id, idToken }: Pick<SessionRow
   try {
     return held.sealer.open(idToken, contextOf(id)).toString('utf8');
   } catch (error) {
-    if (isAppError(error, 'SEAL_BROKEN')) return null;
+    if (isAppError(error, 'DECRYPTION_FAILED')) return null;
     throw error;
   }
 };

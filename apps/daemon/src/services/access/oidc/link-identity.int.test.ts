@@ -64,10 +64,10 @@ describe('an account that is linked to an identity', () => {
   it('has no other session left than the one that made the link, and none again when it is undone', async () => {
     const elsewhere = callerAt(one, (await signIn()).answer.accessToken);
     expect((await link('lovelace')).revoked).toBe(1);
-    expect(await codeOf(() => one.room.session.refresh(elsewhere, NEVER))).toBe('SESSION_ENDED');
+    expect(await codeOf(() => one.room.session.refresh(elsewhere, NEVER))).toBe('SESSION_EXPIRED');
     const byProvider = callerAt(one, (await signInAtProvider('lovelace')).answer.accessToken);
     expect((await one.room.account.removeIdentityLink({ password: PASSWORD }, change(ada))).revoked).toBe(1);
-    expect(await codeOf(() => one.room.session.refresh(byProvider, NEVER))).toBe('SESSION_ENDED');
+    expect(await codeOf(() => one.room.session.refresh(byProvider, NEVER))).toBe('SESSION_EXPIRED');
     expect((await one.room.session.refresh(ada, NEVER)).answer.user.hasIdentity).toBe(false);
     // The identity leads to nobody now: whoever comes with it is somebody new.
     expect((await signInAtProvider('lovelace')).answer.user.userName).toBe('lovelace');

@@ -48,7 +48,7 @@ export const openTicket = (
       hint: 'Sign in again.',
     });
   } catch (cause) {
-    if (!isAppError(cause, 'SEAL_BROKEN')) throw cause;
+    if (!isAppError(cause, 'DECRYPTION_FAILED')) throw cause;
     logRejection(logger, {
       reason: 'the browser sent no valid ticket for this provider and client',
       // The dashboard sends "none" when its session storage has no ticket.

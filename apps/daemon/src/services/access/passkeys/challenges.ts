@@ -37,7 +37,7 @@ export const openChallenge = (deps: ChallengeDeps, purpose: string, sealed: stri
     const ticket = JSON.parse(requireKey(deps.key).sealer.open(sealed, `passkey/${purpose}`).toString('utf8')) as Ticket;
     return ticket.expiresAtMs > deps.clock.now() ? ticket : null;
   } catch (error) {
-    if (isAppError(error, 'SEAL_BROKEN')) return null;
+    if (isAppError(error, 'DECRYPTION_FAILED')) return null;
     throw error;
   }
 };

@@ -94,11 +94,11 @@ describe('a passkey', () => {
     await one.room.account.confirmSecondFactor({ code: URI.parse(uri).generate({ timestamp: replicas.clock.now() }) }, change(ada));
     const proof = prove(key, { isVerified: false });
     const signIn = (part: object) => two.room.session.signIn({ userName: 'ada', password: PASSWORD, ...part }, HERE, NEVER);
-    await expect(signIn({})).rejects.toMatchObject({ code: 'SECOND_FACTOR_REQUIRED', data: { passkeys: [proof.credentialId] } });
+    await expect(signIn({})).rejects.toMatchObject({ code: 'TWO_FACTOR_REQUIRED', data: { passkeys: [proof.credentialId] } });
     expect(await codeOf(() => signIn({ proof, password: 'wrong, and long enough' }))).toBe('SIGN_IN_REFUSED');
-    expect(await codeOf(() => signIn({ proof: prove(createSoftAuthenticator()) }))).toBe('SECOND_FACTOR_REFUSED');
+    expect(await codeOf(() => signIn({ proof: prove(createSoftAuthenticator()) }))).toBe('TWO_FACTOR_INVALID');
     expect(await codeOf(() => signIn({ proof }))).toBeNull();
-    expect(await codeOf(() => signIn({ proof }))).toBe('SECOND_FACTOR_REFUSED');
+    expect(await codeOf(() => signIn({ proof }))).toBe('TWO_FACTOR_INVALID');
   });
 
   it('costs the address an attempt when it is wrong', async () => {

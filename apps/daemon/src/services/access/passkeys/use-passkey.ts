@@ -12,13 +12,13 @@ type Use = { readonly proof: PasskeyProof; readonly isAlone: boolean; readonly b
 export const SIGN_IN = 'sign-in';
 
 /**
- * The credentials after this use; the challenge is spent. `credentials` null: nobody's. Throws SIGN_IN_REFUSED, behind a password SECOND_FACTOR_REFUSED; only
+ * The credentials after this use; the challenge is spent. `credentials` null: nobody's. Throws SIGN_IN_REFUSED, behind a password TWO_FACTOR_INVALID; only
  * who holds the key is told more than that it is not known.
  */
 export const usePasskey = async (deps: PasskeyDeps, credentials: CredentialsRow | null, use: Use & { signal: AbortSignal }): Promise<CredentialsRow> => {
   const { proof, isAlone } = use;
   const refused = (message: string, hint = 'Try again, or sign in with the password.') =>
-    new AppError(isAlone ? 'SIGN_IN_REFUSED' : 'SECOND_FACTOR_REFUSED', { message, hint: isAlone ? hint : 'Try again, or enter an authentication code.' });
+    new AppError(isAlone ? 'SIGN_IN_REFUSED' : 'TWO_FACTOR_INVALID', { message, hint: isAlone ? hint : 'Try again, or enter an authentication code.' });
   const ticket = openChallenge(deps, SIGN_IN, proof.ticket);
   if (ticket === null) throw refused('the passkey challenge is invalid or more than 5 minutes old');
   const passkey = credentials?.passkeys?.find(({ credentialId, rpId }) => credentialId === proof.credentialId && rpId === ticket.rpId);

@@ -100,7 +100,7 @@ const leads = async (etcd: Pick<EtcdClient, 'status'>, signal: AbortSignal): Pro
 
 const requireSpare = ({ voters, toleranceNow }: Votes): void => {
   if (voters <= 1 || toleranceNow >= 1) return;
-  throw new AppError('CLUSTER_UNSETTLED', {
+  throw new AppError('MEMBERSHIP_NOT_STABLE', {
     message: 'the cluster would lose quorum while this member is being defragmented',
     hint: 'Start the replicas that are down. The job is retried automatically.',
   });

@@ -86,7 +86,7 @@ describe('maintenance.defragment', () => {
   });
 
   it('waits while no vote can be spared, and is not refused where there is one voter only', async () => {
-    await expect(defragment(1, () => ({ voters: 3, toleranceNow: 0 })).run({}, run('e1'))).rejects.toMatchObject({ code: 'CLUSTER_UNSETTLED' });
+    await expect(defragment(1, () => ({ voters: 3, toleranceNow: 0 })).run({}, run('e1'))).rejects.toMatchObject({ code: 'MEMBERSHIP_NOT_STABLE' });
     expect(await defragment(1, () => ({ voters: 1, toleranceNow: 0 })).run({}, run('e2'))).toMatchObject({ bytesAfter: expect.any(Number) });
   });
 

@@ -111,7 +111,7 @@ const rootOf = async (pool: string): Promise<string> => {
     return root;
   } catch (error) {
     const reason = reasonOf(error);
-    throw new AppError(reason === 'ENOENT' ? 'NOT_FOUND' : 'FILE_DENIED', {
+    throw new AppError(reason === 'ENOENT' ? 'NOT_FOUND' : 'FILE_PERMISSION_DENIED', {
       message: `cannot read storage pool ${pool}: ${reason}`,
       hint: 'Make sure that the directory exists, is mounted, and is readable by the user that runs quorated.',
       cause: error,

@@ -55,8 +55,8 @@ describe('the timeline', () => {
 
   it('has lanes for replicas alone, and takes no vote from one whose name a host wished to join under', () => {
     const events = [
-      event(10, 'backup.taken', 'quorate-1.db'),
-      event(15, 'join.undone', 'r1'),
+      event(10, 'backup.created', 'quorate-1.db'),
+      event(15, 'join.rolled-back', 'r1'),
       event(20, 'cluster.restored', 'ab12'),
       event(30, 'token.created', 't'),
     ];
@@ -64,7 +64,7 @@ describe('the timeline', () => {
   });
 
   it('ends the band of a learner whose join was undone, and begins another when it comes back', () => {
-    const events = [event(5, 'join.admitted', 'r3'), event(10, 'join.undone', 'r3'), event(20, 'join.admitted', 'r3')];
+    const events = [event(5, 'join.admitted', 'r3'), event(10, 'join.rolled-back', 'r3'), event(20, 'join.admitted', 'r3')];
     const present = { members: [{ name: 'r3', role: 'learner' as const }], leader: null };
     expect(told(planTimeline(events, present, range))).toEqual({ r3: 'learner 5-10, learner 20-60' });
   });

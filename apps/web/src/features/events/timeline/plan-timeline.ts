@@ -20,10 +20,10 @@ type Step<Value> = { readonly atMs: number; readonly value: Value };
 /** What a type of event makes of its subject, and what the subject must have been before. */
 const roleChanges: Partial<Record<EventType, { readonly to: Role; readonly before: Role }>> = {
   'join.admitted': { to: 'learner', before: 'absent' },
-  'join.undone': { to: 'absent', before: 'learner' },
+  'join.rolled-back': { to: 'absent', before: 'learner' },
   'learner.evicted': { to: 'absent', before: 'learner' },
   'member.promoted': { to: 'voter', before: 'learner' },
-  'member.stood-by': { to: 'learner', before: 'learner' },
+  'member.standby-ready': { to: 'learner', before: 'learner' },
   'member.removed': { to: 'absent', before: 'voter' },
 };
 
@@ -41,8 +41,8 @@ const aboutReplicas = (events: readonly QuorateEvent[]): readonly QuorateEvent[]
   const joining = new Set<string>();
   return events.filter(({ type, subject }) => {
     if (type === 'join.admitted') joining.add(subject);
-    if (type === 'member.promoted' || type === 'member.stood-by') joining.delete(subject);
-    return type === 'cluster.created' || (type === 'join.undone' ? joining.delete(subject) : ABOUT_REPLICAS.has(type));
+    if (type === 'member.promoted' || type === 'member.standby-ready') joining.delete(subject);
+    return type === 'cluster.created' || (type === 'join.rolled-back' ? joining.delete(subject) : ABOUT_REPLICAS.has(type));
   });
 };
 
