@@ -55,7 +55,7 @@ const useSlowCluster = (name: string, options: { readonly count: number; readonl
   const expectNoFalseEvents = async (): Promise<void> => {
     const events = await present().events(present().replica(0));
     expect(events.filter(({ type }) => OUTAGE_EVENTS.includes(type))).toEqual([]);
-    const terms = events.filter(({ type }) => type === 'leader.changed').flatMap(({ detail }) => /^term \d+$/.exec(detail) ?? []);
+    const terms = events.filter(({ type }) => type === 'leader.changed').flatMap(({ detail }) => /^Elected in Raft term \d+$/.exec(detail) ?? []);
     expect(terms).toEqual([...new Set(terms)]);
   };
   return { present, limits, release, call, status, readAndWrite, expectNoFalseEvents };

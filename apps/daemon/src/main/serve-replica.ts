@@ -167,7 +167,7 @@ const beginServing = async (serving: Serving, { active, alerts, certs, corruptio
   const { name, memberId, publicUrl } = context.self();
   // Whoever pulls this host into another cluster needs URL and pin.
   logger.info({ name, memberId, publicUrl, caFingerprint: context.ca().fingerprint }, 'ready');
-  context.events.record({ type: 'replica.started', subject: name, detail: `version ${QUORATE_VERSION}` });
+  context.events.record({ type: 'replica.started', subject: name, detail: `Quorate version ${QUORATE_VERSION}` });
   void reportLeadership(context);
 };
 
@@ -180,7 +180,7 @@ const reportLeadership = async (context: ReplicaContext): Promise<void> => {
     const { memberId, name } = context.self();
     if (leaderId !== memberId || BigInt(raftTerm) <= reportedTerm) continue;
     reportedTerm = BigInt(raftTerm);
-    context.events.record({ type: 'leader.changed', subject: name, detail: `term ${raftTerm}` });
+    context.events.record({ type: 'leader.changed', subject: name, detail: `Elected in Raft term ${raftTerm}` });
   }
 };
 
@@ -214,7 +214,8 @@ const bringUp = async (serving: Serving): Promise<void> => {
   if (status.isLearner) await standBy(context, signal);
   if (context.ca().keyPem === null) await until('download the CA key', () => takeCaKey(serving));
   const isNewCluster = await untilOrLater('register the cluster CA', () => settleCa(context, signal));
-  if (isNewCluster === true) context.events.record({ type: 'cluster.created', subject: context.ca().clusterId, detail: `by ${context.self().name}` });
+  if (isNewCluster === true)
+    context.events.record({ type: 'cluster.created', subject: context.ca().clusterId, detail: `Created by replica ${context.self().name}` });
   await startClusterKey(context, (keyId, at) => fetchClusterKey(followDeps(serving, []), keyId, at), signal);
   const isRecovered = recoveredSince(asked, generation) !== null;
   await untilOrLater('check whether the cluster is a clone', async () =>

@@ -157,7 +157,7 @@ const planResolve = (view: IncidentView, key: string, incident: Incident): Step[
   const isRemoved = incident.subject !== null && (member === undefined || member.role === 'learner');
   const event = isRemoved
     ? {}
-    : eventOf({ ...incident, untilMs }, `resolved after ${Math.max(1, Math.round((untilMs - incident.sinceMs) / 1_000))} s`, untilMs);
+    : eventOf({ ...incident, untilMs }, `Resolved after ${Math.max(1, Math.round((untilMs - incident.sinceMs) / 1_000))} s`, untilMs);
   return [{ kind: 'resolve', key, episode: incident.episode, untilMs, by: status.servedBy.name, ...event }];
 };
 

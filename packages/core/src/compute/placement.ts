@@ -70,7 +70,7 @@ export const placeVm = (wish: PlacementWish, { nodes, vms }: Cluster): string =>
 
 const unfitOf = (node: PlacedNode, wish: PlacementWish, takenBytes: number): Unfit | null => {
   if (node.state === 'not-ready') return { code: 'NODE_UNREACHABLE', words: 'is not ready' };
-  if (node.state === 'maintenance') return { code: 'NODE_UNSCHEDULABLE', words: 'is cordoned' };
+  if (node.state === 'maintenance') return { code: 'NODE_UNSCHEDULABLE', words: 'is drained for maintenance' };
   if (node.qemuVersion === null) return { code: 'QEMU_MISSING', words: 'does not have QEMU installed' };
   for (const { pool, bytes } of wish.pools) {
     const freeBytes = pool.nodes.find((one) => one.node === node.name)?.freeBytes;
