@@ -9,8 +9,8 @@ import { expectSuccess, runCommand } from './run-command';
 const BATCH = 120;
 const KINDS: readonly (readonly [EventType, string])[] = [
   ['token.created', 'by the drill'],
-  ['replica.started', 'version 0.1.0'],
-  ['leader.changed', 'term 7'],
+  ['replica.started', 'Quorate version 0.1.0'],
+  ['leader.changed', 'Elected in Raft term 7'],
   ['member.promoted', 'Member 8e9e05c52164694d was promoted to voter'],
   ['join.rolled-back', 'the host did not answer for 30 s'],
 ];

@@ -182,6 +182,6 @@ describe('a wire', () => {
     vi.advanceTimersByTime(6_000);
     await once(far, 'data');
     vi.advanceTimersByTime(2_000);
-    expect((await wire.closed).cause).toMatchObject({ message: expect.stringContaining('silent') });
+    expect((await wire.closed).cause).toMatchObject({ message: expect.stringContaining('stopped responding') });
   });
 });

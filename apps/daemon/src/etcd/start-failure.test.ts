@@ -44,7 +44,7 @@ describe('the meaning of the last words of etcd', () => {
   it('is the signal when another process killed etcd, whatever etcd had survived before', () => {
     const survived = exit('warn request cluster ID mismatch', 'error failed to purge snap file error=permission denied');
     const error = startFailure({ ...survived, code: null, signal: 'SIGKILL' });
-    expect([error.message, error.data.reason, error.data.permanent]).toEqual(['etcd was ended by SIGKILL', 'unknown', false]);
+    expect([error.message, error.data.reason, error.data.permanent]).toEqual(['etcd was terminated by SIGKILL', 'unknown', false]);
   });
 
   it('is not guessed from routine lines, which quote all flags', () => {
@@ -56,7 +56,7 @@ describe('the meaning of the last words of etcd', () => {
     expect(startFailure(exit('fatal discovery failed error=something new', routine)).message).toBe(
       'etcd exited with status 1: fatal discovery failed error=something new',
     );
-    expect(startFailure({ ...exit(), code: null, signal: 'SIGKILL' }).message).toBe('etcd was ended by SIGKILL');
+    expect(startFailure({ ...exit(), code: null, signal: 'SIGKILL' }).message).toBe('etcd was terminated by SIGKILL');
   });
 });
 

@@ -66,7 +66,7 @@ describe('looking at a stored snapshot', () => {
 
   it('sees that what it holds is no whole snapshot', async () => {
     await writeFile(file, await encoded(plain.subarray(0, -100), SEALED));
-    expect(await inspectStored(file, keys, signal)).toMatchObject({ undecodable: null, problem: expect.stringContaining('no whole snapshot') });
+    expect(await inspectStored(file, keys, signal)).toMatchObject({ undecodable: null, problem: expect.stringContaining('not a complete etcd snapshot') });
   });
 
   it('tells what lies there also where there is no key at all', async () => {
@@ -180,7 +180,7 @@ describe('inspectSnapshotFile', () => {
 
   it.each([0, 1, 31, 32])('takes %i bytes for no snapshot', async (length) => {
     await truncate(file, length);
-    expect((await inspectSnapshotFile(file, signal)).problem).toBe(`too small to be an etcd snapshot (${length} B)`);
+    expect((await inspectSnapshotFile(file, signal)).problem).toBe(`the file is too small to be an etcd snapshot (${length} B)`);
   });
 
   it('says that there is no such file', async () => {

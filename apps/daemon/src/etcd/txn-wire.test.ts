@@ -109,7 +109,7 @@ describe('the answer to a transaction', () => {
   it('is refused when it ends too early', () => {
     const bytes = toBinary(TxnResponseSchema, create(TxnResponseSchema, { header: header(300n), succeeded: true }));
     expect(() => decodeTxnResult(bytes.subarray(0, 4), { then: [], otherwise: [] })).toThrow(RangeError);
-    expect(() => decodeTxnResult(Uint8Array.of(0x23), { then: [], otherwise: [] })).toThrow('unknown type 3');
+    expect(() => decodeTxnResult(Uint8Array.of(0x23), { then: [], otherwise: [] })).toThrow('unknown wire type 3');
   });
 });
 

@@ -22,7 +22,7 @@ describe('what an object store refuses', () => {
     ['XMinioStorageFull', 507, 'OBJECT_STORE_FULL', 'bucket backups on s3.example.com is full: XMinioStorageFull'],
     ['Whatever', 507, 'OBJECT_STORE_FULL', 'bucket backups on s3.example.com is full: Whatever'],
     ['SlowDown', 503, 'OBJECT_STORE_UNREACHABLE', 's3.example.com is temporarily unavailable (status 503, SlowDown)'],
-    ['BadDigest', 400, 'OBJECT_STORE_REFUSED', 's3.example.com refuses it: BadDigest, as the store says'],
+    ['BadDigest', 400, 'OBJECT_STORE_REFUSED', 's3.example.com rejected the request: BadDigest, as the store says'],
   ])('%s (%i) is %s', (name, status, code, message) => {
     expect(toStoreFailure(answer(name, status), at)).toMatchObject({ code, message });
   });

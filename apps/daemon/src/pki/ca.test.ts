@@ -59,8 +59,8 @@ describe('parseClusterCa', () => {
     const refusals: [string, { certPem: string; keyPem: string | null }][] = [
       ['failed to parse the certificate', { certPem: 'x', keyPem: null }],
       ['not a self-signed CA', { certPem: leaf.certPem, keyPem: null }],
-      ['does not belong', { certPem: ca.certPem, keyPem: leaf.keyPem }],
-      ['does not belong', { certPem: ca.certPem, keyPem: 'x' }],
+      ['does not match', { certPem: ca.certPem, keyPem: leaf.keyPem }],
+      ['does not match', { certPem: ca.certPem, keyPem: 'x' }],
       ['must be an RSA or ECDSA P-256 key', { certPem: otherCurve, keyPem: null }],
       ['does not contain a Quorate cluster ID', { certPem: foreign, keyPem: null }],
     ];

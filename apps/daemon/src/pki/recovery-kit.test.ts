@@ -78,7 +78,7 @@ describe('what is refused', () => {
     for (const other of ['', 'null', '[]', text.slice(0, -30), `${text.slice(0, -1)},"x":"${'x'.repeat(1024 * 1024)}"}`])
       expect(() => parseKit(other, 'k.json')).toThrow('k.json is not a recovery kit, or is corrupt');
     expect(() => parseKit(JSON.stringify({ ...kit, v: 2 }), 'k.json')).toThrow('k.json uses format version 2, which requires a newer Quorate release');
-    expect(() => parseKit(JSON.stringify({ ...kit, kdf: { ...kit.kdf, ln: 30 } }), 'k.json')).toThrow('damaged');
+    expect(() => parseKit(JSON.stringify({ ...kit, kdf: { ...kit.kdf, ln: 30 } }), 'k.json')).toThrow('corrupt');
   });
 
   it('the order of the fields in the file means nothing', async () => {

@@ -35,7 +35,7 @@ describe('a sealed secret', () => {
     const sealed = seal('secret', 'c');
     const other = createSealer(randomBytes(32));
     expect(() => other.open(sealed, 'c')).toThrow(
-      expect.objectContaining({ code: 'DECRYPTION_FAILED', message: expect.stringContaining('another cluster key') }),
+      expect.objectContaining({ code: 'DECRYPTION_FAILED', message: expect.stringContaining('a different cluster key') }),
     );
     // Also when somebody writes the right id in front of it.
     const [, , body] = sealed.split('.');

@@ -44,7 +44,7 @@ describe('the record of a job', () => {
     [],
   ];
   it.each(broken)('is refused when it does not fit: %j', (record) => {
-    expect(() => read(record)).toThrow('does not have the expected form');
+    expect(() => read(record)).toThrow('has an invalid format');
   });
 
   it('is refused when it is no JSON', () => {

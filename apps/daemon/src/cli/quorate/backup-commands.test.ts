@@ -276,11 +276,11 @@ describe('quorate backup import', () => {
     port = {
       ...port,
       receive: async () => {
-        throw new AppError('SNAPSHOT_CORRUPT', { message: 'no whole snapshot' });
+        throw new AppError('SNAPSHOT_CORRUPT', { message: 'not a complete etcd snapshot' });
       },
     };
     const large = path.join(directory, 'large.db');
     await writeFile(large, Buffer.alloc(8 * 1024 * 1024));
-    expect(await quorate(['import', large])).toMatchObject({ status: 65, err: expect.stringContaining('no whole snapshot') });
+    expect(await quorate(['import', large])).toMatchObject({ status: 65, err: expect.stringContaining('not a complete etcd snapshot') });
   });
 });

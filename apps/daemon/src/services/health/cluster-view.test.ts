@@ -244,7 +244,7 @@ describe('the progress of a join', () => {
 
 describe('findings about this replica', () => {
   it.each([
-    ['an etcd that is being restarted', { etcdRestarting: { restarts: 3, reason: 'etcd was ended by SIGKILL', remedy: null } }, 'ETCD_RESTARTING'],
+    ['an etcd that is being restarted', { etcdRestarting: { restarts: 3, reason: 'etcd was terminated by SIGKILL', remedy: null } }, 'ETCD_RESTARTING'],
     ['a mode that its data rule out', { modeIgnored: true }, 'MODE_IGNORED'],
     ['a missing CA key', { hasCaKey: false }, 'CA_KEY_MISSING'],
     ['a missing cluster key', { hasClusterKey: false }, 'CLUSTER_KEY_MISSING'],

@@ -70,7 +70,7 @@ const past = (clusterId: string): readonly QuorateEvent[] =>
   (
     [
       [190, 'cluster.created', clusterId, 'by quorate-0'],
-      [180, 'leader.changed', 'quorate-0', 'term 2'],
+      [180, 'leader.changed', 'quorate-0', 'Elected in Raft term 2'],
       [170, 'token.created', 'k7f2m9x4qa', 'by ada, 2 use(s)'],
       [168, 'join.admitted', 'quorate-1', 'from 10.4.0.12, token k7f2m9x4qa'],
       [167, 'member.promoted', 'quorate-1', 'Member 8e9e05c57e8fa49a was promoted to voter'],
