@@ -12,7 +12,8 @@ import { blocksOf, proseOf, readDocuments } from '../../../../scripts/lib/docume
 import { listConfigKeys } from '../config/config-keys';
 import { loadConfig } from '../config/load-config';
 import { overlayEnvironment, overlayFlags } from '../config/overlay';
-import { allOf, createProgram as createClient } from './quorate/program';
+import { createProgram as createClient } from './quorate/program';
+import { allOf, childOf } from './quorate/usage/tree';
 import { createProgram as createDaemon } from './quorated/program';
 import { type ShellCommand, shellCommandsOf } from './testing/shell-commands';
 
@@ -65,7 +66,7 @@ const unknownIn = ({ words: [name = '', ...args] }: ShellCommand): string | null
     }
     if (word.includes('…')) isCut = true;
     if (isCut || at.commands.length === 0 || !/^[a-z-]+$/.test(word)) continue;
-    const below = at.commands.find((one) => one.name() === word);
+    const below = childOf(at, word);
     if (below === undefined) return at.registeredArguments.length > 0 ? null : `${name} has no command ${word} here`;
     at = below;
   }

@@ -10,7 +10,7 @@ export const nearest = (text: string, candidates: readonly string[]): string | n
 };
 
 /** Fewest single characters to insert, delete, replace or swap with the neighbour (optimal string alignment). */
-const distanceBetween = (a: string, b: string): number => {
+export const distanceBetween = (a: string, b: string): number => {
   let beforeLast: number[] = [];
   let last = Array.from({ length: b.length + 1 }, (_, at) => at);
   for (let i = 1; i <= a.length; i += 1) {

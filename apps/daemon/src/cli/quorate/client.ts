@@ -111,9 +111,9 @@ const parseAnswer = <S extends z.ZodType>(schema: S, answer: unknown): z.output<
   const parsed = schema.safeParse(answer);
   if (parsed.success) return parsed.data;
   throw new AppError('RECORD_UNREADABLE', {
-    message: 'the replica answered in a form this version does not know',
+    message: "this version of the CLI cannot parse the replica's response",
     cause: parsed.error,
-    hint: 'Use the "quorate" of the same version as the replicas ("quorate cluster member list" shows theirs).',
+    hint: 'Use the same version of the CLI as the replicas. Run "quorate cluster member list" to see their versions.',
   });
 };
 
@@ -126,6 +126,6 @@ const explain = (error: AppError): AppError => {
 };
 
 const HINTS: Readonly<Record<string, string>> = {
-  tls: 'Its certificate is not trusted here. Name the CA of the cluster: --ca-fingerprint sha256:… ("quorated ca fingerprint" prints it) or --ca-file FILE.',
-  'not-quorate': 'Name the public listener of a replica: port 8080 by default, not 8443 or 2379.',
+  tls: 'The TLS certificate of the endpoint is not trusted. Specify the cluster CA with --ca-fingerprint or --ca-file. To print the fingerprint, run "quorated ca fingerprint" on a replica.',
+  'not-quorate': 'Use the API port of a replica. The default is 8080. Ports 8443 and 2379 are for internal traffic.',
 };

@@ -510,9 +510,9 @@ describe('quorate', () => {
     [['cluster', 'member', 'remove'], 'missing required argument'],
     [['cluster', 'simulate'], 'neither --down nor --links'],
     [['cluster', 'status', 'now'], 'too many arguments'],
-    [['cluster'], 'is not a whole command'],
+    [['cluster'], 'requires a subcommand'],
     [['cluster', 'member', 'list', '--watch', 'x'], 'too many arguments'],
-    [['backup', 'list', '--limit', '1', '--limit', '2'], 'given twice'],
+    [['backup', 'list', '--limit', '1', '--limit', '2'], 'can be specified only once'],
     [['cluster', 'events', '--limit', 'all'], 'is not a whole number'],
   ])('calls %s wrong usage', async (args, why) => {
     const { status, err, out } = await quorate(args);

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { allOf, createProgram } from './program';
+import { createProgram } from './program';
+import { allOf } from './usage/tree';
 import { runCommand } from './testing/run-command';
 
 const program = createProgram(() => async () => undefined, { out: () => undefined });
@@ -19,13 +20,13 @@ describe('the help', () => {
   );
 
   it('is what the program alone prints, and that is no error', async () => {
-    expect(await runCommand([])).toMatchObject({ status: 0, err: '', out: expect.stringMatching(/cluster +The cluster/) });
+    expect(await runCommand([])).toMatchObject({ status: 0, err: '', out: expect.stringMatching(/Compute:\n {2}vm +Manage/) });
   });
 
   it('of the program lists its nouns', async () => {
     const { status, out } = await runCommand(['--help']);
     expect(status).toBe(0);
-    expect(out).toMatch(/cluster +The cluster/);
+    expect(out).toMatch(/Compute:\n {2}vm +Manage/);
     expect(out).toContain('QUORATE_ENDPOINTS');
   });
 });

@@ -31,6 +31,7 @@ import { restoreCommand } from './commands/restore';
 import { scheduleCommand } from './commands/schedule';
 import { sessionCommand } from './commands/session';
 import { settingsCommand } from './commands/settings';
+import { statusCommand } from './commands/status';
 import { tokenCommand } from './commands/token';
 import { upgradeCommand } from './commands/upgrade';
 import { userCommand } from './commands/user';
@@ -38,57 +39,46 @@ import { versionCommand } from './commands/version';
 import { vmCommand } from './commands/vm';
 import { whoamiCommand } from './commands/whoami';
 import { workerCommand } from './commands/worker';
+import { OUTPUT_FORMATS } from './output';
+import { applyConventions } from './usage/conventions';
+import { HELP_LAYOUT, helpFooter } from './usage/help';
+import { allOf } from './usage/tree';
 
-/** What brings a cluster back. */
-const RESCUE_COMMANDS: readonly AddCommand[] = [restoreCommand, recoverCommand, recoveryKitCommand];
-/** What it proves itself with, and seals with. */
-const KEY_COMMANDS: readonly AddCommand[] = [certificateCommand, caCommand, clusterKeyCommand];
-
-/** The nouns about who may come in. */
-const ACCESS_COMMANDS: readonly AddCommand[] = [userCommand, sessionCommand, tokenCommand, accountCommand];
-
-/** The nouns about work, and about what is kept of it. */
-const JOB_COMMANDS: readonly AddCommand[] = [jobCommand, queueCommand, scheduleCommand, workerCommand, kvCommand, fileCommand, nodeCommand, backupCommand];
-
-/** The nouns about machines, and what they run on. */
-const MACHINE_COMMANDS: readonly AddCommand[] = [vmCommand, networkCommand, poolCommand, imageCommand];
-
-/** In the order of the help: coming in, the cluster, its work, who may come in, what was done, what it runs with. */
-const COMMANDS = [
-  loginCommand,
-  logoutCommand,
-  whoamiCommand,
-  configCommand,
-  clusterCommand,
-  alertCommand,
-  ...MACHINE_COMMANDS,
-  ...JOB_COMMANDS,
-  ...ACCESS_COMMANDS,
-  ...RESCUE_COMMANDS,
-  auditCommand,
-  ...KEY_COMMANDS,
-  upgradeCommand,
-  settingsCommand,
-  metricsCommand,
-  debugCommand,
-];
+/** The commands under their headings, in the order of the help. */
+const GROUPS: Readonly<Record<string, readonly AddCommand[]>> = {
+  'Getting started:': [statusCommand, loginCommand, logoutCommand, whoamiCommand, configCommand],
+  'Compute:': [vmCommand, nodeCommand, imageCommand, poolCommand, networkCommand],
+  'Cluster:': [clusterCommand, upgradeCommand, settingsCommand, certificateCommand, caCommand, clusterKeyCommand],
+  'Backup and recovery:': [backupCommand, restoreCommand, recoverCommand, recoveryKitCommand],
+  'Jobs and data:': [jobCommand, queueCommand, scheduleCommand, workerCommand, kvCommand, fileCommand],
+  'Monitoring:': [alertCommand, metricsCommand, auditCommand, debugCommand],
+  'Access control:': [userCommand, sessionCommand, tokenCommand, accountCommand],
+};
 
 /** The program, its actions run by `run`. It prints help and errors through `write` and never ends the process. */
 export const createProgram = (run: Run, write: { readonly out: (text: string) => void }): Command => {
   const program = withGlobalOptions(new Command('quorate'))
-    .description('Client of a Quorate cluster. Asks the replicas of the current context, the admin socket of this host, or any replica that is named.')
-    .version(QUORATE_VERSION, '-V, --version')
+    .description('Manage a Quorate cluster, its VMs and its jobs.')
+    .version(QUORATE_VERSION, '-V, --version', 'print the version')
     .addHelpText('after', EXAMPLES);
-  for (const add of COMMANDS) program.addCommand(add(run));
+  for (const [heading, commands] of Object.entries(GROUPS)) {
+    program.commandsGroup(heading);
+    for (const add of commands) program.addCommand(add(run));
+  }
+  program.commandsGroup('Other commands:');
   program.addCommand(completionCommand(run, () => program)).addCommand(versionCommand(run));
-  // Those may stand in an alias, which what is typed behind it goes before.
-  const isOfAll = ({ long }: Option): boolean => program.options.some((option) => option.long === long);
-  for (const one of allOf(program)) {
-    one
+  applyConventions(program);
+  // A global option may be repeated, so that the command line can override a shell alias.
+  const isGlobal = ({ long }: Option): boolean => program.options.some((option) => option.long === long);
+  for (const command of allOf(program)) {
+    command
       .exitOverride()
       .configureOutput({ writeOut: write.out, writeErr: () => undefined })
-      .addHelpText('after', one === program ? '' : OF_ALL);
-    for (const option of one.options) if (takesOne(option) && !isOfAll(option)) option.argParser(oneOf(option));
+      .configureHelp(HELP_LAYOUT)
+      .helpOption('-h, --help', 'show this help')
+      .addHelpText('after', command === program ? '' : helpFooter(command));
+    if (command.commands.length > 0) command.helpCommand('help [command]', 'Show the help of a command.');
+    for (const option of command.options) if (takesOne(option) && !isGlobal(option)) option.argParser(oneOf(option));
   }
   return program;
 };
@@ -98,42 +88,50 @@ const takesOne = ({ variadic, required, optional }: Option): boolean => !variadi
 const oneOf =
   ({ long, defaultValue, parseArg }: Option) =>
   (value: string, before: unknown): unknown => {
-    if (before !== undefined && before !== defaultValue && !Array.isArray(before)) throw new InvalidArgumentError(`${long} is given twice`);
+    if (before !== undefined && before !== defaultValue && !Array.isArray(before)) throw new InvalidArgumentError(`${long} can be specified only once.`);
     return parseArg === undefined ? value : parseArg(value, before);
   };
 
-const OF_ALL = `
-Options of all commands, as --endpoint, --context, --token-file and --json: "quorate --help".`;
-
-/** A command and all below it. */
-export const allOf = (command: Command): readonly Command[] => [command, ...command.commands.flatMap(allOf)];
-
 const EXAMPLES = `
 Examples:
-  quorate cluster status                         as root on a replica: through its admin socket
   quorate login --endpoint https://10.0.0.10:8080,https://10.0.0.11:8080 --ca-fingerprint sha256:…
-  quorate cluster status --watch                 from then on, wherever you are
-  quorate cluster join-token create              let another host join
+  quorate status
+  quorate vm create web --image tiny --cpus 2 --memory 1G
+  quorate vm list -o wide
 
-Environment:
-  QUORATE_ENDPOINTS       like --endpoint
-  QUORATE_TOKEN           like --token
-  QUORATE_CA_FINGERPRINT  like --ca-fingerprint
-  QUORATE_CONTEXT         like --context
-  NO_COLOR                no colours
-Flags go before the environment, the environment before the context.
+On a replica, root can run commands without signing in. They use the local admin socket.
+Run "quorate COMMAND --help" for the help of a command.
 
-Exit status: 0 done, 64 wrong usage, 65 no such record, 69 unreachable, 70 a defect, 75 try again, 77 not allowed, 130 interrupted;
-10, 11, 12 a job that was waited for failed, was cancelled, was set aside.`;
+Environment variables:
+  QUORATE_ENDPOINTS       default for --endpoint
+  QUORATE_TOKEN           default for --token
+  QUORATE_CA_FINGERPRINT  default for --ca-fingerprint
+  QUORATE_CONTEXT         default for --context
+  NO_COLOR                disables colored output
+Options override environment variables, and environment variables override the context.
+
+Exit status:
+  0    success
+  10   the job that the command waited for failed
+  11   the job that the command waited for was canceled
+  12   the job that the command waited for was quarantined
+  13   the result of the change is unknown
+  64   invalid command line
+  65   the resource does not exist, or its state does not allow the operation
+  69   the cluster or a node is unreachable
+  70   internal error
+  75   temporary failure (retry the command)
+  77   not signed in, or permission denied
+  130  interrupted`;
 
 const withGlobalOptions = (command: Command): Command =>
   command
-    .option('--endpoint <urls>', 'public listeners of replicas, https://HOST:8080; several separated by commas, asked in this order')
-    .option('--token <token>', 'API token; other users of this host can see it, prefer --token-file')
-    .option('--token-file <file>', 'file that holds the API token')
-    .option('--socket <path>', 'admin socket of the replica on this host (default: that of an installed replica)')
-    .option('--ca-file <file>', 'CA certificate that endpoints must show, in PEM')
-    .option('--ca-fingerprint <sha256:…>', 'fingerprint of the cluster CA that endpoints must show')
-    .option('--context <name>', 'context to use instead of the current one, as "quorate config list" shows them')
-    .option('--json', 'print JSON, errors too')
-    .addOption(new Option('--output <form>', 'form of the answer').choices(['text', 'json']));
+    .addOption(new Option('-o, --output <format>', 'output format; "wide" adds columns to tables').choices(OUTPUT_FORMATS))
+    .option('--json', 'print results and errors as JSON (same as --output json)')
+    .option('--endpoint <urls>', 'comma-separated API URLs of replicas (https://HOST:8080), tried in order')
+    .option('--token <token>', 'API token; prefer --token-file, because other local users can see command lines')
+    .option('--token-file <file>', 'file that contains the API token')
+    .option('--socket <path>', 'path of the admin socket of a local replica (default: the socket of the installed replica)')
+    .option('--ca-file <file>', 'PEM file with the CA certificate used to verify the endpoints')
+    .option('--ca-fingerprint <sha256:…>', 'fingerprint of the cluster CA, used to verify the endpoints')
+    .option('--context <name>', 'context to use instead of the current context (see "quorate config list")');

@@ -1,11 +1,14 @@
-import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { toAppError } from '@quorate/core/errors/app-error';
 import { errorRow } from '@quorate/core/errors/codes';
 import { type Command, CommanderError } from 'commander';
 import type { Run } from './commands/command';
 import { COMPLETE_COMMAND, printCandidates } from './completion/candidates';
+import { formatOf } from './output';
 import { errorJson, errorText } from './print-error';
 import { createProgram } from './program';
-import { createSession, type GlobalOptions, type SessionDeps, wantsJson } from './session';
+import { createSession, type GlobalOptions, type SessionDeps } from './session';
+import { childOf, descend } from './usage/tree';
+import { usageError } from './usage/usage-error';
 
 /** Runs one command line (without node and script) and gives its exit status. Prints everything itself; never throws. */
 export const runQuorate = async (args: readonly string[], deps: SessionDeps): Promise<number> => {
@@ -31,15 +34,17 @@ export const runQuorate = async (args: readonly string[], deps: SessionDeps): Pr
   } catch (thrown) {
     if (deps.signal.aborted) return errorRow('CANCELLED').exit;
     if (thrown instanceof CommanderError && thrown.exitCode === 0) return 0;
-    const error = thrown instanceof CommanderError ? usageError(thrown, args) : toAppError(thrown);
+    const listArgs = thrown instanceof CommanderError ? asListCommand(thrown, program, args) : null;
+    if (listArgs !== null) return runQuorate(listArgs, deps);
+    const error = thrown instanceof CommanderError ? usageError(thrown, program) : toAppError(thrown);
     // What was parsed until an error of usage need not hold the wish for JSON yet.
-    const isJson = wantsJson(program.opts<GlobalOptions>()) || args.includes('--json');
+    const isJson = formatOf(program.opts<GlobalOptions>()) === 'json' || args.includes('--json');
     if (thrown instanceof CommanderError && thrown.code === 'commander.help' && !isJson) {
-      const help = `${helpOf(program)}\n`;
       if (program.args.length === 0) {
-        terminal.out(help);
+        program.outputHelp();
         return 0;
       }
+      const help = `${descend(program, program.args).command.helpInformation()}\n`;
       terminal.err(help);
     }
     terminal.err(isJson ? errorJson(error) : errorText(error));
@@ -47,14 +52,11 @@ export const runQuorate = async (args: readonly string[], deps: SessionDeps): Pr
   }
 };
 
-/** What there is below the words that were typed. */
-const helpOf = (program: Command): string =>
-  program.args.reduce((command, word) => command.commands.find((one) => one.name() === word) ?? command, program).helpInformation();
-
-/** `quorate cluster`: no command at all. */
-const usageError = (error: CommanderError, args: readonly string[]): AppError => {
-  if (error.code === 'commander.help') {
-    return new AppError('INVALID_INPUT', { message: `"${['quorate', ...args].join(' ')}" is not a whole command`, hint: 'See what there is with --help.' });
-  }
-  return new AppError('INVALID_INPUT', { message: error.message.replace(/^error: /, ''), hint: 'See the options with --help.' });
+/** As in kubectl, `get` without a name lists the resources. Returns the arguments of that `list` command, or null. */
+const asListCommand = (error: CommanderError, program: Command, args: readonly string[]): readonly string[] | null => {
+  const { command, rest } = descend(program, program.args);
+  const lacksName = error.code === 'commander.missingArgument' || (error.code === 'commander.unknownOption' && rest[0]?.startsWith('-'));
+  const typedVerb = program.args.at(-rest.length - 1);
+  if (!lacksName || typedVerb !== 'get' || command.name() !== 'show' || command.parent === null) return null;
+  return childOf(command.parent, 'list') === undefined ? null : args.with(args.indexOf('get'), 'list');
 };

@@ -4,17 +4,21 @@ import { CHECK_OUTCOME_MS, checkingNotice } from '../unknown-outcome';
 import { createClient, type QuorateClient } from './client';
 import { type ConnectionOptions, chooseConnection } from './context/connection';
 import { type ContextsFile, contextNamed, createContextsFile, withContext } from './context/contexts';
+import { formatOf, type OutputOptions, serialize } from './output';
 import type { Terminal } from './terminal';
 import { splitPins } from './transport/trust';
 import { oneLine } from './view/table';
 
 /** Options of every command, as commander names them. */
-export type GlobalOptions = ConnectionOptions & { readonly json?: boolean; readonly output?: 'text' | 'json' };
+export type GlobalOptions = ConnectionOptions & OutputOptions;
 
 /** What one run of a command works with. */
 export type Session = {
   readonly terminal: Terminal;
+  /** True if the output is for a program: JSON or YAML. Write it with `serialize`. */
   readonly isJson: boolean;
+  /** Formats a result as JSON or YAML, including the final newline. */
+  readonly serialize: (value: unknown) => string;
   /** Aborts when the command is interrupted. */
   readonly signal: AbortSignal;
   readonly options: GlobalOptions;
@@ -39,18 +43,17 @@ export type SessionDeps = Pick<Session, 'terminal' | 'env' | 'signal' | 'default
   readonly checkOutcomeForMs?: number;
 };
 
-/** True when the answer is for a program. */
-export const wantsJson = (options: GlobalOptions): boolean => options.json === true || options.output === 'json';
-
 /** The session of one run. */
 export const createSession = (deps: SessionDeps, options: GlobalOptions): Session => {
   const contexts = createContextsFile(deps.env);
+  const format = formatOf(options);
+  const isJson = format === 'json' || format === 'yaml';
   let connected: { readonly client: QuorateClient; readonly contextName: string } | null = null;
   const checkOutcome: OutcomeCheck = {
     forMs: deps.checkOutcomeForMs ?? CHECK_OUTCOME_MS,
     onStart: ({ message }) => {
       // With --json, standard error holds only the problem document.
-      if (!wantsJson(options)) deps.terminal.err(checkingNotice(oneLine(message)));
+      if (!isJson) deps.terminal.err(checkingNotice(oneLine(message)));
     },
   };
   return {
@@ -58,7 +61,9 @@ export const createSession = (deps: SessionDeps, options: GlobalOptions): Sessio
     checkOutcome,
     options,
     contexts,
-    isJson: wantsJson(options),
+    terminal: format === 'wide' ? { ...deps.terminal, isWide: true } : deps.terminal,
+    isJson,
+    serialize: (value) => serialize(format, value),
     connect: async () => {
       const connection = await chooseConnection({ ...deps, contexts: await contexts.read() }, options);
       const client = createClient({ ...connection, signal: deps.signal, checkOutcome });

@@ -18,6 +18,8 @@ export type Terminal = {
   readonly hasColor: boolean;
   /** Letters that a line of standard output has room for; null: as many as there are. */
   readonly columns: number | null;
+  /** Set by `--output wide`: tables show all of their columns, whatever the width of the terminal. */
+  readonly isWide?: boolean;
   /** Asks on standard error; the answer without its line end. Rejects with `signal.reason`. */
   readonly ask: (question: string, signal: AbortSignal) => Promise<string>;
   /** The same, and what is typed is not shown. */
@@ -75,8 +77,7 @@ const readInput = async (maxChars = MAX_INPUT_CHARS): Promise<string> => {
   // A character may be cut between two pieces.
   for await (const chunk of process.stdin.setEncoding('utf8')) {
     text += String(chunk);
-    if (text.length > maxChars)
-      throw new AppError('INVALID_INPUT', { message: `standard input holds more than the ${maxChars} characters that are taken here` });
+    if (text.length > maxChars) throw new AppError('INVALID_INPUT', { message: `standard input exceeds the limit of ${maxChars} characters` });
   }
   return text;
 };

@@ -217,7 +217,7 @@ Examples:
         return showPages(session, options, {
           read: (page) => client.ask(ListSnapshotsOutputSchema, (api, at) => api.backups.list.query(page, at)),
           join: (before, next) => ({ ...next, snapshots: [...before.snapshots, ...next.snapshots] }),
-          view: (page) => snapshotsView(page.snapshots, session.terminal.now()) + olderLine('backup list', page.nextCursor),
+          view: (page) => snapshotsView(page.snapshots, session.terminal.now(), session.terminal) + olderLine('backup list', page.nextCursor),
         });
       }),
     );

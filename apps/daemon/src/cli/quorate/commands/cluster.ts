@@ -115,7 +115,7 @@ const reclaim = async (session: Session, { yes }: { yes?: boolean }): Promise<vo
     const { code, message, hint } = end.error;
     throw new AppError(isErrorCode(code) ? code : 'INTERNAL', { message, hint });
   }
-  if (session.isJson) session.terminal.out(`${JSON.stringify(end)}\n`);
+  if (session.isJson) session.terminal.out(session.serialize(end));
   else say(reclaimEnd(end));
 };
 

@@ -31,7 +31,7 @@ export const noun =
 
 /** Prints an answer: as JSON on one line, or in words. */
 export const show = (session: Session, answer: unknown, text: () => string): void => {
-  session.terminal.out(session.isJson ? `${JSON.stringify(answer)}\n` : text());
+  session.terminal.out(session.isJson ? session.serialize(answer) : text());
 };
 
 /** True when the same question may have another answer in a moment: whoever follows something goes on after it. */
@@ -46,27 +46,27 @@ export const checkInput = <S extends z.ZodType>(schema: S, given: z.input<S>, wh
   const names = issue?.path.filter((part) => typeof part === 'string') ?? [];
   const name = String(names.at(-1) ?? '');
   const option = where !== '' ? names.join('.') : name === '' ? '' : `--${kebab(name)}`;
-  const message = [where, option, issue?.message ?? 'not valid'].filter((part) => part !== '').join(': ');
+  const message = [where, option, issue?.message ?? 'invalid value'].filter((part) => part !== '').join(': ');
   const known = issue?.code === 'unrecognized_keys' && schema instanceof z.ZodObject ? Object.keys(schema.shape) : [];
-  throw new AppError('INVALID_INPUT', { message, ...(known.length === 0 ? {} : { hint: `Keys that are known here: ${known.join(', ')}.` }) });
+  throw new AppError('INVALID_INPUT', { message, ...(known.length === 0 ? {} : { hint: `Valid keys: ${known.join(', ')}.` }) });
 };
 
 /** The member with this id, or else with this name. Throws MEMBER_NOT_FOUND, and INVALID_INPUT when the word fits several. */
 export const findMember = (members: readonly Member[], wanted: string): Member => {
   const fitting = members.filter((member) => member.id === wanted || (member.name === wanted && wanted !== ''));
   const [first, ...others] = fitting;
-  if (first === undefined) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the id or name ${JSON.stringify(wanted)}`, data: { wanted } });
+  if (first === undefined) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID or name ${JSON.stringify(wanted)}`, data: { wanted } });
   if (others.length === 0) return first;
   throw new AppError('INVALID_INPUT', {
-    message: `${JSON.stringify(wanted)} fits several members: ${fitting.map((member) => `${member.name} (${member.id})`).join(', ')}`,
-    hint: 'Name the member by an id that is not the name of another.',
+    message: `${JSON.stringify(wanted)} matches more than one member: ${fitting.map((member) => `${member.name} (${member.id})`).join(', ')}`,
+    hint: 'Specify the member by a name or ID that matches only one member.',
   });
 };
 
 /** A whole number, or null for "none" where that is allowed. Throws INVALID_INPUT. */
 export const wholeNumber = (option: string, text: string): number => {
   if (/^(0|[1-9]\d{0,8})$/.test(text)) return Number(text);
-  throw new AppError('INVALID_INPUT', { message: `${option} ${JSON.stringify(text)} is not a whole number` });
+  throw new AppError('INVALID_INPUT', { message: `${option} must be a whole number, but is ${JSON.stringify(text)}` });
 };
 
 const kebab = (name: string): string => name.replaceAll('_', '-').replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
@@ -78,14 +78,14 @@ type Deed = { readonly word: string; readonly doing: string; readonly act: strin
 export const confirm = async ({ terminal, signal }: Session, { word, doing, act, done }: Deed): Promise<void> => {
   if (!terminal.canAsk)
     throw new AppError('CONFIRMATION_REQUIRED', {
-      message: `${doing} was not confirmed, and there is nobody to ask`,
-      hint: 'Read what will be left and repeat with --yes.',
+      message: `${doing} requires confirmation, but the terminal is not interactive`,
+      hint: 'To confirm without a prompt, run the command again with --yes.',
     });
-  const answer = await terminal.ask(`\nType ${word} to ${act}: `, signal);
+  const answer = await terminal.ask(`\nType ${JSON.stringify(word)} to ${act}: `, signal);
   if (answer.trim() !== word)
     throw new AppError('CONFIRMATION_REQUIRED', {
-      message: `that is not ${JSON.stringify(word)}; nothing was ${done}`,
-      hint: 'Repeat, and type the word as it is shown.',
+      message: `the confirmation did not match ${JSON.stringify(word)}, so nothing was ${done}`,
+      hint: 'Run the command again and type the confirmation exactly as shown, without the quotes.',
     });
 };
 
@@ -94,21 +94,25 @@ export const readSecretLines = async ({ terminal }: Session, names: readonly str
   const lines = (await terminal.readInput()).split(/\r?\n/);
   const missing = names.find((_, at) => (lines[at] ?? '') === '');
   if (missing === undefined) return lines.slice(0, names.length);
-  throw new AppError('INVALID_INPUT', { message: `standard input holds no ${missing}`, hint: `It is read line by line: ${names.join(', then ')}.` });
+  throw new AppError('INVALID_INPUT', {
+    message: `the ${missing} is missing from standard input`,
+    hint: `Provide one value per line, in this order: ${names.join(', ')}.`,
+  });
 };
 
 /** Asks for a secret, unseen. Throws INVALID_INPUT when there is nobody to ask (`instead` says what to do then) or nothing comes. */
 export const askSecret = async ({ terminal, signal }: Session, question: string, instead: string): Promise<string> => {
-  if (!terminal.canAsk) throw new AppError('INVALID_INPUT', { message: 'there is nobody at the terminal to ask for a secret', hint: instead });
+  if (!terminal.canAsk)
+    throw new AppError('INVALID_INPUT', { message: 'cannot prompt for a password or secret because the terminal is not interactive', hint: instead });
   const secret = await terminal.askSecret(question, signal);
   if (secret !== '') return secret;
-  throw new AppError('INVALID_INPUT', { message: 'nothing was typed; nothing was done' });
+  throw new AppError('INVALID_INPUT', { message: 'the input was empty, so nothing was changed' });
 };
 
 /** A new password, asked for twice. Throws INVALID_INPUT as above, and when the two differ. */
 export const askNewPassword = async (session: Session): Promise<string> => {
-  const instead = 'Give --password-stdin.';
+  const instead = 'Use --password-stdin to read the password from standard input.';
   const first = await askSecret(session, 'New password: ', instead);
-  if ((await askSecret(session, 'Again: ', instead)) === first) return first;
-  throw new AppError('INVALID_INPUT', { message: 'the two passwords differ; nothing was done' });
+  if ((await askSecret(session, 'Confirm the new password: ', instead)) === first) return first;
+  throw new AppError('INVALID_INPUT', { message: 'the passwords do not match, so nothing was changed' });
 };

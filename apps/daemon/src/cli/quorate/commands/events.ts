@@ -30,7 +30,7 @@ const followEvents = async (session: Session, { client, first, filter }: Follow)
     const before: ReadonlySet<string> = printed ?? new Set();
     const oldestFirst = kind === 'reset' ? events.toReversed() : events;
     const fresh = oldestFirst.filter((event) => !before.has(event.id) && isWanted(event));
-    for (const event of printed === null ? fresh.slice(-first) : fresh) terminal.out(isJson ? `${JSON.stringify(event)}\n` : eventLine(event));
+    for (const event of printed === null ? fresh.slice(-first) : fresh) terminal.out(isJson ? session.serialize(event) : eventLine(event));
     // A reset repeats at most one page of the newest: those are what must be remembered.
     printed = new Set([...(kind === 'reset' ? [] : [...before].slice(-REMEMBERED)), ...oldestFirst.map(({ id }) => id)]);
   }

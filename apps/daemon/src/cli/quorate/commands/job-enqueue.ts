@@ -116,7 +116,7 @@ const enqueueFile = async (session: Session, { file, idempotencyKey }: { readonl
       const answer = await enqueueSome(session, { client, jobs, key: idempotencyKey === null ? null : `${idempotencyKey}.${done.calls}` });
       done.jobs += answer.jobs.length;
       done.known += answer.jobs.filter(({ isNew }) => !isNew).length;
-      if (isJson) terminal.out(`${JSON.stringify(answer)}\n`);
+      if (isJson) terminal.out(session.serialize(answer));
       else if (performance.now() - toldAt > TELL_EVERY_MS) {
         toldAt = performance.now();
         terminal.err(`${count(done.jobs, 'job')} so far\n`);

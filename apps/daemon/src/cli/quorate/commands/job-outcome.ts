@@ -57,7 +57,7 @@ export const awaitJobs = async (session: Session, { client, ids, timeoutMs }: Aw
       return last;
     }),
   );
-  for (const job of ended) if (job !== null) terminal.out(isJson ? `${JSON.stringify(job)}\n` : jobLine(job, terminal.now()));
+  for (const job of ended) if (job !== null) terminal.out(isJson ? session.serialize(job) : jobLine(job, terminal.now()));
   const bad = ended.find((job) => job !== null && job.phase !== 'succeeded') ?? null;
   if (bad !== null) throw outcomeError(bad);
 };

@@ -34,7 +34,7 @@ const eachJob = async (session: Session, ids: readonly string[], { ask, text }: 
   for (const id of new Set(ids)) {
     try {
       const job = await client.ask(JobSchema, (api, at) => ask(api, id, at));
-      terminal.out(isJson ? `${JSON.stringify(job)}\n` : `${oneLine(text(job))}\n`);
+      terminal.out(isJson ? session.serialize(job) : `${oneLine(text(job))}\n`);
     } catch (thrown) {
       signal.throwIfAborted();
       refusals.push(toAppError(thrown));
@@ -111,7 +111,8 @@ Examples:
           },
           join: (before, next) => ({ ...next, jobs: [...before.jobs, ...next.jobs] }),
           view: ({ jobs, nextCursor }) =>
-            jobsView(jobs, session.terminal.now()) + olderLine(['job list', ...filter, ...(stranded ? ['--stranded'] : [])].join(' '), nextCursor),
+            jobsView(jobs, session.terminal.now(), session.terminal) +
+            olderLine(['job list', ...filter, ...(stranded ? ['--stranded'] : [])].join(' '), nextCursor),
         });
       }),
     );
@@ -159,7 +160,7 @@ async function* following(session: Session, { client, id, after }: Read): AsyncG
 }
 
 /** Prints each line once, in order; says once on standard error how many older ones are gone. */
-const printer = ({ terminal, isJson }: Session, hasTimes: boolean) => {
+const printer = ({ terminal, isJson, serialize }: Session, hasTimes: boolean) => {
   let lastSeq = 0;
   let isTold = false;
   return (lines: readonly JobLogLine[], dropped: number): void => {
@@ -168,7 +169,7 @@ const printer = ({ terminal, isJson }: Session, hasTimes: boolean) => {
     for (const line of lines) {
       if (line.seq <= lastSeq) continue;
       lastSeq = line.seq;
-      terminal.out(isJson ? `${JSON.stringify(line)}\n` : logLine(line, hasTimes));
+      terminal.out(isJson ? serialize(line) : logLine(line, hasTimes));
     }
   };
 };
@@ -210,7 +211,7 @@ const jobShowCommand: AddCommand = (run) =>
           if (!isJson && terminal.isOutTty) terminal.out(CLEAR);
           else if (!isJson && !isFirst) terminal.out('\n');
           isFirst = false;
-          terminal.out(isJson ? `${JSON.stringify(job)}\n` : text(job));
+          terminal.out(isJson ? session.serialize(job) : text(job));
         }
       }),
     );

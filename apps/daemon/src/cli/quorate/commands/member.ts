@@ -97,13 +97,13 @@ const addMember = async (session: Session, options: AddOptions): Promise<void> =
     const checked = await client.ask(PullInStateSchema, (api, at) => api.cluster.addReplica.mutate({ ...ask, checkOnly: true }, at));
     say(checksView(checked.checks));
     if (checked.error !== null) throw toError(checked.error);
-    if (options.checkOnly) return isJson ? terminal.out(`${JSON.stringify(checked)}\n`) : say(`all checks passed; ${pullInLine(checked)}\n`);
+    if (options.checkOnly) return isJson ? terminal.out(session.serialize(checked)) : say(`all checks passed; ${pullInLine(checked)}\n`);
     const word = checked.name ?? url;
     await confirm(session, { word, doing: `adding ${word}`, act: `add ${url} to this cluster; what it holds is set aside`, done: 'added' });
   }
   const asked = await client.ask(PullInStateSchema, (api, at) => api.cluster.addReplica.mutate({ ...ask, checkOnly: false }, at));
   const end = await follow(session, { client, asked, role: options.standby ? 'standby' : 'voter' });
-  if (isJson) terminal.out(`${JSON.stringify(end)}\n`);
+  if (isJson) terminal.out(session.serialize(end));
 };
 
 /** Prints each change until the host is a voter. Throws what the join failed with. */

@@ -12,22 +12,22 @@ type PageInput = { readonly limit: number; readonly cursor?: string; readonly se
 type Page = { readonly nextCursor: string | null; readonly total?: number | undefined; readonly count?: number; readonly maxAgeMs?: number | null | undefined };
 
 /** The largest page that the API gives. */
-const MAX_PAGE = 200;
+export const MAX_PAGE = 200;
 
 /** Adds them. */
 export const withPaging = (command: Command): Command =>
   command
-    .option('--limit <n>', `how many, 1 to ${MAX_PAGE}`, '50')
-    .option('--cursor <cursor>', 'go on after this, as the end of the former list says')
-    .option('--all', 'all of them, however many pages there are')
-    .option('--watch', 'go on showing them until interrupted');
+    .option('--limit <n>', `maximum number of results, from 1 to ${MAX_PAGE}`, '50')
+    .option('--cursor <cursor>', 'show the next page, using the cursor printed at the end of the previous page')
+    .option('--all', 'show all results instead of one page')
+    .option('--watch', 'keep the list up to date until you press Ctrl-C');
 
 /** The same for a list that the replica searches; `where`: "name or role". */
 export const withSearch = (where: string, command: Command): Command => withSearchAlone(where, withPaging(command));
 
 /** For one that comes whole. */
 export const withSearchAlone = (where: string, command: Command): Command =>
-  command.option('--search <text>', `only those with each of these words in ${where}`);
+  command.option('--search <text>', `show only results that contain every word of the text (searches ${where})`);
 
 /** What is shown of such a list, of which `total` fit. */
 export const foundView = (text: string, total: number, search: string | undefined): string =>
@@ -59,13 +59,13 @@ export const showPages = async <P extends Page>(
 
 /** An empty list would say that there are none at all, and the command that goes on would lose the search. */
 const searchView = (text: string, { count, total = count, nextCursor }: Page, search: string): string => {
-  if (total === 0) return `Nothing fits ${shellWord(search)}.\n`;
+  if (total === 0) return `No results match ${shellWord(search)}.\n`;
   const list = nextCursor === null ? text : text.replace(/ --cursor (?=.*\n$)/, () => ` --search ${shellWord(search)} --cursor `);
-  return total === undefined ? list : `${list}${total} found.\n`;
+  return total === undefined ? list : `${list}${total} ${total === 1 ? 'result' : 'results'} found.\n`;
 };
 
 /** A number of entries. Throws INVALID_INPUT. */
 export const parseLimit = (text: string, option = '--limit'): number => {
   if (/^[1-9]\d{0,2}$/.test(text) && Number(text) <= MAX_PAGE) return Number(text);
-  throw new AppError('INVALID_INPUT', { message: `${option} ${JSON.stringify(text)} is not a whole number from 1 to ${MAX_PAGE}` });
+  throw new AppError('INVALID_INPUT', { message: `${option} must be a whole number from 1 to ${MAX_PAGE}, but is ${JSON.stringify(text)}` });
 };

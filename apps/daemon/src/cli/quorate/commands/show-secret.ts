@@ -6,7 +6,7 @@ type Shown<T> = Omit<Delivery<T>, 'format'> & { readonly view: (created: T) => s
 
 /** Like `show`, but checks standard output first and reports a failed write. Throws the errors of `deliverSecret`. */
 export const showSecret = async <T>(session: Session, { view, ...delivery }: Shown<T>): Promise<void> => {
-  const format = (created: T): string => (session.isJson ? `${JSON.stringify(created)}\n` : view(created));
+  const format = (created: T): string => (session.isJson ? session.serialize(created) : view(created));
   await deliverSecret(session.terminal.secretOut, { ...delivery, format });
 };
 

@@ -1,7 +1,7 @@
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { type AddCommand, show, verb } from './command';
 export const versionCommand: AddCommand = (run) =>
-  verb('version', 'Print the version of this command; "quorate cluster member list" shows those of the replicas.', [
+  verb('version', 'Print the version of the CLI. To see the versions of the replicas, run "quorate cluster member list".', [
     'quorate version',
     'quorate version --json',
   ]).action(

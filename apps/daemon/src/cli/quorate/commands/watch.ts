@@ -25,13 +25,13 @@ export const watchPoll = async <T>(session: Session, ask: () => Promise<T>, text
       const json = JSON.stringify(answer);
       const isRedrawn = !isJson && terminal.isOutTty;
       if (isRedrawn) terminal.out(CLEAR + text(answer));
-      else if (json !== shown) terminal.out(isJson ? `${json}\n` : `${shown === '' ? '' : '\n'}${text(answer)}`);
+      else if (json !== shown) terminal.out(isJson ? session.serialize(answer) : `${shown === '' ? '' : '\n'}${text(answer)}`);
       shown = json;
     } catch (thrown) {
       signal.throwIfAborted();
       const error = toAppError(thrown);
       if (!mayPass(error)) throw error;
-      if (!isLost && !isJson) terminal.err(`contact lost: ${errorText(error)}`);
+      if (!isLost && !isJson) terminal.err(`Connection lost. Reconnecting.\n${errorText(error)}`);
       isLost = true;
     }
     await sleep(POLL_MS, undefined, { signal }).catch(() => undefined);
@@ -52,7 +52,7 @@ export const watchStatus = async (
   for await (const status of client.follow(ClusterStatusSchema, (api, observer) => api.cluster.watch.subscribe(undefined, observer), {
     onLost: tellLost(session),
   })) {
-    const next = isJson ? `${JSON.stringify(pick.json(status))}\n` : pick.text(status);
+    const next = isJson ? session.serialize(pick.json(status)) : pick.text(status);
     // A watch sends what changed anywhere; what this view does not show is no news here.
     if (next === shown) continue;
     if (!isJson && terminal.isOutTty) terminal.out(CLEAR);
@@ -66,4 +66,4 @@ export const watchStatus = async (
 export const tellLost =
   ({ terminal, isJson }: Session) =>
   (error: AppError): void =>
-    terminal.err(isJson ? '' : `contact lost: ${errorText(error)}`);
+    terminal.err(isJson ? '' : `Connection lost. Reconnecting.\n${errorText(error)}`);

@@ -4,6 +4,11 @@ import { ListSnapshotsOutputSchema } from '@quorate/core/api/backups';
 import { ListJobsOutputSchema, ListQueuesOutputSchema } from '@quorate/core/api/jobs';
 import { ListJoinTokensOutputSchema } from '@quorate/core/api/join-tokens';
 import { ListSchedulesOutputSchema } from '@quorate/core/api/schedules';
+import { ListImagesOutputSchema } from '@quorate/core/api/images';
+import { ListNetworksOutputSchema } from '@quorate/core/api/networks';
+import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
+import { ListPoolsOutputSchema } from '@quorate/core/api/pools';
+import { ListVmsOutputSchema } from '@quorate/core/api/vms';
 import type { QuorateClient } from '../client';
 import { createSession, type SessionDeps } from '../session';
 import { CANDIDATE_KINDS, type CandidateKind } from './tree';
@@ -34,6 +39,12 @@ export const printCandidates = async (args: readonly string[], deps: SessionDeps
 };
 
 const FINDERS: Readonly<Record<Exclude<CandidateKind, 'contexts'>, (client: QuorateClient) => Promise<string[]>>> = {
+  vms: async (client) => (await client.ask(ListVmsOutputSchema, (api, at) => api.vms.list.query(PAGE, at))).vms.map(({ name }) => name),
+  nodes: async (client) => (await client.ask(ListNodesOutputSchema, (api, at) => api.nodes.list.query({}, at))).nodes.map(({ name }) => name),
+  pools: async (client) => (await client.ask(ListPoolsOutputSchema, (api, at) => api.pools.list.query(undefined, at))).pools.map(({ name }) => name),
+  images: async (client) => (await client.ask(ListImagesOutputSchema, (api, at) => api.images.list.query(undefined, at))).images.map(({ name }) => name),
+  networks: async (client) =>
+    (await client.ask(ListNetworksOutputSchema, (api, at) => api.networks.list.query(undefined, at))).networks.map(({ name }) => name),
   members: async (client) => (await client.members()).members.map(({ name, id }) => (name === '' ? id : name)),
   users: async (client) => (await client.ask(ListUsersOutputSchema, (api, at) => api.access.users.list.query(PAGE, at))).users.map(({ userName }) => userName),
   sessions: async (client) =>

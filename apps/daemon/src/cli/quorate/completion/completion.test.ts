@@ -63,7 +63,7 @@ describe('completion in bash', () => {
       'remove',
       'rebuild',
     ]);
-    expect(await offers('cluster', 'member', 're')).toEqual(['resume', 'restart', 'remove', 'rebuild']);
+    expect(await offers('cluster', 'member', 're')).toEqual(['restart', 'remove', 'rebuild']);
     expect(await offers('user', 'show', 'x', 'y')).toEqual([]);
   });
 
@@ -76,7 +76,8 @@ describe('completion in bash', () => {
 
   it('offers the values of an option, also behind options of the program', async () => {
     expect(await offers('user', 'create', '--role', '')).toEqual(['viewer', 'operator', 'admin']);
-    expect(await offers('--output', '')).toEqual(['text', 'json']);
+    expect(await offers('--output', '')).toEqual(['text', 'wide', 'json', 'yaml']);
+    expect(await offers('vm', 'ls', '-o', 'y')).toEqual(['yaml']);
     expect(await offers('--token-file', 'completion.b')).toEqual(['completion.bash']);
     expect(await offers('--endpoint', 'https', ':', '//10.0.0.10', ':', '8080', 'cluster', 'member', 'pro')).toEqual(['promote']);
     expect(await offers('completion', '')).toEqual(['bash', 'zsh', 'fish']);
@@ -85,6 +86,8 @@ describe('completion in bash', () => {
   it('asks the cluster for names, in the context that the line names', async () => {
     expect(await offers('cluster', 'member', 'remove', 'quo')).toEqual(['quorate-1', 'quorate-2']);
     expect(await offers('cluster', 'member', 'remove', '')).toContain('asked:__complete_members');
+    expect(await offers('vm', 'rm', '')).toContain('asked:__complete_vms');
+    expect(await offers('backup', 'get', '')).toContain('asked:__complete_snapshots');
     expect(await offers('--context', 'lab', 'user', 'show', '')).toContain('asked:__complete_users_--context_lab');
   });
 
@@ -125,6 +128,7 @@ describe.skipIf(fish === null)('completion in fish (skipped where fish is not in
 
   it('offers nouns, verbs and options', async () => {
     expect(await fishOffers('quorate ')).toEqual(expect.arrayContaining(['login', 'cluster', 'job', 'schedule']));
+    expect(await fishOffers('quorate vm rm ')).toContain('asked:__complete_vms');
     expect(await fishOffers('quorate cluster member ')).toEqual(expect.arrayContaining(['list', 'add', 'promote', 'remove', 'rebuild']));
     expect(await fishOffers('quorate cluster member ')).not.toContain('job');
     expect(await fishOffers('quorate job list --ph')).toEqual(['--phase']);

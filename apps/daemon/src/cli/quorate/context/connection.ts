@@ -84,15 +84,15 @@ const readToken = async (options: ConnectionOptions, env: Environment, context: 
   const token = (await givenToken(options)) ?? nonEmpty(env.QUORATE_TOKEN) ?? context?.credential?.token ?? '';
   if (token !== '') return checkToken(token);
   throw new AppError('UNAUTHENTICATED', {
-    message: context === null ? 'an endpoint needs a token' : 'this context is signed out',
-    hint: 'Sign in ("quorate login"), or give an API token: --token-file FILE or QUORATE_TOKEN.',
+    message: context === null ? 'an API token is required to connect to an endpoint' : 'you are signed out of this context',
+    hint: 'Sign in with "quorate login", or provide an API token with --token-file or QUORATE_TOKEN.',
   });
 };
 
 /** The token that the options give; undefined: none. Throws INVALID_INPUT for two of them, an unreadable file, or what is no token. */
 export const givenToken = async ({ token, tokenFile }: ConnectionOptions): Promise<string | undefined> => {
   if (token !== undefined && tokenFile !== undefined)
-    throw new AppError('INVALID_INPUT', { message: 'both --token and --token-file are given', hint: 'Give one of them.' });
+    throw new AppError('INVALID_INPUT', { message: '--token and --token-file cannot be used together', hint: 'Use only one of the two options.' });
   if (tokenFile === undefined) return token === undefined ? undefined : checkToken(token);
   const text = await readFile(tokenFile, 'utf8').catch((cause: unknown) => {
     throw new AppError('INVALID_INPUT', { message: `cannot read the token file ${tokenFile}`, cause });
@@ -105,8 +105,8 @@ const checkToken = (text: string): string => {
   const token = text.trim();
   if (/^[\x21-\x7e]+$/.test(token)) return token;
   throw new AppError('INVALID_INPUT', {
-    message: 'the token is empty or holds characters that no token has',
-    hint: 'A token is one word: qrt_… and nothing else.',
+    message: 'the API token is empty or contains invalid characters',
+    hint: 'An API token starts with "qrt_" and contains no spaces.',
   });
 };
 

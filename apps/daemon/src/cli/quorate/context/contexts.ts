@@ -59,14 +59,19 @@ export const createContextsFile = (env: Environment): ContextsFile => {
   const base = absolute(env.XDG_CONFIG_HOME) ?? (absolute(env.HOME) === null ? null : path.join(env.HOME ?? '', '.config'));
   const file = base === null ? null : path.join(base, 'quorate', 'config.json');
   const inDirectory = async (write: (target: string) => Promise<void>): Promise<void> => {
-    if (file === null) throw new AppError('INVALID_INPUT', { message: 'there is no place for contexts', hint: 'Set HOME or XDG_CONFIG_HOME.' });
+    if (file === null)
+      throw new AppError('INVALID_INPUT', { message: 'cannot determine the directory for the CLI configuration file', hint: 'Set HOME or XDG_CONFIG_HOME.' });
     const directory = path.dirname(file);
     try {
       await mkdir(directory, { recursive: true, mode: 0o700 });
       await chmod(directory, 0o700);
       await write(file);
     } catch (cause) {
-      throw new AppError('INVALID_INPUT', { message: `cannot write ${file}`, cause, hint: 'Correct the rights of the directory, or set XDG_CONFIG_HOME.' });
+      throw new AppError('INVALID_INPUT', {
+        message: `cannot write ${file}`,
+        cause,
+        hint: 'Check the permissions of the directory, or set XDG_CONFIG_HOME to a writable directory.',
+      });
     }
   };
   return Object.freeze({
@@ -78,9 +83,9 @@ export const createContextsFile = (env: Environment): ContextsFile => {
       const parsed = ContextsSchema.safeParse(jsonOf(text));
       if (parsed.success) return parsed.data;
       throw new AppError('CONFIG_INVALID', {
-        message: `${file} is not a file of contexts`,
+        message: `${file} is not a valid CLI configuration file`,
         cause: parsed.error,
-        hint: 'Set it aside and sign in again: "quorate login".',
+        hint: 'Rename or delete the file, then sign in again with "quorate login".',
       });
     },
     write: (contexts) => inDirectory((target) => writeFileAtomic(target, `${JSON.stringify(contexts, null, 2)}\n`)),
@@ -96,7 +101,10 @@ export const createContextsFile = (env: Environment): ContextsFile => {
 export const contextNamed = ({ contexts }: Contexts, name: string): Context => {
   const found = Object.hasOwn(contexts, name) ? contexts[name] : undefined;
   if (found !== undefined) return found;
-  throw new AppError('NOT_FOUND', { message: `there is no context ${JSON.stringify(name)}`, hint: 'See "quorate config list"; "quorate login" makes one.' });
+  throw new AppError('NOT_FOUND', {
+    message: `context ${JSON.stringify(name)} does not exist`,
+    hint: 'Run "quorate config list" to list the contexts, or "quorate login" to create a context.',
+  });
 };
 
 /** With this context under this name. */
@@ -113,8 +121,8 @@ const assertPrivate = async (file: string): Promise<void> => {
   const { mode } = await stat(file);
   if ((mode & 0o077) === 0) return;
   throw new AppError('CONFIG_INVALID', {
-    message: `${file} holds tokens, and others can read it (mode 0${(mode & 0o777).toString(8)})`,
-    hint: `Run "chmod 600 ${file}", and revoke its tokens if somebody may have read it.`,
+    message: `${file} contains API tokens and is accessible to other users (mode 0${(mode & 0o777).toString(8)})`,
+    hint: `Run "chmod 600 ${file}". If another user may have read the file, revoke the tokens that it contains.`,
   });
 };
 

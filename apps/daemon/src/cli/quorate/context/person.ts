@@ -9,9 +9,9 @@ export type PersonOptions = { readonly user?: string; readonly passwordStdin?: b
 /** Adds the options that say who comes. */
 export const withPerson = (command: Command): Command =>
   command
-    .option('--user <name>', 'name of the user; without it the terminal is asked, and then for the password too')
-    .option('--password-stdin', 'read the password from standard input, first line')
-    .addOption(new Option('--code <code>', 'second factor: six digits of the authenticator app, or a recovery code'));
+    .option('--user <name>', 'user name to sign in with (default: prompt for the name)')
+    .option('--password-stdin', 'read the password from the first line of standard input')
+    .addOption(new Option('--code <code>', 'six-digit code from your authenticator app, or a recovery code, for two-factor authentication'));
 
 /** Who comes, asking for what the options do not say. `more`: what further lines of standard input hold, returned in that order. */
 export const readPerson = async (
@@ -21,7 +21,7 @@ export const readPerson = async (
 ): Promise<{ readonly person: Person; readonly lines: readonly string[] }> => {
   const userName = user ?? (await askName(session));
   if (passwordStdin !== true) {
-    const password = await askSecret(session, `Password of ${userName}: `, 'Give --user NAME and --password-stdin.');
+    const password = await askSecret(session, `Password for ${userName}: `, 'Use --user NAME and --password-stdin.');
     return { person: { userName, password, code }, lines: [] };
   }
   const [password = '', ...lines] = await readSecretLines(session, ['password', ...more]);
@@ -31,5 +31,5 @@ export const readPerson = async (
 const askName = async ({ terminal, signal }: Session): Promise<string> => {
   const name = terminal.canAsk ? (await terminal.ask('User: ', signal)).trim() : '';
   if (name !== '') return name;
-  throw new AppError('INVALID_INPUT', { message: 'no user is named', hint: 'Give --user NAME.' });
+  throw new AppError('INVALID_INPUT', { message: 'a user name is required', hint: 'Specify the user with --user NAME.' });
 };

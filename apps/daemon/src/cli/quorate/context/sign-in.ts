@@ -19,8 +19,8 @@ export type SignedIn = { readonly client: QuorateClient; readonly answer: Sessio
 export const withSignIn = async <T>(session: Session, { where, person }: SignIn, act: (signedIn: SignedIn) => Promise<T>): Promise<T> => {
   if (where.targets.some((target) => target.kind === 'socket')) {
     throw new AppError('INVALID_INPUT', {
-      message: 'an admin socket needs no sign-in: whoever may use it is an administrator',
-      hint: 'Name the public listener of a replica: --endpoint https://HOST:8080.',
+      message: 'cannot sign in over the admin socket, which always grants administrator access without a user account',
+      hint: 'Specify the API URL of a replica with --endpoint https://HOST:8080.',
     });
   }
   let token: string | null = null;
@@ -42,7 +42,7 @@ const signIn = async (session: Session, client: QuorateClient, person: Person): 
   } catch (error) {
     const canAsk = isAppError(error, 'TWO_FACTOR_REQUIRED') && person.code === undefined && session.terminal.canAsk;
     if (!canAsk) throw withCodeHint(error);
-    const code = await session.terminal.ask('Code of the authenticator app, or a recovery code: ', session.signal);
+    const code = await session.terminal.ask('Authenticator code or recovery code: ', session.signal);
     return ask({ ...person, code: code.trim() });
   }
 };
@@ -52,7 +52,7 @@ const withCodeHint = (error: unknown): unknown =>
     ? new AppError('TWO_FACTOR_REQUIRED', {
         message: error.message,
         cause: error.cause,
-        hint: 'Repeat with --code and the six digits of the authenticator app.',
+        hint: 'Run the command again with --code and the six-digit code from your authenticator app.',
         data: error.data,
       })
     : error;

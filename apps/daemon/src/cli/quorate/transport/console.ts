@@ -28,7 +28,7 @@ export const holdConsole = async ({ url, origin, options }: Route, protocols: re
   signal.addEventListener('abort', leave, { once: true });
   try {
     await new Promise<void>((resolve, reject) => {
-      socket.on('error', (cause) => reject(unreachable(origin, 'broken off', cause)));
+      socket.on('error', (cause) => reject(unreachable(origin, 'connection lost', cause)));
       socket.once('unexpected-response', (_request, answer) => {
         text(answer).then((body) => reject(refusalOf(new Response(body, { status: answer.statusCode ?? 502 }), readJson(body), origin)), reject);
       });
@@ -42,7 +42,9 @@ export const holdConsole = async ({ url, origin, options }: Route, protocols: re
         socket.pause();
         onBytes(bytes).then(() => socket.resume(), reject);
       });
-      socket.once('close', (status, reason) => (status === 1_000 ? resolve() : reject(readClose(status, String(reason)) ?? unreachable(origin, 'broken off'))));
+      socket.once('close', (status, reason) =>
+        status === 1_000 ? resolve() : reject(readClose(status, String(reason)) ?? unreachable(origin, 'connection lost')),
+      );
     });
   } catch (error) {
     signal.throwIfAborted();

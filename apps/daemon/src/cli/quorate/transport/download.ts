@@ -20,7 +20,7 @@ export async function* download(
     }
   } catch (cause) {
     signal.throwIfAborted();
-    throw unreachable(url, 'broken off', cause);
+    throw unreachable(url, 'connection lost', cause);
   } finally {
     // It may be broken already; there is nobody to tell.
     void reader.cancel().catch(() => undefined);

@@ -35,7 +35,7 @@ export const createNodeFetch =
       signal.throwIfAborted();
       if (isAppError(cause)) throw cause;
       const reason = socketFailure(cause);
-      throw new AppError('DAEMON_UNREACHABLE', { message: `no answer from ${route.origin} (${reason})`, cause, data: { reason, url: route.origin } });
+      throw new AppError('DAEMON_UNREACHABLE', { message: `no response from ${route.origin} (${reason})`, cause, data: { reason, url: route.origin } });
     }
   };
 
@@ -63,7 +63,7 @@ const routeToUrl = async (trust: Trust, address: string, signal: AbortSignal): P
   if (url.protocol === 'https:') return { url: address, origin: url.origin, options: await trust(url, signal), isHealth: false };
   // Endpoints that were named have been checked; this holds for those that the cluster told.
   if (url.protocol === 'http:' && isLoopbackHost(url.hostname)) return { url: address, origin: url.origin, options: {}, isHealth: false };
-  throw new AppError('INVALID_INPUT', { message: `${url.origin} would carry secrets unencrypted over the network` });
+  throw new AppError('INVALID_INPUT', { message: `cannot use ${url.origin} because plain HTTP would send credentials over the network unencrypted` });
 };
 
 const responseOf = (incoming: http.IncomingMessage, isHealth: boolean): Response => {

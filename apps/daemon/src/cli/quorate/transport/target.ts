@@ -32,8 +32,8 @@ export type TargetChoice = {
 export const chooseTargets = async (choice: TargetChoice, defaultSockets: readonly string[] = DEFAULT_SOCKETS): Promise<readonly Target[]> => {
   if (choice.socket !== undefined && choice.endpoints !== undefined) {
     throw new AppError('INVALID_INPUT', {
-      message: 'both an admin socket and an endpoint are named',
-      hint: 'Name one of them: --socket PATH or --endpoint URL.',
+      message: 'an admin socket and an endpoint cannot be used together',
+      hint: 'Use either --socket PATH or --endpoint URL.',
     });
   }
   if (choice.socket !== undefined) return [{ kind: 'socket', path: choice.socket }];
@@ -41,8 +41,8 @@ export const chooseTargets = async (choice: TargetChoice, defaultSockets: readon
   const found = await firstAccessible(defaultSockets);
   if (found !== null) return [{ kind: 'socket', path: found }];
   throw new AppError('DAEMON_UNREACHABLE', {
-    message: `no admin socket that this user may use (${defaultSockets.join(', ')}), and no endpoint was named`,
-    hint: 'Run this as root on a replica, or name replicas and an API token: --endpoint https://HOST:8080 --token-file FILE.',
+    message: `no endpoint is configured, and this user cannot access a local admin socket (${defaultSockets.join(', ')})`,
+    hint: 'Run the command as root on a replica, sign in with "quorate login", or use --endpoint https://HOST:8080 --token-file FILE.',
   });
 };
 
@@ -60,14 +60,14 @@ const parseEndpoint = (text: string): URL => {
   const isBare = url !== null && url.search === '' && url.hash === '' && url.username === '' && url.password === '';
   if (url === null || !isBare || (url.protocol !== 'https:' && url.protocol !== 'http:')) {
     throw new AppError('INVALID_INPUT', {
-      message: `${JSON.stringify(text)} is not an endpoint`,
-      hint: 'An endpoint is the public listener of a replica, https://HOST:8080, or what a proxy makes of it, https://HOST/quorate.',
+      message: `${JSON.stringify(text)} is not a valid endpoint URL`,
+      hint: 'Use the API URL of a replica, such as https://HOST:8080, or the URL of a reverse proxy, such as https://HOST/quorate.',
     });
   }
   if (url.protocol === 'http:' && !isLoopbackHost(url.hostname)) {
     throw new AppError('INVALID_INPUT', {
-      message: `${url.origin} would carry the API token unencrypted over the network`,
-      hint: 'Use https:// (with --ca-fingerprint or --ca-file if the certificate is one of the cluster).',
+      message: `cannot use ${url.origin} because plain HTTP would send the API token over the network unencrypted`,
+      hint: 'Use an https:// URL. If the cluster CA issued the certificate, also use --ca-fingerprint or --ca-file.',
     });
   }
   return url;

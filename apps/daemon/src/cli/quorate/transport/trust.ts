@@ -27,7 +27,7 @@ export type Trust = (url: URL, signal: AbortSignal) => Promise<TlsOptions>;
 export const createTrust = (choice: TrustChoice): Trust => {
   const { caFile, caFingerprint } = choice;
   if (caFile !== undefined && caFingerprint !== undefined) {
-    throw new AppError('INVALID_INPUT', { message: 'both --ca-file and --ca-fingerprint are given', hint: 'Give one of them.' });
+    throw new AppError('INVALID_INPUT', { message: '--ca-file and --ca-fingerprint cannot be used together', hint: 'Use only one of the two options.' });
   }
   const pins = caFingerprint === undefined ? [] : splitPins(caFingerprint);
   if (caFingerprint !== undefined && pins.length === 0) normalizeFingerprint(caFingerprint);
@@ -69,7 +69,7 @@ const lookUp = async (url: URL, fingerprint: string, signal: AbortSignal): Promi
   } catch (error) {
     if (!isAppError(error, 'JOIN_UNREACHABLE')) throw error;
     throw new AppError('DAEMON_UNREACHABLE', {
-      message: `no answer from ${url.origin} (${String(error.data.reason)})`,
+      message: `no response from ${url.origin} (${String(error.data.reason)})`,
       cause: error,
       data: { ...error.data, url: url.origin },
     });
@@ -81,5 +81,8 @@ const readCaFile = async (file: string): Promise<string> => {
     throw new AppError('INVALID_INPUT', { message: `cannot read the CA file ${file}`, cause });
   });
   if (text.includes('-----BEGIN CERTIFICATE-----')) return text;
-  throw new AppError('INVALID_INPUT', { message: `${file} holds no certificate in PEM`, hint: 'On a replica it is ca/cluster-ca.crt in the data directory.' });
+  throw new AppError('INVALID_INPUT', {
+    message: `${file} does not contain a PEM certificate`,
+    hint: 'Use a copy of ca/cluster-ca.crt from the data directory of a replica.',
+  });
 };

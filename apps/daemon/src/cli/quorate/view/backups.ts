@@ -3,11 +3,11 @@ import type { BackupStatus, Snapshot } from '@quorate/core/api/backups';
 import { encodingWords } from '@quorate/core/backup/encoding-words';
 import { isOffSite } from '@quorate/core/backup/off-site-place';
 import { formatDuration } from '@quorate/core/config/duration';
-import { oneLine, pairs, table } from './table';
+import { oneLine, pairs, type Reader, table } from './table';
 import { ago, bytes, moment, seconds, until } from './words';
 
 /** One line per snapshot, newest first. */
-export const snapshotsView = (snapshots: readonly Snapshot[], nowMs: number): string =>
+export const snapshotsView = (snapshots: readonly Snapshot[], nowMs: number, reader?: Reader): string =>
   snapshots.length === 0
     ? 'There are no snapshots. Take one: quorate backup create\n'
     : table<Snapshot>(
@@ -18,8 +18,11 @@ export const snapshotsView = (snapshots: readonly Snapshot[], nowMs: number): st
           { title: 'STATE', cell: ({ state }) => STATES[state] },
           { title: 'ON', cell: ({ copies }) => copies.map(copyWord).join(', ') },
           { title: 'ORIGIN', cell: originText },
+          { title: 'REVISION', cell: ({ revision }) => revision ?? '-', align: 'right', isWideOnly: true },
+          { title: 'SHA-256', cell: ({ sha256 }) => sha256 ?? '-', isWideOnly: true },
         ],
         snapshots,
+        reader,
       );
 
 /** All of one snapshot, and each copy of it. */

@@ -1,11 +1,11 @@
 /** Jobs in lists and on single lines. All of one job: job.ts. */
 import type { EnqueuedSchema, Job } from '@quorate/core/api/jobs';
 import type { z } from 'zod';
-import { oneLine, table } from './table';
+import { oneLine, type Reader, table } from './table';
 import { ago, until } from './words';
 
 /** One line per job. */
-export const jobsView = (jobs: readonly Job[], nowMs: number): string =>
+export const jobsView = (jobs: readonly Job[], nowMs: number, reader?: Reader): string =>
   jobs.length === 0
     ? 'No such job.\n'
     : table<Job>(
@@ -17,9 +17,12 @@ export const jobsView = (jobs: readonly Job[], nowMs: number): string =>
           { title: 'ENQUEUED', cell: (job) => ago(job.createdAt, nowMs) },
           { title: 'TRIES', cell: (job) => `${job.attempts}/${job.maxAttempts}`, align: 'right' },
           { title: 'REPLICA', cell: replicaText },
+          { title: 'PRIORITY', cell: (job) => String(job.priority), align: 'right', isWideOnly: true },
+          { title: 'CREATED BY', cell: (job) => job.createdBy, isWideOnly: true },
           { title: 'NOW', cell: (job) => nowText(job, nowMs) },
         ],
         jobs,
+        reader,
       );
 
 /** "1k2j…  running  on n2, 40 % of 12 files". */

@@ -29,6 +29,8 @@ const columns = (nowMs: number): readonly Column<Member>[] => [
   { title: 'QUORATE', cell: (member) => member.quorateVersion ?? '-', extra: 4 },
   { title: 'LAST CONTACT', cell: (member) => (member.isSelf ? 'now' : ago(member.lastContactAt, nowMs)) },
   { title: 'PEER URL', cell: (member) => member.peerUrls.join(','), extra: 6 },
+  { title: 'API URL', cell: (member) => member.publicUrl ?? '-', isWideOnly: true },
+  { title: 'RTT', cell: ({ rttMs }) => (rttMs === null ? '-' : `${rttMs.toFixed(1)} ms`), align: 'right', isWideOnly: true },
 ];
 
 const roleText = ({ role, isLeader, leadership }: Member): string =>

@@ -1,0 +1,74 @@
+import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
+import { ListVmsOutputSchema } from '@quorate/core/api/vms';
+import { toAppError } from '@quorate/core/errors/app-error';
+import type { QuorateClient } from '../client';
+import type { Session } from '../session';
+import { statusView } from '../view/status';
+import { pairs } from '../view/table';
+import { type AddCommand, show, verb } from './command';
+import { MAX_PAGE } from './paging';
+import { watchPoll } from './watch';
+
+/** The number of resources in each state, or the reason why they cannot be listed. */
+type Summary = { readonly total: number; readonly states: Readonly<Record<string, number>> } | { readonly unavailable: string };
+type Stateful = { readonly state: string };
+
+const listNodes = async (client: QuorateClient): Promise<readonly Stateful[]> =>
+  (await client.ask(ListNodesOutputSchema, (api, at) => api.nodes.list.query({}, at))).nodes;
+
+const listVms = async (client: QuorateClient, cursor?: string): Promise<readonly Stateful[]> => {
+  const { vms, nextCursor } = await client.ask(ListVmsOutputSchema, (api, at) => api.vms.list.query({ limit: MAX_PAGE, cursor }, at));
+  return nextCursor === null ? vms : [...vms, ...(await listVms(client, nextCursor))];
+};
+
+/** Never fails for a list that is unavailable, because the cluster's status matters most when something is broken. */
+const summarize = async ({ signal }: Session, listing: Promise<readonly Stateful[]>): Promise<Summary> => {
+  try {
+    const resources = await listing;
+    const states: Record<string, number> = {};
+    for (const { state } of resources) states[state] = (states[state] ?? 0) + 1;
+    return { total: resources.length, states };
+  } catch (error) {
+    signal.throwIfAborted();
+    return { unavailable: toAppError(error).message };
+  }
+};
+
+const readStatus = async (session: Session, client: QuorateClient) => {
+  const cluster = await client.status();
+  const summaryOf = (list: typeof listNodes): Promise<Summary> | Summary =>
+    cluster.quorum.hasQuorum ? summarize(session, list(client)) : { unavailable: 'the cluster has no quorum' };
+  const [nodes, vms] = await Promise.all([summaryOf(listNodes), summaryOf(listVms)]);
+  return { cluster, nodes, vms };
+};
+
+const summaryText = (summary: Summary): string => {
+  if ('unavailable' in summary) return `unknown (${summary.unavailable})`;
+  const states = Object.entries(summary.states).map(([state, count]) => `${count} ${state.replaceAll('-', ' ')}`);
+  return summary.total === 0 ? 'none' : `${summary.total} (${states.join(', ')})`;
+};
+
+/** `quorate status`. */
+export const statusCommand: AddCommand = (run) =>
+  verb('status', 'Show the health of the cluster and a summary of its nodes and VMs. This command also works without a quorum.', [
+    'quorate status',
+    'quorate status --watch',
+    'quorate status -o json | jq .vms.states',
+  ])
+    .option('--watch', 'keep the output up to date until you press Ctrl-C')
+    .action(
+      run(async (session, { watch }: { readonly watch?: boolean }) => {
+        const client = await session.connect();
+        const read = () => readStatus(session, client);
+        const view = ({ cluster, nodes, vms }: Awaited<ReturnType<typeof read>>): string => {
+          const compute = pairs([
+            ['Nodes', summaryText(nodes)],
+            ['VMs', summaryText(vms)],
+          ]);
+          return `${statusView(cluster, session.terminal)}\n${compute}`;
+        };
+        if (watch) return watchPoll(session, read, view);
+        const status = await read();
+        show(session, status, () => view(status));
+      }),
+    );

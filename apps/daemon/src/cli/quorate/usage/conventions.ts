@@ -1,0 +1,54 @@
+/** Aliases and short options that every command gets, so that all nouns behave alike. */
+import { type Command, Option } from 'commander';
+import { allOf, childOf, isLeaf, pathOf } from './tree';
+import { impactOf } from './verbs';
+
+/** In order of precedence. An alias is skipped if a sibling already uses the word, as `kv get` does. */
+const ALIASES: readonly (readonly [verb: string, alias: string])[] = [
+  ['list', 'ls'],
+  ['show', 'get'],
+  ['list', 'get'],
+  ['delete', 'rm'],
+  ['remove', 'rm'],
+  ['remove', 'delete'],
+  ['revoke', 'rm'],
+  ['revoke', 'delete'],
+];
+
+/** In order of precedence, for commands that have both `--follow` and `--force`. */
+const SHORT_FLAGS: readonly (readonly [long: string, short: string])[] = [
+  ['--yes', '-y'],
+  ['--watch', '-w'],
+  ['--follow', '-f'],
+  ['--force', '-f'],
+];
+
+/** Commands of these nouns accept `--yes` even if they never prompt, so scripts can pass it to all of them. */
+const NOUNS_THAT_ACCEPT_YES = ['vm', 'node', 'pool', 'image', 'network'];
+
+/** Adds the standard aliases and short options to a complete command tree. */
+export const applyConventions = (program: Command): void => {
+  for (const command of allOf(program)) {
+    for (const [verb, alias] of ALIASES) {
+      const child = command.commands.find((candidate) => candidate.name() === verb);
+      if (child !== undefined && childOf(command, alias) === undefined) child.alias(alias);
+    }
+    if (needsIgnoredYes(command)) command.addOption(new Option('--yes').hideHelp());
+    addShortFlags(command);
+  }
+};
+
+const needsIgnoredYes = (command: Command): boolean =>
+  isLeaf(command) &&
+  impactOf(command) !== 'read-only' &&
+  NOUNS_THAT_ACCEPT_YES.includes(pathOf(command)[1] ?? '') &&
+  !command.options.some(({ long }) => long === '--yes');
+
+const addShortFlags = ({ options }: Command): void => {
+  for (const [long, short] of SHORT_FLAGS) {
+    const option = options.find((candidate) => candidate.long === long);
+    if (option === undefined || options.some((other) => other.short === short)) continue;
+    option.short = short;
+    option.flags = `${short}, ${option.flags}`;
+  }
+};

@@ -1,0 +1,119 @@
+import type { Command } from 'commander';
+import { describe, expect, it } from 'vitest';
+import { createProgram } from '../program';
+import { runCommand } from '../testing/run-command';
+import { suggest } from './suggest';
+import { allOf, childOf, isLeaf, namesOf, pathOf } from './tree';
+import { IMPACTS, type Impact, impactOf, SYNONYMS } from './verbs';
+
+const program = createProgram(() => async () => undefined, { out: () => undefined });
+const leaves = allOf(program).filter(isLeaf);
+const nouns = allOf(program).filter((command) => !isLeaf(command));
+const nameOf = (command: Command): string => pathOf(command).join(' ');
+const errorOf = async (line: string): Promise<string> => (await runCommand(line.split(' '))).err;
+
+/** Returns the suggestions for `word` that are more harmful than `intended`. */
+const harmfulSuggestions = (parent: Command, word: string, intended: Impact | undefined): string[] =>
+  (childOf(parent, word) === undefined ? suggest(parent, [word]) : [])
+    .filter(({ command }) => IMPACTS.indexOf(impactOf(command) ?? 'destroys') > IMPACTS.indexOf(intended ?? 'read-only'))
+    .map(({ command }) => `"${nameOf(parent)} ${word}" suggests "${nameOf(command)}"`);
+
+/** Returns the word with one letter omitted, doubled, replaced or swapped, and all of its prefixes. */
+const misspellings = (word: string): string[] =>
+  [...word].flatMap((letter, at) => {
+    const [before, after] = [word.slice(0, at), word.slice(at + 1)];
+    const swapped = before + after.slice(0, 1) + letter + after.slice(1);
+    return [before + after, before + letter + letter + after, `${before}e${after}`, swapped, ...(at >= 3 ? [before] : [])];
+  });
+
+describe('conventions', () => {
+  it('declares the impact of every command', () => {
+    expect(leaves.filter((command) => impactOf(command) === undefined).map(nameOf)).toEqual([]);
+  });
+
+  it.each([
+    ['list', 'ls'],
+    ['show', 'get'],
+    ['delete', 'rm'],
+    ['remove', 'delete'],
+  ])('lets every "%s" be called as "%s"', (verb, alias) => {
+    expect(leaves.filter((command) => command.name() === verb && !command.aliases().includes(alias)).map(nameOf)).toEqual([]);
+  });
+
+  it('uses "set" and "delete" for every noun', () => {
+    const others = leaves.filter((command) => ['edit', 'update', 'remove'].includes(command.name()));
+    expect(others.map(nameOf)).toEqual(['quorate cluster member remove']);
+  });
+
+  it('accepts -y wherever it accepts --yes', () => {
+    expect(leaves.filter(({ options }) => options.some(({ long, short }) => long === '--yes' && short !== '-y')).map(nameOf)).toEqual([]);
+  });
+
+  it('has no option that a global option would shadow', () => {
+    const globals = program.options.flatMap(({ long, short }) => [long, short ?? long]);
+    expect(leaves.filter(({ options }) => options.some(({ long, short }) => globals.includes(long) || globals.includes(short))).map(nameOf)).toEqual([]);
+  });
+});
+
+describe('suggestions', () => {
+  it.each([
+    ['vm rebot web', '"quorate vm reboot web"'],
+    ['vm grow web 10G', '"quorate vm resize web 10G"'],
+    ['vm edit web --cpus 2', '"quorate vm set web"'],
+    ['vm destroy web', '"quorate vm poweroff web" or "quorate vm delete web"'],
+    ['vm describe web', '"quorate vm show web"'],
+    ['vm rollback web first', '"quorate vm snapshot revert web first"'],
+    ['vm snapshot web first', '"quorate vm snapshot create web first"'],
+    ['vm snapshot-list web', '"quorate vm snapshot list web"'],
+    ['vm snapshots ls web', '"quorate vm snapshot list web"'],
+    ['vm web start', '"quorate vm start web"'],
+    ['vms ls', '"quorate vm list"'],
+    ['nodes undrain n1', '"quorate node uncordon n1"'],
+    ['get vms', '"quorate vm list"'],
+    ['delete vm web', '"quorate vm delete web"'],
+    ['start web', '"quorate vm start web"'],
+    ['snapshot create web first', '"quorate vm snapshot create web first"'],
+    ['member list', '"quorate cluster member list"'],
+    ['user remove ada', '"quorate user delete ada"'],
+    ['cluster stat', '"quorate cluster status"'],
+    ['vm create web --cores 2', '--cpus'],
+    ['vm create web --imgae tiny', '--image'],
+  ])('corrects "%s"', async (line, suggestion) => {
+    expect(await errorOf(line)).toContain(`Did you mean ${suggestion}?`);
+  });
+
+  it.each(['vm rename a b', 'user rename a b', 'backup policy reboot', 'node reboot n1', 'vm snapshot rename a b'])(
+    'suggests nothing for "%s"',
+    async (line) => {
+      expect(await errorOf(line)).toContain('--help" to list the available commands');
+    },
+  );
+
+  it.each([
+    ['vm resize web --memory 2G', 'quorate vm set NAME'],
+    ['vm set web --disk 20G', 'quorate vm resize NAME SIZE'],
+    ['vm resize web', 'Usage: quorate vm resize [options] <vm> <size>'],
+    ['vm create web tiny', 'Usage: quorate vm create [options] <name>'],
+  ])('shows the correct usage for "%s"', async (line, hint) => {
+    expect(await errorOf(line)).toContain(hint);
+  });
+
+  it('never proposes a more harmful command for a misspelled one', { timeout: 120_000 }, () => {
+    const known = new Set([...allOf(program).flatMap(namesOf), ...SYNONYMS.flatMap(({ typed }) => typed)]);
+    const harmful = leaves.flatMap((command) =>
+      [...new Set(namesOf(command).flatMap(misspellings))]
+        // A misspelling that is itself a known word is covered by the next test.
+        .filter((word) => !known.has(word))
+        .flatMap((word) => harmfulSuggestions(command.parent ?? program, word, impactOf(command))),
+    );
+    expect(harmful).toEqual([]);
+  });
+
+  it('never proposes a more harmful command for a verb of another noun or another tool', { timeout: 120_000 }, () => {
+    const verbs = new Map([
+      ...SYNONYMS.flatMap(({ typed, impact }) => typed.map((word) => [word, impact] as const)),
+      ...leaves.map((command) => [command.name(), impactOf(command)] as const),
+    ]);
+    expect(nouns.flatMap((noun) => [...verbs].flatMap(([word, impact]) => harmfulSuggestions(noun, word, impact)))).toEqual([]);
+  });
+});

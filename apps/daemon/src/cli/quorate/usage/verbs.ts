@@ -1,0 +1,79 @@
+/** The impact of every verb, and the verbs that people know from other tools. Suggestions are based on these tables. */
+import type { Command } from 'commander';
+import { isLeaf } from './tree';
+
+/**
+ * How much harm a command can do, from least to most:
+ * - `read-only` changes nothing;
+ * - `changes` creates or modifies something, without interrupting a workload;
+ * - `interrupts` stops or disturbs a workload in an orderly way;
+ * - `forces` stops a guest without warning, so unsaved data is lost;
+ * - `destroys` permanently deletes or overwrites stored data.
+ */
+export const IMPACTS = ['read-only', 'changes', 'interrupts', 'forces', 'destroys'] as const;
+export type Impact = (typeof IMPACTS)[number];
+
+/** Every verb must be listed here, and a test checks that. If several nouns have a verb, list it under its highest impact. */
+const VERBS: Readonly<Record<Impact, string>> = {
+  'read-only': `actions active browse bundle completion database diff download events export failover-safe find get hosts list logs metrics
+    plan reboot-safe report show simulate status verify version wait watch whoami`,
+  changes: `add approve clone console cordon create enable enqueue fetch import login logout mute password promote put recovery-codes rename
+    resize resume retry run scan set set-rules start test transfer uncordon unlock unmute upload use`,
+  interrupts: `abort cancel defrag demote deny disable drain migrate pause reboot reset-password restart rotate shutdown stop take-over unlink`,
+  forces: `poweroff reset`,
+  destroys: `apply delete rebuild remove restore restore-records revert revoke undo undo-records`,
+};
+
+const IMPACT_BY_VERB: ReadonlyMap<string, Impact> = new Map(IMPACTS.flatMap((impact) => VERBS[impact].split(/\s+/).map((verb) => [verb, impact] as const)));
+
+/** Returns the impact of a command, or undefined if its verb is not declared. A noun on its own only prints help. */
+export const impactOf = (command: Command): Impact | undefined => (isLeaf(command) ? IMPACT_BY_VERB.get(command.name()) : 'read-only');
+
+type Synonyms = {
+  /** What people type: the verbs of kubectl, virsh, qm, incus and docker, and those of earlier releases. */
+  readonly typed: readonly string[];
+  /** The most that a user who types one of these words can intend. */
+  readonly impact: Impact;
+  /** The commands to suggest, where they exist. */
+  readonly meant: readonly string[];
+};
+
+export const SYNONYMS: readonly Synonyms[] = [
+  { typed: ['describe', 'info', 'inspect', 'dominfo', 'view', 'cat', 'status', 'state', 'config'], impact: 'read-only', meant: ['show', 'get', 'status'] },
+  { typed: ['show'], impact: 'read-only', meant: ['get', 'status', 'list'] },
+  { typed: ['ps'], impact: 'read-only', meant: ['list'] },
+  { typed: ['health'], impact: 'read-only', meant: ['status'] },
+  { typed: ['log', 'tail'], impact: 'read-only', meant: ['logs'] },
+  { typed: ['check', 'prove'], impact: 'read-only', meant: ['verify'] },
+  { typed: ['snapshot-list', 'listsnapshot'], impact: 'read-only', meant: ['snapshot list'] },
+  { typed: ['snapshot-create', 'snapshot-create-as'], impact: 'changes', meant: ['snapshot create'] },
+  { typed: ['add', 'new', 'make', 'take', 'launch', 'init', 'define', 'import', 'upload', 'run'], impact: 'changes', meant: ['create'] },
+  { typed: ['create', 'submit'], impact: 'changes', meant: ['add', 'enqueue', 'put', 'set'] },
+  { typed: ['edit', 'update', 'modify', 'change', 'patch', 'configure', 'set'], impact: 'changes', meant: ['set', 'set-rules', 'put'] },
+  { typed: ['grow', 'extend', 'expand', 'blockresize'], impact: 'changes', meant: ['resize'] },
+  { typed: ['copy', 'cp'], impact: 'changes', meant: ['clone'] },
+  { typed: ['boot', 'poweron', 'up'], impact: 'changes', meant: ['start'] },
+  { typed: ['attach', 'terminal', 'exec', 'ssh', 'shell'], impact: 'changes', meant: ['console'] },
+  { typed: ['undrain', 'resume'], impact: 'changes', meant: ['uncordon'] },
+  { typed: ['unpause', 'unfreeze', 'continue'], impact: 'changes', meant: ['resume'] },
+  { typed: ['give'], impact: 'changes', meant: ['upload'] },
+  { typed: ['silence'], impact: 'changes', meant: ['mute'] },
+  { typed: ['second-factor', 'totp', 'mfa'], impact: 'changes', meant: ['2fa'] },
+  { typed: ['suspend', 'freeze'], impact: 'interrupts', meant: ['pause'] },
+  { typed: ['halt', 'down'], impact: 'interrupts', meant: ['shutdown'] },
+  { typed: ['reboot'], impact: 'interrupts', meant: ['restart'] },
+  { typed: ['evacuate', 'maintenance', 'cordon'], impact: 'interrupts', meant: ['cordon', 'drain'] },
+  { typed: ['reclaim', 'defragment', 'compact'], impact: 'interrupts', meant: ['defrag'] },
+  { typed: ['refuse', 'reject'], impact: 'interrupts', meant: ['deny'] },
+  { typed: ['kill'], impact: 'forces', meant: ['poweroff', 'cancel'] },
+  // In virsh "destroy" powers a VM off, and in qm it deletes the VM. Both are offered, the milder one first.
+  { typed: ['destroy'], impact: 'destroys', meant: ['poweroff', 'delete'] },
+  { typed: ['remove', 'del', 'undefine', 'purge'], impact: 'destroys', meant: ['delete'] },
+  { typed: ['snapshot-revert'], impact: 'destroys', meant: ['snapshot revert'] },
+  { typed: ['snapshot-delete', 'delsnapshot'], impact: 'destroys', meant: ['snapshot delete'] },
+  { typed: ['vms', 'machine', 'machines', 'instance', 'instances', 'domain', 'vmi'], impact: 'read-only', meant: ['vm'] },
+  { typed: ['host'], impact: 'read-only', meant: ['node'] },
+  { typed: ['storage'], impact: 'read-only', meant: ['pool'] },
+  { typed: ['replica', 'replicas'], impact: 'read-only', meant: ['member'] },
+  { typed: ['context', 'contexts'], impact: 'read-only', meant: ['config'] },
+];
