@@ -70,12 +70,12 @@ describe.skipIf(qemuHere === null)('quorate vm', () => {
 
   it('makes a machine whose process runs and speaks, and keeps its password nowhere', async () => {
     await expect.poll(() => said('node list')).toMatch(/n1 +ready/);
-    expect(await said(`vm create web ${SMALL} --user ada --password-stdin`, 'correct-horse\n')).toContain('web runs on n1');
+    expect(await said(`vm create web ${SMALL} --user ada --password-stdin`, 'correct-horse\n')).toContain('VM web is running on node n1');
     expect(await shown('web')).toMatchObject({ state: 'running', pid: qemusBelow(host.dataDir)[0], task: null, failure: null });
     await expect.poll(() => greetings('web')).toBe(1);
     expect(await said('vm list')).toMatch(/web +running +n1/);
     expect((await said('job list --json')) + (await said('audit list --json')) + daemon.stderr()).not.toMatch(/correct-horse|\$6\$/);
-    expect(await said('vm list --search nothing')).toContain('Nothing fits');
+    expect(await said('vm list --search nothing')).toContain('No results match');
   });
 
   it.each([

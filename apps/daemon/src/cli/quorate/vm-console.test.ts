@@ -45,7 +45,7 @@ describe('quorate vm console', () => {
     guests[0]?.push(null);
     await sees(/login: ada.*login: $/s);
     seat.type(ESCAPE);
-    expect(await ended).toMatchObject({ status: 0, err: expect.stringContaining('trying again') });
+    expect(await ended).toMatchObject({ status: 0, err: expect.stringContaining('Reconnecting to the console') });
     expect(seat.isRaw).toBe(false);
   });
 
@@ -74,7 +74,27 @@ describe('quorate vm console', () => {
   it('does not wait for one that it never had, and prints the log without one', async () => {
     const { url, guests } = await serve();
     expect(await sit(['far', '--endpoint', url]).ended).toMatchObject({ status: 69, err: expect.stringContaining('node n9, which hosts VM far, is not responding') });
-    expect(await sit(['web1', '--log', '--endpoint', url]).ended).toMatchObject({ status: 0, out: 'web1 login: ' });
+    expect(await runCommand(['vm', 'logs', 'web1', '--endpoint', url], { env: { QUORATE_TOKEN: OPERATOR_TOKEN } })).toMatchObject({
+      status: 0,
+      out: 'web1 login: ',
+    });
     expect(guests).toEqual([]);
+  });
+});
+
+describe('quorate vm logs -f', () => {
+  it('prints new output until it is interrupted, and reconnects when the node closes the console', async () => {
+    const { url, guests } = await serve();
+    const interrupt = new AbortController();
+    const output = { text: '' };
+    const onOut = (text: string) => void Object.assign(output, { text });
+    const ended = runCommand(['vm', 'logs', 'web1', '-f', '--endpoint', url], { env: { QUORATE_TOKEN: OPERATOR_TOKEN }, signal: interrupt.signal, onOut });
+    await expect.poll(() => output.text, { timeout: 10_000 }).toMatch(/web1 login: $/);
+    guests[0]?.push('kernel panic');
+    await expect.poll(() => output.text, { timeout: 10_000 }).toMatch(/kernel panic$/);
+    guests[0]?.push(null);
+    await expect.poll(() => output.text, { timeout: 10_000 }).toMatch(/kernel panic.*login: $/s);
+    interrupt.abort();
+    expect(await ended).toMatchObject({ status: 130, err: expect.stringContaining('Reconnecting') });
   });
 });

@@ -18,12 +18,11 @@ import { oneLine, pairs, table } from '../view/table';
 import { bytes } from '../view/words';
 import { type AddCommand, checkInput, confirm, noun, show, verb } from './command';
 import { sendFile } from './file';
-import { followTask, type TaskOptions } from './vm-task';
+import { followTask, NO_WAIT, type TaskOptions, YES } from './vm-task';
 
 type AddOptions = TaskOptions & Partial<Record<'file' | 'clusterFile' | 'url' | 'sha256', string>> & { readonly format?: ImageFormat };
 
-const NAME = ['<name>', 'as "quorate image list" shows it'] as const;
-const NO_WAIT = ['--no-wait', 'end as soon as the job is recorded'] as const;
+const NAME = ['<image>', 'name of the image'] as const;
 
 const sizeOf = (amount: number | null): string => (amount === null ? '-' : bytes(amount));
 const listOf = (client: QuorateClient) => client.ask(ListImagesOutputSchema, (api, at) => api.images.list.query(undefined, at));
@@ -31,19 +30,20 @@ const imageOf = (client: QuorateClient, name: string) => client.ask(ImageSchema,
 
 const imageView = (image: Image): string =>
   pairs([
-    ['Image', `${image.name}, ${image.phase}`],
+    ['Name', image.name],
+    ['State', image.phase],
     ['Format', image.format],
     ['Size', image.sizeBytes === null ? null : bytes(image.sizeBytes)],
-    ['Disk', image.virtualBytes === null ? null : bytes(image.virtualBytes)],
+    ['Virtual size', image.virtualBytes === null ? null : bytes(image.virtualBytes)],
     ['SHA-256', image.sha256],
-    ['File', image.file ?? 'none: it is part of Quorate'],
-    ['From', image.url && oneLine(image.url)],
-    ['Machines', image.machines.join(', ') || 'none'],
+    ['File', image.file ?? 'none (built-in image)'],
+    ['Source URL', image.url && oneLine(image.url)],
+    ['Used by VMs', image.machines.join(', ') || 'none'],
     ['Job', image.jobId],
   ]);
 
 const listCommand: AddCommand = (run) =>
-  verb('list', 'List images, and the machines that read from them.', ['quorate image list']).action(
+  verb('list', 'List disk images and ISO images.', ['quorate image list']).action(
     run(async (session) => {
       const list = await listOf(await session.connect());
       const view = () =>
@@ -53,9 +53,11 @@ const listCommand: AddCommand = (run) =>
             { title: 'STATE', cell: ({ phase }) => phase },
             { title: 'FORMAT', cell: ({ format }) => format ?? '-' },
             { title: 'SIZE', cell: ({ sizeBytes }) => sizeOf(sizeBytes), align: 'right' },
-            { title: 'DISK', cell: ({ virtualBytes }) => sizeOf(virtualBytes), align: 'right' },
+            { title: 'VIRTUAL SIZE', cell: ({ virtualBytes }) => sizeOf(virtualBytes), align: 'right' },
             { title: 'SHA-256', cell: ({ sha256 }) => sha256.slice(0, 12), extra: 1 },
-            { title: 'MACHINES', cell: ({ machines }) => String(machines.length), align: 'right' },
+            { title: 'VMS', cell: ({ machines }) => String(machines.length), align: 'right' },
+            { title: 'CREATED BY', cell: ({ createdBy }) => createdBy ?? '-', isWideOnly: true },
+            { title: 'SOURCE', cell: ({ url, file }) => url ?? file ?? 'built in', isWideOnly: true },
           ],
           list.images,
           session.terminal,
@@ -65,7 +67,7 @@ const listCommand: AddCommand = (run) =>
   );
 
 const showCommand: AddCommand = (run) =>
-  verb('show', 'Show an image.', ['quorate image show tiny'])
+  verb('show', 'Show an image and the VMs that use it.', ['quorate image show tiny'])
     .argument(...NAME)
     .action(
       run(async (session, _options, [name = '']) => {
@@ -77,15 +79,18 @@ const showCommand: AddCommand = (run) =>
 
 const add = async (session: Session, { wait, file: local, clusterFile, ...rest }: AddOptions, name: string): Promise<void> => {
   if ([local, clusterFile, rest.url].filter((one) => one !== undefined).length !== 1 || (rest.url !== undefined && rest.sha256 === undefined))
-    throw new AppError('INVALID_INPUT', { message: 'an image takes one of --file, --cluster-file, and --url with --sha256' });
+    throw new AppError('INVALID_INPUT', {
+      message: 'an image requires exactly one source',
+      hint: 'Use --file, --cluster-file, or --url together with --sha256.',
+    });
   const [own, { url, sha256, format }] = [ownFileOf(name), rest];
-  checkInput(NamedImageSchema, { name }, 'image add');
-  const input = checkInput(AddImageInputSchema, { name, file: local === undefined ? clusterFile : own, url, sha256, format }, 'image add');
+  checkInput(NamedImageSchema, { name }, 'image create');
+  const input = checkInput(AddImageInputSchema, { name, file: local === undefined ? clusterFile : own, url, sha256, format }, 'image create');
   const client = await session.connect();
   if (local !== undefined) {
     // Not after gigabytes.
     if ((await listOf(client)).images.some((one) => one.name === name && one.phase === 'ready'))
-      throw new AppError('CONFLICT', { message: `there is an image ${name} already`, hint: 'Choose another name, or delete that one first.' });
+      throw new AppError('CONFLICT', { message: `image ${name} already exists`, hint: 'Choose a different name, or delete the existing image first.' });
     await sendFile(session, client, { file: local, name: own });
   }
   const task = await client
@@ -104,34 +109,40 @@ const add = async (session: Session, { wait, file: local, clusterFile, ...rest }
 };
 
 const addCommand: AddCommand = (run) =>
-  verb('create', 'Add an image: a qcow2 or raw disk, or an ISO. It is inspected first. Repeated, an upload goes on where it broke off.', [
-    'quorate image add debian-13 --file debian-13-genericcloud-amd64.qcow2',
-    'quorate image add installer --url https://example.net/installer.iso --sha256 "$SUM"',
-  ])
-    .argument('<name>', 'of the image')
-    .option('--file <path>', 'a file of this host, which is uploaded')
-    .option('--cluster-file <name>', 'instead: one that "quorate file list" shows; it stays when the image goes')
-    .option('--url <url>', 'instead: where the cluster fetches it')
-    .option('--sha256 <hex>', 'what its bytes must have; needed with --url')
-    .addOption(new Option('--format <format>', 'what it must be; needed for a raw disk that does not boot').choices(ImageFormatSchema.options))
+  verb(
+    'create',
+    'Import a qcow2, raw or ISO image. Quorate validates the image before VMs can use it. To resume an interrupted upload, run the same command again.',
+    [
+      'quorate image create debian-13 --file debian-13-genericcloud-amd64.qcow2',
+      'quorate image create installer --url https://example.net/installer.iso --sha256 "$SUM"',
+    ],
+  )
+    .argument('<name>', 'name of the new image')
+    .option('--file <path>', 'local file to upload')
+    .option('--cluster-file <name>', 'use a file that is already in the cluster (see "quorate file list"); deleting the image does not delete the file')
+    .option('--url <url>', 'URL from which the cluster downloads the image')
+    .option('--sha256 <hex>', 'expected SHA-256 checksum of the image; required with --url')
+    .addOption(
+      new Option('--format <format>', 'expected format of the image; required for a raw image that is not bootable').choices(ImageFormatSchema.options),
+    )
     .option(...NO_WAIT)
     .action(run((session, options: AddOptions, [name = '']) => add(session, options, name)));
 
 const deleteCommand: AddCommand = (run) =>
-  verb('delete', 'Delete an image that no machine reads from, with its copies in all pools.', ['quorate image delete debian-13 --yes'])
+  verb('delete', 'Delete an image and its copies in all storage pools. An image that a VM uses cannot be deleted.', ['quorate image delete debian-13 --yes'])
     .argument(...NAME)
-    .option('--yes', 'do not ask')
+    .option(...YES)
     .option(...NO_WAIT)
     .action(
       run(async (session, { wait, yes }: TaskOptions & { readonly yes?: boolean }, [name = '']) => {
         checkInput(NamedImageSchema, { name }, 'image delete');
         const client = await session.connect();
-        if (!yes) await confirm(session, { word: name, doing: `deleting the image ${name}`, act: 'delete it in all pools', done: 'deleted' });
+        if (!yes) await confirm(session, { word: name, doing: `deleting image ${name}`, act: 'delete this image from all storage pools', done: 'deleted' });
         const task = await client.ask(ImageTaskSchema, (api, at) => api.images.delete.mutate({ name, confirm: name }, at));
         if (wait) await followTask(session, client, task.jobId);
-        show(session, task, () => (wait ? `deleted ${name}\n` : `${task.jobId}\n`));
+        show(session, task, () => (wait ? `Deleted image ${name}.\n` : `${task.jobId}\n`));
       }),
     );
 
 /** `quorate image …`. */
-export const imageCommand = noun('image', 'Images: what the disks of machines begin as, and ISOs.', [listCommand, showCommand, addCommand, deleteCommand]);
+export const imageCommand = noun('image', 'Manage disk images and ISO images for VMs.', [listCommand, showCommand, addCommand, deleteCommand]);

@@ -1,28 +1,45 @@
-import { DrainNodeOutputSchema, ListNodesOutputSchema, NamedNodeSchema, type Node, NodeSchema, RemoveNodeOutputSchema } from '@quorate/core/api/nodes';
+import {
+  type DrainNodeOutput,
+  DrainNodeOutputSchema,
+  ListNodesOutputSchema,
+  NamedNodeSchema,
+  type Node,
+  NodeSchema,
+  RemoveNodeOutputSchema,
+} from '@quorate/core/api/nodes';
 import type { Session } from '../session';
 import { pairs, table } from '../view/table';
 import { bytes, count, moment } from '../view/words';
 import { type AddCommand, checkInput, confirm, noun, show, verb, wholeNumber } from './command';
 import { createJoinToken } from './join-token';
+import { YES } from './vm-task';
 
-const NAME = ['<name>', 'as "quorate node list" shows it'] as const;
+const NAME = ['<node>', 'name of the node'] as const;
 
-const stateOf = ({ state, isAlive }: Node): string => (state === 'maintenance' && !isAlive ? 'maintenance, off' : state.replace('-', ' '));
-const qemuOf = ({ accel, qemuVersion }: Node): string => (qemuVersion === null ? 'none' : `${qemuVersion}, ${accel === 'kvm' ? 'KVM' : 'emulated'}`);
-const freeOf = (free: number | null): string => (free === null ? '?' : bytes(free));
+const stateOf = ({ state, isAlive, isCordoned }: Node): string => {
+  if (state === 'not-ready') return isCordoned ? 'not ready, cordoned' : 'not ready';
+  return state === 'maintenance' && !isAlive ? 'maintenance, offline' : state;
+};
+const qemuOf = ({ accel, qemuVersion }: Node): string => (qemuVersion === null ? 'not installed' : `${qemuVersion}, ${accel === 'kvm' ? 'KVM' : 'emulated'}`);
+const freeOf = (free: number | null): string => (free === null ? 'unknown' : bytes(free));
 
 const listView = (nodes: readonly Node[], { terminal }: Session): string => {
-  if (nodes.length === 0) return 'There is no such node. Run "sudo quorated node enable" on a replica, or add a host: "quorate node token create".\n';
+  if (nodes.length === 0)
+    return 'No nodes found. To run VMs on a replica, run "sudo quorated node enable" there. To add another host, run "quorate node token create".\n';
   return table<Node>(
     [
       { title: 'NAME', cell: ({ name }) => name },
       { title: 'STATE', cell: stateOf },
-      { title: 'MACHINES', cell: ({ used }) => String(used.vms), align: 'right' },
+      { title: 'VMS', cell: ({ used }) => String(used.vms), align: 'right' },
       { title: 'CPUS', cell: ({ used, cpus }) => `${used.cpus} of ${cpus}`, align: 'right' },
       { title: 'MEMORY', cell: ({ used, memoryBytes }) => `${bytes(used.memoryBytes)} of ${bytes(memoryBytes)}`, align: 'right' },
       { title: 'FREE DISK', cell: ({ freeDiskBytes }) => freeOf(freeDiskBytes), align: 'right', extra: 1 },
       { title: 'QEMU', cell: qemuOf },
       { title: 'VERSION', cell: ({ quorateVersion }) => quorateVersion, extra: 2 },
+      { title: 'REPLICA', cell: ({ isReplica }) => (isReplica ? 'yes' : 'no'), isWideOnly: true },
+      { title: 'ARCH', cell: ({ arch }) => arch, isWideOnly: true },
+      { title: 'POOLS', cell: ({ pools }) => pools.join(',') || '-', isWideOnly: true },
+      { title: 'NETWORKS', cell: ({ networks }) => networks.join(',') || '-', isWideOnly: true },
     ],
     nodes,
     terminal,
@@ -31,23 +48,34 @@ const listView = (nodes: readonly Node[], { terminal }: Session): string => {
 
 const nodeView = (node: Node, nowMs: number): string =>
   pairs([
-    ['name', `${node.name}${node.isReplica ? ' (a replica)' : ''}`],
-    ['state', stateOf(node)],
-    [node.isAlive ? 'heard since' : 'silent since', moment(node.since, nowMs)],
-    ['machines', `${node.used.vms}, with ${count(node.used.cpus, 'processor')} and ${bytes(node.used.memoryBytes)}`],
-    ['processors', `${node.cpus}, ${node.arch}`],
-    ['memory', `${bytes(node.memoryBytes)}, free: ${freeOf(node.freeMemoryBytes)}`],
-    ['free disk', freeOf(node.freeDiskBytes)],
-    ['QEMU', node.qemuVersion === null ? 'none: run "sudo quorated node enable" on that host' : qemuOf(node)],
-    ['Quorate', node.quorateVersion],
-    ['pools', node.pools.join(', ')],
-    ['networks', node.networks.join(', ')],
-    ['joined', moment(node.joinedAt, nowMs)],
+    ['Name', `${node.name}${node.isReplica ? ' (also a replica)' : ''}`],
+    ['State', stateOf(node)],
+    [node.isAlive ? 'Online since' : 'Offline since', moment(node.since, nowMs)],
+    ['VMs', `${node.used.vms} (${count(node.used.cpus, 'vCPU')} and ${bytes(node.used.memoryBytes)} of memory allocated)`],
+    ['CPUs', `${node.cpus} (${node.arch})`],
+    ['Memory', bytes(node.memoryBytes)],
+    ['Free memory', freeOf(node.freeMemoryBytes)],
+    ['Free disk', freeOf(node.freeDiskBytes)],
+    ['QEMU', node.qemuVersion === null ? 'not installed (run "sudo quorated node enable" on the host)' : qemuOf(node)],
+    ['Quorate version', node.quorateVersion],
+    ['Storage pools', node.pools.join(', ')],
+    ['Networks', node.networks.join(', ')],
+    ['Joined', moment(node.joinedAt, nowMs)],
   ]);
 
+const drainView = ({ node, tasks }: DrainNodeOutput): string => {
+  const heading = `Node ${node.name} is in maintenance mode.\n`;
+  if (tasks.length === 0) return heading;
+  const jobs = tasks.map(({ name, jobId }) => `  ${name}: job ${jobId}\n`).join('');
+  return `${heading}${jobs}To wait until these VMs are migrated or shut down, run "quorate job wait ${tasks.map(({ jobId }) => jobId).join(' ')}".\n`;
+};
+
 const listCommand: AddCommand = (run) =>
-  verb('list', 'List the nodes, with what their machines take of them.', ["quorate node list --json | jq -r '.nodes[] | select(.isAlive | not).name'"])
-    .option('--search <text>', 'only those in whose name, state, pools or networks each word occurs')
+  verb('list', 'List nodes and the resources allocated to their VMs.', [
+    'quorate node list -o wide',
+    "quorate node list --json | jq -r '.nodes[] | select(.isAlive | not).name'",
+  ])
+    .option('--search <text>', 'show only nodes that contain every word of the text (searches name, state, storage pools and networks)')
     .action(
       run(async (session, { search }: { readonly search?: string }) => {
         const list = await (await session.connect()).ask(ListNodesOutputSchema, (api, at) => api.nodes.list.query({ search }, at));
@@ -56,7 +84,7 @@ const listCommand: AddCommand = (run) =>
     );
 
 const showCommand: AddCommand = (run) =>
-  verb('show', 'Show a node.', ['quorate node show rack-4'])
+  verb('show', 'Show the state and resources of a node.', ['quorate node show rack-4'])
     .argument(...NAME)
     .action(
       run(async (session, _options, [name = '']) => {
@@ -67,60 +95,88 @@ const showCommand: AddCommand = (run) =>
     );
 
 const drainCommand: AddCommand = (run) =>
-  verb('drain', 'Put a node under maintenance: it is given no machines, and its own are moved, or stopped where they cannot be.', [
-    'quorate node drain rack-4 --yes',
-  ])
+  verb(
+    'drain',
+    'Put a node into maintenance mode and migrate its VMs to other nodes. A running VM that no other node can accept is shut down. The command prints the job IDs and does not wait for the jobs.',
+    ['quorate node drain rack-4 --yes'],
+  )
     .argument(...NAME)
-    .option('--yes', 'do not ask')
+    .option(...YES)
     .action(
       run(async (session, { yes }: { readonly yes?: boolean }, [name = '']) => {
         const named = checkInput(NamedNodeSchema, { name }, 'node drain');
         const client = await session.connect();
         const { used } = await client.ask(NodeSchema, (api, at) => api.nodes.get.query(named, at));
-        const act = `move or stop ${count(used.vms, 'machine')}`;
-        if (!yes && used.vms > 0) await confirm(session, { word: name, doing: `draining ${name}`, act, done: 'changed' });
+        const act = `migrate or shut down ${count(used.vms, 'VM')} on this node`;
+        if (!yes && used.vms > 0) await confirm(session, { word: name, doing: `draining node ${name}`, act, done: 'changed' });
         const drained = await client.ask(DrainNodeOutputSchema, (api, at) => api.nodes.drain.mutate(named, at));
-        show(session, drained, () => `${name} is under maintenance\n${drained.tasks.map((task) => `  ${task.name}: job ${task.jobId}\n`).join('')}`);
+        show(session, drained, () => drainView(drained));
       }),
     );
 
-const undrainCommand: AddCommand = (run) =>
-  verb('uncordon', 'Let a node take machines again. None comes back by itself.', ['quorate node undrain rack-4'])
+const cordonCommand: AddCommand = (run) =>
+  verb('cordon', 'Mark a node as unschedulable. No VMs are created on the node or migrated to it. Its existing VMs keep running and can still be started.', [
+    'quorate node cordon rack-4',
+  ])
     .argument(...NAME)
     .action(
       run(async (session, _options, [name = '']) => {
-        const named = checkInput(NamedNodeSchema, { name }, 'node undrain');
+        const named = checkInput(NamedNodeSchema, { name }, 'node cordon');
+        const node = await (await session.connect()).ask(NodeSchema, (api, at) => api.nodes.cordon.mutate(named, at));
+        const result = node.state === 'maintenance' ? 'is already unschedulable because it is in maintenance mode' : 'is cordoned';
+        show(session, node, () => `Node ${name} ${result}. To allow new VMs again, run "quorate node uncordon ${name}".\n`);
+      }),
+    );
+
+const uncordonCommand: AddCommand = (run) =>
+  verb('uncordon', 'Mark a cordoned or drained node as schedulable. VMs that were migrated to other nodes stay on those nodes.', [
+    'quorate node uncordon rack-4',
+  ])
+    .argument(...NAME)
+    .action(
+      run(async (session, _options, [name = '']) => {
+        const named = checkInput(NamedNodeSchema, { name }, 'node uncordon');
         const node = await (await session.connect()).ask(NodeSchema, (api, at) => api.nodes.uncordon.mutate(named, at));
-        show(session, node, () => `${name} is ${stateOf(node)}\n`);
+        show(session, node, () => `Node ${name} is uncordoned (state: ${stateOf(node)}).\n`);
       }),
     );
 
 const removeCommand: AddCommand = (run) =>
-  verb('delete', 'Take a node out of the cluster. Its certificate ends; nothing on the host is deleted.', ['quorate node remove rack-4 --yes'])
+  verb('delete', "Delete a node from the cluster. The node's certificate is revoked. No files are deleted from the host.", ['quorate node delete rack-4 --yes'])
     .argument(...NAME)
-    .option('--force', 'also while machines or backups are on it: the cluster forgets the first and cannot reach the others')
-    .option('--yes', 'do not ask')
+    .option('--force', 'delete the node even if it has VMs or VM backups; the VMs are removed from the cluster and the backups become inaccessible')
+    .option(...YES)
     .action(
       run(async (session, { yes, force = false }: { readonly yes?: boolean; readonly force?: boolean }, [name = '']) => {
-        checkInput(NamedNodeSchema, { name }, 'node remove');
+        checkInput(NamedNodeSchema, { name }, 'node delete');
         const client = await session.connect();
         if (!yes)
-          await confirm(session, { word: name, doing: `removing ${name}`, act: force ? 'remove it and forget its machines' : 'remove it', done: 'removed' });
+          await confirm(session, {
+            word: name,
+            doing: `deleting node ${name}`,
+            act: `delete this node${force ? ' and remove its VMs from the cluster' : ''}`,
+            done: 'deleted',
+          });
         const removed = await client.ask(RemoveNodeOutputSchema, (api, at) => api.nodes.remove.mutate({ name, force, confirm: name }, at));
-        show(session, removed, () => `removed ${name}${removed.forgotten.length === 0 ? '' : `; forgotten: ${removed.forgotten.join(', ')}`}\n`);
+        show(
+          session,
+          removed,
+          () => `Deleted node ${name}.${removed.forgotten.length === 0 ? '' : ` VMs removed from the cluster: ${removed.forgotten.join(', ')}.`}\n`,
+        );
       }),
     );
 
 type TokenOptions = { readonly ttl?: string; readonly maxUses?: string; readonly name?: string };
 
 const tokenCreateCommand: AddCommand = (run) =>
-  verb('create', 'Make a token that lets a host become a node, and nothing else. It is shown only this once, with the command for that host.', [
-    'quorate node token create',
-    'quorate node token create --ttl 15m --max-uses 4 --name "rack 4"',
-  ])
-    .option('--ttl <duration>', 'how long it is good for, 1m to 24h (default 1h)')
-    .option('--max-uses <n>', 'how many hosts may use it (default 1)')
-    .option('--name <name>', 'a note for people: what it is for')
+  verb(
+    'create',
+    'Create a join token for a new node. The token is shown only once, together with the command to run on the new host. It cannot be used to add a replica.',
+    ['quorate node token create', 'quorate node token create --ttl 15m --max-uses 4 --name "rack 4"'],
+  )
+    .option('--ttl <duration>', 'how long the token is valid, from 1m to 24h (default: 1h)')
+    .option('--max-uses <n>', 'maximum number of hosts that can join with the token (default: 1)')
+    .option('--name <name>', 'label that describes the purpose of the token')
     .action(
       run(async (session, { ttl, name, ...options }: TokenOptions) => {
         const maxUses = options.maxUses === undefined ? undefined : wholeNumber('--max-uses', options.maxUses);
@@ -129,11 +185,12 @@ const tokenCreateCommand: AddCommand = (run) =>
     );
 
 /** `quorate node …`. */
-export const nodeCommand = noun('node', 'Hosts that run virtual machines.', [
+export const nodeCommand = noun('node', 'Manage nodes, the hosts that run VMs.', [
   listCommand,
   showCommand,
-  noun('token', 'Tokens for new nodes; "quorate cluster join-token" lists and revokes them.', [tokenCreateCommand]),
+  noun('token', 'Create join tokens for new nodes. To list or revoke tokens, use "quorate cluster join-token".', [tokenCreateCommand]),
+  cordonCommand,
+  uncordonCommand,
   drainCommand,
-  undrainCommand,
   removeCommand,
 ]);

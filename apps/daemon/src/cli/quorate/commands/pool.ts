@@ -16,15 +16,17 @@ import type { Session } from '../session';
 import { oneLine, pairs, table } from '../view/table';
 import { ago, bytes, count } from '../view/words';
 import { type AddCommand, checkInput, confirm, noun, show, verb } from './command';
-import { followTask } from './vm-task';
+import { followTask, YES } from './vm-task';
 
 type OnNode = Pool['nodes'][number];
 type Nodes = { readonly node: string[] };
 
-const NAME = ['<name>', 'as "quorate pool list" shows it'] as const;
+const NAME = ['<pool>', 'name of the storage pool'] as const;
+
+const OWNER_KINDS = { machine: 'VM', image: 'image', backup: 'backup' } as const;
 
 const withNodes = (command: Command): Command =>
-  command.requiredOption('--node <name>', 'a node that has the directory; repeat it for each', (node, before: string[] | undefined) => [
+  command.requiredOption('--node <node>', "node that has the pool's directory; repeat the option for each node", (node, before: string[] | undefined) => [
     ...(before ?? []),
     node,
   ]);
@@ -32,20 +34,22 @@ const withNodes = (command: Command): Command =>
 const sizeOf = (amount: number | null): string => (amount === null ? '-' : bytes(amount));
 
 const sharingOf = ({ isShared, locksHold }: Pool): string => {
-  if (!isShared) return 'each node has a directory of its own';
-  if (locksHold === null) return 'shared; with one node, locks could not be tried';
-  return locksHold ? 'shared; locks hold between its nodes' : 'shared; locks do NOT hold between its nodes: QEMU would let two of them write to one disk';
+  if (!isShared) return 'no (each node has a separate directory)';
+  if (locksHold === null) return 'yes (file locking was not tested because the pool has only one node)';
+  return locksHold
+    ? 'yes (file locking works across nodes)'
+    : 'yes (file locking does NOT work across nodes, so QEMU cannot prevent two nodes from writing to the same disk)';
 };
 
 const stateOf = ({ problem, state }: OnNode): string => oneLine(problem ?? state);
 
 const scanOf = ({ lastScan }: Pool, { terminal }: Session): string =>
-  lastScan === null ? 'never' : `${ago(lastScan.at, terminal.now())}: ${lastScan.appeared} appeared, ${lastScan.missing} missing`;
+  lastScan === null ? 'never' : `${ago(lastScan.at, terminal.now())} (${count(lastScan.appeared, 'new volume')}, ${lastScan.missing} missing)`;
 
 const listView = (pools: readonly Pool[], session: Session): string => {
   const rows = pools.flatMap((pool) => pool.nodes.map((on) => ({ pool, on })));
-  if (rows.length === 0) return 'There is no node, and so no pool: "quorate node token create".\n';
-  const sharing = ({ isShared, locksHold }: Pool): string => (isShared ? `yes${locksHold === false ? ', no locks' : ''}` : 'no');
+  if (rows.length === 0) return 'No storage pools found, because the cluster has no nodes. To add a node, run "quorate node token create".\n';
+  const sharing = ({ isShared, locksHold }: Pool): string => (isShared ? `yes${locksHold === false ? ', no file locking' : ''}` : 'no');
   return table<(typeof rows)[number]>(
     [
       { title: 'NAME', cell: ({ pool }) => pool.name },
@@ -55,6 +59,8 @@ const listView = (pools: readonly Pool[], session: Session): string => {
       { title: 'FREE', cell: ({ on }) => sizeOf(on.freeBytes), align: 'right' },
       { title: 'VOLUMES', cell: ({ on }) => String(on.volumes ?? '-'), align: 'right' },
       { title: 'LAST SCAN', cell: ({ pool }) => scanOf(pool, session), extra: 2 },
+      { title: 'CAPACITY', cell: ({ on }) => sizeOf(on.totalBytes), align: 'right', isWideOnly: true },
+      { title: 'VMS', cell: ({ pool }) => pool.machines.join(',') || '-', isWideOnly: true },
       { title: 'STATE', cell: ({ on }) => stateOf(on) },
     ],
     rows,
@@ -64,10 +70,10 @@ const listView = (pools: readonly Pool[], session: Session): string => {
 
 const poolView = (pool: Pool, session: Session): string =>
   pairs([
-    ['Pool', pool.name],
-    ['Directory', pool.path ?? 'below the data of each node'],
-    ['Sharing', sharingOf(pool)],
-    ...pool.nodes.map((on) => [`On ${on.node}`, on.state === 'ready' ? `${sizeOf(on.freeBytes)} of ${sizeOf(on.totalBytes)} free` : stateOf(on)] as const),
+    ['Name', pool.name],
+    ['Directory', pool.path ?? "inside each node's data directory"],
+    ['Shared', sharingOf(pool)],
+    ...pool.nodes.map((on) => [`Node ${on.node}`, on.state === 'ready' ? `${sizeOf(on.freeBytes)} of ${sizeOf(on.totalBytes)} free` : stateOf(on)] as const),
     ['Last scan', scanOf(pool, session)],
   ]);
 
@@ -76,19 +82,19 @@ const volumesView = ({ volumes, isComplete }: GetPoolOutput, { terminal }: Sessi
     [
       { title: 'VOLUME', cell: ({ name }) => oneLine(name) },
       { title: 'NODE', cell: ({ node }) => node ?? 'all' },
-      { title: 'STATE', cell: ({ state }) => state },
-      { title: 'OF', cell: ({ owner }) => (owner === null ? '-' : `${owner.kind} ${owner.name}`) },
-      { title: 'TAKES', cell: ({ sizeBytes }) => sizeOf(sizeBytes), align: 'right' },
-      { title: 'SIZE', cell: ({ virtualBytes }) => sizeOf(virtualBytes), align: 'right', extra: 1 },
+      { title: 'STATE', cell: ({ state }) => (state === 'appeared' ? 'new' : state) },
+      { title: 'OWNER', cell: ({ owner }) => (owner === null ? '-' : `${OWNER_KINDS[owner.kind]} ${owner.name}`) },
+      { title: 'USED', cell: ({ sizeBytes }) => sizeOf(sizeBytes), align: 'right' },
+      { title: 'VIRTUAL SIZE', cell: ({ virtualBytes }) => sizeOf(virtualBytes), align: 'right', extra: 1 },
     ],
     volumes,
     terminal,
   );
-  return `\n${volumes.length === 0 ? 'No volumes.\n' : rows}${isComplete ? '' : 'This is not all: a node does not answer, or has more than it tells.\n'}`;
+  return `\n${volumes.length === 0 ? 'No volumes.\n' : rows}${isComplete ? '' : 'This list is incomplete because a node did not respond or has too many volumes to list.\n'}`;
 };
 
 const listCommand: AddCommand = (run) =>
-  verb('list', 'List pools, with the room and the volumes that each node sees in them now.', ['quorate pool list']).action(
+  verb('list', 'List storage pools with their free space and number of volumes on each node.', ['quorate pool list']).action(
     run(async (session) => {
       const list = await (await session.connect()).ask(ListPoolsOutputSchema, (api, at) => api.pools.list.query(undefined, at));
       show(session, list, () => listView(list.pools, session));
@@ -96,7 +102,7 @@ const listCommand: AddCommand = (run) =>
   );
 
 const showCommand: AddCommand = (run) =>
-  verb('show', 'Show a pool, its volumes and whose they are.', ['quorate pool show local'])
+  verb('show', 'Show a storage pool, its volumes and their owners.', ['quorate pool show local'])
     .argument(...NAME)
     .action(
       run(async (session, _options, [name = '']) => {
@@ -108,14 +114,15 @@ const showCommand: AddCommand = (run) =>
 
 const createCommand: AddCommand = (run) =>
   withNodes(
-    verb('create', 'Make a directory a pool. On several nodes a trial shows whether it is the same, and whether locks hold. Needs the role admin.', [
-      'quorate pool create fast --node n1 --path /srv/fast',
-      'quorate pool create nas --node n1 --node n2 --path /mnt/nas --shared',
-    ]),
+    verb(
+      'create',
+      'Create a storage pool from an existing directory. If the pool has several nodes, Quorate tests whether they share the directory and whether file locking works. Requires the admin role.',
+      ['quorate pool create fast --node n1 --path /srv/fast', 'quorate pool create nas --node n1 --node n2 --path /mnt/nas --shared'],
+    ),
   )
-    .argument('<name>', 'of the pool')
-    .requiredOption('--path <directory>', 'that is there on each of them')
-    .option('--shared', 'it is the same directory on all of them')
+    .argument('<name>', 'name of the new storage pool')
+    .requiredOption('--path <directory>', 'absolute path of the directory, which must already exist on each node')
+    .option('--shared', 'the directory is on shared storage, such as NFS, that all of the nodes mount')
     .action(
       run(async (session, { node: nodes, path, shared = false }: Nodes & { readonly path: string; readonly shared?: boolean }, [name = '']) => {
         const input = checkInput(CreatePoolInputSchema, { name, nodes, path: path.replace(/(?<=.)\/+$/, ''), shared }, 'pool create');
@@ -126,23 +133,23 @@ const createCommand: AddCommand = (run) =>
 
 const editCommand: AddCommand = (run) =>
   withNodes(
-    verb('set', 'Name all nodes that have a pool from now on, and make its trial again. Needs the role admin.', [
-      'quorate pool edit nas --node n1 --node n2 --node n3',
+    verb('set', "Replace the list of a storage pool's nodes. Quorate tests the directory and file locking again. Requires the admin role.", [
+      'quorate pool set nas --node n1 --node n2 --node n3',
     ]),
   )
     .argument(...NAME)
     .action(
       run(async (session, { node: nodes }: Nodes, [name = '']) => {
-        const input = checkInput(EditPoolInputSchema, { name, nodes }, 'pool edit');
+        const input = checkInput(EditPoolInputSchema, { name, nodes }, 'pool set');
         const pool = await (await session.connect()).ask(PoolSchema, (api, at) => api.pools.edit.mutate(input, at));
         show(session, pool, () => poolView(pool, session));
       }),
     );
 
 const scanCommand: AddCommand = (run) =>
-  verb('scan', 'Have a job find what has appeared in a pool since its last scan, and what is missing.', ['quorate pool scan fast --wait'])
+  verb('scan', 'Start a job that scans a storage pool for new and missing volumes.', ['quorate pool scan fast --wait'])
     .argument(...NAME)
-    .option('--wait', 'until it is done, and tell what it found')
+    .option('--wait', 'wait for the scan to finish and print the result')
     .action(
       run(async (session, { wait }: { readonly wait?: boolean }, [name = '']) => {
         checkInput(NamedPoolSchema, { name }, 'pool scan');
@@ -151,30 +158,37 @@ const scanCommand: AddCommand = (run) =>
         if (!wait) return show(session, task, () => `${task.jobId}\n`);
         const found = PoolScanResultSchema.parse((await followTask(session, client, task.jobId)).result);
         const lines = [
-          `${name}: ${count(found.volumes, 'volume')}, ${found.appeared} appeared, ${found.missing} missing, ${bytes(found.freeBytes)} free`,
-          ...found.first.appeared.map((volume) => `appeared: ${volume}`),
-          ...found.first.missing.map((volume) => `missing: ${volume}`),
-          ...found.unanswered.map((node) => `left out: ${node}, which does not tell of it`),
+          `Storage pool ${name}: ${count(found.volumes, 'volume')}, ${found.appeared} new, ${found.missing} missing, ${bytes(found.freeBytes)} free`,
+          ...found.first.appeared.map((volume) => `New volume: ${volume}`),
+          ...found.first.missing.map((volume) => `Missing volume: ${volume}`),
+          ...found.unanswered.map((node) => `Node ${node} was not scanned because it did not report on this pool.`),
         ];
         show(session, found, () => lines.map((line) => `${oneLine(line)}\n`).join(''));
       }),
     );
 
 const deleteCommand: AddCommand = (run) =>
-  verb('delete', 'Forget a pool that nothing uses. Its directory stays, with all that is in it. Needs the role admin.', ['quorate pool delete fast --yes'])
+  verb('delete', 'Delete an unused storage pool from the cluster. The directory and its files are not deleted. Requires the admin role.', [
+    'quorate pool delete fast --yes',
+  ])
     .argument(...NAME)
-    .option('--yes', 'do not ask')
+    .option(...YES)
     .action(
       run(async (session, { yes }: { readonly yes?: boolean }, [name = '']) => {
         checkInput(NamedPoolSchema, { name }, 'pool delete');
         const client = await session.connect();
-        if (!yes) await confirm(session, { word: name, doing: `deleting the pool ${name}`, act: 'forget it', done: 'deleted' });
-        show(session, await client.ask(NamedPoolSchema, (api, at) => api.pools.delete.mutate({ name, confirm: name }, at)), () => `deleted ${name}\n`);
+        if (!yes)
+          await confirm(session, { word: name, doing: `deleting storage pool ${name}`, act: 'delete this storage pool from the cluster', done: 'deleted' });
+        show(
+          session,
+          await client.ask(NamedPoolSchema, (api, at) => api.pools.delete.mutate({ name, confirm: name }, at)),
+          () => `Deleted storage pool ${name}.\n`,
+        );
       }),
     );
 
 /** `quorate pool …`. */
-export const poolCommand = noun('pool', 'Storage pools: directories of nodes, in which the disks of machines lie.', [
+export const poolCommand = noun('pool', 'Manage storage pools, the directories that store VM disks.', [
   listCommand,
   showCommand,
   createCommand,

@@ -17,29 +17,30 @@ import type { Session } from '../session';
 import { oneLine, pairs, table } from '../view/table';
 import { ago, bytes } from '../view/words';
 import { type AddCommand, checkInput, confirm, noun, show, verb } from './command';
-import { followTask, runTask, type TaskOptions } from './vm-task';
+import { followTask, NO_WAIT, runTask, type TaskOptions, VM, YES } from './vm-task';
 
 type Placed = TaskOptions & { readonly node?: string; readonly pool?: string };
 
-const ID = ['<id>', 'as "quorate vm backup list" shows it'] as const;
+const ID = ['<id>', 'ID of the VM backup (see "quorate vm backup list")'] as const;
 const ScannedSchema = z.object({ found: z.number(), unauthenticated: z.number().default(0), gone: z.number(), unanswered: z.array(z.string()) });
-const UNAUTHENTICATED_HEADING = 'Unauthenticated backups (no valid signature; ignored by retention; only an administrator can restore them):';
+const UNAUTHENTICATED_HEADING =
+  'Unauthenticated backups (these have no valid signature, are ignored by retention, and can be restored only by an administrator):';
 
-const waiting = (command: Command): Command => command.option('--no-wait', 'end as soon as the job is recorded');
+const waiting = (command: Command): Command => command.option(...NO_WAIT);
 const placeOf = ({ place }: VmBackup): string =>
-  place.kind === 'node' ? `${place.node}, pool ${place.pool}` : `object store${place.isSealed ? ', sealed' : ''}`;
+  place.kind === 'node' ? `node ${place.node}, pool ${place.pool}` : `object store${place.isSealed ? ', encrypted' : ''}`;
 const backupOf = (client: QuorateClient, id: string) => client.ask(VmBackupSchema, (api, at) => api.vmBackups.get.query({ id }, at));
 
 const backupView = (backup: VmBackup, { terminal }: Session): string => {
   const { id, vm, takenAt, takenBy, wasRunning, sizeBytes, proof } = backup;
   return pairs([
-    ['Backup', id],
-    ['Of', `${vm}, ${wasRunning ? 'while it ran' : 'while it was stopped'}`],
-    ['Taken', `${ago(takenAt, terminal.now())}, by ${oneLine(takenBy)}`],
-    ['Lies in', placeOf(backup)],
-    ['Authenticated', backup.isAuthenticated ? 'yes' : 'NO: its manifest has no valid signature of this cluster'],
-    ['Takes', bytes(sizeBytes)],
-    ['Proof', proof === null ? 'none' : `${proof.isGood ? 'good' : 'FAILED'}, ${ago(proof.at, terminal.now())}: ${oneLine(proof.words)}`],
+    ['ID', id],
+    ['VM', `${vm} (${wasRunning ? 'running' : 'stopped'} during the backup)`],
+    ['Created', `${ago(takenAt, terminal.now())} by ${oneLine(takenBy)}`],
+    ['Location', placeOf(backup)],
+    ['Authenticated', backup.isAuthenticated ? 'yes' : 'NO (the manifest has no valid signature from this cluster)'],
+    ['Size', bytes(sizeBytes)],
+    ['Verification', proof === null ? 'not verified' : `${proof.isGood ? 'passed' : 'FAILED'} ${ago(proof.at, terminal.now())}: ${oneLine(proof.words)}`],
   ]);
 };
 
@@ -55,26 +56,31 @@ const runOn = async (session: Session, wait: boolean, ask: (api: Api, at: { read
 
 const takeCommand: AddCommand = (run) =>
   waiting(
-    verb('create', 'Back a machine up, also while it runs, and prove the backup by a start.', [
-      'quorate vm backup take web1',
+    verb('create', 'Back up a running or stopped VM. The new backup is then verified with a boot test.', [
+      'quorate vm backup create web1',
       `quorate schedule set web1-nightly --cron '0 3 * * *' --kind vm.backup --payload '{"vm": "web1"}'`,
     ]),
   )
-    .argument('<name>', 'of the machine')
-    .addOption(new Option('--to <place>', 'default: the object store of the snapshots if there is one, else another node').choices(['node', 'object-store']))
-    .option('--node <name>', 'that keeps it; default: the one with most room')
-    .option('--pool <name>', 'of that node; default: local')
-    .option('--no-verify', 'do not start it')
+    .argument(...VM)
+    .addOption(
+      new Option(
+        '--to <destination>',
+        'where to store the backup (default: the S3 object store of the cluster backups if one is configured, otherwise another node)',
+      ).choices(['node', 'object-store']),
+    )
+    .option('--node <node>', 'node to store the backup on (default: the node with the most free space)')
+    .option('--pool <pool>', 'storage pool to store the backup in (default: "local")')
+    .option('--no-verify', 'skip the boot test')
     .action(
       run(async (session, { wait, to, node, pool, verify: prove }: Placed & Pick<TakeVmBackupInput, 'to'> & { readonly verify: boolean }, [vm = '']) => {
-        const input = checkInput(TakeVmBackupInputSchema, { vm, to, node, pool, prove }, 'vm backup take');
+        const input = checkInput(TakeVmBackupInputSchema, { vm, to, node, pool, prove }, 'vm backup create');
         await runOn(session, wait, (api, at) => api.vmBackups.create.mutate(input, at));
       }),
     );
 
 const listCommand: AddCommand = (run) =>
-  verb('list', 'List backups of machines, newest first; also of those that are gone.', ['quorate vm backup list web1'])
-    .argument('[name]', 'only those of this machine')
+  verb('list', 'List VM backups, newest first. The list includes backups of deleted VMs.', ['quorate vm backup list web1'])
+    .argument('[vm]', 'show only the backups of this VM')
     .action(
       run(async (session, _options, [vm]) => {
         const input = checkInput(ListVmBackupsInputSchema, { vm }, 'vm backup list');
@@ -83,23 +89,26 @@ const listCommand: AddCommand = (run) =>
           table<VmBackup>(
             [
               { title: 'ID', cell: ({ id }) => id },
-              { title: 'MACHINE', cell: (backup) => backup.vm },
-              { title: 'TAKEN', cell: ({ takenAt }) => ago(takenAt, session.terminal.now()) },
+              { title: 'VM', cell: (backup) => backup.vm },
+              { title: 'CREATED', cell: ({ takenAt }) => ago(takenAt, session.terminal.now()) },
               { title: 'SIZE', cell: ({ sizeBytes }) => bytes(sizeBytes), align: 'right', extra: 1 },
-              { title: 'LIES IN', cell: placeOf },
-              { title: 'PROOF', cell: ({ proof }) => (proof === null ? 'none' : proof.isGood ? 'good' : 'FAILED') },
+              { title: 'LOCATION', cell: placeOf },
+              { title: 'VERIFICATION', cell: ({ proof }) => (proof === null ? 'not verified' : proof.isGood ? 'passed' : 'FAILED') },
+              { title: 'VM STATE', cell: ({ wasRunning }) => (wasRunning ? 'running' : 'stopped'), isWideOnly: true },
+              { title: 'CREATED BY', cell: ({ takenBy }) => takenBy, isWideOnly: true },
             ],
             backups,
             session.terminal,
           );
-        const authenticated = () => (list.backups.length === 0 ? 'There is no backup. Take one with "quorate vm backup take".\n' : rows(list.backups));
+        const authenticated = () =>
+          list.backups.length === 0 ? 'No VM backups found. To create a backup, run "quorate vm backup create VM".\n' : rows(list.backups);
         const unauthenticated = () => (list.unauthenticated.length === 0 ? '' : `\n${UNAUTHENTICATED_HEADING}\n${rows(list.unauthenticated)}`);
         show(session, list, () => authenticated() + unauthenticated());
       }),
     );
 
 const showCommand: AddCommand = (run) =>
-  verb('show', 'Show a backup, with the end of what its console printed when it was proven.', ['quorate vm backup show "$ID"'])
+  verb('show', 'Show a VM backup and the last console output of its boot test.', ['quorate vm backup show "$ID"'])
     .argument(...ID)
     .action(
       run(async (session, _options, [id = '']) => {
@@ -111,11 +120,15 @@ const showCommand: AddCommand = (run) =>
     );
 
 const proveCommand: AddCommand = (run) =>
-  waiting(verb('verify', 'Check a backup where it lies, and start it without a network in a machine that is thrown away.', ['quorate vm backup prove "$ID"']))
+  waiting(
+    verb('verify', 'Verify a VM backup. Quorate checks the stored data, then boots the backup in a temporary VM that has no network.', [
+      'quorate vm backup verify "$ID"',
+    ]),
+  )
     .argument(...ID)
     .action(
       run(async (session, { wait }: TaskOptions, [id = '']) => {
-        checkInput(OneVmBackupSchema, { id }, 'vm backup prove');
+        checkInput(OneVmBackupSchema, { id }, 'vm backup verify');
         await runOn(session, wait, (api, at) => api.vmBackups.verify.mutate({ id }, at));
       }),
     );
@@ -124,17 +137,17 @@ type RestoreOptions = Placed & { readonly name: string; readonly start?: boolean
 
 const restoreCommand: AddCommand = (run) =>
   waiting(
-    verb('restore', 'Make a new machine of a backup. The original stays as it is, and need not be there.', [
+    verb('restore', 'Restore a VM backup as a new VM. The original VM is not changed, and it does not need to exist.', [
       'quorate vm backup restore "$ID" --name web2 --start',
     ]),
   )
     .argument(...ID)
-    .requiredOption('--name <name>', 'of the new machine')
-    .option('--node <name>', 'default: placed by free capacity')
-    .option('--pool <name>', 'default: local')
-    .option('--no-network', 'without a network card; default: in the networks that it had, with new addresses')
-    .option('--start', 'start it')
-    .option('--allow-unauthenticated', 'restore the backup even if its manifest has no valid signature; administrators only')
+    .requiredOption('--name <name>', 'name of the new VM')
+    .option('--node <node>', 'node to create the VM on (default: the node with the smallest share of its memory allocated)')
+    .option('--pool <pool>', 'storage pool for the disks (default: "local")')
+    .option('--no-network', 'create the VM without NICs (by default, the VM joins its original networks with new addresses)')
+    .option('--start', 'start the VM after the restore')
+    .option('--allow-unauthenticated', 'restore the backup even if its manifest has no valid signature (requires the admin role)')
     .action(
       run(async (session, { wait, name: as, node, pool, network, start = false, allowUnauthenticated }: RestoreOptions, [id = '']) => {
         const input = checkInput(
@@ -142,46 +155,49 @@ const restoreCommand: AddCommand = (run) =>
           { id, as, node, pool, start, allowUnauthenticated, nics: network ? undefined : [] },
           'vm backup restore',
         );
-        const done = (task: { readonly node: string }) => `${as} ${start ? 'runs' : 'is made'} on ${task.node}`;
+        const done = (task: { readonly node: string }) => `Restored the backup as VM ${as} on node ${task.node}. The VM is ${start ? 'running' : 'stopped'}.`;
         await runTask(session, { wait, ask: (api, at) => api.vmBackups.restore.mutate(input, at), done });
       }),
     );
 
 const scanCommand: AddCommand = (run) =>
-  verb('scan', 'Find the backups that lie in pools and in the object store, and forget those that are gone: after a restore of the cluster.', [
-    'quorate vm backup scan',
-  ]).action(
+  verb(
+    'scan',
+    'Scan the storage pools and the object store for VM backups. The scan adds unknown backups to the list and removes the entries of missing backups. Run it after you restore the cluster.',
+    ['quorate vm backup scan'],
+  ).action(
     run(async (session) => {
       const client = await session.connect();
       const { jobId } = await client.ask(ScanVmBackupsOutputSchema, (api, at) => api.vmBackups.scan.mutate(undefined, at));
       const result = ScannedSchema.parse((await followTask(session, client, jobId)).result);
-      const warning = result.unauthenticated === 0 ? '' : `${result.unauthenticated} unauthenticated: see "quorate vm backup list"\n`;
+      const warning = result.unauthenticated === 0 ? '' : `Backups without a valid signature: ${result.unauthenticated} (see "quorate vm backup list")\n`;
       show(
         session,
         result,
-        () => `${result.found} found, ${result.gone} gone\n${warning}${result.unanswered.map((why) => `left out: ${oneLine(why)}\n`).join('')}`,
+        () =>
+          `VM backups: ${result.found} found, ${result.gone} missing\n${warning}${result.unanswered.map((why) => `Not scanned: ${oneLine(why)}\n`).join('')}`,
       );
     }),
   );
 
 const deleteCommand: AddCommand = (run) =>
-  waiting(verb('delete', 'Delete a backup. Asks for the name of its machine first.', ['quorate vm backup delete "$ID"']))
+  waiting(verb('delete', 'Delete a VM backup.', ['quorate vm backup delete "$ID"']))
     .argument(...ID)
-    .option('--yes', 'do not ask')
+    .option(...YES)
     .action(
       run(async (session, { wait, yes }: TaskOptions & { readonly yes?: boolean }, [id = '']) => {
         checkInput(OneVmBackupSchema, { id }, 'vm backup delete');
         const client = await session.connect();
         const { vm } = await backupOf(client, id);
-        if (!yes) await confirm(session, { word: vm, doing: `deleting the backup ${id}`, act: `delete this backup of it`, done: 'deleted' });
+        if (!yes) await confirm(session, { word: vm, doing: `deleting VM backup ${id}`, act: `delete backup ${id} of VM ${vm}`, done: 'deleted' });
         const task = await client.ask(VmBackupTaskSchema, (api, at) => api.vmBackups.delete.mutate({ id, confirm: vm }, at));
         if (wait) await followTask(session, client, task.jobId);
-        show(session, task, () => (wait ? `deleted ${id}\n` : `${task.jobId}\n`));
+        show(session, task, () => (wait ? `Deleted VM backup ${id}.\n` : `${task.jobId}\n`));
       }),
     );
 
 /** `quorate vm backup …`. */
-export const vmBackupCommand = noun('backup', 'Copies of the disks of a machine, on another host or in the object store.', [
+export const vmBackupCommand = noun('backup', "Manage VM backups. A VM backup is a copy of a VM's disks on another node or in the object store.", [
   takeCommand,
   listCommand,
   showCommand,

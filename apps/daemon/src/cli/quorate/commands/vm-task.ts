@@ -12,9 +12,15 @@ import { followJob } from './job-outcome';
 
 export type TaskOptions = { readonly wait: boolean };
 
+export const VM = ['<vm>', 'name of the VM'] as const;
+export const YES = ['--yes', 'skip the confirmation prompt'] as const;
+export const NO_WAIT = ['--no-wait', 'print the job ID and exit without waiting for the job to finish'] as const;
+
 /** A command about one machine, which waits for its job. */
 export const taskVerb = (name: string, about: string, examples: readonly string[]): Command =>
-  verb(name, about, examples).argument('<name>', 'of the machine').option('--no-wait', 'end as soon as the job is recorded');
+  verb(name, about, examples)
+    .argument(...VM)
+    .option(...NO_WAIT);
 
 type Tasking = TaskOptions & {
   readonly ask: (api: Api, at: { readonly signal: AbortSignal }) => Promise<unknown>;
@@ -44,21 +50,24 @@ export const followTask = async (session: Session, client: QuorateClient, jobId:
   const code = last?.phase === 'cancelled' ? 'JOB_CANCELLED' : (last?.error?.code ?? '');
   const hint = last?.error?.hint;
   throw new AppError(isErrorCode(code) ? code : 'JOB_FAILED', {
-    message: last?.error?.message ?? `the job is ${last?.phase}`,
+    message: last?.error?.message ?? `job ${jobId} did not succeed (state: ${last?.phase})`,
     ...(hint ? { hint } : {}),
     data: { jobId },
   });
 };
 
 const newsOf = ({ phase, progress, error, waitsFor }: Job): string => {
-  if (phase === 'retrying') return `${error?.message}; it is tried again`;
-  if (phase !== 'running') return waitsFor === null ? '' : `waits for ${waitsFor}`;
-  return progress === null ? '' : `${progress.words}${progress.percent === null ? '' : `, ${Math.floor(progress.percent / 10) * 10} %`}`;
+  if (phase === 'retrying') return `retrying after an error: ${error?.message}`;
+  if (phase !== 'running') return waitsFor === null ? '' : `waiting for ${waitsFor}`;
+  return progress === null ? '' : `${progress.words}${progress.percent === null ? '' : ` (${Math.floor(progress.percent / 10) * 10}%)`}`;
 };
 
 /** Bytes of "256M", "1.5G", "2TiB": powers of 1024. Throws INVALID_INPUT. */
 export const parseSize = (option: string, text: string): number => {
-  const [, amount, unit] = /^(\d{1,7}(?:\.\d{1,3})?) ?([MGT])(?:i?B)?$/i.exec(text) ?? [];
+  const [, amount, unit] = /^(\d{1,7}(?:\.\d{1,3})?) ?([MGT])i?B?$/i.exec(text) ?? [];
   if (unit !== undefined) return Math.ceil(Number(amount) * 1024 ** 'MGT'.indexOf(unit.toUpperCase())) * 2 ** 20;
-  throw new AppError('INVALID_INPUT', { message: `${option} ${JSON.stringify(text)} is not a size`, hint: 'Write a number and M, G or T: 256M, 20G.' });
+  throw new AppError('INVALID_INPUT', {
+    message: `invalid ${option} ${JSON.stringify(text)}`,
+    hint: 'Use a number and the unit M, G or T, such as 512M or 20G.',
+  });
 };

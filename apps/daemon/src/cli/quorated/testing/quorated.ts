@@ -27,7 +27,7 @@ export type Quorated = {
   /** The same at a terminal, where somebody types this; both outputs come as one. */
   readonly type: (typed: string, ...args: readonly string[]) => Promise<CommandResult>;
   /** Starts `serve`; resolves when the process exists. */
-  readonly serve: (configFile: string) => Daemon;
+  readonly serve: (configFile: string, env?: Readonly<Record<string, string>>) => Daemon;
   /** Kills what was started and removes the directory. */
   readonly remove: () => Promise<void>;
 };
@@ -49,9 +49,9 @@ export const openQuorated = async (): Promise<Quorated> => {
   const running = new Set<ChildProcess>();
   const program = [process.execPath, join(built, 'quorated.mjs')];
   const start = (args: readonly string[], input?: string): ChildProcess => launch([...program, ...args], input);
-  const launch = ([file = '', ...args]: readonly string[], input?: string): ChildProcess => {
+  const launch = ([file = '', ...args]: readonly string[], input?: string, env = {}): ChildProcess => {
     const child = spawn(file, args, {
-      env: { PATH: testPath() },
+      env: { ...env, PATH: testPath() },
       stdio: [input === undefined ? 'ignore' : 'pipe', 'pipe', 'pipe'],
     });
     child.stdin?.end(input);
@@ -65,7 +65,7 @@ export const openQuorated = async (): Promise<Quorated> => {
     run: (...args) => toEnd(start(args)),
     feed: (input, ...args) => toEnd(start(args, input)),
     type: (typed, ...args) => toEnd(launch(['script', '-qec', [...program, ...args].map((part) => `'${part}'`).join(' '), '/dev/null'], typed)),
-    serve: (configFile) => createDaemon(start(['serve', '--config', configFile])),
+    serve: (configFile, env) => createDaemon(launch([...program, 'serve', '--config', configFile], undefined, env)),
     remove: async () => {
       for (const child of [...running]) {
         child.kill('SIGKILL');
