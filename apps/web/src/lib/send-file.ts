@@ -27,7 +27,7 @@ export const sendFile = ({ origin, path, file, signal, onPercent }: SendFile): P
       isSent = true;
     };
     request.onerror = () => {
-      const error = unreachable(origin, 'broken off');
+      const error = unreachable(origin, 'connection lost');
       // The replica may have stored a file that was sent completely.
       reject(isSent ? new AppError(error.code, { message: error.message, data: { ...error.data, mayBeApplied: true } }) : error);
     };

@@ -77,7 +77,7 @@ export async function* openStream(
 /** The AppError for silence, a refused or broken connection, or an answer that comes from something in between. */
 export const unreachable = (url: string, reason: string, cause?: unknown): AppError =>
   new AppError('DAEMON_UNREACHABLE', {
-    message: reason === 'left' ? `the client switched to another replica before ${url} responded` : `no answer from ${url} (${reason})`,
+    message: reason === 'left' ? `the client switched to another replica before ${url} responded` : `no response from ${url} (${reason})`,
     cause,
     data: { url, reason },
   });
@@ -108,7 +108,7 @@ const readBody = async (response: Response, to: Exchange): Promise<unknown> => {
     return readJson(await response.text());
   } catch (cause) {
     to.signal.throwIfAborted();
-    throw unreachable(to.url, 'broken off', cause);
+    throw unreachable(to.url, 'connection lost', cause);
   }
 };
 
@@ -118,7 +118,7 @@ const readPart = async (reader: ReadableStreamDefaultReader<Uint8Array>, to: Exc
     return part.done ? null : part.value;
   } catch (cause) {
     to.signal.throwIfAborted();
-    throw unreachable(to.url, 'broken off', cause);
+    throw unreachable(to.url, 'connection lost', cause);
   }
 };
 

@@ -83,9 +83,11 @@ const interpret = (parent: Command, typed: string): { readonly readings: readonl
   };
 };
 
-/** An abbreviation counts as one edit. */
-const distanceTo = (text: string, word: string): number =>
-  text !== word && text.length >= MIN_PREFIX_LENGTH && word.startsWith(text) ? 1 : distanceBetween(text, word);
+/** Returns the edit distance, or infinity if the lengths alone rule out a match. An abbreviation counts as one edit. */
+const distanceTo = (text: string, word: string): number => {
+  if (text !== word && text.length >= MIN_PREFIX_LENGTH && word.startsWith(text)) return 1;
+  return Math.abs(text.length - word.length) > 2 ? Number.POSITIVE_INFINITY : distanceBetween(text, word);
+};
 
 /** Returns every command name, alias and synonym of the program. A word with several meanings has the highest of their impacts. */
 const vocabulary = (command: Command): readonly Omit<Reading, 'distance'>[] => {

@@ -62,7 +62,7 @@ export const SYNONYMS: readonly Synonyms[] = [
   { typed: ['suspend', 'freeze'], impact: 'interrupts', meant: ['pause'] },
   { typed: ['halt', 'down'], impact: 'interrupts', meant: ['shutdown'] },
   { typed: ['reboot'], impact: 'interrupts', meant: ['restart'] },
-  { typed: ['evacuate', 'maintenance', 'cordon'], impact: 'interrupts', meant: ['cordon', 'drain'] },
+  { typed: ['evacuate', 'maintenance'], impact: 'interrupts', meant: ['drain'] },
   { typed: ['reclaim', 'defragment', 'compact'], impact: 'interrupts', meant: ['defrag'] },
   { typed: ['refuse', 'reject'], impact: 'interrupts', meant: ['deny'] },
   { typed: ['kill'], impact: 'forces', meant: ['poweroff', 'cancel'] },
