@@ -113,7 +113,7 @@ describe('admitting a join', () => {
     expect((await replica.token(id)).uses).toEqual([{ joinId: first.joinId, memberName: 'n1', atMs: NOON_MS, from: FROM }]);
     expect(await replica.learners()).toEqual([first.peerUrl]);
     expect(replica.passed).toEqual(['admit:checked', 'admit:admitted', 'admit:learner-added']);
-    expect(replica.events).toContainEqual({ type: 'join.admitted', subject: 'n1', detail: `from ${FROM}, token ${id}` });
+    expect(replica.events).toContainEqual({ type: 'join.admitted', subject: 'n1', detail: `Admitted from ${FROM} with join token ${id}` });
   });
 
   it('may be repeated: the same member, the same one use', async () => {

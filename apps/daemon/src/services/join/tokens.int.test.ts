@@ -55,7 +55,7 @@ describe('a new join token', () => {
 
   it('is an event that names who made it, without the secret', async () => {
     const { token, plaintext } = await replica.tokenService.create({ kind: 'cluster', maxUses: 3 }, tokenChange());
-    expect(await replica.tokenEvents()).toEqual([{ type: 'token.created', subject: token.id, detail: 'by administrator, 3 use(s)' }]);
+    expect(await replica.tokenEvents()).toEqual([{ type: 'token.created', subject: token.id, detail: 'Created by administrator, valid for 3 uses' }]);
     expect(JSON.stringify(await replica.tokenEvents())).not.toContain(plaintext.slice(-20));
   });
 });

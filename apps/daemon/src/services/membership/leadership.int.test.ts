@@ -88,7 +88,7 @@ describe('leadership', () => {
     const status = await one.client.status();
     expect([status.leaderId.toString(16), status.raftTerm]).toEqual([best?.id, term + 1n]);
     expect(asked).toEqual([`https://${leader.flags.name}`]);
-    expect(events).toEqual([{ type: 'leader.transferred', subject: best?.name, detail: `from ${leader.flags.name}; by alice` }]);
+    expect(events).toEqual([{ type: 'leader.transferred', subject: best?.name, detail: `Transferred from ${leader.flags.name} (by alice)` }]);
   });
 
   it('is handed to the one that is named, also by the leader itself', async () => {
@@ -207,7 +207,7 @@ describe('the removal of the leader through a follower', () => {
     expect((await one.client.status()).raftTerm).toBe(term + 1n);
     expect((await store.page({ limit: 10 })).events).toMatchObject([{ type: 'member.removed', subject: leader.flags.name }]);
     expect(events.map(({ type, detail }) => [type, detail])).toEqual([
-      ['leader.transferred', `from ${leader.flags.name}; ${leader.flags.name} is being removed by alice`],
+      ['leader.transferred', `Transferred from ${leader.flags.name} (${leader.flags.name} is being removed by alice)`],
     ]);
   });
 });
