@@ -195,7 +195,7 @@ describe('beginning', () => {
 
   it('is refused while a replica is away, while one joins, and while one is under way', async () => {
     cluster.replicas[1]?.kill();
-    await expect(start()).rejects.toMatchObject({ code: 'CONFLICT', message: expect.stringContaining('see b') });
+    await expect(start()).rejects.toMatchObject({ code: 'CONFLICT', message: expect.stringContaining('check b') });
     await cluster.replicas[1]?.start();
     cluster.joins.count = 1;
     await expect(start()).rejects.toMatchObject({ code: 'CONFLICT' });

@@ -68,7 +68,7 @@ describe('TLS files of an operator', () => {
     }
     await rm(files.keyFile);
     await followed.look();
-    expect(followed.problem()).toMatch(/key\.pem cannot be read \(ENOENT\)/);
+    expect(followed.problem()).toMatch(/cannot read .*key\.pem.*ENOENT/);
     await put(second);
     expect([await followed.look(), followed.problem(), followed.pair()?.keyPem]).toEqual([true, null, second.keyPem]);
   });

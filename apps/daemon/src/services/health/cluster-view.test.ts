@@ -183,7 +183,7 @@ describe('a learner', () => {
       history: new Map([[joinIdOf(1), [{ atMs: NOON_MS - 60_000, appliedIndex: 1n }]]]),
       maxLagEntries: 10,
     });
-    expect(memberOf(status, 'd')).toMatchObject({ phase: 'stalled', join: { stallReason: expect.stringContaining('999 entries behind') } });
+    expect(memberOf(status, 'd')).toMatchObject({ phase: 'stalled', join: { stallReason: expect.stringContaining('999 log entries behind') } });
     expect(codes(status)).toContain('LEARNER_STALLED');
   });
 

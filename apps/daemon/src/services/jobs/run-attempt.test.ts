@@ -108,7 +108,7 @@ describe('an attempt', () => {
       isFinal: false,
       error: { code: 'TIMEOUT' },
     });
-    expect(lines).toEqual([expect.stringContaining('longer than 5 ms')]);
+    expect(lines).toEqual([expect.stringContaining('exceeded its timeout of 5 ms')]);
   });
 });
 

@@ -320,7 +320,7 @@ describe('undoing a join', () => {
     expect((await replica.token(id)).uses).toEqual([]);
     expect((await replica.record(first)).value).toMatchObject({ phase: 'undone', undoneReason: 'the disk is full' });
     expect(await replica.joins.admitted()).toBeNull();
-    expect(replica.events.at(-1)).toEqual({ type: 'join.rolled-back', subject: 'n1', detail: 'the disk is full' });
+    expect(replica.events.at(-1)).toEqual({ type: 'join.rolled-back', subject: 'n1', detail: 'The join was rolled back: the disk is full' });
   });
 
   it('may be repeated, and is told once', async () => {

@@ -264,7 +264,7 @@ describe("the cluster's part of the preflight", () => {
   it('fails when another host answers at the address of the joiner', async () => {
     const checks = await listening(() => check({ request: { dialBack: { peerNonce: 'other', replicaNonce: 'r' } } }));
     expect(failed(checks)).toEqual([['dial-back-peer', 'JOIN_CHECK_FAILED']]);
-    expect(verdict(checks, 'dial-back-peer', 'cluster')?.detail).toContain('another host');
+    expect(verdict(checks, 'dial-back-peer', 'cluster')?.detail).toContain('a different host');
   });
 
   it('is content with any answer where the own daemon of the joiner holds the port', async () => {

@@ -39,7 +39,7 @@ describe('the plan of a survivor that runs', () => {
 
   it('is held back by one that answers and does not stand aside', () => {
     const { blockers } = planFrom(makeGathered([makeRunning('n2', { refusal: 'there is a quorum' })]));
-    expect(blockers).toEqual([expect.objectContaining({ text: expect.stringContaining('n2 answers at'), canAccept: false })]);
+    expect(blockers).toEqual([expect.objectContaining({ text: expect.stringContaining('n2 is still responding at'), canAccept: false })]);
   });
 
   it('says that another one has the newer log, also when that one would stand aside', () => {
@@ -71,7 +71,7 @@ describe('who wants to apply it', () => {
   it('cannot accept that somebody answers', () => {
     const plan = planFrom(makeGathered([makeOther('n2', { answersAt: ['https://n2:2380'] })]));
     expect(() => refuseBlocked(plan, { confirm: 'n1-g2', acceptLoss: true })).toThrow(
-      expect.objectContaining({ code: 'RECOVERY_REFUSED', message: expect.stringContaining('n2 answers') }),
+      expect.objectContaining({ code: 'RECOVERY_REFUSED', message: expect.stringContaining('n2 is still responding') }),
     );
   });
 });

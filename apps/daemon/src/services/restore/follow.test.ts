@@ -111,7 +111,7 @@ describe('a prepared replica whose coordinator is gone', () => {
     await clock.advance(2_000);
     await own.turn();
     expect([own.phase(), own.etcd.outcome]).toEqual(['aborted', 'aborted']);
-    expect(own.etcd.told).toEqual([expect.stringMatching(/^restore\.start failed: .*n0 does not answer/)]);
+    expect(own.etcd.told).toEqual([expect.stringMatching(/^restore\.start failed: .*n0 is unreachable/)]);
     await own.turn();
     expect(own.record()?.isTold).toBe(true);
     expect(own.etcd.told).toHaveLength(1);
@@ -205,7 +205,7 @@ describe('what etcd cannot serve', () => {
     expect(own.restarts).toEqual(['once more']);
     for (let count = 0; count < 2; count += 1) await own.journal.fail(RESTORE_ID, 'again');
     await own.turn();
-    expect(own.restarts.at(-1)).toBe('alone: n0 serves it');
+    expect(own.restarts.at(-1)).toBe('alone: n0 is already serving the restored data');
   });
 
   it('is told in the data from before as one that was taken back', async () => {

@@ -39,7 +39,7 @@ describe('the CA on disk and the CA row', () => {
     await reconcile(ca);
     await expect(reconcile(other)).rejects.toMatchObject({
       code: 'CA_DIVERGED',
-      message: expect.stringMatching(new RegExp(`/etc/quorate/ca.crt.*${other.fingerprint}.*row.*${ca.fingerprint}`)),
+      message: expect.stringMatching(new RegExp(`/etc/quorate/ca.crt.*${other.fingerprint}.*recorded in etcd.*${ca.fingerprint}`)),
       hint: expect.stringContaining('/etc/quorate/ca.crt'),
       data: { file: '/etc/quorate/ca.crt', fileFingerprint: other.fingerprint, rowFingerprint: ca.fingerprint },
     });

@@ -54,7 +54,7 @@ describe('a voter with a cluster key', () => {
     await settle('a');
     await expect(settle('b', [first])).rejects.toMatchObject({
       code: 'CLUSTER_KEY_DIVERGED',
-      message: expect.stringMatching(new RegExp(`${fileOf('b')}.*${other.key.keyId}.*row.*${first.key.keyId}`)),
+      message: expect.stringMatching(new RegExp(`${fileOf('b')}.*${other.key.keyId}.*recorded in etcd.*${first.key.keyId}`)),
       hint: expect.stringContaining(fileOf('b')),
       data: { file: fileOf('b'), fileKeyId: other.key.keyId, rowKeyId: first.key.keyId },
     });

@@ -66,7 +66,7 @@ describe('keys out of a recovery kit', () => {
     const key = new AppError('CLUSTER_KEY_DIVERGED', { message: 'x', data: { fileKeyId: 'aa', rowKeyId: 'bb' } });
     expect(tellOfKit(key, times)).toMatchObject({
       message: 'this recovery kit (created 2026-11-21 16:51:00 UTC) contains the cluster key aa, but the backup requires the cluster key bb',
-      hint: expect.stringMatching(/made after 2026-11-21T16:53:00\.000Z .*--drop-encrypted/),
+      hint: expect.stringMatching(/created after 2026-11-21 16:53:00 UTC.*--drop-encrypted/),
     });
     expect(tellOfKit(key, { ...times, takenAt: null })).toMatchObject({ hint: expect.stringContaining('Use a recovery kit created later') });
     const other = new Error('else');

@@ -120,7 +120,7 @@ describe('failover', () => {
     n1.isAlive = false;
     const replica = startReplica(server.client, { nodes });
     await untilRestartedOn('n2', spec);
-    expect(await eventsOf('vm.restarted')).toEqual(["Restarting web on n2 because its node n1 is unreachable and the VM's lease has expired."]);
+    expect(await eventsOf('vm.restarted')).toEqual(["Restarting VM web on node n2 because its node n1 is unreachable and the VM's lease has expired"]);
     await expect(replica.hold('n1', firstRun(spec, true))).rejects.toMatchObject({ code: 'VM_BUSY' });
   });
 
@@ -139,7 +139,7 @@ describe('failover', () => {
     n1.vms.set(spec.id, { spec, fence: '1', state });
     await replica.release('n1', firstRun(spec));
     await untilRestartedOn('n1', spec);
-    expect(await eventsOf('vm.restarted')).toEqual([`Restarting web on n1 because ${reason}.`]);
+    expect(await eventsOf('vm.restarted')).toEqual([`Restarting VM web on node n1 because ${reason}`]);
   });
 
   it('restarts a VM once when two replicas have both planned its restart', async () => {

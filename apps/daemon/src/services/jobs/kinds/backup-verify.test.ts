@@ -35,7 +35,7 @@ describe('backup.verify', () => {
   it('tells every check as it is made, and the measured time', async () => {
     expect(await run(passed)).toEqual({
       result: { name: NAME, verified: true, failed: null, detail: null, restoreMs: 80 },
-      lines: ['note footer passed in 12 ms: whole'],
+      lines: ['note footer check passed in 12 ms: whole'],
       steps: [{ percent: 20, words: 'test-restoring the snapshot' }],
     });
   });
@@ -43,7 +43,7 @@ describe('backup.verify', () => {
   it('ends well for a snapshot that is broken: the job did what it was asked', async () => {
     const { result, lines } = await run(broken);
     expect(result).toEqual({ name: NAME, verified: false, failed: 'footer', detail: 'cut', restoreMs: null });
-    expect(lines).toEqual(['err footer failed in 12 ms: cut']);
+    expect(lines).toEqual(['err footer check failed in 12 ms: cut']);
   });
 
   it('takes only names of snapshots', () => {

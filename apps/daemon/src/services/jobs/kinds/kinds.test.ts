@@ -46,7 +46,7 @@ describe('http.request', () => {
     const log = (text: string, stream = 'out') => void notes.push(`${stream} ${text}`);
     await http(204).run({ url: 'https://hook.example/key-123?token=456' }, { ...at, log });
     await expect(http(500).run({ url: 'https://hook.example/a' }, { ...at, log })).rejects.toThrow();
-    expect(notes[0]).toMatch(/^note POST hook\.example answered with status 204 after \d+ ms$/);
+    expect(notes[0]).toMatch(/^note POST hook\.example responded with HTTP status 204 after \d+ ms$/);
     expect(notes[1]).toMatch(/status 500/);
   });
 
