@@ -56,7 +56,7 @@ describe('a cluster that lost its quorum for good', () => {
     const cluster = present();
     const plan = await recover(cluster, ['plan', '--json']);
     expect(plan.code).toBe(errorRow('RECOVERY_REFUSED').exit);
-    expect(plan.stderr).toContain('quorate-1 answers at');
+    expect(plan.stderr).toContain('quorate-1 is still responding at');
     expect(plan.stderr).toContain('Stop quorated on quorate-2');
   });
 

@@ -59,7 +59,7 @@ describe('a full database', () => {
     await fillUp(() => 'filler/one');
     await expect(write('late')).rejects.toThrow('NO_SPACE');
     await expect.poll(async () => (await status()).conditions.map(({ code }) => code), { timeout: 10_000 }).toContain('ALARM_NOSPACE');
-    expect((await status()).conditions.find(({ code }) => code === 'ALARM_NOSPACE')?.remedy).toContain('quorate cluster reclaim');
+    expect((await status()).conditions.find(({ code }) => code === 'ALARM_NOSPACE')?.remedy).toContain('quorate cluster defrag');
     await expect(replica.call('query', 'events.list', { limit: 5 })).resolves.toMatchObject({ events: expect.any(Array) });
     const usage = DatabaseUsageSchema.parse(await replica.call('query', 'database.usage'));
     expect(usage).toMatchObject({ isFull: true, isComplete: true, quotaBytes: QUOTA });

@@ -46,7 +46,7 @@ it('shows the cluster certificate until own files are there, then each new pair,
     listeners: { public: { tls: 'files', cert_file: path.join(directory, own[0]), key_file: path.join(directory, own[1]) } },
   });
   const tls = await openPublicTls({ config, logger: silentLogger }, directory);
-  expect(tls.problem()).toMatch(/own\.pem cannot be read/);
+  expect(tls.problem()).toMatch(/cannot read .*own\.pem/);
   const server = await createPublicServer({
     services: () => null,
     logger: silentLogger,

@@ -78,7 +78,7 @@ describe('fetchPinnedCa', () => {
     });
     const port = await listen(server);
     await expect(fetch(port)).rejects.toEqual(refused('JOIN_FINGERPRINT_MISMATCH', { successor: other.fingerprint }));
-    await expect(fetch(port, `sha256:${'0'.repeat(64)}`)).rejects.toMatchObject({ message: expect.stringContaining('presents another CA') });
+    await expect(fetch(port, `sha256:${'0'.repeat(64)}`)).rejects.toMatchObject({ message: expect.stringContaining('presented a CA that does not match') });
   });
 
   it('refuses a listener that shows the right CA behind a certificate of its own', async () => {

@@ -300,7 +300,7 @@ describe('a transaction in a cluster of three', () => {
       await expect(written).rejects.toMatchObject({
         code: 'NO_QUORUM',
         data: { outcome: 'unknown' },
-        hint: expect.stringContaining('may be repeated'),
+        hint: expect.stringContaining('retry if needed'),
       });
     } finally {
       for (const member of followers) thaw(member.process().pid);

@@ -122,7 +122,9 @@ describe.skipIf(qemuHere === null)('quorate vm', () => {
     expect(await refused('vm snapshot revert web clean --yes')).toMatch(hint);
     const jobId = (await shown('web')).failure?.jobId;
     for (const text of [await refused(`job wait ${jobId}`), await said(`job show ${jobId}`), await said('vm show web')]) expect(text).toMatch(hint);
-    expect(await (await rest('GET', `/v1/jobs/${jobId}`)).json()).toMatchObject({ error: { code: 'VM_STATE', hint: expect.stringContaining('Edit the') } });
+    expect(await (await rest('GET', `/v1/jobs/${jobId}`)).json()).toMatchObject({
+      error: { code: 'VM_STATE', hint: expect.stringContaining('Change the VM') },
+    });
     await said('vm snapshot delete web clean --yes');
   });
 

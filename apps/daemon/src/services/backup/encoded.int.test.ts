@@ -187,7 +187,7 @@ describe('an encoded snapshot that is not as it was taken', () => {
     const verification = await verify(file);
     // Whose signature it has cannot be told without that key.
     expect(failed(verification)).toEqual(['decode']);
-    expect(verification.checks[0]?.detail).toContain(`encrypted with the cluster key ${before.key.keyId}`);
+    expect(verification.checks[0]?.detail).toContain(`encrypted with cluster key ${before.key.keyId}`);
     await expect(opener().openWhole(file, signal)).rejects.toMatchObject({ code: 'SNAPSHOT_KEY_UNKNOWN' });
     await expect(verify(file, stored(null))).rejects.toMatchObject({ code: 'CLUSTER_KEY_MISSING' });
     // As a former key it opens what it has sealed.
