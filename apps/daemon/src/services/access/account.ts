@@ -72,6 +72,7 @@ export const createAccount = (deps: AccountDeps) => ({
 
   /** Nothing holds until it is confirmed. Throws SIGN_IN_REFUSED, CONFLICT when there is a second factor already. */
   beginSecondFactor: async (input: { password: string }, change: ActorChange): Promise<{ uri: string; secret: string }> => {
+    // terminology-ignore: this label is an input of the secret derivation.
     const base32 = encodeBase32(change.once.seed('second factor').subarray(0, SECRET_BYTES)).toUpperCase();
     const stored = await ownOf(deps, change);
     await proveIdentity(deps, { stored, password: input.password }, change);

@@ -81,7 +81,7 @@ export const openAlertsRoom = (here: AlertsHere) => {
       if (others.length >= MUTES_MAX)
         throw new AppError('CONFLICT', {
           message: `the limit of ${MUTES_MAX} muted alerts has been reached`,
-          hint: 'Unmute an alert, or mute a health check without a subject to cover all of its alerts at once.',
+          hint: 'Unmute an alert, or mute a health check without a subject to cover all of its alerts.',
         });
       await store.mute(mute, Math.ceil(forMs / 1_000) + MUTE_SPARE_SECONDS, { signal });
       audit.change({ target: auditTargetOf(mute) });

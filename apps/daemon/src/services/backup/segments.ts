@@ -32,6 +32,7 @@ const contentSchema = lazy(() =>
 type Content = z.output<ReturnType<typeof contentSchema>>;
 type Sealing = Pick<ClusterKey, 'sealer'>;
 
+// terminology-ignore: stored segments are encrypted with this context.
 const contextOf = (segment: Segment): string => `continuous copy ${segmentName(segment)}`;
 
 /** The text of its object. */

@@ -187,7 +187,7 @@ const writeDown = async ({ events, self, signal }: MaintenanceHere, { asked, end
     events.record({
       type: 'database.defragmented',
       subject: self().name,
-      detail: `Requested by ${name}. Database size on ${summaryOf(end) || 'all members is unchanged'}`,
+      detail: `Requested by ${name}. ${summaryOf(end) === '' ? 'No member was defragmented.' : `Database size on ${summaryOf(end)}`}`,
     });
   const record = { actor: { kind, name, id, role }, from, action: 'database.defragment', target: '', input: '{}', requestId, before: null };
   const result = end.phase === 'done' ? ('done' as const) : ('failed' as const);

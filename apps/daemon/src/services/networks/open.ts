@@ -88,10 +88,7 @@ export const openNetworksRoom = (here: NetworksHere, sources: FilterSources) => 
         const [look, { rows, unreadable }] = [await vms.look(signal), await store.all(signal)];
         if (once.isRepeat && !unreadable.includes(name) && !rows.some((row) => row.name === name)) return { name };
         if (!unreadable.includes(name)) audit.change({ before: named(name, rows) });
-        const users = [
-          ...new Set(machinesOn(name, look).map((machine) => machine.name)),
-          ...look.unreadable.map((machine) => `possibly ${machine} (unreadable record)`),
-        ];
+        const users = [...new Set(machinesOn(name, look).map((machine) => machine.name)), ...look.unreadable.map((machine) => `possibly ${machine}`)];
         if (users.length > 0)
           throw new AppError('IN_USE', { message: `network ${name} is in use by these VMs: ${users.slice(0, 10).join(', ')}`, data: { name } });
         const told = await events.toPut({ type: 'network.deleted', subject: name, detail: `Deleted by ${actor.name}` }, signal);

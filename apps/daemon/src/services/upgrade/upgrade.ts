@@ -160,9 +160,10 @@ const lookAtSnapshot = async (deps: UpgradeDeps, upgrade: Upgrade, signal: Abort
 };
 
 const tell = ({ logger, recordEvent }: UpgradeDeps, upgrade: Upgrade): void => {
-  logger.info({ id: upgrade.id, round: upgrade.round, replica: upgrade.turn, pauseReason: upgrade.held?.why }, 'the upgrade advanced to the next step');
+  logger.info({ id: upgrade.id, round: upgrade.round, upgrading: upgrade.turn, pauseReason: upgrade.held?.why }, 'the upgrade advanced to the next step');
   if (upgrade.held !== null) recordEvent({ type: 'upgrade.stopped', subject: upgrade.id, detail: `The upgrade is paused: ${upgrade.held.why}` });
-  if (upgrade.endedAtMs !== null) recordEvent({ type: 'upgrade.completed', subject: upgrade.id, detail: `Upgraded to ${upgrade.rounds.map(wordsOf).join(', ')}` });
+  if (upgrade.endedAtMs !== null)
+    recordEvent({ type: 'upgrade.completed', subject: upgrade.id, detail: `Upgraded to ${upgrade.rounds.map(wordsOf).join(', ')}` });
 };
 
 /** The upgrade in the words of the API. */
