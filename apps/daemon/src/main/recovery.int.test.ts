@@ -95,7 +95,7 @@ describe('two survivors of four, whose daemons run', () => {
     await serveAgain(one);
     expect((await recovery(one)).recovery).toMatchObject({ outcome: 'done', phase: 'done', fromGeneration: 1, toGeneration: 2 });
     expect((await recovery(one)).recovery?.steps.map(({ text }) => text)).toContain(`${nameOf(other)} has stopped its etcd for the recovery`);
-    expect(await runs.get(other)?.end).toMatchObject({ code: 'GENERATION_FENCED', message: expect.stringContaining('runs as generation 2') });
+    expect(await runs.get(other)?.end).toMatchObject({ code: 'GENERATION_FENCED', message: expect.stringContaining('is at generation 2') });
     const status = await cluster(one);
     expect([status.generation, status.members.map(({ name, role }) => `${name} ${role}`)]).toEqual([2, [`${nameOf(one)} voter`]]);
     expect(await tokens(one)).toEqual(['kept']);

@@ -63,7 +63,7 @@ export const aboutBackups = {
   BACKUP_RETENTION_SUSPENDED: ({ kept, wanted }) => ({
     severity: 'warning',
     title: 'Backup pruning is paused until you confirm the retention policy.',
-    why: 'A restore brought back an older policy that keeps fewer backups. Applying that policy would delete backups that you may still need.',
+    why: 'The restored data contains an older policy that keeps fewer backups. Applying that policy would delete backups that you may still need.',
     evidence: `retention before the restore: ${retentionWords(kept)}; restored retention: ${retentionWords(wanted)}`,
     remedy: `To keep the previous retention, run "quorate backup policy set ${retentionFlags(kept)}". To accept the restored retention and delete the extra backups, run "quorate backup policy set ${retentionFlags(wanted)}".`,
     subject: null,

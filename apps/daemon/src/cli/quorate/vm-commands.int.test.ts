@@ -118,7 +118,7 @@ describe.skipIf(qemuHere === null)('quorate vm', () => {
     expect(await shown('web')).toMatchObject({ state: 'running', isRestartNeeded: true, disks: [{ sizeBytes: 8 * 2 ** 20 }], failure: null });
     expect(await greetings('web')).toBe(2);
     // The hint comes from the node and passes through the job record.
-    const hint = /to fix:? +Edit the \w+ to/i;
+    const hint = /to fix:? +Change the VM to/i;
     expect(await refused('vm snapshot revert web clean --yes')).toMatch(hint);
     const jobId = (await shown('web')).failure?.jobId;
     for (const text of [await refused(`job wait ${jobId}`), await said(`job show ${jobId}`), await said('vm show web')]) expect(text).toMatch(hint);
