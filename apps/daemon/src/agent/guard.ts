@@ -15,7 +15,7 @@ runs() { read -r stat < "/proc/$pid/stat" && set -- \${stat##*) } && [ "\${20}" 
 trap 'runs && kill -KILL "$pid" && echo "${GUARD_MESSAGE}"' EXIT
 trap exit HUP INT TERM
 while runs; do
-  while read -r told _ < "$file" && read -r again _ < "$file"; do [ "$told" != "$again" ] || { due=$told; break; }; done 2> /dev/null
+  while read -r first _ < "$file" && read -r again _ < "$file"; do [ "$first" != "$again" ] || { due=$first; break; }; done 2> /dev/null
   read -r up _ < /proc/uptime || exit
   left=$((due - \${up%.*} * 100 - 1\${up#*.} + 100))
   [ "$left" -gt 0 ] || exit 0

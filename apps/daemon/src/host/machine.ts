@@ -59,4 +59,5 @@ const read = (file: string): Promise<string | null> =>
     () => null,
   );
 
+// terminology-ignore: this label is an input of stored host fingerprints.
 const digest = (text: string): string => createHash('sha256').update(`quorate machine ${text}`).digest('hex').slice(0, 16);

@@ -42,6 +42,7 @@ export const keyIdOf = (key: Buffer): string => createHash('sha256').update('quo
 /** Seals and opens with subkeys of a cluster key (32 random bytes). */
 export const createSealer = (key: Buffer): Sealer => {
   const keyId = keyIdOf(key);
+  // terminology-ignore: this label is an input of the key derivation.
   const subkey = (context: string): Buffer => derive(key, `quorate seal v1\0${context}`);
   return {
     seal: (plaintext, context) => {

@@ -77,6 +77,7 @@ export const qemuArguments = ({ spec, accel, pathOf, bases, network, board, isIn
 
 /** What the memory of a machine fits, in words. */
 export const hardwareOf = ({ cpus, memoryBytes, disks, nics, iso }: VmSpec): string =>
+  // terminology-ignore: snapshots store this text, and it is compared when their memory is loaded.
   `processors: ${cpus}, memory: ${memoryBytes / 2 ** 20} MiB, disks: ${disks.length}, network cards: ${nics.length}, ISO: ${iso?.image ?? 'none'}`;
 
 /** Whether a process that began with one spec is what the other describes. */

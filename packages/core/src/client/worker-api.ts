@@ -20,7 +20,7 @@ export type WorkerApi = {
     readonly progress: Call<Attempt & { percent?: number | null; words?: string; lines: Line[] }, unknown>;
     readonly complete: Call<Attempt & { result: Json }, unknown>;
     readonly fail: Call<Attempt & { error: { code: string; message: string; hint?: string }; isFinal: boolean }, unknown>;
-    readonly handBack: Call<Attempt, unknown>;
+    readonly release: Call<Attempt, unknown>;
   };
 };
 
