@@ -69,22 +69,22 @@ export const secretFile = (path: string, ifExists: 'reject' | 'replace'): Secret
   const checkPath = async (): Promise<void> => {
     const found = await lstat(path).catch((error: NodeJS.ErrnoException) => (error.code === 'ENOENT' ? null : Promise.reject(error)));
     const isFile = found === null ? basename(path) !== '' && !path.endsWith('/') : found.isFile();
-    if (!isFile) throw new AppError('INVALID_INPUT', { message: `"${path}" is not a regular file`, hint: 'Name a file, not a directory, link or device.' });
+    if (!isFile) throw new AppError('INVALID_INPUT', { message: `"${path}" is not a regular file`, hint: 'Specify a regular file, not a directory, link or device.' });
     if (found !== null && ifExists === 'reject')
-      throw new AppError('INVALID_INPUT', { message: `${path} exists already`, hint: 'Name a new file. An existing file is never overwritten.' });
+      throw new AppError('INVALID_INPUT', { message: `${path} already exists`, hint: 'Specify a new file. Existing files are never overwritten.' });
   };
   return {
     name: path,
     prepare: async () => {
       await checkPath();
       handle = await open(temporary, 'wx', 0o600).catch((error: NodeJS.ErrnoException) => {
-        throw error.code === 'ENOENT' ? new Error(`there is no directory ${dirname(path)}`) : error;
+        throw error.code === 'ENOENT' ? new Error(`directory ${dirname(path)} does not exist`) : error;
       });
       await handle.writeFile(Buffer.alloc(RESERVED_BYTES));
       await handle.sync();
     },
     write: async (text) => {
-      if (handle === null) throw new Error('the file was not prepared');
+      if (handle === null) throw new Error('the output file was not opened before writing');
       const bytes = Buffer.from(text);
       for (let done = 0; done < bytes.length; ) done += (await handle.write(bytes, done, bytes.length - done, done)).bytesWritten;
       await handle.truncate(bytes.length);

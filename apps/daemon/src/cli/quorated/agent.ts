@@ -33,7 +33,7 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
   const invitation = options.invite === undefined ? null : parseInvitation(options.invite);
   if (existsSync(join(dataDir, 'identity.json')))
     throw new AppError('CONFLICT', {
-      message: `${dataDir} holds a replica`,
+      message: `${dataDir} contains the data of a replica, so this host cannot run the node agent`,
       hint: 'To run VMs on a replica, run "sudo quorated node enable" instead.',
     });
   const name = nameOf(options.name ?? (await readJoined(dir))?.name ?? hostname());
@@ -45,21 +45,21 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
   const logger = createLogger({ level: config.log.level, forJournal: Boolean(env.JOURNAL_STREAM) && process.stdout.isTTY !== true });
   const closer = createCloser();
   const over = new AbortController();
-  const end = (): void => over.abort(new AppError('STOPPING', { message: 'this agent is stopping' }));
+  const end = (): void => over.abort(new AppError('STOPPING', { message: 'the node agent is stopping' }));
   const here = { dir, searchPath: env.PATH ?? '', logger, clock, closer, signal: over.signal };
   setMaxListeners(0, over.signal);
   try {
     await untilInterrupted(async (signal) => {
       signal.addEventListener('abort', end, { once: true });
       const problems = await checkFilePermissions({ config, paths: resolvePaths(config), configFile: null }, logger);
-      if (problems.length > 0) logger.warn({ problems }, 'other users have access to keys or data; run the commands to fix this');
+      if (problems.length > 0) logger.warn({ problems }, 'keys or data are accessible to other users; run the listed commands to fix the permissions');
       await openDataDir(dataDir);
       await lockAgentDir(here);
       await clearAgentStatus(dir);
       if (invitation !== null && unit !== 'absent') process.stdout.write(`joining the cluster as node ${name}\n`);
       const joined: Joined | null = invitation === null ? await readJoined(dir) : await joinAsNode({ dir, name, invitation }, signal);
       if (joined === null)
-        throw new AppError('CONFIG_INVALID', { message: 'this host is no node yet', hint: 'Run the command that "quorate node token create" prints.' });
+        throw new AppError('CONFIG_INVALID', { message: 'this host has not joined a cluster as a node', hint: 'Run "quorate node token create" on a replica, then run the command it prints on this host.' });
       if (unit !== 'absent') return;
       closer.push('status file', () => clearAgentStatus(dir));
       const onHeartbeat = createAgentStatusWriter(dir, logger);
@@ -67,12 +67,12 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
       dial(joined.replicaUrls);
       fitMemory({ signal, logger });
       logger.info({ name: joined.name }, 'ready');
-      await notifyUnit(env.NOTIFY_SOCKET, { ready: true, status: `the node ${joined.name}` });
+      await notifyUnit(env.NOTIFY_SOCKET, { ready: true, status: `running as node ${joined.name}` });
       await untilAborted(signal);
     });
   } finally {
     end();
-    for (const failed of await closer.close()) logger.warn({ step: failed.name, chain: errorChain(failed.error) }, 'a step did not close cleanly');
+    for (const failed of await closer.close()) logger.warn({ step: failed.name, chain: errorChain(failed.error) }, 'a shutdown step failed');
     if (unit === 'active') await systemctl('start', AGENT_UNIT);
   }
   if (unit === 'absent') return;
@@ -81,16 +81,16 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
   await systemctl('enable', '--now', '--quiet', AGENT_UNIT);
   process.stdout.write(`started ${AGENT_UNIT}; waiting for it to connect to the cluster\n`);
   const { qemuVersion } = await waitForAgentConnection(dir);
-  const next = qemuVersion === null ? 'It cannot run VMs until QEMU is installed: sudo quorated node enable' : 'On a replica: quorate node list';
-  process.stdout.write(`${name} is a node now. ${next}\n`);
+  const next = qemuVersion === null ? 'To run VMs, install QEMU with "sudo quorated node enable".' : 'To check its status, run "quorate node list" on a replica.';
+  process.stdout.write(`Node ${name} joined the cluster. ${next}\n`);
 };
 
 const nameOf = (text: string): string => {
   const parsed = MemberNameSchema.safeParse(text);
   if (parsed.success) return parsed.data;
   throw new AppError('INVALID_INPUT', {
-    message: `${JSON.stringify(text)} is no name of a node: ${parsed.error.issues[0]?.message}`,
-    hint: 'Give one with --name.',
+    message: `${JSON.stringify(text)} is not a valid node name: ${parsed.error.issues[0]?.message}`,
+    hint: 'Specify a valid name with --name.',
   });
 };
 
@@ -99,6 +99,6 @@ const systemctl = async (...args: readonly string[]): Promise<void> => {
   if (code === 0) return;
   throw new AppError('UNSUPPORTED', {
     message: `systemctl ${args.join(' ')} failed: ${stderr.trim()}`,
-    hint: `Look at it: "journalctl -u ${AGENT_UNIT} -n 50".`,
+    hint: `Check the log with "journalctl -u ${AGENT_UNIT} -n 50".`,
   });
 };

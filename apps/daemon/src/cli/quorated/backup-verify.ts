@@ -25,12 +25,12 @@ type VerifyOptions = KeyOption & { readonly scratch?: string; readonly json?: bo
 export const backupVerifyCommand = (): Command =>
   withKeyOption(
     new Command('verify')
-      .description('Restore a snapshot in a throwaway etcd and check what is in it; any etcd snapshot will do, also one by "etcdctl snapshot save".')
-      .argument('<file>', 'the snapshot; its manifest is looked for beside it'),
+      .description('Verify an etcd snapshot by restoring it into a temporary etcd and checking its contents. Also accepts files from "etcdctl snapshot save".')
+      .argument('<file>', 'snapshot file; a manifest in the same directory is used if present'),
   )
-    .option('--scratch <dir>', 'where to restore it (default: beside the file, else the directory for temporary files)')
+    .option('--scratch <dir>', "directory for the temporary restore (default: the snapshot's directory, or else the system's temporary directory)")
     .option('--json', 'print JSON')
-    .addHelpText('after', '\nExit status: 0 every check passed; 65 one failed; another one when it could not be checked.')
+    .addHelpText('after', '\nExit status: 0 if all checks passed, 65 if a check failed, or another value if verification could not run.')
     .action((file: string, options: VerifyOptions) => runCommand(() => verify(resolve(file), options)));
 
 const verify = async (file: string, options: VerifyOptions): Promise<void> => {
@@ -75,9 +75,9 @@ const lineOf = ({ check, outcome, tookMs, detail }: CheckResult): string =>
   `${check.padEnd(10)} ${outcome.padEnd(8)} ${`${Math.round(tookMs)} ms`.padStart(9)}  ${detail}`;
 
 const verdictOf = (verification: Verification): string => {
-  if (isVerified(verification)) return `\nverified: restored and serving after ${verification.restoreMs} ms`;
+  if (isVerified(verification)) return `\nverified: the snapshot was restored and served requests after ${verification.restoreMs} ms`;
   const failed = verification.checks.find(({ outcome }) => outcome === 'failed');
-  return `\nBROKEN: the check "${failed?.check ?? 'restore'}" failed; restore another snapshot`;
+  return `\nFAILED: the snapshot did not pass the "${failed?.check ?? 'restore'}" check. Use a different snapshot.`;
 };
 
 const scratchFor = async (file: string, named: string | undefined): Promise<string> => {

@@ -8,16 +8,16 @@ import { type ConfigOptions, loadFrom, withConfigOptions } from './options';
 import { runCommand } from './print-error';
 
 export const caCommand = (): Command => {
-  const command = new Command('ca').description('The certificate authority of the cluster.');
+  const command = new Command('ca').description('Manage the cluster certificate authority (CA) on this host.');
   command.addCommand(
     withConfigOptions(
-      new Command('init').description('Make cluster CA and cluster key for mode bootstrap, if there are none; copy all three files to every member.'),
+      new Command('init').description('Create the cluster CA and cluster key for "etcd.mode: bootstrap", unless they exist. Copy the three files to every replica.'),
     )
       .option('--json', 'print JSON')
       .action((options: ConfigOptions & { json?: boolean }) => runCommand(() => init(options))),
   );
   command.addCommand(
-    withConfigOptions(new Command('fingerprint').description('Print the fingerprint that joiners pin.'))
+    withConfigOptions(new Command('fingerprint').description('Print the cluster CA fingerprint, which joining hosts use to verify the cluster.'))
       .option('--json', 'print JSON')
       .action((options: ConfigOptions & { json?: boolean }) => runCommand(() => fingerprint(options))),
   );
@@ -34,7 +34,7 @@ const init = async (options: ConfigOptions & { json?: boolean }): Promise<void> 
   if (options.json) process.stdout.write(`${JSON.stringify(facts)}\n`);
   else
     process.stdout.write(
-      `cluster      ${ca.clusterId}\nfingerprint  ${ca.fingerprint}\ncertificate  ${files.certFile}\nkey          ${files.keyFile}\ncluster key  ${paths.clusterKeyFile}\n\nCopy all three files to the same place on every member, mode 0600, then start all members with etcd.mode: bootstrap.\n`,
+      `cluster      ${ca.clusterId}\nfingerprint  ${ca.fingerprint}\ncertificate  ${files.certFile}\nkey          ${files.keyFile}\ncluster key  ${paths.clusterKeyFile}\n\nCopy all three files to the same paths on every replica (mode 0600), then start all replicas with "etcd.mode: bootstrap".\n`,
     );
 };
 
@@ -43,8 +43,8 @@ const refuseMember = async ({ dataDir }: ReplicaPaths): Promise<void> => {
   const identity = await readIdentity(dataDir);
   if (!identity?.hasServed) return;
   throw new AppError('CONFLICT', {
-    message: `${dataDir} belongs to ${identity.memberName}, a member of cluster ${identity.clusterId}, which has CA and cluster key already`,
-    hint: 'Start this replica: it fetches the cluster key from another voter. A lost CA comes back from any voter, or from the recovery kit.',
+    message: `${dataDir} belongs to replica ${identity.memberName} of cluster ${identity.clusterId}, which already has a CA and a cluster key`,
+    hint: 'Start this replica to fetch the cluster key from another voter. If the CA files are lost, restore them from any voter or from the recovery kit.',
   });
 };
 
@@ -52,7 +52,7 @@ const fingerprint = async (options: ConfigOptions & { json?: boolean }): Promise
   const files = caFilesOf(pathsOf(await loadFrom(options)));
   const ca = await readClusterCa(files);
   if (!ca)
-    throw new AppError('CA_MISSING', { message: `there is no cluster CA at ${files.certFile}`, hint: 'Start the replica once, or run "quorated ca init".' });
+    throw new AppError('CA_MISSING', { message: `no cluster CA found at ${files.certFile}`, hint: 'Start the replica to create the CA, or run "quorated ca init".' });
   process.stdout.write(options.json ? `${JSON.stringify({ fingerprint: ca.fingerprint, clusterId: ca.clusterId })}\n` : `${ca.fingerprint}\n`);
 };
 

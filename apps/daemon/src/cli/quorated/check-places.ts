@@ -42,7 +42,7 @@ export const checkPlaces = async (loaded: LoadedConfig, unitDirectories?: readon
   for (const place of placesIn(loaded)) {
     const why = refusalOfUnit(sandbox, place.path, place.access) ?? (await refusalOfOwner(sandbox, place));
     if (why === null) continue;
-    const rule = `the service may not ${place.access} there: ${sandbox.file} has ${why}`;
+    const rule = `the systemd service cannot ${place.access} this path because ${sandbox.file} sets ${why}`;
     found.push({ problem: problemAt(loaded, place, rule), need: { ...place, why } });
   }
   if (found.length === 0) return;
@@ -55,8 +55,8 @@ export const checkPlaces = async (loaded: LoadedConfig, unitDirectories?: readon
 const howTo = (needs: readonly Need[], dropIn: string): string => {
   const made = [...new Set(needs.flatMap(({ path, access: wanted }) => (wanted === 'write' ? [path] : [])))];
   return [
-    `put these lines into /etc/systemd/system/${UNIT}.d/places.conf, then "systemctl daemon-reload" and "systemctl restart ${UNIT}".`,
-    ...(made.length === 0 ? [] : [`The unit starts only when what it names is there: mkdir -p -m 0700 ${made.join(' ')}`]),
+    `Add the following lines to /etc/systemd/system/${UNIT}.d/places.conf, then run "systemctl daemon-reload" and "systemctl restart ${UNIT}".`,
+    ...(made.length === 0 ? [] : [`The directories must exist before the unit starts. Create them with: mkdir -p -m 0700 ${made.join(' ')}`]),
     '',
     dropIn,
   ].join('\n');
@@ -68,7 +68,7 @@ const refusalOfOwner = async ({ readsAll }: UnitSandbox, { path, access: wanted 
   const needed = found?.isDirectory() === true ? 0o005 : 0o004;
   return found === null || found.uid === 0 || (found.mode & needed) === needed
     ? null
-    : 'CapabilityBoundingSet= without CAP_DAC_READ_SEARCH, and it belongs to another user';
+    : 'CapabilityBoundingSet= without CAP_DAC_READ_SEARCH, and the path belongs to another user';
 };
 
 const problemAt = ({ sources, file }: LoadedConfig, { key, path }: Place, rule: string): ConfigProblem =>
@@ -81,6 +81,6 @@ const checkForMe = async (loaded: LoadedConfig): Promise<void> => {
   const place: Place = { key: 'workers.backup.dir', path: dir, access: 'write' };
   await access(await nearestDirectory(dir), constants.W_OK | constants.X_OK).catch((error: unknown) => {
     const failure = toDirFailure(error, dir);
-    throw configInvalid([problemAt(loaded, place, `must be a directory that can be written: ${failure instanceof Error ? failure.message : ''}`)], error);
+    throw configInvalid([problemAt(loaded, place, `must be a writable directory: ${failure instanceof Error ? failure.message : ''}`)], error);
   });
 };

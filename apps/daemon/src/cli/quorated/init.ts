@@ -22,13 +22,13 @@ type InitOptions = ConfigOptions & {
 /** `quorated init`: the first administrator, from the host itself. */
 export const initCommand = (): Command =>
   withConfigOptions(
-    new Command('init').description('Make the first administrator of a new cluster, over the admin socket of this host; no set-up secret needed.'),
+    new Command('init').description('Create the first administrator of a new cluster. Uses the local admin socket, so the setup secret is not required.'),
   )
-    .requiredOption('--user <name>', 'name of the administrator: lower-case letters, digits, ".", "_", "-", "@"')
-    .option('--display-name <name>', 'what people call that person')
-    .option('--password-stdin', 'read the password from standard input; without it a terminal is asked, and without a terminal one is made and printed')
-    .option('--api-token <file>', 'also make an API token for automation, which does not expire, and write it to this new file, mode 0600')
-    .option('--api-token-role <role>', 'what it may do: viewer, operator or admin', 'admin')
+    .requiredOption('--user <name>', 'user name of the administrator (lowercase letters, digits, ".", "_", "-" and "@")')
+    .option('--display-name <name>', 'display name of the administrator')
+    .option('--password-stdin', 'read the password from standard input (default: prompt for it, or generate and print one if there is no terminal)')
+    .option('--api-token <file>', 'also create a non-expiring API token and write it to this new file (mode 0600)')
+    .option('--api-token-role <role>', 'role of the API token: viewer, operator or admin', 'admin')
     .option('--json', 'print JSON')
     .addHelpText(
       'after',
@@ -75,7 +75,7 @@ const formatResult = (
   { apiTokenFile, isJson }: { readonly apiTokenFile: string | null; readonly isJson: boolean },
 ): string => {
   if (isJson) return `${JSON.stringify({ user, password, apiTokenFile })}\n`;
-  const passwordLines = password === null ? '' : `password       ${password}\n               shown only here; to be changed at the first sign-in\n`;
+  const passwordLines = password === null ? '' : `password       ${password}\n               This password is shown only once and must be changed at first sign-in.\n`;
   return `administrator  ${user.userName}\n${passwordLines}${apiTokenFile === null ? '' : `API token      ${apiTokenFile}\n`}`;
 };
 
@@ -83,7 +83,7 @@ const formatResult = (
 const planApiToken = ({ apiToken, apiTokenRole }: InitOptions): TokenFile | null => {
   if (apiToken === undefined) return null;
   const role = RoleSchema.safeParse(apiTokenRole);
-  if (!role.success) throw new AppError('INVALID_INPUT', { message: `--api-token-role ${apiTokenRole} is not viewer, operator or admin` });
+  if (!role.success) throw new AppError('INVALID_INPUT', { message: `invalid --api-token-role ${apiTokenRole}: must be viewer, operator or admin` });
   return { file: resolve(apiToken), role: role.data };
 };
 
@@ -91,5 +91,5 @@ const planApiToken = ({ apiToken, apiTokenRole }: InitOptions): TokenFile | null
 const readPassword = async ({ passwordStdin, user }: InitOptions): Promise<string | null> => {
   if (passwordStdin) return readPasswordFromInput();
   if (process.stdin.isTTY !== true || process.stderr.isTTY !== true) return null;
-  return askForPassword(`Password for ${user}, at least 12 characters (empty: make one): `);
+  return askForPassword(`Password for ${user} (at least 12 characters, or leave empty to generate one): `);
 };

@@ -28,7 +28,7 @@ export type QemuHost = {
 export const ensureQemu = async (host: QemuHost): Promise<string> => {
   const installed = await findQemuVersion(host);
   if (installed !== null) return installed;
-  if (!host.isRoot) throw missing('only root can install it', `Run "sudo ${INSTALL_COMMAND}", ${THEN_RETRY}`);
+  if (!host.isRoot) throw missing('installing it requires root', `Run "sudo ${INSTALL_COMMAND}", ${THEN_RETRY}`);
   host.write(`installing QEMU: ${INSTALL_COMMAND}\n`);
   // One unreachable source makes the update fail although the others may have QEMU, so only the install decides.
   await runApt(host, ['update']);

@@ -29,32 +29,32 @@ const TRIAL_MS = 180_000;
 const LOOK_EVERY_MS = 500;
 /** So often systemd starts it again before nobody believes in it any more. */
 const DEATHS = 3;
-const TAKEN_BACK = 'The former Quorate is in place again. "journalctl -u quorated" has what the other one said.';
+const TAKEN_BACK = 'The previous release was restored. Run "journalctl -u quorated" to see the log of the failed release.';
 
 export const installCommand = (): Command =>
   withConfigOptions(
-    new Command('install').description('Put another Quorate in the place of the one on this host, restart the replica, and go back when it does not serve.'),
+    new Command('install').description('Install a different Quorate release on this host and restart the replica. Rolls back if the new release fails to start.'),
   )
-    .argument('[file]', 'quorate-VERSION.tar.gz or quorate_VERSION_all.deb (default: what an upgrade of the cluster has ordered)')
+    .argument('[file]', 'quorate-VERSION.tar.gz or quorate_VERSION_all.deb (default: the package requested by a cluster upgrade)')
     .addHelpText(
       'after',
       `
 Example:
   sudo quorated install quorate-0.3.0.tar.gz
 
-This is about one host. "quorate upgrade" brings a whole cluster over, one replica after the other.`,
+This command upgrades only this host. For a rolling upgrade of all replicas, use "quorate upgrade".`,
     )
     .action((file: string | undefined, options: ConfigOptions) => runCommand(() => install(file, options)));
 
 const install = async (file: string | undefined, options: ConfigOptions): Promise<void> => {
   if (!isLaunched(dirname(fileURLToPath(import.meta.url))))
     throw new AppError('UNSUPPORTED', {
-      message: 'this Quorate was not installed from a package, nor by install.sh',
-      hint: 'Replace its files where they lie.',
+      message: 'Quorate was not installed on this host from a Debian package or with install.sh',
+      hint: 'Replace the installed files manually.',
     });
   const paths = resolvePaths((await loadFrom(options)).config);
   const order = file === undefined ? await readOrder() : null;
-  if (file === undefined && order === null) return void process.stdout.write('nothing was ordered\n');
+  if (file === undefined && order === null) return void process.stdout.write('no installation is pending\n');
   try {
     const note: Note = order && {
       write: async (version, why) => {
@@ -63,7 +63,7 @@ const install = async (file: string | undefined, options: ConfigOptions): Promis
       },
     };
     const version = await replace(resolve(file ?? order?.archive ?? ''), paths, note);
-    process.stdout.write(`Quorate ${version} is in place\n`);
+    process.stdout.write(`installed Quorate ${version}\n`);
   } finally {
     if (order !== null) await removeOrder();
   }
@@ -142,8 +142,8 @@ const restartAndWatch = async ({ dataDir, adminSocket }: Paths, before: number |
     const last = await readLastError(dataDir);
     if (last !== null) deaths.add(last.pid);
     if (deaths.size >= DEATHS || (await unitState()) === 'inactive')
-      throw new AppError('UNSUPPORTED', { message: last?.message ?? 'it ends as soon as it is started', hint: TAKEN_BACK });
+      throw new AppError('UNSUPPORTED', { message: last?.message ?? 'the new release exits immediately after starting', hint: TAKEN_BACK });
     await sleep(LOOK_EVERY_MS);
   }
-  throw new AppError('TIMEOUT', { message: `it did not serve within ${TRIAL_MS / 1_000} seconds`, hint: TAKEN_BACK });
+  throw new AppError('TIMEOUT', { message: `the new release did not become ready within ${TRIAL_MS / 1_000} seconds`, hint: TAKEN_BACK });
 };

@@ -23,7 +23,7 @@ const POLL_MS = 300;
 const SILENCE_MS = 15_000;
 
 /** What becomes of a join that was pushed to this host and is still under way. */
-const OVERTAKEN = { code: 'JOIN_ROLLED_BACK', message: '"quorated join" on this host took its place', hint: 'See what that command says.' };
+const OVERTAKEN = { code: 'JOIN_ROLLED_BACK', message: 'the join was superseded by a "quorated join" command on this host', hint: 'Check the output of "quorated join" on this host.' };
 
 /**
  * Writes the token and the configuration, starts or restarts the daemon, and prints its progress until this host is a
@@ -37,7 +37,7 @@ export const applyJoin = async (options: { readonly restart: boolean; readonly w
   if (token !== '') await writeFileAtomic(plan.tokenPath, `${token}\n`);
   // Moved, not copied: the daemon removes its token once that is used.
   if (tokenFile !== null && tokenFile !== plan.tokenPath)
-    await removeFile(tokenFile).catch(() => say(`${tokenFile} could not be removed; it holds a join token`));
+    await removeFile(tokenFile).catch(() => say(`failed to delete ${tokenFile}; delete it manually, because it contains a join token`));
   // A join that goes on is the daemon's: it may have come further since the sidecar was read.
   if (!plan.resumes) await writeJoinerState(paths.dataDir, { ...plan.state, replaceLocalData: true });
   await endPushedJoin(paths.dataDir, { phase: 'failed', nowMs: systemClock.now(), error: OVERTAKEN, lines: [] });
@@ -45,12 +45,12 @@ export const applyJoin = async (options: { readonly restart: boolean; readonly w
   await clearLastError(paths.dataDir);
   say(`wrote ${plan.configPath}`);
   if (!options.restart) {
-    say(`not restarted, as asked; the join goes on at the next start of quorated`);
+    say(`restart skipped (--no-restart); the join continues the next time quorated starts`);
     return;
   }
   const daemon = await findDaemon(plan);
   if (daemon === null) {
-    say(`no running quorated found; start it and the join goes on:\n  quorated serve --config ${plan.configPath}`);
+    say(`quorated is not running; start it to continue the join:\n  quorated serve --config ${plan.configPath}`);
     return;
   }
   const deadline = performance.now() + options.waitMs;
@@ -67,7 +67,7 @@ export const applyJoin = async (options: { readonly restart: boolean; readonly w
       message: `this host has not become a voter yet; the last step was "${progress.lastStep}"`,
       hint: 'quorated continues the join in the background. Check "quorate cluster status" on another replica, and "journalctl -u quorated" on this host.',
     });
-  say(`this host is a ${progress.role} of the cluster`);
+  say(`this host joined the cluster as a ${progress.role}`);
 };
 
 /** Returns null if no daemon is running and there is no service that would read the plan's configuration file. */
@@ -104,7 +104,7 @@ const cleanUp = async (plan: JoinPlan, { daemon, error, say }: { readonly daemon
   }
   if (plan.formerText === null) return;
   await writeFileAtomic(plan.configPath, plan.formerText);
-  say(`put the former ${plan.configPath} back`);
+  say(`restored the previous ${plan.configPath}`);
 };
 
 /** Prints the daemon's steps until it serves or the deadline (`performance.now()`) passes. Throws the daemon's error. */
@@ -145,7 +145,7 @@ const follow = async (plan: JoinPlan, given: { readonly daemon: Daemon; readonly
 const requireAlive = async (daemon: Daemon, pid: number | null): Promise<void> => {
   const isAlive = daemon === 'process' ? pid !== null && (await isProcessAlive(pid, null)) : (await unitState()) !== 'inactive';
   if (isAlive) return;
-  throw new AppError('DAEMON_UNREACHABLE', { message: 'quorated exited before the join finished', hint: 'Look at its log: "journalctl -u quorated".' });
+  throw new AppError('DAEMON_UNREACHABLE', { message: 'quorated exited before the join finished', hint: 'Check the log with "journalctl -u quorated".' });
 };
 
 const throwLastError = async (dataDir: string): Promise<void> => {

@@ -108,7 +108,7 @@ const ProblemSchema = z.object({
 const readSettings = (options: JoinOptions): readonly Override[] => {
   const flags = parseSets(options.set ?? []);
   for (const key of Object.keys(flags))
-    if (JOIN_KEYS.includes(key)) throw new AppError('INVALID_INPUT', { message: `--set ${key} is what the join itself sets`, hint: joinFlagFor(key) });
+    if (JOIN_KEYS.includes(key)) throw new AppError('INVALID_INPUT', { message: `--set ${key} is not allowed because the join command manages this key`, hint: joinFlagFor(key) });
   const { overrides, problems } = overlayFlags(flags, listConfigKeys().keys);
   if (problems.length > 0) throw configInvalid([...problems]);
   return overrides;
@@ -116,7 +116,7 @@ const readSettings = (options: JoinOptions): readonly Override[] => {
 
 const joinFlagFor = (key: string): string => {
   if (key === 'etcd.name') return 'Use --name.';
-  return key.startsWith('cluster_join.') ? 'Use --cp-url, --token-path, --ca-fingerprint or --invite.' : 'Leave it out: the join sets or removes this key.';
+  return key.startsWith('cluster_join.') ? 'Use --cp-url, --token-path, --ca-fingerprint or --invite.' : 'Omit this option. The join command sets or removes the key automatically.';
 };
 
 /** A variable of the environment goes before the file: a setting that it hides would be lost in silence. Throws INVALID_INPUT. */
@@ -125,8 +125,8 @@ const refuseHidden = (options: JoinOptions, { sources }: LoadedConfig): void => 
     const source = sources[key];
     if (source?.from !== 'environment') continue;
     throw new AppError('INVALID_INPUT', {
-      message: `--set ${key} has no effect: ${source.variable} in the environment goes before the configuration file`,
-      hint: 'Change the variable where the daemon gets its environment from, or remove it.',
+      message: `--set ${key} has no effect because the environment variable ${source.variable} overrides the configuration file`,
+      hint: 'Change or remove the variable in the environment of quorated.',
     });
   }
 };

@@ -27,16 +27,16 @@ export const settleEarlierJoin = async (input: EarlierJoinInput): Promise<Joiner
   const found = await readEarlierJoin(input.paths, input.isDaemonRunning);
   if (found === null || found.answer === null || isWanted(found, input)) return found;
   const { clusterId } = found.answer;
-  const what = `the join of this host as ${found.name} to cluster ${clusterId} (${found.phase})`;
+  const what = `the earlier join to cluster ${clusterId} as ${found.name} (phase: ${found.phase})`;
   if (!input.force)
     throw new AppError('JOIN_UNFINISHED', {
-      message: `${what} is not finished`,
+      message: `${what} has not finished`,
       data: { name: found.name, phase: found.phase, clusterId },
     });
   if (input.isDaemonRunning)
     throw new AppError('CONFLICT', {
-      message: `quorated is running and works on ${what}`,
-      hint: 'Stop it first ("systemctl stop quorated"), then run the same command again.',
+      message: `quorated is still processing ${what}`,
+      hint: 'Stop the daemon with "systemctl stop quorated", then run the command again.',
     });
   await forceUndone(input, found, what);
   return null;
@@ -47,7 +47,7 @@ const readEarlierJoin = async (paths: ReplicaPaths, isDaemonRunning: boolean): P
   if (!isDaemonRunning) return readPendingJoin(toInstallPaths(paths));
   const found = await readJoinerState(paths.dataDir);
   if (found?.phase !== 'undoing' && found?.phase !== 'restoring') return found;
-  throw new AppError('CONFLICT', { message: 'quorated is taking an earlier join of this host back', hint: 'Run the same command again in a moment.' });
+  throw new AppError('CONFLICT', { message: 'quorated is rolling back an earlier join of this host', hint: 'Wait a few seconds, then run the command again.' });
 };
 
 const isSameCluster = ({ answer }: JoinerState, { wanted }: EarlierJoinInput): boolean =>
@@ -60,19 +60,19 @@ const forceUndone = async (input: EarlierJoinInput, found: JoinerState, what: st
   const { paths, wanted, say } = input;
   const urls = isSameCluster(found, input) ? wanted.urls : [];
   const ticket = { urls, caFingerprint: wanted.caFingerprint, token: null };
-  const told = await tellUndone({ clock: systemClock }, { dataDir: paths.dataDir, ticket, reason: 'the joiner gave up: undone with --force' });
+  const told = await tellUndone({ clock: systemClock }, { dataDir: paths.dataDir, ticket, reason: 'the joining host canceled the join with --force' });
   if (told === 'voter')
     throw new AppError('CONFLICT', {
-      message: `${what} has succeeded: this host is a voter there`,
-      hint: 'Start quorated to finish it; to take this host out, "quorate cluster member remove" on another replica comes first.',
+      message: `${what} already succeeded, and this host is a voter in that cluster`,
+      hint: 'Start quorated to complete the join. To leave the cluster instead, first run "quorate cluster member remove" on another replica.',
     });
   if (told === 'untold' && found.phase === 'started')
     throw new AppError('CONFLICT', {
-      message: `${what} cannot be undone: the cluster does not answer, and this host may be a voter there`,
-      hint: 'Run the same command again when a replica of that cluster can be reached.',
+      message: `cannot roll back ${what}: the cluster is unreachable, and this host may already be a voter`,
+      hint: 'Run the command again when a replica of that cluster is reachable.',
     });
   await reapOrphan(paths.etcdDataDir);
   const restored = await undoLocally(toInstallPaths(paths));
-  say(`undid ${what}${restored ? '; the old local data is back in place' : ''}`);
-  if (told === 'untold') say('  its cluster could not be told: it takes learner and token use back after membership.evict_after');
+  say(`rolled back ${what}${restored ? ' and restored the previous local data' : ''}`);
+  if (told === 'untold') say('  failed to notify that cluster; it will remove the learner and refund the token use after membership.evict_after');
 };

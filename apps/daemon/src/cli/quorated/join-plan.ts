@@ -98,8 +98,8 @@ const readGivenToken = async (given: { readonly token: string | null; readonly t
   if (parsed.ok) return parsed.plaintext;
   throw new AppError('JOIN_TOKEN_INVALID', {
     message:
-      parsed.reason === 'mistyped' ? 'the join token is mistyped: its checksum does not fit' : 'this is not a join token: it does not have the form qrt_join_…',
-    hint: 'Copy it again as a whole; a new one: "quorate cluster join-token create".',
+      parsed.reason === 'mistyped' ? 'the join token has an invalid checksum and may be mistyped' : 'invalid join token: expected a value that starts with qrt_join_',
+    hint: 'Copy the complete token again, or create a new one with "quorate cluster join-token create".',
   });
 };
 

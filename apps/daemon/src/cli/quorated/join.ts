@@ -17,21 +17,21 @@ import { runCommand } from './print-error';
 
 export const joinCommand = (): Command =>
   withConfigOptions(
-    new Command('join').description('Make this host a replica of a running cluster. Nothing is spent or changed before every check has passed.'),
-    'set one key in the configuration file, together with the join, for example --set etcd.peer_url=https://10.0.0.11:2380; repeatable',
+    new Command('join').description('Join this host to an existing cluster as a replica. All preflight checks run before the token is used or anything is changed.'),
+    'write a key to the configuration file as part of the join, for example --set etcd.peer_url=https://10.0.0.11:2380 (repeatable)',
   )
-    .option('--invite <text>', 'invitation: token, addresses and CA pin in one string')
-    .option('--cp-url <url>', 'replica listener of the cluster, https://host:8443; several separated by commas')
-    .option('--token <text>', 'join token; visible in the process table, prefer --token-path')
-    .option('--token-path <file>', 'file that holds the join token; removed once it is used')
+    .option('--invite <text>', 'invitation string, which encodes the join token, the cluster addresses and the CA fingerprint')
+    .option('--cp-url <url>', 'URL of an existing replica, such as https://host:8443 (separate multiple URLs with commas)')
+    .option('--token <text>', 'join token (visible in the process list, so prefer --token-path)')
+    .option('--token-path <file>', 'file that contains the join token (deleted after the token is used)')
     .option('--ca-fingerprint <sha256:…>', 'fingerprint of the cluster CA')
-    .option('--name <name>', "this replica's name in the cluster (default: the host name)")
-    .option('--token-dest <file>', 'where a token given inline is kept until it is used (default <data_dir>/cluster-join-token)')
-    .option('--timeout <duration>', 'how long the cluster may take to answer', '30s')
-    .option('--wait <duration>', 'how long to wait for this host to become a voter; the join continues in the background after that', '15m')
-    .option('--no-restart', 'write the configuration and leave the daemon for a later restart')
-    .option('--force', 'set aside the data of a host that belongs to a cluster of several members; undo another join of this host that is not finished')
-    .option('--check-only', 'run the checks of both sides and change nothing')
+    .option('--name <name>', 'name of the new replica (default: the hostname)')
+    .option('--token-dest <file>', 'file in which an inline token is stored until it is used (default: <data_dir>/cluster-join-token)')
+    .option('--timeout <duration>', 'how long to wait for a response from the cluster', '30s')
+    .option('--wait <duration>', 'how long to wait for this host to become a voter; after that, the join continues in the background', '15m')
+    .option('--no-restart', 'write the configuration but do not restart quorated')
+    .option('--force', 'join even if this host belongs to a multi-replica cluster (its data is moved to a backup directory), and roll back any unfinished join')
+    .option('--check-only', 'run the preflight checks on this host and on the cluster without changing anything')
     .option('--json', 'print JSON')
     .addHelpText(
       'after',
@@ -39,11 +39,11 @@ export const joinCommand = (): Command =>
 Examples:
   quorated join --invite qri_… --name quorate-1
   quorated join --cp-url https://10.0.0.10:8443 --token-path /etc/quorate/cluster-join-token \\
-                --ca-fingerprint sha256:… --name quorate-1
-  quorated join --check-only --invite qri_…        only look whether it would work
+      --ca-fingerprint sha256:… --name quorate-1
+  quorated join --check-only --invite qri_…        # run only the preflight checks
   quorated join --invite qri_… --set etcd.data_dir=/srv/etcd
 
-What --set says is written into the configuration file, where the daemon reads it at this start and every later one.`,
+Values passed with --set are saved in the configuration file, so they also apply after later restarts.`,
     )
     .action((options: JoinOptions) => runCommand(() => join(options)));
 
@@ -54,9 +54,9 @@ const join = async (options: JoinOptions): Promise<void> => {
   const checks: JoinCheck[] = [];
   try {
     const waitMs = parseDurationMs(options.wait);
-    if (waitMs === null) throw new AppError('INVALID_INPUT', { message: `--wait ${options.wait} is not a duration, such as 90s or 15m` });
+    if (waitMs === null) throw new AppError('INVALID_INPUT', { message: `invalid --wait ${options.wait}: expected a duration such as 90s or 15m` });
     const plan = await prepareJoin(options, readTicketOptions(options), say);
-    if (plan.resumes) say(`an earlier join of this host goes on (${plan.state.phase})`);
+    if (plan.resumes) say(`resuming an earlier join of this host (phase: ${plan.state.phase})`);
     else {
       checks.push(...(options.checkOnly ? await plan.check() : await checkSettled(plan, say)));
       for (const check of checks) say(formatCheck(check));
@@ -66,7 +66,7 @@ const join = async (options: JoinOptions): Promise<void> => {
     if (!options.checkOnly) await applyJoin({ restart: options.restart, waitMs }, plan, say);
     else if (!plan.resumes) await plan.abandon();
     if (options.json) process.stdout.write(`${JSON.stringify({ ok: true, checkOnly: options.checkOnly ?? false, checks })}\n`);
-    else if (options.checkOnly) say(plan.resumes ? 'nothing was changed' : 'all checks passed; nothing was changed and the token is not spent');
+    else if (options.checkOnly) say(plan.resumes ? 'nothing was changed' : 'all checks passed; nothing was changed and the join token was not used');
   } catch (error) {
     const failure = toFileDenied(error) ?? toAppError(error);
     if (options.json)
@@ -94,7 +94,7 @@ const checkSettled = async ({ check }: Pick<JoinPlan, 'check'>, say: (line: stri
 const readTicketOptions = (options: JoinOptions): Omit<Ticket, 'token'> & { token: string | null } => {
   if (options.invite !== undefined) {
     if (options.cpUrl !== undefined || options.token !== undefined || options.tokenPath !== undefined || options.caFingerprint !== undefined)
-      throw new AppError('INVALID_INPUT', { message: '--invite stands alone: it holds address, token and fingerprint already' });
+      throw new AppError('INVALID_INPUT', { message: '--invite cannot be combined with --cp-url, --token, --token-path or --ca-fingerprint' });
     const invitation = parseInvitation(options.invite);
     return {
       urls: invitation.urls,
@@ -110,12 +110,12 @@ const readTicketOptions = (options: JoinOptions): Omit<Ticket, 'token'> & { toke
   if (missing.length > 0 || options.cpUrl === undefined || options.caFingerprint === undefined)
     throw new AppError('INVALID_INPUT', {
       message: `missing ${missing.join(' and ')}`,
-      hint: 'Copy the whole command that "quorate cluster join-token create" prints, or use --invite.',
+      hint: 'Copy the complete command printed by "quorate cluster join-token create", or use --invite.',
     });
   if ((options.token === undefined) === (options.tokenPath === undefined))
     throw new AppError('INVALID_INPUT', {
-      message: 'exactly one of --token and --token-path is needed',
-      hint: 'Prefer --token-path: an inline token is visible to every user of this host.',
+      message: 'specify exactly one of --token and --token-path',
+      hint: 'Prefer --token-path, because a token on the command line is visible to every user of this host.',
     });
   return {
     urls: options.cpUrl.split(',').map((url) => url.trim()),

@@ -10,8 +10,8 @@ export type OpenedKit = { readonly kit: RecoveryKit; readonly content: RecoveryK
 
 export const withPassphrase = (command: Command): Command =>
   command
-    .option('--passphrase-file <file>', 'file whose first line is the passphrase of the kit')
-    .option('--passphrase-stdin', 'read the passphrase from standard input; without either a terminal is asked');
+    .option('--passphrase-file <file>', 'read the recovery kit passphrase from the first line of this file')
+    .option('--passphrase-stdin', 'read the recovery kit passphrase from standard input (default: prompt for it)');
 
 /** Reads the file and opens it. Throws INVALID_INPUT, RECOVERY_KIT_UNREADABLE, RECOVERY_KIT_REFUSED. */
 export const openKitFile = async (file: string, options: PassphraseOptions): Promise<OpenedKit> => {
@@ -21,20 +21,20 @@ export const openKitFile = async (file: string, options: PassphraseOptions): Pro
 };
 
 const passphraseOf = async (file: string, { passphraseFile, passphraseStdin }: PassphraseOptions): Promise<string> => {
-  if (passphraseFile !== undefined && passphraseStdin) throw new AppError('INVALID_INPUT', { message: '--passphrase-file and --passphrase-stdin: give one' });
+  if (passphraseFile !== undefined && passphraseStdin) throw new AppError('INVALID_INPUT', { message: '--passphrase-file and --passphrase-stdin cannot be used together' });
   if (passphraseFile !== undefined) return firstLine(await readNamed(passphraseFile, 'the passphrase'), passphraseFile);
   if (passphraseStdin) return readPasswordFromInput();
   if (process.stdin.isTTY !== true)
     throw new AppError('INVALID_INPUT', {
-      message: 'there is nobody at the terminal to ask for the passphrase',
-      hint: 'Give --passphrase-file or --passphrase-stdin.',
+      message: 'cannot prompt for the passphrase without a terminal',
+      hint: 'Use --passphrase-file or --passphrase-stdin.',
     });
-  return askOnce(`Passphrase of ${file}: `);
+  return askOnce(`Passphrase for ${file}: `);
 };
 
 const firstLine = (text: string, file: string): string => {
   const [line = ''] = text.split(/\r?\n/);
-  if (line === '') throw new AppError('INVALID_INPUT', { message: `${file} holds no passphrase in its first line` });
+  if (line === '') throw new AppError('INVALID_INPUT', { message: `the first line of the passphrase file ${file} is empty` });
   return line;
 };
 

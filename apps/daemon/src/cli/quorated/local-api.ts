@@ -84,7 +84,7 @@ const refusalIn = (body: unknown, status: number): AppError => {
 /** A problem document as the error that it tells of. */
 export const refusalFrom = (problem: unknown, status: number): AppError => {
   const parsed = ProblemSchema.safeParse(problem);
-  if (!parsed.success) return new AppError('DAEMON_UNREACHABLE', { message: `the daemon answered with status ${status} and no readable reason` });
+  if (!parsed.success) return new AppError('DAEMON_UNREACHABLE', { message: `quorated returned HTTP status ${status} without a valid error response` });
   const { code, detail, hint, data } = parsed.data;
   return isErrorCode(code) ? new AppError(code, { message: detail, hint, data }) : new AppError('INTERNAL', { message: `${code}: ${detail}`, hint });
 };

@@ -119,7 +119,7 @@ const enableReplica = async (ask: AskLocal): Promise<void> => {
     node = await retry(() => findReadyNode(ask, name), { timeoutMs: READY_TIMEOUT_MS });
   }
   const speed = node.accel === 'kvm' ? 'with KVM' : 'without KVM, so VMs are emulated and slow';
-  if (node.state === 'maintenance') say(`node ${name} is enabled but drained. To place VMs on it, run "quorate node undrain ${name}".`);
+  if (node.state === 'maintenance') say(`node ${name} is enabled but cordoned. To allow VMs on it, run "quorate node uncordon ${name}".`);
   else if (node.state === 'cordoned') say(`node ${name} is enabled but cordoned. To place VMs on it, run "quorate node uncordon ${name}".`);
   else say(`node ${name} is ready (${speed})`);
 };
@@ -132,7 +132,7 @@ const findReadyNode = async (ask: AskLocal, name: string): Promise<Node> => {
   // Free memory is requested from the node for each listing, so a stale record cannot pass this check.
   if (node?.isAlive && node.freeMemoryBytes !== null && node.qemuVersion !== null) return node;
   throw new AppError('TIMEOUT', {
-    message: `node ${name} is not ready: ${node?.isAlive && node.qemuVersion === null ? 'quorated does not find QEMU on its PATH' : 'it sends no heartbeats'}`,
+    message: `node ${name} is not ready: ${node?.isAlive && node.qemuVersion === null ? 'quorated cannot find QEMU on its PATH' : 'no heartbeats were received'}`,
     hint: 'Read "journalctl -u quorated -n 50". Check that the service does not override node.enabled or PATH in its environment.',
   });
 };

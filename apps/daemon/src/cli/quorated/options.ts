@@ -7,9 +7,9 @@ import { chooseConfigPath, type LoadedConfig, loadConfig } from '../../config/lo
 export type ConfigOptions = { readonly config?: string; readonly set?: readonly string[] };
 
 /** @param setHelp What `--set` does in this command. */
-export const withConfigOptions = (command: Command, setHelp = 'override one key, for example --set etcd.name=quorate-1; repeatable'): Command =>
+export const withConfigOptions = (command: Command, setHelp = 'override a configuration key, for example --set etcd.name=quorate-1 (repeatable)'): Command =>
   command
-    .option('--config <file>', 'configuration file (default /etc/quorate/quorate.yaml, or QUORATE_CONFIG)')
+    .option('--config <file>', 'configuration file (default: $QUORATE_CONFIG or /etc/quorate/quorate.yaml)')
     .option('--set <key=value>', setHelp, (text: string, all: string[]) => [...all, text], []);
 
 /** Loads the configuration that the options name. Throws CONFIG_INVALID with every problem. */
@@ -25,7 +25,7 @@ export const parseSets = (sets: readonly string[]): Record<string, string> =>
   Object.fromEntries(
     sets.map((set) => {
       const at = set.indexOf('=');
-      if (at < 1) throw new AppError('INVALID_INPUT', { message: `--set ${set} is not of the form key=value` });
+      if (at < 1) throw new AppError('INVALID_INPUT', { message: `invalid --set ${set}: expected key=value` });
       return [set.slice(0, at), set.slice(at + 1)];
     }),
   );

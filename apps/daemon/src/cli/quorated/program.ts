@@ -34,7 +34,7 @@ import { userCommand } from './user';
 /** The tree of commands. */
 export const createProgram = (): Command => {
   const program = new Command('quorated')
-    .description('Quorate daemon: one replica of a self-hosted, highly available control plane.')
+    .description('Run and administer a Quorate replica or node on this host. Quorate is a self-hosted, highly available control plane for VMs and background jobs.')
     .version(QUORATE_VERSION, '-V, --version')
     // "restore" has options and commands below it, which have some of the same.
     .enablePositionalOptions()
@@ -42,11 +42,11 @@ export const createProgram = (): Command => {
       'after',
       `
 Examples:
-  quorated serve                                   start this replica with /etc/quorate/quorate.yaml
-  quorated config check                            say what is wrong with the configuration
-  quorated init --user ada                         make the first administrator of a new cluster
-  quorated node enable                             let this host run VMs
-  quorated join --invite qri_… --name "$(hostname)"   make this host a replica of a running cluster`,
+  quorated serve                 # start this replica with /etc/quorate/quorate.yaml
+  quorated config check          # validate the configuration
+  quorated init --user ada       # create the first administrator of a new cluster
+  quorated node enable           # enable this host to run VMs
+  quorated join --invite qri_… --name "$(hostname)"   # join an existing cluster as a replica`,
     );
   program.addCommand(serveCommand());
   program.addCommand(joinCommand());
@@ -76,30 +76,30 @@ Examples:
 export const loadDaemon = (): Promise<typeof import('./serve')> => import('./serve');
 
 const serveCommand = (): Command =>
-  withConfigOptions(new Command('serve').description('Run this replica in the foreground; SIGTERM ends it politely, a second one at once.')).action(
+  withConfigOptions(new Command('serve').description('Run this replica in the foreground. SIGTERM starts a graceful shutdown, and a second SIGTERM exits immediately.')).action(
     (options: ConfigOptions) => runCommand(async () => (await loadDaemon()).serve(options)),
   );
 
 const agentCommand = (): Command =>
-  withConfigOptions(new Command('agent').description('Run virtual machines for a cluster, on a host that is no replica. They go on when the agent ends.'))
-    .option('--invite <invitation>', 'join first, with what "quorate node token create" has printed; where Quorate is installed its unit is started then')
-    .option('--name <name>', 'with --invite: the name of this node; default: that of the host')
-    .option('--foreground', 'with --invite: run here, also where there is a unit')
+  withConfigOptions(new Command('agent').description('Run the node agent, which runs VMs on a host that is not a replica. VMs keep running when the agent stops.'))
+    .option('--invite <invitation>', 'join the cluster with the invitation from "quorate node token create", then start the systemd unit if it is installed')
+    .option('--name <name>', 'name of the new node, used with --invite (default: the hostname)')
+    .option('--foreground', 'after joining with --invite, run in the foreground instead of starting the systemd unit')
     .addHelpText('after', '\nExample:\n  sudo quorated agent --invite qri_… --name "$(hostname)"')
     .action((options: AgentOptions) => runCommand(async () => (await import('./agent')).runAgent(options)));
 
 const nodeCommand = (): Command =>
-  new Command('node').description('Run VMs on this host.').addCommand(
+  new Command('node').description('Configure this host as a node that runs VMs.').addCommand(
     new Command('enable')
-      .description('Make this host a node: install QEMU, set node.enabled, restart the replica when that is safe, and wait until the node is ready.')
-      .option('--config <file>', 'configuration file (default /etc/quorate/quorate.yaml, or QUORATE_CONFIG)')
+      .description('Enable this host to run VMs. Installs QEMU, sets node.enabled, restarts the replica when it is safe, and waits until the node is ready.')
+      .option('--config <file>', 'configuration file (default: $QUORATE_CONFIG or /etc/quorate/quorate.yaml)')
       .addHelpText('after', '\nThe command skips the steps that are already done, so it is safe to run again.\n\nExample:\n  sudo quorated node enable')
       .action((options: ConfigOptions) => runCommand(async () => (await import('./node-enable')).enableNode(options))),
   );
 
 const backupCommand = (): Command =>
   new Command('backup')
-    .description('Snapshots as files on this host; no running quorated needed.')
+    .description('Verify and decode cluster backup files on this host. Does not require a running quorated.')
     .addCommand(backupVerifyCommand())
     .addCommand(backupDecodeCommand());
 
@@ -114,9 +114,9 @@ export const runProgram = async (args: readonly string[]): Promise<void> => {
     } catch (thrown) {
       if (!(thrown instanceof CommanderError)) throw thrown;
       if (thrown.exitCode === 0) return;
-      const message = thrown.code === 'commander.help' ? 'this is not a whole command' : thrown.message.replace(/^error: /, '');
+      const message = thrown.code === 'commander.help' ? 'a subcommand is required' : thrown.message.replace(/^error: /, '');
       // biome-ignore lint/style/useErrorCause: commander's error says the same words once more.
-      throw new AppError('INVALID_INPUT', { message, hint: 'See the commands and options with --help.' });
+      throw new AppError('INVALID_INPUT', { message, hint: 'Use --help to list the available commands and options.' });
     }
   });
 };
@@ -129,15 +129,15 @@ type DecodeOptions = KeyOption & { readonly to: string; readonly json?: boolean 
 const backupDecodeCommand = (): Command =>
   withKeyOption(
     new Command('decode')
-      .description('Write the plain snapshot that a compressed or encrypted one holds, for etcdutl; no running quorated needed.')
-      .argument('<file>', 'the snapshot')
-      .requiredOption('--to <file>', 'the file to write, mode 0600; must not be there yet'),
+      .description('Decompress and decrypt a cluster backup into a plain etcd snapshot that etcdutl can read. Does not require a running quorated.')
+      .argument('<file>', 'cluster backup file to decode')
+      .requiredOption('--to <file>', 'output file, created with mode 0600 (must not exist)'),
   )
     .option('--json', 'print JSON')
     .addHelpText(
       'after',
       `
-What it writes is a snapshot in the clear: keep it as secret as the data, and remove it when it is not needed any more.
+The output file is not encrypted. Protect it like the cluster's data, and delete it when you no longer need it.
 
 Examples:
   quorated backup decode /var/backups/quorate/quorate-20260606T031500Z.db --to /root/plain.db
@@ -149,22 +149,22 @@ const decode = async (file: string, options: DecodeOptions): Promise<void> => {
   const to = resolve(options.to);
   const keys = await keysOf(options);
   const { sizeBytes, sha256 } = await untilInterrupted((signal) => decodeSnapshotFile({ keys, freeBytes }, { file, to }, signal));
-  process.stdout.write(options.json ? `${JSON.stringify({ file: to, sizeBytes, sha256 })}\n` : `Written to ${to}: ${sizeBytes} bytes, SHA-256 ${sha256}\n`);
+  process.stdout.write(options.json ? `${JSON.stringify({ file: to, sizeBytes, sha256 })}\n` : `Wrote ${to} (${bytes(sizeBytes)}, SHA-256 ${sha256})\n`);
 };
 
 const configCommand = (): Command => {
-  const command = new Command('config').description('The configuration of this replica.');
+  const command = new Command('config').description('Validate or show the configuration of this replica.');
   command.addCommand(
     withConfigOptions(
       new Command('check').description(
-        'Check file, environment and flags; say every problem with file, line, key, value and rule, and what the systemd unit needs for the places that are named.',
+        'Validate the configuration file, environment variables and flags. Reports the location of each error, and any paths the systemd unit cannot access.',
       ),
     )
       .option('--json', 'print JSON')
       .action((options: ConfigOptions & { json?: boolean }) => runCommand(() => check(options))),
   );
   command.addCommand(
-    withConfigOptions(new Command('show').description('Print the configuration in force, defaults included, secrets redacted.'))
+    withConfigOptions(new Command('show').description('Print the effective configuration, including defaults. Secrets are redacted.'))
       .option('--json', 'print JSON')
       .action((options: ConfigOptions & { json?: boolean }) => runCommand(() => show(options))),
   );
@@ -188,7 +188,7 @@ const check = async (options: ConfigOptions & { json?: boolean }): Promise<void>
   process.stdout.write(
     options.json
       ? `${JSON.stringify({ ok: true, problems: [], dropIn: null })}\n`
-      : `${file === null ? `there is no ${configPathOf(options)}: every key has its default, which` : file} is good\n`,
+      : file === null ? `${configPathOf(options)} does not exist; the default configuration is valid\n` : `${file} is valid\n`,
   );
 };
 
@@ -204,13 +204,13 @@ const TIMEOUT_MS = 15_000;
 /** `quorated address`: for a cluster whose replicas have moved and do not find each other. */
 const addressCommand = (): Command => {
   const command = new Command('address').description(
-    'Where the other replicas are, for when all have moved and none finds another; and the address of the cluster.',
+    'Update replica addresses after all IP addresses have changed, or release the virtual IP.',
   );
   command.addCommand(
     withConfigOptions(
-      new Command('set').description('Tell this replica where others are now. They tell each other, and the member list follows once there is a quorum.'),
+      new Command('set').description('Give this replica the new addresses of other replicas. The replicas share the addresses and update the etcd member list when quorum returns.'),
     )
-      .argument('<name=address...>', 'name of a replica, and its address, host name or URL')
+      .argument('<name=address...>', 'replica name and its new IP address, hostname or URL')
       .option('--json', 'print JSON')
       .addHelpText('after', '\nExample:\n  sudo quorated address set quorate-1=10.78.0.12 quorate-2=10.78.0.13')
       .action((places: string[], options: ConfigOptions & { readonly json?: boolean }) => runCommand(() => set(places, options))),
@@ -218,7 +218,7 @@ const addressCommand = (): Command => {
   command.addCommand(
     withConfigOptions(
       new Command('release').description(
-        'After the daemon has died: take the address of the cluster from this host, and let another replica have it at once. The unit does that.',
+        'Remove the virtual IP from this host after quorated has crashed, so that another replica can take it over immediately. The systemd unit runs this automatically.',
       ),
     ).action((options: ConfigOptions) => runCommand(() => release(options))),
   );
@@ -232,11 +232,11 @@ const release = async (options: ConfigOptions): Promise<void> => {
   const wasActive = await releaseAddress({ config, paths: resolvePaths(config), searchPath: readEnvironment().PATH ?? '' });
   const told =
     wasActive === null
-      ? 'no other replica could be told: one takes it within six seconds'
+      ? 'no other replica could be notified, so failover takes up to six seconds'
       : wasActive
-        ? 'another replica takes it now'
-        : 'this replica was not the active one';
-  process.stdout.write(`the address of the cluster is not on this host; ${told}\n`);
+        ? 'another replica is taking it over'
+        : 'this replica was not the active replica';
+  process.stdout.write(`released the virtual IP; ${told}\n`);
 };
 
 const set = async (places: readonly string[], options: ConfigOptions & { readonly json?: boolean }): Promise<void> => {
@@ -249,8 +249,8 @@ const set = async (places: readonly string[], options: ConfigOptions & { readonl
   const missing = found.filter(({ name, foundName }) => foundName !== name);
   if (missing.length > 0)
     throw new AppError('DAEMON_UNREACHABLE', {
-      message: `not found: ${missing.map(({ name }) => name).join(', ')}`,
-      hint: 'Is quorated running there, is its replica port (8443) open, and is the address right? Then run the same command again.',
+      message: `cannot reach these replicas at the given addresses: ${missing.map(({ name }) => name).join(', ')}`,
+      hint: 'Check that the addresses are correct, that quorated is running on those hosts and that the replica port (8443) is open. Then run the command again.',
     });
 };
 
@@ -259,10 +259,10 @@ const parsePlace = (text: string): GivenPlace => {
   const at = text.indexOf('=');
   const place = GivenPlaceSchema.safeParse({ name: text.slice(0, Math.max(0, at)), address: text.slice(at + 1) });
   if (at > 0 && place.success) return place.data;
-  throw new AppError('INVALID_INPUT', { message: `"${text}" is not of the form NAME=ADDRESS, as in quorate-1=10.78.0.12` });
+  throw new AppError('INVALID_INPUT', { message: `invalid argument "${text}": expected NAME=ADDRESS, such as quorate-1=10.78.0.12` });
 };
 
 const describe = ({ name, url, foundName }: FoundReplica): string => {
-  if (foundName === name) return `${name} answers at ${url}`;
-  return foundName === null ? `${name} does not answer at ${url}` : `${url} is ${foundName}, not ${name}`;
+  if (foundName === name) return `${name} is reachable at ${url}`;
+  return foundName === null ? `${name} is not reachable at ${url}` : `the replica at ${url} is ${foundName}, not ${name}`;
 };

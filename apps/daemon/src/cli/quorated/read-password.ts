@@ -14,7 +14,7 @@ export const readPasswordFromInput = async (): Promise<string> => {
   }
   const [line = ''] = text.split(/\r?\n/);
   if (line === '')
-    throw new AppError('INVALID_INPUT', { message: 'there is no password on standard input', hint: 'For example: printf %s "$PASSWORD" | quorated init …' });
+    throw new AppError('INVALID_INPUT', { message: 'no password was provided on standard input', hint: 'Pipe the password into the command, for example: printf %s "$PASSWORD" | quorated init …' });
   return line;
 };
 
@@ -22,15 +22,15 @@ export const readPasswordFromInput = async (): Promise<string> => {
 export const askForPassword = async (question: string): Promise<string | null> => {
   const first = await askUnseen(question);
   if (first === '') return null;
-  if ((await askUnseen('Again: ')) === first) return first;
-  throw new AppError('INVALID_INPUT', { message: 'the two passwords differ', hint: 'Run the command again.' });
+  if ((await askUnseen('Retype password: ')) === first) return first;
+  throw new AppError('INVALID_INPUT', { message: 'the passwords do not match', hint: 'Run the command again.' });
 };
 
 /** Asks once, unseen. Throws INVALID_INPUT when nothing was typed, CANCELLED on Ctrl-C. */
 export const askOnce = async (question: string): Promise<string> => {
   const answer = await askUnseen(question);
   if (answer !== '') return answer;
-  throw new AppError('INVALID_INPUT', { message: 'nothing was typed; nothing was done' });
+  throw new AppError('INVALID_INPUT', { message: 'no input was entered, so nothing was changed' });
 };
 
 /** False without a terminal, and for anything but a yes. Throws CANCELLED on Ctrl-C. */
@@ -38,7 +38,7 @@ export const askYesOrNo = async (question: string): Promise<boolean> => {
   if (process.stdin.isTTY !== true || process.stderr.isTTY !== true) return false;
   const lines = createInterface({ input: process.stdin, output: process.stderr });
   const interrupted = new AbortController();
-  lines.once('SIGINT', () => interrupted.abort(new AppError('CANCELLED', { message: 'nothing was done' })));
+  lines.once('SIGINT', () => interrupted.abort(new AppError('CANCELLED', { message: 'the command was canceled, and nothing was changed' })));
   try {
     return /^\s*y(es)?\s*$/i.test(await lines.question(question, { signal: interrupted.signal }));
   } catch (error) {
@@ -54,7 +54,7 @@ const askUnseen = async (question: string): Promise<string> => {
   // Only now, when the terminal has stopped to echo: whoever types ahead of the question must not be shown either.
   process.stderr.write(question);
   const interrupted = new AbortController();
-  lines.once('SIGINT', () => interrupted.abort(new AppError('CANCELLED', { message: 'nothing was done' })));
+  lines.once('SIGINT', () => interrupted.abort(new AppError('CANCELLED', { message: 'the command was canceled, and nothing was changed' })));
   try {
     return await lines.question('', { signal: interrupted.signal });
   } catch (error) {

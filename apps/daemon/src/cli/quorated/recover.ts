@@ -22,42 +22,42 @@ const NEVER = new AbortController().signal;
 
 export const recoverCommand = (): Command => {
   const command = new Command('recover')
-    .description('When the quorum is lost for good: compare what is left, and make this host the one member of a new generation.')
+    .description('Recover from permanent quorum loss by restarting the cluster with this host as its only replica.')
     .addHelpText(
       'after',
       `
 Examples:
-  quorated recover report --json > $(hostname).json     on every host whose disk is left
-  quorated recover plan --report n2.json                which of them has the newest log, and what is lost
+  quorated recover report --json > $(hostname).json     # run on every surviving host
+  quorated recover plan --report n2.json                # find the latest Raft log and show possible data loss
   quorated recover apply --report n2.json --confirm n1-g2
-  quorated recover undo --confirm n1-g2                 put the old data back`,
+  quorated recover undo --confirm n1-g2                 # restore the data from before the recovery`,
     );
   const verb = (name: string, description: string): Command => withConfigOptions(new Command(name).description(description)).option('--json', 'print JSON');
   const withReports = (made: Command): Command =>
     made.option(
       '--report <file>',
-      'what "quorated recover report --json" printed on another survivor; repeatable',
+      'file with the output of "quorated recover report --json" from another surviving host (repeatable)',
       (file: string, all: string[]) => [...all, file],
       [],
     );
   command.addCommand(
-    verb('report', 'Say how far the data of this host go. Reads only; quorated may run.').action((options: Options) => runCommand(() => report(options))),
+    verb('report', "Show the latest Raft log position in this host's data. Read-only, and safe while quorated is running.").action((options: Options) => runCommand(() => report(options))),
   );
   command.addCommand(
-    withReports(verb('plan', 'Say whether this host can go on alone, what is lost, and what stands in the way. Changes nothing.')).action((options: Options) =>
+    withReports(verb('plan', 'Check whether the cluster can be recovered from this host, and show possible data loss and blockers. Makes no changes.')).action((options: Options) =>
       runCommand(() => plan(options)),
     ),
   );
   command.addCommand(
-    withReports(verb('apply', 'Make this host the one member of a new generation. Killed anywhere, the same command goes on.'))
-      .option('--confirm <text>', 'what the plan says, for example n1-g2; without it a terminal is asked')
-      .option('--accept-loss', 'go on although the plan says that another way would lose less')
+    withReports(verb('apply', 'Recover the cluster with this host as its only replica. If the command is interrupted, run it again to resume.'))
+      .option('--confirm <text>', 'confirmation text shown by "recover plan", for example n1-g2 (default: prompt for it)')
+      .option('--accept-loss', 'continue even if the plan shows a recovery option that loses less data')
       .action((options: Options) => runCommand(() => apply(options))),
   );
-  command.addCommand(verb('status', 'Say how far a recovery of this host is.').action((options: Options) => runCommand(() => status(options))));
+  command.addCommand(verb('status', 'Show the progress of a quorum recovery on this host.').action((options: Options) => runCommand(() => status(options))));
   command.addCommand(
-    verb('undo', 'Put the data of the old generation back; those of the new one are set aside.')
-      .option('--confirm <text>', 'what the plan said, for example n1-g2; without it a terminal is asked')
+    verb('undo', 'Undo a quorum recovery by restoring the previous data. Data written since the recovery is moved to a backup directory.')
+      .option('--confirm <text>', 'confirmation text that was used for the recovery, for example n1-g2 (default: prompt for it)')
       .action((options: Options) => runCommand(() => undo(options))),
   );
   return command;
@@ -83,7 +83,7 @@ const plan = async (options: Options): Promise<void> => {
 
 const status = async (options: Options): Promise<void> => {
   const state = await readRecoveryState((await hostOf(options)).paths.dataDir);
-  print(options, { state }, state === null ? 'this host was never recovered\n' : describeState(state));
+  print(options, { state }, state === null ? 'no recovery has been run on this host\n' : describeState(state));
 };
 
 const apply = async (options: Options): Promise<void> => {
@@ -95,7 +95,7 @@ const apply = async (options: Options): Promise<void> => {
       if (!options.json) process.stdout.write(describePlan(made));
       refuseBlocked(made, options);
       await confirmed(options.confirm, made.confirmation);
-    } else say(options, 'an earlier recovery of this host goes on');
+    } else say(options, 'resuming an earlier recovery on this host');
     const deps = await handsOf(host, options);
     const clusterToken = `${host.config.etcd.cluster_token}-recovered-${Date.now().toString(36)}`;
     const wish = begun ?? { memberName: host.config.etcd.name, peerUrl: deps.peerUrl, ...pickPlan(made) };
@@ -106,7 +106,7 @@ const apply = async (options: Options): Promise<void> => {
 };
 
 const pickPlan = (made: RecoveryPlan | null): Pick<RecoveryPlan, 'fromGeneration' | 'toGeneration' | 'losses'> => {
-  if (made === null) throw new AppError('INTERNAL', { message: 'there is neither a plan nor a recovery that was begun' });
+  if (made === null) throw new AppError('INTERNAL', { message: 'no recovery plan exists and no recovery is in progress' });
   return made;
 };
 
@@ -126,8 +126,8 @@ const undo = async (options: Options): Promise<void> => {
     const aside =
       undone.undoneFolder === null
         ? ''
-        : `\nthe data of generation ${undone.toGeneration} are in ${join(host.paths.dataDir, 'set-aside', undone.undoneFolder)}`;
-    print(options, { ok: true, state: undone }, `this host is of generation ${undone.fromGeneration} again, with its old data${aside}\n`);
+        : `\nthe data of generation ${undone.toGeneration} was moved to ${join(host.paths.dataDir, 'set-aside', undone.undoneFolder)}`;
+    print(options, { ok: true, state: undone }, `recovery undone: this host is back at cluster generation ${undone.fromGeneration} with its previous data${aside}\n`);
   });
 };
 
@@ -155,50 +155,53 @@ const refuseBlocked = (made: RecoveryPlan, options: Options): void => {
   if (first === undefined) return;
   throw new AppError('RECOVERY_REFUSED', {
     message: blockers.map(({ text }) => text).join('; '),
-    hint: `${blockers.map(({ fix }) => fix).join(' ')}${blockers.every(({ canAccept }) => canAccept) ? ' Or accept what is lost: --accept-loss.' : ''}`,
+    hint: `${blockers.map(({ fix }) => fix).join(' ')}${blockers.every(({ canAccept }) => canAccept) ? ' To accept the data loss instead, use --accept-loss.' : ''}`,
     data: { blockers },
   });
 };
 
 const afterApply = ({ paths }: RecoverHost, state: RecoveryState): string => `
-Now start it:      systemctl start quorated
-Then grow again:   quorate cluster join-token create, and on each new or wiped host: quorated join --invite qri_… --name NAME
-Old replicas that come back stop by themselves and say so; join them with --force.
-To take this back: stop quorated, then: quorated recover undo --confirm ${state.memberName}-g${state.toGeneration}
-                   (the old data are in ${join(paths.dataDir, 'set-aside', state.folder ?? '')})
+Next steps:
+  1. Start this replica: systemctl start quorated
+  2. Create a join token: quorate cluster join-token create
+  3. On each new or wiped host, run: quorated join --invite qri_… --name NAME
+
+Replicas from before the recovery exit with an error when they start. Rejoin them with --force.
+To undo the recovery, stop quorated and run: quorated recover undo --confirm ${state.memberName}-g${state.toGeneration}
+The previous data is stored in ${join(paths.dataDir, 'set-aside', state.folder ?? '')}
 `;
 
 /** What "quorated recover" prints for people. */
 const describeReport = (report: SurvivorReport): string =>
   [
     `member      ${report.memberName} (${report.memberId}) of cluster ${report.clusterId}, generation ${report.generation}`,
-    `log         term ${report.lastTerm}, index ${report.lastIndex}, known to be committed up to ${report.commitIndex}`,
-    `last write  ${new Date(report.lastWriteAtMs).toISOString()}`,
-    `CA key      ${report.hasCaKey ? 'here' : 'not here'}`,
-    `members     ${report.members.map(({ name, id, role }) => `${name || id} (${role})`).join(', ') || 'not known'}`,
+    `log         term ${report.lastTerm}, index ${report.lastIndex}, commit index ${report.commitIndex}`,
+    `last write  ${formatUtcTime(report.lastWriteAtMs)}`,
+    `CA key      ${report.hasCaKey ? 'present' : 'missing'}`,
+    `members     ${report.members.map(({ name, id, role }) => `${name || id} (${role})`).join(', ') || 'unknown'}`,
     '',
   ].join('\n');
 
 const describePlan = (plan: RecoveryPlan): string =>
   [
-    `${plan.memberName} of cluster ${plan.clusterId} goes on alone, as generation ${plan.toGeneration} (now ${plan.fromGeneration})`,
+    `${plan.memberName} will become the only replica of cluster ${plan.clusterId} (generation ${plan.fromGeneration} → ${plan.toGeneration})`,
     '',
-    'What is left, the newest log first:',
+    'Surviving replicas, latest Raft log first:',
     ...plan.survivors.map(
       (one) =>
-        `  ${one.memberName.padEnd(20)} term ${one.lastTerm}, index ${one.lastIndex}${one.entriesBehind === '0' ? '' : `, ${one.entriesBehind} behind`}, last written ${new Date(one.lastWriteAtMs).toISOString()}`,
+        `  ${one.memberName.padEnd(20)} term ${one.lastTerm}, index ${one.lastIndex}${one.entriesBehind === '0' ? '' : ` (${one.entriesBehind} behind)`}, last write ${formatUtcTime(one.lastWriteAtMs)}`,
     ),
-    ...(plan.missing.length === 0 ? [] : [`  no report of: ${plan.missing.join(', ')}`]),
+    ...(plan.missing.length === 0 ? [] : [`  no report from: ${plan.missing.join(', ')}`]),
     '',
-    ...(plan.losses.length === 0 ? ['What is lost: nothing that was acknowledged.'] : ['What may be lost:', ...plan.losses.map((loss) => `  ${loss}`)]),
+    ...(plan.losses.length === 0 ? ['No acknowledged writes will be lost.'] : ['Possible data loss:', ...plan.losses.map((loss) => `  ${loss}`)]),
     '',
-    ...plan.blockers.flatMap(({ text, fix }) => [`in the way  ${text}`, `    to fix  ${fix}`]),
-    ...(plan.blockers.length === 0 ? [`To do it: quorated recover apply --confirm ${plan.confirmation}`] : []),
+    ...plan.blockers.flatMap(({ text, fix }) => [`blocker  ${text}`, `    fix  ${fix}`]),
+    ...(plan.blockers.length === 0 ? [`To apply this plan, run: quorated recover apply --confirm ${plan.confirmation}`] : []),
     '',
   ].join('\n');
 
 const describeState = (state: RecoveryState): string => {
-  const lines = [`recovery    of ${state.memberName} from generation ${state.fromGeneration} to ${state.toGeneration}: ${state.phase}`];
+  const lines = [`recovery    ${state.memberName}, generation ${state.fromGeneration} to ${state.toGeneration}: ${state.phase}`];
   if (state.proof !== null) lines.push(`data        ${state.proof.keys} keys, replayed to revision ${state.proof.revision}`);
   if (state.folder !== null) lines.push(`old data    set-aside/${state.folder}`);
   for (const loss of state.losses) lines.push(`may be lost ${loss}`);

@@ -10,19 +10,19 @@ import { runCommand } from './print-error';
 type OpenOptions = PassphraseOptions & { readonly to?: string; readonly json?: boolean };
 
 export const recoveryKitCommand = (): Command => {
-  const command = new Command('recovery-kit').description('Recovery kits as files on this host; no running quorated and no configuration needed.');
+  const command = new Command('recovery-kit').description('Work with recovery kit files on this host. Does not require a running quorated or a configuration file.');
   command.addCommand(
     withPassphrase(
       new Command('open')
-        .description('Open a recovery kit, check it, and show whose it is. Shows no secret.')
-        .argument('<file>', 'the kit, as it was downloaded'),
+        .description('Decrypt and verify a recovery kit, and show which cluster it belongs to. Does not print any secrets.')
+        .argument('<file>', 'downloaded recovery kit file'),
     )
-      .option('--to <dir>', 'also write cluster-ca.crt, cluster-ca.key and cluster.key into this directory, mode 0600; nothing there is overwritten')
+      .option('--to <dir>', 'also extract cluster-ca.crt, cluster-ca.key and cluster.key to this directory (mode 0600; existing files are never overwritten)')
       .option('--json', 'print JSON')
       .addHelpText(
         'after',
         `
-Try a kit when you have made it, and once a year. What it is for: "quorated restore --from SNAPSHOT --kit FILE".
+Test a recovery kit after you create it and once a year. To restore a cluster with it, run "quorated restore --from SNAPSHOT --kit FILE".
 
 Examples:
   quorated recovery-kit open quorate-recovery-kit-4f0c0a6f1d7a9b52-20261121.json
@@ -70,15 +70,15 @@ type Facts = {
 const viewOf = (facts: Facts): string => {
   const rows = [
     ['cluster', facts.clusterId],
-    ['made', `${facts.createdAt} by ${facts.createdBy}`],
-    ['cluster CA', `${facts.caFingerprint}, until ${facts.caUntil}`],
+    ['made', `${formatUtcTime(facts.createdAt)} by ${facts.createdBy}`],
+    ['cluster CA', `${facts.caFingerprint}, expires ${formatUtcTime(facts.caUntil)}`],
     ['cluster key', facts.clusterKeyId],
     ['generation', String(facts.generation)],
     ['token', facts.clusterToken],
     ...facts.replicas.map(({ name, publicUrl, peerUrls }) => ['replica', `${name}  ${publicUrl ?? peerUrls[0] ?? ''}`]),
     ...facts.written.map((file) => ['written', file]),
   ];
-  return `${rows.map(([name = '', value = '']) => `${name.padEnd(12)} ${value}`).join('\n')}\n\nIt opens: the key belongs to the CA, and the cluster key is whole.\n`;
+  return `${rows.map(([name = '', value = '']) => `${name.padEnd(12)} ${value}`).join('\n')}\n\nThe recovery kit is valid: the CA key matches the CA certificate, and the cluster key is intact.\n`;
 };
 
 /** Throws CONFLICT for the first that is there already, before anything is written. */
@@ -91,7 +91,7 @@ const writeFiles = async (directory: string, { content }: OpenedKit): Promise<re
   await mkdir(directory, { recursive: true, mode: 0o700 });
   for (const [name] of texts)
     if ((await readFileIfExists(join(directory, name))) !== null)
-      throw new AppError('CONFLICT', { message: `${join(directory, name)} is there already`, hint: 'Name an empty directory.' });
+      throw new AppError('CONFLICT', { message: `${join(directory, name)} already exists`, hint: 'Specify an empty directory.' });
   for (const [name, text] of texts) await writeFileAtomic(join(directory, name), text, { mode: 0o600 });
   return texts.map(([name]) => join(directory, name));
 };

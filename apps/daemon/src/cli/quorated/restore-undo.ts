@@ -22,20 +22,21 @@ const verb = (name: string, description: string): Command => withConfigOptions(n
 export const withClusterRestore = (restore: Command): Command => restore.enablePositionalOptions().addCommand(statusCommand()).addCommand(undoCommand());
 
 const statusCommand = (): Command =>
-  verb('status', 'Say how far the newest restore of the whole cluster is on this host. Reads only; quorated may run or not.').action((options: Options) =>
+  verb('status', 'Show the progress of the latest full-cluster restore on this host. Read-only, and works whether or not quorated is running.').action((options: Options) =>
     runCommand(async () => {
       const record = (await openHere((await hostOf(options)).paths)).current();
-      print(options, { restore: record }, record === null ? 'there was no restore on this host\n' : describeRecord(record));
+      print(options, { restore: record }, record === null ? 'no restore has been run on this host\n' : describeRecord(record));
     }),
   );
 
 const undoCommand = (): Command =>
-  verb('undo', 'Put back what a restore of the whole cluster replaced, on this host: for when no majority can serve what was restored. Run it on every host.')
-    .option('--confirm <id>', 'id of the restore; without it a terminal is asked')
+  verb('undo', 'Undo a full-cluster restore on this host. Use this command on every host if the restored cluster cannot reach quorum.')
+    .option('--confirm <id>', 'ID of the restore to undo (default: prompt for it)')
     .addHelpText(
       'after',
       `
-While a majority serves, take it back for all at once: "quorate restore undo". Otherwise stop quorated on every host, run this on each, and start them.
+If the cluster has quorum, use "quorate restore undo" instead, which undoes the restore on all replicas.
+Otherwise, stop quorated on every host, run this command on each host, and start quorated again.
 
 Examples:
   sudo quorated restore status
@@ -53,7 +54,7 @@ const undo = async (options: Options): Promise<void> => {
     if (!options.json) process.stdout.write(describeUndo(operation));
     await confirmed(options.confirm, operation.undoes ?? '');
     await undoHere(journal, operation);
-    print(options, { ok: true, operation }, `\nthe next start of quorated puts the data from before back: systemctl start quorated\n`);
+    print(options, { ok: true, operation }, `\nthe previous data will be restored the next time quorated starts; run "systemctl start quorated"\n`);
   } finally {
     await lock.release();
   }
@@ -71,20 +72,19 @@ const refuseBesideOthers = async (host: RecoverHost, { toGeneration, undoes }: R
   const running = (await lookAtOthers(host, new AbortController().signal)).filter(({ generation }) => generation !== null && generation !== toGeneration);
   if (running.length === 0) return;
   throw new AppError('RESTORE_REFUSED', {
-    message: `${running.map(({ name, generation }) => `${name} runs as generation ${generation}`).join(', ')}: this host alone would be left behind`,
-    hint: `Take it back for all at once: "quorate restore undo ${undoes}". If no majority serves: stop quorated on every host, then repeat this on each.`,
+    message: `cannot undo the restore on this host alone while other replicas are running: ${running.map(({ name, generation }) => `${name} (generation ${generation})`).join(', ')}`,
+    hint: `Run "quorate restore undo ${undoes}" to undo it on all replicas. If the cluster has no quorum, stop quorated on every host, then run this command on each host.`,
     data: { running },
   });
 };
 
 const describeUndo = ({ undoes, voters, toGeneration }: RestoreOperation): string => {
   const needed = Math.floor(voters.length / 2) + 1;
-  return `This takes back the restore ${undoes} on this host.
-
-- The data from before it are put in place; what was written since is set aside beside them. Events and the audit log go on.
-- The cluster (${voters.map(({ name }) => name).join(', ')}) serves again once ${needed} of ${voters.length} have done the same, as generation ${toGeneration}.
-- A replica that does not do it is left behind, and has to join again.
-- All sessions end.
+  return `This command undoes restore ${undoes} on this host.
+- The data from before the restore is put back. Data written since then is moved to a backup directory. Events and the audit log are kept.
+- The cluster (${voters.map(({ name }) => name).join(', ')}) becomes available as generation ${toGeneration} after you undo the restore on ${needed} of ${voters.length} voters.
+- Any replica on which you do not undo the restore must rejoin the cluster.
+- All users are signed out.
 `;
 };
 
@@ -92,10 +92,10 @@ const describeRecord = ({ operation, phase, reason, steps }: RestoreRecord): str
   const { id, kind, source, undoes, by, coordinator, fromGeneration, toGeneration } = operation;
   const rows = [
     [kind, id],
-    kind === 'undo' ? ['takes back', undoes] : ['snapshot', source?.name],
-    ['asked by', `${by}, at ${coordinator}`],
+    kind === 'undo' ? ['undoes', undoes] : ['snapshot', source?.name],
+    ['started by', `${by} on ${coordinator}`],
     ['generation', `${fromGeneration} to ${toGeneration}`],
-    ['phase here', phase],
+    ['local phase', phase],
     ...(reason === null ? [] : [['reason', reason]]),
   ];
   const told = steps.map(({ atMs, text }) => `  ${new Date(atMs).toISOString()}  ${text}`);

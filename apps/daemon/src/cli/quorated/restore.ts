@@ -40,34 +40,41 @@ export const restoreCommand = (): Command =>
   withPassphrase(
     withConfigOptions(
       new Command('restore').description(
-        'Make this host a new cluster of one with the data of a snapshot; quorated must not run. It then grows by the normal join.',
+        'Restore a cluster backup as a new single-replica cluster on this host. Stop quorated first. Add more replicas afterward with "quorated join".',
       ),
     ),
   )
-    .option('--from <file>', 'the snapshot')
-    .option('--from-bucket', 'the newest snapshot in the object store of workers.backup.s3, or the one that --from names, and the continuous copy behind it')
-    .option('--kit <file>', 'recovery kit of the cluster: brings its CA and cluster key')
-    .option('--force', 'set aside the data that are here, below set-aside/ in the data directory; the newest three are kept')
-    .option('--drop-encrypted', 'go on without what only a lost cluster key opens: second factors are gone then; for a snapshot that is not encrypted')
-    .option('--take-over', 'the cluster that the snapshot is from is gone for good, and this one takes its place: jobs, schedules and copies begin at once')
-    .addOption(new Option('--drill', 'go on although the cluster lives: this host becomes a second one beside it, held as a copy').conflicts('takeOver'))
+    .option('--from <file>', 'etcd snapshot file to restore')
+    .option('--from-bucket', 'restore from the object store (S3) in workers.backup.s3, using the latest snapshot or the one named by --from, then replay the continuous backup')
+    .option('--kit <file>', 'recovery kit that contains the cluster CA and cluster key')
+    .option('--force', 'move existing data to set-aside/ in the data directory before restoring (the latest three copies are kept)')
+    .option('--drop-encrypted', 'restore an unencrypted snapshot without its cluster key, discarding data encrypted with that key, such as 2FA secrets')
+    .option('--take-over', 'replace the original cluster, which must be permanently down; jobs, schedules and uploads resume immediately')
+    .addOption(new Option('--drill', 'restore as a suspended clone for testing, even though the original cluster is still running').conflicts('takeOver'))
     .option('--json', 'print JSON')
     .addHelpText(
       'after',
       `
-CA and cluster key of the cluster must lie where the configuration says (cluster-ca.crt, cluster-ca.key, cluster.key), or come out of a recovery kit:
-with --kit they are put there together with the data.
-Everybody who was signed in must sign in again; replicas of the old cluster must join anew.
-Without --take-over a terminal is asked. A cluster that does not take over is held as a copy: it serves, can be looked at and changed, and does nothing
-outwards (no jobs, schedules, requests, nothing in the object store) until "quorate cluster take-over", or the button on its pages.
-It is for a cluster that is gone. To repair one replica of a cluster that lives, join it again: "quorated join … --force".
+The cluster CA and cluster key (cluster-ca.crt, cluster-ca.key, cluster.key) must be at their configured paths.
+Alternatively, use --kit to restore them from a recovery kit.
+After the restore, all users must sign in again, and the replicas of the original cluster must rejoin.
+
+Without --take-over, the command asks whether the restored cluster replaces the original. If it does not, the cluster is
+suspended: you can read and change its data, but it runs no jobs or schedules, sends no outbound requests and does not write
+to the object store. To resume these, run "quorate cluster take-over" or use the dashboard.
+
+Use this command only if the whole cluster is lost. To repair one replica of a running cluster, use "quorated join … --force".
 
 Examples:
   sudo systemctl stop quorated
   sudo quorated restore --from /var/backups/quorate/quorate-20260606T031500Z.db
   sudo systemctl start quorated
-  sudo quorated restore --from last.db --kit quorate-recovery-kit-4f0c0a6f1d7a9b52-20261121.json --take-over     everything else is lost
-  sudo quorated restore --from last.db --drill                                                              to try it beside the cluster`,
+
+  # Restore on a new host after all replicas were lost
+  sudo quorated restore --from last.db --kit quorate-recovery-kit-4f0c0a6f1d7a9b52-20261121.json --take-over
+
+  # Test a backup while the original cluster is running
+  sudo quorated restore --from last.db --drill`,
     )
     .action((options: RestoreOptions) => runCommand(() => restore(options)));
 
@@ -75,8 +82,8 @@ const restore = async (options: RestoreOptions): Promise<void> => {
   const { from } = options;
   if (from === undefined && options.fromBucket !== true)
     throw new AppError('INVALID_INPUT', {
-      message: 'which snapshot is to be restored is not said',
-      hint: 'Name it: --from FILE, or --from-bucket. To take a restore of the whole cluster back: "quorated restore undo".',
+      message: 'no snapshot was specified',
+      hint: 'Use --from FILE or --from-bucket. To undo a full-cluster restore, run "quorated restore undo".',
     });
   const { config } = await loadFrom(options);
   const opened = options.kit === undefined ? null : await openKitFile(resolve(options.kit), options);
@@ -115,9 +122,9 @@ const restore = async (options: RestoreOptions): Promise<void> => {
     });
     if ('changes' in restored) say(replayWords(restored));
     if (options.json) process.stdout.write(`${JSON.stringify(restored)}\n`);
-    if (!takesOver) say('held as a copy: it does nothing outwards until "quorate cluster take-over"');
+    if (!takesOver) say('jobs, schedules, alerts and uploads are suspended until you run "quorate cluster take-over"');
     say(
-      `restored: generation ${restored.generation}, revision ${restored.revision}\nstart it: ${(await unitState()) === 'absent' ? `quorated serve --config ${configPathOf(options)}` : 'systemctl start quorated'}`,
+      `restored: generation ${restored.generation}, revision ${restored.revision}\nto start the replica, run: ${(await unitState()) === 'absent' ? `quorated serve --config ${configPathOf(options)}` : 'systemctl start quorated'}`,
     );
   } finally {
     await lock.release();
@@ -125,11 +132,11 @@ const restore = async (options: RestoreOptions): Promise<void> => {
 };
 
 const replayWords = ({ snapshot, changes: { segments, upToRevision, completeAt, stopped } }: RestoredFromBucket): string =>
-  `${snapshot} and ${segments} segments, up to revision ${upToRevision}: everything that was acknowledged before ${completeAt} is there` +
-  (stopped === null ? '' : `\nwarning: the copy goes further, and that could not be used: ${stopped}`);
+  `using ${snapshot} and ${count(segments, 'continuous backup segment')} up to revision ${upToRevision}, which include all writes acknowledged before ${formatUtcTime(completeAt)}` +
+  (stopped === null ? '' : `\nwarning: later segments of the continuous backup could not be used: ${stopped}`);
 
 /** Nobody at the terminal: then it is a copy until somebody says otherwise. */
 const askWhetherItTakesOver = (): Promise<boolean> =>
   askYesOrNo(
-    'Is the cluster that the snapshot is from gone for good, and does this one take its place? Then its jobs, schedules and copies begin at once.\nElse it is held as a copy until you say so. [y/N] ',
+    'If this cluster replaces the original, jobs, schedules and uploads resume immediately. Otherwise, they stay suspended.\nIs the original cluster permanently down, and should this cluster replace it? [y/N] ',
   );

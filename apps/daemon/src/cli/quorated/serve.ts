@@ -41,7 +41,7 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
     for (const warning of loaded.warnings) logger.warn({ warning }, 'the configuration uses a deprecated key');
     logProxySettings(logger, around.proxySettings);
     const onJoinFailed = async (error: AppError): Promise<void> => {
-      logger.error({ code: error.code, chain: errorChain(error), hint: error.hint }, 'the join failed; this host goes on with the data it had');
+      logger.error({ code: error.code, chain: errorChain(error), hint: error.hint }, 'failed to join the cluster; continuing with the previous local data');
       await writeLastError(paths.dataDir, error);
     };
     try {
@@ -70,20 +70,20 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
       if (next !== 'again') return;
     }
     loaded = await loadFrom(options).catch((error: unknown) => {
-      logger.error({ chain: errorChain(error) }, 'the configuration cannot be read now: this replica goes on with the one it had');
+      logger.error({ chain: errorChain(error) }, 'failed to reload the configuration; keeping the previous configuration');
       return loaded;
     });
   }
 };
 
 const logProxySettings = (logger: ReturnType<typeof createLogger>, { summary, problems }: ProxySettings): void => {
-  if (Object.keys(summary).length > 0) logger.info({ variables: summary }, 'requests that leave the cluster use a proxy');
-  for (const problem of problems) logger.error({ problem }, 'requests that need this proxy will fail');
+  if (Object.keys(summary).length > 0) logger.info({ variables: summary }, 'using a proxy for outbound requests');
+  for (const problem of problems) logger.error({ problem }, 'invalid proxy setting; requests that use this proxy will fail');
 };
 
 /** The one place that logs why a run ended; the terminal gets the same in words. */
 const failRun = (failure: AppError, logger: ReturnType<typeof createLogger>, forJournal: boolean): void => {
-  logger.error({ code: failure.code, chain: errorChain(failure), hint: failure.hint, data: failure.data }, 'this replica cannot run');
+  logger.error({ code: failure.code, chain: errorChain(failure), hint: failure.hint, data: failure.data }, 'the replica is exiting because of a fatal error');
   // The journal has it by now, as JSON like everything else.
   if (!forJournal) process.stderr.write(describeError(failure));
   process.exitCode = errorRow(failure.code).exit;
@@ -179,7 +179,7 @@ const renewProcess = ({ restarts, executable }: Pick<OwnProgram, 'restarts' | 'e
 const tellSetupSecret = ({ secret, file, publicUrl }: SetupNotice): void => {
   if (process.stderr.isTTY !== true) return;
   process.stderr.write(
-    `\nThis cluster has no users yet. Open ${publicUrl ?? 'the page of this replica'} and make the first administrator with the set-up secret\n\n  ${secret}\n\n(also in ${file}), or run "quorated init --user <name>" on this host.\n\n`,
+    `\nThis cluster has no users yet. Open ${publicUrl ?? 'the dashboard'} and create the first administrator with this setup secret:\n\n  ${secret}\n\nThe secret is also stored in ${file}. Alternatively, run "quorated init --user <name>" on this host.\n\n`,
   );
 };
 

@@ -23,9 +23,9 @@ type UninstallOptions = ConfigOptions & { readonly purge?: boolean; readonly yes
 
 /** `quorated uninstall`: undoes what `install.sh` did. */
 export const uninstallCommand = (): Command =>
-  withConfigOptions(new Command('uninstall').description('Stop this replica and remove the program that install.sh put here. Data and configuration stay.'))
-    .option('--purge', 'delete data, the snapshots among them, and configuration, too; needs --yes')
-    .option('--yes', 'do it')
+  withConfigOptions(new Command('uninstall').description('Stop this replica and remove the files installed by install.sh. Data and configuration are kept.'))
+    .option('--purge', 'also delete the configuration and the data directory, including any backups in it (requires --yes)')
+    .option('--yes', 'confirm that --purge deletes the data')
     .addHelpText('after', '\nExample:\n  sudo quorated uninstall --purge --yes')
     .action((options: UninstallOptions) => runCommand(() => uninstall(options)));
 
@@ -33,13 +33,13 @@ const uninstall = async (options: UninstallOptions): Promise<void> => {
   const here = path.dirname(fileURLToPath(import.meta.url));
   if (!isLaunched(here) || (await isPackage('quorate')))
     throw new AppError('UNSUPPORTED', {
-      message: `the program in ${here} was not put there by install.sh`,
-      hint: 'Was it a package: "apt-get remove quorate", or "apt-get purge quorate" with its data. Else remove what was copied by hand.',
+      message: `the Quorate installation in ${here} was not created by install.sh`,
+      hint: 'For a Debian package, run "apt-get remove quorate", or "apt-get purge quorate" to also delete the data. Otherwise, delete the files manually.',
     });
   if (options.purge === true && options.yes !== true)
     throw new AppError('CONFIRMATION_REQUIRED', {
-      message: 'this deletes the configuration of this replica and its data, and the snapshots and disks of machines that lie among them',
-      hint: 'Repeat with --yes. To keep them, leave --purge out.',
+      message: "--purge deletes this replica's configuration and data directory, including any backups and VM disks stored there",
+      hint: 'Run the command again with --yes to confirm, or omit --purge to keep the data.',
     });
   const { dataDir } = resolvePaths((await loadFrom(options)).config);
   // An upgrade of the cluster brings no units, so one may be missing.
@@ -54,7 +54,7 @@ const uninstall = async (options: UninstallOptions): Promise<void> => {
   for (const file of gone) await rm(file, { recursive: true, force: true });
   await systemctl('daemon-reload');
   process.stdout.write(
-    `Quorate is gone from this host${options.purge === true ? '' : `; its data are still in ${dataDir}, its configuration in ${CONFIG_DIR}`}.\nWas it one of several replicas: "quorate cluster member remove" on another one takes it off the list.\n`,
+    `Quorate was uninstalled from this host.${options.purge === true ? '' : ` The data remains in ${dataDir} and the configuration in ${CONFIG_DIR}.`}\nIf the cluster has other replicas, run "quorate cluster member remove" on one of them to remove this replica.\n`,
   );
 };
 

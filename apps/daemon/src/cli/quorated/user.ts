@@ -10,21 +10,21 @@ type UserOptions = ConfigOptions & { readonly json?: boolean; readonly disable2f
 
 /** `quorated user`: help for people who cannot sign in, by whoever is root on a replica. */
 export const userCommand = (): Command => {
-  const command = new Command('user').description('Users, over the admin socket of this host: for when nobody can sign in.');
+  const command = new Command('user').description('Manage users through the local admin socket, for example when no administrator can sign in.');
   const verb = (name: string, description: string): Command => withConfigOptions(new Command(name).description(description)).option('--json', 'print JSON');
   command.addCommand(verb('list', 'List users.').action((options: UserOptions) => runCommand(() => list(options))));
   command.addCommand(
     verb(
       'reset-password',
-      'Give a user a new password, printed once; ends all sessions of the user and a link to the identity provider, removes passkeys, opens a locked account.',
+      "Reset a user's password and print the new one. Also unlocks the account, revokes its sessions, and removes its passkeys and single sign-on (SSO) link.",
     )
-      .argument('<name>', 'name of the user')
-      .option('--disable-2fa', 'for somebody who lost the authenticator and the recovery codes')
+      .argument('<name>', 'user name')
+      .option('--disable-2fa', 'also disable two-factor authentication (2FA), for a user who has lost the authenticator app and recovery codes')
       .action((name: string, options: UserOptions) => runCommand(() => resetPassword(name, options))),
   );
   command.addCommand(
-    verb('unlock', 'Open an account that waits after too many wrong passwords.')
-      .argument('<name>', 'name of the user')
+    verb('unlock', 'Unlock an account that was locked after too many failed sign-in attempts.')
+      .argument('<name>', 'user name')
       .action((name: string, options: UserOptions) => runCommand(() => unlock(name, options))),
   );
   return command;
@@ -45,7 +45,7 @@ const resetPassword = async (name: string, options: UserOptions): Promise<void> 
     format: (reset) =>
       options.json
         ? `${JSON.stringify(reset)}\n`
-        : `user      ${reset.user.userName}\npassword  ${reset.password ?? ''}\n          shown only here; to be changed at the next sign-in\n`,
+        : `user      ${reset.user.userName}\npassword  ${reset.password ?? ''}\n          This password is shown only once and must be changed at next sign-in.\n`,
     recover: () => `The old password no longer works. To get a new password, run "quorated user reset-password ${name}" again.`,
   });
 };
@@ -73,13 +73,13 @@ const allUsers = async (ask: AskLocal): Promise<User[]> => {
 const findUser = async (ask: AskLocal, name: string): Promise<User> => {
   const user = (await allUsers(ask)).find(({ userName }) => userName === name);
   if (user) return user;
-  throw new AppError('NOT_FOUND', { message: `there is no user ${name}`, hint: 'List them: "quorated user list".' });
+  throw new AppError('NOT_FOUND', { message: `user ${name} does not exist`, hint: 'Run "quorated user list" to list the users.' });
 };
 
 const tableOf = (users: readonly User[]): string => {
-  if (users.length === 0) return 'no users yet: "quorated init" makes the first\n';
+  if (users.length === 0) return 'No users found. Create the first administrator with "quorated init".\n';
   const rows = [
-    ['NAME', 'ROLE', 'STATE', 'SECOND FACTOR', 'LAST SIGN-IN'],
+    ['NAME', 'ROLE', 'STATE', '2FA', 'LAST SIGN-IN'],
     ...users.map((user) => [user.userName, user.role, user.state, user.hasSecondFactor ? 'yes' : 'no', user.lastSignInAt ?? 'never']),
   ];
   const widths = (rows[0] ?? []).map((_, at) => Math.max(...rows.map((row) => (row[at] ?? '').length)));
