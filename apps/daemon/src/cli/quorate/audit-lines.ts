@@ -18,12 +18,12 @@ export const createLinesCheck = () => {
     if (text.trim() === '') return;
     const entry = AuditEntrySchema.strict().safeParse(jsonOf(text));
     if (entry.success) check.add(entry.data);
-    else check.fail((check.report().lastSeq ?? 0) + 1, `line ${lineNumber} is not an entry of the audit log`);
+    else check.fail((check.report().lastSeq ?? 0) + 1, `line ${lineNumber} is not a valid audit log entry`);
   };
   const take = (text: string): void => {
     const lines = (rest + text).split('\n');
     rest = lines.pop() ?? '';
-    if (rest.length > MAX_LINE_CHARS) throw new AppError('INVALID_INPUT', { message: 'this is not an exported audit log: a line is longer than any entry' });
+    if (rest.length > MAX_LINE_CHARS) throw new AppError('INVALID_INPUT', { message: 'the file is not an audit log export: a line exceeds the maximum entry size' });
     lines.forEach(line);
   };
   return {
@@ -47,5 +47,5 @@ const jsonOf = (text: string): unknown => {
 /** Throws AUDIT_CHAIN_INVALID with what is wrong. */
 export const refuseBroken = (report: VerifyAuditOutput, what: string): void => {
   if (report.problem === null) return;
-  throw new AppError('AUDIT_CHAIN_INVALID', { message: `${what} is broken at entry ${report.problem.seq}: ${report.problem.words}`, data: { ...report } });
+  throw new AppError('AUDIT_CHAIN_INVALID', { message: `${what} failed verification at entry ${report.problem.seq}: ${report.problem.words}`, data: { ...report } });
 };

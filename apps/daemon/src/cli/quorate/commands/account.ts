@@ -10,11 +10,11 @@ import { type AddCommand, askNewPassword, confirm, noun, show, verb } from './co
 import { showSecret } from './show-secret';
 
 const accountPasswordCommand: AddCommand = (run) =>
-  withPerson(verb('password', 'Change your password, also one that was reset. Ends all your other sessions, and removes your passkeys.'))
+  withPerson(verb('password', 'Change your password, including a temporary one. Also revokes your other sessions and removes your passkeys.'))
     .addHelpText(
       'after',
       `
-With --password-stdin the present password is the first line, the new one the second.
+With --password-stdin, the first line is the current password and the second line is the new password.
 
 Examples:
   quorate account password --user ada
@@ -27,7 +27,7 @@ Examples:
         const changed = await signInTo(session, person, ({ client }) =>
           client.ask(RevokedSessionsSchema, (api, at) => api.account.changePassword.mutate({ current: person.password, next }, at)),
         );
-        show(session, changed, () => `the password of ${person.userName} is changed; ${changed.revoked} other sessions ended\n`);
+        show(session, changed, () => `changed the password of ${person.userName} and revoked ${count(changed.revoked, 'other session')}\n`);
       }),
     );
 
@@ -39,11 +39,11 @@ const showRecoveryCodes = (...[session, person, create]: SignInArguments): Promi
     create: () => signInTo(session, person, create),
     view: ({ recoveryCodes }) => recoveryCodesView(recoveryCodes),
     recover: () =>
-      `Your authenticator app works, but you have no usable recovery codes. Run "quorate account second-factor recovery-codes --user ${person.userName}".`,
+      `Your authenticator app works, but you have no usable recovery codes. Run "quorate account 2fa recovery-codes --user ${person.userName}".`,
   });
 
 const accountSecondFactorCodesCommand: AddCommand = (run) =>
-  withPerson(verb('recovery-codes', 'Replace all your recovery codes; the former ones are no good any more. Shown only this once.'))
+  withPerson(verb('recovery-codes', 'Generate new 2FA recovery codes and invalidate the previous codes. The new codes are shown only once.'))
     .addHelpText(
       'after',
       `
@@ -60,7 +60,7 @@ Examples:
     );
 
 const accountSecondFactorDisableCommand: AddCommand = (run) =>
-  withPerson(verb('disable', 'Remove the second factor of your account. Asks for your name first.'))
+  withPerson(verb('disable', 'Disable two-factor authentication (2FA) for your account.'))
     .option('--yes', 'do not ask')
     .addHelpText(
       'after',
@@ -73,43 +73,43 @@ Examples:
         const { person } = await readPerson(session, options);
         const { userName, password } = person;
         const act = 'sign in with the password alone from now on';
-        if (!options.yes) await confirm(session, { word: userName, doing: 'removing the second factor', act, done: 'removed' });
+        if (!options.yes) await confirm(session, { word: userName, doing: 'disabling two-factor authentication', act, done: 'removed' });
         await signInTo(session, person, ({ client }) => client.ask(z.unknown(), (api, at) => api.account.disableTwoFactor.mutate({ password }, at)));
-        show(session, { removed: true }, () => `${userName} signs in with the password alone\n`);
+        show(session, { removed: true }, () => `disabled two-factor authentication for ${userName}\n`);
       }),
     );
 
 const accountSecondFactorEnableCommand: AddCommand = (run) =>
-  withPerson(verb('enable', 'Add a second factor to your account: a secret for the authenticator app, confirmed with its first code.'))
+  withPerson(verb('enable', 'Enable two-factor authentication (2FA) for your account with an authenticator app (TOTP).'))
     .addHelpText(
       'after',
       `
-Needs somebody at the terminal, to put the secret into the app and type what it shows.
+Requires an interactive terminal. Add the displayed secret to your authenticator app, then enter the code that the app shows.
 
 Examples:
-  quorate account second-factor enable --user ada`,
+  quorate account 2fa enable --user ada`,
     )
     .action(
       run(async (session, options: PersonOptions) => {
         const { terminal, signal } = session;
-        if (!terminal.canAsk) throw new AppError('INVALID_INPUT', { message: 'there is nobody at the terminal', hint: 'Do it at a terminal, or on the page.' });
+        if (!terminal.canAsk) throw new AppError('INVALID_INPUT', { message: 'enabling 2FA requires an interactive terminal', hint: 'Run the command in a terminal, or enable 2FA in the dashboard.' });
         const { person } = await readPerson(session, options);
         await showRecoveryCodes(session, person, async ({ client }) => {
           const begun = await client.ask(BeginSecondFactorOutputSchema, (api, at) => api.account.enableTwoFactor.mutate({ password: person.password }, at));
-          terminal.err(`Put this secret into the authenticator app:\n\n  ${begun.secret}\n  ${begun.uri}\n\n`);
-          const code = (await terminal.ask('Code that it shows: ', signal)).trim();
+          terminal.err(`Add this secret to your authenticator app:\n\n  ${begun.secret}\n  ${begun.uri}\n\n`);
+          const code = (await terminal.ask('Authenticator code: ', signal)).trim();
           return client.ask(RecoveryCodesOutputSchema, (api, at) => api.account.confirmTwoFactor.mutate({ code }, at));
         });
       }),
     );
 
 const accountUnlinkCommand: AddCommand = (run) =>
-  withPerson(verb('unlink', 'Remove the link between your account and the identity provider. Ends all your other sessions.'))
+  withPerson(verb('unlink', 'Unlink your account from the single sign-on (SSO) identity provider. Also revokes your other sessions.'))
     .option('--yes', 'do not ask')
     .addHelpText(
       'after',
       `
-A link is made in a browser: on the page "Sign-in security" of the dashboard.
+To link an account, use the Account page of the dashboard.
 
 Examples:
   quorate account unlink --user ada`,
@@ -119,15 +119,15 @@ Examples:
         const { person } = await readPerson(session, options);
         const { userName, password } = person;
         const act = 'sign in with the password alone from now on';
-        if (!options.yes) await confirm(session, { word: userName, doing: 'removing the link', act, done: 'removed' });
+        if (!options.yes) await confirm(session, { word: userName, doing: 'unlinking the identity provider', act, done: 'removed' });
         const removed = await signInTo(session, person, ({ client }) =>
           client.ask(RevokedSessionsSchema, (api, at) => api.account.removeIdentityLink.mutate({ password }, at)),
         );
-        show(session, removed, () => `${userName} signs in with the password alone; ${removed.revoked} other sessions ended\n`);
+        show(session, removed, () => `unlinked ${userName} from the identity provider and revoked ${count(removed.revoked, 'other session')}\n`);
       }),
     );
 
-const PASSKEY_ID = ['<id>', 'as "quorate account passkey list" shows it'] as const;
+const PASSKEY_ID = ['<id>', 'passkey ID, as shown by "quorate account passkey list"'] as const;
 
 const passkeyListCommand: AddCommand = (run) =>
   withPerson(verb('list', 'List your passkeys.', ['quorate account passkey list --user ada'])).action(
@@ -139,7 +139,7 @@ const passkeyListCommand: AddCommand = (run) =>
       const columns = [
         { title: 'ID', cell: ({ id }: Passkey) => id },
         { title: 'NAME', cell: ({ name }: Passkey) => name },
-        { title: 'WORKS AT', cell: ({ rpId }: Passkey) => rpId },
+        { title: 'DOMAIN', cell: ({ rpId }: Passkey) => rpId },
         { title: 'LAST USED', cell: ({ lastUsedAt }: Passkey) => lastUsedAt ?? 'never' },
       ];
       show(session, all, () => (all.passkeys.length === 0 ? `${person.userName} has no passkeys\n` : table(columns, all.passkeys, session.terminal)));
@@ -147,35 +147,35 @@ const passkeyListCommand: AddCommand = (run) =>
   );
 
 const passkeyRenameCommand: AddCommand = (run) =>
-  withPerson(verb('rename', 'Give a passkey of yours another name.', ['quorate account passkey rename 5f1c09a2b7d4 "old laptop" --user ada']))
+  withPerson(verb('rename', 'Rename one of your passkeys.', ['quorate account passkey rename 5f1c09a2b7d4 "old laptop" --user ada']))
     .argument(...PASSKEY_ID)
-    .argument('<name>', 'what you know it by')
+    .argument('<name>', 'new name of the passkey')
     .action(
       run(async (session, options: PersonOptions, [id = '', name = '']) => {
         const { person } = await readPerson(session, options);
         const renamed = await signInTo(session, person, ({ client }) =>
           client.ask(PasskeyOutputSchema, (api, at) => api.account.passkeys.rename.mutate({ id, name }, at)),
         );
-        show(session, renamed, () => `the passkey ${id} is called ${renamed.passkey.name}\n`);
+        show(session, renamed, () => `renamed passkey ${id} to ${renamed.passkey.name}\n`);
       }),
     );
 
 const passkeyRemoveCommand: AddCommand = (run) =>
-  withPerson(verb('delete', 'Remove a passkey of yours. Asks for its id first.', ['quorate account passkey remove 5f1c09a2b7d4 --user ada']))
+  withPerson(verb('delete', 'Delete one of your passkeys.', ['quorate account passkey remove 5f1c09a2b7d4 --user ada']))
     .argument(...PASSKEY_ID)
     .option('--yes', 'do not ask')
     .action(
       run(async (session, options: PersonOptions & { readonly yes?: boolean }, [id = '']) => {
         const { person } = await readPerson(session, options);
-        if (!options.yes) await confirm(session, { word: id, doing: 'removing a passkey', act: 'remove this passkey', done: 'removed' });
+        if (!options.yes) await confirm(session, { word: id, doing: 'deleting a passkey', act: 'delete this passkey', done: 'removed' });
         await signInTo(session, person, ({ client }) =>
           client.ask(z.unknown(), (api, at) => api.account.passkeys.remove.mutate({ id, password: person.password }, at)),
         );
-        show(session, { removed: true }, () => `the passkey ${id} opens nothing any more; sessions that began with it go on until they are ended\n`);
+        show(session, { removed: true }, () => `deleted passkey ${id}; existing sessions remain valid until they expire or are revoked\n`);
       }),
     );
 
-const passkeyCommand = noun('passkey', 'Your passkeys. One is added in a browser, on the page "Sign-in security".', [
+const passkeyCommand = noun('passkey', 'Manage your passkeys. To add a passkey, use the Account page of the dashboard.', [
   passkeyListCommand,
   passkeyRenameCommand,
   passkeyRemoveCommand,
@@ -183,9 +183,9 @@ const passkeyCommand = noun('passkey', 'Your passkeys. One is added in a browser
 
 /** `quorate account …`: each command signs in with the password for as long as it runs; an API token may not do these things. */
 export const accountCommand: AddCommand = (run) => {
-  const secondFactor = verb('2fa', 'The second factor of your account: codes of an authenticator app.');
+  const secondFactor = verb('2fa', 'Manage two-factor authentication (2FA) for your account.');
   for (const add of [accountSecondFactorEnableCommand, accountSecondFactorDisableCommand, accountSecondFactorCodesCommand]) secondFactor.addCommand(add(run));
-  return verb('account', 'Your own account: password, second factor, passkeys, link to the identity provider.')
+  return verb('account', 'Manage your own password, two-factor authentication (2FA), passkeys and single sign-on (SSO) link.')
     .addCommand(accountPasswordCommand(run))
     .addCommand(secondFactor)
     .addCommand(passkeyCommand(run))

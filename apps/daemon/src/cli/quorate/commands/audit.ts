@@ -12,11 +12,11 @@ import { type AddCommand, noun, show, verb } from './command';
 import { type ListOptions, showPages, withPaging } from './paging';
 
 const auditExportCommand: AddCommand = (run) =>
-  verb('export', 'Copy the whole audit log, oldest entry first, one JSON object a line, and check it on the way.', [
+  verb('export', 'Export the audit log as JSON Lines, oldest entry first, and verify its hash chain.', [
     'quorate audit export --to audit.ndjson',
     'quorate audit export --to - | gzip > audit.ndjson.gz',
   ])
-    .requiredOption('--to <file>', 'file to write, mode 0600; "-" for standard output')
+    .requiredOption('--to <file>', 'output file (mode 0600), or "-" for standard output')
     .action(
       run(async (session, { to }: { readonly to: string }) => {
         const chunks = (await session.connect()).exportAudit();
@@ -30,7 +30,7 @@ const auditExportCommand: AddCommand = (run) =>
         }
         const report = await save(chunks, to, session.signal);
         refuseBroken(report, `the audit log in ${to}`);
-        show(session, { file: to, ...report }, () => `Written to ${to}.\n${verifiedView(report)}`);
+        show(session, { file: to, ...report }, () => `Wrote ${to}.\n${verifiedView(report)}`);
       }),
     );
 
@@ -58,14 +58,14 @@ const save = async (chunks: AsyncIterable<Buffer>, to: string, signal: AbortSign
 type AuditOptions = ListOptions & Readonly<Partial<Record<'actor' | 'action' | 'target' | 'result' | 'text' | 'since' | 'until', string>>>;
 
 const auditListCommand: AddCommand = (run) =>
-  withPaging(verb('list', 'List who changed what, newest first. Needs the role operator.'))
-    .option('--actor <name>', 'only what this user or token did')
-    .option('--action <prefix>', 'only actions that begin with this: joinTokens, cluster.removeMember')
-    .option('--target <id>', 'only what was done to this')
-    .addOption(new Option('--result <result>', 'only what ended like this').choices(['done', 'refused', 'failed', 'unknown']))
-    .option('--text <text>', 'only entries that contain this')
-    .option('--since <time>', 'not older than this, 2026-01-02T03:04:05Z')
-    .option('--until <time>', 'not newer than this')
+  withPaging(verb('list', 'List audit log entries, newest first. Requires the operator role.'))
+    .option('--actor <name>', 'filter by the user or API token that performed the action')
+    .option('--action <prefix>', 'filter by action prefix, such as joinTokens or cluster.removeMember')
+    .option('--target <id>', 'filter by the ID of the affected resource')
+    .addOption(new Option('--result <result>', 'filter by result').choices(['done', 'refused', 'failed', 'unknown']))
+    .option('--text <text>', 'show only entries that contain this text')
+    .option('--since <time>', 'show only entries at or after this time, such as 2026-01-02T03:04:05Z')
+    .option('--until <time>', 'show only entries up to this time, such as 2026-01-02T03:04:05Z')
     .addHelpText(
       'after',
       `
@@ -93,18 +93,18 @@ const parseInput = (given: object) => {
   const input = ListAuditInputSchema.safeParse(given);
   if (input.success) return input.data;
   const [issue] = input.error.issues;
-  throw new AppError('INVALID_INPUT', { message: `--${issue?.path.join('.') ?? 'limit'}: ${issue?.message ?? 'not valid'}` });
+  throw new AppError('INVALID_INPUT', { message: `--${issue?.path.join('.') ?? 'limit'}: ${issue?.message ?? 'invalid value'}` });
 };
 
 const auditVerifyCommand: AddCommand = (run) =>
   new Command('verify')
-    .description('Check that no entry of the audit log was changed, left out or slipped in.')
-    .option('--file <file>', 'check an exported copy instead; needs no cluster')
+    .description("Verify the audit log's hash chain to detect modified, deleted or inserted entries.")
+    .option('--file <file>', 'verify an exported file instead, without connecting to a cluster')
     .addHelpText(
       'after',
       `
-Compare the hash of the newest entry with that of a copy that was exported earlier: who can rewrite the whole log can also
-make a new chain, but not one that leads through the hash you kept.
+Also compare the hashes with an earlier export. An attacker who can rewrite the entire log can build a new valid chain,
+but that chain cannot contain the last hash of your export.
 
 Examples:
   quorate audit verify
@@ -133,7 +133,7 @@ const verifyFile = async (file: string, signal: AbortSignal): Promise<VerifyAudi
 };
 
 /** `quorate audit …`. */
-export const auditCommand = noun('audit', 'The audit log: who changed what, chained so that nothing can be altered unseen.', [
+export const auditCommand = noun('audit', 'List, export and verify the tamper-evident audit log.', [
   auditListCommand,
   auditVerifyCommand,
   auditExportCommand,

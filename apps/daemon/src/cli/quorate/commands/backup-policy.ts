@@ -22,11 +22,11 @@ const confirmPolicy = async (session: Session, client: QuorateClient, input: Pre
   const preview = await previewOf(client, input);
   if (preview.removed.length === 0) return;
   session.terminal.err(policyPreviewView(preview, session.terminal.now()));
-  await confirm(session, { word: 'delete', doing: 'deleting these snapshots', act: 'change the policy and delete these snapshots', done: 'changed' });
+  await confirm(session, { word: 'delete', doing: 'deleting these backups', act: 'change the policy and delete these backups', done: 'changed' });
 };
 
 const backupPolicyResetCommand: AddCommand = (run) =>
-  verb('reset', 'Go back to what the configuration file of each replica says. Asks when that deletes snapshots. Needs the role admin.', [
+  verb('reset', "Remove the cluster-wide backup policy and use each replica's configuration file again. Prompts before deleting backups. Requires the admin role.", [
     'quorate backup policy reset',
   ])
     .option('--yes', 'do not ask')
@@ -41,31 +41,31 @@ const backupPolicyResetCommand: AddCommand = (run) =>
 
 /** An option for each rule, named as in the configuration. */
 const RULES = {
-  enabled: ['<yes|no>', 'take snapshots periodically'],
-  interval: ['<duration>', 'time between snapshots: 6h'],
-  retention: ['<n>', 'how many of the newest to keep'],
-  keep_hourly: ['<n>', 'beside them the newest of each of so many hours'],
-  keep_daily: ['<n>', 'the same for days'],
-  keep_weekly: ['<n>', 'the same for weeks'],
-  keep_monthly: ['<n>', 'the same for months'],
-  per_replica: ['<yes|no>', 'each replica takes its own, not one for the cluster'],
-  copies: ['<yes|no>', 'replicas pull what others have taken'],
-  target_age: ['<duration>', 'the newest verified one should never be older'],
-  compression: ['<mode>', 'none or gzip'],
-  encryption: ['<mode>', 'none or cluster-key'],
-  rate_limit: ['<n>', 'bytes a second at most; 0: no limit'],
+  enabled: ['<yes|no>', 'enable scheduled cluster backups'],
+  interval: ['<duration>', 'time between scheduled backups, such as 6h'],
+  retention: ['<n>', 'number of most recent backups to keep'],
+  keep_hourly: ['<n>', 'also keep the latest backup of each hour, for this many hours'],
+  keep_daily: ['<n>', 'also keep the latest backup of each day, for this many days'],
+  keep_weekly: ['<n>', 'also keep the latest backup of each week, for this many weeks'],
+  keep_monthly: ['<n>', 'also keep the latest backup of each month, for this many months'],
+  per_replica: ['<yes|no>', 'create a separate backup on every replica instead of one for the cluster'],
+  copies: ['<yes|no>', 'copy each backup to the other replicas'],
+  target_age: ['<duration>', 'maximum acceptable age of the latest verified backup'],
+  compression: ['<mode>', 'backup compression: none or gzip'],
+  encryption: ['<mode>', 'backup encryption: none or cluster-key'],
+  rate_limit: ['<n>', 'backup bandwidth limit in bytes per second (0 means unlimited)'],
 } as const satisfies Record<keyof BackupRulesText, readonly [string, string]>;
 
 /** The object store, named as in `workers.backup.s3`; its secret is never an option, because everybody on the host could read it. */
 const S3 = {
-  endpoint: ['<url>', 'object store for copies: https://…'],
-  bucket: ['<name>', 'its bucket'],
-  region: ['<name>', 'region that requests are signed for'],
-  prefix: ['<prefix/>', 'put before every name'],
-  access_key_id: ['<id>', 'who Quorate is there; its secret is asked for, or read with --s3-secret-stdin'],
-  path_style: ['<yes|no>', 'bucket in the path of the URL'],
-  continuous: ['<yes|no>', 'bring every change there too, each second'],
-  ca_file: ['<path>', 'PEM on each replica: authorities of its certificate'],
+  endpoint: ['<url>', 'URL of the object store (S3) for off-site backup copies'],
+  bucket: ['<name>', 'S3 bucket name'],
+  region: ['<name>', 'S3 region used to sign requests'],
+  prefix: ['<prefix/>', 'prefix added to every S3 object name'],
+  access_key_id: ['<id>', 'S3 access key ID; the secret key is prompted for or read with --s3-secret-stdin'],
+  path_style: ['<yes|no>', 'use path-style S3 URLs, with the bucket name in the path'],
+  continuous: ['<yes|no>', 'enable continuous backup, which uploads changes to the object store every second'],
+  ca_file: ['<path>', "path on each replica of a PEM file with the CAs that sign the object store's certificate"],
 } as const satisfies Partial<Record<keyof NonNullable<PlaceWish['s3']>, readonly [string, string]>>;
 type PlaceWish = Pick<z.input<typeof SetBackupPolicyInputSchema>, 'dir' | 's3' | 'ping_url'>;
 
@@ -74,17 +74,17 @@ type SetOptions = Readonly<Record<string, string | boolean | undefined>> & { rea
 const backupPolicySetCommand: AddCommand = (run) => {
   const command = verb(
     'set',
-    'Set the policy of backups for the whole cluster; what is not given stays. Asks when it deletes snapshots. Needs the role admin.',
+    'Update the cluster-wide backup policy. Omitted options keep their values. Prompts before deleting backups. Requires the admin role.',
   );
   for (const [rule, [value, description]] of Object.entries(RULES)) command.option(`${optionOf(rule)} ${value}`, description);
   command
-    .option('--dir <path>', 'directory of snapshots on every replica; "default": backups in data_dir')
-    .option('--ping-url <url>', 'URL that is asked whenever a backup was verified; "none": no more');
+    .option('--dir <path>', 'backup directory on every replica, or "default" for <data_dir>/backups')
+    .option('--ping-url <url>', 'monitoring URL to request after each verified backup, or "none" to disable');
   for (const [key, [value, description]] of Object.entries(S3)) command.option(`${optionOf(`s3_${key}`)} ${value}`, description);
   return command
-    .option('--s3-secret-stdin', 'read the secret of the object store from standard input')
-    .option('--no-s3', 'no object store any more')
-    .option('--dry-run', 'only show what it would do')
+    .option('--s3-secret-stdin', 'read the S3 secret access key from standard input')
+    .option('--no-s3', 'stop using the object store for backups')
+    .option('--dry-run', 'show the effects of the new policy without applying it')
     .option('--yes', 'do not ask')
     .addHelpText(
       'after',
@@ -102,9 +102,9 @@ Examples:
         const given = givenOf(options, policy.rules);
         const place = await placeOf(session, options, policy.place);
         if (Object.keys({ ...given, ...place }).length === 0)
-          throw new AppError('INVALID_INPUT', { message: 'there is nothing to change', hint: 'Give at least one rule: --retention 7.' });
+          throw new AppError('INVALID_INPUT', { message: 'no changes were specified', hint: 'Specify at least one option, such as --retention 7.' });
         const rules = { ...policy.rules, ...given };
-        const input = checkInput(SetBackupPolicyInputSchema, { ...rules, ...place, ifMatch: policy.etag }, place.s3 == null ? '' : 'the policy');
+        const input = checkInput(SetBackupPolicyInputSchema, { ...rules, ...place, ifMatch: policy.etag }, place.s3 == null ? '' : 'backup policy');
         if (options.dryRun === true) {
           const preview = await previewOf(client, rules);
           return show(session, preview, () => policyPreviewView(preview, session.terminal.now()));
@@ -137,7 +137,7 @@ const placeOf = async (session: Session, options: SetOptions, now: BackupPolicy[
 
 const secretOf = async (session: Session, { isNewSecret, isSet }: { readonly isNewSecret: boolean; readonly isSet: boolean }) => {
   if (isNewSecret) return { secret_access_key: (await readSecretLines(session, ['secret']))[0] ?? '' };
-  return isSet ? {} : { secret_access_key: await askSecret(session, 'Secret of the access key: ', 'Give --s3-secret-stdin.') };
+  return isSet ? {} : { secret_access_key: await askSecret(session, 'S3 secret access key: ', 'Use --s3-secret-stdin.') };
 };
 
 const optionOf = (rule: string): string => `--${rule.replaceAll('_', '-')}`;
@@ -156,11 +156,11 @@ const typedValueOf = (option: string, text: string, like: unknown): string | num
   if (typeof like === 'number') return wholeNumber(option, text);
   if (typeof like !== 'boolean') return text;
   if (text === 'yes' || text === 'no') return text === 'yes';
-  throw new AppError('INVALID_INPUT', { message: `${option} ${JSON.stringify(text)} is neither yes nor no` });
+  throw new AppError('INVALID_INPUT', { message: `invalid ${option} ${JSON.stringify(text)}: must be yes or no` });
 };
 
 const backupPolicyShowCommand: AddCommand = (run) =>
-  verb('show', 'Show what holds for backups, who set it, and which replica goes by it.', [
+  verb('show', 'Show the backup policy, who set it, and which replicas have applied it.', [
     'quorate backup policy show',
     'quorate backup policy show --json | jq .policy.rules',
   ]).action(
@@ -173,7 +173,7 @@ const backupPolicyShowCommand: AddCommand = (run) =>
 
 /** `quorate backup policy …`. */
 export const backupPolicyCommand: AddCommand = (run) =>
-  verb('policy', 'The policy of backups: one for the whole cluster, in place of what the configuration files say.')
+  verb('policy', "Manage the cluster-wide backup policy, which is used instead of the backup settings in each replica's configuration file.")
     .addCommand(backupPolicyShowCommand(run))
     .addCommand(backupPolicySetCommand(run))
     .addCommand(backupPolicyResetCommand(run));

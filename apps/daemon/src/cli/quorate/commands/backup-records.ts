@@ -29,13 +29,13 @@ type Browsing = { readonly session: Session; readonly client: QuorateClient; rea
 
 export const backupBrowseCommand: AddCommand = (run) =>
   withPaging(
-    verb('browse', 'Look into a snapshot on the replica that answers: its records by kind, those below a prefix, or one of them. Needs the role operator.'),
+    verb('browse', 'Browse the records in a cluster backup stored on the connected replica. Requires the operator role.'),
   )
-    .argument('<backup>', 'name, as "quorate backup list" shows it')
-    .option('--prefix <path>', 'list the records whose path begins with this: access/users/')
-    .option('--text <text>', 'list the records whose path contains this')
-    .option('--record <path>', 'show this record, without its secrets')
-    .option('--secrets', 'with --record: with its secrets; needs the role admin, and stands in the audit log')
+    .argument('<backup>', 'backup name, as shown by "quorate backup list"')
+    .option('--prefix <path>', 'list records whose path starts with this prefix, such as access/users/')
+    .option('--text <text>', 'list records whose path contains this text')
+    .option('--record <path>', 'show the record at this path, with secrets redacted')
+    .option('--secrets', 'include secrets in the output of --record (requires the admin role and is recorded in the audit log)')
     .addHelpText(
       'after',
       `
@@ -79,14 +79,14 @@ type DiffOptions = ListOptions & { readonly prefix?: string; readonly change?: R
 
 export const backupDiffCommand: AddCommand = (run) =>
   withPaging(
-    verb('diff', 'Compare a snapshot with the live store, or with another snapshot: what was added, removed and changed since. Needs the role operator.'),
+    verb('diff', 'Show the records that differ between a cluster backup and the live data or another backup. Requires the operator role.'),
   )
-    .argument('<backup>', 'name, as "quorate backup list" shows it')
-    .argument('[other]', 'another snapshot, or "live"', 'live')
-    .option('--prefix <path>', 'only records whose path begins with this: access/')
-    .addOption(new Option('--change <change>', 'only these').choices([...RECORD_CHANGES]))
-    .option('--internal', 'also what the daemon keeps for itself: counts, leases, claims')
-    .option('--record <path>', 'one record, field by field')
+    .argument('<backup>', 'backup name, as shown by "quorate backup list"')
+    .argument('[other]', 'backup to compare with, or "live" for the current data', 'live')
+    .option('--prefix <path>', 'compare only records whose path starts with this prefix, such as access/')
+    .addOption(new Option('--change <change>', 'show only this type of change').choices([...RECORD_CHANGES]))
+    .option('--internal', 'include internal records, such as counters and leases')
+    .option('--record <path>', 'compare the record at this path field by field')
     .addHelpText(
       'after',
       `
@@ -114,16 +114,16 @@ type RestoreOptions = { readonly path?: readonly string[]; readonly prefix?: rea
 
 export const backupRestoreRecordsCommand: AddCommand = (run) =>
   new Command('restore-records')
-    .description('Put single records of a snapshot back, after showing what that changes. Asks first. Needs the role admin; --dry-run the role operator.')
-    .argument('<backup>', 'name, as "quorate backup list" shows it')
-    .option('--path <path...>', 'these records: schedules/nightly')
-    .option('--prefix <path...>', 'all records whose paths begin with these: schedules/')
-    .option('--dry-run', 'show the plan, and change nothing')
+    .description('Restore individual records from a cluster backup, after previewing the changes. Requires the admin role, or the operator role with --dry-run.')
+    .argument('<backup>', 'backup name, as shown by "quorate backup list"')
+    .option('--path <path...>', 'paths of the records to restore, such as schedules/nightly')
+    .option('--prefix <path...>', 'restore all records whose path starts with one of these prefixes, such as schedules/')
+    .option('--dry-run', 'show the changes without applying them')
     .option('--yes', 'do not ask')
     .addHelpText(
       'after',
       `
-Users, schedules and the limits of queues can be put back, nothing else. What is there now and not in the snapshot stays.
+Only users, schedules and queue limits can be restored individually. Records that are not in the backup are left unchanged.
 
 Examples:
   quorate backup restore-records quorate-20260606T031500Z.db --path schedules/nightly --dry-run
@@ -133,7 +133,7 @@ Examples:
     .action(
       run(async (session, { path, prefix, dryRun, yes }: RestoreOptions, [name = '']) => {
         if ((path === undefined) === (prefix === undefined))
-          throw new AppError('INVALID_INPUT', { message: 'name the records with either --path or --prefix' });
+          throw new AppError('INVALID_INPUT', { message: 'specify exactly one of --path and --prefix' });
         // Each is put back, and can be undone, by itself.
         for (const wish of path === undefined ? [...new Set(prefix)].map((one) => ({ prefix: one })) : [{ paths: [...path] }])
           await restoreSome(session, { name, ...wish }, { dryRun, yes });
@@ -149,7 +149,7 @@ const restoreSome = async (session: Session, wish: Wish, { dryRun, yes }: Pick<R
   if (session.isJson) session.terminal.err(yes ? '' : recordRestorePlanView(plan));
   else session.terminal.out(recordRestorePlanView(plan));
   if (!yes && writesOf(plan) > 0)
-    await confirm(session, { word: 'restore', doing: 'putting records back', act: `write ${count(writesOf(plan), 'record')}`, done: 'changed' });
+    await confirm(session, { word: 'restore', doing: 'restoring records', act: `restore ${count(writesOf(plan), 'record')}`, done: 'changed' });
   const done = await client.ask(ApplyRecordRestoreOutputSchema, (api, at) => api.recordRestore.start.mutate({ ...wish, revision: plan.live.revision }, at));
   return show(session, done, () => recordsRestoredView(done));
 };
@@ -157,12 +157,12 @@ const restoreSome = async (session: Session, wish: Wish, { dryRun, yes }: Pick<R
 const writesOf = ({ counts }: RecordRestorePlan): number => counts.create + counts.change;
 
 export const backupUndoRecordsCommand: AddCommand = (run) =>
-  verb('undo-records', 'Take back what "restore-records" put back in the last day; without an id, list it. Needs the role admin; the list the role operator.', [
+  verb('undo-records', 'Undo a "restore-records" operation from the last 24 hours (admin role). Without an ID, list recent operations (operator role).', [
     'quorate backup undo-records',
     'quorate backup undo-records 3f2a9c0d7be146b58a1c0e5d94f7b263',
   ])
-    .argument('[id]', 'of the restore, as the list shows it')
-    .option('--skip-changed', 'leave records alone that somebody changed since; otherwise nothing is undone while there are such')
+    .argument('[id]', 'ID of the record restore to undo')
+    .option('--skip-changed', 'skip records that were modified after the restore (default: fail if any were modified)')
     .action(
       run(async (session, { skipChanged }: { readonly skipChanged?: boolean }, [id]) => {
         const client = await session.connect();

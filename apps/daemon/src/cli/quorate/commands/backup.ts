@@ -30,13 +30,13 @@ import { type ListOptions, showPages, withSearch } from './paging';
 import { watchPoll } from './watch';
 
 const backupFindCommand: AddCommand = (run) =>
-  verb('find', 'Find the newest snapshot, from the named one back, that still has a record. Each one that is opened takes seconds. Needs the role operator.', [
+  verb('find', 'Find the latest cluster backup that contains a record. Searching each backup takes a few seconds. Requires the operator role.', [
     'quorate backup find quorate-20260606T031500Z.db schedules/nightly',
     'quorate backup find quorate-20260606T031500Z.db schedules/nightly --limit 20 --json | jq -r .found.name',
   ])
-    .argument('<backup>', 'the newest to look into, as "quorate backup list" shows it')
-    .argument('<record>', 'path of the record: schedules/nightly')
-    .option('--limit <n>', 'snapshots to open at most, 1 to 20', '5')
+    .argument('<backup>', 'backup to search first; the search continues with older backups')
+    .argument('<record>', 'record path, such as schedules/nightly')
+    .option('--limit <n>', 'maximum number of backups to search, from 1 to 20', '5')
     .action(
       run(async (session, options: { readonly limit: string }, [name = '', path = '']) => {
         const input = checkInput(LastSeenInputSchema, { name, path, limit: wholeNumber('--limit', options.limit) });
@@ -49,31 +49,31 @@ const backupFindCommand: AddCommand = (run) =>
 type CreateOptions = { readonly replica?: string; readonly wait?: boolean };
 
 const backupCreateCommand: AddCommand = (run) =>
-  verb('create', 'Take a snapshot now, as a job; it is verified afterwards by itself. Needs the role operator.', [
+  verb('create', 'Create a cluster backup in a background job. The backup is verified automatically. Requires the operator role.', [
     'quorate backup create --wait',
     'quorate backup create --replica n2 --json | jq -r .jobId',
   ])
-    .option('--replica <name>', 'the replica that takes it; else a follower that has a directory for backups')
-    .option('--wait', 'follow the job to its end; the exit status tells how it ended, as that of "quorate job wait"')
+    .option('--replica <name>', 'replica that creates the backup (default: a follower with a backup directory)')
+    .option('--wait', 'wait for the job to finish, and exit with the same status as "quorate job wait"')
     .action(
       run(async (session, { replica, wait }: CreateOptions) => {
         const client = await session.connect();
         const taken = await client.ask(SnapshotJobOutputSchema, (api, at) => api.backups.create.mutate({ replica: replica ?? null }, at));
         if (wait === true) return awaitJobs(session, { client, ids: [taken.jobId], timeoutMs: null });
-        return show(session, taken, () => `The job ${taken.jobId} takes it. Follow it: quorate job wait ${taken.jobId}\n`);
+        return show(session, taken, () => `Started backup job ${taken.jobId}. To wait for it, run: quorate job wait ${taken.jobId}\n`);
       }),
     );
 
 type DeleteOptions = { readonly replica?: string; readonly force?: boolean; readonly yes?: boolean };
 
 const backupDeleteCommand: AddCommand = (run) =>
-  verb('delete', 'Delete a snapshot on every replica, or on one. Asks for the name first. Needs the role admin.', [
+  verb('delete', 'Delete a cluster backup from all replicas or from one replica. Requires the admin role.', [
     'quorate backup delete quorate-20260606T031500Z.db',
     'quorate backup delete quorate-20260606T031500Z.db --replica n2 --yes',
   ])
-    .argument('<backup>', 'name, as "quorate backup list" shows it')
-    .option('--replica <name>', 'only the copy of this replica; when it pulls copies it may pull it again')
-    .option('--force', 'also when no verified copy of the newest verified snapshot would be left')
+    .argument('<backup>', 'backup name, as shown by "quorate backup list"')
+    .option('--replica <name>', 'delete only the copy on this replica (the replica may copy it again if backup copies are enabled)')
+    .option('--force', 'allow deleting the last verified copy of the latest verified backup')
     .option('--yes', 'do not ask')
     .action(
       run(async (session, { replica, force, yes }: DeleteOptions, [name = '']) => {
@@ -82,7 +82,7 @@ const backupDeleteCommand: AddCommand = (run) =>
           const { snapshot } = await client.ask(SnapshotOutputSchema, (api, at) => api.backups.get.query({ name }, at));
           session.terminal.err(snapshotView(snapshot, session.terminal.now()));
           const where = replica === undefined ? 'every replica' : replica;
-          await confirm(session, { word: name, doing: `deleting ${name}`, act: `delete it on ${where}`, done: 'deleted' });
+          await confirm(session, { word: name, doing: `deleting ${name}`, act: `delete this backup from ${where}`, done: 'deleted' });
         }
         const input = { name, replica: replica ?? null, force: force === true };
         const gone = await client.ask(DeleteSnapshotOutputSchema, (api, at) => api.backups.remove.mutate(input, at));
@@ -91,12 +91,12 @@ const backupDeleteCommand: AddCommand = (run) =>
     );
 
 const backupDownloadCommand: AddCommand = (run) =>
-  verb('download', 'Download a snapshot from a replica that has it, and compare its SHA-256 with the one that was recorded. Needs the role admin.', [
+  verb('download', 'Download a cluster backup and verify its SHA-256 checksum. Requires the admin role.', [
     'quorate backup download quorate-20260606T031500Z.db',
     'quorate backup download quorate-20260606T031500Z.db --to /mnt/safe/last.db',
   ])
-    .argument('<backup>', 'name, as "quorate backup list" shows it')
-    .option('--to <file>', 'file to write, mode 0600; default: the name of the snapshot, in this directory')
+    .argument('<backup>', 'backup name, as shown by "quorate backup list"')
+    .option('--to <file>', 'output file, created with mode 0600 (default: the backup name in the current directory)')
     .action(
       run(async (session, { to }: { readonly to?: string }, [name = '']) => {
         const client = await session.connect();
@@ -104,7 +104,7 @@ const backupDownloadCommand: AddCommand = (run) =>
         const { snapshot } = await client.ask(SnapshotOutputSchema, (api, at) => api.backups.get.query({ name }, at));
         const ticket = await client.ask(SnapshotDownloadSchema, (api, at) => api.backups.download.mutate({ name }, at));
         const sizeBytes = await save(client.getFile(ticket.file), { file, snapshot, session });
-        show(session, { file, sizeBytes, sha256: snapshot.sha256 }, () => `Written to ${file}: ${bytes(sizeBytes)}, SHA-256 as recorded.\n`);
+        show(session, { file, sizeBytes, sha256: snapshot.sha256 }, () => `Wrote ${file} (${bytes(sizeBytes)}, checksum verified).\n`);
       }),
     );
 
@@ -131,8 +131,8 @@ const save = async (chunks: AsyncIterable<Buffer>, { file, snapshot, session }: 
     }
     if (hash.digest('hex') !== snapshot.sha256)
       throw new AppError('SNAPSHOT_CORRUPT', {
-        message: `what came is not the file that was recorded: its SHA-256 differs`,
-        hint: 'Verify the copies ("quorate backup verify"), and download from another replica: --endpoint.',
+        message: 'the downloaded file does not match the SHA-256 checksum of the backup',
+        hint: 'Run "quorate backup verify" to check the copies, then use --endpoint to download from another replica.',
       });
     await rename(part, file);
     return sizeBytes;
@@ -158,33 +158,33 @@ export const createProgress = ({ terminal, isJson }: Session, ofBytes: number): 
 type FetchOptions = { readonly replica?: string; readonly wait?: boolean };
 
 const backupFetchCommand: AddCommand = (run) =>
-  verb('fetch', 'Bring a snapshot back from the object store to a replica, as a job; there it is verified, and kept for a day. Needs the role operator.', [
+  verb('fetch', 'Download a cluster backup from the object store (S3) to a replica, where it is verified and kept for one day. Requires the operator role.', [
     'quorate backup fetch quorate-20260606T031500Z.db --wait',
     'quorate backup fetch quorate-20260606T031500Z.db --replica n2',
   ])
-    .argument('<backup>', 'name, as "quorate backup list" shows it')
-    .option('--replica <name>', 'bring it to this replica; else to the first that has workers.backup.s3')
-    .option('--wait', 'follow the job to its end; the exit status tells how it ended, as that of "quorate job wait"')
+    .argument('<backup>', 'backup name, as shown by "quorate backup list"')
+    .option('--replica <name>', 'destination replica (default: the first replica with workers.backup.s3 configured)')
+    .option('--wait', 'wait for the job to finish, and exit with the same status as "quorate job wait"')
     .action(
       run(async (session, { replica, wait }: FetchOptions, [name = '']) => {
         const client = await session.connect();
         const begun = await client.ask(SnapshotJobOutputSchema, (api, at) => api.backups.fetch.mutate({ name, replica: replica ?? null }, at));
         if (wait === true) return awaitJobs(session, { client, ids: [begun.jobId], timeoutMs: null });
-        return show(session, begun, () => `The job ${begun.jobId} brings it. Follow it: quorate job wait ${begun.jobId}\n`);
+        return show(session, begun, () => `Started download job ${begun.jobId}. To wait for it, run: quorate job wait ${begun.jobId}\n`);
       }),
     );
 
 const backupImportCommand: AddCommand = (run) =>
-  verb('import', 'Upload a snapshot, also one of "etcdctl snapshot save", to the replica that answers. It is verified there. Needs the role admin.', [
+  verb('import', 'Upload a cluster backup or an "etcdctl snapshot save" file to the connected replica, which verifies it. Requires the admin role.', [
     'quorate backup import quorate-20260606T031500Z.db',
     'quorate backup import etcd.snapshot --name quorate-20260606T031500Z.db',
   ])
-    .argument('<file>', 'the file')
-    .option('--name <backup>', 'its name there; default: that of the file, or after the time when the file was last written')
+    .argument('<file>', 'backup or etcd snapshot file to upload')
+    .option('--name <backup>', "name of the imported backup (default: the file name, or a name based on the file's modification time)")
     .action(
       run(async (session, { name }: { readonly name?: string }, [file = '']) => {
         const found = await stat(file).catch((cause: unknown) => {
-          throw new AppError('INVALID_INPUT', { message: `cannot read ${file}`, hint: 'Name the file of a snapshot.', cause });
+          throw new AppError('INVALID_INPUT', { message: `cannot read ${file}`, hint: 'Specify an existing backup or etcd snapshot file.', cause });
         });
         const own = path.basename(file);
         const as = name ?? (snapshotTimeOf(own) === null ? snapshotNameAt(found.mtimeMs) : own);
@@ -198,12 +198,12 @@ const backupImportCommand: AddCommand = (run) =>
           const hint = `Run "quorate backup show ${as}". If the backup does not exist, import the file again.`;
           throw new AppError('OUTCOME_UNKNOWN', { message: `the result of the import of ${as} is unknown`, hint, cause });
         });
-        show(session, imported, () => `Imported on ${imported.replica} as ${imported.name}: ${bytes(imported.sizeBytes)}. A job verifies it.\n`);
+        show(session, imported, () => `Imported ${imported.name} (${bytes(imported.sizeBytes)}) to ${imported.replica}. A background job will verify it.\n`);
       }),
     );
 
 const backupListCommand: AddCommand = (run) =>
-  withSearch('name, time, state, origin or replica', verb('list', 'List snapshots, newest first: how large, whether proven, which replicas have them.'))
+  withSearch('name, time, state, origin or replica', verb('list', 'List cluster backups, newest first, with their size, verification state and copies.'))
     .addHelpText(
       'after',
       `
@@ -223,11 +223,11 @@ Examples:
     );
 
 const backupShowCommand: AddCommand = (run) =>
-  verb('show', 'Show a snapshot: when it was taken, what is in it, each copy, and why one failed its verification.', [
+  verb('show', 'Show the details of a cluster backup, including its contents, copies and verification results.', [
     'quorate backup show quorate-20260606T031500Z.db',
     `quorate backup show quorate-20260606T031500Z.db --json | jq -r '.snapshot.copies[].replica'`,
   ])
-    .argument('<backup>', 'name, as "quorate backup list" shows it')
+    .argument('<backup>', 'backup name, as shown by "quorate backup list"')
     .action(
       run(async (session, _options: object, [name = '']) => {
         const client = await session.connect();
@@ -237,7 +237,7 @@ const backupShowCommand: AddCommand = (run) =>
     );
 
 const backupStatusCommand: AddCommand = (run) =>
-  verb('status', 'Show how backups stand: how old the newest proven ones are, how long a restore took, how it goes on each replica.', [
+  verb('status', 'Show the age of the latest verified cluster backup, the measured restore time, and the backup status of each replica.', [
     'quorate backup status',
     'quorate backup status --json | jq .status.newestVerifiedAgeMs',
   ])
@@ -256,23 +256,23 @@ const backupStatusCommand: AddCommand = (run) =>
 type VerifyOptions = { readonly replica?: string; readonly wait?: boolean };
 
 const backupVerifyCommand: AddCommand = (run) =>
-  verb('verify', 'Restore a snapshot in a throwaway etcd and compare it with its manifest, as a job. Needs the role operator.', [
+  verb('verify', 'Verify a cluster backup by restoring it into a temporary etcd and comparing it with its manifest. Requires the operator role.', [
     'quorate backup verify quorate-20260606T031500Z.db --wait',
     'quorate backup verify quorate-20260606T031500Z.db --replica n2',
   ])
-    .argument('<backup>', 'name, as "quorate backup list" shows it')
-    .option('--replica <name>', 'verify the copy of this replica; else one that is not verified yet')
-    .option('--wait', 'follow the job to its end; the exit status tells how it ended, as that of "quorate job wait"')
+    .argument('<backup>', 'backup name, as shown by "quorate backup list"')
+    .option('--replica <name>', 'verify the copy on this replica (default: a copy that has not been verified)')
+    .option('--wait', 'wait for the job to finish, and exit with the same status as "quorate job wait"')
     .action(
       run(async (session, { replica, wait }: VerifyOptions, [name = '']) => {
         const client = await session.connect();
         const begun = await client.ask(SnapshotJobOutputSchema, (api, at) => api.backups.verify.mutate({ name, replica: replica ?? null }, at));
         if (wait === true) return awaitJobs(session, { client, ids: [begun.jobId], timeoutMs: null });
-        return show(session, begun, () => `The job ${begun.jobId} verifies it. Follow it: quorate job wait ${begun.jobId}\n`);
+        return show(session, begun, () => `Started verification job ${begun.jobId}. To wait for it, run: quorate job wait ${begun.jobId}\n`);
       }),
     );
 /** `quorate backup …`. */
-export const backupCommand = noun('backup', 'Backups: snapshots of the whole state, each proven by restoring it, with copies on other replicas.', [
+export const backupCommand = noun('backup', 'Manage cluster backups (verified etcd snapshots). For VM backups, see "quorate vm backup".', [
   backupListCommand,
   backupShowCommand,
   backupStatusCommand,

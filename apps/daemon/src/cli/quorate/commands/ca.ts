@@ -10,11 +10,12 @@ import { type AddCommand, confirm, mayPass, show, verb } from './command';
 
 const caBundleCommand: AddCommand = (run) =>
   new Command('bundle')
-    .description('Print the CA certificate that clients have to trust, in PEM; both while one replaces the other.')
+    .description('Print the cluster CA certificate in PEM format. During a CA rotation, prints both the old and the new certificate.')
     .addHelpText(
       'after',
       `
-For --ca-file, browsers and scrapers. A context that pins a fingerprint pins all that are printed from then on.
+Use the output with --ca-file, in browsers or in Prometheus. If the current context pins a CA fingerprint, it is updated
+to trust all printed certificates.
 
 Examples:
   quorate ca bundle > cluster-cas.crt
@@ -30,7 +31,7 @@ Examples:
     );
 
 const caRotateAbortCommand: AddCommand = (run) =>
-  verb('abort', 'Take the replacing of the CA back, while no certificate of the new one is in use. Replicas that trust both restart once more.', [
+  verb('abort', 'Abort a CA rotation. Possible only before certificates from the new CA are in use. Replicas that already trust both CAs restart again.', [
     'quorate ca rotate abort',
   ]).action(
     run(async (session) => {
@@ -41,7 +42,7 @@ const caRotateAbortCommand: AddCommand = (run) =>
   );
 
 const caRotateResumeCommand: AddCommand = (run) =>
-  verb('resume', 'Let the replacing of the CA go on that "start --pause" holds: from now on replicas show certificates of the new one.', [
+  verb('resume', 'Resume a CA rotation that was paused by "start --pause". Replicas then switch to certificates from the new CA.', [
     'quorate ca rotate resume',
   ]).action(
     run(async (session) => {
@@ -55,20 +56,21 @@ const LOOK_EVERY_MS = 500;
 
 const caRotateStartCommand: AddCommand = (run) =>
   new Command('start')
-    .description('Replace the CA of the cluster: make a new one, let every replica trust both, issue all certificates anew, drop the old one.')
+    .description('Rotate the cluster CA. Creates a new CA, distributes it to all replicas, reissues all certificates, and removes the old CA.')
     .option('--yes', 'do not ask')
-    .option('--pause', 'stop where every replica trusts both CAs, until "quorate ca rotate resume": time for clients to take the new one')
-    .option('--no-wait', 'do not follow it; it goes on by itself')
+    .option('--pause', 'pause when all replicas trust both CAs, so that you can update clients before running "quorate ca rotate resume"')
+    .option('--no-wait', 'return immediately and let the rotation continue in the background')
     .addHelpText(
       'after',
       `
 Examples:
-  quorate ca rotate start                asks, then follows it to its end
-  quorate ca rotate start --pause        then "quorate ca bundle" for the clients, then "quorate ca rotate resume"
+  quorate ca rotate start
+  quorate ca rotate start --pause        # then give clients "quorate ca bundle" and run "quorate ca rotate resume"
   quorate ca rotate start --yes --no-wait --json
 
-Each replica restarts twice, one at a time, and only while all others are up; a cluster of three or more serves all the time.
-Afterwards: invitations and clients that pin the old CA need the new fingerprint, and a new recovery kit is due.`,
+Each replica restarts twice. Replicas restart one at a time, and only while all others are healthy, so a cluster of three
+or more replicas stays available. Afterward, update clients that pin the old CA fingerprint, replace unused invitations,
+and create a new recovery kit.`,
     )
     .action(run((session, options: StartOptions) => start(session, options)));
 
@@ -77,11 +79,11 @@ type StartOptions = { readonly yes?: boolean; readonly wait?: boolean; readonly 
 const start = async (session: Session, options: StartOptions): Promise<void> => {
   const client = await session.connect();
   const { caFingerprint, members } = await client.ask(ClusterStatusSchema, (api, at) => api.cluster.status.query(undefined, at));
-  if (!session.isJson) session.terminal.out(`The CA ${caFingerprint} is replaced. ${wordsFor(members.length)}\n`);
-  if (options.yes !== true) await confirm(session, { word: 'rotate', doing: 'replacing the CA', act: 'replace the CA of the cluster', done: 'changed' });
+  if (!session.isJson) session.terminal.out(`The CA ${caFingerprint} will be replaced. ${wordsFor(members.length)}\n`);
+  if (options.yes !== true) await confirm(session, { word: 'rotate', doing: 'rotating the CA', act: 'rotate the cluster CA', done: 'changed' });
   const { rotation } = await client.ask(CaRotationOutputSchema, (api, at) => api.ca.start.mutate({ confirm: caFingerprint, hold: options.pause === true }, at));
-  if (rotation === null) throw new AppError('CONFLICT', { message: 'it did not begin' });
-  if (!session.isJson) session.terminal.out(`begun: ${rotation.id}; the new CA is ${rotation.to}\n`);
+  if (rotation === null) throw new AppError('CONFLICT', { message: 'the CA rotation did not start' });
+  if (!session.isJson) session.terminal.out(`started CA rotation ${rotation.id}; the new CA is ${rotation.to}\n`);
   // The commands that follow meet certificates of either.
   await session.keepPins([rotation.from, rotation.to]);
   if (options.wait === false) return show(session, { rotation }, () => '');
@@ -90,8 +92,8 @@ const start = async (session: Session, options: StartOptions): Promise<void> => 
 
 const wordsFor = (members: number): string =>
   members >= 3
-    ? 'Replicas restart one at a time; the cluster serves all the time.'
-    : 'With fewer than three replicas each restart stops all writes for some seconds.';
+    ? 'Replicas restart one at a time, and the cluster stays available.'
+    : 'With fewer than three replicas, each restart pauses writes for a few seconds.';
 
 /** Tells what it does, until it is over. What a replica that restarts cannot answer is asked again. */
 const follow = async (session: Session, client: QuorateClient, begun: CaRotationStatus): Promise<void> => {
@@ -101,7 +103,7 @@ const follow = async (session: Session, client: QuorateClient, begun: CaRotation
     if (!session.isJson && line !== told) session.terminal.out(`${line}\n`);
     told = line;
     if (state.isHeld && state.replicas.every(({ isThere }) => isThere))
-      return show(session, { rotation: state }, () => '\nheld. Give clients both CAs ("quorate ca bundle"), then: quorate ca rotate resume\n');
+      return show(session, { rotation: state }, () => '\nThe rotation is paused. Give clients both CA certificates ("quorate ca bundle"), then run: quorate ca rotate resume\n');
     if (state.phase === 'done' || state.phase === 'aborted') return show(session, { rotation: state }, () => `\n${caRotationView(state)}`);
     await sleep(LOOK_EVERY_MS, undefined, { signal: session.signal });
     const next = await client
@@ -116,8 +118,8 @@ const passing = (thrown: unknown, fingerprint: string): null => {
   // Whoever pins the old CA does not know the certificates that are in use now.
   if (isAppError(error, 'JOIN_FINGERPRINT_MISMATCH'))
     throw new AppError('JOIN_FINGERPRINT_MISMATCH', {
-      message: 'the replicas show certificates of the new CA now; the rotation goes on by itself',
-      hint: `Pin the new one from now on: "quorate login --ca-fingerprint ${fingerprint}".`,
+      message: 'the replicas now use certificates from the new CA, which this client does not trust; the rotation continues in the background',
+      hint: `To trust the new CA, run "quorate login --ca-fingerprint ${fingerprint}".`,
       cause: error,
     });
   if (!mayPass(error)) throw error;
@@ -125,7 +127,7 @@ const passing = (thrown: unknown, fingerprint: string): null => {
 };
 
 const caRotateStatusCommand: AddCommand = (run) =>
-  verb('status', 'Show how far the newest replacing of the CA is, and whom it waits for.', [
+  verb('status', 'Show the progress of the latest CA rotation on each replica.', [
     'quorate ca rotate status',
     'quorate ca rotate status --json',
   ]).action(
@@ -138,10 +140,10 @@ const caRotateStatusCommand: AddCommand = (run) =>
 
 /** `quorate ca …`. */
 export const caCommand: AddCommand = (run) =>
-  verb('ca', 'The certificate authority of the cluster.')
+  verb('ca', 'Export or rotate the cluster certificate authority (CA).')
     .addCommand(caBundleCommand(run))
     .addCommand(
-      verb('rotate', 'Replace the CA of the cluster while it serves.')
+      verb('rotate', 'Rotate the cluster CA while the cluster is running.')
         .addCommand(caRotateStartCommand(run))
         .addCommand(caRotateStatusCommand(run))
         .addCommand(caRotateResumeCommand(run))

@@ -4,7 +4,7 @@ import { type AddCommand, show, verb } from './command';
 import { watchPoll } from './watch';
 
 const certificateListCommand: AddCommand = (run) =>
-  verb('list', 'List the certificates that every replica uses, with the time that is left; those that end first stand first.', [
+  verb('list', 'List the TLS certificates of all replicas, sorted by expiration date.', [
     'quorate certificate list',
     `quorate certificate list --json | jq -r '.replicas[].certificates[]? | select(.isRenewed | not) | [.use, .notAfter] | @tsv'`,
   ])
@@ -20,4 +20,4 @@ const certificateListCommand: AddCommand = (run) =>
     );
 
 /** `quorate certificate …`. */
-export const certificateCommand: AddCommand = (run) => verb('certificate', 'The certificates of the cluster.').addCommand(certificateListCommand(run));
+export const certificateCommand: AddCommand = (run) => verb('certificate', 'Inspect the TLS certificates of the cluster.').addCommand(certificateListCommand(run));

@@ -9,27 +9,27 @@ const LOOK_EVERY_MS = 500;
 
 const clusterKeyRotateCommand: AddCommand = (run) =>
   new Command('rotate')
-    .description('Replace the cluster key: every voter receives a new one, then all use it, then what is sealed in the store is sealed anew.')
+    .description('Rotate the cluster encryption key. Distributes a new key to all voters, then re-encrypts the stored secrets.')
     .option('--yes', 'do not ask')
-    .option('--no-wait', 'do not follow it; it goes on by itself')
+    .option('--no-wait', 'return immediately and let the rotation continue in the background')
     .addHelpText(
       'after',
       `
 Examples:
-  quorate cluster-key rotate             asks, then follows it to its end
+  quorate cluster-key rotate
   quorate cluster-key rotate --yes --no-wait --json
 
-Nobody restarts, and nobody has to sign in again. The old key stays on the voters: older snapshots are opened with it.
-Make a new recovery kit afterwards.`,
+No replica restarts, and users stay signed in. Voters keep the old key to decrypt older backups.
+Create a new recovery kit after the rotation.`,
     )
     .action(
       run(async (session, options: { yes?: boolean; wait?: boolean }) => {
         const client = await session.connect();
         if (options.yes !== true)
-          await confirm(session, { word: 'rotate', doing: 'replacing the cluster key', act: 'replace the cluster key', done: 'changed' });
+          await confirm(session, { word: 'rotate', doing: 'rotating the cluster key', act: 'rotate the cluster key', done: 'changed' });
         const begun = await client.ask(KeyRotationOutputSchema, (api, at) => api.clusterKey.start.mutate(undefined, at));
         let state = begun.rotation;
-        if (state === null) throw new AppError('CONFLICT', { message: 'it did not begin' });
+        if (state === null) throw new AppError('CONFLICT', { message: 'the key rotation did not start' });
         const { id } = state;
         while (options.wait !== false && state.phase !== 'done') {
           await sleep(LOOK_EVERY_MS, undefined, { signal: session.signal });
@@ -46,7 +46,7 @@ Make a new recovery kit afterwards.`,
     );
 
 const clusterKeyStatusCommand: AddCommand = (run) =>
-  verb('status', 'Show how far the newest replacing of the cluster key is, and whom it waits for.', [
+  verb('status', 'Show the progress of the latest cluster key rotation on each replica.', [
     'quorate cluster-key status',
     'quorate cluster-key status --json',
   ]).action(
@@ -59,6 +59,6 @@ const clusterKeyStatusCommand: AddCommand = (run) =>
 
 /** `quorate cluster-key …`. */
 export const clusterKeyCommand: AddCommand = (run) =>
-  verb('cluster-key', 'The key that secrets in the store and encrypted snapshots are sealed with.')
+  verb('cluster-key', 'Manage the cluster key, which encrypts stored secrets and backups.')
     .addCommand(clusterKeyRotateCommand(run))
     .addCommand(clusterKeyStatusCommand(run));

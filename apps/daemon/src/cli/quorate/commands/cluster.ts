@@ -20,7 +20,7 @@ import { takeOverCommand } from './take-over';
 import { watchStatus } from './watch';
 
 const statusCommand: AddCommand = (run) =>
-  verb('status', 'Show quorum, leader, members, joins under way, and what is wrong with how to fix it. Works without quorum too.', [
+  verb('status', 'Show the quorum, leader, members, joins in progress and failing health checks. Works without quorum.', [
     'quorate cluster status',
     'quorate cluster status --watch',
     'quorate cluster status --json | jq .quorum.toleranceNow',
@@ -35,7 +35,7 @@ const statusCommand: AddCommand = (run) =>
     );
 
 const activeCommand: AddCommand = (run) =>
-  verb('active', 'Show which replica holds the address of the cluster. To move it, drain that one.', [
+  verb('active', 'Show which replica holds the virtual IP. To move the virtual IP, drain that replica.', [
     'quorate cluster active',
     'quorate cluster active --json | jq -r .active',
   ]).action(
@@ -43,23 +43,23 @@ const activeCommand: AddCommand = (run) =>
       const { virtual = { addresses: [], active: null } } = await (await session.connect()).status();
       const { addresses, active } = virtual;
       show(session, virtual, () =>
-        addresses.length === 0 ? 'The cluster has no address of its own: see virtual_ip.address.\n' : `${active ?? 'nobody'} holds ${addresses.join(', ')}\n`,
+        addresses.length === 0 ? 'No virtual IP is configured. To configure one, set virtual_ip.address.\n' : `${active ?? 'no replica'} holds ${addresses.join(', ')}\n`,
       );
     }),
   );
 
 const simulateCommand: AddCommand = (run) =>
-  verb('simulate', 'Work out what the loss of members and of links between them would mean. Changes nothing.', [
+  verb('simulate', 'Simulate replica failures and network partitions, and show their effect on quorum. Makes no changes.', [
     'quorate cluster simulate --down quorate-1',
     'quorate cluster simulate --links quorate-0-quorate-1,quorate-0-quorate-2',
     'quorate cluster simulate --down quorate-1,quorate-2 --json',
   ])
-    .option('--down <members>', 'ids or names of members that fail, separated by commas')
-    .option('--links <pairs>', 'Raft links that are cut: two ids or names with a dash between them, separated by commas')
+    .option('--down <members>', 'comma-separated IDs or names of the members to simulate as down')
+    .option('--links <pairs>', 'comma-separated network links to simulate as down, each written as two member IDs or names joined by a dash')
     .action(
       run(async (session, options: { down?: string; links?: string }) => {
         const [down, links] = [splitList(options.down), splitList(options.links)];
-        if (down.length + links.length === 0) throw new AppError('INVALID_INPUT', { message: 'neither --down nor --links names anything' });
+        if (down.length + links.length === 0) throw new AppError('INVALID_INPUT', { message: 'specify at least one failure with --down or --links' });
         const simulated = await (await session.connect()).ask(SimulateOutputSchema, (api, at) => api.cluster.simulate.query({ down, links }, at));
         show(session, simulated, () => simulationView(simulated));
       }),
@@ -72,7 +72,7 @@ const splitList = (text = ''): string[] =>
     .filter((part) => part !== '');
 
 const databaseCommand: AddCommand = (run) =>
-  verb('database', 'How full the database is, when it will be full, and which records fill it.', [
+  verb('database', 'Show the size of the etcd database, usage by record type, and an estimate of when it will be full.', [
     'quorate cluster database',
     `quorate cluster database --json | jq '.families[0]'`,
   ]).action(
@@ -89,16 +89,17 @@ const SILENCE_MS = 120_000;
 
 const reclaimCommand: AddCommand = (run) =>
   new Command('defrag')
-    .description('Give free space of the database back: compact, defragment every member (leader last), and take the alarm of a full database back.')
+    .description('Free unused space in the etcd database. Compacts the history, defragments each member (leader last) and clears the NOSPACE alarm.')
     .option('--yes', 'do not ask')
     .addHelpText(
       'after',
       `
 Examples:
-  quorate cluster reclaim                shows what fills the database, asks, and follows it
-  quorate cluster reclaim --yes --json   in a script
+  quorate cluster defrag
+  quorate cluster defrag --yes --json
 
-Works while the database is full and nothing can be written. Each member serves nothing while it is defragmented: seconds for a gigabyte.`,
+This command also works when the database is full and rejects writes. Each member is unavailable while it is being
+defragmented, typically for a few seconds per GiB.`,
     )
     .action(run((session, options: { yes?: boolean }) => reclaim(session, options)));
 
@@ -107,8 +108,8 @@ const reclaim = async (session: Session, { yes }: { yes?: boolean }): Promise<vo
   const say = (text: string) => (session.isJson ? undefined : session.terminal.out(text));
   const usage = await client.ask(DatabaseUsageSchema, (api, at) => api.database.usage.query(undefined, at));
   say(`${databaseView(usage)}\n`);
-  const act = 'compact, and defragment each member in its turn';
-  if (yes !== true) await confirm(session, { word: 'defrag', doing: 'reclaiming space', act, done: 'reclaimed' });
+  const act = 'compact the database and defragment one member at a time';
+  if (yes !== true) await confirm(session, { word: 'defrag', doing: 'defragmenting the database', act, done: 'reclaimed' });
   const begun = await client.ask(ReclaimStateSchema, (api, at) => api.database.defragment.mutate(undefined, at));
   const end = await follow(session, { client, begun });
   if (end.error !== null) {
@@ -144,7 +145,7 @@ const follow = async ({ terminal, isJson, signal }: Session, { client, begun }: 
 };
 
 /** `quorate cluster …`. */
-export const clusterCommand = noun('cluster', 'The cluster: its state, its members, its leader, its join tokens, its database, its events.', [
+export const clusterCommand = noun('cluster', 'Manage the cluster, including members, leadership, join tokens, the etcd database and events.', [
   statusCommand,
   memberCommand,
   rejoinCommand,

@@ -4,7 +4,7 @@ import { contextsView, contextView, describeContexts } from '../view/contexts';
 import { type AddCommand, confirm, noun, show, verb } from './command';
 
 const configListCommand: AddCommand = (run) =>
-  verb('list', 'List the contexts that "quorate login" made; the current one is marked.', [
+  verb('list', 'List the contexts created by "quorate login", and mark the current context.', [
     'quorate config list',
     `quorate config list --json | jq -r '.contexts[] | select(.isCurrent).name'`,
   ]).action(
@@ -15,33 +15,33 @@ const configListCommand: AddCommand = (run) =>
   );
 
 const configRemoveCommand: AddCommand = (run) =>
-  verb('delete', 'Forget a context. A token in it that is still good is not revoked: "quorate logout" first.', [
+  verb('delete', 'Delete a context from this computer. Its API token is not revoked, so run "quorate logout" first.', [
     'quorate config remove laptop',
     'quorate config remove laptop --yes',
   ])
-    .argument('<context>', 'its name, as "quorate config list" shows it')
+    .argument('<context>', 'context name, as shown by "quorate config list"')
     .option('--yes', 'do not ask')
     .action(
       run(async (session, options: { yes?: boolean }, [name = '']) => {
         const all = await session.contexts.read();
         contextNamed(all, name);
-        if (!options.yes) await confirm(session, { word: name, doing: `removing ${name}`, act: 'forget this context', done: 'removed' });
+        if (!options.yes) await confirm(session, { word: name, doing: `deleting context ${name}`, act: 'delete this context', done: 'removed' });
         await session.contexts.write(withoutContext(all, name));
-        show(session, { removed: name }, () => `removed ${name}\n`);
+        show(session, { removed: name }, () => `deleted context ${name}\n`);
       }),
     );
 
 const configShowCommand: AddCommand = (run) =>
-  verb('show', 'Show a context: its endpoints, those learnt from the cluster, its CA, and as whom. Never a token.', [
+  verb('show', "Show a context's endpoints, trusted CA and user. The API token is never printed.", [
     'quorate config show',
     `quorate config show production --json | jq -r '.endpoints[]'`,
   ])
-    .argument('[context]', 'its name; without it the current one')
+    .argument('[context]', 'context name (default: the current context)')
     .action(
       run(async (session, _options, [given]) => {
         const all = await session.contexts.read();
         const name = given ?? session.options.context ?? (session.env.QUORATE_CONTEXT || all.current);
-        if (!name) throw new AppError('NOT_FOUND', { message: 'there is no current context', hint: 'See "quorate config list", or name one.' });
+        if (!name) throw new AppError('NOT_FOUND', { message: 'no current context is set', hint: 'Specify a context name. Run "quorate config list" to list the contexts.' });
         contextNamed(all, name);
         const context = describeContexts(all).filter((one) => one.name === name);
         show(session, context[0], () => context.map((one) => contextView(one, session.terminal.now())).join(''));
@@ -49,19 +49,19 @@ const configShowCommand: AddCommand = (run) =>
     );
 
 const configUseCommand: AddCommand = (run) =>
-  verb('use', 'Make a context the current one: commands without --context, --endpoint or --socket go there.', ['quorate config use production'])
-    .argument('<context>', 'its name, as "quorate config list" shows it')
+  verb('use', 'Set the current context, which is used by commands without --context, --endpoint or --socket.', ['quorate config use production'])
+    .argument('<context>', 'context name, as shown by "quorate config list"')
     .action(
       run(async (session, _options, [name = '']) => {
         const all = await session.contexts.read();
         contextNamed(all, name);
         await session.contexts.write({ ...all, current: name });
-        show(session, { current: name }, () => `the current context is ${name}\n`);
+        show(session, { current: name }, () => `switched to context ${name}\n`);
       }),
     );
 
 /** `quorate config …`. */
-export const configCommand = noun('config', 'The contexts on this machine: which clusters, whom to trust there, as whom to come.', [
+export const configCommand = noun('config', "Manage client contexts. A context stores a cluster's endpoints, its trusted CA and your credentials.", [
   configListCommand,
   configUseCommand,
   configShowCommand,

@@ -33,19 +33,19 @@ const hostsView = ({ hosts }: HostsOutput, { terminal }: Session): string => {
   const use = (one: Vitals['etcd']): string => (one === null ? '-' : `${one.cpuPercent} %, ${bytes(one.residentBytes)}`);
   const columns = [
     { title: 'REPLICA', cell: ({ replica }: Host) => replica },
-    of('CPU', ({ cpu }) => `${cpu.busyPercent} % of ${cpu.count}`),
+    of('CPU', ({ cpu }) => `${cpu.busyPercent}% of ${count(cpu.count, 'CPU')}`),
     of('MEMORY FREE', ({ memory }) => `${bytes(memory.availableBytes)} of ${bytes(memory.totalBytes)}`),
     of('DISK FREE', ({ disks }) => disks.map(({ freeBytes }) => bytes(freeBytes)).join(', ')),
     of('QUORATED', ({ daemon }) => use(daemon), 2),
     of('ETCD', ({ etcd }) => use(etcd), 2),
     of('CLOCK', ({ clockOffsetMs }) => `${clockOffsetMs > 0 ? '+' : ''}${clockOffsetMs} ms`),
-    of('ROUND TRIPS', ({ roundTrips }) => roundTrips.map(({ to, ms }) => `${to} ${ms === null ? 'none' : `${ms} ms`}`).join(', '), 1),
+    of('LATENCY (RTT)', ({ roundTrips }) => roundTrips.map(({ to, ms }) => `${to} ${ms === null ? 'none' : `${ms} ms`}`).join(', '), 1),
   ];
   return [table<Host>(columns, hosts, terminal), ...hosts.flatMap(({ problem }) => (problem === null ? [] : [`${oneLine(problem)}\n`]))].join('');
 };
 
 const hostsCommand: AddCommand = (run) =>
-  verb('hosts', 'Show processor, memory, free disk, clock and round trips of the host of each replica. Works without quorum too.', [
+  verb('hosts', "Show CPU usage, free memory, free disk space, clock offset and network latency for each replica's host. Works without quorum.", [
     'quorate debug hosts',
     'quorate debug hosts --watch',
   ])
@@ -66,16 +66,16 @@ const lineView = ({ at, level, message, facts }: LogLine): string => `${oneLine(
 type LogOptions = { readonly etcd?: boolean; readonly level: LogLine['level']; readonly text?: string; readonly limit: string; readonly follow?: boolean };
 
 const logCommand: AddCommand = (run) =>
-  verb('logs', 'Print the end of the log of any replica, oldest first. Works without quorum too.', [
+  verb('logs', 'Print the most recent log lines of a replica. Works without quorum.', [
     'quorate debug log quorate-1 --level warn',
     'quorate debug log quorate-1 --etcd --text election --follow',
   ])
-    .argument('[replica]', 'its name; default: the one that is asked')
-    .option('--etcd', 'that of its etcd')
-    .addOption(new Option('--level <level>', 'the least severe that is wanted').choices(SHOWN_LEVELS).default('debug'))
-    .option('--text <text>', 'only lines that contain this, in whatever case')
-    .option('--limit <n>', `the newest so many, ${LOG_LINES_MAX} at most`, '200')
-    .option('--follow', 'then each further line, until interrupted')
+    .argument('[replica]', 'replica name (default: the connected replica)')
+    .option('--etcd', "show the replica's etcd log instead of the quorated log")
+    .addOption(new Option('--level <level>', 'minimum log level to show').choices(SHOWN_LEVELS).default('debug'))
+    .option('--text <text>', 'show only lines that contain this text (case-insensitive)')
+    .option('--limit <n>', `number of recent lines to show, up to ${LOG_LINES_MAX}`, '200')
+    .option('--follow', 'stream new log lines until interrupted')
     .action(
       run(async (session, { etcd, level, text, limit, follow }: LogOptions, [name]) => {
         const client = await session.connect();
@@ -83,7 +83,7 @@ const logCommand: AddCommand = (run) =>
         const input = checkInput(ReadLogInputSchema, { replica, source: etcd ? 'etcd' : 'daemon', level, text, limit: wholeNumber('--limit', limit) });
         const print = async (asked: z.input<typeof ReadLogInputSchema>): Promise<string> => {
           const { lines, cursor, hasGap } = await client.ask(ReadLogOutputSchema, (api, at) => api.diagnostics.log.query(asked, at));
-          if (hasGap) session.terminal.err(`lines may be missing here: ${replica} has started anew, or wrote more than it keeps\n`);
+          if (hasGap) session.terminal.err(`some log lines may be missing because ${replica} restarted or its log buffer overflowed\n`);
           for (const line of lines) show(session, line, () => lineView(line));
           return cursor;
         };
@@ -112,11 +112,11 @@ const followLog = async (session: Session, first: string, print: (after: string)
 };
 
 const bundleCommand: AddCommand = (run) =>
-  verb('bundle', 'Write state, settings, events and the logs of all replicas to one file, without secrets. Works without quorum too.', [
+  verb('bundle', 'Create a support bundle with the status, settings, events and logs of all replicas. Secrets are excluded. Works without quorum.', [
     'quorate debug bundle',
-    'quorate debug bundle --to /tmp/for-the-report.json',
+    'quorate debug bundle --to /tmp/support-bundle.json',
   ])
-    .option('--to <file>', 'the file to write, mode 0600; must not be there yet. Default: quorate-debug-<time>.json')
+    .option('--to <file>', 'output file, which must not exist and is created with mode 0600 (default: quorate-debug-<time>.json)')
     .action(
       run(async (session, { to }: { to?: string }) => {
         const bundle = await (await session.connect()).ask(DebugBundleSchema, (api, at) => api.diagnostics.bundle.query(undefined, at));
@@ -124,16 +124,16 @@ const bundleCommand: AddCommand = (run) =>
         await writeFile(file, `${JSON.stringify(bundle, null, 1)}\n`, { mode: 0o600, flag: 'wx' }).catch((cause: unknown) => {
           throw new AppError('INVALID_INPUT', {
             message: `cannot write ${file}`,
-            hint: 'Name a file with --to that is not there yet, in a directory that you may write.',
+            hint: 'Use --to to specify a new file in a writable directory.',
             cause,
           });
         });
         const { parts, missing } = bundle;
-        const without = Object.entries(missing).map(([part, why]) => `${oneLine(`without ${part}: ${why}`)}\n`);
-        const told = `${Object.keys(parts).length} parts written to ${file}. It holds no secrets, but names and addresses: read it before you pass it on.\n`;
+        const without = Object.entries(missing).map(([part, why]) => `${oneLine(`skipped ${part}: ${why}`)}\n`);
+        const told = `Wrote ${count(Object.keys(parts).length, 'section')} to ${file}. The bundle contains names and addresses but no secrets. Review it before you share it.\n`;
         show(session, { file, parts: Object.keys(parts), missing }, () => [...without, told].join(''));
       }),
     );
 
 /** `quorate debug …`. */
-export const debugCommand = noun('debug', 'A look into the hosts, through any replica.', [hostsCommand, logCommand, bundleCommand]);
+export const debugCommand = noun('debug', 'Collect logs, host metrics and support bundles from any replica.', [hostsCommand, logCommand, bundleCommand]);

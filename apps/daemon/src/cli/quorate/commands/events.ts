@@ -45,12 +45,12 @@ const eventLine = ({ at, type, subject, detail, event_src_id }: QuorateEvent): s
 type EventsOptions = ListOptions & EventFilter & { readonly follow?: boolean };
 
 export const eventsCommand: AddCommand = (run) =>
-  withPaging(verb('events', 'List what happened in the cluster, newest first.'))
-    .option('--type <types>', 'only these types, separated by commas; a noun stands for all of its types: leader,member.removed')
-    .option('--subject <name>', 'only what happened to this member or token')
-    .option('--replica <member>', 'only what this replica told')
-    .option('--text <text>', 'only events that contain this, in whatever case')
-    .option('--follow', 'the latest ones, oldest first, then each new one as it happens, until interrupted')
+  withPaging(verb('events', 'List cluster events, newest first.'))
+    .option('--type <types>', 'filter by comma-separated event types or categories, such as leader,member.removed')
+    .option('--subject <name>', 'filter by the affected resource, such as a member or token name')
+    .option('--replica <member>', 'filter by the replica that reported the event')
+    .option('--text <text>', 'show only events that contain this text (case-insensitive)')
+    .option('--follow', 'print recent events, then stream new events until interrupted')
     .addHelpText(
       'after',
       `
@@ -78,5 +78,5 @@ const knownTypes = (list: string): string => {
   const names = list.split(',').map((name) => name.trim());
   const unknown = names.find((name) => expandTypes(name).length === 0);
   if (unknown === undefined) return names.join(',');
-  throw new AppError('INVALID_INPUT', { message: `--type: no event is called ${JSON.stringify(unknown)}`, hint: `There are: ${EVENT_TYPES.join(', ')}.` });
+  throw new AppError('INVALID_INPUT', { message: `--type: unknown event type ${JSON.stringify(unknown)}`, hint: `Valid event types: ${EVENT_TYPES.join(', ')}.` });
 };

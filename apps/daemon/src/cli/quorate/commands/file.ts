@@ -23,7 +23,7 @@ import { bytes } from '../view/words';
 import { createProgress } from './backup';
 import { type AddCommand, checkInput, confirm, mayPass, noun, show, verb } from './command';
 
-const NAME = ['<name>', 'as "quorate file list" shows it'] as const;
+const NAME = ['<name>', 'file name, as shown by "quorate file list"'] as const;
 const PIECE_BYTES = 1024 * 1024;
 /** In a row, without a byte more. */
 const TRIES = 6;
@@ -47,7 +47,7 @@ export const sendFile = async (
   const found = await stat(file).catch(() => null);
   const sha256 = found?.isFile() ? await sumOf(file, signal).catch(() => null) : null;
   signal.throwIfAborted();
-  if (found === null || sha256 === null) throw new AppError('INVALID_INPUT', { message: `cannot read ${file}`, hint: 'Name a file: no directory, no pipe.' });
+  if (found === null || sha256 === null) throw new AppError('INVALID_INPUT', { message: `cannot read ${file}`, hint: 'Specify a regular file, not a directory or a pipe.' });
   const sizeBytes = found.size;
   const told = createProgress(session, sizeBytes);
   const from = async function* (start: number): AsyncGenerator<Buffer> {
@@ -57,12 +57,12 @@ export const sendFile = async (
       at += piece.length;
       told(at);
     }
-    if (at < sizeBytes) throw new AppError('INVALID_INPUT', { message: `${file} has become shorter while it was sent` });
+    if (at < sizeBytes) throw new AppError('INVALID_INPUT', { message: `${file} was truncated during the upload` });
   };
   return putFile({
     begin: () => client.ask(FileUploadSchema, (api, at) => api.files.upload.mutate({ name, sizeBytes, sha256 }, at)),
     send: (to, offset) => {
-      if (offset > 0 && !session.isJson) session.terminal.err(`the cluster has ${bytes(offset)} of it already\n`);
+      if (offset > 0 && !session.isJson) session.terminal.err(`resuming the upload at ${bytes(offset)}\n`);
       return client.putFile(StoredFileSchema, { path: to, body: Readable.from(from(offset), { objectMode: false }), sizeBytes: sizeBytes - offset });
     },
     look: async () => (await ask(client, name)).file,
@@ -71,18 +71,18 @@ export const sendFile = async (
 };
 
 const putCommand: AddCommand = (run) =>
-  verb('put', 'Bring a file to every replica. Ends when a majority has it on disk; repeated, it goes on where it broke off.', [
+  verb('put', 'Upload a file and replicate it to all replicas. Returns when a majority has stored it. Run the command again to resume an interrupted upload.', [
     'quorate file put debian-13.iso',
     'quorate file put build/disk.qcow2 --name router-4.2.qcow2',
   ])
-    .argument('<file>', 'on this host')
-    .option('--name <name>', 'in the cluster; default: its own')
+    .argument('<file>', 'local file to upload')
+    .option('--name <name>', 'name of the file in the cluster (default: the local file name)')
     .action(
       run(async (session, options: { readonly name?: string }, [file = '']) => {
         const { name } = checkInput(NamedFileSchema, { name: options.name ?? path.basename(file) });
         const stored = await sendFile(session, await session.connect(), { file, name });
         const { sizeBytes, sha256 } = stored;
-        show(session, stored, () => `${name} is stored: ${bytes(sizeBytes)}, ${stored.copies} of ${stored.replicas.length} copies so far, SHA-256 ${sha256}\n`);
+        show(session, stored, () => `uploaded ${name}: ${bytes(sizeBytes)}, ${stored.copies} of ${stored.replicas.length} copies so far, SHA-256 ${sha256}\n`);
       }),
     );
 
@@ -95,7 +95,7 @@ const fetchRest = async (session: Session, { client, file, part }: Fetching): Pr
   try {
     for (let tries = 1, size = (await handle.stat()).size; size < file.sizeBytes; tries += 1) {
       const { content, file: now } = await ask(client, file.name);
-      if (now.sha256 !== file.sha256) throw new AppError('CONFLICT', { message: `${file.name} was replaced while it came` });
+      if (now.sha256 !== file.sha256) throw new AppError('CONFLICT', { message: `${file.name} was replaced during the download` });
       try {
         for await (const piece of client.getFile(content, size)) {
           await handle.appendFile(piece);
@@ -121,35 +121,35 @@ const save = async (session: Session, { client, file, to }: Omit<Fetching, 'part
     if ((await sumOf(part, session.signal)) === file.sha256) return rename(part, to);
     await rm(part);
   }
-  throw new AppError('FILE_CORRUPT', { message: `what came for ${file.name} does not have its SHA-256` });
+  throw new AppError('FILE_CORRUPT', { message: `the download of ${file.name} does not match its SHA-256 checksum` });
 };
 
 const getCommand: AddCommand = (run) =>
-  verb('get', 'Fetch a file, and compare its SHA-256. Goes on at another replica; repeated, where it broke off.', [
+  verb('get', 'Download a file and verify its SHA-256 checksum. Fails over between replicas. Run the command again to resume an interrupted download.', [
     'quorate file get debian-13.iso --to /srv/images/debian.iso',
   ])
     .argument(...NAME)
-    .option('--to <file>', 'file to write, mode 0600; default: its name, in this directory')
-    .option('--force', 'replace a file that is there')
+    .option('--to <file>', 'output file, created with mode 0600 (default: the file name in the current directory)')
+    .option('--force', 'overwrite the output file if it exists')
     .action(
       run(async (session, options: { readonly to?: string; readonly force?: boolean }, [name = '']) => {
         checkInput(NamedFileSchema, { name }, 'file get');
         const { to = name, force = false } = options;
         const there = await stat(to).catch(() => null);
         if (there !== null && !(force && there.isFile()))
-          throw new AppError('INVALID_INPUT', { message: `${to} is there already`, hint: 'Name another file with --to; --force replaces a plain one.' });
+          throw new AppError('INVALID_INPUT', { message: `${to} already exists`, hint: 'Specify a different path with --to, or use --force to overwrite a regular file.' });
         const client = await session.connect();
         const { file } = await ask(client, name);
         await save(session, { client, file, to }).catch((cause: unknown) => {
           throw isAppError(cause) || session.signal.aborted ? cause : new AppError('INVALID_INPUT', { message: `cannot write ${to}`, cause });
         });
         const { sizeBytes, sha256 } = file;
-        show(session, { file: to, sizeBytes, sha256 }, () => `Written to ${to}: ${bytes(sizeBytes)}, SHA-256 ${sha256}\n`);
+        show(session, { file: to, sizeBytes, sha256 }, () => `Wrote ${to} (${bytes(sizeBytes)}, SHA-256 ${sha256})\n`);
       }),
     );
 
 const listView = ({ files, usedBytes, quotaBytes }: ListFilesOutput, { terminal }: Session): string => {
-  if (files.length === 0) return 'There is no file. Bring one with "quorate file put".\n';
+  if (files.length === 0) return 'No files found. Upload one with "quorate file put".\n';
   const rows = table<StoredFile>(
     [
       { title: 'NAME', cell: ({ name }) => name },
@@ -162,11 +162,11 @@ const listView = ({ files, usedBytes, quotaBytes }: ListFilesOutput, { terminal 
     files,
     terminal,
   );
-  return `${rows}\nAll files take ${bytes(usedBytes)} of ${bytes(quotaBytes)} on each replica.\n`;
+  return `${rows}\nFiles use ${bytes(usedBytes)} of the ${bytes(quotaBytes)} quota on each replica.\n`;
 };
 
 const listCommand: AddCommand = (run) =>
-  verb('list', 'List files, and how many replicas have each.', ["quorate file list --json | jq -r '.files[] | select(.isSafe | not).name'"]).action(
+  verb('list', 'List replicated files and the number of copies of each file.', ["quorate file list --json | jq -r '.files[] | select(.isSafe | not).name'"]).action(
     run(async (session) => {
       const list = await (await session.connect()).ask(ListFilesOutputSchema, (api, at) => api.files.list.query(undefined, at));
       show(session, list, () => listView(list, session));
@@ -174,17 +174,17 @@ const listCommand: AddCommand = (run) =>
   );
 
 const deleteCommand: AddCommand = (run) =>
-  verb('delete', 'Delete a file on every replica, or give up its upload. No snapshot brings it back.', ['quorate file delete debian-13.iso --yes'])
+  verb('delete', 'Delete a file from all replicas, or cancel its upload. Files cannot be restored from a cluster backup.', ['quorate file delete debian-13.iso --yes'])
     .argument(...NAME)
     .option('--yes', 'do not ask')
     .action(
       run(async (session, { yes }: { readonly yes?: boolean }, [name = '']) => {
         checkInput(NamedFileSchema, { name }, 'file delete');
         const client = await session.connect();
-        if (!yes) await confirm(session, { word: name, doing: `deleting ${name}`, act: 'delete it on every replica', done: 'deleted' });
+        if (!yes) await confirm(session, { word: name, doing: `deleting ${name}`, act: 'delete this file from all replicas', done: 'deleted' });
         show(session, await client.ask(NamedFileSchema, (api, at) => api.files.delete.mutate({ name }, at)), () => `deleted ${name}\n`);
       }),
     );
 
 /** `quorate file …`. */
-export const fileCommand = noun('file', 'Files that lie on every replica: images, archives.', [putCommand, listCommand, getCommand, deleteCommand]);
+export const fileCommand = noun('file', 'Manage files that are replicated to all replicas, such as disk images and archives.', [putCommand, listCommand, getCommand, deleteCommand]);

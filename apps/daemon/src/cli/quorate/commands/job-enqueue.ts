@@ -30,7 +30,7 @@ const readPayload = async ({ terminal }: Session, given: string): Promise<Payloa
 const parsePayload = (text: string, where: string): Payload => {
   const value = jsonOf(text, where);
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as Payload;
-  throw new AppError('INVALID_INPUT', { message: `${where}: the payload of a job is a JSON object, {"name": value}` });
+  throw new AppError('INVALID_INPUT', { message: `${where}: the job payload must be a JSON object, such as {"name": "value"}` });
 };
 
 const jsonOf = (text: string, where: string): unknown => {
@@ -38,9 +38,9 @@ const jsonOf = (text: string, where: string): unknown => {
     return JSON.parse(text);
   } catch (cause) {
     throw new AppError('INVALID_INPUT', {
-      message: `${where} is not JSON`,
+      message: `${where} is not valid JSON`,
       cause,
-      hint: 'Quote it for the shell: --payload \'{"url": "https://…"}\'; or name a file: --payload @file.json.',
+      hint: 'Quote the JSON for your shell (--payload \'{"url": "https://…"}\'), or read it from a file (--payload @file.json).',
     });
   }
 };
@@ -48,7 +48,7 @@ const jsonOf = (text: string, where: string): unknown => {
 const readText = async (file: string): Promise<string> => {
   try {
     if ((await stat(file)).size > MAX_TEXT_CHARS)
-      throw new AppError('PAYLOAD_TOO_LARGE', { message: `${file} is larger than a job takes (256 KiB)`, hint: 'Store it elsewhere and pass its address.' });
+      throw new AppError('PAYLOAD_TOO_LARGE', { message: `${file} exceeds the maximum job payload size of 256 KiB`, hint: 'Store the data elsewhere and pass its URL in the payload.' });
     return await readFile(file, 'utf8');
   } catch (cause) {
     if (cause instanceof AppError) throw cause;
@@ -72,13 +72,13 @@ type JobInput = z.input<typeof EnqueueJobSchema>;
 /** Adds them. */
 export const withJobOptions = (command: Command): Command =>
   command
-    .option('--payload <json>', 'what it works with: a JSON object, @FILE, or "-" for standard input')
-    .option('--secret <fields...>', 'fields of the payload that are secret: sealed, and shown to nobody; passwords, headers and addresses are anyway')
-    .option('--queue <queue>', 'queue it waits in (default: "default")')
-    .option('--priority <n>', '0 is claimed first, 9 last (default: 5)')
-    .option('--replica <member>', 'only the workers of this replica may run it')
-    .option('--attempts <n>', 'how often it is tried, the first time included (default: as its kind says, mostly 25)')
-    .option('--timeout <duration>', 'how long one attempt may take: 30s, 10m');
+    .option('--payload <json>', 'job payload: a JSON object, @FILE, or "-" for standard input')
+    .option('--secret <fields...>', 'additional payload fields to encrypt and hide from all users (passwords, headers and URLs are always treated as secret)')
+    .option('--queue <queue>', 'queue for the job (default: "default")')
+    .option('--priority <n>', 'job priority, from 0 (highest) to 9 (lowest) (default: 5)')
+    .option('--replica <member>', 'run the job only on this replica')
+    .option('--attempts <n>', 'maximum number of attempts, including the first (default: depends on the job kind, usually 25)')
+    .option('--timeout <duration>', 'time limit for each attempt, such as 30s or 10m');
 
 /** The part of a job that they say. Throws INVALID_INPUT, PAYLOAD_TOO_LARGE. */
 export const jobOf = async (session: Session, kind: string, options: JobOptions): Promise<JobInput> => {
@@ -119,15 +119,15 @@ const enqueueFile = async (session: Session, { file, idempotencyKey }: { readonl
       if (isJson) terminal.out(session.serialize(answer));
       else if (performance.now() - toldAt > TELL_EVERY_MS) {
         toldAt = performance.now();
-        terminal.err(`${count(done.jobs, 'job')} so far\n`);
+        terminal.err(`${count(done.jobs, 'job')} enqueued so far\n`);
       }
     }
   } catch (thrown) {
-    if (!isJson && done.jobs > 0) terminal.err(`${count(done.jobs, 'job')} were taken in before this:\n`);
+    if (!isJson && done.jobs > 0) terminal.err(`enqueued ${count(done.jobs, 'job')} before this error:\n`);
     throw thrown;
   }
-  if (done.calls === 0) throw new AppError('INVALID_INPUT', { message: `there is no job in ${file === '-' ? 'standard input' : file}` });
-  if (!isJson) terminal.out(`enqueued ${count(done.jobs - done.known, 'job')}${done.known === 0 ? '' : `; ${done.known} were known already`}\n`);
+  if (done.calls === 0) throw new AppError('INVALID_INPUT', { message: `no jobs found in ${file === '-' ? 'standard input' : file}` });
+  if (!isJson) terminal.out(`enqueued ${count(done.jobs - done.known, 'job')}${done.known === 0 ? '' : `; skipped ${count(done.known, 'duplicate')}`}\n`);
 };
 
 const linesOf = async function* (file: string, signal: AbortSignal): AsyncGenerator<JobInput & { readonly bytes: number }> {
@@ -149,7 +149,7 @@ const jobOfLine = (line: string, where: string): JobInput => {
   try {
     value = JSON.parse(line);
   } catch (cause) {
-    throw new AppError('INVALID_INPUT', { message: `${where} is not JSON`, cause, hint: 'One object a line: {"kind": "http.request", "payload": {…}}.' });
+    throw new AppError('INVALID_INPUT', { message: `${where} is not valid JSON`, cause, hint: 'Each line must be one JSON object, such as {"kind": "http.request", "payload": {…}}.' });
   }
   return checkInput(EnqueueJobSchema.strict(), value as JobInput, where);
 };
@@ -197,15 +197,15 @@ type EnqueueOptions = JobOptions & {
 };
 
 export const jobEnqueueCommand: AddCommand = (run) =>
-  withJobOptions(verb('enqueue', 'Take a job into the queue, or every job of a file. Answers when a majority of the replicas has it. Needs the role operator.'))
-    .argument('[kind]', 'what is to be done: http.request, command.run, or a kind of your own workers')
-    .option('--delay <duration>', 'not before this long from now: 30s, 2h')
-    .option('--run-at <time>', 'not before this time, 2026-01-02T03:04:05Z')
-    .option('--after <ids...>', 'only when these jobs have succeeded; when one of them fails, it is cancelled')
-    .option('--unique-key <key>', 'at most one job of this kind with this key is alive; a second call answers the first job')
-    .option('--idempotency-key <key>', 'a second call with this key, within a day, answers what the first one made')
-    .option('--wait', 'follow it to its end; the exit status tells how it ended, as that of "quorate job wait"')
-    .option('--file <file>', 'jobs to enqueue instead, one JSON object a line as POST /v1/jobs takes it; "-" for standard input')
+  withJobOptions(verb('enqueue', 'Enqueue a job, or all jobs in a file. Returns when a majority of replicas has stored the jobs. Requires the operator role.'))
+    .argument('[kind]', 'job kind: http.request, command.run, or a custom kind handled by your own workers')
+    .option('--delay <duration>', 'delay before the job can start, such as 30s or 2h')
+    .option('--run-at <time>', 'earliest start time of the job, such as 2026-01-02T03:04:05Z')
+    .option('--after <ids...>', 'start only after these jobs have succeeded; the job is canceled if any of them fails')
+    .option('--unique-key <key>', 'deduplication key; if an unfinished job of the same kind has this key, that job is returned instead')
+    .option('--idempotency-key <key>', 'key that makes retries safe; repeating the command with the same key within 24 hours returns the original result')
+    .option('--wait', 'wait for the job to finish, and exit with the same status as "quorate job wait"')
+    .option('--file <file>', 'enqueue jobs from a JSON Lines file in the format of POST /v1/jobs, or "-" for standard input')
     .addHelpText(
       'after',
       `
@@ -221,7 +221,7 @@ Examples:
 const enqueue = async (session: Session, options: EnqueueOptions, kind: string | undefined): Promise<void> => {
   if (options.file !== undefined) return enqueueFile(session, { file: options.file, idempotencyKey: onlyFile(options, kind) });
   if (kind === undefined)
-    throw new AppError('INVALID_INPUT', { message: 'a kind of job is missing', hint: 'Name it: quorate job enqueue http.request …; or give --file.' });
+    throw new AppError('INVALID_INPUT', { message: 'the job kind is required', hint: 'Specify a kind, as in "quorate job enqueue http.request", or use --file.' });
   const { delay, runAt, after, uniqueKey, idempotencyKey } = options;
   const job = checkInput(EnqueueJobSchema, {
     ...(await jobOf(session, kind, options)),
@@ -242,7 +242,7 @@ const enqueue = async (session: Session, options: EnqueueOptions, kind: string |
 const onlyFile = ({ file: _, idempotencyKey, ...rest }: EnqueueOptions, kind: string | undefined): string | null => {
   const [other] = kind === undefined ? Object.keys(rest) : ['kind'];
   if (other === undefined) return idempotencyKey ?? null;
-  throw new AppError('INVALID_INPUT', { message: `--file says everything about each job: ${JSON.stringify(other)} cannot be given beside it` });
+  throw new AppError('INVALID_INPUT', { message: `${JSON.stringify(other)} cannot be combined with --file, because the file defines all job settings` });
 };
 
 /** With another offset than Z, too; what is no such time is left as it is, for the schema to refuse. */

@@ -31,8 +31,8 @@ export async function* followJob(session: Session, { client, id, deadline }: Fol
   }
   session.signal.throwIfAborted();
   throw new AppError('TIMEOUT', {
-    message: `the job ${id} is not over yet`,
-    hint: 'It goes on. Wait again with "quorate job wait", or look at it with "quorate job show".',
+    message: `timed out waiting for job ${id}`,
+    hint: 'The job was not canceled. Run "quorate job wait" to keep waiting, or "quorate job show" to check its status.',
   });
 }
 
@@ -70,7 +70,7 @@ const stepOf = ({ progress }: Job): number => Math.floor((progress?.percent ?? 0
 const outcomeError = ({ id, phase, error }: Job): AppError => {
   const code = CODES[phase as keyof typeof CODES] ?? 'JOB_FAILED';
   return new AppError(code, {
-    message: `the job ${id} is ${phase}${error === null ? '' : `: ${error.code}: ${error.message}`}`,
+    message: `job ${id} ${phase === 'failed' ? 'failed' : `was ${phase}`}${error === null ? '' : `: ${error.code}: ${error.message}`}`,
     ...(error?.hint ? { hint: error.hint } : {}),
     data: { id, phase, errorCode: error?.code ?? null },
   });

@@ -46,33 +46,33 @@ const eachJob = async (session: Session, ids: readonly string[], { ask, text }: 
 };
 
 const jobCancelCommand: AddCommand = (run) =>
-  verb('cancel', 'Cancel jobs. One that waits is cancelled at once; one that runs is told to end, and may still run for a moment. Needs the role operator.', [
+  verb('cancel', 'Cancel jobs. Waiting jobs are canceled immediately, and running jobs may take a moment to stop. Requires the operator role.', [
     'quorate job cancel 1k2j3h4g5f0a5m9x8c7v6b0001a2b3',
     `quorate job list --queue mail --phase queued --all --json | jq -r '.jobs[].id' | xargs quorate job cancel`,
   ])
-    .argument('<job...>', 'ids, as "quorate job list" shows them')
+    .argument('<job...>', 'job IDs, as shown by "quorate job list"')
     .action(
       run((session, _options, ids) =>
         eachJob(session, ids, {
           ask: (api, id, at) => api.jobs.cancel.mutate({ id }, at),
-          text: (job) => (job.phase === 'running' ? `${job.id} is told to end` : `${job.id} is ${job.phase}`),
+          text: (job) => (job.phase === 'running' ? `requested cancellation of ${job.id}` : `${job.id} is ${job.phase}`),
         }),
       ),
     );
 
 const jobDeleteCommand: AddCommand = (run) =>
-  verb('delete', 'Delete the records of jobs that are over or set aside, before their time. Asks first. Needs the role operator.', [
+  verb('delete', 'Delete finished or quarantined jobs before their retention period ends. Requires the operator role.', [
     'quorate job delete 1k2j3h4g5f0a5m9x8c7v6b0001a2b3',
     `quorate job list --phase quarantined --all --json | jq -r '.jobs[].id' | xargs quorate job delete --yes`,
   ])
-    .argument('<job...>', 'ids, as "quorate job list" shows them')
+    .argument('<job...>', 'job IDs, as shown by "quorate job list"')
     .option('--yes', 'do not ask')
     .action(
       run(async (session, { yes }: { readonly yes?: boolean }, ids) => {
-        const what = ids.length === 1 ? `the job ${ids[0]}` : count(new Set(ids).size, 'job');
+        const what = ids.length === 1 ? `job ${ids[0]}` : count(new Set(ids).size, 'job');
         if (yes !== true)
-          await confirm(session, { word: 'delete', doing: `deleting ${what}`, act: `delete ${what} for good, with history, log and result`, done: 'deleted' });
-        await eachJob(session, ids, { ask: (api, id, at) => api.jobs.remove.mutate({ id }, at), text: ({ id, phase }) => `${id} is deleted; it was ${phase}` });
+          await confirm(session, { word: 'delete', doing: `deleting ${what}`, act: `permanently delete ${what}, including history, logs and results`, done: 'deleted' });
+        await eachJob(session, ids, { ask: (api, id, at) => api.jobs.remove.mutate({ id }, at), text: ({ id, phase }) => `deleted ${id} (${phase})` });
       }),
     );
 
@@ -80,10 +80,10 @@ type JobListOptions = ListOptions & { readonly phase?: JobPhase; readonly queue?
 type Page = Pick<z.input<typeof ListJobsInputSchema>, 'limit' | 'cursor'>;
 
 const jobListCommand: AddCommand = (run) =>
-  withSearch('id, kind, queue, payload, maker or error', verb('list', 'List jobs: what runs, then what waits, then what is over; newest first within a phase.'))
-    .addOption(new Option('--phase <phase>', 'only jobs in this phase').choices([...JOB_PHASES]))
-    .option('--queue <queue>', 'only jobs of this queue')
-    .option('--kind <kind>', 'only jobs of this kind')
+  withSearch('ID, kind, queue, payload, creator or error', verb('list', 'List jobs. Running jobs are listed first, followed by waiting and finished jobs, newest first in each phase.'))
+    .addOption(new Option('--phase <phase>', 'filter by job phase').choices([...JOB_PHASES]))
+    .option('--queue <queue>', 'filter by queue')
+    .option('--kind <kind>', 'filter by job kind')
     .addHelpText(
       'after',
       `
@@ -92,7 +92,7 @@ Examples:
   quorate job list --queue mail --kind http.request --limit 20
   quorate job list --phase failed --all --json | jq -r '.jobs[].id' | xargs quorate job retry`,
     )
-    .option('--stranded', 'only those that are ready and that nobody can run')
+    .option('--stranded', 'show only jobs that are ready to run but have no matching worker')
     .option(...LOCAL)
     .action(
       run(async (session, { phase, queue, kind, stranded, ...options }: JobListOptions & { readonly stranded?: true } & LocalOption) => {
@@ -121,15 +121,15 @@ type LogOptions = { readonly follow?: boolean; readonly after: string; readonly 
 type Read = { readonly client: QuorateClient; readonly id: string; readonly after: number };
 
 const jobLogCommand: AddCommand = (run) =>
-  verb('logs', 'Print what a job said while it ran, over all its attempts; the newest 256 KiB are kept. With --json one line per line.', [
+  verb('logs', 'Print the logs of all attempts of a job. The last 256 KiB are kept. With --json, prints one JSON object per log line.', [
     'quorate job log 1k2j3h4g5f0a5m9x8c7v6b0001a2b3 --timestamps',
     'quorate job log 1k2j3h4g5f0a5m9x8c7v6b0001a2b3 --follow',
     `quorate job log 1k2j3h4g5f0a5m9x8c7v6b0001a2b3 --json | jq -r 'select(.stream == "err").text'`,
   ])
-    .argument('<job>', 'id, as "quorate job list" shows it')
-    .option('--follow', 'go on with each new line until the job is over')
-    .option('--after <n>', 'only lines behind the one with this number', '0')
-    .option('--timestamps', 'number, time and attempt before each line')
+    .argument('<job>', 'job ID, as shown by "quorate job list"')
+    .option('--follow', 'stream new log lines until the job finishes')
+    .option('--after <n>', 'show only log lines after this line number', '0')
+    .option('--timestamps', 'prefix each line with its line number, time and attempt')
     .action(
       run(async (session, { follow, after, timestamps }: LogOptions, [id = '']) => {
         const wish = { client: await session.connect(), id, after: wholeNumber('--after', after) };
@@ -164,7 +164,7 @@ const printer = ({ terminal, isJson, serialize }: Session, hasTimes: boolean) =>
   let lastSeq = 0;
   let isTold = false;
   return (lines: readonly JobLogLine[], dropped: number): void => {
-    if (dropped > 0 && !isTold && !isJson) terminal.err(`(${count(dropped, 'older line')} not kept)\n`);
+    if (dropped > 0 && !isTold && !isJson) terminal.err(`(${count(dropped, 'older line')} discarded)\n`);
     isTold ||= dropped > 0;
     for (const line of lines) {
       if (line.seq <= lastSeq) continue;
@@ -175,11 +175,11 @@ const printer = ({ terminal, isJson, serialize }: Session, hasTimes: boolean) =>
 };
 
 const jobRetryCommand: AddCommand = (run) =>
-  verb('retry', 'Queue jobs again, now: those that failed, were cancelled or set aside, and those that wait for their next attempt. Needs the role operator.', [
+  verb('retry', 'Retry failed, canceled or quarantined jobs, or skip the backoff delay of jobs waiting to retry. Requires the operator role.', [
     'quorate job retry 1k2j3h4g5f0a5m9x8c7v6b0001a2b3',
     `quorate job list --phase failed --all --json | jq -r '.jobs[].id' | xargs quorate job retry`,
   ])
-    .argument('<job...>', 'ids, as "quorate job list" shows them')
+    .argument('<job...>', 'job IDs, as shown by "quorate job list"')
     .action(
       run((session, _options, ids) =>
         eachJob(session, ids, {
@@ -190,13 +190,13 @@ const jobRetryCommand: AddCommand = (run) =>
     );
 
 const jobShowCommand: AddCommand = (run) =>
-  verb('show', 'Show a job: where it stands, each attempt, what came of it.', [
+  verb('show', 'Show the status, attempts and result of a job.', [
     'quorate job show 1k2j3h4g5f0a5m9x8c7v6b0001a2b3',
     'quorate job show 1k2j3h4g5f0a5m9x8c7v6b0001a2b3 --watch',
     'quorate job show 1k2j3h4g5f0a5m9x8c7v6b0001a2b3 --json | jq .result',
   ])
-    .argument('<job>', 'id, as "quorate job list" shows it')
-    .option('--watch', 'go on showing it until it is over')
+    .argument('<job>', 'job ID, as shown by "quorate job list"')
+    .option('--watch', 'keep refreshing the output until the job finishes')
     .action(
       run(async (session, { watch }: { readonly watch?: boolean }, [id = '']) => {
         const { terminal, isJson } = session;
@@ -217,25 +217,25 @@ const jobShowCommand: AddCommand = (run) =>
     );
 
 const jobWaitCommand: AddCommand = (run) =>
-  verb('wait', 'Wait until jobs are over. Exit status: 0 all succeeded, 10 one failed, 11 was cancelled, 12 was set aside, 75 it took too long.', [
+  verb('wait', 'Wait for jobs to finish. Exits with status 0 if all succeeded, 10 if a job failed, 11 if canceled, 12 if quarantined, or 75 on timeout.', [
     'quorate job wait 1k2j3h4g5f0a5m9x8c7v6b0001a2b3 --timeout 10m && echo done',
     `quorate job wait $(quorate job list --queue mail --all --json | jq -r '.jobs[].id')`,
   ])
-    .argument('<job...>', 'ids, as "quorate job list" shows them')
-    .option('--timeout <duration>', 'wait no longer than this: 30s, 10m; the jobs go on')
+    .argument('<job...>', 'job IDs, as shown by "quorate job list"')
+    .option('--timeout <duration>', 'maximum time to wait, such as 30s or 10m (the jobs are not canceled on timeout)')
     .action(
       run(async (session, { timeout }: { readonly timeout?: string }, ids) => {
         const timeoutMs = timeout === undefined ? null : parseDurationMs(timeout);
         if (timeout !== undefined && timeoutMs === null)
           throw new AppError('INVALID_INPUT', {
-            message: `--timeout ${JSON.stringify(timeout)} is not a duration`,
-            hint: 'A whole number and a unit: 500ms, 30s, 15m, 6h, 7d.',
+            message: `--timeout ${JSON.stringify(timeout)} is not a valid duration`,
+            hint: 'Use a whole number followed by a unit, such as 500ms, 30s, 15m, 6h or 7d.',
           });
         return awaitJobs(session, { client: await session.connect(), ids: [...new Set(ids)], timeoutMs });
       }),
     );
 /** `quorate job …`. */
-export const jobCommand = noun('job', 'Jobs: work that any replica does, exactly recorded, also when replicas die.', [
+export const jobCommand = noun('job', 'Enqueue, inspect and manage background jobs.', [
   jobEnqueueCommand,
   jobListCommand,
   jobShowCommand,

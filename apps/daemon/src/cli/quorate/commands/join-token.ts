@@ -10,15 +10,15 @@ import { revokeUndelivered, showSecret } from './show-secret';
 type CreateOptions = { readonly ttl?: string; readonly maxUses?: string; readonly name?: string; readonly standby?: boolean };
 
 const joinTokenCreateCommand: AddCommand = (run) =>
-  verb('create', 'Make a token that lets a host join. It is shown only this once, with the command for the new host.', [
+  verb('create', 'Create a join token for a new replica, and print the command to run on the new host. The token is shown only once.', [
     'quorate cluster join-token create',
     'quorate cluster join-token create --ttl 15m --max-uses 2 --name "two replicas in rack 4"',
     'quorate cluster join-token create --output json | jq -r .invitation',
   ])
-    .option('--ttl <duration>', 'how long it is good for, 1m to 24h (default 1h)')
-    .option('--max-uses <n>', 'how many hosts may use it (default 1)')
-    .option('--name <name>', 'a note for people: what it is for')
-    .option('--standby', 'who joins with it gets all data and no vote; needs etcd 3.6 or newer')
+    .option('--ttl <duration>', 'lifetime of the token, from 1m to 24h (default: 1h)')
+    .option('--max-uses <n>', 'number of hosts that can join with the token (default: 1)')
+    .option('--name <name>', 'description of the token')
+    .option('--standby', 'join hosts as standbys, which replicate all data but do not vote (requires etcd 3.6 or later)')
     .action(
       run(async (session, options: CreateOptions) => {
         const { ttl, name, standby } = options;
@@ -42,13 +42,13 @@ export const createJoinToken = async (session: Session, request: TokenRequest): 
 
 const parseCount = (text: string): number => {
   if (/^[1-9]\d{0,5}$/.test(text)) return Number(text);
-  throw new AppError('INVALID_INPUT', { message: `--max-uses ${JSON.stringify(text)} is not a whole number from 1 on` });
+  throw new AppError('INVALID_INPUT', { message: `invalid --max-uses ${JSON.stringify(text)}: must be a positive integer` });
 };
 
 const joinTokenListCommand: AddCommand = (run) =>
   withSearch(
-    'note, id, state, maker or a host that used it',
-    verb('list', 'List the join tokens, newest first: state, uses left, and which host used them when and from where.'),
+    'description, ID, state, creator or joined hosts',
+    verb('list', 'List join tokens, newest first, with their state and the hosts that used them.'),
   )
     .addHelpText(
       'after',
@@ -70,14 +70,14 @@ Examples:
     );
 
 const joinTokenRevokeCommand: AddCommand = (run) =>
-  verb('revoke', 'End a join token. Hosts that it has admitted already stay.', ['quorate cluster join-token revoke k3v9x2m4qd'])
-    .argument('<id>', 'id of the token, as "quorate cluster join-token list" shows it')
+  verb('revoke', 'Revoke a join token. Hosts that have already joined are not affected.', ['quorate cluster join-token revoke k3v9x2m4qd'])
+    .argument('<id>', 'join token ID, as shown by "quorate cluster join-token list"')
     .action(
       run(async (session, _options, [id = '']) => {
         const { token } = await (await session.connect()).ask(RevokeJoinTokenOutputSchema, (api, at) => api.joinTokens.revoke.mutate({ id }, at));
-        show(session, { token }, () => `revoked ${token.id}: nobody can use it any more\n`);
+        show(session, { token }, () => `revoked join token ${token.id}\n`);
       }),
     );
 
 /** `quorate cluster join-token …`. */
-export const joinTokenCommand = noun('join-token', 'Tokens that let a host join.', [joinTokenCreateCommand, joinTokenListCommand, joinTokenRevokeCommand]);
+export const joinTokenCommand = noun('join-token', 'Manage join tokens, which authorize new hosts to join the cluster.', [joinTokenCreateCommand, joinTokenListCommand, joinTokenRevokeCommand]);

@@ -23,7 +23,7 @@ import { consistencyOf, LOCAL, type LocalOption, tellAge } from './local';
 import { type ListOptions, showPages, withSearch } from './paging';
 import { tellLost } from './watch';
 
-const KEY = ['<key>', 'words between slashes, as db/main/master'] as const;
+const KEY = ['<key>', 'key name, with slashes as separators, such as db/main/master'] as const;
 type Conditional = { readonly ifVersion?: string };
 
 const conditionOf = ({ ifVersion }: Conditional): { readonly ifVersion?: number } => {
@@ -31,12 +31,12 @@ const conditionOf = ({ ifVersion }: Conditional): { readonly ifVersion?: number 
   if (/^\d{1,15}$/.test(ifVersion)) return { ifVersion: Number(ifVersion) };
   throw new AppError('INVALID_INPUT', {
     message: `--if-version ${JSON.stringify(ifVersion)} is not a whole number`,
-    hint: '"quorate kv get KEY --json" shows the version.',
+    hint: 'Run "quorate kv get KEY --json" to see the current version.',
   });
 };
 
 const getCommand: AddCommand = (run) =>
-  verb('get', 'Print the value of a key; with --json its version too. Exit status 65: there is no such key.', [
+  verb('get', 'Print the value of a key. With --json, also prints its version. Exits with status 65 if the key does not exist.', [
     'quorate kv get db/main/master',
     'quorate kv get db/main/master --local',
   ])
@@ -53,33 +53,33 @@ const getCommand: AddCommand = (run) =>
     );
 
 const putCommand: AddCommand = (run) =>
-  verb('put', 'Set a key. Exit status 75: it has another version than was expected, and stays as it is.', [
+  verb('put', 'Set the value of a key. Exits with status 75 and leaves the key unchanged if --if-version does not match.', [
     'quorate kv put db/main/master 10.0.0.5',
     'quorate kv put db/main/master 10.0.0.6 --if-version 1780715700000',
     'quorate kv put app/settings - < settings.json',
   ])
     .argument(...KEY)
-    .argument('<value>', 'text; "-" reads it from standard input, without its last line end')
-    .option('--if-version <n>', 'only while the key has this version; 0: only while there is no such key')
+    .argument('<value>', 'text value, or "-" to read it from standard input (the trailing newline is removed)')
+    .option('--if-version <n>', 'write only if the key has this version (0 means that the key must not exist)')
     .action(
       run(async (session, options: Conditional, [key = '', given = '']) => {
         const value = given === '-' ? (await session.terminal.readInput(KV_VALUE_MAX_BYTES + 1)).replace(/\n$/, '') : given;
         const input = checkInput(PutKvInputSchema, { key, value, ...conditionOf(options) }, 'kv put');
         const put = await (await session.connect()).ask(PutKvOutputSchema, (api, at) => api.kv.put.mutate(input, at));
-        show(session, put, () => `${key} has version ${put.version}\n`);
+        show(session, put, () => `set ${key} (version ${put.version})\n`);
       }),
     );
 
 const deleteCommand: AddCommand = (run) =>
-  verb('delete', 'Delete a key. Asks for it first, unless its version is named.', ['quorate kv delete db/main/master --yes'])
+  verb('delete', 'Delete a key. Prompts for confirmation unless --if-version is specified.', ['quorate kv delete db/main/master --yes'])
     .argument(...KEY)
-    .option('--if-version <n>', 'only while the key has this version')
+    .option('--if-version <n>', 'delete only if the key has this version')
     .option('--yes', 'do not ask')
     .action(
       run(async (session, options: Conditional & { yes?: boolean }, [key = '']) => {
         const input = checkInput(DeleteKvInputSchema, { key, ...conditionOf(options) }, 'kv delete');
         const client = await session.connect();
-        if (!options.yes && input.ifVersion === undefined) await confirm(session, { word: key, doing: `deleting ${key}`, act: 'delete it', done: 'deleted' });
+        if (!options.yes && input.ifVersion === undefined) await confirm(session, { word: key, doing: `deleting ${key}`, act: 'delete this key', done: 'deleted' });
         const deleted = await client.ask(DeleteKvOutputSchema, (api, at) => api.kv.delete.mutate(input, at));
         show(session, deleted, () => `deleted ${key}\n`);
       }),
@@ -89,7 +89,7 @@ const SHOWN_CHARS = 60;
 
 const listView = ({ entries, nextCursor, usedBytes, quotaBytes }: ListKvOutput, prefix: string, { terminal }: Session): string => {
   if (entries.length === 0 && nextCursor === null)
-    return `There is no key${prefix === '' ? '' : ` that begins with ${prefix}`}. Make one with "quorate kv put".\n`;
+    return `No keys found${prefix === '' ? '' : ` with the prefix ${prefix}`}. Create one with "quorate kv put".\n`;
   const rows = table<KvEntry>(
     [
       { title: 'KEY', cell: ({ key }) => key },
@@ -101,12 +101,12 @@ const listView = ({ entries, nextCursor, usedBytes, quotaBytes }: ListKvOutput, 
     entries,
     terminal,
   );
-  return `${rows}\nAll keys take ${bytes(usedBytes)} of ${bytes(quotaBytes)}.\n${olderLine(`kv list ${prefix}`.trim(), nextCursor)}`;
+  return `${rows}\nThe key-value store uses ${bytes(usedBytes)} of its ${bytes(quotaBytes)} quota.\n${olderLine(`kv list ${prefix}`.trim(), nextCursor)}`;
 };
 
 const listCommand: AddCommand = (run) =>
-  withSearch('key or value', verb('list', 'List keys with their values.', ['quorate kv list', 'quorate kv list db/ --all --json']))
-    .argument('[prefix]', 'only keys that begin so')
+  withSearch('key or value', verb('list', 'List keys and their values.', ['quorate kv list', 'quorate kv list db/ --all --json']))
+    .argument('[prefix]', 'list only keys that start with this prefix')
     .option(...LOCAL)
     .action(
       run(async (session, options: ListOptions & LocalOption, [prefix = '']) => {
@@ -131,12 +131,12 @@ const changesIn = (message: KvMessage, printed: ReadonlyMap<string, number>): re
 };
 
 const watchCommand: AddCommand = (run) =>
-  verb('watch', 'Print a key, and each change of it, until interrupted. Goes on at another replica, and leaves nothing out.', [
+  verb('watch', 'Print a key and stream its changes until interrupted. Fails over to another replica without missing changes.', [
     'quorate kv watch db/main/master',
     `quorate kv watch db/ --prefix --json | jq --unbuffered -r 'select(.kind == "put") | .entry.value'`,
   ])
     .argument(...KEY)
-    .option('--prefix', 'all keys that begin so')
+    .option('--prefix', 'watch all keys that start with <key>')
     .action(
       run(async (session, { prefix }: { prefix?: boolean }, [key = '']) => {
         const input = checkInput(WatchKvInputSchema, prefix ? { prefix: key } : { key }, 'kv watch');
@@ -156,7 +156,7 @@ const watchCommand: AddCommand = (run) =>
     );
 
 /** `quorate kv …`. */
-export const kvCommand = noun('kv', 'Keys and values of your own: what programs agree on, as who is the master of a database.', [
+export const kvCommand = noun('kv', 'Read, write and watch keys in the replicated key-value store for your applications.', [
   getCommand,
   putCommand,
   deleteCommand,

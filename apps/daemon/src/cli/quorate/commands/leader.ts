@@ -5,7 +5,7 @@ import { type AddCommand, confirm, findMember, show, verb } from './command';
 import { watchPoll } from './watch';
 
 const leaderShowCommand: AddCommand = (run) =>
-  verb('show', 'Show who leads and who could lead; "quorate cluster leader" alone does the same. Changes nothing.', [
+  verb('show', 'Show the current etcd leader and the voters that could take over. This is the default subcommand.', [
     'quorate cluster leader show',
     `quorate cluster leader --json | jq -r '.leader.name'`,
   ])
@@ -21,12 +21,12 @@ const leaderShowCommand: AddCommand = (run) =>
     );
 
 const leaderTransferCommand: AddCommand = (run) =>
-  verb('transfer', 'Hand leadership to another voter, without an election. Asks for the name of the new leader first.', [
-    'quorate cluster leader transfer                  shows who would lead, asks for the name',
+  verb('transfer', 'Transfer etcd leadership to another voter without waiting for an election timeout.', [
+    'quorate cluster leader transfer                  # choose the new leader automatically',
     'quorate cluster leader transfer quorate-1 --yes',
-    `quorate cluster leader transfer --yes --json     before maintenance of the leader's host`,
+    `quorate cluster leader transfer --yes --json     # before maintenance on the leader's host`,
   ])
-    .argument('[member]', 'id or name of the new leader; without it the voter that is least behind')
+    .argument('[member]', 'ID or name of the new leader (default: the most up-to-date voter)')
     .option('--yes', 'do not ask')
     .action(
       run(async (session, options: { yes?: boolean }, [wanted]) => {
@@ -35,19 +35,19 @@ const leaderTransferCommand: AddCommand = (run) =>
         const preview = await client.ask(LeadershipPreviewSchema, (api, at) => api.cluster.previewLeadership.query({ to }, at));
         if (to !== undefined && preview.leader?.id === to) {
           const answer = { leaderId: to, name: preview.leader.name, tookMs: 0 };
-          return show(session, answer, () => `${answer.name} (${to}) leads already\n`);
+          return show(session, answer, () => `${answer.name} (${to}) is already the leader\n`);
         }
-        if (preview.successor === null) throw new AppError('MEMBER_NOT_READY', { message: `leadership cannot be handed over: ${preview.reason ?? ''}` });
+        if (preview.successor === null) throw new AppError('MEMBER_NOT_READY', { message: `cannot transfer leadership: ${preview.reason ?? ''}` });
         const { successor } = preview;
         if (session.isJson) session.terminal.err(options.yes ? '' : transferView(preview));
         else session.terminal.out(transferView(preview));
         const word = successor.name || successor.id;
-        if (!options.yes) await confirm(session, { word, doing: `handing leadership to ${word}`, act: 'make it the leader', done: 'handed over' });
+        if (!options.yes) await confirm(session, { word, doing: `transferring leadership to ${word}`, act: 'transfer leadership to this member', done: 'changed' });
         const moved = await client.ask(TransferLeadershipOutputSchema, (api, at) => api.cluster.transferLeadership.mutate({ to: successor.id }, at));
-        return show(session, moved, () => `\n${moved.name} (${moved.leaderId}) leads, after ${moved.tookMs} ms\n`);
+        return show(session, moved, () => `\ntransferred leadership to ${moved.name} (${moved.leaderId}) in ${moved.tookMs} ms\n`);
       }),
     );
 
 /** `quorate cluster leader …`. */
 export const leaderCommand: AddCommand = (run) =>
-  verb('leader', 'The leader of the cluster.').addCommand(leaderShowCommand(run), { isDefault: true }).addCommand(leaderTransferCommand(run));
+  verb('leader', 'Show or transfer etcd leadership.').addCommand(leaderShowCommand(run), { isDefault: true }).addCommand(leaderTransferCommand(run));

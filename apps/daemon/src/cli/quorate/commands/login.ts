@@ -18,15 +18,16 @@ type LoginOptions = PersonOptions & { readonly ttl: string };
 type Login = { readonly credential: Credential; readonly client: QuorateClient };
 
 export const loginCommand: AddCommand = (run) =>
-  withPerson(verb('login', 'Sign in, and remember cluster, CA and credential as a context for the commands that follow.'))
-    .option('--ttl <duration>', 'how long the sign-in is good for, 5m to 366d', '12h')
+  withPerson(verb('login', 'Sign in to a cluster, and save its endpoints, CA and your credentials as a context for later commands.'))
+    .option('--ttl <duration>', 'how long you stay signed in, from 5m to 366d', '12h')
     .addHelpText(
       'after',
       `
-A sign-in with a password makes an API token of limited life in your name ("quorate login on HOST"), keeps it in
-$XDG_CONFIG_HOME/quorate/config.json (mode 0600), and ends the session. "quorate logout" revokes it. With --token-file a token that you
-have is kept instead, after it was tried. --context names the context (default: the current one when it is about the
-same endpoints, else the host that is named first).
+Signing in with a password creates a temporary API token named "quorate login on HOST" and stores it in
+$XDG_CONFIG_HOME/quorate/config.json (mode 0600). "quorate logout" revokes the token.
+With --token-file, your existing token is validated and stored instead.
+Use --context to name the context. By default, the current context is reused if it has the same endpoints.
+Otherwise, the context is named after the host of the first endpoint.
 
 Examples:
   quorate login --endpoint https://10.0.0.10:8080,https://10.0.0.11:8080 --ca-fingerprint sha256:…
@@ -62,7 +63,7 @@ const login = async (session: Session, options: LoginOptions): Promise<void> => 
   await session.contexts.checkWritable();
   const credential = token === undefined ? await loginWithPassword(session, { where, save }, options) : await save(await loginWithToken(session, where, token));
   const answer = { context: name, endpoints, name: credential.name, role: credential.role, expiresAt: credential.expiresAt };
-  const expiry = credential.expiresAt === null ? '' : `; the sign-in ends ${until(credential.expiresAt, session.terminal.now())}`;
+  const expiry = credential.expiresAt === null ? '' : `; the token expires ${until(credential.expiresAt, session.terminal.now())}`;
   show(session, answer, () => `signed in as ${credential.name} (${credential.role}), context ${name}${expiry}\n`);
 };
 
@@ -74,7 +75,7 @@ const loginWithPassword = async (session: Session, { where, save }: Destination,
   return withSignIn(session, { where, person }, async ({ client, answer: { user } }) => {
     if (user.mustChangePassword) {
       throw new AppError('PASSWORD_CHANGE_REQUIRED', {
-        message: `the password of ${user.userName} was given by an administrator: it must be changed before anything else`,
+        message: `${user.userName} has a temporary password, which must be changed first`,
         hint: `Run "quorate account password --user ${user.userName}" with the same endpoint, then sign in again.`,
       });
     }
@@ -104,8 +105,8 @@ const contextName = ({ options, env }: Session, { current, contexts }: Contexts)
   const name = options.context || env.QUORATE_CONTEXT || (isSame ? current : hostIn(named[0]));
   if (ContextNameSchema.safeParse(name).success) return name;
   throw new AppError('INVALID_INPUT', {
-    message: `${JSON.stringify(name)} is not a name for a context`,
-    hint: 'Letters, digits, ".", "_" and "-", at most 64.',
+    message: `${JSON.stringify(name)} is not a valid context name`,
+    hint: 'Use up to 64 letters, digits, ".", "_" and "-".',
   });
 };
 

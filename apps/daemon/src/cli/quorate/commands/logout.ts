@@ -6,12 +6,13 @@ import type { Session } from '../session';
 import { type AddCommand, show } from './command';
 export const logoutCommand: AddCommand = (run) =>
   new Command('logout')
-    .description('Sign out: revoke the token that "quorate login" made, and forget it. The context itself stays.')
-    .option('--local', 'only forget it here; the token lives on until it expires')
+    .description('Sign out by revoking and deleting the API token created by "quorate login". The context is kept.')
+    .option('--local', 'delete the token from this computer without revoking it (it stays valid until it expires)')
     .addHelpText(
       'after',
       `
-A token that was given with --token-file is only forgotten: it may be in use elsewhere. "quorate token revoke" ends it.
+A token that you supplied with --token-file is deleted locally but not revoked, because it may be in use elsewhere.
+To revoke it, run "quorate token revoke".
 
 Examples:
   quorate logout
@@ -22,13 +23,13 @@ Examples:
 const logout = async (session: Session, isLocal: boolean): Promise<void> => {
   const all = await session.contexts.read();
   const name = session.options.context ?? (session.env.QUORATE_CONTEXT || all.current);
-  if (!name) throw new AppError('NOT_FOUND', { message: 'there is no current context', hint: 'See "quorate config list", or give --context NAME.' });
+  if (!name) throw new AppError('NOT_FOUND', { message: 'no current context is set', hint: 'Use --context NAME. Run "quorate config list" to list the contexts.' });
   const { credential } = contextNamed(all, name);
   const tokenId = isLocal ? null : (credential?.tokenId ?? null);
   const isRevoked = tokenId !== null && (await revoke(session, name, tokenId));
   const now = await session.contexts.read();
   await session.contexts.write(withContext(now, name, { ...contextNamed(now, name), credential: null }));
-  show(session, { context: name, revoked: isRevoked }, () => `signed out of ${name}${isRevoked ? '; its token is revoked' : ''}\n`);
+  show(session, { context: name, revoked: isRevoked }, () => `signed out of ${name}${isRevoked ? ' and revoked the token' : ''}\n`);
 };
 
 /** True when it was revoked now; false when it was not valid any more. Throws what keeps it from being revoked. */

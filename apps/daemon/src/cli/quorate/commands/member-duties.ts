@@ -15,7 +15,7 @@ import { consequences, demotionView, safetyView } from '../view/quorum-change';
 import { oneLine } from '../view/table';
 import { type AddCommand, checkInput, confirm, findMember, mayPass, show, verb } from './command';
 
-const MEMBER = 'id or name, as "quorate cluster member list" shows them';
+const MEMBER = 'member ID or name, as shown by "quorate cluster member list"';
 const LOOK_EVERY_MS = 250;
 /** A replica with a large database reads it at its start. */
 const BACK_WITHIN_MS = 180_000;
@@ -28,25 +28,25 @@ const connectTo = async (session: Session, wanted: string | undefined) => {
 };
 
 const LEADERSHIP_WORDS = {
-  any: 'leads when it is elected',
-  preferred: 'is the preferred leader: it leads whenever it has been well for ten seconds',
-  never: 'is a witness: it votes, and hands leadership on when it is elected',
+  any: 'has no leadership preference and can be elected leader',
+  preferred: 'is the preferred leader and takes over leadership after being healthy for 10 seconds',
+  never: 'is a witness, which votes but transfers leadership if it is elected',
 } as const satisfies Record<Leadership, string>;
 
 export const memberSetCommand: AddCommand = (run) =>
-  verb('set', 'Say whether a voter is to lead, or when a standby takes the place of a voter. Votes and tolerance stay as they are.', [
+  verb('set', "Set a voter's leadership preference, or set when a standby automatically replaces a failed voter. Does not change quorum.", [
     'quorate cluster member set quorate-0 --leadership preferred',
-    'quorate cluster member set quorate-2 --leadership never      a witness, in a small or far place',
+    'quorate cluster member set quorate-2 --leadership never      # a witness on a small or remote host',
     'quorate cluster member set quorate-2 --leadership any',
-    'quorate cluster member set quorate-3 --replaces-after 10m    of a standby',
+    'quorate cluster member set quorate-3 --replaces-after 10m    # for a standby',
   ])
     .argument('<member>', MEMBER)
-    .addOption(new Option('--leadership <preference>', 'when a voter leads').choices(LEADERSHIPS))
-    .option('--replaces-after <duration>', 'a standby takes the place of a voter that has been away for so long; "never": of none')
+    .addOption(new Option('--leadership <preference>', 'leadership preference of a voter').choices(LEADERSHIPS))
+    .option('--replaces-after <duration>', 'how long a voter must be unreachable before this standby replaces it, or "never"')
     .action(
       run(async (session, { leadership, replacesAfter }: { leadership?: Leadership; replacesAfter?: string }, [wanted]) => {
         if ((leadership === undefined) === (replacesAfter === undefined))
-          throw new AppError('INVALID_INPUT', { message: 'give either --leadership, for a voter, or --replaces-after, for a standby' });
+          throw new AppError('INVALID_INPUT', { message: 'specify either --leadership (for a voter) or --replaces-after (for a standby)' });
         const { client, member } = await connectTo(session, wanted);
         const input = checkInput(SetMemberInputSchema, { id: member.id, leadership, replacesAfter: replacesAfter === 'never' ? null : replacesAfter });
         const set = await client.ask(MemberOutputSchema, (api, at) => api.cluster.setMember.mutate(input, at));
@@ -56,13 +56,13 @@ export const memberSetCommand: AddCommand = (run) =>
     );
 
 export const memberDemoteCommand: AddCommand = (run) =>
-  verb('demote', 'Take the vote of a voter, and wait until it is back as a standby. Its daemon goes on running. Asks for its name first.', [
-    'quorate cluster member demote quorate-3         shows what will be left, asks for the name',
+  verb('demote', 'Demote a voter to a non-voting standby, and wait until the standby is ready. The quorated process keeps running.', [
+    'quorate cluster member demote quorate-3',
     'quorate cluster member demote quorate-3 --yes --no-wait',
   ])
     .argument('<member>', MEMBER)
-    .option('--force', 'take it although the cluster then survives fewer failures than is safe')
-    .option('--no-wait', 'return when it has no vote any more')
+    .option('--force', 'demote the voter even if this reduces failure tolerance to an unsafe level')
+    .option('--no-wait', 'return as soon as the member is no longer a voter')
     .option('--yes', 'do not ask')
     .action(
       run(async (session, { force = false, wait, yes }: { force?: boolean; wait: boolean; yes?: boolean }, [wanted]) => {
@@ -71,55 +71,55 @@ export const memberDemoteCommand: AddCommand = (run) =>
         const permission = memberActions(members, member).demote;
         if (!yes && permission.allowed && (force || !permission.needsForce)) {
           session.terminal[session.isJson ? 'err' : 'out'](demotionView(member, previewDemotion(members, member)));
-          await confirm(session, { word: name, doing: `demoting ${name}`, act: 'take its vote', done: 'changed' });
+          await confirm(session, { word: name, doing: `demoting ${name}`, act: 'demote this voter', done: 'changed' });
         } else if (!yes)
-          throw new AppError(permission.allowed ? 'MEMBER_REMOVE_UNSAFE' : 'CONFLICT', { message: `${name} is not demoted: ${permission.reason}` });
+          throw new AppError(permission.allowed ? 'MEMBER_REMOVE_UNSAFE' : 'CONFLICT', { message: `cannot demote ${name}: ${permission.reason}` });
         const demoted = await client.ask(DemotedSchema, (api, at) => api.cluster.demoteMember.mutate({ id, force }, at));
         const isBack = async () => (await client.members()).members.some((one) => one.name === name && one.role === 'standby' && one.phase === 'ready');
         const waits = wait && isUp(member);
         if (waits && !(await keepAsking(session, { ask: isBack, isGood: Boolean, forMs: BACK_WITHIN_MS })))
-          throw new AppError('TIMEOUT', { message: `${name} has no vote, and is no standby yet`, hint: 'It may still become one: "quorate cluster status".' });
-        show(session, demoted, () => `${name} ${waits ? 'is a standby' : 'has no vote, and comes back as a standby'}: ${demoted.after.words}\n`);
+          throw new AppError('TIMEOUT', { message: `${name} is no longer a voter but has not yet rejoined as a standby`, hint: 'The demotion may still complete. Check its progress with "quorate status".' });
+        show(session, demoted, () => `${name} ${waits ? 'is now a standby' : 'is no longer a voter and will rejoin as a standby'}: ${demoted.after.words}\n`);
       }),
     );
 
 export const memberDrainCommand: AddCommand = (run) =>
-  verb('drain', 'Put a replica under maintenance: it hands over leadership and jobs, and raises no warnings. That ends by itself.', [
+  verb('drain', 'Put a replica in maintenance mode for a limited time. Moves leadership and jobs to other replicas and suppresses warnings about the replica.', [
     'quorate cluster member drain quorate-2 --for 2h --reason "new disk"',
     'quorate cluster member drain quorate-2 --json',
   ])
     .argument('<member>', MEMBER)
-    .option('--for <duration>', 'after how long it ends by itself, 30d at most', '1h')
-    .option('--reason <text>', 'for whoever finds the mark')
+    .option('--for <duration>', 'how long maintenance mode lasts, up to 30d', '1h')
+    .option('--reason <text>', 'reason for the maintenance, shown to other users')
     .action(
       run(async (session, options: { for: string; reason?: string }, [wanted]) => {
         const { client, members, member } = await connectTo(session, wanted);
         const input = checkInput(BeginMaintenanceInputSchema, { id: member.id, for: options.for, reason: options.reason });
         const marked = await client.ask(MemberOutputSchema, (api, at) => api.cluster.beginMaintenance.mutate(input, at));
         const until = marked.member.maintenance?.until ?? 'now';
-        show(session, marked, () => `${member.name} is under maintenance until ${until}\n${consequences(describeMaintenance(members, member))}`);
+        show(session, marked, () => `${member.name} is in maintenance mode until ${until}\n${consequences(describeMaintenance(members, member))}`);
       }),
     );
 
 export const memberResumeCommand: AddCommand = (run) =>
-  verb('uncordon', 'End the maintenance of a replica before its time.', ['quorate cluster member resume quorate-2'])
+  verb('uncordon', 'Take a replica out of maintenance mode.', ['quorate cluster member resume quorate-2'])
     .argument('<member>', MEMBER)
     .action(
       run(async (session, _options, [wanted]) => {
         const { client, member } = await connectTo(session, wanted);
         const ended = await client.ask(MemberOutputSchema, (api, at) => api.cluster.endMaintenance.mutate({ id: member.id }, at));
-        show(session, ended, () => `${member.name} is not under maintenance\n`);
+        show(session, ended, () => `${member.name} is no longer in maintenance mode\n`);
       }),
     );
 
 export const memberRestartCommand: AddCommand = (run) =>
-  verb('restart', 'Restart a replica, if the others can do without it, and wait until it serves again. Asks for its name first.', [
+  verb('restart', 'Restart a replica if the cluster can keep quorum without it, and wait until the replica is ready.', [
     'quorate cluster member restart quorate-2',
     'quorate cluster member restart quorate-2 --yes --no-wait',
   ])
     .argument('<member>', MEMBER)
-    .option('--force', 'restart it although nothing can be written meanwhile')
-    .option('--no-wait', 'return when it is about to stop')
+    .option('--force', 'restart even if the cluster loses quorum and rejects writes during the restart')
+    .option('--no-wait', 'return as soon as the restart begins')
     .option('--yes', 'do not ask')
     .action(
       run(async (session, { force = false, wait, yes }: { force?: boolean; wait: boolean; yes?: boolean }, [wanted]) => {
@@ -129,17 +129,17 @@ export const memberRestartCommand: AddCommand = (run) =>
           const safety = await client.ask(SafetySchema, (api, at) => api.cluster.rebootSafe.query({ id }, at));
           session.terminal[session.isJson ? 'err' : 'out'](safetyView(safety));
           if (!force) requireSafe(safety);
-          await confirm(session, { word: name, doing: `restarting ${name}`, act: 'restart it', done: 'restarted' });
+          await confirm(session, { word: name, doing: `restarting ${name}`, act: 'restart this replica', done: 'restarted' });
         }
         const before = wait ? await newestStart(client, member) : null;
         const asked = await client.ask(SafetySchema, (api, at) => api.cluster.restartMember.mutate({ id, force }, at));
         const isBack = async () => ((await newestStart(client, member)) === before ? null : true);
         if (wait && (await keepAsking(session, { ask: isBack, isGood: Boolean, forMs: BACK_WITHIN_MS })) === null)
           throw new AppError('TIMEOUT', {
-            message: `${name} does not serve again yet`,
-            hint: 'It may still: "quorate cluster status" says what it waits for.',
+            message: `timed out waiting for ${name} to become ready after the restart`,
+            hint: 'The replica may still be starting. Check its state with "quorate status".',
           });
-        show(session, asked, () => `${name} ${wait ? 'was restarted, and serves' : 'restarts'}\n`);
+        show(session, asked, () => `${name} ${wait ? 'has restarted and is ready' : 'restarts'}\n`);
       }),
     );
 
@@ -169,19 +169,19 @@ const requireSafe = ({ isSafe, reasons }: Safety): void => {
   if (!isSafe) throw new AppError('NOT_SAFE', { message: oneLine(reasons.join(' ')), data: { reasons } });
 };
 
-const WAIT = ['--wait <duration>', 'go on asking for so long until it is safe', '0s'] as const;
+const WAIT = ['--wait <duration>', 'keep checking for this long until the result is safe', '0s'] as const;
 
 const tellSafety = async (session: Session, wait: string, ask: () => Promise<Safety>): Promise<void> => {
   const forMs = parseDurationMs(wait);
   if (forMs === null)
-    throw new AppError('INVALID_INPUT', { message: `--wait ${JSON.stringify(wait)} is no duration: a whole number and a unit, as 5s or 10m` });
+    throw new AppError('INVALID_INPUT', { message: `invalid --wait ${JSON.stringify(wait)}: expected a duration such as 5s or 10m` });
   const safety = await keepAsking(session, { ask, isGood: ({ isSafe }) => isSafe, forMs });
   show(session, safety, () => safetyView(safety));
   requireSafe(safety);
 };
 
 export const failoverSafeCommand: AddCommand = (run) =>
-  verb('failover-safe', 'Ask whether another voter would take over, with every write, if the leader went now. Exit status 0: yes; 75: no. Changes nothing.', [
+  verb('failover-safe', 'Check whether another voter could take over without data loss if the leader failed now. Exits with status 0 if so, or 75 if not.', [
     'quorate cluster failover-safe',
     'quorate cluster failover-safe --wait 5s --json',
   ])
@@ -194,11 +194,11 @@ export const failoverSafeCommand: AddCommand = (run) =>
     );
 
 export const rebootSafeCommand: AddCommand = (run) =>
-  verb('reboot-safe', 'Ask whether the cluster would go on if a replica went now. Exit status 0: yes; 75: no. Changes nothing.', [
+  verb('reboot-safe', 'Check whether a replica can be rebooted without losing quorum. Exits with status 0 if it is safe, or 75 if not.', [
     'quorate cluster reboot-safe quorate-2',
-    'quorate cluster reboot-safe --wait 10m           on a host, about itself',
+    'quorate cluster reboot-safe --wait 10m           # check the replica on this host',
   ])
-    .argument('[member]', `${MEMBER}; without it the replica that is asked`)
+    .argument('[member]', `${MEMBER} (default: the connected replica)`)
     .option(...WAIT)
     .action(
       run(async (session, { wait }: { wait: string }, [wanted]) => {

@@ -27,11 +27,11 @@ import { memberDemoteCommand, memberDrainCommand, memberRestartCommand, memberRe
 import { watchStatus } from './watch';
 
 const memberActionsCommand: AddCommand = (run) =>
-  verb('actions', 'Show what may be done with a member now, and why not what may not. Changes nothing.', [
+  verb('actions', 'Show which operations are currently allowed on a member, and why the others are not.', [
     'quorate cluster member actions quorate-2',
     `quorate cluster member actions quorate-2 --json | jq '.actions.remove'`,
   ])
-    .argument('<member>', 'id or name, as "quorate cluster member list" shows them')
+    .argument('<member>', 'member ID or name, as shown by "quorate cluster member list"')
     .action(
       run(async (session, _options, [wanted = '']) => {
         const { members } = await (await session.connect()).members();
@@ -60,14 +60,14 @@ const SILENCE_MS = 60_000;
 
 const memberAddCommand: AddCommand = (run) =>
   new Command('add')
-    .description('Pull a fresh host, on which quorated runs, into this cluster, and follow it until it is a voter.')
-    .requiredOption('--url <url>', 'public listener of that host, https://host:8080')
-    .requiredOption('--credential-file <file>', "file with an administrator's bearer secret of that host, not of this cluster")
-    .option('--host-ca-fingerprint <sha256:…>', 'fingerprint of the CA of that host ("quorated ca fingerprint" prints it there); needed for https')
-    .option('--name <name>', 'its name in this cluster (default: its own)')
-    .option('--standby', 'it gets all data and no vote')
-    .option('--check-only', 'run the checks of both sides and change nothing')
-    .option('--force', 'set its data aside although it belongs to a cluster of several members')
+    .description('Add a newly installed host that is running quorated to this cluster, and wait until it becomes a voter.')
+    .requiredOption('--url <url>', 'API URL of the new host, such as https://host:8080')
+    .requiredOption('--credential-file <file>', "file that contains an administrator's bearer token for the new host (not for this cluster)")
+    .option('--host-ca-fingerprint <sha256:…>', 'CA fingerprint of the new host, printed by "quorated ca fingerprint" on that host (required for HTTPS)')
+    .option('--name <name>', 'name of the new replica (default: its current name)')
+    .option('--standby', 'add the host as a standby, which replicates all data but does not vote')
+    .option('--check-only', 'run the preflight checks on the new host and on the cluster without changing anything')
+    .option('--force', 'add the host even if it belongs to another multi-replica cluster (its data is moved to a backup directory)')
     .option('--yes', 'do not ask')
     .addHelpText(
       'after',
@@ -76,7 +76,8 @@ Examples:
   quorate cluster member add --url https://10.0.0.12:8080 --credential-file host-secret --host-ca-fingerprint sha256:…
   quorate cluster member add --url https://10.0.0.12:8080 --credential-file host-secret --host-ca-fingerprint sha256:… --check-only
 
-The credential is sent to that host alone, after its CA was compared with the fingerprint. A host that cannot join goes on as it was.`,
+The credential is sent only to the new host, after its CA fingerprint has been verified.
+If the join fails, the host keeps running with its previous data.`,
     )
     .action(run((session, options: AddOptions) => addMember(session, options)));
 
@@ -99,7 +100,7 @@ const addMember = async (session: Session, options: AddOptions): Promise<void> =
     if (checked.error !== null) throw toError(checked.error);
     if (options.checkOnly) return isJson ? terminal.out(session.serialize(checked)) : say(`all checks passed; ${pullInLine(checked)}\n`);
     const word = checked.name ?? url;
-    await confirm(session, { word, doing: `adding ${word}`, act: `add ${url} to this cluster; what it holds is set aside`, done: 'added' });
+    await confirm(session, { word, doing: `adding ${word}`, act: `add ${url} to this cluster and move its existing data to a backup directory`, done: 'added' });
   }
   const asked = await client.ask(PullInStateSchema, (api, at) => api.cluster.addReplica.mutate({ ...ask, checkOnly: false }, at));
   const end = await follow(session, { client, asked, role: options.standby ? 'standby' : 'voter' });
@@ -122,7 +123,7 @@ const follow = async (
     if (state.phase === 'promoted') return state;
     if (state.error !== null) throw toError(state.error);
     if (performance.now() > deadline)
-      throw new AppError('JOIN_TIMEOUT', { message: `${line}, and is not a ${role} yet`, hint: 'It may still become one: "quorate cluster status".' });
+      throw new AppError('JOIN_TIMEOUT', { message: `timed out waiting for the host to become a ${role} (last status: ${line})`, hint: 'The join may still complete. Check its progress with "quorate status".' });
     await sleep(LOOK_EVERY_MS, undefined, { signal });
     try {
       state = await client.ask(PullInStateSchema, (api, at) => api.cluster.addReplicaStatus.query({ tokenId: asked.tokenId }, at));
@@ -147,7 +148,7 @@ const readCredential = async (file: string): Promise<string> => {
 };
 
 const memberListCommand: AddCommand = (run) =>
-  verb('list', 'List the members: id, name, role, leader, phase, lag, database size, versions, last contact; joining ones with percent and time left.', [
+  verb('list', 'List the etcd members with their role, state, replication lag, database size, versions and join progress.', [
     'quorate cluster member list',
     'quorate cluster member list --watch',
     `quorate cluster member list --json | jq -r '.members[] | select(.isLeader).name'`,
@@ -165,11 +166,11 @@ const memberListCommand: AddCommand = (run) =>
 const listOf = ({ members, quorum }: ClusterStatus) => ({ members, quorum });
 
 const memberPromoteCommand: AddCommand = (run) =>
-  verb('promote', 'Give a standby a vote, or a learner now instead of at the next round, if it is ready. Asks for its name first.', [
-    'quorate cluster member promote quorate-2         shows what the vote changes, asks for the name',
+  verb('promote', 'Promote a standby to a voter, or promote a caught-up learner without waiting for automatic promotion.', [
+    'quorate cluster member promote quorate-2',
     'quorate cluster member promote 8e9e05c52164694d --yes --json',
   ])
-    .argument('<member>', 'id or name, as "quorate cluster member list" shows them')
+    .argument('<member>', 'member ID or name, as shown by "quorate cluster member list"')
     .option('--yes', 'do not ask')
     .action(
       run(async (session, options: { yes?: boolean }, [wanted = '']) => {
@@ -179,14 +180,14 @@ const memberPromoteCommand: AddCommand = (run) =>
         const permission = memberActions(members, member).promote;
         // A voter is no mistake: the replica answers that it has its vote.
         if (!permission.allowed && member.role !== 'voter')
-          throw new AppError('MEMBER_NOT_READY', { message: `${member.name || member.id} cannot be a voter yet: ${permission.reason}` });
+          throw new AppError('MEMBER_NOT_READY', { message: `cannot promote ${member.name || member.id} yet: ${permission.reason}` });
         const view = promotionView(member, previewPromotion(members.map(toQuorumMember), member.id));
         if (session.isJson) session.terminal.err(options.yes ? '' : view);
         else session.terminal.out(view);
         const word = member.name || member.id;
-        if (!options.yes) await confirm(session, { word, doing: `promoting ${word}`, act: 'promote it', done: 'promoted' });
+        if (!options.yes) await confirm(session, { word, doing: `promoting ${word}`, act: 'promote this member', done: 'promoted' });
         const promoted = await client.ask(PromoteMemberOutputSchema, (api, at) => api.cluster.promoteMember.mutate({ id: member.id }, at));
-        const what = promoted.wasVoter ? 'has its vote already' : 'is a voter';
+        const what = promoted.wasVoter ? 'is already a voter' : 'is now a voter';
         show(session, promoted, () => `\n${promoted.name} (${promoted.promotedId}) ${what}: ${promoted.after.words}\n`);
       }),
     );
@@ -194,9 +195,9 @@ const memberPromoteCommand: AddCommand = (run) =>
 const memberRebuildCommand: AddCommand = (run) =>
   new Command('rebuild')
     .description(
-      'Remove a member that a majority found to hold other data, and have it join again as a learner. Its data are set aside. Asks for its name first.',
+      "Rebuild a member whose data differs from the majority's. Removes the member, moves its data to a backup directory, and rejoins it as a learner.",
     )
-    .argument('<member>', 'id or name, as "quorate cluster member list" shows them')
+    .argument('<member>', 'member ID or name, as shown by "quorate cluster member list"')
     .option('--yes', 'do not ask')
     .addHelpText(
       'after',
@@ -205,29 +206,29 @@ Examples:
   quorate cluster member rebuild quorate-2
   quorate cluster member rebuild quorate-2 --yes --json
 
-Look at the disk and the memory of its host first. It cannot be asked of that replica itself.`,
+First check the host's disk and memory for hardware errors. Send this command to a different replica than the one to rebuild.`,
     )
     .action(
       run(async (session, options: { yes?: boolean }, [wanted = '']) => {
         const client = await session.connect();
         const member = findMember((await client.members()).members, wanted);
         const word = member.name || member.id;
-        if (!options.yes) await confirm(session, { word, doing: `rebuilding ${word}`, act: 'remove it and have it join again', done: 'changed' });
+        if (!options.yes) await confirm(session, { word, doing: `rebuilding ${word}`, act: 'remove this member and rejoin it', done: 'changed' });
         const rebuilt = await client.ask(RebuildMemberOutputSchema, (api, at) => api.cluster.rebuildMember.mutate({ id: member.id }, at));
-        show(session, rebuilt, () => `${oneLine(rebuilt.name)} was removed and joins again: follow it with "quorate cluster status --watch"\n`);
+        show(session, rebuilt, () => `${oneLine(rebuilt.name)} was removed and is rejoining; follow its progress with "quorate cluster status --watch"\n`);
       }),
     );
 
 type RemoveOptions = { readonly force?: boolean; readonly yes?: boolean };
 
 const memberRemoveCommand: AddCommand = (run) =>
-  verb('remove', 'Remove a member, after showing what will be left. Asks for its name first.', [
-    'quorate cluster member remove quorate-2          shows what will be left, asks for the name',
+  verb('remove', 'Remove a member from the cluster, after showing the effect on quorum.', [
+    'quorate cluster member remove quorate-2',
     'quorate cluster member remove 8e9e05c52164694d --yes',
     'quorate cluster member remove quorate-2 --force --yes',
   ])
-    .argument('<member>', 'id or name, as "quorate cluster member list" shows them')
-    .option('--force', 'remove it although the cluster then survives fewer failures than is safe')
+    .argument('<member>', 'member ID or name, as shown by "quorate cluster member list"')
+    .option('--force', 'remove the member even if this reduces failure tolerance to an unsafe level')
     .option('--yes', 'do not ask')
     .action(
       run(async (session, options: RemoveOptions, [wanted = '']) => {
@@ -239,7 +240,7 @@ const memberRemoveCommand: AddCommand = (run) =>
         else session.terminal.out(view);
         assertAllowed(preview, options);
         const word = preview.member.name || preview.member.id;
-        if (!options.yes) await confirm(session, { word, doing: `removing ${word}`, act: 'remove it', done: 'removed' });
+        if (!options.yes) await confirm(session, { word, doing: `removing ${word}`, act: 'remove this member', done: 'removed' });
         const input = { id, force: options.force === true };
         const removed = await client.ask(RemoveMemberOutputSchema, (api, at) => api.cluster.removeMember.mutate(input, at));
         const name = preview.member.name || 'unnamed member';
@@ -248,8 +249,8 @@ const memberRemoveCommand: AddCommand = (run) =>
     );
 
 const endedWords = (certificates: number | null): string => {
-  if (certificates === 0) return 'None of its certificates was known: they hold until their dates are over, or the CA is replaced ("quorate ca rotate").';
-  return certificates === null ? 'Its certificates end as soon as another replica has seen it go.' : `${certificates} certificates ended with it.`;
+  if (certificates === 0) return 'No certificates were on record for this member, so any that it has stay valid until they expire or you rotate the CA ("quorate ca rotate").';
+  return certificates === null ? "The member's certificates will be revoked when another replica detects the removal." : `Revoked ${count(certificates, 'certificate')}.`;
 };
 
 /** Says no before asking, when the replica would say no afterwards. */
@@ -261,7 +262,7 @@ const assertAllowed = ({ verdict, consequences, member }: RemovalPreview, { forc
 };
 
 /** `quorate cluster member …`. */
-export const memberCommand = noun('member', 'The members of the cluster.', [
+export const memberCommand = noun('member', 'Manage the etcd members of the cluster.', [
   memberListCommand,
   memberAddCommand,
   memberActionsCommand,

@@ -15,16 +15,16 @@ const LEAST_STEPS = 10;
 
 export const metricsCommand: AddCommand = (run) =>
   new Command('metrics')
-    .description('Show figures over time: of the replica that answers, or of all replicas and their hosts over weeks.')
-    .option('--span <span>', `how far back: 30m in steps of 5 s, 24h in steps of a minute; any other, up to ${TREND_DAYS}d, means --all`, '30m')
-    .option('--all', 'of all replicas, with processor, memory and free disk of their hosts')
-    .option('--until <time>', 'where the span ends, as 2026-11-21T14:00Z; means --all')
-    .option('--last <n>', 'how many of the newest points to draw, 1 to 200; with --all, into how many steps the span is cut', '60')
+    .description('Show recent performance metrics of the connected replica, or longer-term metrics of all replicas and their hosts.')
+    .option('--span <span>', `time range: 30m (5-second steps) or 24h (1-minute steps); any other range up to ${TREND_DAYS}d implies --all`, '30m')
+    .option('--all', 'show all replicas, including the CPU, memory and free disk space of their hosts')
+    .option('--until <time>', 'end of the time range, such as 2026-11-21T14:00Z (implies --all)')
+    .option('--last <n>', 'number of recent data points to plot, from 1 to 200; with --all, the number of steps in the time range', '60')
     .option('--watch', 'go on showing them until interrupted')
     .addHelpText(
       'after',
       `
-With --json all points of the span are printed, oldest first.
+With --json, all data points in the time range are printed, oldest first.
 
 Examples:
   quorate metrics

@@ -16,8 +16,8 @@ const findQueue = async (client: QuorateClient, wanted: string): Promise<Queue> 
   const found = queues.find(({ name }) => name === wanted);
   if (found !== undefined) return found;
   throw new AppError('NOT_FOUND', {
-    message: `there is no queue ${JSON.stringify(wanted)}`,
-    hint: 'See "quorate queue list". A queue begins with its first job, or with "quorate queue set".',
+    message: `queue ${JSON.stringify(wanted)} does not exist`,
+    hint: 'Run "quorate queue list" to list the queues. A queue is created by its first job or by "quorate queue set".',
     data: { wanted },
   });
 };
@@ -26,37 +26,37 @@ const findQueue = async (client: QuorateClient, wanted: string): Promise<Queue> 
 const CALL_MS = 5_000;
 
 const queueDrainCommand: AddCommand = (run) =>
-  verb('drain', 'Pause a queue and wait until nothing of it runs any more. It stays paused. Needs the role operator.', [
+  verb('drain', 'Pause a queue and wait for its running jobs to finish. The queue stays paused. Requires the operator role.', [
     'quorate queue drain mail',
-    'quorate queue drain mail --timeout 1m && echo nothing runs',
+    'quorate queue drain mail --timeout 1m && echo drained',
   ])
-    .argument('<queue>', 'name, as "quorate queue list" shows it')
-    .option('--timeout <duration>', 'wait no longer than this: 30s, 10m; the queue stays paused', '10m')
+    .argument('<queue>', 'queue name, as shown by "quorate queue list"')
+    .option('--timeout <duration>', 'maximum time to wait, such as 30s or 10m (the queue stays paused on timeout)', '10m')
     .action(
       run(async (session, { timeout }: { readonly timeout: string }, [name = '']) => {
         const timeoutMs = parseDurationMs(timeout);
-        if (timeoutMs === null) throw new AppError('INVALID_INPUT', { message: `--timeout ${JSON.stringify(timeout)} is not a duration` });
+        if (timeoutMs === null) throw new AppError('INVALID_INPUT', { message: `--timeout ${JSON.stringify(timeout)} is not a valid duration` });
         const client = await session.connect();
         const deadline = performance.now() + timeoutMs;
         for (;;) {
           const wait = `${Math.round(Math.max(0, Math.min(CALL_MS, deadline - performance.now())))}ms`;
           const drained: DrainQueueOutput = await client.ask(DrainQueueOutputSchema, (api, at) => api.queues.drain.mutate({ name, wait }, at));
-          if (drained.isDrained) return show(session, drained, () => `${oneLine(name)} is paused, and nothing of it runs\n`);
-          const running = `${count(drained.running, 'job')} of it still run${drained.running === 1 ? 's' : ''}`;
+          if (drained.isDrained) return show(session, drained, () => `queue ${oneLine(name)} is paused and has no running jobs\n`);
+          const running = `${count(drained.running, 'job')} ${drained.running === 1 ? 'is' : 'are'} still running`;
           if (performance.now() >= deadline)
             throw new AppError('TIMEOUT', {
-              message: `${name} is paused, but ${running}`,
-              hint: 'Repeat to go on waiting; see them with "quorate job list --phase running --queue …".',
+              message: `queue ${name} is paused, but ${running}`,
+              hint: 'Run the command again to keep waiting. To list the jobs, run "quorate job list --phase running --queue NAME".',
             });
-          if (!session.isJson) session.terminal.err(`${oneLine(name)} is paused; ${running}\n`);
+          if (!session.isJson) session.terminal.err(`queue ${oneLine(name)} is paused; ${running}\n`);
         }
       }),
     );
 
 const queueListCommand: AddCommand = (run) =>
   withSearchAlone(
-    'name, "paused" or kinds that no worker takes',
-    verb('list', 'List queues with their jobs per phase and their limits.', [
+    'name, state ("paused") or job kinds without a worker',
+    verb('list', 'List queues with their job counts and concurrency limits.', [
       'quorate queue list --watch',
       `quorate queue list --json | jq '.queues[] | {name, waiting: .counts.queued}'`,
     ]),
@@ -74,41 +74,41 @@ const queueListCommand: AddCommand = (run) =>
     );
 
 const queuePauseCommand: AddCommand = (run) =>
-  verb('pause', 'Let nothing of a queue begin any more; what runs goes on, new jobs wait. Needs the role operator.', ['quorate queue pause mail'])
-    .argument('<queue>', 'name, as "quorate queue list" shows it')
+  verb('pause', 'Pause a queue. Running jobs continue, but no new jobs start. Requires the operator role.', ['quorate queue pause mail'])
+    .argument('<queue>', 'queue name, as shown by "quorate queue list"')
     .action(
       run(async (session, _options, [name = '']) => {
         const client = await session.connect();
         const queue = await client.ask(QueueSchema, (api, at) => api.queues.pause.mutate({ name }, at));
-        show(session, queue, () => `${oneLine(queue.name)} is paused; jobs of it that run: ${queue.counts.running ?? 0}\n`);
+        show(session, queue, () => `paused queue ${oneLine(queue.name)} (${count(queue.counts.running ?? 0, 'job')} still running)\n`);
       }),
     );
 
 const queueResumeCommand: AddCommand = (run) =>
-  verb('resume', 'Let a paused queue go on. Needs the role operator.', ['quorate queue resume mail'])
-    .argument('<queue>', 'name, as "quorate queue list" shows it')
+  verb('resume', 'Resume a paused queue. Requires the operator role.', ['quorate queue resume mail'])
+    .argument('<queue>', 'queue name, as shown by "quorate queue list"')
     .action(
       run(async (session, _options, [name = '']) => {
         const client = await session.connect();
         const queue = await client.ask(QueueSchema, (api, at) => api.queues.resume.mutate({ name }, at));
-        show(session, queue, () => `${oneLine(queue.name)} goes on; jobs of it that wait: ${queue.counts.queued ?? 0}\n`);
+        show(session, queue, () => `resumed queue ${oneLine(queue.name)} (${count(queue.counts.queued ?? 0, 'job')} queued)\n`);
       }),
     );
 
 type SetOptions = { readonly clusterLimit?: string; readonly replicaLimit?: string };
 
 const queueSetCommand: AddCommand = (run) =>
-  verb('set', 'Limit how many jobs of a queue may run at once; makes the queue when it is new. Needs the role operator.', [
+  verb('set', "Set a queue's concurrency limits, and create the queue if it does not exist. Requires the operator role.", [
     'quorate queue set mail --cluster-limit 10',
     'quorate queue set reports --cluster-limit none --replica-limit 1',
   ])
-    .argument('<queue>', 'name, as "quorate queue list" shows it')
-    .option('--cluster-limit <n>', 'in the whole cluster, or "none"')
-    .option('--replica-limit <n>', 'on one replica, or "none"')
+    .argument('<queue>', 'queue name, as shown by "quorate queue list"')
+    .option('--cluster-limit <n>', 'maximum number of concurrent jobs in the whole cluster, or "none"')
+    .option('--replica-limit <n>', 'maximum number of concurrent jobs on each replica, or "none"')
     .action(
       run(async (session, { clusterLimit, replicaLimit }: SetOptions, [name = '']) => {
         if (clusterLimit === undefined && replicaLimit === undefined)
-          throw new AppError('INVALID_INPUT', { message: 'there is nothing to change', hint: 'Give --cluster-limit or --replica-limit.' });
+          throw new AppError('INVALID_INPUT', { message: 'no changes were specified', hint: 'Specify --cluster-limit or --replica-limit.' });
         const input = checkInput(ChangeQueueInputSchema, {
           name,
           ...(clusterLimit === undefined ? {} : { cluster: limitOf('--cluster-limit', clusterLimit) }),
@@ -123,8 +123,8 @@ const queueSetCommand: AddCommand = (run) =>
 const limitOf = (option: string, text: string): number | null => (text === 'none' ? null : wholeNumber(option, text));
 
 const queueShowCommand: AddCommand = (run) =>
-  verb('show', 'Show a queue: its jobs per phase, its limits, whether it is paused.', ['quorate queue show default', 'quorate queue show mail --watch'])
-    .argument('<queue>', 'name, as "quorate queue list" shows it')
+  verb('show', "Show a queue's state, job counts and concurrency limits.", ['quorate queue show default', 'quorate queue show mail --watch'])
+    .argument('<queue>', 'queue name, as shown by "quorate queue list"')
     .option('--watch', 'go on showing it until interrupted')
     .action(
       run(async (session, { watch }: { readonly watch?: boolean }, [name = '']) => {
@@ -136,7 +136,7 @@ const queueShowCommand: AddCommand = (run) =>
       }),
     );
 /** `quorate queue …`. */
-export const queueCommand = noun('queue', 'Queues: how many jobs each has in which phase, and how many may run at once.', [
+export const queueCommand = noun('queue', 'Inspect and pause job queues, and set their concurrency limits.', [
   queueListCommand,
   queueShowCommand,
   queueSetCommand,

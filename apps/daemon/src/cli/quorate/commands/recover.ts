@@ -25,7 +25,7 @@ const followRecovery = async (session: Session, client: QuorateClient, wanted: P
     if (status !== null && recovery?.kind === wanted.kind && recovery.toGeneration === wanted.toGeneration) {
       for (const { text } of recovery.steps.slice(told)) if (!session.isJson) session.terminal.out(`${oneLine(text)}\n`);
       told = Math.max(told, recovery.steps.length);
-      if (recovery.outcome === 'failed') throw new AppError('RECOVERY_REFUSED', { message: `given up: ${recovery.problem ?? 'nothing has changed'}` });
+      if (recovery.outcome === 'failed') throw new AppError('RECOVERY_REFUSED', { message: `the recovery was aborted: ${recovery.problem ?? 'nothing was changed'}` });
       if (recovery.outcome === 'done') return show(session, status, () => `\n${recoveryStatusView(status)}`);
     }
     await sleep(POLL_MS, undefined, { signal: session.signal }).catch(() => session.signal.throwIfAborted());
@@ -33,7 +33,7 @@ const followRecovery = async (session: Session, client: QuorateClient, wanted: P
 };
 
 const recoverReportCommand: AddCommand = (run) =>
-  verb('report', 'Show what is left of the cluster: who answers the replica that is asked, and how far the log of each goes.', [
+  verb('report', 'Show which replicas are reachable from the connected replica, and the latest Raft log position of each.', [
     'quorate recover report',
     'quorate recover report --json',
   ]).action(
@@ -49,11 +49,11 @@ type Options = { readonly confirm?: string; readonly acceptLoss?: boolean };
 const recoverApplyCommand: AddCommand = (run) =>
   verb(
     'apply',
-    'When the quorum is lost for good: make the replica that is asked the one member of a new generation. Shows the plan, asks, and follows it to its end.',
-    ['quorate recover apply                       shows the plan, asks', 'quorate recover apply --confirm n1-g2'],
+    'Recover from permanent quorum loss by making the connected replica the only member of the cluster. Shows the plan and prompts for confirmation.',
+    ['quorate recover apply', 'quorate recover apply --confirm n1-g2'],
   )
-    .option('--confirm <text>', 'what the plan says, for example n1-g2; without it a terminal is asked')
-    .option('--accept-loss', 'go on although the plan says that another way would lose less')
+    .option('--confirm <text>', 'confirmation text shown by "recover plan", for example n1-g2 (default: prompt for it)')
+    .option('--accept-loss', 'continue even if the plan shows a recovery option that loses less data')
     .action(
       run(async (session, options: Options) => {
         const client = await session.connect();
@@ -63,7 +63,7 @@ const recoverApplyCommand: AddCommand = (run) =>
         const blocker = plan.blockers.find(({ canAccept }) => !(canAccept && options.acceptLoss));
         if (blocker !== undefined) throw new AppError('RECOVERY_REFUSED', { message: blocker.text, hint: blocker.fix });
         const word = plan.confirmation;
-        if (options.confirm === undefined) await confirm(session, { word, doing: `going on with ${plan.memberName} alone`, act: 'do it', done: 'changed' });
+        if (options.confirm === undefined) await confirm(session, { word, doing: `recovering the cluster from ${plan.memberName}`, act: 'start the recovery', done: 'changed' });
         const input = { confirm: options.confirm ?? word, acceptLoss: options.acceptLoss ?? false };
         await client.ask(RecoveryStatusSchema, (api, at) => api.recovery.start.mutate(input, at));
         await followRecovery(session, client, { kind: 'recover', toGeneration: plan.toGeneration });
@@ -71,7 +71,7 @@ const recoverApplyCommand: AddCommand = (run) =>
     );
 
 const recoverPlanCommand: AddCommand = (run) =>
-  verb('plan', 'Show what it means that the replica that is asked goes on alone: what may be lost, who is stopped, what is in the way. Changes nothing.', [
+  verb('plan', 'Preview a recovery from the connected replica, including possible data loss, replicas that would be stopped, and blockers. Makes no changes.', [
     'quorate recover plan',
     'quorate recover plan --endpoint https://10.0.0.10:8080 --json',
   ]).action(
@@ -83,7 +83,7 @@ const recoverPlanCommand: AddCommand = (run) =>
   );
 
 const recoverStatusCommand: AddCommand = (run) =>
-  verb('status', 'Show whether the replica that is asked may go on alone, and how far its newest recovery is.', [
+  verb('status', 'Show whether the cluster can be recovered from the connected replica, and the progress of the latest recovery.', [
     'quorate recover status',
     'quorate recover status --json',
   ]).action(
@@ -95,18 +95,18 @@ const recoverStatusCommand: AddCommand = (run) =>
   );
 
 const recoverUndoCommand: AddCommand = (run) =>
-  verb('undo', 'Put back the data of before the recovery, while the cluster has not grown again; what was written since is set aside. Asks first.', [
+  verb('undo', 'Undo a quorum recovery, provided that no replica has joined since. Data written since the recovery is moved to a backup directory.', [
     'quorate recover undo',
     'quorate recover undo --confirm n1-g2',
   ])
-    .option('--confirm <text>', 'what the status says, for example n1-g2; without it a terminal is asked')
+    .option('--confirm <text>', 'confirmation text that was used for the recovery, for example n1-g2 (default: prompt for it)')
     .action(
       run(async (session, options: { confirm?: string }) => {
         const client = await session.connect();
         const { undoConfirmation: word, undoRefusal, recovery } = await client.ask(RecoveryStatusSchema, (api, at) => api.recovery.status.query(undefined, at));
         if (undoRefusal !== null || word === null || recovery === null)
-          throw new AppError('RECOVERY_REFUSED', { message: undoRefusal ?? 'there is no recovery to take back', hint: 'See "quorate recover status".' });
-        if (options.confirm === undefined) await confirm(session, { word, doing: 'taking the recovery back', act: 'put the old data back', done: 'changed' });
+          throw new AppError('RECOVERY_REFUSED', { message: undoRefusal ?? 'there is no recovery to undo', hint: 'Run "quorate recover status" for details.' });
+        if (options.confirm === undefined) await confirm(session, { word, doing: 'undoing the recovery', act: 'restore the data from before the recovery', done: 'changed' });
         await client.ask(RecoveryStatusSchema, (api, at) => api.recovery.undo.mutate({ confirm: options.confirm ?? word }, at));
         await followRecovery(session, client, { kind: 'undo', toGeneration: recovery.toGeneration });
       }),
@@ -114,7 +114,7 @@ const recoverUndoCommand: AddCommand = (run) =>
 
 /** `quorate recover …`. */
 export const recoverCommand: AddCommand = (run) =>
-  verb('recover', 'When the quorum is lost for good: go on with the replica that is asked alone, and take that back. Where no daemon runs: "quorated recover".')
+  verb('recover', 'Recover from permanent quorum loss with one surviving replica. If quorated is not running, use "quorated recover" instead.')
     .addCommand(recoverStatusCommand(run))
     .addCommand(recoverReportCommand(run))
     .addCommand(recoverPlanCommand(run))

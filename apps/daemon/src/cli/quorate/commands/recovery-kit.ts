@@ -16,20 +16,21 @@ type Proof = { readonly passphrase: string; readonly password?: string };
 
 const recoveryKitCreateCommand: AddCommand = (run) =>
   withPerson(
-    verb('create', 'Make a recovery kit and write it to a new file. Needs the role admin and your password; as root on a replica, neither.')
-      .requiredOption('--to <file>', 'file to write, mode 0600; what is there is not overwritten')
-      .option('--passphrase-file <file>', 'file whose first line is the passphrase; without it the terminal is asked')
-      .option('--passphrase-stdin', 'read the passphrase from standard input; behind the password when that comes from there too'),
+    verb('create', 'Create a recovery kit and write it to a new file. Requires the admin role and your password, unless you run it as root on a replica.')
+      .requiredOption('--to <file>', 'output file, created with mode 0600 (must not exist)')
+      .option('--passphrase-file <file>', 'read the recovery kit passphrase from the first line of this file (default: prompt for it)')
+      .option('--passphrase-stdin', 'read the passphrase from standard input (on the line after the password with --password-stdin)'),
   )
     .addHelpText(
       'after',
       `
-The kit holds the key of the cluster CA and the cluster key: whoever has it and its passphrase has the cluster. Keep the two apart, and both away from
-the replicas. Make a new one after each change of CA or cluster key. Try it: "quorated recovery-kit open FILE".
+The recovery kit contains the private key of the cluster CA and the cluster key. Anyone with the kit and its passphrase has
+full access to the cluster. Store them separately, and not on a replica. Create a new kit after each CA or cluster key rotation.
+To test a kit, run "quorated recovery-kit open FILE".
 
 Examples:
-  quorate recovery-kit create --to kit.json --user ada         from anywhere
-  sudo quorate recovery-kit create --to /media/usb/kit.json    on a replica, through its admin socket`,
+  quorate recovery-kit create --to kit.json --user ada         # from any computer
+  sudo quorate recovery-kit create --to /media/usb/kit.json    # on a replica, through the admin socket`,
     )
     .action(
       run(async (session, options: CreateOptions) => {
@@ -40,7 +41,7 @@ Examples:
           recover: () => 'The cluster recorded a recovery kit that you do not have. Run the command again with another --to file.',
         });
         const facts = { file: out, clusterId: kit.clusterId, caFingerprint: kit.caFingerprint, createdAt: kit.createdAt };
-        show(session, facts, () => `Written to ${out}.\nTry it where quorated is installed: quorated recovery-kit open ${out}\n`);
+        show(session, facts, () => `Wrote ${out}.\nTo test the kit, run this on a host with quorated: quorated recovery-kit open ${out}\n`);
       }),
     );
 
@@ -66,14 +67,14 @@ const passphraseOf = async (session: Session, { passphraseFile }: CreateOptions,
     });
     return text.split(/\r?\n/)[0] ?? '';
   }
-  const instead = 'Give --passphrase-file or --passphrase-stdin.';
-  const first = await askSecret(session, 'Passphrase of the new kit: ', instead);
-  if ((await askSecret(session, 'Again: ', instead)) === first) return first;
-  throw new AppError('INVALID_INPUT', { message: 'the two passphrases differ; nothing was done' });
+  const instead = 'Use --passphrase-file or --passphrase-stdin.';
+  const first = await askSecret(session, 'Passphrase for the new recovery kit: ', instead);
+  if ((await askSecret(session, 'Retype passphrase: ', instead)) === first) return first;
+  throw new AppError('INVALID_INPUT', { message: 'the passphrases do not match, so no recovery kit was created' });
 };
 
 const recoveryKitShowCommand: AddCommand = (run) =>
-  verb('show', 'Show when the newest recovery kit was made, and whether it still opens what the cluster has.', [
+  verb('show', 'Show when the latest recovery kit was created, and whether it matches the current CA and cluster key.', [
     'quorate recovery-kit show',
     `quorate recovery-kit show --json | jq -e '.problem == null'`,
   ]).action(
@@ -85,19 +86,19 @@ const recoveryKitShowCommand: AddCommand = (run) =>
   );
 
 const recoveryKitView = ({ last, problem }: RecoveryKitState): string => {
-  const verdict = problem === null ? 'It opens what the cluster has now.' : problemWords(problem);
+  const verdict = problem === null ? 'The recovery kit matches the current CA and cluster key.' : problemWords(problem);
   if (last === null) return `${verdict}\n`;
-  return `made         ${last.createdAt} by ${last.createdBy}\ncluster CA   ${last.caFingerprint}\ncluster key  ${last.clusterKeyId}\n\n${verdict}\n`;
+  return `created      ${formatUtcTime(last.createdAt)} by ${last.createdBy}\ncluster CA   ${last.caFingerprint}\ncluster key  ${last.clusterKeyId}\n\n${verdict}\n`;
 };
 
 const problemWords = (problem: KitProblem): string => {
   switch (problem) {
     case 'never':
-      return 'No recovery kit was made yet: "quorate recovery-kit create --to FILE".';
+      return 'No recovery kit has been created. Create one with "quorate recovery-kit create --to FILE".';
     case 'older-ca':
-      return 'The cluster has another CA since: make a new one, "quorate recovery-kit create --to FILE".';
+      return 'The cluster CA has changed since this kit was created. Create a new kit with "quorate recovery-kit create --to FILE".';
     case 'older-key':
-      return 'The cluster has another cluster key since: make a new one, "quorate recovery-kit create --to FILE".';
+      return 'The cluster key has changed since this kit was created. Create a new kit with "quorate recovery-kit create --to FILE".';
     default:
       return assertNever(problem);
   }
@@ -105,6 +106,6 @@ const problemWords = (problem: KitProblem): string => {
 
 /** `quorate recovery-kit …`. */
 export const recoveryKitCommand: AddCommand = (run) =>
-  verb('recovery-kit', 'CA and cluster key in one sealed file: with it and a snapshot, a cluster that was lost whole comes back.')
+  verb('recovery-kit', 'Manage the recovery kit, an encrypted copy of the cluster CA and cluster key that you need to restore a backup after losing all replicas.')
     .addCommand(recoveryKitCreateCommand(run))
     .addCommand(recoveryKitShowCommand(run));

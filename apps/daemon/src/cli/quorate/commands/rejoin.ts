@@ -8,52 +8,52 @@ const ASKS_WITHIN_MS = 90_000;
 
 /** `quorate cluster rejoin …`. */
 export const rejoinCommand: AddCommand = (run) =>
-  verb('rejoin', 'Replicas that were removed or left behind, and ask to come back.')
+  verb('rejoin', 'Approve or deny rejoin requests from replicas that were removed, missed a recovery or have corrupt data.')
     .addCommand(listCommand(run))
     .addCommand(approveCommand(run))
     .addCommand(refuseCommand(run));
 
 const listCommand: AddCommand = (run) =>
-  verb('list', 'List those that ask to come back, and what was decided about them.', [
+  verb('list', 'List rejoin requests and their status.', [
     'quorate cluster rejoin list',
     `quorate cluster rejoin list --json | jq -r '.rejoins[] | select(.state == "waiting").name'`,
   ]).action(
     run(async (session) => {
       const client = await session.connect();
       const list = await client.ask(ListRejoinsOutputSchema, (api, at) => api.cluster.rejoins.query(undefined, at));
-      show(session, list, () => (list.rejoins.length === 0 ? 'Nobody asks to come back.\n' : table<Rejoin>(columns, list.rejoins)));
+      show(session, list, () => (list.rejoins.length === 0 ? 'No rejoin requests found.\n' : table<Rejoin>(columns, list.rejoins)));
     }),
   );
 
 const approveCommand: AddCommand = (run) =>
-  verb('approve', 'Let a replica in again: it joins as a learner, with its old data set aside.', ['quorate cluster rejoin approve quorate-2'])
-    .argument('<name>', 'name, as "quorate cluster rejoin list" shows it')
+  verb('approve', 'Approve a rejoin request. The replica moves its old data to a backup directory and joins as a learner.', ['quorate cluster rejoin approve quorate-2'])
+    .argument('<name>', 'replica name, as shown by "quorate cluster rejoin list"')
     .action(
       run(async (session, _options, [name = '']) => {
         const client = await session.connect();
         const decided = await client.ask(RejoinSchema, (api, at) => api.cluster.approveRejoin.mutate({ name }, at));
         const isAsking = session.terminal.now() - Date.parse(decided.askedAt) < ASKS_WITHIN_MS;
         const next = isAsking
-          ? 'it asks again within seconds: follow it with "quorate cluster status --watch"'
-          : `it last asked ${ago(decided.askedAt, session.terminal.now())}: see that quorated runs there. One that cannot ask any more, as after a rotation of the CA, joins with an invitation: "quorate cluster join-token create"`;
-        show(session, decided, () => `${oneLine(name)} may come back; ${next}\n`);
+          ? 'The replica will rejoin within a few seconds. Follow its progress with "quorate cluster status --watch".'
+          : `Its last request was ${ago(decided.askedAt, session.terminal.now())}, so check that quorated is running on that host. If the replica can no longer connect, for example after a CA rotation, join it with a new token from "quorate cluster join-token create".`;
+        show(session, decided, () => `Approved the rejoin request from ${oneLine(name)}. ${next}\n`);
       }),
     );
 
 const refuseCommand: AddCommand = (run) =>
-  verb('deny', 'Do not let a replica in again, whatever membership.rejoin says; it stops. Approving it later takes that back.', [
+  verb('deny', 'Deny a rejoin request, regardless of membership.rejoin. The replica stops. You can still approve the request later.', [
     'quorate cluster rejoin refuse quorate-2',
   ])
-    .argument('<name>', 'name, as "quorate cluster rejoin list" shows it')
+    .argument('<name>', 'replica name, as shown by "quorate cluster rejoin list"')
     .action(
       run(async (session, _options, [name = '']) => {
         const client = await session.connect();
         const decided = await client.ask(RejoinSchema, (api, at) => api.cluster.denyRejoin.mutate({ name }, at));
-        show(session, decided, () => `${oneLine(name)} is not let in again\n`);
+        show(session, decided, () => `Denied the rejoin request from ${oneLine(name)}.\n`);
       }),
     );
 
-const WHY = { removed: 'was removed', fenced: 'left behind', damaged: 'damaged data' } as const;
+const WHY = { removed: 'removed', fenced: 'outdated generation', damaged: 'corrupt data' } as const;
 
 const columns = [
   { title: 'NAME', cell: ({ name }: Rejoin) => name },

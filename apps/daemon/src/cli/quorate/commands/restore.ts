@@ -36,8 +36,8 @@ const passing = ({ signal }: Session, id: string, thrown: unknown): null => {
   // Sessions do not outlive a restore: whoever came with one has to sign in again.
   if (isAppError(error, 'UNAUTHENTICATED') || isAppError(error, 'SESSION_EXPIRED'))
     throw new AppError('SESSION_EXPIRED', {
-      message: `the restore ${id} goes on; this session ended with it`,
-      hint: 'Sign in again ("quorate login"), then "quorate restore status".',
+      message: `restore ${id} is continuing, but it signed out all users, including this session`,
+      hint: 'Sign in again with "quorate login", then run "quorate restore status".',
     });
   if (!mayPass(error)) throw error;
   return null;
@@ -47,15 +47,15 @@ const isOver = ({ phase, replicas }: RestoreStatus): boolean => phase === 'abort
 
 const finish = (session: Session, status: RestoreStatus): void => {
   if (status.phase === 'aborted')
-    throw new AppError('RESTORE_REFUSED', { message: `given up: ${status.reason ?? 'nothing has changed'}`, data: { id: status.id } });
+    throw new AppError('RESTORE_REFUSED', { message: `the restore was aborted: ${status.reason ?? 'nothing was changed'}`, data: { id: status.id } });
   show(session, { restore: status }, () => `\n${restoreStatusView(status)}`);
 };
 
 const restoreAbortCommand: AddCommand = (run) =>
-  verb('abort', 'Give up a restore that this replica is prepared for, when the replica that was asked for it is gone for good. Refused once it is decided.', [
-    'quorate restore abort 5f0c1d2e3a4b5c6d         on each replica that is prepared',
+  verb('abort', 'Abort a prepared restore on the connected replica when the coordinating replica is permanently down. A committed restore cannot be aborted.', [
+    'quorate restore abort 5f0c1d2e3a4b5c6d         # run on each prepared replica',
   ])
-    .argument('<id>', 'id of the restore, as "quorate restore status" shows it')
+    .argument('<id>', 'restore ID, as shown by "quorate restore status"')
     .action(
       run(async (session, _options, [id = '']) => {
         const client = await session.connect();
@@ -65,11 +65,11 @@ const restoreAbortCommand: AddCommand = (run) =>
     );
 
 const restoreApplyCommand: AddCommand = (run) =>
-  verb('apply', 'Replace the whole state of the cluster by a snapshot, after showing what that changes. Asks for its name first; follows it to its end.', [
-    'quorate restore apply quorate-20260606T031500Z.db         shows the plan, asks for the name',
+  verb('apply', 'Replace all cluster data with a cluster backup. Shows the plan, prompts for confirmation and waits for the restore to finish.', [
+    'quorate restore apply quorate-20260606T031500Z.db',
     'quorate restore apply quorate-20260606T031500Z.db --yes --json',
   ])
-    .argument('<backup>', 'name of the snapshot, as "quorate backup list" shows it')
+    .argument('<backup>', 'backup name, as shown by "quorate backup list"')
     .option('--yes', 'do not ask')
     .action(
       run(async (session, options: { yes?: boolean }, [name = '']) => {
@@ -79,18 +79,18 @@ const restoreApplyCommand: AddCommand = (run) =>
         else session.terminal.out(restorePlanView(plan));
         const wrong = plan.checks.find(({ outcome }) => outcome === 'failed');
         if (wrong !== undefined) throw new AppError('RESTORE_REFUSED', { message: `${wrong.replica ?? wrong.check}: ${wrong.detail}` });
-        if (!options.yes) await confirm(session, { word: name, doing: `restoring ${name}`, act: 'replace the whole state of the cluster', done: 'changed' });
+        if (!options.yes) await confirm(session, { word: name, doing: `restoring ${name}`, act: 'replace all cluster data with this backup', done: 'changed' });
         const { id } = await client.ask(RestoreStartedOutputSchema, (api, at) => api.restore.start.mutate({ name, confirm: name }, at));
         await followRestore(session, client, id);
       }),
     );
 
 const restorePlanCommand: AddCommand = (run) =>
-  verb('plan', 'Show what restoring a snapshot would change, and whether every replica can. Changes nothing.', [
+  verb('plan', 'Preview the restore of a cluster backup, and check that every replica is ready for it. Makes no changes.', [
     'quorate restore plan quorate-20260606T031500Z.db',
     'quorate restore plan quorate-20260606T031500Z.db --json',
   ])
-    .argument('<backup>', 'name of the snapshot, as "quorate backup list" shows it')
+    .argument('<backup>', 'backup name, as shown by "quorate backup list"')
     .action(
       run(async (session, _options, [name = '']) => {
         const client = await session.connect();
@@ -100,7 +100,7 @@ const restorePlanCommand: AddCommand = (run) =>
     );
 
 const restoreStatusCommand: AddCommand = (run) =>
-  verb('status', 'Show the newest restore, and how far each replica is with it.', ['quorate restore status', 'quorate restore status --json']).action(
+  verb('status', 'Show the progress of the latest restore on each replica.', ['quorate restore status', 'quorate restore status --json']).action(
     run(async (session) => {
       const client = await session.connect();
       const answer = await client.ask(RestoreStatusOutputSchema, (api, at) => api.restore.status.query(undefined, at));
@@ -109,15 +109,15 @@ const restoreStatusCommand: AddCommand = (run) =>
   );
 
 const restoreUndoCommand: AddCommand = (run) =>
-  verb('undo', 'Put back what the newest restore replaced, on all replicas. What was written since the restore is set aside. Asks for the id first.', [
+  verb('undo', 'Undo the latest restore on all replicas. Data written since the restore is moved to a backup directory.', [
     'quorate restore undo 5f0c1d2e3a4b5c6d',
   ])
-    .argument('<id>', 'id of the restore, as "quorate restore status" shows it')
+    .argument('<id>', 'restore ID, as shown by "quorate restore status"')
     .option('--yes', 'do not ask')
     .action(
       run(async (session, options: { yes?: boolean }, [id = '']) => {
         const client = await session.connect();
-        if (!options.yes) await confirm(session, { word: id, doing: `taking back ${id}`, act: 'put the earlier data back', done: 'changed' });
+        if (!options.yes) await confirm(session, { word: id, doing: `undoing restore ${id}`, act: 'undo this restore', done: 'changed' });
         const started = await client.ask(RestoreStartedOutputSchema, (api, at) => api.restore.undo.mutate({ id, confirm: id }, at));
         await followRestore(session, client, started.id);
       }),
@@ -125,7 +125,7 @@ const restoreUndoCommand: AddCommand = (run) =>
 
 /** `quorate restore …`. */
 export const restoreCommand: AddCommand = (run) =>
-  verb('restore', 'Replace the whole state of the cluster by a snapshot, on all replicas at once, and take that back.')
+  verb('restore', 'Restore the whole cluster from a cluster backup, or undo a restore.')
     .addCommand(restorePlanCommand(run))
     .addCommand(restoreApplyCommand(run))
     .addCommand(restoreStatusCommand(run))

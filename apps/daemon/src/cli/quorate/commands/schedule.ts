@@ -16,7 +16,7 @@ import { type ListOptions, showPages, withSearch } from './paging';
 import { watchPoll } from './watch';
 
 const scheduleListCommand: AddCommand = (run) =>
-  withSearch('name, kind, queue or payload', verb('list', 'List schedules by name: when each ticks next, and the job of its last tick.'))
+  withSearch('name, kind, queue or payload', verb('list', 'List schedules with their next run time and most recent job.'))
     .addHelpText(
       'after',
       `
@@ -36,8 +36,8 @@ Examples:
     );
 
 const schedulePauseCommand: AddCommand = (run) =>
-  verb('pause', 'Let a schedule make no more jobs. Needs the role operator.', ['quorate schedule pause nightly'])
-    .argument('<schedule>', 'name, as "quorate schedule list" shows it')
+  verb('pause', 'Pause a schedule so that it creates no more jobs. Requires the operator role.', ['quorate schedule pause nightly'])
+    .argument('<schedule>', 'schedule name, as shown by "quorate schedule list"')
     .action(
       run(async (session, _options, [name = '']) => {
         const client = await session.connect();
@@ -47,11 +47,11 @@ const schedulePauseCommand: AddCommand = (run) =>
     );
 
 const scheduleRemoveCommand: AddCommand = (run) =>
-  verb('delete', 'Delete a schedule; the jobs that it made stay. Asks for the name first. Needs the role operator.', [
+  verb('delete', 'Delete a schedule. Jobs that it has already created are kept. Requires the operator role.', [
     'quorate schedule remove nightly',
     'quorate schedule remove nightly --yes',
   ])
-    .argument('<schedule>', 'name, as "quorate schedule list" shows it')
+    .argument('<schedule>', 'schedule name, as shown by "quorate schedule list"')
     .option('--yes', 'do not ask')
     .action(
       run(async (session, { yes }: { readonly yes?: boolean }, [name = '']) => {
@@ -60,16 +60,16 @@ const scheduleRemoveCommand: AddCommand = (run) =>
         if (yes !== true) {
           const { schedule } = await client.ask(ScheduleOutputSchema, (api, at) => api.schedules.get.query({ name }, at));
           ifMatch = { ifMatch: schedule.etag };
-          await confirm(session, { word: name, doing: `removing ${name}`, act: 'remove the schedule; its jobs stay', done: 'removed' });
+          await confirm(session, { word: name, doing: `deleting schedule ${name}`, act: 'delete this schedule (its jobs are kept)', done: 'removed' });
         }
         const removed = await client.ask(ScheduleInputSchema, (api, at) => api.schedules.remove.mutate({ name, ...ifMatch }, at));
-        show(session, removed, () => `removed ${removed.name}\n`);
+        show(session, removed, () => `deleted schedule ${removed.name}\n`);
       }),
     );
 
 const scheduleResumeCommand: AddCommand = (run) =>
-  verb('resume', 'Let a paused schedule go on with its next tick. Needs the role operator.', ['quorate schedule resume nightly'])
-    .argument('<schedule>', 'name, as "quorate schedule list" shows it')
+  verb('resume', 'Resume a paused schedule, starting with its next scheduled run. Requires the operator role.', ['quorate schedule resume nightly'])
+    .argument('<schedule>', 'schedule name, as shown by "quorate schedule list"')
     .action(
       run(async (session, _options, [name = '']) => {
         const client = await session.connect();
@@ -79,12 +79,12 @@ const scheduleResumeCommand: AddCommand = (run) =>
     );
 
 const scheduleRunCommand: AddCommand = (run) =>
-  verb('run', 'Enqueue the job of a schedule now, besides its ticks, also while it is paused. Needs the role operator.', [
+  verb('run', "Enqueue a schedule's job now, even if the schedule is paused. Scheduled runs are not affected. Requires the operator role.", [
     'quorate schedule run nightly',
     'quorate schedule run nightly --wait && echo done',
   ])
-    .argument('<schedule>', 'name, as "quorate schedule list" shows it')
-    .option('--wait', 'follow the job to its end; the exit status tells how it ended, as that of "quorate job wait"')
+    .argument('<schedule>', 'schedule name, as shown by "quorate schedule list"')
+    .option('--wait', 'wait for the job to finish, and exit with the same status as "quorate job wait"')
     .action(
       run(async (session, { wait }: { readonly wait?: boolean }, [name = '']) => {
         const client = await session.connect();
@@ -108,19 +108,19 @@ type SetOptions = JobOptions & {
 
 const scheduleSetCommand: AddCommand = (run) =>
   withJobOptions(
-    verb('set', 'Make a schedule, or change what is said of one that is there. Needs the role operator.')
-      .argument('<schedule>', 'its name: lower-case letters, digits, ".", "_", "-"')
-      .addOption(new Option('--cron <expression>', 'when it ticks: minute hour day month weekday, or six fields with seconds first').conflicts('every'))
-      .option('--zone <zone>', 'time zone of --cron: Europe/Berlin (default: UTC)')
-      .addOption(new Option('--every <duration>', 'how often it ticks instead: 30s, 15m, 1d').conflicts('zone'))
-      .option('--kind <kind>', 'kind of the job that each tick makes'),
+    verb('set', 'Create or update a schedule. When updating, omitted options keep their values. Requires the operator role.')
+      .argument('<schedule>', 'schedule name (lowercase letters, digits, ".", "_" and "-")')
+      .addOption(new Option('--cron <expression>', 'cron expression with five fields (minute hour day month weekday), or six fields starting with seconds').conflicts('every'))
+      .option('--zone <zone>', 'time zone for --cron, such as Europe/Berlin (default: UTC)')
+      .addOption(new Option('--every <duration>', 'run at a fixed interval instead of using --cron, such as 30s, 15m or 1d').conflicts('zone'))
+      .option('--kind <kind>', 'kind of job to create on each run'),
   )
     .addOption(
-      new Option('--missed <policy>', 'ticks that nobody was there for: lost, one run for all, or each (default: once)').choices(['skip', 'once', 'all']),
+      new Option('--missed <policy>', 'how to handle runs missed during downtime: skip them, run once, or run all of them (default: once)').choices(['skip', 'once', 'all']),
     )
-    .addOption(new Option('--overlap <policy>', 'a tick while the job of the one before is not over (default: allow)').choices(['allow', 'skip']))
-    .option('--paused', 'make it paused')
-    .option('--replace', 'keep nothing of what the schedule says now')
+    .addOption(new Option('--overlap <policy>', 'whether to start a run while the previous job is unfinished (default: allow)').choices(['allow', 'skip']))
+    .option('--paused', 'pause the schedule')
+    .option('--replace', 'replace the schedule entirely instead of keeping the values of omitted options')
     .addHelpText(
       'after',
       `
@@ -153,7 +153,7 @@ const putOf = async (session: Session, { name, options, before }: { name: string
   const timing = timingOf(options, before);
   const kind = options.kind ?? before?.job.kind;
   if (timing === null || kind === undefined)
-    throw new AppError('INVALID_INPUT', { message: `there is no schedule ${name} yet: it needs --kind, and --cron or --every` });
+    throw new AppError('INVALID_INPUT', { message: `schedule ${name} does not exist; creating it requires --kind and either --cron or --every` });
   return {
     name,
     timing,
@@ -170,7 +170,7 @@ const timingOf = ({ cron, zone, every }: SetOptions, before: Schedule | null): P
   const old = before?.timing;
   if (old !== undefined && 'everyMs' in old && cron === undefined) {
     if (zone === undefined) return { every: formatDuration(old.everyMs) };
-    throw new AppError('INVALID_INPUT', { message: '--zone belongs to --cron, and this schedule ticks at an interval' });
+    throw new AppError('INVALID_INPUT', { message: '--zone applies only to cron schedules, and this schedule uses a fixed interval' });
   }
   const expression = cron ?? (old !== undefined && 'cron' in old ? old.cron : undefined);
   if (expression === undefined) return null;
@@ -185,11 +185,11 @@ const keptOf = ({ retry, timeoutMs, replica, ...job }: Schedule['job']): Put['jo
 });
 
 const scheduleShowCommand: AddCommand = (run) =>
-  verb('show', 'Show a schedule: its next five ticks, the job it makes, what became of the last tick.', [
+  verb('show', "Show a schedule's job, its last run and its next five run times.", [
     'quorate schedule show nightly',
     `quorate schedule show nightly --json | jq -r '.schedule.next[0]'`,
   ])
-    .argument('<schedule>', 'name, as "quorate schedule list" shows it')
+    .argument('<schedule>', 'schedule name, as shown by "quorate schedule list"')
     .option('--watch', 'go on showing it until interrupted')
     .action(
       run(async (session, { watch }: { readonly watch?: boolean }, [name = '']) => {
@@ -202,7 +202,7 @@ const scheduleShowCommand: AddCommand = (run) =>
       }),
     );
 /** `quorate schedule …`. */
-export const scheduleCommand = noun('schedule', 'Schedules: jobs that come again, once for each tick in the whole cluster.', [
+export const scheduleCommand = noun('schedule', 'Manage recurring jobs that run on a cron schedule or at a fixed interval.', [
   scheduleListCommand,
   scheduleShowCommand,
   scheduleSetCommand,

@@ -5,8 +5,8 @@ import { type AddCommand, confirm, show, verb } from './command';
 import { type ListOptions, showPages, withSearch } from './paging';
 
 const sessionListCommand: AddCommand = (run) =>
-  withSearch('user, address, browser or id', verb('list', 'List the sessions of all users, newest first; without the role admin, with --own, the own ones.'))
-    .option('--own', 'only those of the caller')
+  withSearch('user, address, browser or ID', verb('list', 'List the sessions of all users, newest first. Without the admin role, use --own to list your own sessions.'))
+    .option('--own', 'list only your own sessions')
     .addHelpText(
       'after',
       `
@@ -27,21 +27,21 @@ Examples:
     );
 
 const sessionRevokeCommand: AddCommand = (run) =>
-  verb('revoke', 'End a session on every replica; whoever uses it has to sign in again. Asks for the id first.', [
+  verb('revoke', 'Revoke a session. Its user must sign in again.', [
     'quorate session revoke 4v0k8s1c2d',
     'quorate session revoke 4v0k8s1c2d --yes',
   ])
-    .argument('<id>', 'id of the session, as "quorate session list" shows it')
+    .argument('<id>', 'session ID, as shown by "quorate session list"')
     .option('--yes', 'do not ask')
     .action(
       run(async (session, options: { yes?: boolean }, [id = '']) => {
         const client = await session.connect();
-        if (!options.yes) await confirm(session, { word: id, doing: `ending session ${id}`, act: 'end this session', done: 'ended' });
+        if (!options.yes) await confirm(session, { word: id, doing: `revoking session ${id}`, act: 'revoke this session', done: 'ended' });
         const ended = await client.ask(RevokedSessionsSchema, (api, at) => api.access.sessions.revoke.mutate({ id }, at));
-        show(session, ended, () => (ended.revoked === 0 ? `session ${id} had ended already\n` : `ended session ${id}\n`));
+        show(session, ended, () => (ended.revoked === 0 ? `session ${id} has already expired or been revoked\n` : `revoked session ${id}\n`));
       }),
     );
 
 /** `quorate session …`. */
 export const sessionCommand: AddCommand = (run) =>
-  verb('session', 'Sessions of people who signed in on the page.').addCommand(sessionListCommand(run)).addCommand(sessionRevokeCommand(run));
+  verb('session', 'List and revoke dashboard sessions.').addCommand(sessionListCommand(run)).addCommand(sessionRevokeCommand(run));

@@ -5,12 +5,12 @@ import { type AddCommand, show, verb } from './command';
 
 const settingsShowCommand: AddCommand = (run) =>
   new Command('show')
-    .description('Show what the replica that answers runs with: versions, timers, and the settings that differ from their defaults.')
-    .option('--all', 'also those that have their default')
+    .description('Show the versions, Raft timers and non-default settings of the connected replica.')
+    .option('--all', 'include settings that have their default value')
     .addHelpText(
       'after',
       `
-Settings are changed in the configuration file of the host. With --json all of them are printed.
+To change a setting, edit the configuration file on the replica's host. With --json, all settings are printed.
 
 Examples:
   quorate settings show
@@ -25,4 +25,4 @@ Examples:
     );
 
 /** `quorate settings …`. */
-export const settingsCommand: AddCommand = (run) => verb('settings', 'What a replica runs with.').addCommand(settingsShowCommand(run));
+export const settingsCommand: AddCommand = (run) => verb('settings', 'Show the effective configuration of a replica.').addCommand(settingsShowCommand(run));

@@ -4,13 +4,14 @@ import { type AddCommand, confirm, show } from './command';
 /** `quorate cluster take-over`. */
 export const takeOverCommand: AddCommand = (run) =>
   new Command('take-over')
-    .description('Let a cluster that is held as a copy take the place of the original: its jobs, schedules, requests and copies begin. Administrators only.')
+    .description('Make a restored or cloned cluster replace the original, which resumes its suspended jobs, schedules, alerts and uploads. Requires the admin role.')
     .option('--yes', 'do not ask')
     .addHelpText(
       'after',
       `
-What was restored on another host, or cloned, can be looked at and changed, and does nothing outwards until this is said.
-See first that the original is off for good: else both run the same jobs.
+A cluster that was cloned or restored on another host is suspended: you can read and change its data, but it runs no jobs
+and sends no outbound requests. Before you take over, make sure that the original cluster is permanently down.
+Otherwise, both clusters will run the same jobs.
 
 Examples:
   quorate cluster take-over
@@ -22,12 +23,12 @@ Examples:
         const { conditions } = await client.ask(ClusterStatusSchema, (api, at) => api.cluster.status.query(undefined, at));
         const held = conditions.find(({ code }) => code === 'CLONE_SUSPENDED' || code === 'BACKUP_LOCATION_CONFLICT');
         if (held !== undefined && options.yes !== true) {
-          session.terminal.out(`${held.title}\n${held.why}\nSeen: ${held.evidence}\n`);
-          await confirm(session, { word: 'take-over', doing: 'taking over', act: 'let this cluster take the place of the other one', done: 'changed' });
+          session.terminal.out(`${held.title}\n${held.why}\nDetails: ${held.evidence}\n`);
+          await confirm(session, { word: 'take-over', doing: 'taking over from the original cluster', act: 'replace the original cluster with this one', done: 'changed' });
         }
         const taken = await client.ask(TakeOverOutputSchema, (api, at) => api.cluster.takeOver.mutate({}, at));
         show(session, taken, () =>
-          taken.wasHeld ? 'This cluster acts from now on: what waited begins.\n' : 'This cluster was not held: nothing has changed.\n',
+          taken.wasHeld ? 'This cluster has taken over. Jobs, schedules, alerts and uploads have resumed.\n' : 'This cluster is not suspended, so nothing was changed.\n',
         );
       }),
     );

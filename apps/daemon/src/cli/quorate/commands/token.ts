@@ -23,14 +23,14 @@ type CreateOptions = {
 
 const tokenCreateCommand: AddCommand = (run) =>
   new Command('create')
-    .description('Make an API token for a program. It is shown only this once.')
-    .argument('[name]', 'what it is for')
-    .option('--name <name>', 'the same')
-    .addOption(new Option('--role <role>', 'what it may do, at most what you may').choices([...ROLES]).makeOptionMandatory())
-    .option('--scope <scopes>', `only these nouns, separated by commas: ${SCOPES.join(', ')}`)
-    .option('--ttl <duration>', 'how long it is good for, 5m to 366d (default 90d)')
-    .option('--no-expiry', 'good until it is revoked; whoever is signed in is asked for the password')
-    .option('--to <file>', 'write it to this file, mode 0600, instead of showing it; an existing file is replaced')
+    .description('Create an API token. The token is shown only once.')
+    .argument('[name]', 'name that describes the purpose of the token')
+    .option('--name <name>', 'token name, as an alternative to the [name] argument')
+    .addOption(new Option('--role <role>', 'role of the token, which cannot exceed your own role').choices([...ROLES]).makeOptionMandatory())
+    .option('--scope <scopes>', `restrict the token to these comma-separated scopes: ${SCOPES.join(', ')}`)
+    .option('--ttl <duration>', 'lifetime of the token, from 5m to 366d (default: 90d)')
+    .option('--no-expiry', 'create a token that never expires (signed-in users must enter their password)')
+    .option('--to <file>', 'write the token to this file (mode 0600) instead of printing it; an existing file is overwritten')
     .addHelpText(
       'after',
       `
@@ -48,14 +48,14 @@ Examples:
       run(async (session, options: CreateOptions, [given]) => {
         const { name = given, role, ttl, to } = options;
         if (name === undefined)
-          throw new AppError('INVALID_INPUT', { message: 'what the token is for is missing', hint: 'Name it: quorate token create "CI" …' });
+          throw new AppError('INVALID_INPUT', { message: 'a token name is required', hint: 'Specify a name, as in: quorate token create "CI" --role operator' });
         const input = { name, role, scopes: parseScopes(options.scope), ttl: options.expiry ? ttl : null };
         const client = await session.connect();
         const delivery = { create: () => create(session, client, input), recover: ({ token }: Created) => revokeApiToken(client, token.id) };
         if (to === undefined)
           return showSecret(session, { ...delivery, view: ({ token, plaintext }) => createdApiTokenView(token, plaintext, session.terminal.now()) });
         const created = await deliverSecret(secretFile(to, 'replace'), { ...delivery, format: ({ plaintext }) => `${plaintext}\n` });
-        return show(session, { token: created.token, file: to }, () => createdApiTokenView(created.token, `in ${to}`, session.terminal.now()));
+        return show(session, { token: created.token, file: to }, () => createdApiTokenView(created.token, `written to ${to}`, session.terminal.now()));
       }),
     );
 
@@ -75,7 +75,7 @@ const create = async (session: Session, client: QuorateClient, input: Input): Pr
     return await ask(input);
   } catch (error) {
     if (!isAppError(error, 'INVALID_INPUT') || error.data.field !== 'password') throw error;
-    return ask({ ...input, password: await askSecret(session, 'Your password: ', 'Give --ttl, or run this as root on a replica.') });
+    return ask({ ...input, password: await askSecret(session, 'Your password: ', 'Use --ttl instead of --no-expiry, or run the command as root on a replica.') });
   }
 };
 
@@ -84,13 +84,13 @@ const parseScopes = (text: string | undefined) =>
   text?.split(',').map((part) => {
     const scope = ScopeSchema.safeParse(part.trim());
     if (scope.success) return scope.data;
-    throw new AppError('INVALID_INPUT', { message: `--scope: ${JSON.stringify(part.trim())} is none of ${SCOPES.join(', ')}` });
+    throw new AppError('INVALID_INPUT', { message: `--scope: unknown scope ${JSON.stringify(part.trim())}; valid scopes are ${SCOPES.join(', ')}` });
   });
 
 const tokenListCommand: AddCommand = (run) =>
   withSearch(
-    'name, id, maker, role or state',
-    verb('list', 'List API tokens, newest first, with role, scopes and last use: all of them for administrators, else the own ones.'),
+    'name, ID, creator, role or state',
+    verb('list', 'List API tokens, newest first. Administrators see all tokens, and other users see their own.'),
   )
     .addHelpText(
       'after',
@@ -111,17 +111,17 @@ Examples:
     );
 
 const tokenRevokeCommand: AddCommand = (run) =>
-  verb('revoke', 'End an API token on every replica. Asks for the id first.', ['quorate token revoke k3v9x2m4qd', 'quorate token revoke k3v9x2m4qd --yes'])
-    .argument('<id>', 'id of the token, as "quorate token list" shows it')
+  verb('revoke', 'Revoke an API token.', ['quorate token revoke k3v9x2m4qd', 'quorate token revoke k3v9x2m4qd --yes'])
+    .argument('<id>', 'API token ID, as shown by "quorate token list"')
     .option('--yes', 'do not ask')
     .action(
       run(async (session, options: { yes?: boolean }, [id = '']) => {
         const client = await session.connect();
-        if (!options.yes) await confirm(session, { word: id, doing: `revoking ${id}`, act: 'revoke it; programs that use it are refused', done: 'revoked' });
+        if (!options.yes) await confirm(session, { word: id, doing: `revoking ${id}`, act: 'revoke this token (clients that use it lose access)', done: 'revoked' });
         const revoked = await client.ask(RevokeApiTokenOutputSchema, (api, at) => api.access.tokens.revoke.mutate({ id }, at));
         show(session, revoked, () => `revoked ${revoked.token.id} (${revoked.token.name})\n`);
       }),
     );
 
 /** `quorate token …`. */
-export const tokenCommand = noun('token', 'API tokens: how programs come in.', [tokenListCommand, tokenCreateCommand, tokenRevokeCommand]);
+export const tokenCommand = noun('token', 'Manage API tokens for scripts and other API clients.', [tokenListCommand, tokenCreateCommand, tokenRevokeCommand]);

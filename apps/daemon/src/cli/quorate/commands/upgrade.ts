@@ -16,9 +16,9 @@ type WishOptions = { readonly etcd?: readonly string[]; readonly downgrade?: boo
 /** The same for the plan and for what follows from it. */
 const withWish = (command: Command): Command =>
   command
-    .option('--etcd <file...>', 'executables of etcd on the hosts, beside the one of the configuration: absolute paths, the same on every host')
-    .option('--downgrade', 'go down to an older version')
-    .option('--no-snapshot', 'take no snapshot before anything restarts');
+    .option('--etcd <file...>', 'absolute paths of additional etcd binaries to use for the upgrade (must be the same on every host)')
+    .option('--downgrade', 'allow a downgrade to an older version')
+    .option('--no-snapshot', 'skip the cluster backup before the first restart');
 
 const toWish = ({ etcd = [], downgrade = false, snapshot = true }: WishOptions) => ({ etcd: [...etcd], downgrade, snapshot });
 
@@ -51,12 +51,12 @@ const followUpgrade = async (session: Session, client: QuorateClient, begun: Upg
 const lineOf = ({ rounds, now, state }: UpgradeStatus): string => {
   const at = rounds.findIndex((round) => round.state === 'now');
   const round = rounds[at];
-  return round === undefined ? state : `${at + 1} of ${rounds.length}, ${wordsOf(round)}: ${now ?? state}`;
+  return round === undefined ? state : `round ${at + 1} of ${rounds.length}, ${wordsOf(round)}: ${now ?? state}`;
 };
 
 const upgradePlanCommand: AddCommand = (run) =>
   withWish(new Command('plan'))
-    .description('Show what every replica runs, what is on its host, which rounds lead there, and what stands against them. Changes nothing.')
+    .description('Show the running and installed versions on each replica, the planned upgrade steps and any failed checks. Makes no changes.')
     .addHelpText(
       'after',
       `
@@ -76,20 +76,20 @@ Examples:
 const giveCommand: AddCommand = (run) =>
   verb(
     'upload',
-    'Give the cluster another Quorate: it is checked, and every replica keeps it until "quorate upgrade start" brings it into use, one after the other.',
+    'Upload a Quorate release to the cluster. The package is verified and stored on every replica until you run "quorate upgrade start".',
     ['quorate upgrade give quorate-0.3.0.tar.gz', 'quorate upgrade give quorate_0.3.0_all.deb --json'],
   )
-    .argument('<file>', 'the archive or the Debian package')
+    .argument('<file>', 'release archive (.tar.gz) or Debian package (.deb)')
     .action(
       run(async (session, _options: object, [file = '']) => {
         const content = await readFile(file).catch((cause: unknown) => {
-          throw new AppError('INVALID_INPUT', { message: `${file} cannot be read`, cause });
+          throw new AppError('INVALID_INPUT', { message: `cannot read ${file}`, cause });
         });
         if (content.length > PROGRAM_MAX_BYTES)
-          throw new AppError('PAYLOAD_TOO_LARGE', { message: `${file} is larger than any Quorate`, hint: 'The runtime is no part of it.' });
+          throw new AppError('PAYLOAD_TOO_LARGE', { message: `${file} is too large to be a Quorate release`, hint: 'Upload the quorate package or archive, not quorate-runtime.' });
         const input = { archive: content.toString('base64'), sha256: createHash('sha256').update(content).digest('hex') };
         const answer = await (await session.connect()).ask(GiveProgramOutputSchema, (api, at) => api.upgrade.uploadPackage.mutate(input, at));
-        show(session, answer, () => `the cluster has Quorate ${answer.program.version} now; "quorate upgrade start" brings it into use\n`);
+        show(session, answer, () => `uploaded Quorate ${answer.program.version}; run "quorate upgrade start" to install it\n`);
       }),
     );
 
@@ -97,19 +97,19 @@ type StartOptions = WishOptions & { readonly yes?: boolean; readonly wait?: bool
 
 const upgradeStartCommand: AddCommand = (run) =>
   withWish(new Command('start'))
-    .description('Bring every replica to the programs on its host, one after the other, while the cluster serves.')
+    .description('Start a rolling upgrade to the Quorate and etcd versions available on the hosts.')
     .option('--yes', 'do not ask')
-    .option('--no-wait', 'do not follow it; it goes on by itself')
+    .option('--no-wait', 'return immediately and let the upgrade continue in the background')
     .addHelpText(
       'after',
       `
 Examples:
-  quorate upgrade start                                      shows the plan, asks, then follows it to its end
+  quorate upgrade start
   quorate upgrade start --etcd /opt/etcd-3.6/etcd --yes --no-wait --json
   quorate upgrade start --etcd /opt/etcd-3.5/etcd --downgrade
 
-A snapshot is taken and verified first. Then replicas restart one at a time, the leader last, and only while all others are up. Where a new etcd does not
-come up, the replica starts the former one again, and the upgrade stops.`,
+The upgrade first creates and verifies a cluster backup. Replicas then restart one at a time, the leader last, and only while
+all others are healthy. If a new etcd version fails to start, the replica reverts to the previous version and the upgrade stops.`,
     )
     .action(run((session, options: StartOptions) => start(session, options)));
 
@@ -119,15 +119,15 @@ const start = async (session: Session, options: StartOptions): Promise<void> => 
   const plan = await client.ask(UpgradePlanSchema, (api, at) => api.upgrade.plan.query(wish, at));
   if (!session.isJson) session.terminal.out(upgradePlanView(plan));
   if (options.yes !== true && plan.confirm !== null)
-    await confirm(session, { word: 'upgrade', doing: 'the upgrade', act: `bring every replica to ${plan.confirm}`, done: 'changed' });
+    await confirm(session, { word: 'upgrade', doing: 'starting the upgrade', act: `switch all replicas to ${plan.confirm}`, done: 'changed' });
   const { upgrade } = await client.ask(UpgradeOutputSchema, (api, at) => api.upgrade.start.mutate({ ...wish, confirm: plan.confirm ?? '' }, at));
-  if (upgrade === null) throw new AppError('CONFLICT', { message: 'it did not begin' });
-  if (options.wait === false) return show(session, { upgrade }, () => `begun: ${upgrade.id}; "quorate upgrade status" tells how far it is\n`);
+  if (upgrade === null) throw new AppError('CONFLICT', { message: 'the upgrade did not start' });
+  if (options.wait === false) return show(session, { upgrade }, () => `started upgrade ${upgrade.id}; check its progress with "quorate upgrade status"\n`);
   await followUpgrade(session, client, upgrade);
 };
 
 const statusCommand: AddCommand = (run) =>
-  verb('status', 'Show how far the newest upgrade is, and whom it waits for.', ['quorate upgrade status', 'quorate upgrade status --json']).action(
+  verb('status', 'Show the progress of the latest upgrade on each replica.', ['quorate upgrade status', 'quorate upgrade status --json']).action(
     run(async (session) => {
       const answer = await (await session.connect()).ask(UpgradeOutputSchema, (api, at) => api.upgrade.status.query(undefined, at));
       show(session, answer, () => upgradeView(answer.upgrade));
@@ -135,7 +135,7 @@ const statusCommand: AddCommand = (run) =>
   );
 
 const pauseCommand: AddCommand = (run) =>
-  verb('pause', 'Let nobody restart from now on. Whoever restarts at this moment comes up. Replicas of two versions work side by side meanwhile.', [
+  verb('pause', 'Pause an upgrade after the current replica has restarted. The cluster keeps running with mixed versions.', [
     'quorate upgrade pause',
   ]).action(
     run(async (session) => {
@@ -145,7 +145,7 @@ const pauseCommand: AddCommand = (run) =>
   );
 
 const resumeCommand: AddCommand = (run) =>
-  verb('resume', 'Let a paused upgrade go on, or one that stopped by itself: what did not come up is tried again.', ['quorate upgrade resume']).action(
+  verb('resume', 'Resume a paused or stopped upgrade. Failed steps are retried.', ['quorate upgrade resume']).action(
     run(async (session) => {
       const answer = await (await session.connect()).ask(UpgradeOutputSchema, (api, at) => api.upgrade.resume.mutate(undefined, at));
       show(session, answer, () => upgradeView(answer.upgrade));
@@ -154,7 +154,7 @@ const resumeCommand: AddCommand = (run) =>
 
 /** `quorate upgrade …`. */
 export const upgradeCommand: AddCommand = (run) =>
-  verb('upgrade', 'Bring etcd and Quorate on every replica to the versions that are on the hosts, while the cluster serves.')
+  verb('upgrade', 'Perform a rolling upgrade of Quorate and etcd.')
     .addCommand(giveCommand(run))
     .addCommand(upgradePlanCommand(run))
     .addCommand(upgradeStartCommand(run))

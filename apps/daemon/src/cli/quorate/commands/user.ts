@@ -23,20 +23,20 @@ const findUser = async (client: QuorateClient, wanted: string): Promise<User> =>
     if (page.nextCursor === null) break;
     cursor = page.nextCursor;
   }
-  throw new AppError('NOT_FOUND', { message: `no user has the id or name ${JSON.stringify(wanted)}`, hint: 'See "quorate user list".', data: { wanted } });
+  throw new AppError('NOT_FOUND', { message: `no user has the ID or name ${JSON.stringify(wanted)}`, hint: 'Run "quorate user list" to list the users.', data: { wanted } });
 };
 
 type CreateOptions = { readonly role: Role; readonly displayName?: string; readonly passwordStdin?: boolean };
 
 const userCreateCommand: AddCommand = (run) =>
-  verb('create', 'Create a user. A password is made and shown once, unless one is given; it must be changed at the first sign-in.', [
+  verb('create', 'Create a user with a temporary password, which must be changed at first sign-in. By default, a password is generated and shown once.', [
     'quorate user create grace --role operator',
     'quorate user create grace --role viewer --display-name "Grace Hopper" --json | jq -r .password',
   ])
-    .argument('<user>', 'its name: lower-case letters, digits, ".", "_", "-", "@"')
-    .addOption(new Option('--role <role>', 'what the user may do').choices([...ROLES]).makeOptionMandatory())
-    .option('--display-name <name>', 'what people call that person')
-    .option('--password-stdin', 'read the first password from standard input')
+    .argument('<user>', 'user name (lowercase letters, digits, ".", "_", "-" and "@")')
+    .addOption(new Option('--role <role>', 'role of the user').choices([...ROLES]).makeOptionMandatory())
+    .option('--display-name <name>', 'display name of the user')
+    .option('--password-stdin', 'read the temporary password from standard input')
     .action(
       run(async (session, { role, displayName, passwordStdin }: CreateOptions, [userName = '']) => {
         const [password] = passwordStdin === true ? await readSecretLines(session, ['password']) : [];
@@ -51,7 +51,7 @@ const userCreateCommand: AddCommand = (run) =>
     );
 
 const userListCommand: AddCommand = (run) =>
-  withSearch('name, role or id', verb('list', 'List users: role, state, second factor, last sign-in. Needs the role admin.'))
+  withSearch('name, role or ID', verb('list', 'List users with their role, state, 2FA status and last sign-in. Requires the admin role.'))
     .addHelpText(
       'after',
       `
@@ -71,20 +71,20 @@ Examples:
     );
 
 const userRemoveCommand: AddCommand = (run) =>
-  verb('delete', 'Remove a user, with all its sessions and API tokens. Asks for the name first.', [
+  verb('delete', 'Delete a user and revoke all of their sessions and API tokens.', [
     'quorate user remove grace',
     'quorate user remove grace --yes --json',
   ])
-    .argument('<user>', 'name or id, as "quorate user list" shows them')
+    .argument('<user>', 'user name or ID, as shown by "quorate user list"')
     .option('--yes', 'do not ask')
     .action(
       run(async (session, options: { yes?: boolean }, [wanted = '']) => {
         const client = await session.connect();
         const { id, etag, userName } = await findUser(client, wanted);
-        const act = 'remove the user; its sessions and API tokens end';
-        if (!options.yes) await confirm(session, { word: userName, doing: `removing ${userName}`, act, done: 'removed' });
+        const act = 'delete this user and revoke their sessions and API tokens';
+        if (!options.yes) await confirm(session, { word: userName, doing: `deleting user ${userName}`, act, done: 'removed' });
         const removed = await client.ask(UserOutputSchema, (api, at) => api.access.users.remove.mutate({ id, ifMatch: etag }, at));
-        show(session, removed, () => `removed ${removed.user.userName}\n`);
+        show(session, removed, () => `deleted user ${removed.user.userName}\n`);
       }),
     );
 
@@ -93,17 +93,17 @@ type ResetOptions = { readonly disable2fa?: boolean; readonly yes?: boolean };
 const userResetPasswordCommand: AddCommand = (run) =>
   verb(
     'reset-password',
-    'Give a user a new password, shown once; ends all its sessions and a link to the identity provider, removes its passkeys, opens a locked account. Asks for the name first.',
+    "Reset a user's password and print the new one. Also unlocks the account, revokes its sessions, and removes its passkeys and single sign-on (SSO) link.",
     ['quorate user reset-password grace', 'quorate user reset-password grace --disable-2fa --yes --json | jq -r .password'],
   )
-    .argument('<user>', 'name or id, as "quorate user list" shows them')
-    .option('--disable-2fa', 'for somebody who lost the authenticator and the recovery codes')
+    .argument('<user>', 'user name or ID, as shown by "quorate user list"')
+    .option('--disable-2fa', 'also disable two-factor authentication (2FA), for a user who has lost the authenticator app and recovery codes')
     .option('--yes', 'do not ask')
     .action(
       run(async (session, options: ResetOptions, [wanted = '']) => {
         const client = await session.connect();
         const { id, userName } = await findUser(client, wanted);
-        const act = 'replace the password; its sessions end';
+        const act = "reset the password and revoke the user's sessions";
         if (!options.yes) await confirm(session, { word: userName, doing: `resetting the password of ${userName}`, act, done: 'reset' });
         const input = { id, removeSecondFactor: options.disable2fa === true };
         await showSecret(session, {
@@ -115,8 +115,8 @@ const userResetPasswordCommand: AddCommand = (run) =>
     );
 
 const userShowCommand: AddCommand = (run) =>
-  verb('show', 'Show a user.', ['quorate user show ada', 'quorate user show ada --json | jq -r .user.etag'])
-    .argument('<user>', 'name or id, as "quorate user list" shows them')
+  verb('show', 'Show the details of a user.', ['quorate user show ada', 'quorate user show ada --json | jq -r .user.etag'])
+    .argument('<user>', 'user name or ID, as shown by "quorate user list"')
     .action(
       run(async (session, _options, [wanted = '']) => {
         const user = await findUser(await session.connect(), wanted);
@@ -125,8 +125,8 @@ const userShowCommand: AddCommand = (run) =>
     );
 
 const userUnlockCommand: AddCommand = (run) =>
-  verb('unlock', 'Let a user try again after too many wrong passwords.', ['quorate user unlock grace'])
-    .argument('<user>', 'name or id, as "quorate user list" shows them')
+  verb('unlock', 'Unlock an account that was locked after too many failed sign-in attempts.', ['quorate user unlock grace'])
+    .argument('<user>', 'user name or ID, as shown by "quorate user list"')
     .action(
       run(async (session, _options, [wanted = '']) => {
         const client = await session.connect();
@@ -145,21 +145,21 @@ type UpdateOptions = {
 };
 
 const userUpdateCommand: AddCommand = (run) =>
-  verb('set', 'Change role or display name of a user, or let nobody sign in as it. What somebody else changed meanwhile is not overwritten.', [
+  verb('set', "Change a user's role or display name, or disable or enable the account. Fails if someone else changes the user at the same time.", [
     'quorate user update grace --role admin',
     'quorate user update grace --disable',
   ])
-    .argument('<user>', 'name or id, as "quorate user list" shows them')
-    .addOption(new Option('--role <role>', 'what the user may do').choices([...ROLES]))
-    .option('--display-name <name>', 'what people call that person')
-    .addOption(new Option('--disable', 'end all its sessions and let nobody sign in as it').conflicts('enable'))
-    .option('--enable', 'let it sign in again')
-    .option('--if-match <etag>', 'only if the user is still as this "etag" of "quorate user show --json" says')
+    .argument('<user>', 'user name or ID, as shown by "quorate user list"')
+    .addOption(new Option('--role <role>', 'role of the user').choices([...ROLES]))
+    .option('--display-name <name>', 'display name of the user')
+    .addOption(new Option('--disable', "disable the account and revoke the user's sessions").conflicts('enable'))
+    .option('--enable', 'enable a disabled account')
+    .option('--if-match <etag>', 'update only if the ETag of the user matches this value from "quorate user show --json"')
     .action(
       run(async (session, options: UpdateOptions, [wanted = '']) => {
         const { role, displayName, disable, enable } = options;
         if (role === undefined && displayName === undefined && disable === undefined && enable === undefined)
-          throw new AppError('INVALID_INPUT', { message: 'there is nothing to change', hint: 'Give --role, --display-name, --disable or --enable.' });
+          throw new AppError('INVALID_INPUT', { message: 'no changes were specified', hint: 'Specify --role, --display-name, --disable or --enable.' });
         const client = await session.connect();
         const { id, etag } = await findUser(client, wanted);
         const isDisabled = disable === true ? true : enable === true ? false : undefined;
@@ -169,7 +169,7 @@ const userUpdateCommand: AddCommand = (run) =>
       }),
     );
 /** `quorate user …`. */
-export const userCommand = noun('user', 'Users: who may sign in, and what they may do.', [
+export const userCommand = noun('user', 'Manage user accounts and their roles.', [
   userListCommand,
   userCreateCommand,
   userShowCommand,

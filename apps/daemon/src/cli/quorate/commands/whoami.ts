@@ -2,7 +2,7 @@ import { WhoAmISchema } from '@quorate/core/api/session';
 import { pairs } from '../view/table';
 import { type AddCommand, show, verb } from './command';
 export const whoamiCommand: AddCommand = (run) =>
-  verb('whoami', 'Show who this command is to the cluster, with which role and which scopes.', [
+  verb('whoami', 'Show your identity, role and scopes.', [
     'quorate whoami',
     'quorate whoami --json | jq -r .role',
   ]).action(
@@ -11,10 +11,10 @@ export const whoamiCommand: AddCommand = (run) =>
       show(session, who, () =>
         pairs([
           ['name', who.name],
-          ['known by', who.kind],
+          ['authenticated by', who.kind],
           ['role', who.role],
           ['scopes', who.scopes === null ? 'all' : who.scopes.join(', ')],
-          ['replicas', who.replicas.map(({ name, isSelf }) => `${name}${isSelf ? ' (asked)' : ''}`).join(', ')],
+          ['replicas', who.replicas.map(({ name, isSelf }) => `${name}${isSelf ? ' (connected)' : ''}`).join(', ')],
         ]),
       );
     }),

@@ -6,8 +6,8 @@ import { type ListOptions, showPages, withSearch } from './paging';
 
 const workerListCommand: AddCommand = (run) =>
   withSearch(
-    'name, id, type, kinds or commands',
-    verb('list', 'List workers, those of the replicas and those from outside: how many jobs each runs, and how long it may be silent.'),
+    'name, ID, type, job kinds or commands',
+    verb('list', 'List built-in and external workers with their running jobs and lease duration.'),
   )
     .addHelpText(
       'after',
@@ -29,4 +29,4 @@ Examples:
 
 /** `quorate worker …`. */
 export const workerCommand: AddCommand = (run) =>
-  verb('worker', 'Workers: the replicas and the programs of your own that run jobs.').addCommand(workerListCommand(run));
+  verb('worker', 'Inspect the workers that run jobs, both on replicas and in your own applications.').addCommand(workerListCommand(run));

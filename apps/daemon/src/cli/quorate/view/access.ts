@@ -5,15 +5,15 @@ import { ago, until } from './words';
 /** One line per user. */
 export const usersView = (users: readonly User[], nowMs: number): string =>
   users.length === 0
-    ? 'There are no users yet: "quorated init" makes the first.\n'
+    ? 'No users found. Create the first administrator with "quorated init".\n'
     : table<User>(
         [
           { title: 'NAME', cell: (user) => user.userName },
           { title: 'DISPLAY NAME', cell: (user) => (user.displayName === user.userName ? '' : user.displayName) },
           { title: 'ROLE', cell: (user) => user.role },
           { title: 'STATE', cell: stateText },
-          { title: 'SECOND FACTOR', cell: (user) => (user.hasSecondFactor ? 'yes' : 'no') },
-          { title: 'IDENTITY PROVIDER', cell: (user) => (user.oidcSubject === null ? 'no' : 'yes') },
+          { title: '2FA', cell: (user) => (user.hasSecondFactor ? 'yes' : 'no') },
+          { title: 'SSO', cell: (user) => (user.oidcSubject === null ? 'no' : 'yes') },
           { title: 'LAST SIGN-IN', cell: (user) => ago(user.lastSignInAt, nowMs) },
           { title: 'ID', cell: (user) => user.id },
         ],
@@ -29,9 +29,9 @@ export const userView = (user: User, nowMs: number): string =>
     ['role', user.role],
     ['state', stateText(user)],
     ['password', passwordText(user)],
-    ['second factor', user.hasSecondFactor ? 'yes' : 'no'],
-    ['identity provider', user.oidcSubject ?? 'not linked'],
-    ['created', `${user.createdAt} by ${user.createdBy}`],
+    ['2FA', user.hasSecondFactor ? 'yes' : 'no'],
+    ['SSO subject', user.oidcSubject ?? 'not linked'],
+    ['created', `${formatUtcTime(user.createdAt)} by ${user.createdBy}`],
     ['last sign-in', ago(user.lastSignInAt, nowMs)],
     ['etag', user.etag],
   ]);
@@ -40,15 +40,15 @@ export const userView = (user: User, nowMs: number): string =>
 export const givenPasswordView = (done: string, password: string | null): string =>
   password === null
     ? `${oneLine(done)}\n`
-    : `${oneLine(done)}\n\npassword  ${password}\n\nIt is shown only this once, and must be changed at the next sign-in.\n`;
+    : `${oneLine(done)}\n\npassword  ${password}\n\nThis password is shown only once and must be changed at next sign-in.\n`;
 
 /** One line per session. */
 export const sessionsView = (sessions: readonly Session[], nowMs: number): string =>
   sessions.length === 0
-    ? 'Nobody is signed in.\n'
+    ? 'No active sessions found.\n'
     : table<Session>(
         [
-          { title: 'ID', cell: (session) => `${session.id}${session.isCurrent ? ' (this one)' : ''}` },
+          { title: 'ID', cell: (session) => `${session.id}${session.isCurrent ? ' (current)' : ''}` },
           { title: 'USER', cell: (session) => session.userName },
           { title: 'FROM', cell: (session) => session.from },
           { title: 'WITH', cell: (session) => session.agent },
@@ -62,7 +62,7 @@ export const sessionsView = (sessions: readonly Session[], nowMs: number): strin
 /** One line per API token. */
 export const apiTokensView = (tokens: readonly ApiToken[], nowMs: number): string =>
   tokens.length === 0
-    ? 'There are no API tokens. Make one: quorate token create --name NAME --role viewer\n'
+    ? 'No API tokens found. Create one with "quorate token create NAME --role viewer".\n'
     : table<ApiToken>(
         [
           { title: 'ID', cell: (token) => token.id },
@@ -90,14 +90,14 @@ export const createdApiTokenView = (token: ApiToken, plaintext: string, nowMs: n
     ['expires', expiryText(token, nowMs)],
     ['token', plaintext],
   ]);
-  return `${facts}\nIt cannot be shown again.\n`;
+  return `${facts}\nSave the token now. It cannot be shown again.\n`;
 };
 
-const stateText = (user: User): string => (user.state === 'locked' && user.lockedUntil !== null ? `locked until ${user.lockedUntil}` : user.state);
+const stateText = (user: User): string => (user.state === 'locked' && user.lockedUntil !== null ? `locked until ${formatUtcTime(user.lockedUntil)}` : user.state);
 
 const passwordText = (user: User): string => {
-  if (!user.hasPassword) return user.oidcSubject === null ? 'none' : 'none: signs in at the identity provider';
-  return user.mustChangePassword ? 'must be changed at the next sign-in' : 'set';
+  if (!user.hasPassword) return user.oidcSubject === null ? 'none' : 'none (uses single sign-on)';
+  return user.mustChangePassword ? 'must be changed at next sign-in' : 'set';
 };
 
 const scopesText = (token: ApiToken): string => (token.scopes === null ? 'all' : token.scopes.join(','));
@@ -106,4 +106,4 @@ const expiryText = (token: ApiToken, nowMs: number): string => (token.expiresAt 
 
 /** The only time that recovery codes are shown. */
 export const recoveryCodesView = (codes: readonly string[]): string =>
-  `recovery codes, each good once, for when the authenticator is lost:\n\n${codes.map((code) => `  ${oneLine(code)}\n`).join('')}\nKeep them safe: they are shown only this once.\n`;
+  `Use these single-use recovery codes if you lose your authenticator app:\n\n${codes.map((code) => `  ${oneLine(code)}\n`).join('')}\nStore the codes in a safe place. They are shown only once.\n`;

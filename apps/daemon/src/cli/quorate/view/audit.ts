@@ -5,7 +5,7 @@ import { table } from './table';
 export const auditView = ({ entries, nextCursor, searched }: ListAuditOutput): string => {
   const list =
     entries.length === 0
-      ? `Nothing found in the ${searched} entries that were searched.\n`
+      ? `No matching entries found (${searched} searched).\n`
       : table<AuditEntry>(
           [
             { title: 'NO', cell: (entry) => String(entry.seq) },
@@ -13,14 +13,14 @@ export const auditView = ({ entries, nextCursor, searched }: ListAuditOutput): s
             { title: 'WHO', cell: (entry) => entry.actor.name || entry.actor.kind },
             { title: 'FROM', cell: (entry) => entry.from },
             { title: 'WHAT', cell: (entry) => entry.action },
-            { title: 'TO WHAT', cell: (entry) => entry.target },
+            { title: 'TARGET', cell: (entry) => entry.target },
             { title: 'RESULT', cell: (entry) => (entry.code === null ? entry.result : `${entry.result} (${entry.code})`) },
           ],
           entries,
         );
-  return nextCursor === null ? list : `${list}\nOlder ones: quorate audit list --cursor ${nextCursor}\n`;
+  return nextCursor === null ? list : `${list}\nOlder entries: quorate audit list --cursor ${nextCursor}\n`;
 };
 
 /** What a whole chain was found to be. */
 export const verifiedView = ({ entries, firstSeq, lastSeq, lastHash }: VerifyAuditOutput): string =>
-  entries === 0 ? 'The audit log is empty.\n' : `All ${entries} entries hold, ${firstSeq} to ${lastSeq}.\nHash of the newest: ${lastHash}\n`;
+  entries === 0 ? 'The audit log is empty.\n' : `The audit log is intact (${entries} ${entries === 1 ? 'entry' : 'entries'}, ${firstSeq} to ${lastSeq}).\nLatest hash: ${lastHash}\n`;

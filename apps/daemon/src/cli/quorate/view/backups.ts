@@ -9,7 +9,7 @@ import { ago, bytes, moment, seconds, until } from './words';
 /** One line per snapshot, newest first. */
 export const snapshotsView = (snapshots: readonly Snapshot[], nowMs: number, reader?: Reader): string =>
   snapshots.length === 0
-    ? 'There are no snapshots. Take one: quorate backup create\n'
+    ? 'No cluster backups found. Create one with "quorate backup create".\n'
     : table<Snapshot>(
         [
           { title: 'NAME', cell: ({ name }) => name },
@@ -31,14 +31,14 @@ export const snapshotView = (snapshot: Snapshot, nowMs: number): string => {
     ['name', snapshot.name],
     ['state', STATES[snapshot.state]],
     ['taken', `${moment(snapshot.takenAt, nowMs)}, ${originText(snapshot)}`],
-    ['current until', snapshot.currentAt === snapshot.takenAt ? null : `${moment(snapshot.currentAt, nowMs)}: nothing had changed until then`],
-    ['size', `${bytes(snapshot.sizeBytes)} (${snapshot.sizeBytes} bytes)`],
+    ['current as of', snapshot.currentAt === snapshot.takenAt ? null : `${moment(snapshot.currentAt, nowMs)}; no data changed between the backup and this time`],
+    ['size', bytes(snapshot.sizeBytes)],
     ['stored', snapshot.encoding === undefined ? null : `${encodingWords(snapshot.encoding)}; ${bytes(snapshot.encoding.plainSizeBytes)} when decoded`],
     ['sha256', snapshot.sha256],
     ['revision', snapshot.revision],
     ['generation', snapshot.generation === null ? null : String(snapshot.generation)],
     ['records', snapshot.keys === null ? null : recordsText(snapshot.keys)],
-    ['written in', snapshot.durationMs === 0 ? null : formatDuration(Math.round(snapshot.durationMs))],
+    ['duration', snapshot.durationMs === 0 ? null : formatDuration(Math.round(snapshot.durationMs))],
   ]);
   const copies = table<Snapshot['copies'][number]>(
     [
@@ -46,7 +46,7 @@ export const snapshotView = (snapshot: Snapshot, nowMs: number): string => {
       { title: 'STATE', cell: ({ verification }) => STATES[verification.state] },
       { title: 'VERIFIED', cell: ({ verification }) => (verification.at === null ? '' : ago(verification.at, nowMs)) },
       {
-        title: 'RESTORED IN',
+        title: 'RESTORE TIME',
         cell: ({ verification }) => (verification.restoreMs === null ? '' : formatDuration(Math.round(verification.restoreMs))),
         align: 'right',
       },
@@ -60,14 +60,14 @@ export const snapshotView = (snapshot: Snapshot, nowMs: number): string => {
 
 /** How backups stand, replica by replica. */
 export const backupStatusView = (status: BackupStatus, nowMs: number): string => {
-  const age = (ms: number | null): string => (ms === null ? 'there is none' : `${seconds(ms / 1_000)} old`);
+  const age = (ms: number | null): string => (ms === null ? 'none' : `${seconds(ms / 1_000)} old`);
   const facts = pairs([
-    ['newest verified', `${age(status.newestVerifiedAgeMs)}${targetText(status)}`],
-    ['on two hosts', age(status.newestOffHostAgeMs)],
-    ['restored in', status.restoreMs === null ? null : formatDuration(Math.round(status.restoreMs))],
-    ['continuous copy', status.continuous === undefined ? null : continuousText(status.continuous)],
+    ['latest verified', `${age(status.newestVerifiedAgeMs)}${targetText(status)}`],
+    ['latest on two hosts', age(status.newestOffHostAgeMs)],
+    ['restore time', status.restoreMs === null ? null : formatDuration(Math.round(status.restoreMs))],
+    ['continuous backup', status.continuous === undefined ? null : continuousText(status.continuous)],
   ]);
-  if (status.replicas.length === 0) return `${facts}\nNo replica has told of backups yet: each does within moments of its start.\n`;
+  if (status.replicas.length === 0) return `${facts}\nNo replica has reported its backup status yet. Replicas report shortly after they start.\n`;
   const follows = status.replicas.flatMap((replica) => followText(replica, nowMs)).map((line) => `${oneLine(line)}\n`);
   const replicas = table<BackupStatus['replicas'][number]>(
     [
@@ -96,28 +96,28 @@ const fixText = ({ replica, lastFailure, offSite }: BackupStatus['replicas'][num
 
 /** "n1 → s3:backups: last copy 5 min ago", and why the newest attempt failed. */
 const continuousText = ({ lagMs, replica, place, base, problem }: NonNullable<BackupStatus['continuous']>): string =>
-  oneLine(`${seconds(Math.ceil(lagMs / 1_000))} behind at most, ${replica} → ${place}; ${problem ?? `leads on from ${base}`}`);
+  oneLine(`${replica} → ${place}, up to ${seconds(Math.ceil(lagMs / 1_000))} behind; ${problem ?? `base backup ${base}`}`);
 
 const followText = ({ replica, offSite, ping }: BackupStatus['replicas'][number], nowMs: number): readonly string[] => {
   const line = (what: string, well: string, going: NonNullable<typeof ping>): string => {
-    const last = going.lastSuccessAt === null ? 'none yet' : ago(going.lastSuccessAt, nowMs);
+    const last = going.lastSuccessAt === null ? 'never' : ago(going.lastSuccessAt, nowMs);
     const failure = going.lastFailure;
     return `${replica} → ${what}: ${well} ${last}${failure === null ? '' : `; FAILED ${ago(failure.at, nowMs)}: ${failure.code}: ${failure.message}`}`;
   };
-  return [...(offSite === undefined ? [] : [line(offSite.place, 'last copy', offSite)]), ...(ping === undefined ? [] : [line('ping_url', 'last told', ping)])];
+  return [...(offSite === undefined ? [] : [line(offSite.place, 'last upload', offSite)]), ...(ping === undefined ? [] : [line('ping_url', 'last ping', ping)])];
 };
 
 /** "deleted quorate-….db on n1, n2; n3 is away and deletes it when it is back". */
 export const deletedView = (name: string, { deleted, waiting }: { readonly deleted: readonly string[]; readonly waiting: readonly string[] }): string => {
-  const done = deleted.length === 0 ? '' : `deleted ${name} on ${deleted.join(', ')}\n`;
+  const done = deleted.length === 0 ? '' : `deleted ${name} from ${deleted.join(', ')}\n`;
   return (
     oneLine(done.trimEnd()) +
     (done === '' ? '' : '\n') +
     waiting
       .map((place) =>
         isOffSite(place)
-          ? `the copy in ${oneLine(place)} goes within a minute, where a replica can reach it\n`
-          : `${oneLine(place)} does not answer: it deletes its copy when it is back\n`,
+          ? `the copy in ${oneLine(place)} will be deleted within a minute if a replica can reach the object store\n`
+          : `${oneLine(place)} is unreachable and will delete its copy when it reconnects\n`,
       )
       .join('')
   );
@@ -126,10 +126,10 @@ export const deletedView = (name: string, { deleted, waiting }: { readonly delet
 const STATES = { verified: 'verified', failed: 'FAILED', 'not-yet': 'not verified yet' } as const satisfies Record<Snapshot['state'], string>;
 
 const copyWord = ({ replica, isReachable, isGone, verification }: Snapshot['copies'][number]): string =>
-  `${replica}${isReachable ? '' : isGone === true ? ' (gone)' : ' (away)'}${verification.state === 'failed' ? ' (failed)' : ''}`;
+  `${replica}${isReachable ? '' : isGone === true ? ' (removed)' : ' (unreachable)'}${verification.state === 'failed' ? ' (failed)' : ''}`;
 
 const originText = ({ origin, isOfThisCluster, isFromBefore }: Snapshot): string =>
-  isOfThisCluster ? origin : `${origin}, ${isFromBefore === true ? 'from before a restore' : 'of another cluster'}`;
+  isOfThisCluster ? origin : `${origin}, ${isFromBefore === true ? 'from before a restore' : 'from another cluster'}`;
 
 const recordsText = (keys: NonNullable<Snapshot['keys']>): string =>
   Object.entries(keys)
@@ -145,11 +145,11 @@ const whyFailed = ({ verification }: Snapshot['copies'][number]): string =>
 const targetText = ({ newestVerifiedAgeMs, targetAgeMs }: BackupStatus): string => {
   if (targetAgeMs === null) return '';
   const isLate = newestVerifiedAgeMs === null || newestVerifiedAgeMs > targetAgeMs;
-  return `; it should be at most ${formatDuration(targetAgeMs)}${isLate ? ' (LATE)' : ''}`;
+  return `; target: at most ${formatDuration(targetAgeMs)}${isLate ? ' (OVERDUE)' : ''}`;
 };
 
 const keepsText = ({ retention }: BackupStatus['replicas'][number]): string =>
   [
-    `${retention.newest} newest`,
+    `${retention.newest} latest`,
     ...(['hourly', 'daily', 'weekly', 'monthly'] as const).flatMap((tier) => (retention[tier] === 0 ? [] : [`${retention[tier]} ${tier}`])),
   ].join(', ');

@@ -23,19 +23,19 @@ export const recordKindsView = ({ snapshot, kinds }: ListRecordKindsOutput): str
     ],
     kinds,
   );
-  const note = kinds.some((kind) => kind.bytes === null) ? 'Sizes are still being measured: ask again.\n' : '';
+  const note = kinds.some((kind) => kind.bytes === null) ? 'Sizes are still being calculated. Run the command again to see them.\n' : '';
   return `${list}${note}\n${snapshot.name} at revision ${snapshot.revision}\n`;
 };
 
 export const recordsView = ({ records, searched, nextCursor }: ListRecordsOutput): string => {
   const list =
     records.length === 0
-      ? 'No such records.\n'
+      ? 'No matching records found.\n'
       : table<RecordHead>(
           [
             { title: 'RECORD', cell: ({ path }) => path },
             { title: 'SIZE', cell: ({ sizeBytes }) => bytes(sizeBytes), align: 'right' },
-            { title: 'CHANGED AT', cell: ({ modRevision }) => modRevision, align: 'right' },
+            { title: 'MOD REVISION', cell: ({ modRevision }) => modRevision, align: 'right' },
             { title: '', cell: ({ isLeased }) => (isLeased ? 'leased' : '') },
           ],
           records,
@@ -48,11 +48,11 @@ export const recordView = ({ snapshot, record }: ShowRecordOutput): string => {
     ['record', record.path],
     ['kind', record.kind],
     ['size', bytes(record.sizeBytes)],
-    ['made at', `revision ${record.createRevision}`],
-    ['changed at', `revision ${record.modRevision}`],
-    ['lease', record.isLeased ? 'yes: it goes away by itself' : null],
+    ['created at', `revision ${record.createRevision}`],
+    ['modified at', `revision ${record.modRevision}`],
+    ['lease', record.isLeased ? 'yes (deleted when the lease expires)' : null],
     ['snapshot', `${snapshot.name} at revision ${snapshot.revision}`],
-    ['secrets', record.isRedacted ? 'left out; administrators add --secrets' : null],
+    ['secrets', record.isRedacted ? 'redacted (administrators can use --secrets)' : null],
     ['problem', record.problem],
   ]);
   return `${facts}\n${value(record.value, 2)}\n`;
@@ -62,7 +62,7 @@ const SIGNS = { added: '+', removed: '-', changed: '~' } as const satisfies Reco
 
 export const diffView = ({ before, after, differences, searched, nextCursor }: DiffSnapshotOutput): string => {
   const lines = differences.map(({ change, path }) => `${SIGNS[change]} ${oneLine(path)}\n`).join('');
-  const none = nextCursor === null ? 'No differences.\n' : 'No differences so far.\n';
+  const none = nextCursor === null ? 'No differences.\n' : 'No differences in the records searched so far.\n';
   const sides = `\n${before.name} (revision ${before.revision}) → ${after.name} (revision ${after.revision}): ${count(differences.length, 'difference')}\n`;
   return (lines === '' ? none : lines) + sides + more(searched, nextCursor);
 };
@@ -74,25 +74,25 @@ export const comparedView = ({ before, after, records, fields }: CompareRecordOu
     const is = sides.after === undefined ? '' : `  + ${oneLine(value(sides.after, 0))}\n`;
     return `${oneLine(field === '' ? 'record' : field)}\n${was}${is}`;
   });
-  const at = (record: RecordHead | null): string => (record === null ? 'not there' : `changed at revision ${record.modRevision}`);
+  const at = (record: RecordHead | null): string => (record === null ? 'does not exist' : `modified at revision ${record.modRevision}`);
   return `${lines.length === 0 ? 'No differences.\n' : lines.join('')}\n- ${before.name}: ${at(records.before)}\n+ ${after.name}: ${at(records.after)}\n`;
 };
 
 const OUTCOMES = {
-  there: 'has it',
-  'not-there': 'does not have it',
-  elsewhere: 'not looked into: it lies on another replica',
-  broken: 'not looked into: it does not open',
+  there: 'found',
+  'not-there': 'not found',
+  elsewhere: 'skipped (stored on another replica)',
+  broken: 'skipped (cannot be opened)',
 } as const satisfies Record<LastSeenOutput['searched'][number]['outcome'], string>;
 
 export const lastSeenView = ({ found, searched, nextName }: LastSeenOutput, path: string): string => {
   const lines = searched.map(({ name, outcome }) => `${name}  ${OUTCOMES[outcome]}\n`).join('');
-  if (found !== null) return `${lines}\nShow it: quorate backup browse ${found.name} --record ${oneLine(path)}\n`;
-  return lines + (nextName === null ? '\nNo older snapshots.\n' : `\nGo on: quorate backup find ${nextName} ${oneLine(path)}\n`);
+  if (found !== null) return `${lines}\nTo show the record, run: quorate backup browse ${found.name} --record ${oneLine(path)}\n`;
+  return lines + (nextName === null ? '\nThere are no older backups.\n' : `\nTo search older backups, run: quorate backup find ${nextName} ${oneLine(path)}\n`);
 };
 
 const more = (searched: number, nextCursor: string | null): string =>
-  nextCursor === null ? '' : `\n${count(searched, 'record')} searched. More: --cursor ${shellWord(nextCursor)}, or --all\n`;
+  nextCursor === null ? '' : `\n${count(searched, 'record')} searched. To continue, use --cursor ${shellWord(nextCursor)} or --all.\n`;
 
 /** As it is typed at a shell. */
 export const shellWord = (text: string): string => (/^[\w./:-]+$/.test(text) ? text : `'${oneLine(text).replaceAll("'", "'\\''")}'`);

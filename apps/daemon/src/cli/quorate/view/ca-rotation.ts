@@ -2,19 +2,19 @@ import type { CaRotationStatus } from '@quorate/core/api/ca-rotation';
 import { pairs, table } from './table';
 
 const PHASES: Readonly<Record<CaRotationStatus['phase'], string>> = {
-  'trust-both': '1 of 3: every replica learns to trust both CAs',
-  issue: '2 of 3: every replica gets certificates of the new CA',
-  'drop-old': '3 of 3: every replica stops trusting the old CA',
+  'trust-both': '1 of 3: distributing the new CA to all replicas',
+  issue: '2 of 3: issuing certificates from the new CA',
+  'drop-old': '3 of 3: removing the old CA',
   done: 'done',
-  'take-back': 'being taken back',
-  aborted: 'taken back',
+  'take-back': 'rolling back',
+  aborted: 'aborted',
 };
 
 export const caPhaseText = (phase: CaRotationStatus['phase']): string => PHASES[phase];
 
 /** How far it is, replica by replica. */
 export const caRotationView = (rotation: CaRotationStatus | null): string => {
-  if (rotation === null) return 'The CA of this cluster was never replaced.\n';
+  if (rotation === null) return 'The cluster CA has never been rotated.\n';
   const { id, phase, from, to, startedAt, startedBy, now, canAbort, isHeld } = rotation;
   const head = pairs([
     ['rotation', id],
@@ -22,9 +22,9 @@ export const caRotationView = (rotation: CaRotationStatus | null): string => {
     ['now', now],
     ['old CA', from],
     ['new CA', to],
-    ['begun', `${startedAt} by ${startedBy}`],
-    ['held', isHeld ? 'after step 1: quorate ca rotate resume' : null],
-    ['can be taken back', canAbort ? 'yes: quorate ca rotate abort' : 'no'],
+    ['begun', `${formatUtcTime(startedAt)} by ${startedBy}`],
+    ['held', isHeld ? 'after step 1; to continue, run "quorate ca rotate resume"' : null],
+    ['can be aborted', canAbort ? 'yes: quorate ca rotate abort' : 'no'],
   ]);
   return now === null ? head : `${head}\n${table(columns, rotation.replicas)}`;
 };
@@ -34,6 +34,6 @@ const columns = [
   { title: 'REPLICA', cell: ({ name, memberId }: Row) => name || memberId },
   { title: 'ANSWERS', cell: ({ isReachable }: Row) => (isReachable ? 'yes' : 'NO') },
   { title: 'TRUSTS', cell: ({ trusts }: Row) => trusts ?? '?' },
-  { title: 'CERTIFICATES', cell: ({ issuer }: Row) => (issuer === null ? '?' : `of the ${issuer} CA`) },
+  { title: 'CERTIFICATES', cell: ({ issuer }: Row) => (issuer === null ? '?' : `from the ${issuer} CA`) },
   { title: 'THERE', cell: ({ isThere }: Row) => (isThere ? 'yes' : 'not yet') },
 ];

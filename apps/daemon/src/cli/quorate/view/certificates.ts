@@ -10,8 +10,8 @@ export const certificatesView = ({ replicas, now }: ListCertificatesOutput): str
   const rows: readonly Row[] = replicas
     .flatMap(({ name, certificates }) => (certificates ?? []).map((certificate) => ({ ...certificate, replica: name })))
     .toSorted((a, b) => Date.parse(a.notAfter) - Date.parse(b.notAfter));
-  const silent = replicas.filter(({ certificates }) => certificates === null).map(({ name }) => `${oneLine(name)} did not answer.\n`);
-  const list = rows.length === 0 ? 'No certificates are known yet.\n' : table<Row>(columns(nowMs), rows);
+  const silent = replicas.filter(({ certificates }) => certificates === null).map(({ name }) => `${oneLine(name)} did not respond.\n`);
+  const list = rows.length === 0 ? 'No certificates have been reported yet.\n' : table<Row>(columns(nowMs), rows);
   return silent.length === 0 ? list : `${list}\n${silent.join('')}`;
 };
 
@@ -20,7 +20,7 @@ const columns = (nowMs: number) => [
   { title: 'USE', cell: (row: Row) => row.use },
   { title: 'ENDS', cell: (row: Row) => (Date.parse(row.notAfter) <= nowMs ? `EXPIRED ${until(row.notAfter, nowMs)}` : until(row.notAfter, nowMs)) },
   { title: 'ON', cell: (row: Row) => row.notAfter.slice(0, 10) },
-  { title: 'RENEWED', cell: (row: Row) => (row.isRenewed ? 'by itself' : 'by hand') },
+  { title: 'RENEWED', cell: (row: Row) => (row.isRenewed ? 'automatic' : 'manual') },
   { title: 'SUBJECT', cell: (row: Row) => row.subject },
   { title: 'HOSTS', cell: (row: Row) => row.hosts.join(',') },
 ];

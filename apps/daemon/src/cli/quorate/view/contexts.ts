@@ -28,12 +28,12 @@ export const describeContexts = ({ current, contexts }: Contexts): ShownContext[
 /** One line per context. */
 export const contextsView = (contexts: readonly ShownContext[], nowMs: number): string =>
   contexts.length === 0
-    ? 'There are no contexts. Make one: quorate login --endpoint https://HOST:8080\n'
+    ? 'No contexts found. Create one with "quorate login --endpoint https://HOST:8080".\n'
     : table<ShownContext>(
         [
           { title: 'NAME', cell: ({ name, isCurrent }) => `${name}${isCurrent ? ' (current)' : ''}` },
           { title: 'USER', cell: userText },
-          { title: 'SIGNED IN UNTIL', cell: (context) => expiryText(context, nowMs) },
+          { title: 'TOKEN EXPIRES', cell: (context) => expiryText(context, nowMs) },
           { title: 'ENDPOINTS', cell: ({ endpoints }) => endpoints.join(', ') },
         ],
         contexts,
@@ -45,14 +45,14 @@ export const contextView = (context: ShownContext, nowMs: number): string =>
     ['name', `${context.name}${context.isCurrent ? ' (current)' : ''}`],
     ['endpoints', context.endpoints.join(', ')],
     ['learnt', context.known.length === 0 ? null : context.known.join(', ')],
-    ['cluster CA', context.caFingerprint ?? context.caFile ?? 'what this machine trusts'],
+    ['cluster CA', context.caFingerprint ?? context.caFile ?? 'system trust store'],
     ['user', userText(context)],
-    ['signed in until', context.user === null ? null : expiryText(context, nowMs)],
+    ['token expires', context.user === null ? null : expiryText(context, nowMs)],
   ]);
 
 const userText = ({ user }: ShownContext): string => (user === null ? '(signed out)' : `${user.name} (${user.role})`);
 
 const expiryText = ({ user }: ShownContext, nowMs: number): string => {
   if (user === null) return '';
-  return user.expiresAt === null ? 'not known here' : `${until(user.expiresAt, nowMs)} (${user.expiresAt})`;
+  return user.expiresAt === null ? 'unknown' : `${until(user.expiresAt, nowMs)} (${user.expiresAt})`;
 };

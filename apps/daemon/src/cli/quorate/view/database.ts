@@ -12,7 +12,7 @@ export const databaseView = (usage: DatabaseUsage): string => {
     [
       { title: 'MEMBER', cell: ({ name, id }) => name || id },
       { title: 'DATABASE', cell: ({ sizeBytes }) => (sizeBytes === null ? '-' : bytes(sizeBytes)), align: 'right' },
-      { title: 'OF QUOTA', cell: ({ sizeBytes }) => (sizeBytes === null ? '-' : `${Math.floor((100 * sizeBytes) / quotaBytes)} %`), align: 'right' },
+      { title: 'QUOTA USED', cell: ({ sizeBytes }) => (sizeBytes === null ? '-' : `${Math.floor((100 * sizeBytes) / quotaBytes)} %`), align: 'right' },
     ],
     members,
   );
@@ -25,13 +25,13 @@ export const databaseView = (usage: DatabaseUsage): string => {
     families,
   );
   const lines = [
-    `quota ${bytes(quotaBytes)}${inUseBytes === null ? '' : `, in use on ${oneLine(usage.replica)} ${bytes(inUseBytes)}, history included`}`,
-    ...(usage.isFull ? ['It is full: only reads and deletes are accepted. "quorate cluster reclaim" gives free space back.'] : []),
-    ...(fullInMs === null || usage.isFull ? [] : [`full in ${seconds(fullInMs / 1_000)} if it goes on as in the last day`]),
+    `quota ${bytes(quotaBytes)}${inUseBytes === null ? '' : `; ${bytes(inUseBytes)} in use on ${oneLine(usage.replica)}, including history`}`,
+    ...(usage.isFull ? ['The database is full and accepts only reads and deletes. Run "quorate cluster defrag" to free space.'] : []),
+    ...(fullInMs === null || usage.isFull ? [] : [`estimated to be full in ${seconds(fullInMs / 1_000)}, based on growth over the last 24 hours`]),
   ];
   const { countedAgoMs = 0 } = usage;
   const age = countedAgoMs < OLD_MS ? '' : `\nThe records were counted ${seconds(countedAgoMs / 1_000)} ago.\n`;
-  const rest = usage.isComplete ? age : '\nThere are more records than could be counted in the time there is. The counting goes on: ask again.\n';
+  const rest = usage.isComplete ? age : '\nThe record counts are incomplete because counting is still in progress. Run the command again later.\n';
   return `${lines.join('\n')}\n\n${sizes}\n${list}${rest}`;
 };
 
@@ -46,5 +46,5 @@ export const stepLine = ({ what, member, phase, words, bytesBefore, bytesAfter }
 export const reclaimEnd = ({ replica, steps }: ReclaimState): string => {
   const done = steps.filter(({ what, phase }) => what === 'defragment' && phase === 'done').length;
   const skipped = steps.filter(({ phase }) => phase === 'skipped').length;
-  return `done by ${oneLine(replica)}: ${count(done, 'member')} defragmented${skipped === 0 ? '' : `, ${skipped} skipped`}\n`;
+  return `${count(done, 'member')} defragmented${skipped === 0 ? '' : `, ${skipped} skipped`} (coordinated by ${oneLine(replica)})\n`;
 };

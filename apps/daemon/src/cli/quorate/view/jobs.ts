@@ -7,7 +7,7 @@ import { ago, until } from './words';
 /** One line per job. */
 export const jobsView = (jobs: readonly Job[], nowMs: number, reader?: Reader): string =>
   jobs.length === 0
-    ? 'No such job.\n'
+    ? 'No jobs found.\n'
     : table<Job>(
         [
           { title: 'ID', cell: (job) => job.id },
@@ -30,10 +30,10 @@ export const jobLine = (job: Job, nowMs: number): string => `${oneLine([job.id, 
 
 /** What was taken in. */
 export const enqueuedView = ({ job, isNew }: z.infer<typeof EnqueuedSchema>, nowMs: number): string =>
-  isNew ? jobLine(job, nowMs) : `${oneLine(`${job.id}  ${job.phase}  known already: nothing new was taken in`)}\n`;
+  isNew ? jobLine(job, nowMs) : `${oneLine(`${job.id}  ${job.phase}  already exists; no new job was enqueued`)}\n`;
 
 /** Where it runs, or ran last; where else it must run. */
-const replicaText = ({ history, replica }: Job): string => history.at(-1)?.replica ?? (replica === null ? '' : `only ${replica}`);
+const replicaText = ({ history, replica }: Job): string => history.at(-1)?.replica ?? (replica === null ? '' : `pinned to ${replica}`);
 
 /** The one thing that matters in this phase. */
 export const nowText = (job: Job, nowMs: number): string => {
@@ -41,11 +41,11 @@ export const nowText = (job: Job, nowMs: number): string => {
     case 'scheduled':
       return job.runAt === null ? `after ${job.after.length === 1 ? job.after[0] : `${job.after.length} other jobs`}` : until(job.runAt, nowMs);
     case 'queued':
-      return job.waitsFor === null ? '' : `waits for ${job.waitsFor}`;
+      return job.waitsFor === null ? '' : `waiting for ${job.waitsFor}`;
     case 'running':
-      return progressText(job) || (job.startedAt === null ? '' : `since ${ago(job.startedAt, nowMs).replace(/ ago$/, '')}`);
+      return progressText(job) || (job.startedAt === null ? '' : `started ${ago(job.startedAt, nowMs)}`);
     case 'retrying':
-      return `${errorText(job)}; next try ${job.runAt === null ? 'soon' : until(job.runAt, nowMs)}`;
+      return `${errorText(job)}; next attempt ${job.runAt === null ? 'soon' : until(job.runAt, nowMs)}`;
     case 'succeeded':
       return ago(job.endedAt, nowMs);
     case 'failed':

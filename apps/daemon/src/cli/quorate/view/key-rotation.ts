@@ -2,15 +2,15 @@ import type { KeyRotationStatus } from '@quorate/core/api/key-rotation';
 import { pairs, table } from './table';
 
 const PHASES: Readonly<Record<KeyRotationStatus['phase'], string>> = {
-  'hand-out': '1 of 3: every voter receives the new key',
-  use: '2 of 3: every voter seals with it',
-  reseal: '3 of 3: what is sealed in the store is sealed anew',
+  'hand-out': '1 of 3: distributing the new key to all voters',
+  use: '2 of 3: switching all voters to the new key',
+  reseal: '3 of 3: re-encrypting stored secrets',
   done: 'done',
 };
 
 /** How far it is, voter by voter. */
 export const keyRotationView = (rotation: KeyRotationStatus | null): string => {
-  if (rotation === null) return 'The cluster key was never replaced.\n';
+  if (rotation === null) return 'The cluster key has never been rotated.\n';
   const { id, phase, now, from, to, startedAt, startedBy, replicas } = rotation;
   const head = pairs([
     ['rotation', id],
@@ -18,7 +18,7 @@ export const keyRotationView = (rotation: KeyRotationStatus | null): string => {
     ['now', now],
     ['old key', from],
     ['new key', to],
-    ['begun', `${startedAt} by ${startedBy}`],
+    ['begun', `${formatUtcTime(startedAt)} by ${startedBy}`],
   ]);
   return now === null ? head : `${head}\n${table(columns, replicas)}`;
 };
@@ -26,6 +26,6 @@ export const keyRotationView = (rotation: KeyRotationStatus | null): string => {
 type Row = KeyRotationStatus['replicas'][number];
 const columns = [
   { title: 'REPLICA', cell: ({ name, memberId }: Row) => name || memberId },
-  { title: 'HOLDS IT', cell: ({ holdsNew }: Row) => (holdsNew ? 'yes' : 'not yet') },
-  { title: 'USES IT', cell: ({ usesNew }: Row) => (usesNew ? 'yes' : 'not yet') },
+  { title: 'HAS NEW KEY', cell: ({ holdsNew }: Row) => (holdsNew ? 'yes' : 'not yet') },
+  { title: 'USES NEW KEY', cell: ({ usesNew }: Row) => (usesNew ? 'yes' : 'not yet') },
 ];

@@ -13,7 +13,7 @@ export const leadershipView = (leadership: LeadershipPreview): string => {
 
 /** What handing leadership over would mean. */
 export const transferView = ({ leader, successor, consequences }: LeadershipPreview): string => {
-  const title = `hand leadership from ${leader?.name ?? 'nobody'} to ${successor?.name ?? 'nobody'}`;
+  const title = `transfer leadership from ${leader?.name ?? '(none)'} to ${successor?.name ?? '(none)'}`;
   return `${oneLine(title)}\n\n${consequences.map((line) => `- ${oneLine(line)}\n`).join('')}`;
 };
 

@@ -6,7 +6,7 @@ import { ago, bytes, seconds } from './words';
 
 /** The members with every figure, and what the quorum survives. */
 export const membersView = (list: MemberList, nowMs: number, reader?: Reader): string =>
-  `${list.members.length === 0 ? 'No member is known yet.\n' : membersTable(list.members, nowMs, reader)}\n${quorumLine(list.quorum)}\n`;
+  `${list.members.length === 0 ? 'No members have been reported yet.\n' : membersTable(list.members, nowMs, reader)}\n${quorumLine(list.quorum)}\n`;
 
 /** One line per member. The leader is marked by a word, not by a colour. */
 export const membersTable = (members: readonly Member[], nowMs: number, reader?: Reader): string => table(columns(nowMs), members, reader);
@@ -19,7 +19,7 @@ export const quorumLine = (quorum: QuorumReport): string =>
 
 const columns = (nowMs: number): readonly Column<Member>[] => [
   { title: 'ID', cell: (member) => member.id, extra: 1 },
-  { title: 'NAME', cell: (member) => `${member.name === '' ? '(not started)' : member.name}${member.isSelf ? ' (here)' : ''}` },
+  { title: 'NAME', cell: (member) => `${member.name === '' ? '(not started)' : member.name}${member.isSelf ? ' (connected)' : ''}` },
   { title: 'ROLE', cell: roleText },
   { title: 'PHASE', cell: phaseText, style: ({ phase }) => (phase in PHASE_STYLES ? PHASE_STYLES[phase as keyof typeof PHASE_STYLES] : null) },
   { title: 'LAG', cell: (member) => number(member.lagEntries), align: 'right' },
@@ -48,7 +48,7 @@ const number = (value: number | null): string => (value === null ? '-' : String(
 
 /** What a join does at the moment: "n4  catching-up 63 %, 12 s left", "n5  waiting, 1st in the queue". */
 export const joinLine = (join: JoinProgress): string => {
-  const state = join.queuePosition === null ? `${join.phase}${progressText(join)}` : `waiting, number ${join.queuePosition} in the queue`;
+  const state = join.queuePosition === null ? `${join.phase}${progressText(join)}` : `waiting at position ${join.queuePosition} in the join queue`;
   const stall = join.stallReason === null ? '' : `; stalled: ${join.stallReason}`;
   return oneLine(`${join.name}  ${state}${stall}`);
 };

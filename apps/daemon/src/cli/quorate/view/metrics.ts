@@ -13,8 +13,8 @@ type Figure = { readonly title: string; readonly of: (point: MetricsPoint) => nu
 export const metricsView = ({ replica, stepSeconds, quotaBytes, points }: MetricsOutput, last: number): string => {
   const shown = points.slice(-last);
   const newest = shown.at(-1);
-  if (newest === undefined) return `${oneLine(replica)} has measured nothing yet.\n`;
-  const head = `${oneLine(replica)}: ${shown.length} points of ${stepSeconds} s, the last ${seconds(shown.length * stepSeconds)} until ${newest.at}\n`;
+  if (newest === undefined) return `${oneLine(replica)} has not collected any metrics yet.\n`;
+  const head = `${oneLine(replica)}: ${seconds(shown.length * stepSeconds)} ending at ${formatUtcTime(newest.at)}, in ${stepSeconds} s steps\n`;
   const rows = figures(stepSeconds, quotaBytes).map((figure) => ({ figure, values: shown.map(figure.of) }));
   const list = table(
     [
@@ -22,7 +22,7 @@ export const metricsView = ({ replica, stepSeconds, quotaBytes, points }: Metric
       { title: 'NOW', cell: ({ figure, values }) => valueText(values.at(-1) ?? null, figure), align: 'right' },
       { title: 'MIN', cell: ({ figure, values }) => valueText(extreme(values, Math.min), figure), align: 'right' },
       { title: 'MAX', cell: ({ figure, values }) => valueText(extreme(values, Math.max), figure), align: 'right' },
-      { title: 'OVER TIME', cell: ({ values }) => sparkline(values) },
+      { title: 'TREND', cell: ({ values }) => sparkline(values) },
     ],
     rows,
   );
@@ -44,12 +44,12 @@ export const trendsView = ({ from, stepSeconds, count, replicas }: TrendsOutput)
       { title: 'LAST', cell: (row) => valueText(row.values.at(-1) ?? null, row), align: 'right' },
       { title: 'MIN', cell: (row) => valueText(extreme(row.values, Math.min), row), align: 'right' },
       { title: 'MAX', cell: (row) => valueText(extreme(row.values, Math.max), row), align: 'right' },
-      { title: 'OVER TIME', cell: ({ values, scale }) => sparkline(values, scale).replaceAll(' ', '·') },
+      { title: 'TREND', cell: ({ values, scale }) => sparkline(values, scale).replaceAll(' ', '·') },
     ],
     rows,
   );
   const problems = replicas.flatMap(({ problem }) => (problem === null ? [] : [`${oneLine(problem)}\n`]));
-  return [`${count} steps of ${formatDuration(stepSeconds * 1_000)} from ${from}; a dot: not measured\n\n`, list, ...problems].join('');
+  return [`${count} steps of ${formatDuration(stepSeconds * 1_000)} starting at ${formatUtcTime(from)}; a dot means no data\n\n`, list, ...problems].join('');
 };
 
 /** One bar per value between the smallest and the largest of `scale`; a blank where nothing was measured. */
@@ -64,11 +64,11 @@ const ms = (value: number): string => `${value >= 100 ? Math.round(value) : valu
 
 const figures = (stepSeconds: number, quotaBytes: number): readonly Figure[] => [
   { title: 'writes per second', of: ({ writes }) => (writes?.count ?? 0) / stepSeconds, format: (value) => value.toFixed(1) },
-  { title: 'write, half within', of: ({ writes }) => writes?.p50Ms ?? null, format: ms },
-  { title: 'write, 99 % within', of: ({ writes }) => writes?.p99Ms ?? null, format: ms },
-  { title: 'confirmed read', of: ({ confirmedReadMs }) => confirmedReadMs, format: ms },
-  { title: 'disk sync', of: ({ fsyncMs }) => fsyncMs, format: ms },
-  { title: 'largest lag', of: ({ lag }) => extreme(Object.values(lag), Math.max), format: (value) => `${value} entries` },
+  { title: 'write latency (p50)', of: ({ writes }) => writes?.p50Ms ?? null, format: ms },
+  { title: 'write latency (p99)', of: ({ writes }) => writes?.p99Ms ?? null, format: ms },
+  { title: 'linearizable read latency', of: ({ confirmedReadMs }) => confirmedReadMs, format: ms },
+  { title: 'fsync latency', of: ({ fsyncMs }) => fsyncMs, format: ms },
+  { title: 'max replication lag', of: ({ lag }) => extreme(Object.values(lag), Math.max), format: (value) => `${value} entries` },
   { title: `database (quota ${bytes(quotaBytes)})`, of: ({ dbSizeBytes }) => dbSizeBytes, format: bytes },
   { title: 'database in use', of: ({ dbInUseBytes }) => dbInUseBytes, format: bytes },
 ];

@@ -17,14 +17,14 @@ export const pullInLine = (state: PullInState, role: 'voter' | 'standby' = 'vote
   const name = state.name ?? 'the host';
   switch (state.phase) {
     case 'checked':
-      return `${name} was only checked; nothing was changed`;
+      return `${name} was not changed (--check-only)`;
     case 'accepted':
-      return `${name} has accepted and restarts into the join`;
+      return `${name} accepted the request and is restarting to join`;
     case 'joining':
       return state.join === null ? `${name} is joining` : joinLine(state.join);
     case 'promoted':
-      return `${name} is a ${role} of this cluster`;
+      return `${name} joined the cluster as a ${role}`;
     case 'failed':
-      return `${name} did not join: ${oneLine(state.error?.message ?? 'no reason is known')}`;
+      return `${name} failed to join: ${oneLine(state.error?.message ?? 'unknown error')}`;
   }
 };

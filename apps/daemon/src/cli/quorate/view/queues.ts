@@ -5,7 +5,7 @@ import { pairs, table } from './table';
 /** One line per queue: what waits and runs, what went wrong, what may run at once. */
 export const queuesView = ({ queues }: { readonly queues: readonly Queue[] }): string =>
   queues.length === 0
-    ? 'There are no queues yet: the first job makes one.\n'
+    ? 'No queues found. A queue is created when its first job is enqueued.\n'
     : table<Queue>(
         [
           { title: 'NAME', cell: ({ name }) => name },
@@ -21,14 +21,14 @@ export const queueView = (queue: Queue): string =>
   pairs([
     ['name', queue.name],
     ['state', stateText(queue)],
-    ['at once, in the cluster', limitText(queue.concurrency.cluster)],
-    ['at once, on a replica', limitText(queue.concurrency.replica)],
+    ['cluster concurrency', limitText(queue.concurrency.cluster)],
+    ['replica concurrency', limitText(queue.concurrency.replica)],
     ...JOB_PHASES.map((phase) => [phase, String(queue.counts[phase] ?? 0)] as const),
   ]);
 
 const stateText = ({ isPaused }: Queue): string => (isPaused ? 'paused' : 'open');
 
-const limitText = (limit: number | null): string => (limit === null ? 'no limit' : `${limit}`);
+const limitText = (limit: number | null): string => (limit === null ? 'unlimited' : `${limit}`);
 
 const limitsText = ({ concurrency: { cluster, replica } }: Queue): string =>
-  [...(cluster === null ? [] : [`${cluster} in the cluster`]), ...(replica === null ? [] : [`${replica} on a replica`])].join(', ');
+  [...(cluster === null ? [] : [`${cluster} per cluster`]), ...(replica === null ? [] : [`${replica} per replica`])].join(', ');

@@ -6,7 +6,7 @@ import { oneLine, table } from './table';
 /** What removing a member does to the quorum, and what will be true afterwards. */
 export const removalView = (preview: RemovalPreview): string => {
   const { member } = preview;
-  const title = `remove ${member.name === '' ? 'the member that never started' : member.name} (${member.id}): ${member.role}${member.isLeader ? ', leader' : ''}, ${member.phase}`;
+  const title = `remove ${member.name === '' ? 'unstarted member' : member.name} (${member.id}): ${member.role}${member.isLeader ? ', leader' : ''}, ${member.phase}`;
   return `${oneLine(title)}\n\n${change({ now: preview.before, then: preview.after, thenTitle: 'AFTER' })}${consequences(preview.consequences)}`;
 };
 
@@ -16,19 +16,19 @@ export const demotionView = ({ name, id }: Member, preview: Pick<RemovalPreview,
 
 /** What the vote of a learner changes. */
 export const promotionView = (member: Member, { before, after }: { before: QuorumReport; after: QuorumReport }): string => {
-  const title = `promote ${member.name === '' ? 'the member that never started' : member.name} (${member.id}): ${member.role}, ${member.phase}`;
+  const title = `promote ${member.name === '' ? 'unstarted member' : member.name} (${member.id}): ${member.role}, ${member.phase}`;
   return `${oneLine(title)}\n\n${change({ now: before, then: after, thenTitle: 'AFTER' })}`;
 };
 
 /** Whether the cluster can do without a member now; why not is told as the error that it is. */
 export const safetyView = ({ isSafe, member, before, after }: Safety): string =>
-  `${isSafe ? 'safe' : 'not safe'}: ${oneLine(member === null ? 'there is no leader' : `without ${member.name}`)}\n\n${change({ now: before, then: after, thenTitle: 'THEN' })}`;
+  `${isSafe ? 'safe' : 'not safe'}: ${oneLine(member === null ? 'the cluster has no leader' : `if ${member.name} goes down`)}\n\n${change({ now: before, then: after, thenTitle: 'THEN' })}`;
 
 /** What the loss of members and links would mean. */
 export const simulationView = (simulated: SimulateOutput): string => {
   const down = simulated.down.map(({ name, id }) => `${name} (${id})`).join(', ');
   const cut = simulated.cut.map(({ from, to }) => `${from.name || from.id} - ${to.name || to.id}`).join(', ');
-  const title = `if down: ${oneLine(down === '' ? 'nobody' : down)}${cut === '' ? '' : `\nlinks cut: ${oneLine(cut)}`}`;
+  const title = `members down: ${oneLine(down === '' ? 'none' : down)}${cut === '' ? '' : `\nlinks down: ${oneLine(cut)}`}`;
   return `${title}\n\n${change({ now: simulated.now, then: simulated.then, thenTitle: 'THEN' })}${consequences(simulated.consequences)}`;
 };
 
@@ -37,8 +37,8 @@ const change = ({ now, then, thenTitle }: { now: QuorumReport; then: QuorumRepor
     ['voters', (report) => String(report.voters)],
     ['reachable', (report) => String(report.reachable)],
     ['needed', (report) => String(report.needed)],
-    ['failures survived', (report) => String(report.toleranceNow)],
-    ['in words', (report) => report.words],
+    ['failure tolerance', (report) => String(report.toleranceNow)],
+    ['summary', (report) => report.words],
   ];
   return table(
     [

@@ -7,16 +7,16 @@ const SIGNS = { create: '+', change: '~', equal: '=', refused: '!' } as const sa
 
 export const recordRestorePlanView = ({ snapshot, live, counts, records, refusedKinds, onlyLive }: RecordRestorePlan): string => {
   const lines = records.map((record) => `${SIGNS[record.action]} ${oneLine(record.path)}${detail(record)}\n`).join('');
-  const kinds = refusedKinds.map(({ kind, records: number, reason }) => `! ${kind}: ${count(number, 'record')}, never put back: ${reason}\n`).join('');
+  const kinds = refusedKinds.map(({ kind, records: number, reason }) => `! ${kind}: ${count(number, 'record')} cannot be restored: ${reason}\n`).join('');
   const facts = [
-    `${counts.create} to make (+)`,
-    `${counts.change} to change (~)`,
-    `${counts.equal} equal`,
-    `${counts.refused} refused (!)`,
-    ...(onlyLive === 0 ? [] : [`${onlyLive} only in the live store, left as they are`]),
+    `${counts.create} to create (+)`,
+    `${counts.change} to update (~)`,
+    `${counts.equal} unchanged`,
+    `${counts.refused} rejected (!)`,
+    ...(onlyLive === 0 ? [] : [`${onlyLive} not in the backup (kept)`]),
   ];
   const body = lines + kinds;
-  return `${body === '' ? 'Nothing to do.\n' : body}\n${facts.join(', ')}\n${snapshot.name} (revision ${snapshot.revision}) → live (revision ${live.revision})\n`;
+  return `${body === '' ? 'No records need to be restored.\n' : body}\n${facts.join(', ')}\n${snapshot.name} (revision ${snapshot.revision}) → live (revision ${live.revision})\n`;
 };
 
 const detail = ({ action, fields, reason }: PlannedRecord): string => {
@@ -25,13 +25,13 @@ const detail = ({ action, fields, reason }: PlannedRecord): string => {
 };
 
 export const recordsRestoredView = ({ restore, counts }: ApplyRecordRestoreOutput): string => {
-  const others = `${counts.equal} equal, ${counts.refused} refused`;
-  if (restore === null) return `Nothing was written: ${others}.\n`;
-  return `Put back ${count(restore.written, 'record')}; ${others}.\nUndo it within a day: quorate backup undo-records ${restore.id}\n`;
+  const others = `${counts.equal} unchanged, ${counts.refused} rejected`;
+  if (restore === null) return `No records were restored (${others}).\n`;
+  return `Restored ${count(restore.written, 'record')} (${others}).\nTo undo this within 24 hours, run: quorate backup undo-records ${restore.id}\n`;
 };
 
 export const recordRestoresView = (restores: readonly RecordRestore[], nowMs: number): string => {
-  if (restores.length === 0) return 'Nothing was put back in the last day.\n';
+  if (restores.length === 0) return 'No records were restored in the last 24 hours.\n';
   return table<RecordRestore>(
     [
       { title: 'ID', cell: ({ id }) => id },
@@ -41,11 +41,11 @@ export const recordRestoresView = (restores: readonly RecordRestore[], nowMs: nu
       { title: 'WHEN', cell: ({ at }) => ago(at, nowMs) },
       { title: 'WRITTEN', cell: ({ written, planned }) => (written === planned ? String(written) : `${written} of ${planned}`), align: 'right' },
       { title: 'UNDONE', cell: ({ undone }) => String(undone), align: 'right' },
-      { title: 'UNDO', cell: ({ undoUntil }) => (undoUntil === null ? 'no' : `ends ${until(undoUntil, nowMs)}`) },
+      { title: 'UNDO', cell: ({ undoUntil }) => (undoUntil === null ? 'no' : `expires ${until(undoUntil, nowMs)}`) },
     ],
     restores,
   );
 };
 
 export const recordsUndoneView = (restore: RecordRestore, skipped: readonly string[]): string =>
-  `Undone: ${restore.undone} of ${count(restore.written, 'record')} from ${restore.snapshot}.\n${skipped.map((path) => `! ${oneLine(path)}  changed since, left as it is\n`).join('')}`;
+  `Reverted ${restore.undone} of ${count(restore.written, 'record')} restored from ${restore.snapshot}.\n${skipped.map((path) => `! ${oneLine(path)}  skipped (modified after the restore)\n`).join('')}`;

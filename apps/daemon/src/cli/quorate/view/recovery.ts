@@ -8,11 +8,11 @@ export const recoveryReportView = ({ members }: RecoveryReport): string => table
 export const recoveryPlanView = (plan: RecoveryPlanOutput): string => {
   const line = (text: string): string => `- ${oneLine(text)}\n`;
   const parts = [
-    `${oneLine(plan.memberName)} of cluster ${plan.clusterId} goes on alone, as generation ${plan.toGeneration} (now ${plan.fromGeneration})\n`,
+    `${oneLine(plan.memberName)} will become the only replica of cluster ${plan.clusterId} (generation ${plan.fromGeneration} → ${plan.toGeneration})\n`,
     table(memberColumns, plan.members),
-    plan.losses.length === 0 ? 'What is lost: nothing that was acknowledged.\n' : `What may be lost:\n${plan.losses.map(line).join('')}`,
-    plan.standAside.length === 0 ? '' : `Will be stopped: ${oneLine(plan.standAside.join(', '))}\n`,
-    plan.blockers.length === 0 ? '' : `In the way:\n${plan.blockers.map(({ text, fix }) => `${line(text)}  to fix: ${oneLine(fix)}\n`).join('')}`,
+    plan.losses.length === 0 ? 'No acknowledged writes will be lost.\n' : `Possible data loss:\n${plan.losses.map(line).join('')}`,
+    plan.standAside.length === 0 ? '' : `Replicas that will be stopped: ${oneLine(plan.standAside.join(', '))}\n`,
+    plan.blockers.length === 0 ? '' : `Blockers:\n${plan.blockers.map(({ text, fix }) => `${line(text)}  to fix: ${oneLine(fix)}\n`).join('')}`,
   ];
   return parts.filter((part) => part !== '').join('\n');
 };
@@ -23,10 +23,10 @@ export const recoveryStatusView = (status: RecoveryStatus): string => {
   const parts = [
     pairs([
       ['replica', `${status.name}, generation ${status.generation}`],
-      ['quorum', lostForMs === null ? 'there is one' : `none seen for ${Math.floor(lostForMs / 1_000)} s`],
-      ['may go on alone', status.refusal === null ? 'yes: quorate recover plan' : `no: ${status.refusal}`],
+      ['quorum', lostForMs === null ? 'available' : `lost for ${seconds(Math.floor(lostForMs / 1_000))}`],
+      ['can recover', status.refusal === null ? 'yes: quorate recover plan' : `no: ${status.refusal}`],
     ]),
-    recovery === null ? 'This host was never recovered.\n' : pairs([...recoveryRows(recovery), ['can be taken back', undoWords(status)]]),
+    recovery === null ? 'No recovery has been run on this host.\n' : pairs([...recoveryRows(recovery), ['can be undone', undoWords(status)]]),
   ];
   return parts.join('\n');
 };
@@ -35,7 +35,7 @@ const undoWords = ({ undoRefusal }: RecoveryStatus): string => (undoRefusal === 
 
 const recoveryRows = (recovery: Recovery): [string, string | null][] => [
   [recovery.kind === 'recover' ? 'recovery' : 'undo', `${recovery.outcome}${recovery.phase === null ? '' : ` (${recovery.phase})`}`],
-  ['asked by', `${recovery.by}, ${recovery.askedAt}`],
+  ['started by', `${recovery.by}, ${recovery.askedAt}`],
   ['generation', `${recovery.fromGeneration} to ${recovery.toGeneration}`],
   ['data', recovery.proof === null ? null : `${recovery.proof.keys} keys, replayed to revision ${recovery.proof.revision}`],
   ['old data', recovery.folder === null ? null : `set-aside/${recovery.folder}`],
@@ -45,8 +45,8 @@ const recoveryRows = (recovery: Recovery): [string, string | null][] => [
 
 const stateOf = ({ isSelf, report, answersAt, refusal }: Survivor): string => {
   if (isSelf) return 'this replica';
-  if (report === null) return answersAt.length === 0 ? 'does not answer' : `answers at ${answersAt.join(', ')}`;
-  return refusal === null ? 'runs, would stand aside' : `runs, would not stand aside: ${refusal}`;
+  if (report === null) return answersAt.length === 0 ? 'unreachable' : `reachable at ${answersAt.join(', ')}`;
+  return refusal === null ? 'running, will be stopped' : `running, cannot be stopped: ${refusal}`;
 };
 
 const memberColumns = [

@@ -11,27 +11,27 @@ export const restorePlanView = (plan: RestorePlan): string => {
     pairs([
       ['snapshot', plan.name],
       ['taken', plan.takenAt],
-      ['size', `${plan.sizeBytes} bytes`],
+      ['size', bytes(plan.sizeBytes)],
       ['revision', plan.revision],
       ['replicas', plan.replicas.join(', ')],
     ]),
     table(checkColumns, plan.checks),
     plan.checks.map(toFix).join(''),
-    changes.length === 0 ? 'No kind of record would change in number.\n' : table(changeColumns, changes),
+    changes.length === 0 ? 'The record counts would not change.\n' : table(changeColumns, changes),
     plan.consequences.map((line) => `- ${oneLine(line)}\n`).join(''),
-    plan.isAllowed ? '' : 'This restore is refused. Apply the fix shown for each failed check.\n',
+    plan.isAllowed ? '' : 'The restore cannot start. Apply the fix shown for each failed check.\n',
   ];
   return parts.filter((part) => part !== '').join('\n');
 };
 
 /** How far it is, here and elsewhere. */
 export const restoreStatusView = (restore: RestoreStatus | null): string => {
-  if (restore === null) return 'This cluster was never restored.\n';
+  if (restore === null) return 'This cluster has never been restored.\n';
   const parts = [
     pairs([
       [restore.kind, restore.id],
       ['snapshot', restore.name],
-      ['asked by', `${restore.by}, at ${restore.coordinator}, ${restore.beganAt}`],
+      ['started by', `${restore.by} on ${restore.coordinator} at ${formatUtcTime(restore.beganAt)}`],
       ['generation', `${restore.fromGeneration} to ${restore.toGeneration}`],
       ['phase', restore.phase],
       ['reason', restore.reason],
@@ -45,7 +45,7 @@ export const restoreStatusView = (restore: RestoreStatus | null): string => {
 
 /** One that was asked for later and came to nothing. */
 export const refusedView = (refused: RestoreStatusOutput['refused']): string =>
-  refused === null ? '' : `\n${oneLine(`A later one, asked for by ${refused.by} at ${refused.at}, came to nothing: ${refused.reason}`)}\n`;
+  refused === null ? '' : `\n${oneLine(`A later restore, requested by ${refused.by} at ${formatUtcTime(refused.at)}, was rejected: ${refused.reason}`)}\n`;
 
 /** What to do about what failed, under the table: it is a sentence. */
 const toFix = ({ outcome, replica, check, fix }: RestoreCheck): string =>
@@ -71,5 +71,5 @@ const changeColumns = [
 type Replica = RestoreStatus['replicas'][number];
 const replicaColumns = [
   { title: 'REPLICA', cell: ({ name }: Replica) => name },
-  { title: 'PHASE', cell: ({ phase, isReachable }: Replica) => (isReachable ? (phase ?? 'no record of it') : 'does not answer') },
+  { title: 'PHASE', cell: ({ phase, isReachable }: Replica) => (isReachable ? (phase ?? 'not started') : 'unreachable') },
 ];

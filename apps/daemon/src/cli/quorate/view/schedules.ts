@@ -6,8 +6,8 @@ import { ago, moment, until } from './words';
 
 /** One line per schedule, and the names of those that cannot be read. */
 export const schedulesView = ({ schedules, unreadable }: z.infer<typeof ListSchedulesOutputSchema>, nowMs: number): string => {
-  const broken = unreadable.length === 0 ? '' : `\nNot readable, and not ticking: ${oneLine(unreadable.join(', '))}. Set them anew, or remove them.\n`;
-  if (schedules.length === 0) return `There are no schedules. Make one: quorate schedule set NAME --every 1h --kind KIND\n${broken}`;
+  const broken = unreadable.length === 0 ? '' : `\nThese schedules cannot be read and are not running: ${oneLine(unreadable.join(', '))}. Recreate or delete them.\n`;
+  if (schedules.length === 0) return `No schedules found. Create one with "quorate schedule set NAME --every 1h --kind KIND".\n${broken}`;
   const list = table<Schedule>(
     [
       { title: 'NAME', cell: ({ name }) => name },
@@ -32,24 +32,24 @@ export const scheduleView = (schedule: Schedule, nowMs: number): string => {
     ['kind', job.kind],
     ['queue', `${job.queue}, priority ${job.priority}`],
     ['payload', JSON.stringify(job.payload)],
-    ['only on', job.replica],
+    ['pinned to', job.replica],
     ['attempts', job.retry === null ? null : String(job.retry.attempts)],
     ['timeout', job.timeoutMs === null ? null : formatDuration(job.timeoutMs)],
-    ['missed ticks', `${MISSED[schedule.missed]}; ${schedule.missedTicks} made no job so far`],
-    ['overlap', schedule.overlap === 'skip' ? 'no tick while the job before is not over' : 'allowed'],
-    ['last tick', last === null ? 'never' : `${moment(last.at, nowMs)}: ${last.jobId}`],
+    ['missed runs', `${MISSED[schedule.missed]} (${schedule.missedTicks} skipped so far)`],
+    ['overlap', schedule.overlap === 'skip' ? 'skip a run while the previous job is unfinished' : 'allowed'],
+    ['last run', last === null ? 'never' : `${moment(last.at, nowMs)}: ${last.jobId}`],
     ['problem', problem === null ? null : `${problem.code}: ${problem.message} (${ago(problem.at, nowMs)})`],
     ['created', `${moment(schedule.createdAt, nowMs)} by ${schedule.createdBy}`],
     ['etag', schedule.etag],
   ]);
-  return schedule.next.length === 0 ? facts : `${facts}\nnext ticks\n${schedule.next.map((at) => `  ${moment(at, nowMs)}\n`).join('')}`;
+  return schedule.next.length === 0 ? facts : `${facts}\nnext runs\n${schedule.next.map((at) => `  ${moment(at, nowMs)}\n`).join('')}`;
 };
 
 /** "nightly  0 3 * * * (UTC)  in 5 h". */
 export const scheduleLine = (schedule: Schedule, nowMs: number): string =>
   `${oneLine([schedule.name, timingText(schedule), nextText(schedule, nowMs)].join('  '))}\n`;
 
-const MISSED = { skip: 'lost', once: 'one run for all', all: 'each runs' } as const satisfies Record<Schedule['missed'], string>;
+const MISSED = { skip: 'lost', once: 'run once', all: 'run all' } as const satisfies Record<Schedule['missed'], string>;
 
 const timingText = ({ timing }: Schedule): string => ('everyMs' in timing ? `every ${formatDuration(timing.everyMs)}` : `${timing.cron} (${timing.zone})`);
 

@@ -6,7 +6,7 @@ export const settingsView = (output: SettingsOutput, all: boolean): string => {
   const { versions, timers } = output;
   const head = pairs([
     ['replica', output.replica],
-    ['file', output.configFile ?? 'none: every key has its default'],
+    ['file', output.configFile ?? 'none (using defaults)'],
     ['data', output.dataDir],
     ['versions', `quorate ${versions.quorate}, etcd ${versions.etcd}, Node.js ${versions.node}`],
     ['timers', `heartbeat ${timers.heartbeatMs} ms, election ${timers.electionMs} ms`],

@@ -12,8 +12,8 @@ export const statusView = (status: ClusterStatus, terminal: Reader): string => {
   const head = pairs([
     ['cluster', `${status.clusterId}, generation ${status.generation}`],
     ['leader', leader === undefined ? 'none' : `${leader.name} (${leader.id}), term ${status.raftTerm}`],
-    ...(status.virtual ? [['address', `${status.virtual.addresses.join(', ')}, held by ${status.virtual.active ?? 'nobody'}`] as const] : []),
-    ['asked', `${status.servedBy.name} (${status.servedBy.role}) at ${status.observedAt}`],
+    ...(status.virtual ? [['address', `${status.virtual.addresses.join(', ')}, held by ${status.virtual.active ?? 'no replica'}`] as const] : []),
+    ['asked', `${status.servedBy.name} (${status.servedBy.role}) at ${formatUtcTime(status.observedAt)}`],
     ['cluster CA', status.caFingerprint],
   ]);
   const parts = [
@@ -21,7 +21,7 @@ export const statusView = (status: ClusterStatus, terminal: Reader): string => {
     head,
     status.members.length === 0 ? '' : membersTable(status.members, Date.parse(status.observedAt), terminal),
     section(
-      'joins under way',
+      'joins in progress',
       status.joins.map((join) => `  ${joinLine(join)}\n`),
     ),
     section(
@@ -38,8 +38,8 @@ const conditionText = (condition: Condition, terminal: Pick<Terminal, 'hasColor'
   const subject = condition.subject === null ? '' : ` (${condition.subject})`;
   const lines = [
     `  ${paint(terminal, STYLES[condition.severity], condition.severity)} ${condition.code}${oneLine(subject)}: ${oneLine(condition.title)}`,
-    `    why: ${oneLine(condition.why)}`,
-    `    seen: ${oneLine(condition.evidence)}`,
+    `    impact: ${oneLine(condition.why)}`,
+    `    details: ${oneLine(condition.evidence)}`,
     `    to fix: ${oneLine(condition.remedy)}`,
   ];
   return `${lines.join('\n')}\n`;

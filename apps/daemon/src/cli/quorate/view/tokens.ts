@@ -15,18 +15,18 @@ export const createdTokenView = (created: CreateJoinTokenOutput, nowMs: number):
     ['token', created.plaintext],
     ['invitation', created.invitation],
   ]);
-  const bare = created.installCommand === null ? '' : `\nWhere Quorate is not installed yet:\n\n  ${created.installCommand}\n`;
-  return `${facts}\nThe token is shown only this once. On the new host run:\n\n  ${created.joinCommand}\n${bare}`;
+  const bare = created.installCommand === null ? '' : `\nIf Quorate is not installed on the new host, run this instead:\n\n  ${created.installCommand}\n`;
+  return `${facts}\nThe token is shown only once. On the new host, run:\n\n  ${created.joinCommand}\n${bare}`;
 };
 
 /** All tokens, each use below its token. */
 export const tokensView = (tokens: readonly JoinToken[], nowMs: number): string => {
-  if (tokens.length === 0) return 'There are no join tokens. Make one: quorate cluster join-token create\n';
+  if (tokens.length === 0) return 'No join tokens found. Create one with "quorate cluster join-token create".\n';
   const list = table<JoinToken>(
     [
       { title: 'ID', cell: (token) => token.id },
       { title: 'NAME', cell: (token) => token.name ?? '' },
-      { title: 'FOR', cell: (token) => (token.kind === 'node' ? 'a node' : 'a replica') },
+      { title: 'FOR', cell: (token) => (token.kind === 'node' ? 'node' : 'replica') },
       { title: 'STATE', cell: (token) => token.state },
       { title: 'USES', cell: (token) => `${token.uses.length} of ${token.maxUses}`, align: 'right' },
       { title: 'EXPIRES', cell: (token) => until(token.expiresAt, nowMs) },

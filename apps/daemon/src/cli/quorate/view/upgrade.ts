@@ -10,18 +10,18 @@ export const upgradePlanView = ({ replicas, rounds, missing, gates, notes, confi
   const parts = [
     table(replicaColumns, replicas),
     rounds.length === 0
-      ? 'Nothing to upgrade: every replica runs what is on its host.\n'
+      ? 'Nothing to upgrade: every replica already runs the versions installed on its host.\n'
       : rounds.map((round, at) => `${at + 1}. ${wordsOf(round)}: ${orderOf(replicas)}\n`).join(''),
     table(gateColumns, gates),
     [...missing, ...notes].map((line) => `- ${oneLine(line)}\n`).join(''),
-    confirm === null && rounds.length > 0 ? 'The upgrade would be refused. Fix the failed checks first.\n' : '',
+    confirm === null && rounds.length > 0 ? 'The upgrade cannot start. Fix the failed checks first.\n' : '',
   ];
   return parts.filter((part) => part !== '').join('\n');
 };
 
 /** How far it is, replica by replica. */
 export const upgradeView = (upgrade: UpgradeStatus | null): string => {
-  if (upgrade === null) return 'This cluster was never upgraded by "quorate upgrade".\n';
+  if (upgrade === null) return 'No upgrade has been run with "quorate upgrade" on this cluster.\n';
   const { id, state, rounds, now, startedAt, startedBy, endedAt, snapshot, replicas } = upgrade;
   const head = pairs([
     ['upgrade', id],
@@ -29,7 +29,7 @@ export const upgradeView = (upgrade: UpgradeStatus | null): string => {
     ['now', now],
     ...rounds.map((round, at) => [`round ${at + 1} of ${rounds.length}`, `${wordsOf(round)}: ${round.state}`] as const),
     ['snapshot', snapshot],
-    ['begun', `${startedAt} by ${startedBy}`],
+    ['begun', `${formatUtcTime(startedAt)} by ${startedBy}`],
     ['ended', endedAt],
   ]);
   return `${head}\n${table(statusColumns, replicas)}`;
@@ -37,22 +37,22 @@ export const upgradeView = (upgrade: UpgradeStatus | null): string => {
 
 const STATES: Readonly<Record<UpgradeStatus['state'], string>> = {
   running: 'running',
-  paused: 'paused: "quorate upgrade resume" lets it go on',
+  paused: 'paused; to continue, run "quorate upgrade resume"',
   stopped: 'STOPPED: fix the cause shown here, then run "quorate upgrade resume"',
   done: 'done',
 };
 
 const orderOf = (replicas: UpgradePlan['replicas']): string =>
-  replicas.map(({ name, isLeader }) => (isLeader ? `${name} (hands leadership over first)` : name)).join(', ');
+  replicas.map(({ name, isLeader }) => (isLeader ? `${name} (transfers leadership first)` : name)).join(', ');
 
 type Planned = UpgradePlan['replicas'][number];
 const replicaColumns = [
   { title: 'REPLICA', cell: ({ name, isLeader }: Planned) => `${name}${isLeader ? ' (leader)' : ''}` },
   { title: 'QUORATE', cell: ({ programs }: Planned) => programs?.quorate.running ?? '?' },
-  { title: 'ON THE HOST', cell: ({ programs }: Planned) => (programs === null ? '?' : (programs.quorate.onDisk ?? programs.quorate.running)) },
+  { title: 'AVAILABLE', cell: ({ programs }: Planned) => (programs === null ? '?' : (programs.quorate.onDisk ?? programs.quorate.running)) },
   { title: 'ETCD', cell: ({ programs }: Planned) => programs?.etcd.running ?? '?' },
   {
-    title: 'ON THE HOST',
+    title: 'AVAILABLE',
     cell: ({ programs }: Planned) => programs?.etcd.found.flatMap(({ version, file }) => (version === null ? [] : [`${version} (${file})`])).join(', ') ?? '?',
   },
 ];

@@ -5,14 +5,14 @@ import { ago } from './words';
 /** One line per worker. */
 export const workersView = (workers: readonly Worker[], nowMs: number): string =>
   workers.length === 0
-    ? 'No worker runs jobs: is workers.enabled false on every replica?\n'
+    ? 'No workers found. Check that workers.enabled is true on at least one replica.\n'
     : table<Worker>(
         [
           { title: 'NAME', cell: ({ name }) => name },
           { title: 'TYPE', cell: ({ type }) => type },
           { title: 'RUNS', cell: ({ running }) => String(running), align: 'right' },
           { title: 'LEASE', cell: ({ leaseSeconds }) => (leaseSeconds === null ? '' : `${leaseSeconds} s`), align: 'right' },
-          { title: 'TAKES', cell: ({ type, kinds }) => (type === 'replica' ? "Quorate's kinds" : kinds.join(', ')) },
+          { title: 'TAKES', cell: ({ type, kinds }) => (type === 'replica' ? 'built-in kinds' : kinds.join(', ')) },
           { title: 'SINCE', cell: ({ startedAt }) => ago(startedAt, nowMs) },
           { title: 'ID', cell: ({ id }) => id },
         ],
