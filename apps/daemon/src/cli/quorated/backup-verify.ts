@@ -29,7 +29,7 @@ export const backupVerifyCommand = (): Command =>
       .argument('<file>', 'snapshot file; a manifest in the same directory is used if present'),
   )
     .option('--scratch <dir>', "directory for the temporary restore (default: the snapshot's directory, or else the system's temporary directory)")
-    .option('--json', 'print JSON')
+    .option('--json', 'print the result as JSON')
     .addHelpText('after', '\nExit status: 0 if all checks passed, 65 if a check failed, or another value if verification could not run.')
     .action((file: string, options: VerifyOptions) => runCommand(() => verify(resolve(file), options)));
 

@@ -11,14 +11,16 @@ export const caCommand = (): Command => {
   const command = new Command('ca').description('Manage the cluster certificate authority (CA) on this host.');
   command.addCommand(
     withConfigOptions(
-      new Command('init').description('Create the cluster CA and cluster key for "etcd.mode: bootstrap", unless they exist. Copy the three files to every replica.'),
+      new Command('init').description(
+        'Create the cluster CA and cluster key for "etcd.mode: bootstrap", unless they exist. Copy the three files to every replica.',
+      ),
     )
-      .option('--json', 'print JSON')
+      .option('--json', 'print the result as JSON')
       .action((options: ConfigOptions & { json?: boolean }) => runCommand(() => init(options))),
   );
   command.addCommand(
     withConfigOptions(new Command('fingerprint').description('Print the cluster CA fingerprint, which joining hosts use to verify the cluster.'))
-      .option('--json', 'print JSON')
+      .option('--json', 'print the result as JSON')
       .action((options: ConfigOptions & { json?: boolean }) => runCommand(() => fingerprint(options))),
   );
   return command;
@@ -52,7 +54,10 @@ const fingerprint = async (options: ConfigOptions & { json?: boolean }): Promise
   const files = caFilesOf(pathsOf(await loadFrom(options)));
   const ca = await readClusterCa(files);
   if (!ca)
-    throw new AppError('CA_MISSING', { message: `no cluster CA found at ${files.certFile}`, hint: 'Start the replica to create the CA, or run "quorated ca init".' });
+    throw new AppError('CA_MISSING', {
+      message: `no cluster CA found at ${files.certFile}`,
+      hint: 'Start the replica to create the CA, or run "quorated ca init".',
+    });
   process.stdout.write(options.json ? `${JSON.stringify({ fingerprint: ca.fingerprint, clusterId: ca.clusterId })}\n` : `${ca.fingerprint}\n`);
 };
 

@@ -29,7 +29,7 @@ export const initCommand = (): Command =>
     .option('--password-stdin', 'read the password from standard input (default: prompt for it, or generate and print one if there is no terminal)')
     .option('--api-token <file>', 'also create a non-expiring API token and write it to this new file (mode 0600)')
     .option('--api-token-role <role>', 'role of the API token: viewer, operator or admin', 'admin')
-    .option('--json', 'print JSON')
+    .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
       `
@@ -75,7 +75,8 @@ const formatResult = (
   { apiTokenFile, isJson }: { readonly apiTokenFile: string | null; readonly isJson: boolean },
 ): string => {
   if (isJson) return `${JSON.stringify({ user, password, apiTokenFile })}\n`;
-  const passwordLines = password === null ? '' : `password       ${password}\n               This password is shown only once and must be changed at first sign-in.\n`;
+  const passwordLines =
+    password === null ? '' : `password       ${password}\n               This password is shown only once and must be changed at first sign-in.\n`;
   return `administrator  ${user.userName}\n${passwordLines}${apiTokenFile === null ? '' : `API token      ${apiTokenFile}\n`}`;
 };
 

@@ -17,7 +17,9 @@ import { runCommand } from './print-error';
 
 export const joinCommand = (): Command =>
   withConfigOptions(
-    new Command('join').description('Join this host to an existing cluster as a replica. All preflight checks run before the token is used or anything is changed.'),
+    new Command('join').description(
+      'Join this host to an existing cluster as a replica. All preflight checks run before the token is used or anything is changed.',
+    ),
     'write a key to the configuration file as part of the join, for example --set etcd.peer_url=https://10.0.0.11:2380 (repeatable)',
   )
     .option('--invite <text>', 'invitation string, which encodes the join token, the cluster addresses and the CA fingerprint')
@@ -32,7 +34,7 @@ export const joinCommand = (): Command =>
     .option('--no-restart', 'write the configuration but do not restart quorated')
     .option('--force', 'join even if this host belongs to a multi-replica cluster (its data is moved to a backup directory), and roll back any unfinished join')
     .option('--check-only', 'run the preflight checks on this host and on the cluster without changing anything')
-    .option('--json', 'print JSON')
+    .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
       `

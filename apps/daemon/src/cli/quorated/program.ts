@@ -1,5 +1,6 @@
 /** The command line of `quorated`. */
 
+import { formatBytes } from '@quorate/core/text/format';
 import { resolve } from 'node:path';
 import { FindReplicasOutputSchema, type FoundReplica, type GivenPlace, GivenPlaceSchema } from '@quorate/core/cluster/whereabouts';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
@@ -34,7 +35,9 @@ import { userCommand } from './user';
 /** The tree of commands. */
 export const createProgram = (): Command => {
   const program = new Command('quorated')
-    .description('Run and administer a Quorate replica or node on this host. Quorate is a self-hosted, highly available control plane for VMs and background jobs.')
+    .description(
+      'Run and administer a Quorate replica or node on this host. Quorate is a self-hosted, highly available control plane for VMs and background jobs.',
+    )
     .version(QUORATE_VERSION, '-V, --version')
     // "restore" has options and commands below it, which have some of the same.
     .enablePositionalOptions()
@@ -76,12 +79,14 @@ Examples:
 export const loadDaemon = (): Promise<typeof import('./serve')> => import('./serve');
 
 const serveCommand = (): Command =>
-  withConfigOptions(new Command('serve').description('Run this replica in the foreground. SIGTERM starts a graceful shutdown, and a second SIGTERM exits immediately.')).action(
-    (options: ConfigOptions) => runCommand(async () => (await loadDaemon()).serve(options)),
-  );
+  withConfigOptions(
+    new Command('serve').description('Run this replica in the foreground. SIGTERM starts a graceful shutdown, and a second SIGTERM exits immediately.'),
+  ).action((options: ConfigOptions) => runCommand(async () => (await loadDaemon()).serve(options)));
 
 const agentCommand = (): Command =>
-  withConfigOptions(new Command('agent').description('Run the node agent, which runs VMs on a host that is not a replica. VMs keep running when the agent stops.'))
+  withConfigOptions(
+    new Command('agent').description('Run the node agent, which runs VMs on a host that is not a replica. VMs keep running when the agent stops.'),
+  )
     .option('--invite <invitation>', 'join the cluster with the invitation from "quorate node token create", then start the systemd unit if it is installed')
     .option('--name <name>', 'name of the new node, used with --invite (default: the hostname)')
     .option('--foreground', 'after joining with --invite, run in the foreground instead of starting the systemd unit')
@@ -133,7 +138,7 @@ const backupDecodeCommand = (): Command =>
       .argument('<file>', 'cluster backup file to decode')
       .requiredOption('--to <file>', 'output file, created with mode 0600 (must not exist)'),
   )
-    .option('--json', 'print JSON')
+    .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
       `
@@ -149,7 +154,7 @@ const decode = async (file: string, options: DecodeOptions): Promise<void> => {
   const to = resolve(options.to);
   const keys = await keysOf(options);
   const { sizeBytes, sha256 } = await untilInterrupted((signal) => decodeSnapshotFile({ keys, freeBytes }, { file, to }, signal));
-  process.stdout.write(options.json ? `${JSON.stringify({ file: to, sizeBytes, sha256 })}\n` : `Wrote ${to} (${bytes(sizeBytes)}, SHA-256 ${sha256})\n`);
+  process.stdout.write(options.json ? `${JSON.stringify({ file: to, sizeBytes, sha256 })}\n` : `Wrote ${to} (${formatBytes(sizeBytes)}, SHA-256 ${sha256})\n`);
 };
 
 const configCommand = (): Command => {
@@ -160,12 +165,12 @@ const configCommand = (): Command => {
         'Validate the configuration file, environment variables and flags. Reports the location of each error, and any paths the systemd unit cannot access.',
       ),
     )
-      .option('--json', 'print JSON')
+      .option('--json', 'print the result as JSON')
       .action((options: ConfigOptions & { json?: boolean }) => runCommand(() => check(options))),
   );
   command.addCommand(
     withConfigOptions(new Command('show').description('Print the effective configuration, including defaults. Secrets are redacted.'))
-      .option('--json', 'print JSON')
+      .option('--json', 'print the result as JSON')
       .action((options: ConfigOptions & { json?: boolean }) => runCommand(() => show(options))),
   );
   return command;
@@ -188,7 +193,9 @@ const check = async (options: ConfigOptions & { json?: boolean }): Promise<void>
   process.stdout.write(
     options.json
       ? `${JSON.stringify({ ok: true, problems: [], dropIn: null })}\n`
-      : file === null ? `${configPathOf(options)} does not exist; the default configuration is valid\n` : `${file} is valid\n`,
+      : file === null
+        ? `${configPathOf(options)} does not exist; the default configuration is valid\n`
+        : `${file} is valid\n`,
   );
 };
 
@@ -203,15 +210,15 @@ const TIMEOUT_MS = 15_000;
 
 /** `quorated address`: for a cluster whose replicas have moved and do not find each other. */
 const addressCommand = (): Command => {
-  const command = new Command('address').description(
-    'Update replica addresses after all IP addresses have changed, or release the virtual IP.',
-  );
+  const command = new Command('address').description('Update replica addresses after all IP addresses have changed, or release the virtual IP.');
   command.addCommand(
     withConfigOptions(
-      new Command('set').description('Give this replica the new addresses of other replicas. The replicas share the addresses and update the etcd member list when quorum returns.'),
+      new Command('set').description(
+        'Give this replica the new addresses of other replicas. The replicas share the addresses and update the etcd member list when quorum returns.',
+      ),
     )
       .argument('<name=address...>', 'replica name and its new IP address, hostname or URL')
-      .option('--json', 'print JSON')
+      .option('--json', 'print the result as JSON')
       .addHelpText('after', '\nExample:\n  sudo quorated address set quorate-1=10.78.0.12 quorate-2=10.78.0.13')
       .action((places: string[], options: ConfigOptions & { readonly json?: boolean }) => runCommand(() => set(places, options))),
   );

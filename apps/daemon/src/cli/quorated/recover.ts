@@ -1,5 +1,6 @@
 /** `quorated recover`: when the quorum is lost for good, this host goes on alone. */
 
+import { formatTime } from '@quorate/core/text/format';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { RecoveryPlan } from '@quorate/core/recovery/recovery-plan';
@@ -32,7 +33,8 @@ Examples:
   quorated recover apply --report n2.json --confirm n1-g2
   quorated recover undo --confirm n1-g2                 # restore the data from before the recovery`,
     );
-  const verb = (name: string, description: string): Command => withConfigOptions(new Command(name).description(description)).option('--json', 'print JSON');
+  const verb = (name: string, description: string): Command =>
+    withConfigOptions(new Command(name).description(description)).option('--json', 'print the result as JSON');
   const withReports = (made: Command): Command =>
     made.option(
       '--report <file>',
@@ -41,11 +43,13 @@ Examples:
       [],
     );
   command.addCommand(
-    verb('report', "Show the latest Raft log position in this host's data. Read-only, and safe while quorated is running.").action((options: Options) => runCommand(() => report(options))),
+    verb('report', "Show the latest Raft log position in this host's data. Read-only, and safe while quorated is running.").action((options: Options) =>
+      runCommand(() => report(options)),
+    ),
   );
   command.addCommand(
-    withReports(verb('plan', 'Check whether the cluster can be recovered from this host, and show possible data loss and blockers. Makes no changes.')).action((options: Options) =>
-      runCommand(() => plan(options)),
+    withReports(verb('plan', 'Check whether the cluster can be recovered from this host, and show possible data loss and blockers. Makes no changes.')).action(
+      (options: Options) => runCommand(() => plan(options)),
     ),
   );
   command.addCommand(
@@ -127,7 +131,11 @@ const undo = async (options: Options): Promise<void> => {
       undone.undoneFolder === null
         ? ''
         : `\nthe data of generation ${undone.toGeneration} was moved to ${join(host.paths.dataDir, 'set-aside', undone.undoneFolder)}`;
-    print(options, { ok: true, state: undone }, `recovery undone: this host is back at cluster generation ${undone.fromGeneration} with its previous data${aside}\n`);
+    print(
+      options,
+      { ok: true, state: undone },
+      `recovery undone: this host is back at cluster generation ${undone.fromGeneration} with its previous data${aside}\n`,
+    );
   });
 };
 
@@ -176,7 +184,7 @@ const describeReport = (report: SurvivorReport): string =>
   [
     `member      ${report.memberName} (${report.memberId}) of cluster ${report.clusterId}, generation ${report.generation}`,
     `log         term ${report.lastTerm}, index ${report.lastIndex}, commit index ${report.commitIndex}`,
-    `last write  ${formatUtcTime(report.lastWriteAtMs)}`,
+    `last write  ${formatTime(report.lastWriteAtMs)}`,
     `CA key      ${report.hasCaKey ? 'present' : 'missing'}`,
     `members     ${report.members.map(({ name, id, role }) => `${name || id} (${role})`).join(', ') || 'unknown'}`,
     '',
@@ -189,7 +197,7 @@ const describePlan = (plan: RecoveryPlan): string =>
     'Surviving replicas, latest Raft log first:',
     ...plan.survivors.map(
       (one) =>
-        `  ${one.memberName.padEnd(20)} term ${one.lastTerm}, index ${one.lastIndex}${one.entriesBehind === '0' ? '' : ` (${one.entriesBehind} behind)`}, last write ${formatUtcTime(one.lastWriteAtMs)}`,
+        `  ${one.memberName.padEnd(20)} term ${one.lastTerm}, index ${one.lastIndex}${one.entriesBehind === '0' ? '' : ` (${one.entriesBehind} behind)`}, last write ${formatTime(one.lastWriteAtMs)}`,
     ),
     ...(plan.missing.length === 0 ? [] : [`  no report from: ${plan.missing.join(', ')}`]),
     '',

@@ -1,3 +1,4 @@
+import { formatTime } from '@quorate/core/text/format';
 import { mkdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -10,7 +11,9 @@ import { runCommand } from './print-error';
 type OpenOptions = PassphraseOptions & { readonly to?: string; readonly json?: boolean };
 
 export const recoveryKitCommand = (): Command => {
-  const command = new Command('recovery-kit').description('Work with recovery kit files on this host. Does not require a running quorated or a configuration file.');
+  const command = new Command('recovery-kit').description(
+    'Work with recovery kit files on this host. Does not require a running quorated or a configuration file.',
+  );
   command.addCommand(
     withPassphrase(
       new Command('open')
@@ -18,7 +21,7 @@ export const recoveryKitCommand = (): Command => {
         .argument('<file>', 'downloaded recovery kit file'),
     )
       .option('--to <dir>', 'also extract cluster-ca.crt, cluster-ca.key and cluster.key to this directory (mode 0600; existing files are never overwritten)')
-      .option('--json', 'print JSON')
+      .option('--json', 'print the result as JSON')
       .addHelpText(
         'after',
         `
@@ -70,15 +73,15 @@ type Facts = {
 const viewOf = (facts: Facts): string => {
   const rows = [
     ['cluster', facts.clusterId],
-    ['made', `${formatUtcTime(facts.createdAt)} by ${facts.createdBy}`],
-    ['cluster CA', `${facts.caFingerprint}, expires ${formatUtcTime(facts.caUntil)}`],
+    ['created', `${formatTime(facts.createdAt)} by ${facts.createdBy}`],
+    ['cluster CA', `${facts.caFingerprint}, expires ${formatTime(facts.caUntil)}`],
     ['cluster key', facts.clusterKeyId],
     ['generation', String(facts.generation)],
-    ['token', facts.clusterToken],
+    ['cluster token', facts.clusterToken],
     ...facts.replicas.map(({ name, publicUrl, peerUrls }) => ['replica', `${name}  ${publicUrl ?? peerUrls[0] ?? ''}`]),
     ...facts.written.map((file) => ['written', file]),
   ];
-  return `${rows.map(([name = '', value = '']) => `${name.padEnd(12)} ${value}`).join('\n')}\n\nThe recovery kit is valid: the CA key matches the CA certificate, and the cluster key is intact.\n`;
+  return `${rows.map(([name = '', value = '']) => `${name.padEnd(13)} ${value}`).join('\n')}\n\nThe recovery kit is valid: the CA key matches the CA certificate, and the cluster key is intact.\n`;
 };
 
 /** Throws CONFLICT for the first that is there already, before anything is written. */

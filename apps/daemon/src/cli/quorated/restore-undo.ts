@@ -16,17 +16,19 @@ import { runCommand } from './print-error';
 
 type Options = ConfigOptions & { readonly json?: boolean; readonly confirm?: string };
 
-const verb = (name: string, description: string): Command => withConfigOptions(new Command(name).description(description)).option('--json', 'print JSON');
+const verb = (name: string, description: string): Command =>
+  withConfigOptions(new Command(name).description(description)).option('--json', 'print the result as JSON');
 
 /** Adds both to the command that restores a snapshot on this host, whose own options then stand before them. */
 export const withClusterRestore = (restore: Command): Command => restore.enablePositionalOptions().addCommand(statusCommand()).addCommand(undoCommand());
 
 const statusCommand = (): Command =>
-  verb('status', 'Show the progress of the latest full-cluster restore on this host. Read-only, and works whether or not quorated is running.').action((options: Options) =>
-    runCommand(async () => {
-      const record = (await openHere((await hostOf(options)).paths)).current();
-      print(options, { restore: record }, record === null ? 'no restore has been run on this host\n' : describeRecord(record));
-    }),
+  verb('status', 'Show the progress of the latest full-cluster restore on this host. Read-only, and works whether or not quorated is running.').action(
+    (options: Options) =>
+      runCommand(async () => {
+        const record = (await openHere((await hostOf(options)).paths)).current();
+        print(options, { restore: record }, record === null ? 'no restore has been run on this host\n' : describeRecord(record));
+      }),
   );
 
 const undoCommand = (): Command =>

@@ -1,3 +1,4 @@
+import { formatTime, pluralize } from '@quorate/core/text/format';
 import { mkdir } from 'node:fs/promises';
 import { userInfo } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -45,13 +46,16 @@ export const restoreCommand = (): Command =>
     ),
   )
     .option('--from <file>', 'etcd snapshot file to restore')
-    .option('--from-bucket', 'restore from the object store (S3) in workers.backup.s3, using the latest snapshot or the one named by --from, then replay the continuous backup')
+    .option(
+      '--from-bucket',
+      'restore from the object store (S3) in workers.backup.s3, using the latest snapshot or the one named by --from, then replay the continuous backup',
+    )
     .option('--kit <file>', 'recovery kit that contains the cluster CA and cluster key')
     .option('--force', 'move existing data to set-aside/ in the data directory before restoring (the latest three copies are kept)')
     .option('--drop-encrypted', 'restore an unencrypted snapshot without its cluster key, discarding data encrypted with that key, such as 2FA secrets')
     .option('--take-over', 'replace the original cluster, which must be permanently down; jobs, schedules and uploads resume immediately')
     .addOption(new Option('--drill', 'restore as a suspended clone for testing, even though the original cluster is still running').conflicts('takeOver'))
-    .option('--json', 'print JSON')
+    .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
       `
@@ -132,7 +136,7 @@ const restore = async (options: RestoreOptions): Promise<void> => {
 };
 
 const replayWords = ({ snapshot, changes: { segments, upToRevision, completeAt, stopped } }: RestoredFromBucket): string =>
-  `using ${snapshot} and ${count(segments, 'continuous backup segment')} up to revision ${upToRevision}, which include all writes acknowledged before ${formatUtcTime(completeAt)}` +
+  `using ${snapshot} and ${pluralize(segments, 'continuous backup segment')} up to revision ${upToRevision}, which include all writes acknowledged before ${formatTime(completeAt)}` +
   (stopped === null ? '' : `\nwarning: later segments of the continuous backup could not be used: ${stopped}`);
 
 /** Nobody at the terminal: then it is a copy until somebody says otherwise. */

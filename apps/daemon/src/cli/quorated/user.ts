@@ -1,3 +1,4 @@
+import { formatTime } from '@quorate/core/text/format';
 import { CreateUserOutputSchema, ListUsersOutputSchema, type User, UserOutputSchema } from '@quorate/core/api/access';
 import { AppError } from '@quorate/core/errors/app-error';
 import { Command } from 'commander';
@@ -11,7 +12,8 @@ type UserOptions = ConfigOptions & { readonly json?: boolean; readonly disable2f
 /** `quorated user`: help for people who cannot sign in, by whoever is root on a replica. */
 export const userCommand = (): Command => {
   const command = new Command('user').description('Manage users through the local admin socket, for example when no administrator can sign in.');
-  const verb = (name: string, description: string): Command => withConfigOptions(new Command(name).description(description)).option('--json', 'print JSON');
+  const verb = (name: string, description: string): Command =>
+    withConfigOptions(new Command(name).description(description)).option('--json', 'print the result as JSON');
   command.addCommand(verb('list', 'List users.').action((options: UserOptions) => runCommand(() => list(options))));
   command.addCommand(
     verb(
@@ -80,7 +82,13 @@ const tableOf = (users: readonly User[]): string => {
   if (users.length === 0) return 'No users found. Create the first administrator with "quorated init".\n';
   const rows = [
     ['NAME', 'ROLE', 'STATE', '2FA', 'LAST SIGN-IN'],
-    ...users.map((user) => [user.userName, user.role, user.state, user.hasSecondFactor ? 'yes' : 'no', user.lastSignInAt ?? 'never']),
+    ...users.map((user) => [
+      user.userName,
+      user.role,
+      user.state,
+      user.hasSecondFactor ? 'yes' : 'no',
+      user.lastSignInAt === null ? 'never' : formatTime(user.lastSignInAt),
+    ]),
   ];
   const widths = (rows[0] ?? []).map((_, at) => Math.max(...rows.map((row) => (row[at] ?? '').length)));
   return rows

@@ -1,3 +1,5 @@
+import { count } from '../view/words';
+import { formatTime } from '@quorate/core/text/format';
 import { BeginSecondFactorOutputSchema, RecoveryCodesOutputSchema, RevokedSessionsSchema } from '@quorate/core/api/access';
 import { ListPasskeysOutputSchema, type Passkey, PasskeyOutputSchema } from '@quorate/core/api/passkeys';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -38,8 +40,7 @@ const showRecoveryCodes = (...[session, person, create]: SignInArguments): Promi
   showSecret(session, {
     create: () => signInTo(session, person, create),
     view: ({ recoveryCodes }) => recoveryCodesView(recoveryCodes),
-    recover: () =>
-      `Your authenticator app works, but you have no usable recovery codes. Run "quorate account 2fa recovery-codes --user ${person.userName}".`,
+    recover: () => `Your authenticator app works, but you have no usable recovery codes. Run "quorate account 2fa recovery-codes --user ${person.userName}".`,
   });
 
 const accountSecondFactorCodesCommand: AddCommand = (run) =>
@@ -48,7 +49,7 @@ const accountSecondFactorCodesCommand: AddCommand = (run) =>
       'after',
       `
 Examples:
-  quorate account second-factor recovery-codes --user ada`,
+  quorate account 2fa recovery-codes --user ada`,
     )
     .action(
       run(async (session, options: PersonOptions) => {
@@ -61,19 +62,19 @@ Examples:
 
 const accountSecondFactorDisableCommand: AddCommand = (run) =>
   withPerson(verb('disable', 'Disable two-factor authentication (2FA) for your account.'))
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .addHelpText(
       'after',
       `
 Examples:
-  quorate account second-factor disable --user ada`,
+  quorate account 2fa disable --user ada`,
     )
     .action(
       run(async (session, options: PersonOptions & { readonly yes?: boolean }) => {
         const { person } = await readPerson(session, options);
         const { userName, password } = person;
-        const act = 'sign in with the password alone from now on';
-        if (!options.yes) await confirm(session, { word: userName, doing: 'disabling two-factor authentication', act, done: 'removed' });
+        const act = 'disable two-factor authentication';
+        if (!options.yes) await confirm(session, { word: userName, doing: 'disabling two-factor authentication', act, done: 'changed' });
         await signInTo(session, person, ({ client }) => client.ask(z.unknown(), (api, at) => api.account.disableTwoFactor.mutate({ password }, at)));
         show(session, { removed: true }, () => `disabled two-factor authentication for ${userName}\n`);
       }),
@@ -92,7 +93,11 @@ Examples:
     .action(
       run(async (session, options: PersonOptions) => {
         const { terminal, signal } = session;
-        if (!terminal.canAsk) throw new AppError('INVALID_INPUT', { message: 'enabling 2FA requires an interactive terminal', hint: 'Run the command in a terminal, or enable 2FA in the dashboard.' });
+        if (!terminal.canAsk)
+          throw new AppError('INVALID_INPUT', {
+            message: 'enabling 2FA requires an interactive terminal',
+            hint: 'Run the command in a terminal, or enable 2FA in the dashboard.',
+          });
         const { person } = await readPerson(session, options);
         await showRecoveryCodes(session, person, async ({ client }) => {
           const begun = await client.ask(BeginSecondFactorOutputSchema, (api, at) => api.account.enableTwoFactor.mutate({ password: person.password }, at));
@@ -105,7 +110,7 @@ Examples:
 
 const accountUnlinkCommand: AddCommand = (run) =>
   withPerson(verb('unlink', 'Unlink your account from the single sign-on (SSO) identity provider. Also revokes your other sessions.'))
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .addHelpText(
       'after',
       `
@@ -118,8 +123,8 @@ Examples:
       run(async (session, options: PersonOptions & { readonly yes?: boolean }) => {
         const { person } = await readPerson(session, options);
         const { userName, password } = person;
-        const act = 'sign in with the password alone from now on';
-        if (!options.yes) await confirm(session, { word: userName, doing: 'unlinking the identity provider', act, done: 'removed' });
+        const act = 'unlink the identity provider';
+        if (!options.yes) await confirm(session, { word: userName, doing: 'unlinking the identity provider', act, done: 'changed' });
         const removed = await signInTo(session, person, ({ client }) =>
           client.ask(RevokedSessionsSchema, (api, at) => api.account.removeIdentityLink.mutate({ password }, at)),
         );
@@ -140,7 +145,7 @@ const passkeyListCommand: AddCommand = (run) =>
         { title: 'ID', cell: ({ id }: Passkey) => id },
         { title: 'NAME', cell: ({ name }: Passkey) => name },
         { title: 'DOMAIN', cell: ({ rpId }: Passkey) => rpId },
-        { title: 'LAST USED', cell: ({ lastUsedAt }: Passkey) => lastUsedAt ?? 'never' },
+        { title: 'LAST USED', cell: ({ lastUsedAt }: Passkey) => (lastUsedAt === null ? 'never' : formatTime(lastUsedAt)) },
       ];
       show(session, all, () => (all.passkeys.length === 0 ? `${person.userName} has no passkeys\n` : table(columns, all.passkeys, session.terminal)));
     }),
@@ -163,11 +168,11 @@ const passkeyRenameCommand: AddCommand = (run) =>
 const passkeyRemoveCommand: AddCommand = (run) =>
   withPerson(verb('delete', 'Delete one of your passkeys.', ['quorate account passkey remove 5f1c09a2b7d4 --user ada']))
     .argument(...PASSKEY_ID)
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, options: PersonOptions & { readonly yes?: boolean }, [id = '']) => {
         const { person } = await readPerson(session, options);
-        if (!options.yes) await confirm(session, { word: id, doing: 'deleting a passkey', act: 'delete this passkey', done: 'removed' });
+        if (!options.yes) await confirm(session, { word: id, doing: 'deleting a passkey', act: 'delete this passkey', done: 'changed' });
         await signInTo(session, person, ({ client }) =>
           client.ask(z.unknown(), (api, at) => api.account.passkeys.remove.mutate({ id, password: person.password }, at)),
         );

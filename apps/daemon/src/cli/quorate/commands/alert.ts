@@ -1,3 +1,4 @@
+import { formatTime } from '@quorate/core/text/format';
 import { CHANNEL_KINDS, type Channel, type ChannelKind } from '@quorate/core/alerts/channel';
 import {
   type AlertsOutput,
@@ -28,11 +29,11 @@ const alertsView = ({ alerts, channels, mutes }: AlertsOutput, { terminal }: Ses
   const rows = table<AlertsOutput['alerts'][number]>(
     [
       { title: 'STATE', cell: ({ until, severity }) => (until === null ? severity : 'resolved') },
-      { title: 'FINDING', cell: ({ code }) => code },
-      { title: 'ABOUT', cell: ({ subject }) => subject ?? '-' },
-      { title: 'SINCE', cell: ({ since }) => since },
-      { title: 'UNTIL', cell: ({ until }) => until ?? '-', extra: 1 },
-      { title: 'TOLD', cell: ({ told, isMuted }) => [...told, ...(isMuted ? ['(muted)'] : [])].join(', ') || '-' },
+      { title: 'HEALTH CHECK', cell: ({ code }) => code },
+      { title: 'SUBJECT', cell: ({ subject }) => subject ?? '-' },
+      { title: 'STARTED', cell: ({ since }) => formatTime(since) },
+      { title: 'RESOLVED', cell: ({ until }) => (until === null ? '-' : formatTime(until)), extra: 1 },
+      { title: 'NOTIFIED', cell: ({ told, isMuted }) => [...told, ...(isMuted ? ['(muted)'] : [])].join(', ') || '-' },
     ],
     alerts,
     terminal,
@@ -48,7 +49,7 @@ const mutesView = ({ mutes }: Pick<AlertsOutput, 'mutes'>): string =>
   mutes
     .map(
       ({ code, subject, until, reason, by }) =>
-        `${oneLine(`muted until ${formatUtcTime(until)}: ${code}${subject === null ? '' : ` on ${subject}`}, by ${by}${reason === '' ? '' : ` (${reason})`}`)}\n`,
+        `${oneLine(`muted until ${formatTime(until)}: ${code}${subject === null ? '' : ` on ${subject}`}, by ${by}${reason === '' ? '' : ` (${reason})`}`)}\n`,
     )
     .join('') || 'No alerts are muted.\n';
 
@@ -59,10 +60,10 @@ const channelsView = (channels: readonly Channel[], { terminal }: Session): stri
         [
           { title: 'NAME', cell: ({ name }) => name },
           { title: 'KIND', cell: ({ kind }) => kind },
-          { title: 'TO', cell: ({ origin, to }) => (to.length === 0 ? origin : to.join(', ')) },
+          { title: 'DESTINATION', cell: ({ origin, to }) => (to.length === 0 ? origin : to.join(', ')) },
           { title: 'MIN SEVERITY', cell: ({ severity }) => severity },
-          { title: 'QUIET', cell: ({ quiet }) => (quiet === null ? '-' : `${quiet.from}-${quiet.to} ${quiet.timeZone}`), extra: 1 },
-          { title: 'FAILING', cell: ({ failure }) => failure ?? '-' },
+          { title: 'QUIET HOURS', cell: ({ quiet }) => (quiet === null ? '-' : `${quiet.from}-${quiet.to} ${quiet.timeZone}`), extra: 1 },
+          { title: 'LAST ERROR', cell: ({ failure }) => failure ?? '-' },
         ],
         channels,
         terminal,
@@ -200,7 +201,7 @@ const channelTestCommand: AddCommand = (run) =>
 const channelDeleteCommand: AddCommand = (run) =>
   verb('delete', 'Delete a notification channel.', ['quorate alert channel delete pager --yes'])
     .argument('<name>', 'notification channel name')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, { yes }: { yes?: boolean }, [name = '']) => {
         const input = checkInput(ChannelInputSchema, { name });
@@ -214,7 +215,12 @@ const channelDeleteCommand: AddCommand = (run) =>
 /** `quorate alert …`. */
 export const alertCommand = noun('alert', 'List and mute alerts, and manage notification channels.', [
   listCommand,
-  noun('channel', 'Manage notification channels (webhook, Slack, ntfy and email).', [channelListCommand, channelSetCommand, channelTestCommand, channelDeleteCommand]),
+  noun('channel', 'Manage notification channels (webhook, Slack, ntfy and email).', [
+    channelListCommand,
+    channelSetCommand,
+    channelTestCommand,
+    channelDeleteCommand,
+  ]),
   muteCommand,
   unmuteCommand,
 ]);

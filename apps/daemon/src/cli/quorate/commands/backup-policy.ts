@@ -26,10 +26,12 @@ const confirmPolicy = async (session: Session, client: QuorateClient, input: Pre
 };
 
 const backupPolicyResetCommand: AddCommand = (run) =>
-  verb('reset', "Remove the cluster-wide backup policy and use each replica's configuration file again. Prompts before deleting backups. Requires the admin role.", [
-    'quorate backup policy reset',
-  ])
-    .option('--yes', 'do not ask')
+  verb(
+    'reset',
+    "Remove the cluster-wide backup policy and use each replica's configuration file again. Prompts before deleting backups. Requires the admin role.",
+    ['quorate backup policy reset'],
+  )
+    .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, { yes }: { readonly yes?: boolean }) => {
         const client = await session.connect();
@@ -85,7 +87,7 @@ const backupPolicySetCommand: AddCommand = (run) => {
     .option('--s3-secret-stdin', 'read the S3 secret access key from standard input')
     .option('--no-s3', 'stop using the object store for backups')
     .option('--dry-run', 'show the effects of the new policy without applying it')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .addHelpText(
       'after',
       `

@@ -28,9 +28,7 @@ type BrowseOptions = ListOptions & { readonly prefix?: string; readonly text?: s
 type Browsing = { readonly session: Session; readonly client: QuorateClient; readonly name: string };
 
 export const backupBrowseCommand: AddCommand = (run) =>
-  withPaging(
-    verb('browse', 'Browse the records in a cluster backup stored on the connected replica. Requires the operator role.'),
-  )
+  withPaging(verb('browse', 'Browse the records in a cluster backup stored on the connected replica. Requires the operator role.'))
     .argument('<backup>', 'backup name, as shown by "quorate backup list"')
     .option('--prefix <path>', 'list records whose path starts with this prefix, such as access/users/')
     .option('--text <text>', 'list records whose path contains this text')
@@ -78,9 +76,7 @@ const showRecord = async ({ session, client, name }: Browsing, { path, secrets }
 type DiffOptions = ListOptions & { readonly prefix?: string; readonly change?: RecordChange; readonly internal?: boolean; readonly record?: string };
 
 export const backupDiffCommand: AddCommand = (run) =>
-  withPaging(
-    verb('diff', 'Show the records that differ between a cluster backup and the live data or another backup. Requires the operator role.'),
-  )
+  withPaging(verb('diff', 'Show the records that differ between a cluster backup and the live data or another backup. Requires the operator role.'))
     .argument('<backup>', 'backup name, as shown by "quorate backup list"')
     .argument('[other]', 'backup to compare with, or "live" for the current data', 'live')
     .option('--prefix <path>', 'compare only records whose path starts with this prefix, such as access/')
@@ -114,12 +110,14 @@ type RestoreOptions = { readonly path?: readonly string[]; readonly prefix?: rea
 
 export const backupRestoreRecordsCommand: AddCommand = (run) =>
   new Command('restore-records')
-    .description('Restore individual records from a cluster backup, after previewing the changes. Requires the admin role, or the operator role with --dry-run.')
+    .description(
+      'Restore individual records from a cluster backup, after previewing the changes. Requires the admin role, or the operator role with --dry-run.',
+    )
     .argument('<backup>', 'backup name, as shown by "quorate backup list"')
     .option('--path <path...>', 'paths of the records to restore, such as schedules/nightly')
     .option('--prefix <path...>', 'restore all records whose path starts with one of these prefixes, such as schedules/')
     .option('--dry-run', 'show the changes without applying them')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .addHelpText(
       'after',
       `
@@ -132,8 +130,7 @@ Examples:
     )
     .action(
       run(async (session, { path, prefix, dryRun, yes }: RestoreOptions, [name = '']) => {
-        if ((path === undefined) === (prefix === undefined))
-          throw new AppError('INVALID_INPUT', { message: 'specify exactly one of --path and --prefix' });
+        if ((path === undefined) === (prefix === undefined)) throw new AppError('INVALID_INPUT', { message: 'specify exactly one of --path and --prefix' });
         // Each is put back, and can be undone, by itself.
         for (const wish of path === undefined ? [...new Set(prefix)].map((one) => ({ prefix: one })) : [{ paths: [...path] }])
           await restoreSome(session, { name, ...wish }, { dryRun, yes });

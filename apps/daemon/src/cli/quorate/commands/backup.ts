@@ -74,7 +74,7 @@ const backupDeleteCommand: AddCommand = (run) =>
     .argument('<backup>', 'backup name, as shown by "quorate backup list"')
     .option('--replica <name>', 'delete only the copy on this replica (the replica may copy it again if backup copies are enabled)')
     .option('--force', 'allow deleting the last verified copy of the latest verified backup')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, { replica, force, yes }: DeleteOptions, [name = '']) => {
         const client = await session.connect();
@@ -241,7 +241,7 @@ const backupStatusCommand: AddCommand = (run) =>
     'quorate backup status',
     'quorate backup status --json | jq .status.newestVerifiedAgeMs',
   ])
-    .option('--watch', 'go on showing it until interrupted')
+    .option('--watch', 'keep refreshing the output until interrupted')
     .action(
       run(async (session, { watch }: { readonly watch?: boolean }) => {
         const client = await session.connect();

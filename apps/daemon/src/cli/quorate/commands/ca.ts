@@ -57,7 +57,7 @@ const LOOK_EVERY_MS = 500;
 const caRotateStartCommand: AddCommand = (run) =>
   new Command('start')
     .description('Rotate the cluster CA. Creates a new CA, distributes it to all replicas, reissues all certificates, and removes the old CA.')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .option('--pause', 'pause when all replicas trust both CAs, so that you can update clients before running "quorate ca rotate resume"')
     .option('--no-wait', 'return immediately and let the rotation continue in the background')
     .addHelpText(
@@ -103,7 +103,11 @@ const follow = async (session: Session, client: QuorateClient, begun: CaRotation
     if (!session.isJson && line !== told) session.terminal.out(`${line}\n`);
     told = line;
     if (state.isHeld && state.replicas.every(({ isThere }) => isThere))
-      return show(session, { rotation: state }, () => '\nThe rotation is paused. Give clients both CA certificates ("quorate ca bundle"), then run: quorate ca rotate resume\n');
+      return show(
+        session,
+        { rotation: state },
+        () => '\nThe rotation is paused. Give clients both CA certificates ("quorate ca bundle"), then run: quorate ca rotate resume\n',
+      );
     if (state.phase === 'done' || state.phase === 'aborted') return show(session, { rotation: state }, () => `\n${caRotationView(state)}`);
     await sleep(LOOK_EVERY_MS, undefined, { signal: session.signal });
     const next = await client
@@ -127,10 +131,7 @@ const passing = (thrown: unknown, fingerprint: string): null => {
 };
 
 const caRotateStatusCommand: AddCommand = (run) =>
-  verb('status', 'Show the progress of the latest CA rotation on each replica.', [
-    'quorate ca rotate status',
-    'quorate ca rotate status --json',
-  ]).action(
+  verb('status', 'Show the progress of the latest CA rotation on each replica.', ['quorate ca rotate status', 'quorate ca rotate status --json']).action(
     run(async (session) => {
       const client = await session.connect();
       const answer = await client.ask(CaRotationOutputSchema, (api, at) => api.ca.rotation.query(undefined, at));

@@ -8,7 +8,7 @@ const certificateListCommand: AddCommand = (run) =>
     'quorate certificate list',
     `quorate certificate list --json | jq -r '.replicas[].certificates[]? | select(.isRenewed | not) | [.use, .notAfter] | @tsv'`,
   ])
-    .option('--watch', 'go on showing them until interrupted')
+    .option('--watch', 'keep refreshing the output until interrupted')
     .action(
       run(async (session, options: { watch?: boolean }) => {
         const client = await session.connect();
@@ -20,4 +20,5 @@ const certificateListCommand: AddCommand = (run) =>
     );
 
 /** `quorate certificate …`. */
-export const certificateCommand: AddCommand = (run) => verb('certificate', 'Inspect the TLS certificates of the cluster.').addCommand(certificateListCommand(run));
+export const certificateCommand: AddCommand = (run) =>
+  verb('certificate', 'Inspect the TLS certificates of the cluster.').addCommand(certificateListCommand(run));

@@ -10,7 +10,7 @@ const LOOK_EVERY_MS = 500;
 const clusterKeyRotateCommand: AddCommand = (run) =>
   new Command('rotate')
     .description('Rotate the cluster encryption key. Distributes a new key to all voters, then re-encrypts the stored secrets.')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .option('--no-wait', 'return immediately and let the rotation continue in the background')
     .addHelpText(
       'after',
@@ -25,8 +25,7 @@ Create a new recovery kit after the rotation.`,
     .action(
       run(async (session, options: { yes?: boolean; wait?: boolean }) => {
         const client = await session.connect();
-        if (options.yes !== true)
-          await confirm(session, { word: 'rotate', doing: 'rotating the cluster key', act: 'rotate the cluster key', done: 'changed' });
+        if (options.yes !== true) await confirm(session, { word: 'rotate', doing: 'rotating the cluster key', act: 'rotate the cluster key', done: 'changed' });
         const begun = await client.ask(KeyRotationOutputSchema, (api, at) => api.clusterKey.start.mutate(undefined, at));
         let state = begun.rotation;
         if (state === null) throw new AppError('CONFLICT', { message: 'the key rotation did not start' });

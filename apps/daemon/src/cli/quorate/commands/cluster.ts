@@ -25,7 +25,7 @@ const statusCommand: AddCommand = (run) =>
     'quorate cluster status --watch',
     'quorate cluster status --json | jq .quorum.toleranceNow',
   ])
-    .option('--watch', 'go on showing it until interrupted')
+    .option('--watch', 'keep refreshing the output until interrupted')
     .action(
       run(async (session, options: { watch?: boolean }) => {
         if (options.watch) return watchStatus(session, { json: (status) => status, text: (status) => statusView(status, session.terminal) });
@@ -43,7 +43,9 @@ const activeCommand: AddCommand = (run) =>
       const { virtual = { addresses: [], active: null } } = await (await session.connect()).status();
       const { addresses, active } = virtual;
       show(session, virtual, () =>
-        addresses.length === 0 ? 'No virtual IP is configured. To configure one, set virtual_ip.address.\n' : `${active ?? 'no replica'} holds ${addresses.join(', ')}\n`,
+        addresses.length === 0
+          ? 'No virtual IP is configured. To configure one, set virtual_ip.address.\n'
+          : `${active ?? 'no replica'} holds ${addresses.join(', ')}\n`,
       );
     }),
   );
@@ -90,7 +92,7 @@ const SILENCE_MS = 120_000;
 const reclaimCommand: AddCommand = (run) =>
   new Command('defrag')
     .description('Free unused space in the etcd database. Compacts the history, defragments each member (leader last) and clears the NOSPACE alarm.')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .addHelpText(
       'after',
       `
@@ -109,7 +111,7 @@ const reclaim = async (session: Session, { yes }: { yes?: boolean }): Promise<vo
   const usage = await client.ask(DatabaseUsageSchema, (api, at) => api.database.usage.query(undefined, at));
   say(`${databaseView(usage)}\n`);
   const act = 'compact the database and defragment one member at a time';
-  if (yes !== true) await confirm(session, { word: 'defrag', doing: 'defragmenting the database', act, done: 'reclaimed' });
+  if (yes !== true) await confirm(session, { word: 'defrag', doing: 'defragmenting the database', act, done: 'changed' });
   const begun = await client.ask(ReclaimStateSchema, (api, at) => api.database.defragment.mutate(undefined, at));
   const end = await follow(session, { client, begun });
   if (end.error !== null) {

@@ -16,16 +16,16 @@ const configListCommand: AddCommand = (run) =>
 
 const configRemoveCommand: AddCommand = (run) =>
   verb('delete', 'Delete a context from this computer. Its API token is not revoked, so run "quorate logout" first.', [
-    'quorate config remove laptop',
-    'quorate config remove laptop --yes',
+    'quorate config delete laptop',
+    'quorate config delete laptop --yes',
   ])
     .argument('<context>', 'context name, as shown by "quorate config list"')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, options: { yes?: boolean }, [name = '']) => {
         const all = await session.contexts.read();
         contextNamed(all, name);
-        if (!options.yes) await confirm(session, { word: name, doing: `deleting context ${name}`, act: 'delete this context', done: 'removed' });
+        if (!options.yes) await confirm(session, { word: name, doing: `deleting context ${name}`, act: 'delete this context', done: 'deleted' });
         await session.contexts.write(withoutContext(all, name));
         show(session, { removed: name }, () => `deleted context ${name}\n`);
       }),
@@ -41,7 +41,11 @@ const configShowCommand: AddCommand = (run) =>
       run(async (session, _options, [given]) => {
         const all = await session.contexts.read();
         const name = given ?? session.options.context ?? (session.env.QUORATE_CONTEXT || all.current);
-        if (!name) throw new AppError('NOT_FOUND', { message: 'no current context is set', hint: 'Specify a context name. Run "quorate config list" to list the contexts.' });
+        if (!name)
+          throw new AppError('NOT_FOUND', {
+            message: 'no current context is set',
+            hint: 'Specify a context name. Run "quorate config list" to list the contexts.',
+          });
         contextNamed(all, name);
         const context = describeContexts(all).filter((one) => one.name === name);
         show(session, context[0], () => context.map((one) => contextView(one, session.terminal.now())).join(''));

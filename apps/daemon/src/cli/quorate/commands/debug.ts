@@ -18,7 +18,7 @@ import { Option } from 'commander';
 import type { z } from 'zod';
 import type { Session } from '../session';
 import { type Column, oneLine, table } from '../view/table';
-import { bytes } from '../view/words';
+import { bytes, count } from '../view/words';
 import { type AddCommand, checkInput, mayPass, noun, show, verb, wholeNumber } from './command';
 import { tellLost, watchPoll } from './watch';
 
@@ -38,8 +38,8 @@ const hostsView = ({ hosts }: HostsOutput, { terminal }: Session): string => {
     of('DISK FREE', ({ disks }) => disks.map(({ freeBytes }) => bytes(freeBytes)).join(', ')),
     of('QUORATED', ({ daemon }) => use(daemon), 2),
     of('ETCD', ({ etcd }) => use(etcd), 2),
-    of('CLOCK', ({ clockOffsetMs }) => `${clockOffsetMs > 0 ? '+' : ''}${clockOffsetMs} ms`),
-    of('LATENCY (RTT)', ({ roundTrips }) => roundTrips.map(({ to, ms }) => `${to} ${ms === null ? 'none' : `${ms} ms`}`).join(', '), 1),
+    of('CLOCK OFFSET', ({ clockOffsetMs }) => `${clockOffsetMs > 0 ? '+' : ''}${clockOffsetMs} ms`),
+    of('LATENCY (RTT)', ({ roundTrips }) => roundTrips.map(({ to, ms }) => `${to} ${ms === null ? 'unreachable' : `${ms} ms`}`).join(', '), 1),
   ];
   return [table<Host>(columns, hosts, terminal), ...hosts.flatMap(({ problem }) => (problem === null ? [] : [`${oneLine(problem)}\n`]))].join('');
 };
@@ -49,7 +49,7 @@ const hostsCommand: AddCommand = (run) =>
     'quorate debug hosts',
     'quorate debug hosts --watch',
   ])
-    .option('--watch', 'go on showing them until interrupted')
+    .option('--watch', 'keep refreshing the output until interrupted')
     .action(
       run(async (session, { watch }: { watch?: boolean }) => {
         const client = await session.connect();
@@ -67,8 +67,8 @@ type LogOptions = { readonly etcd?: boolean; readonly level: LogLine['level']; r
 
 const logCommand: AddCommand = (run) =>
   verb('logs', 'Print the most recent log lines of a replica. Works without quorum.', [
-    'quorate debug log quorate-1 --level warn',
-    'quorate debug log quorate-1 --etcd --text election --follow',
+    'quorate debug logs quorate-1 --level warn',
+    'quorate debug logs quorate-1 --etcd --text election --follow',
   ])
     .argument('[replica]', 'replica name (default: the connected replica)')
     .option('--etcd', "show the replica's etcd log instead of the quorated log")

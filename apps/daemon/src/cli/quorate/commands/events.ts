@@ -1,3 +1,4 @@
+import { formatTime } from '@quorate/core/text/format';
 import { EventsMessageSchema, ListEventsOutputSchema } from '@quorate/core/api/events';
 import { AppError } from '@quorate/core/errors/app-error';
 import { EVENT_TYPES, type QuorateEvent } from '@quorate/core/events/event';
@@ -40,7 +41,7 @@ const followEvents = async (session: Session, { client, first, filter }: Follow)
 const REMEMBERED = 1_000;
 
 const eventLine = ({ at, type, subject, detail, event_src_id }: QuorateEvent): string =>
-  `${oneLine([at, type, subject, detail].filter((part) => part !== '').join('  '))}  (${oneLine(event_src_id)})\n`;
+  `${oneLine([formatTime(at), type, subject, detail].filter((part) => part !== '').join('  '))}  (${oneLine(event_src_id)})\n`;
 
 type EventsOptions = ListOptions & EventFilter & { readonly follow?: boolean };
 
@@ -78,5 +79,8 @@ const knownTypes = (list: string): string => {
   const names = list.split(',').map((name) => name.trim());
   const unknown = names.find((name) => expandTypes(name).length === 0);
   if (unknown === undefined) return names.join(',');
-  throw new AppError('INVALID_INPUT', { message: `--type: unknown event type ${JSON.stringify(unknown)}`, hint: `Valid event types: ${EVENT_TYPES.join(', ')}.` });
+  throw new AppError('INVALID_INPUT', {
+    message: `--type: unknown event type ${JSON.stringify(unknown)}`,
+    hint: `Valid event types: ${EVENT_TYPES.join(', ')}.`,
+  });
 };

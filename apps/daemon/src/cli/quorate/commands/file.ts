@@ -47,7 +47,8 @@ export const sendFile = async (
   const found = await stat(file).catch(() => null);
   const sha256 = found?.isFile() ? await sumOf(file, signal).catch(() => null) : null;
   signal.throwIfAborted();
-  if (found === null || sha256 === null) throw new AppError('INVALID_INPUT', { message: `cannot read ${file}`, hint: 'Specify a regular file, not a directory or a pipe.' });
+  if (found === null || sha256 === null)
+    throw new AppError('INVALID_INPUT', { message: `cannot read ${file}`, hint: 'Specify a regular file, not a directory or a pipe.' });
   const sizeBytes = found.size;
   const told = createProgress(session, sizeBytes);
   const from = async function* (start: number): AsyncGenerator<Buffer> {
@@ -137,7 +138,10 @@ const getCommand: AddCommand = (run) =>
         const { to = name, force = false } = options;
         const there = await stat(to).catch(() => null);
         if (there !== null && !(force && there.isFile()))
-          throw new AppError('INVALID_INPUT', { message: `${to} already exists`, hint: 'Specify a different path with --to, or use --force to overwrite a regular file.' });
+          throw new AppError('INVALID_INPUT', {
+            message: `${to} already exists`,
+            hint: 'Specify a different path with --to, or use --force to overwrite a regular file.',
+          });
         const client = await session.connect();
         const { file } = await ask(client, name);
         await save(session, { client, file, to }).catch((cause: unknown) => {
@@ -156,7 +160,7 @@ const listView = ({ files, usedBytes, quotaBytes }: ListFilesOutput, { terminal 
       { title: 'SIZE', cell: ({ sizeBytes }) => bytes(sizeBytes), align: 'right' },
       { title: 'COPIES', cell: ({ copies, replicas }) => `${copies} of ${replicas.length}` },
       { title: 'SHA-256', cell: ({ sha256 }) => sha256.slice(0, 12), extra: 1 },
-      { title: 'BY', cell: ({ createdBy }) => createdBy, extra: 2 },
+      { title: 'UPLOADED BY', cell: ({ createdBy }) => createdBy, extra: 2 },
       { title: 'STATE', cell: (file) => Object.values(describeCopies(file)).filter(Boolean).join(': ') },
     ],
     files,
@@ -166,7 +170,9 @@ const listView = ({ files, usedBytes, quotaBytes }: ListFilesOutput, { terminal 
 };
 
 const listCommand: AddCommand = (run) =>
-  verb('list', 'List replicated files and the number of copies of each file.', ["quorate file list --json | jq -r '.files[] | select(.isSafe | not).name'"]).action(
+  verb('list', 'List replicated files and the number of copies of each file.', [
+    "quorate file list --json | jq -r '.files[] | select(.isSafe | not).name'",
+  ]).action(
     run(async (session) => {
       const list = await (await session.connect()).ask(ListFilesOutputSchema, (api, at) => api.files.list.query(undefined, at));
       show(session, list, () => listView(list, session));
@@ -174,9 +180,11 @@ const listCommand: AddCommand = (run) =>
   );
 
 const deleteCommand: AddCommand = (run) =>
-  verb('delete', 'Delete a file from all replicas, or cancel its upload. Files cannot be restored from a cluster backup.', ['quorate file delete debian-13.iso --yes'])
+  verb('delete', 'Delete a file from all replicas, or cancel its upload. Files cannot be restored from a cluster backup.', [
+    'quorate file delete debian-13.iso --yes',
+  ])
     .argument(...NAME)
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, { yes }: { readonly yes?: boolean }, [name = '']) => {
         checkInput(NamedFileSchema, { name }, 'file delete');
@@ -187,4 +195,9 @@ const deleteCommand: AddCommand = (run) =>
     );
 
 /** `quorate file …`. */
-export const fileCommand = noun('file', 'Manage files that are replicated to all replicas, such as disk images and archives.', [putCommand, listCommand, getCommand, deleteCommand]);
+export const fileCommand = noun('file', 'Manage files that are replicated to all replicas, such as disk images and archives.', [
+  putCommand,
+  listCommand,
+  getCommand,
+  deleteCommand,
+]);

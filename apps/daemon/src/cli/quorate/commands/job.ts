@@ -66,12 +66,17 @@ const jobDeleteCommand: AddCommand = (run) =>
     `quorate job list --phase quarantined --all --json | jq -r '.jobs[].id' | xargs quorate job delete --yes`,
   ])
     .argument('<job...>', 'job IDs, as shown by "quorate job list"')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, { yes }: { readonly yes?: boolean }, ids) => {
         const what = ids.length === 1 ? `job ${ids[0]}` : count(new Set(ids).size, 'job');
         if (yes !== true)
-          await confirm(session, { word: 'delete', doing: `deleting ${what}`, act: `permanently delete ${what}, including history, logs and results`, done: 'deleted' });
+          await confirm(session, {
+            word: 'delete',
+            doing: `deleting ${what}`,
+            act: `permanently delete ${what}, including history, logs and results`,
+            done: 'deleted',
+          });
         await eachJob(session, ids, { ask: (api, id, at) => api.jobs.remove.mutate({ id }, at), text: ({ id, phase }) => `deleted ${id} (${phase})` });
       }),
     );
@@ -80,7 +85,10 @@ type JobListOptions = ListOptions & { readonly phase?: JobPhase; readonly queue?
 type Page = Pick<z.input<typeof ListJobsInputSchema>, 'limit' | 'cursor'>;
 
 const jobListCommand: AddCommand = (run) =>
-  withSearch('ID, kind, queue, payload, creator or error', verb('list', 'List jobs. Running jobs are listed first, followed by waiting and finished jobs, newest first in each phase.'))
+  withSearch(
+    'ID, kind, queue, payload, creator or error',
+    verb('list', 'List jobs. Running jobs are listed first, followed by waiting and finished jobs, newest first in each phase.'),
+  )
     .addOption(new Option('--phase <phase>', 'filter by job phase').choices([...JOB_PHASES]))
     .option('--queue <queue>', 'filter by queue')
     .option('--kind <kind>', 'filter by job kind')
@@ -122,9 +130,9 @@ type Read = { readonly client: QuorateClient; readonly id: string; readonly afte
 
 const jobLogCommand: AddCommand = (run) =>
   verb('logs', 'Print the logs of all attempts of a job. The last 256 KiB are kept. With --json, prints one JSON object per log line.', [
-    'quorate job log 1k2j3h4g5f0a5m9x8c7v6b0001a2b3 --timestamps',
-    'quorate job log 1k2j3h4g5f0a5m9x8c7v6b0001a2b3 --follow',
-    `quorate job log 1k2j3h4g5f0a5m9x8c7v6b0001a2b3 --json | jq -r 'select(.stream == "err").text'`,
+    'quorate job logs 1k2j3h4g5f0a5m9x8c7v6b0001a2b3 --timestamps',
+    'quorate job logs 1k2j3h4g5f0a5m9x8c7v6b0001a2b3 --follow',
+    `quorate job logs 1k2j3h4g5f0a5m9x8c7v6b0001a2b3 --json | jq -r 'select(.stream == "err").text'`,
   ])
     .argument('<job>', 'job ID, as shown by "quorate job list"')
     .option('--follow', 'stream new log lines until the job finishes')

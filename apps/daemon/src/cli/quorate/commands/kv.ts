@@ -1,3 +1,4 @@
+import { formatTime } from '@quorate/core/text/format';
 import {
   DeleteKvInputSchema,
   DeleteKvOutputSchema,
@@ -74,12 +75,13 @@ const deleteCommand: AddCommand = (run) =>
   verb('delete', 'Delete a key. Prompts for confirmation unless --if-version is specified.', ['quorate kv delete db/main/master --yes'])
     .argument(...KEY)
     .option('--if-version <n>', 'delete only if the key has this version')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, options: Conditional & { yes?: boolean }, [key = '']) => {
         const input = checkInput(DeleteKvInputSchema, { key, ...conditionOf(options) }, 'kv delete');
         const client = await session.connect();
-        if (!options.yes && input.ifVersion === undefined) await confirm(session, { word: key, doing: `deleting ${key}`, act: 'delete this key', done: 'deleted' });
+        if (!options.yes && input.ifVersion === undefined)
+          await confirm(session, { word: key, doing: `deleting ${key}`, act: 'delete this key', done: 'deleted' });
         const deleted = await client.ask(DeleteKvOutputSchema, (api, at) => api.kv.delete.mutate(input, at));
         show(session, deleted, () => `deleted ${key}\n`);
       }),
@@ -94,8 +96,8 @@ const listView = ({ entries, nextCursor, usedBytes, quotaBytes }: ListKvOutput, 
     [
       { title: 'KEY', cell: ({ key }) => key },
       { title: 'VERSION', cell: ({ version }) => String(version), align: 'right' },
-      { title: 'CHANGED', cell: ({ updatedAt }) => updatedAt, extra: 1 },
-      { title: 'BY', cell: ({ updatedBy }) => updatedBy, extra: 2 },
+      { title: 'MODIFIED', cell: ({ updatedAt }) => formatTime(updatedAt), extra: 1 },
+      { title: 'MODIFIED BY', cell: ({ updatedBy }) => updatedBy, extra: 2 },
       { title: 'VALUE', cell: ({ value }) => (value.length > SHOWN_CHARS ? `${value.slice(0, SHOWN_CHARS - 1)}…` : value) },
     ],
     entries,

@@ -9,7 +9,7 @@ const leaderShowCommand: AddCommand = (run) =>
     'quorate cluster leader show',
     `quorate cluster leader --json | jq -r '.leader.name'`,
   ])
-    .option('--watch', 'go on showing it until interrupted')
+    .option('--watch', 'keep refreshing the output until interrupted')
     .action(
       run(async (session, options: { watch?: boolean }) => {
         const client = await session.connect();
@@ -27,7 +27,7 @@ const leaderTransferCommand: AddCommand = (run) =>
     `quorate cluster leader transfer --yes --json     # before maintenance on the leader's host`,
   ])
     .argument('[member]', 'ID or name of the new leader (default: the most up-to-date voter)')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, options: { yes?: boolean }, [wanted]) => {
         const client = await session.connect();
@@ -42,7 +42,8 @@ const leaderTransferCommand: AddCommand = (run) =>
         if (session.isJson) session.terminal.err(options.yes ? '' : transferView(preview));
         else session.terminal.out(transferView(preview));
         const word = successor.name || successor.id;
-        if (!options.yes) await confirm(session, { word, doing: `transferring leadership to ${word}`, act: 'transfer leadership to this member', done: 'changed' });
+        if (!options.yes)
+          await confirm(session, { word, doing: `transferring leadership to ${word}`, act: 'transfer leadership to this member', done: 'changed' });
         const moved = await client.ask(TransferLeadershipOutputSchema, (api, at) => api.cluster.transferLeadership.mutate({ to: successor.id }, at));
         return show(session, moved, () => `\ntransferred leadership to ${moved.name} (${moved.leaderId}) in ${moved.tookMs} ms\n`);
       }),

@@ -1,4 +1,5 @@
 /** What members are to do: lead or not, rest, restart; and whether the cluster can do without one. */
+import { formatTime } from '@quorate/core/text/format';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BeginMaintenanceInputSchema, DemotedSchema, MemberOutputSchema, type Safety, SafetySchema, SetMemberInputSchema } from '@quorate/core/api/duties';
 import { ListEventsOutputSchema } from '@quorate/core/api/events';
@@ -63,7 +64,7 @@ export const memberDemoteCommand: AddCommand = (run) =>
     .argument('<member>', MEMBER)
     .option('--force', 'demote the voter even if this reduces failure tolerance to an unsafe level')
     .option('--no-wait', 'return as soon as the member is no longer a voter')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, { force = false, wait, yes }: { force?: boolean; wait: boolean; yes?: boolean }, [wanted]) => {
         const { client, members, member } = await connectTo(session, wanted);
@@ -78,16 +79,20 @@ export const memberDemoteCommand: AddCommand = (run) =>
         const isBack = async () => (await client.members()).members.some((one) => one.name === name && one.role === 'standby' && one.phase === 'ready');
         const waits = wait && isUp(member);
         if (waits && !(await keepAsking(session, { ask: isBack, isGood: Boolean, forMs: BACK_WITHIN_MS })))
-          throw new AppError('TIMEOUT', { message: `${name} is no longer a voter but has not yet rejoined as a standby`, hint: 'The demotion may still complete. Check its progress with "quorate status".' });
+          throw new AppError('TIMEOUT', {
+            message: `${name} is no longer a voter but has not yet rejoined as a standby`,
+            hint: 'The demotion may still complete. Check its progress with "quorate status".',
+          });
         show(session, demoted, () => `${name} ${waits ? 'is now a standby' : 'is no longer a voter and will rejoin as a standby'}: ${demoted.after.words}\n`);
       }),
     );
 
 export const memberDrainCommand: AddCommand = (run) =>
-  verb('drain', 'Put a replica in maintenance mode for a limited time. Moves leadership and jobs to other replicas and suppresses warnings about the replica.', [
-    'quorate cluster member drain quorate-2 --for 2h --reason "new disk"',
-    'quorate cluster member drain quorate-2 --json',
-  ])
+  verb(
+    'drain',
+    'Put a replica in maintenance mode for a limited time. Moves leadership and jobs to other replicas and suppresses warnings about the replica.',
+    ['quorate cluster member drain quorate-2 --for 2h --reason "new disk"', 'quorate cluster member drain quorate-2 --json'],
+  )
     .argument('<member>', MEMBER)
     .option('--for <duration>', 'how long maintenance mode lasts, up to 30d', '1h')
     .option('--reason <text>', 'reason for the maintenance, shown to other users')
@@ -96,13 +101,13 @@ export const memberDrainCommand: AddCommand = (run) =>
         const { client, members, member } = await connectTo(session, wanted);
         const input = checkInput(BeginMaintenanceInputSchema, { id: member.id, for: options.for, reason: options.reason });
         const marked = await client.ask(MemberOutputSchema, (api, at) => api.cluster.beginMaintenance.mutate(input, at));
-        const until = marked.member.maintenance?.until ?? 'now';
+        const until = formatTime(marked.member.maintenance?.until ?? session.terminal.now());
         show(session, marked, () => `${member.name} is in maintenance mode until ${until}\n${consequences(describeMaintenance(members, member))}`);
       }),
     );
 
 export const memberResumeCommand: AddCommand = (run) =>
-  verb('uncordon', 'Take a replica out of maintenance mode.', ['quorate cluster member resume quorate-2'])
+  verb('uncordon', 'Take a replica out of maintenance mode.', ['quorate cluster member uncordon quorate-2'])
     .argument('<member>', MEMBER)
     .action(
       run(async (session, _options, [wanted]) => {
@@ -120,7 +125,7 @@ export const memberRestartCommand: AddCommand = (run) =>
     .argument('<member>', MEMBER)
     .option('--force', 'restart even if the cluster loses quorum and rejects writes during the restart')
     .option('--no-wait', 'return as soon as the restart begins')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, { force = false, wait, yes }: { force?: boolean; wait: boolean; yes?: boolean }, [wanted]) => {
         const { client, member } = await connectTo(session, wanted);
@@ -139,7 +144,7 @@ export const memberRestartCommand: AddCommand = (run) =>
             message: `timed out waiting for ${name} to become ready after the restart`,
             hint: 'The replica may still be starting. Check its state with "quorate status".',
           });
-        show(session, asked, () => `${name} ${wait ? 'has restarted and is ready' : 'restarts'}\n`);
+        show(session, asked, () => `${name} ${wait ? 'has restarted and is ready' : 'is restarting'}\n`);
       }),
     );
 
@@ -173,8 +178,7 @@ const WAIT = ['--wait <duration>', 'keep checking for this long until the result
 
 const tellSafety = async (session: Session, wait: string, ask: () => Promise<Safety>): Promise<void> => {
   const forMs = parseDurationMs(wait);
-  if (forMs === null)
-    throw new AppError('INVALID_INPUT', { message: `invalid --wait ${JSON.stringify(wait)}: expected a duration such as 5s or 10m` });
+  if (forMs === null) throw new AppError('INVALID_INPUT', { message: `invalid --wait ${JSON.stringify(wait)}: expected a duration such as 5s or 10m` });
   const safety = await keepAsking(session, { ask, isGood: ({ isSafe }) => isSafe, forMs });
   show(session, safety, () => safetyView(safety));
   requireSafe(safety);

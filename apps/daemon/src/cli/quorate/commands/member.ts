@@ -1,3 +1,4 @@
+import { count } from '../view/words';
 import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
@@ -68,7 +69,7 @@ const memberAddCommand: AddCommand = (run) =>
     .option('--standby', 'add the host as a standby, which replicates all data but does not vote')
     .option('--check-only', 'run the preflight checks on the new host and on the cluster without changing anything')
     .option('--force', 'add the host even if it belongs to another multi-replica cluster (its data is moved to a backup directory)')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .addHelpText(
       'after',
       `
@@ -100,7 +101,12 @@ const addMember = async (session: Session, options: AddOptions): Promise<void> =
     if (checked.error !== null) throw toError(checked.error);
     if (options.checkOnly) return isJson ? terminal.out(session.serialize(checked)) : say(`all checks passed; ${pullInLine(checked)}\n`);
     const word = checked.name ?? url;
-    await confirm(session, { word, doing: `adding ${word}`, act: `add ${url} to this cluster and move its existing data to a backup directory`, done: 'added' });
+    await confirm(session, {
+      word,
+      doing: `adding ${word}`,
+      act: `add ${url} to this cluster and move its existing data to a backup directory`,
+      done: 'added',
+    });
   }
   const asked = await client.ask(PullInStateSchema, (api, at) => api.cluster.addReplica.mutate({ ...ask, checkOnly: false }, at));
   const end = await follow(session, { client, asked, role: options.standby ? 'standby' : 'voter' });
@@ -123,7 +129,10 @@ const follow = async (
     if (state.phase === 'promoted') return state;
     if (state.error !== null) throw toError(state.error);
     if (performance.now() > deadline)
-      throw new AppError('JOIN_TIMEOUT', { message: `timed out waiting for the host to become a ${role} (last status: ${line})`, hint: 'The join may still complete. Check its progress with "quorate status".' });
+      throw new AppError('JOIN_TIMEOUT', {
+        message: `timed out waiting for the host to become a ${role} (last status: ${line})`,
+        hint: 'The join may still complete. Check its progress with "quorate status".',
+      });
     await sleep(LOOK_EVERY_MS, undefined, { signal });
     try {
       state = await client.ask(PullInStateSchema, (api, at) => api.cluster.addReplicaStatus.query({ tokenId: asked.tokenId }, at));
@@ -153,7 +162,7 @@ const memberListCommand: AddCommand = (run) =>
     'quorate cluster member list --watch',
     `quorate cluster member list --json | jq -r '.members[] | select(.isLeader).name'`,
   ])
-    .option('--watch', 'go on showing them until interrupted')
+    .option('--watch', 'keep refreshing the output until interrupted')
     .action(
       run(async (session, options: { watch?: boolean }) => {
         if (options.watch)
@@ -171,7 +180,7 @@ const memberPromoteCommand: AddCommand = (run) =>
     'quorate cluster member promote 8e9e05c52164694d --yes --json',
   ])
     .argument('<member>', 'member ID or name, as shown by "quorate cluster member list"')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, options: { yes?: boolean }, [wanted = '']) => {
         const client = await session.connect();
@@ -198,7 +207,7 @@ const memberRebuildCommand: AddCommand = (run) =>
       "Rebuild a member whose data differs from the majority's. Removes the member, moves its data to a backup directory, and rejoins it as a learner.",
     )
     .argument('<member>', 'member ID or name, as shown by "quorate cluster member list"')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .addHelpText(
       'after',
       `
@@ -229,7 +238,7 @@ const memberRemoveCommand: AddCommand = (run) =>
   ])
     .argument('<member>', 'member ID or name, as shown by "quorate cluster member list"')
     .option('--force', 'remove the member even if this reduces failure tolerance to an unsafe level')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, options: RemoveOptions, [wanted = '']) => {
         const client = await session.connect();
@@ -249,8 +258,11 @@ const memberRemoveCommand: AddCommand = (run) =>
     );
 
 const endedWords = (certificates: number | null): string => {
-  if (certificates === 0) return 'No certificates were on record for this member, so any that it has stay valid until they expire or you rotate the CA ("quorate ca rotate").';
-  return certificates === null ? "The member's certificates will be revoked when another replica detects the removal." : `Revoked ${count(certificates, 'certificate')}.`;
+  if (certificates === 0)
+    return 'No certificates were on record for this member, so any that it has stay valid until they expire or you rotate the CA ("quorate ca rotate").';
+  return certificates === null
+    ? "The member's certificates will be revoked when another replica detects the removal."
+    : `Revoked ${count(certificates, 'certificate')}.`;
 };
 
 /** Says no before asking, when the replica would say no afterwards. */

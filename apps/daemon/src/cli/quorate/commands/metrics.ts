@@ -20,7 +20,7 @@ export const metricsCommand: AddCommand = (run) =>
     .option('--all', 'show all replicas, including the CPU, memory and free disk space of their hosts')
     .option('--until <time>', 'end of the time range, such as 2026-11-21T14:00Z (implies --all)')
     .option('--last <n>', 'number of recent data points to plot, from 1 to 200; with --all, the number of steps in the time range', '60')
-    .option('--watch', 'go on showing them until interrupted')
+    .option('--watch', 'keep refreshing the output until interrupted')
     .addHelpText(
       'after',
       `

@@ -61,7 +61,7 @@ const queueListCommand: AddCommand = (run) =>
       `quorate queue list --json | jq '.queues[] | {name, waiting: .counts.queued}'`,
     ]),
   )
-    .option('--watch', 'go on showing them until interrupted')
+    .option('--watch', 'keep refreshing the output until interrupted')
     .action(
       run(async (session, { watch, search }: Pick<ListOptions, 'search' | 'watch'>) => {
         const client = await session.connect();
@@ -125,7 +125,7 @@ const limitOf = (option: string, text: string): number | null => (text === 'none
 const queueShowCommand: AddCommand = (run) =>
   verb('show', "Show a queue's state, job counts and concurrency limits.", ['quorate queue show default', 'quorate queue show mail --watch'])
     .argument('<queue>', 'queue name, as shown by "quorate queue list"')
-    .option('--watch', 'go on showing it until interrupted')
+    .option('--watch', 'keep refreshing the output until interrupted')
     .action(
       run(async (session, { watch }: { readonly watch?: boolean }, [name = '']) => {
         const client = await session.connect();

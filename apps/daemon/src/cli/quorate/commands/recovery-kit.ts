@@ -1,3 +1,4 @@
+import { formatTime } from '@quorate/core/text/format';
 import { readFile } from 'node:fs/promises';
 import { type CreateRecoveryKitOutput, CreateRecoveryKitOutputSchema, type RecoveryKitState, RecoveryKitStateSchema } from '@quorate/core/api/recovery-kit';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -88,7 +89,7 @@ const recoveryKitShowCommand: AddCommand = (run) =>
 const recoveryKitView = ({ last, problem }: RecoveryKitState): string => {
   const verdict = problem === null ? 'The recovery kit matches the current CA and cluster key.' : problemWords(problem);
   if (last === null) return `${verdict}\n`;
-  return `created      ${formatUtcTime(last.createdAt)} by ${last.createdBy}\ncluster CA   ${last.caFingerprint}\ncluster key  ${last.clusterKeyId}\n\n${verdict}\n`;
+  return `created      ${formatTime(last.createdAt)} by ${last.createdBy}\ncluster CA   ${last.caFingerprint}\ncluster key  ${last.clusterKeyId}\n\n${verdict}\n`;
 };
 
 const problemWords = (problem: KitProblem): string => {
@@ -106,6 +107,9 @@ const problemWords = (problem: KitProblem): string => {
 
 /** `quorate recovery-kit …`. */
 export const recoveryKitCommand: AddCommand = (run) =>
-  verb('recovery-kit', 'Manage the recovery kit, an encrypted copy of the cluster CA and cluster key that you need to restore a backup after losing all replicas.')
+  verb(
+    'recovery-kit',
+    'Manage the recovery kit, an encrypted copy of the cluster CA and cluster key that you need to restore a backup after losing all replicas.',
+  )
     .addCommand(recoveryKitCreateCommand(run))
     .addCommand(recoveryKitShowCommand(run));

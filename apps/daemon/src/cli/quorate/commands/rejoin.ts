@@ -1,3 +1,4 @@
+import { formatTime } from '@quorate/core/text/format';
 import { ListRejoinsOutputSchema, type Rejoin, RejoinSchema } from '@quorate/core/api/rejoins';
 import { oneLine, table } from '../view/table';
 import { ago } from '../view/words';
@@ -26,7 +27,9 @@ const listCommand: AddCommand = (run) =>
   );
 
 const approveCommand: AddCommand = (run) =>
-  verb('approve', 'Approve a rejoin request. The replica moves its old data to a backup directory and joins as a learner.', ['quorate cluster rejoin approve quorate-2'])
+  verb('approve', 'Approve a rejoin request. The replica moves its old data to a backup directory and joins as a learner.', [
+    'quorate cluster rejoin approve quorate-2',
+  ])
     .argument('<name>', 'replica name, as shown by "quorate cluster rejoin list"')
     .action(
       run(async (session, _options, [name = '']) => {
@@ -42,7 +45,7 @@ const approveCommand: AddCommand = (run) =>
 
 const refuseCommand: AddCommand = (run) =>
   verb('deny', 'Deny a rejoin request, regardless of membership.rejoin. The replica stops. You can still approve the request later.', [
-    'quorate cluster rejoin refuse quorate-2',
+    'quorate cluster rejoin deny quorate-2',
   ])
     .argument('<name>', 'replica name, as shown by "quorate cluster rejoin list"')
     .action(
@@ -57,8 +60,8 @@ const WHY = { removed: 'removed', fenced: 'outdated generation', damaged: 'corru
 
 const columns = [
   { title: 'NAME', cell: ({ name }: Rejoin) => name },
-  { title: 'WHY', cell: ({ reason }: Rejoin) => WHY[reason] },
+  { title: 'REASON', cell: ({ reason }: Rejoin) => WHY[reason] },
   { title: 'GENERATION', cell: ({ generation }: Rejoin) => String(generation) },
   { title: 'STATE', cell: ({ state, by }: Rejoin) => (by === null ? state : `${state} by ${by}`) },
-  { title: 'ASKED', cell: ({ askedAt }: Rejoin) => askedAt },
+  { title: 'LAST REQUEST', cell: ({ askedAt }: Rejoin) => formatTime(askedAt) },
 ];

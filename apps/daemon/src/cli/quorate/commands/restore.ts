@@ -70,7 +70,7 @@ const restoreApplyCommand: AddCommand = (run) =>
     'quorate restore apply quorate-20260606T031500Z.db --yes --json',
   ])
     .argument('<backup>', 'backup name, as shown by "quorate backup list"')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, options: { yes?: boolean }, [name = '']) => {
         const client = await session.connect();
@@ -113,7 +113,7 @@ const restoreUndoCommand: AddCommand = (run) =>
     'quorate restore undo 5f0c1d2e3a4b5c6d',
   ])
     .argument('<id>', 'restore ID, as shown by "quorate restore status"')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, options: { yes?: boolean }, [id = '']) => {
         const client = await session.connect();

@@ -48,11 +48,11 @@ const schedulePauseCommand: AddCommand = (run) =>
 
 const scheduleRemoveCommand: AddCommand = (run) =>
   verb('delete', 'Delete a schedule. Jobs that it has already created are kept. Requires the operator role.', [
-    'quorate schedule remove nightly',
-    'quorate schedule remove nightly --yes',
+    'quorate schedule delete nightly',
+    'quorate schedule delete nightly --yes',
   ])
     .argument('<schedule>', 'schedule name, as shown by "quorate schedule list"')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, { yes }: { readonly yes?: boolean }, [name = '']) => {
         const client = await session.connect();
@@ -60,7 +60,7 @@ const scheduleRemoveCommand: AddCommand = (run) =>
         if (yes !== true) {
           const { schedule } = await client.ask(ScheduleOutputSchema, (api, at) => api.schedules.get.query({ name }, at));
           ifMatch = { ifMatch: schedule.etag };
-          await confirm(session, { word: name, doing: `deleting schedule ${name}`, act: 'delete this schedule (its jobs are kept)', done: 'removed' });
+          await confirm(session, { word: name, doing: `deleting schedule ${name}`, act: 'delete this schedule (its jobs are kept)', done: 'deleted' });
         }
         const removed = await client.ask(ScheduleInputSchema, (api, at) => api.schedules.remove.mutate({ name, ...ifMatch }, at));
         show(session, removed, () => `deleted schedule ${removed.name}\n`);
@@ -110,13 +110,21 @@ const scheduleSetCommand: AddCommand = (run) =>
   withJobOptions(
     verb('set', 'Create or update a schedule. When updating, omitted options keep their values. Requires the operator role.')
       .argument('<schedule>', 'schedule name (lowercase letters, digits, ".", "_" and "-")')
-      .addOption(new Option('--cron <expression>', 'cron expression with five fields (minute hour day month weekday), or six fields starting with seconds').conflicts('every'))
+      .addOption(
+        new Option('--cron <expression>', 'cron expression with five fields (minute hour day month weekday), or six fields starting with seconds').conflicts(
+          'every',
+        ),
+      )
       .option('--zone <zone>', 'time zone for --cron, such as Europe/Berlin (default: UTC)')
       .addOption(new Option('--every <duration>', 'run at a fixed interval instead of using --cron, such as 30s, 15m or 1d').conflicts('zone'))
       .option('--kind <kind>', 'kind of job to create on each run'),
   )
     .addOption(
-      new Option('--missed <policy>', 'how to handle runs missed during downtime: skip them, run once, or run all of them (default: once)').choices(['skip', 'once', 'all']),
+      new Option('--missed <policy>', 'how to handle runs missed during downtime: skip them, run once, or run all of them (default: once)').choices([
+        'skip',
+        'once',
+        'all',
+      ]),
     )
     .addOption(new Option('--overlap <policy>', 'whether to start a run while the previous job is unfinished (default: allow)').choices(['allow', 'skip']))
     .option('--paused', 'pause the schedule')
@@ -190,7 +198,7 @@ const scheduleShowCommand: AddCommand = (run) =>
     `quorate schedule show nightly --json | jq -r '.schedule.next[0]'`,
   ])
     .argument('<schedule>', 'schedule name, as shown by "quorate schedule list"')
-    .option('--watch', 'go on showing it until interrupted')
+    .option('--watch', 'keep refreshing the output until interrupted')
     .action(
       run(async (session, { watch }: { readonly watch?: boolean }, [name = '']) => {
         const client = await session.connect();

@@ -4,8 +4,10 @@ import { type AddCommand, confirm, show } from './command';
 /** `quorate cluster take-over`. */
 export const takeOverCommand: AddCommand = (run) =>
   new Command('take-over')
-    .description('Make a restored or cloned cluster replace the original, which resumes its suspended jobs, schedules, alerts and uploads. Requires the admin role.')
-    .option('--yes', 'do not ask')
+    .description(
+      'Make a restored or cloned cluster replace the original, which resumes its suspended jobs, schedules, alerts and uploads. Requires the admin role.',
+    )
+    .option('--yes', 'skip the confirmation prompt')
     .addHelpText(
       'after',
       `
@@ -24,11 +26,18 @@ Examples:
         const held = conditions.find(({ code }) => code === 'CLONE_SUSPENDED' || code === 'BACKUP_LOCATION_CONFLICT');
         if (held !== undefined && options.yes !== true) {
           session.terminal.out(`${held.title}\n${held.why}\nDetails: ${held.evidence}\n`);
-          await confirm(session, { word: 'take-over', doing: 'taking over from the original cluster', act: 'replace the original cluster with this one', done: 'changed' });
+          await confirm(session, {
+            word: 'take-over',
+            doing: 'taking over from the original cluster',
+            act: 'replace the original cluster with this one',
+            done: 'changed',
+          });
         }
         const taken = await client.ask(TakeOverOutputSchema, (api, at) => api.cluster.takeOver.mutate({}, at));
         show(session, taken, () =>
-          taken.wasHeld ? 'This cluster has taken over. Jobs, schedules, alerts and uploads have resumed.\n' : 'This cluster is not suspended, so nothing was changed.\n',
+          taken.wasHeld
+            ? 'This cluster has taken over. Jobs, schedules, alerts and uploads have resumed.\n'
+            : 'This cluster is not suspended, so nothing was changed.\n',
         );
       }),
     );

@@ -34,7 +34,8 @@ const tokenCreateCommand: AddCommand = (run) =>
     .addHelpText(
       'after',
       `
-What a token makes ends with it: when it expires, or is revoked. With the role admin, these scopes are as good as everything:
+Tokens created with an API token become invalid when that token expires or is revoked.
+Combined with the admin role, each of these scopes is equivalent to full access:
 ${Object.entries(scopesLikeAll)
   .map(([scope, why]) => `  ${scope.padEnd(13)}${why}`)
   .join('\n')}
@@ -48,7 +49,10 @@ Examples:
       run(async (session, options: CreateOptions, [given]) => {
         const { name = given, role, ttl, to } = options;
         if (name === undefined)
-          throw new AppError('INVALID_INPUT', { message: 'a token name is required', hint: 'Specify a name, as in: quorate token create "CI" --role operator' });
+          throw new AppError('INVALID_INPUT', {
+            message: 'a token name is required',
+            hint: 'Specify a name, as in: quorate token create "CI" --role operator',
+          });
         const input = { name, role, scopes: parseScopes(options.scope), ttl: options.expiry ? ttl : null };
         const client = await session.connect();
         const delivery = { create: () => create(session, client, input), recover: ({ token }: Created) => revokeApiToken(client, token.id) };
@@ -75,7 +79,10 @@ const create = async (session: Session, client: QuorateClient, input: Input): Pr
     return await ask(input);
   } catch (error) {
     if (!isAppError(error, 'INVALID_INPUT') || error.data.field !== 'password') throw error;
-    return ask({ ...input, password: await askSecret(session, 'Your password: ', 'Use --ttl instead of --no-expiry, or run the command as root on a replica.') });
+    return ask({
+      ...input,
+      password: await askSecret(session, 'Your password: ', 'Use --ttl instead of --no-expiry, or run the command as root on a replica.'),
+    });
   }
 };
 
@@ -88,10 +95,7 @@ const parseScopes = (text: string | undefined) =>
   });
 
 const tokenListCommand: AddCommand = (run) =>
-  withSearch(
-    'name, ID, creator, role or state',
-    verb('list', 'List API tokens, newest first. Administrators see all tokens, and other users see their own.'),
-  )
+  withSearch('name, ID, creator, role or state', verb('list', 'List API tokens, newest first. Administrators see all tokens, and other users see their own.'))
     .addHelpText(
       'after',
       `
@@ -113,11 +117,12 @@ Examples:
 const tokenRevokeCommand: AddCommand = (run) =>
   verb('revoke', 'Revoke an API token.', ['quorate token revoke k3v9x2m4qd', 'quorate token revoke k3v9x2m4qd --yes'])
     .argument('<id>', 'API token ID, as shown by "quorate token list"')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, options: { yes?: boolean }, [id = '']) => {
         const client = await session.connect();
-        if (!options.yes) await confirm(session, { word: id, doing: `revoking ${id}`, act: 'revoke this token (clients that use it lose access)', done: 'revoked' });
+        if (!options.yes)
+          await confirm(session, { word: id, doing: `revoking ${id}`, act: 'revoke this token (clients that use it lose access)', done: 'revoked' });
         const revoked = await client.ask(RevokeApiTokenOutputSchema, (api, at) => api.access.tokens.revoke.mutate({ id }, at));
         show(session, revoked, () => `revoked ${revoked.token.id} (${revoked.token.name})\n`);
       }),

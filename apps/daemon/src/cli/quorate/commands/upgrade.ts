@@ -74,11 +74,10 @@ Examples:
     );
 
 const giveCommand: AddCommand = (run) =>
-  verb(
-    'upload',
-    'Upload a Quorate release to the cluster. The package is verified and stored on every replica until you run "quorate upgrade start".',
-    ['quorate upgrade give quorate-0.3.0.tar.gz', 'quorate upgrade give quorate_0.3.0_all.deb --json'],
-  )
+  verb('upload', 'Upload a Quorate release to the cluster. The package is verified and stored on every replica until you run "quorate upgrade start".', [
+    'quorate upgrade upload quorate-0.3.0.tar.gz',
+    'quorate upgrade upload quorate_0.3.0_all.deb --json',
+  ])
     .argument('<file>', 'release archive (.tar.gz) or Debian package (.deb)')
     .action(
       run(async (session, _options: object, [file = '']) => {
@@ -86,7 +85,10 @@ const giveCommand: AddCommand = (run) =>
           throw new AppError('INVALID_INPUT', { message: `cannot read ${file}`, cause });
         });
         if (content.length > PROGRAM_MAX_BYTES)
-          throw new AppError('PAYLOAD_TOO_LARGE', { message: `${file} is too large to be a Quorate release`, hint: 'Upload the quorate package or archive, not quorate-runtime.' });
+          throw new AppError('PAYLOAD_TOO_LARGE', {
+            message: `${file} is too large to be a Quorate release`,
+            hint: 'Upload the quorate package or archive, not quorate-runtime.',
+          });
         const input = { archive: content.toString('base64'), sha256: createHash('sha256').update(content).digest('hex') };
         const answer = await (await session.connect()).ask(GiveProgramOutputSchema, (api, at) => api.upgrade.uploadPackage.mutate(input, at));
         show(session, answer, () => `uploaded Quorate ${answer.program.version}; run "quorate upgrade start" to install it\n`);
@@ -98,7 +100,7 @@ type StartOptions = WishOptions & { readonly yes?: boolean; readonly wait?: bool
 const upgradeStartCommand: AddCommand = (run) =>
   withWish(new Command('start'))
     .description('Start a rolling upgrade to the Quorate and etcd versions available on the hosts.')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .option('--no-wait', 'return immediately and let the upgrade continue in the background')
     .addHelpText(
       'after',
@@ -135,9 +137,7 @@ const statusCommand: AddCommand = (run) =>
   );
 
 const pauseCommand: AddCommand = (run) =>
-  verb('pause', 'Pause an upgrade after the current replica has restarted. The cluster keeps running with mixed versions.', [
-    'quorate upgrade pause',
-  ]).action(
+  verb('pause', 'Pause an upgrade after the current replica has restarted. The cluster keeps running with mixed versions.', ['quorate upgrade pause']).action(
     run(async (session) => {
       const answer = await (await session.connect()).ask(UpgradeOutputSchema, (api, at) => api.upgrade.pause.mutate(undefined, at));
       show(session, answer, () => upgradeView(answer.upgrade));

@@ -23,7 +23,11 @@ const findUser = async (client: QuorateClient, wanted: string): Promise<User> =>
     if (page.nextCursor === null) break;
     cursor = page.nextCursor;
   }
-  throw new AppError('NOT_FOUND', { message: `no user has the ID or name ${JSON.stringify(wanted)}`, hint: 'Run "quorate user list" to list the users.', data: { wanted } });
+  throw new AppError('NOT_FOUND', {
+    message: `no user has the ID or name ${JSON.stringify(wanted)}`,
+    hint: 'Run "quorate user list" to list the users.',
+    data: { wanted },
+  });
 };
 
 type CreateOptions = { readonly role: Role; readonly displayName?: string; readonly passwordStdin?: boolean };
@@ -71,18 +75,15 @@ Examples:
     );
 
 const userRemoveCommand: AddCommand = (run) =>
-  verb('delete', 'Delete a user and revoke all of their sessions and API tokens.', [
-    'quorate user remove grace',
-    'quorate user remove grace --yes --json',
-  ])
+  verb('delete', 'Delete a user and revoke all of their sessions and API tokens.', ['quorate user delete grace', 'quorate user delete grace --yes --json'])
     .argument('<user>', 'user name or ID, as shown by "quorate user list"')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, options: { yes?: boolean }, [wanted = '']) => {
         const client = await session.connect();
         const { id, etag, userName } = await findUser(client, wanted);
         const act = 'delete this user and revoke their sessions and API tokens';
-        if (!options.yes) await confirm(session, { word: userName, doing: `deleting user ${userName}`, act, done: 'removed' });
+        if (!options.yes) await confirm(session, { word: userName, doing: `deleting user ${userName}`, act, done: 'deleted' });
         const removed = await client.ask(UserOutputSchema, (api, at) => api.access.users.remove.mutate({ id, ifMatch: etag }, at));
         show(session, removed, () => `deleted user ${removed.user.userName}\n`);
       }),
@@ -98,7 +99,7 @@ const userResetPasswordCommand: AddCommand = (run) =>
   )
     .argument('<user>', 'user name or ID, as shown by "quorate user list"')
     .option('--disable-2fa', 'also disable two-factor authentication (2FA), for a user who has lost the authenticator app and recovery codes')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, options: ResetOptions, [wanted = '']) => {
         const client = await session.connect();
@@ -146,8 +147,8 @@ type UpdateOptions = {
 
 const userUpdateCommand: AddCommand = (run) =>
   verb('set', "Change a user's role or display name, or disable or enable the account. Fails if someone else changes the user at the same time.", [
-    'quorate user update grace --role admin',
-    'quorate user update grace --disable',
+    'quorate user set grace --role admin',
+    'quorate user set grace --disable',
   ])
     .argument('<user>', 'user name or ID, as shown by "quorate user list"')
     .addOption(new Option('--role <role>', 'role of the user').choices([...ROLES]))

@@ -1,3 +1,4 @@
+import { formatTime } from '@quorate/core/text/format';
 import type { ApiToken, Session, User } from '@quorate/core/api/access';
 import { oneLine, pairs, table } from './table';
 import { ago, until } from './words';
@@ -31,7 +32,7 @@ export const userView = (user: User, nowMs: number): string =>
     ['password', passwordText(user)],
     ['2FA', user.hasSecondFactor ? 'yes' : 'no'],
     ['SSO subject', user.oidcSubject ?? 'not linked'],
-    ['created', `${formatUtcTime(user.createdAt)} by ${user.createdBy}`],
+    ['created', `${formatTime(user.createdAt)} by ${user.createdBy}`],
     ['last sign-in', ago(user.lastSignInAt, nowMs)],
     ['etag', user.etag],
   ]);
@@ -50,11 +51,11 @@ export const sessionsView = (sessions: readonly Session[], nowMs: number): strin
         [
           { title: 'ID', cell: (session) => `${session.id}${session.isCurrent ? ' (current)' : ''}` },
           { title: 'USER', cell: (session) => session.userName },
-          { title: 'FROM', cell: (session) => session.from },
-          { title: 'WITH', cell: (session) => session.agent },
+          { title: 'ADDRESS', cell: (session) => session.from },
+          { title: 'CLIENT', cell: (session) => session.agent },
           { title: 'SIGNED IN', cell: (session) => `${ago(session.createdAt, nowMs)}, ${session.method}` },
           { title: 'LAST USED', cell: (session) => ago(session.lastUsedAt, nowMs) },
-          { title: 'ENDS', cell: (session) => until(session.expiresAt, nowMs) },
+          { title: 'EXPIRES', cell: (session) => until(session.expiresAt, nowMs) },
         ],
         sessions,
       );
@@ -75,7 +76,7 @@ export const apiTokensView = (tokens: readonly ApiToken[], nowMs: number): strin
             title: 'LAST USED',
             cell: (token) => (token.lastUsedAt === null ? 'never' : `${ago(token.lastUsedAt, nowMs)} from ${token.lastUsedFrom ?? 'unknown'}`),
           },
-          { title: 'BY', cell: (token) => (token.parentId === null ? token.createdBy : `${token.createdBy} (token ${token.parentId})`) },
+          { title: 'CREATED BY', cell: (token) => (token.parentId === null ? token.createdBy : `${token.createdBy} (token ${token.parentId})`) },
         ],
         tokens,
       );
@@ -93,7 +94,7 @@ export const createdApiTokenView = (token: ApiToken, plaintext: string, nowMs: n
   return `${facts}\nSave the token now. It cannot be shown again.\n`;
 };
 
-const stateText = (user: User): string => (user.state === 'locked' && user.lockedUntil !== null ? `locked until ${formatUtcTime(user.lockedUntil)}` : user.state);
+const stateText = (user: User): string => (user.state === 'locked' && user.lockedUntil !== null ? `locked until ${formatTime(user.lockedUntil)}` : user.state);
 
 const passwordText = (user: User): string => {
   if (!user.hasPassword) return user.oidcSubject === null ? 'none' : 'none (uses single sign-on)';

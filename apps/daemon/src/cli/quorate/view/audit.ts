@@ -1,3 +1,4 @@
+import { formatTime } from '@quorate/core/text/format';
 import type { AuditEntry, ListAuditOutput, VerifyAuditOutput } from '@quorate/core/api/audit';
 import { table } from './table';
 
@@ -8,11 +9,11 @@ export const auditView = ({ entries, nextCursor, searched }: ListAuditOutput): s
       ? `No matching entries found (${searched} searched).\n`
       : table<AuditEntry>(
           [
-            { title: 'NO', cell: (entry) => String(entry.seq) },
-            { title: 'AT', cell: (entry) => entry.at },
-            { title: 'WHO', cell: (entry) => entry.actor.name || entry.actor.kind },
-            { title: 'FROM', cell: (entry) => entry.from },
-            { title: 'WHAT', cell: (entry) => entry.action },
+            { title: 'SEQ', cell: (entry) => String(entry.seq) },
+            { title: 'TIME', cell: (entry) => formatTime(entry.at) },
+            { title: 'ACTOR', cell: (entry) => entry.actor.name || entry.actor.kind },
+            { title: 'SOURCE', cell: (entry) => entry.from },
+            { title: 'ACTION', cell: (entry) => entry.action },
             { title: 'TARGET', cell: (entry) => entry.target },
             { title: 'RESULT', cell: (entry) => (entry.code === null ? entry.result : `${entry.result} (${entry.code})`) },
           ],
@@ -23,4 +24,6 @@ export const auditView = ({ entries, nextCursor, searched }: ListAuditOutput): s
 
 /** What a whole chain was found to be. */
 export const verifiedView = ({ entries, firstSeq, lastSeq, lastHash }: VerifyAuditOutput): string =>
-  entries === 0 ? 'The audit log is empty.\n' : `The audit log is intact (${entries} ${entries === 1 ? 'entry' : 'entries'}, ${firstSeq} to ${lastSeq}).\nLatest hash: ${lastHash}\n`;
+  entries === 0
+    ? 'The audit log is empty.\n'
+    : `The audit log is intact (${entries} ${entries === 1 ? 'entry' : 'entries'}, ${firstSeq} to ${lastSeq}).\nLatest hash: ${lastHash}\n`;

@@ -6,7 +6,7 @@ import { moment, until } from './words';
 export const backupPolicyView = (policy: BackupPolicy, nowMs: number): string => {
   const by = policy.setAt === null ? '' : `, set by ${policy.setBy ?? 'an unknown user'} at ${moment(policy.setAt, nowMs)}`;
   const facts = pairs([
-    ['set', policy.source === 'cluster' ? `cluster-wide policy${by}` : 'configuration file of each replica'],
+    ['source', policy.source === 'cluster' ? `cluster-wide policy${by}` : 'configuration file of each replica'],
     ...Object.entries(policy.rules).map(([key, value]) => [key, String(value)] as const),
     ['dir', policy.place.dir ?? '<data_dir>/backups'],
     [
@@ -21,7 +21,10 @@ export const backupPolicyView = (policy: BackupPolicy, nowMs: number): string =>
     [
       { title: 'REPLICA', cell: ({ replica }) => replica },
       { title: 'DIRECTORY', cell: ({ dir }) => dir ?? 'none' },
-      { title: 'POLICY APPLIED', cell: ({ dir, isFollowing }) => (dir === null ? 'no (backups are disabled on this replica)' : isFollowing ? 'yes' : 'not yet') },
+      {
+        title: 'POLICY APPLIED',
+        cell: ({ dir, isFollowing }) => (dir === null ? 'no (backups are disabled on this replica)' : isFollowing ? 'yes' : 'not yet'),
+      },
     ],
     policy.replicas,
   );
@@ -40,8 +43,8 @@ export const policyPreviewView = ({ removed, next }: BackupPolicyPreview, nowMs:
   const gone = table<BackupPolicyPreview['removed'][number]>(
     [
       { title: 'WOULD BE DELETED', cell: ({ name }) => name },
-      { title: 'ON', cell: ({ from }) => from.join(', ') },
-      { title: 'LEFT', cell: ({ isLast }) => (isLast ? 'no copy' : 'other copies') },
+      { title: 'FROM', cell: ({ from }) => from.join(', ') },
+      { title: 'REMAINING', cell: ({ isLast }) => (isLast ? 'no copies' : 'other copies') },
     ],
     removed,
   );

@@ -13,10 +13,10 @@ export const snapshotsView = (snapshots: readonly Snapshot[], nowMs: number, rea
     : table<Snapshot>(
         [
           { title: 'NAME', cell: ({ name }) => name },
-          { title: 'TAKEN', cell: ({ takenAt }) => ago(takenAt, nowMs) },
+          { title: 'CREATED', cell: ({ takenAt }) => ago(takenAt, nowMs) },
           { title: 'SIZE', cell: ({ sizeBytes }) => bytes(sizeBytes), align: 'right' },
           { title: 'STATE', cell: ({ state }) => STATES[state] },
-          { title: 'ON', cell: ({ copies }) => copies.map(copyWord).join(', ') },
+          { title: 'COPIES', cell: ({ copies }) => copies.map(copyWord).join(', ') },
           { title: 'ORIGIN', cell: originText },
           { title: 'REVISION', cell: ({ revision }) => revision ?? '-', align: 'right', isWideOnly: true },
           { title: 'SHA-256', cell: ({ sha256 }) => sha256 ?? '-', isWideOnly: true },
@@ -30,10 +30,13 @@ export const snapshotView = (snapshot: Snapshot, nowMs: number): string => {
   const facts = pairs([
     ['name', snapshot.name],
     ['state', STATES[snapshot.state]],
-    ['taken', `${moment(snapshot.takenAt, nowMs)}, ${originText(snapshot)}`],
-    ['current as of', snapshot.currentAt === snapshot.takenAt ? null : `${moment(snapshot.currentAt, nowMs)}; no data changed between the backup and this time`],
+    ['created', `${moment(snapshot.takenAt, nowMs)}, ${originText(snapshot)}`],
+    [
+      'current as of',
+      snapshot.currentAt === snapshot.takenAt ? null : `${moment(snapshot.currentAt, nowMs)}; no data changed between the backup and this time`,
+    ],
     ['size', bytes(snapshot.sizeBytes)],
-    ['stored', snapshot.encoding === undefined ? null : `${encodingWords(snapshot.encoding)}; ${bytes(snapshot.encoding.plainSizeBytes)} when decoded`],
+    ['encoding', snapshot.encoding === undefined ? null : `${encodingWords(snapshot.encoding)}; ${bytes(snapshot.encoding.plainSizeBytes)} when decoded`],
     ['sha256', snapshot.sha256],
     ['revision', snapshot.revision],
     ['generation', snapshot.generation === null ? null : String(snapshot.generation)],
@@ -42,7 +45,7 @@ export const snapshotView = (snapshot: Snapshot, nowMs: number): string => {
   ]);
   const copies = table<Snapshot['copies'][number]>(
     [
-      { title: 'REPLICA', cell: ({ replica, isReachable, isGone }) => (isReachable ? replica : `${replica} (${isGone === true ? 'gone' : 'away'})`) },
+      { title: 'REPLICA', cell: ({ replica, isReachable, isGone }) => (isReachable ? replica : `${replica} (${isGone === true ? 'removed' : 'unreachable'})`) },
       { title: 'STATE', cell: ({ verification }) => STATES[verification.state] },
       { title: 'VERIFIED', cell: ({ verification }) => (verification.at === null ? '' : ago(verification.at, nowMs)) },
       {
@@ -50,8 +53,8 @@ export const snapshotView = (snapshot: Snapshot, nowMs: number): string => {
         cell: ({ verification }) => (verification.restoreMs === null ? '' : formatDuration(Math.round(verification.restoreMs))),
         align: 'right',
       },
-      { title: 'FROM', cell: ({ copiedFrom }) => copiedFrom ?? '' },
-      { title: 'WHY', cell: whyFailed },
+      { title: 'COPIED FROM', cell: ({ copiedFrom }) => copiedFrom ?? '' },
+      { title: 'ERROR', cell: whyFailed },
     ],
     snapshot.copies,
   );
@@ -73,13 +76,13 @@ export const backupStatusView = (status: BackupStatus, nowMs: number): string =>
     [
       { title: 'REPLICA', cell: ({ replica }) => replica },
       { title: 'BACKUPS', cell: ({ enabled, intervalMs, dir }) => (enabled ? `every ${formatDuration(intervalMs)}` : dir === '' ? 'off' : 'copies only') },
-      { title: 'KEEPS', cell: keepsText },
+      { title: 'RETENTION', cell: keepsText },
       { title: 'DIRECTORY', cell: ({ dir }) => dir },
       { title: 'FREE', cell: ({ freeBytes }) => (freeBytes === null ? '' : bytes(freeBytes)), align: 'right' },
-      { title: 'LAST', cell: ({ lastSuccessAt }) => ago(lastSuccessAt, nowMs) },
-      { title: 'NEXT', cell: ({ nextAt }) => (nextAt === null ? '' : until(nextAt, nowMs)) },
+      { title: 'LAST BACKUP', cell: ({ lastSuccessAt }) => ago(lastSuccessAt, nowMs) },
+      { title: 'NEXT BACKUP', cell: ({ nextAt }) => (nextAt === null ? '' : until(nextAt, nowMs)) },
       {
-        title: 'PROBLEM',
+        title: 'ERROR',
         cell: ({ lastFailure }) => (lastFailure === null ? '' : `${lastFailure.code}: ${lastFailure.message} (${ago(lastFailure.at, nowMs)})`),
       },
     ],
@@ -104,7 +107,10 @@ const followText = ({ replica, offSite, ping }: BackupStatus['replicas'][number]
     const failure = going.lastFailure;
     return `${replica} → ${what}: ${well} ${last}${failure === null ? '' : `; FAILED ${ago(failure.at, nowMs)}: ${failure.code}: ${failure.message}`}`;
   };
-  return [...(offSite === undefined ? [] : [line(offSite.place, 'last upload', offSite)]), ...(ping === undefined ? [] : [line('ping_url', 'last ping', ping)])];
+  return [
+    ...(offSite === undefined ? [] : [line(offSite.place, 'last upload', offSite)]),
+    ...(ping === undefined ? [] : [line('ping_url', 'last ping', ping)]),
+  ];
 };
 
 /** "deleted quorate-….db on n1, n2; n3 is away and deletes it when it is back". */

@@ -19,7 +19,7 @@ export const recordKindsView = ({ snapshot, kinds }: ListRecordKindsOutput): str
       { title: 'KIND', cell: ({ kind }) => kind },
       { title: 'RECORDS', cell: ({ records }) => String(records), align: 'right' },
       { title: 'SIZE', cell: (kind) => (kind.bytes === null ? '…' : bytes(kind.bytes)), align: 'right' },
-      { title: '', cell: ({ isBookkeeping }) => (isBookkeeping ? 'bookkeeping' : '') },
+      { title: '', cell: ({ isBookkeeping }) => (isBookkeeping ? 'internal' : '') },
     ],
     kinds,
   );
@@ -51,7 +51,7 @@ export const recordView = ({ snapshot, record }: ShowRecordOutput): string => {
     ['created at', `revision ${record.createRevision}`],
     ['modified at', `revision ${record.modRevision}`],
     ['lease', record.isLeased ? 'yes (deleted when the lease expires)' : null],
-    ['snapshot', `${snapshot.name} at revision ${snapshot.revision}`],
+    ['backup', `${snapshot.name} at revision ${snapshot.revision}`],
     ['secrets', record.isRedacted ? 'redacted (administrators can use --secrets)' : null],
     ['problem', record.problem],
   ]);

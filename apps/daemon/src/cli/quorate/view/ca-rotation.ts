@@ -1,3 +1,4 @@
+import { formatTime } from '@quorate/core/text/format';
 import type { CaRotationStatus } from '@quorate/core/api/ca-rotation';
 import { pairs, table } from './table';
 
@@ -19,11 +20,11 @@ export const caRotationView = (rotation: CaRotationStatus | null): string => {
   const head = pairs([
     ['rotation', id],
     ['phase', caPhaseText(phase)],
-    ['now', now],
+    ['status', now],
     ['old CA', from],
     ['new CA', to],
-    ['begun', `${formatUtcTime(startedAt)} by ${startedBy}`],
-    ['held', isHeld ? 'after step 1; to continue, run "quorate ca rotate resume"' : null],
+    ['started', `${formatTime(startedAt)} by ${startedBy}`],
+    ['paused', isHeld ? 'after step 1; to continue, run "quorate ca rotate resume"' : null],
     ['can be aborted', canAbort ? 'yes: quorate ca rotate abort' : 'no'],
   ]);
   return now === null ? head : `${head}\n${table(columns, rotation.replicas)}`;
@@ -32,8 +33,8 @@ export const caRotationView = (rotation: CaRotationStatus | null): string => {
 type Row = CaRotationStatus['replicas'][number];
 const columns = [
   { title: 'REPLICA', cell: ({ name, memberId }: Row) => name || memberId },
-  { title: 'ANSWERS', cell: ({ isReachable }: Row) => (isReachable ? 'yes' : 'NO') },
+  { title: 'REACHABLE', cell: ({ isReachable }: Row) => (isReachable ? 'yes' : 'NO') },
   { title: 'TRUSTS', cell: ({ trusts }: Row) => trusts ?? '?' },
   { title: 'CERTIFICATES', cell: ({ issuer }: Row) => (issuer === null ? '?' : `from the ${issuer} CA`) },
-  { title: 'THERE', cell: ({ isThere }: Row) => (isThere ? 'yes' : 'not yet') },
+  { title: 'STEP COMPLETE', cell: ({ isThere }: Row) => (isThere ? 'yes' : 'not yet') },
 ];

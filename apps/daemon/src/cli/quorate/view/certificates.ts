@@ -17,10 +17,10 @@ export const certificatesView = ({ replicas, now }: ListCertificatesOutput): str
 
 const columns = (nowMs: number) => [
   { title: 'REPLICA', cell: (row: Row) => row.replica },
-  { title: 'USE', cell: (row: Row) => row.use },
-  { title: 'ENDS', cell: (row: Row) => (Date.parse(row.notAfter) <= nowMs ? `EXPIRED ${until(row.notAfter, nowMs)}` : until(row.notAfter, nowMs)) },
-  { title: 'ON', cell: (row: Row) => row.notAfter.slice(0, 10) },
-  { title: 'RENEWED', cell: (row: Row) => (row.isRenewed ? 'automatic' : 'manual') },
+  { title: 'PURPOSE', cell: (row: Row) => row.use },
+  { title: 'EXPIRES', cell: (row: Row) => (Date.parse(row.notAfter) <= nowMs ? `EXPIRED ${until(row.notAfter, nowMs)}` : until(row.notAfter, nowMs)) },
+  { title: 'NOT AFTER', cell: (row: Row) => row.notAfter.slice(0, 10) },
+  { title: 'RENEWAL', cell: (row: Row) => (row.isRenewed ? 'automatic' : 'manual') },
   { title: 'SUBJECT', cell: (row: Row) => row.subject },
   { title: 'HOSTS', cell: (row: Row) => row.hosts.join(',') },
 ];

@@ -1,3 +1,4 @@
+import { formatTime } from '@quorate/core/text/format';
 import type { Contexts } from '../context/contexts';
 import { pairs, table } from './table';
 import { until } from './words';
@@ -44,7 +45,7 @@ export const contextView = (context: ShownContext, nowMs: number): string =>
   pairs([
     ['name', `${context.name}${context.isCurrent ? ' (current)' : ''}`],
     ['endpoints', context.endpoints.join(', ')],
-    ['learnt', context.known.length === 0 ? null : context.known.join(', ')],
+    ['discovered', context.known.length === 0 ? null : context.known.join(', ')],
     ['cluster CA', context.caFingerprint ?? context.caFile ?? 'system trust store'],
     ['user', userText(context)],
     ['token expires', context.user === null ? null : expiryText(context, nowMs)],
@@ -54,5 +55,5 @@ const userText = ({ user }: ShownContext): string => (user === null ? '(signed o
 
 const expiryText = ({ user }: ShownContext, nowMs: number): string => {
   if (user === null) return '';
-  return user.expiresAt === null ? 'unknown' : `${until(user.expiresAt, nowMs)} (${user.expiresAt})`;
+  return user.expiresAt === null ? 'unknown' : `${until(user.expiresAt, nowMs)} (${formatTime(user.expiresAt)})`;
 };

@@ -18,9 +18,9 @@ export const databaseView = (usage: DatabaseUsage): string => {
   );
   const list = table(
     [
-      { title: 'RECORDS', cell: ({ name }) => name },
+      { title: 'RECORD TYPE', cell: ({ name }) => name },
       { title: 'KEYS', cell: ({ keys }) => String(keys), align: 'right' },
-      { title: 'BYTES', cell: (family) => bytes(family.bytes), align: 'right' },
+      { title: 'SIZE', cell: (family) => bytes(family.bytes), align: 'right' },
     ],
     families,
   );

@@ -1,3 +1,4 @@
+import { formatTime } from '@quorate/core/text/format';
 import type { ListEventsOutput } from '@quorate/core/api/events';
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { table } from './table';
@@ -7,7 +8,7 @@ export const eventsView = ({ events, nextCursor }: ListEventsOutput): string => 
   if (events.length === 0) return 'No events found.\n';
   const list = table<QuorateEvent>(
     [
-      { title: 'AT', cell: (event) => event.at },
+      { title: 'TIME', cell: (event) => formatTime(event.at) },
       { title: 'EVENT', cell: (event) => event.type },
       { title: 'SUBJECT', cell: (event) => event.subject },
       { title: 'DETAIL', cell: (event) => event.detail },

@@ -1,8 +1,9 @@
 /** All of one job. */
+import { formatTime } from '@quorate/core/text/format';
 import type { Job } from '@quorate/core/api/jobs';
 import { progressText } from './jobs';
 import { oneLine, pairs, table } from './table';
-import { moment, seconds, until } from './words';
+import { moment, seconds } from './words';
 
 /** Facts, then each attempt, then what it was given and what came of it. */
 export const jobView = (job: Job, nowMs: number): string => {
@@ -15,12 +16,12 @@ export const jobView = (job: Job, nowMs: number): string => {
     ['progress', progressText(job) || null],
     ['attempts', `${job.attempts} of ${job.maxAttempts}`],
     ['enqueued', `${moment(job.createdAt, nowMs)} by ${job.createdBy}`],
-    ['next run', job.runAt === null ? null : `${until(job.runAt, nowMs)}, ${moment(job.runAt, nowMs)}`],
+    ['next run', job.runAt === null ? null : moment(job.runAt, nowMs)],
     ['started', at(job.startedAt)],
-    ['ended', at(job.endedAt)],
+    ['finished', at(job.endedAt)],
     ['pinned to', job.replica],
     ['waiting for', job.waitsFor],
-    ['after', job.after.length === 0 ? null : job.after.join(', ')],
+    ['depends on', job.after.length === 0 ? null : job.after.join(', ')],
     ['unique key', job.uniqueKey],
     ['error', job.error === null ? null : `${job.error.code}: ${job.error.message}`],
     ['to fix', job.error?.hint ? oneLine(job.error.hint) : null],
@@ -33,12 +34,12 @@ export const jobView = (job: Job, nowMs: number): string => {
 const attemptsTable = (history: Job['history'], nowMs: number): string =>
   table<Job['history'][number]>(
     [
-      { title: 'TRY', cell: ({ number }) => String(number), align: 'right' },
+      { title: 'ATTEMPT', cell: ({ number }) => String(number), align: 'right' },
       { title: 'REPLICA', cell: ({ replica }) => replica },
-      { title: 'STARTED', cell: ({ startedAt }) => startedAt },
-      { title: 'TOOK', cell: ({ startedAt, endedAt }) => took(startedAt, endedAt, nowMs), align: 'right' },
+      { title: 'STARTED', cell: ({ startedAt }) => formatTime(startedAt) },
+      { title: 'DURATION', cell: ({ startedAt, endedAt }) => took(startedAt, endedAt, nowMs), align: 'right' },
       { title: 'OUTCOME', cell: ({ outcome }) => outcome },
-      { title: 'WHY', cell: ({ error }) => (error === null ? '' : oneLine(`${error.code}: ${error.message}`)) },
+      { title: 'REASON', cell: ({ error }) => (error === null ? '' : oneLine(`${error.code}: ${error.message}`)) },
     ],
     history,
   );

@@ -1,3 +1,4 @@
+import { formatTime } from '@quorate/core/text/format';
 import type { KeyRotationStatus } from '@quorate/core/api/key-rotation';
 import { pairs, table } from './table';
 
@@ -15,10 +16,10 @@ export const keyRotationView = (rotation: KeyRotationStatus | null): string => {
   const head = pairs([
     ['rotation', id],
     ['phase', PHASES[phase]],
-    ['now', now],
+    ['status', now],
     ['old key', from],
     ['new key', to],
-    ['begun', `${formatUtcTime(startedAt)} by ${startedBy}`],
+    ['started', `${formatTime(startedAt)} by ${startedBy}`],
   ]);
   return now === null ? head : `${head}\n${table(columns, replicas)}`;
 };

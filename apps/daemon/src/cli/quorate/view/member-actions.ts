@@ -8,8 +8,8 @@ export const actionsView = (member: Member, actions: Readonly<Record<MemberActio
   return `${oneLine(title)}\n\n${table(
     [
       { title: 'ACTION', cell: (action: MemberAction) => action },
-      { title: 'NOW', cell: (action: MemberAction) => stateOf(actions[action]) },
-      { title: 'WHY', cell: (action: MemberAction) => whyOf(actions[action]) },
+      { title: 'ALLOWED', cell: (action: MemberAction) => stateOf(actions[action]) },
+      { title: 'REASON', cell: (action: MemberAction) => whyOf(actions[action]) },
     ],
     MEMBER_ACTIONS,
   )}`;

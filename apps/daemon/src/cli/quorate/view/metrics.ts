@@ -1,3 +1,4 @@
+import { formatTime } from '@quorate/core/text/format';
 import type { TrendsOutput } from '@quorate/core/api/diagnostics';
 import type { MetricsOutput, MetricsPoint } from '@quorate/core/api/metrics';
 import { formatDuration } from '@quorate/core/config/duration';
@@ -14,11 +15,11 @@ export const metricsView = ({ replica, stepSeconds, quotaBytes, points }: Metric
   const shown = points.slice(-last);
   const newest = shown.at(-1);
   if (newest === undefined) return `${oneLine(replica)} has not collected any metrics yet.\n`;
-  const head = `${oneLine(replica)}: ${seconds(shown.length * stepSeconds)} ending at ${formatUtcTime(newest.at)}, in ${stepSeconds} s steps\n`;
+  const head = `${oneLine(replica)}: ${seconds(shown.length * stepSeconds)} ending at ${formatTime(newest.at)}, in ${stepSeconds} s steps\n`;
   const rows = figures(stepSeconds, quotaBytes).map((figure) => ({ figure, values: shown.map(figure.of) }));
   const list = table(
     [
-      { title: 'FIGURE', cell: ({ figure }) => figure.title },
+      { title: 'METRIC', cell: ({ figure }) => figure.title },
       { title: 'NOW', cell: ({ figure, values }) => valueText(values.at(-1) ?? null, figure), align: 'right' },
       { title: 'MIN', cell: ({ figure, values }) => valueText(extreme(values, Math.min), figure), align: 'right' },
       { title: 'MAX', cell: ({ figure, values }) => valueText(extreme(values, Math.max), figure), align: 'right' },
@@ -39,7 +40,7 @@ export const trendsView = ({ from, stepSeconds, count, replicas }: TrendsOutput)
   });
   const list = table<(typeof rows)[number]>(
     [
-      { title: 'FIGURE', cell: ({ title }) => title },
+      { title: 'METRIC', cell: ({ title }) => title },
       { title: 'REPLICA', cell: ({ replica }) => replica },
       { title: 'LAST', cell: (row) => valueText(row.values.at(-1) ?? null, row), align: 'right' },
       { title: 'MIN', cell: (row) => valueText(extreme(row.values, Math.min), row), align: 'right' },
@@ -49,7 +50,7 @@ export const trendsView = ({ from, stepSeconds, count, replicas }: TrendsOutput)
     rows,
   );
   const problems = replicas.flatMap(({ problem }) => (problem === null ? [] : [`${oneLine(problem)}\n`]));
-  return [`${count} steps of ${formatDuration(stepSeconds * 1_000)} starting at ${formatUtcTime(from)}; a dot means no data\n\n`, list, ...problems].join('');
+  return [`${count} steps of ${formatDuration(stepSeconds * 1_000)} starting at ${formatTime(from)}; a dot means no data\n\n`, list, ...problems].join('');
 };
 
 /** One bar per value between the smallest and the largest of `scale`; a blank where nothing was measured. */

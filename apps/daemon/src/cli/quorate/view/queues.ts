@@ -26,7 +26,7 @@ export const queueView = (queue: Queue): string =>
     ...JOB_PHASES.map((phase) => [phase, String(queue.counts[phase] ?? 0)] as const),
   ]);
 
-const stateText = ({ isPaused }: Queue): string => (isPaused ? 'paused' : 'open');
+const stateText = ({ isPaused }: Queue): string => (isPaused ? 'paused' : 'active');
 
 const limitText = (limit: number | null): string => (limit === null ? 'unlimited' : `${limit}`);
 

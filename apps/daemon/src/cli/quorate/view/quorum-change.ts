@@ -22,21 +22,21 @@ export const promotionView = (member: Member, { before, after }: { before: Quoru
 
 /** Whether the cluster can do without a member now; why not is told as the error that it is. */
 export const safetyView = ({ isSafe, member, before, after }: Safety): string =>
-  `${isSafe ? 'safe' : 'not safe'}: ${oneLine(member === null ? 'the cluster has no leader' : `if ${member.name} goes down`)}\n\n${change({ now: before, then: after, thenTitle: 'THEN' })}`;
+  `${isSafe ? 'safe' : 'not safe'}: ${oneLine(member === null ? 'the cluster has no leader' : `if ${member.name} goes down`)}\n\n${change({ now: before, then: after, thenTitle: 'AFTER' })}`;
 
 /** What the loss of members and links would mean. */
 export const simulationView = (simulated: SimulateOutput): string => {
   const down = simulated.down.map(({ name, id }) => `${name} (${id})`).join(', ');
   const cut = simulated.cut.map(({ from, to }) => `${from.name || from.id} - ${to.name || to.id}`).join(', ');
   const title = `members down: ${oneLine(down === '' ? 'none' : down)}${cut === '' ? '' : `\nlinks down: ${oneLine(cut)}`}`;
-  return `${title}\n\n${change({ now: simulated.now, then: simulated.then, thenTitle: 'THEN' })}${consequences(simulated.consequences)}`;
+  return `${title}\n\n${change({ now: simulated.now, then: simulated.then, thenTitle: 'AFTER' })}${consequences(simulated.consequences)}`;
 };
 
 const change = ({ now, then, thenTitle }: { now: QuorumReport; then: QuorumReport; thenTitle: string }): string => {
   const rows: readonly (readonly [string, (report: QuorumReport) => string])[] = [
     ['voters', (report) => String(report.voters)],
     ['reachable', (report) => String(report.reachable)],
-    ['needed', (report) => String(report.needed)],
+    ['required', (report) => String(report.needed)],
     ['failure tolerance', (report) => String(report.toleranceNow)],
     ['summary', (report) => report.words],
   ];

@@ -35,11 +35,11 @@ export const recordRestoresView = (restores: readonly RecordRestore[], nowMs: nu
   return table<RecordRestore>(
     [
       { title: 'ID', cell: ({ id }) => id },
-      { title: 'WHAT', cell: ({ selection }) => selection },
-      { title: 'FROM', cell: ({ snapshot }) => snapshot },
-      { title: 'BY', cell: ({ by }) => by },
-      { title: 'WHEN', cell: ({ at }) => ago(at, nowMs) },
-      { title: 'WRITTEN', cell: ({ written, planned }) => (written === planned ? String(written) : `${written} of ${planned}`), align: 'right' },
+      { title: 'RECORDS', cell: ({ selection }) => selection },
+      { title: 'BACKUP', cell: ({ snapshot }) => snapshot },
+      { title: 'RESTORED BY', cell: ({ by }) => by },
+      { title: 'TIME', cell: ({ at }) => ago(at, nowMs) },
+      { title: 'RESTORED', cell: ({ written, planned }) => (written === planned ? String(written) : `${written} of ${planned}`), align: 'right' },
       { title: 'UNDONE', cell: ({ undone }) => String(undone), align: 'right' },
       { title: 'UNDO', cell: ({ undoUntil }) => (undoUntil === null ? 'no' : `expires ${until(undoUntil, nowMs)}`) },
     ],

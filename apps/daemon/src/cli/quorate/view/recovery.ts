@@ -1,3 +1,5 @@
+import { seconds } from './words';
+import { formatTime } from '@quorate/core/text/format';
 import type { Recovery, RecoveryPlanOutput, RecoveryReport, RecoveryStatus, Survivor } from '@quorate/core/api/recovery';
 import { oneLine, pairs, table } from './table';
 
@@ -35,7 +37,7 @@ const undoWords = ({ undoRefusal }: RecoveryStatus): string => (undoRefusal === 
 
 const recoveryRows = (recovery: Recovery): [string, string | null][] => [
   [recovery.kind === 'recover' ? 'recovery' : 'undo', `${recovery.outcome}${recovery.phase === null ? '' : ` (${recovery.phase})`}`],
-  ['started by', `${recovery.by}, ${recovery.askedAt}`],
+  ['started by', `${recovery.by} at ${formatTime(recovery.askedAt)}`],
   ['generation', `${recovery.fromGeneration} to ${recovery.toGeneration}`],
   ['data', recovery.proof === null ? null : `${recovery.proof.keys} keys, replayed to revision ${recovery.proof.revision}`],
   ['old data', recovery.folder === null ? null : `set-aside/${recovery.folder}`],
@@ -54,5 +56,5 @@ const memberColumns = [
   { title: 'STATE', cell: stateOf },
   { title: 'TERM', cell: ({ report }: Survivor) => report?.lastTerm ?? '-', align: 'right' as const },
   { title: 'INDEX', cell: ({ report }: Survivor) => report?.lastIndex ?? '-', align: 'right' as const },
-  { title: 'LAST WRITE', cell: ({ report }: Survivor) => (report === null ? '-' : new Date(report.lastWriteAtMs).toISOString()) },
+  { title: 'LAST WRITE', cell: ({ report }: Survivor) => (report === null ? '-' : formatTime(report.lastWriteAtMs)) },
 ];

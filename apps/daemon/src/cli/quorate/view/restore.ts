@@ -1,3 +1,5 @@
+import { bytes } from './words';
+import { formatTime } from '@quorate/core/text/format';
 import type { RestoreCheck, RestorePlan, RestoreStatus, RestoreStatusOutput } from '@quorate/core/api/restore';
 import { describeCounts } from '@quorate/core/restore/counts';
 import { oneLine, pairs, table } from './table';
@@ -9,8 +11,8 @@ export const restorePlanView = (plan: RestorePlan): string => {
   const changes = plan.changes.filter(({ inSnapshot, now, lost, returning }) => inSnapshot !== now || lost !== 0 || returning !== 0);
   const parts = [
     pairs([
-      ['snapshot', plan.name],
-      ['taken', plan.takenAt],
+      ['backup', plan.name],
+      ['created', formatTime(plan.takenAt)],
       ['size', bytes(plan.sizeBytes)],
       ['revision', plan.revision],
       ['replicas', plan.replicas.join(', ')],
@@ -30,8 +32,8 @@ export const restoreStatusView = (restore: RestoreStatus | null): string => {
   const parts = [
     pairs([
       [restore.kind, restore.id],
-      ['snapshot', restore.name],
-      ['started by', `${restore.by} on ${restore.coordinator} at ${formatUtcTime(restore.beganAt)}`],
+      ['backup', restore.name],
+      ['started by', `${restore.by} on ${restore.coordinator} at ${formatTime(restore.beganAt)}`],
       ['generation', `${restore.fromGeneration} to ${restore.toGeneration}`],
       ['phase', restore.phase],
       ['reason', restore.reason],
@@ -45,7 +47,7 @@ export const restoreStatusView = (restore: RestoreStatus | null): string => {
 
 /** One that was asked for later and came to nothing. */
 export const refusedView = (refused: RestoreStatusOutput['refused']): string =>
-  refused === null ? '' : `\n${oneLine(`A later restore, requested by ${refused.by} at ${formatUtcTime(refused.at)}, was rejected: ${refused.reason}`)}\n`;
+  refused === null ? '' : `\n${oneLine(`A later restore, requested by ${refused.by} at ${formatTime(refused.at)}, was rejected: ${refused.reason}`)}\n`;
 
 /** What to do about what failed, under the table: it is a sentence. */
 const toFix = ({ outcome, replica, check, fix }: RestoreCheck): string =>
@@ -63,9 +65,9 @@ const figure = (value: number | null): string => (value === null ? '?' : String(
 const changeColumns = [
   { title: 'KIND', cell: ({ kind }: Change) => kind },
   { title: 'NOW', cell: ({ now }: Change) => String(now), align: 'right' as const },
-  { title: 'SNAPSHOT', cell: ({ inSnapshot }: Change) => String(inSnapshot), align: 'right' as const },
-  { title: 'LOST', cell: ({ lost }: Change) => figure(lost), align: 'right' as const },
-  { title: 'RETURNING', cell: ({ returning }: Change) => figure(returning), align: 'right' as const },
+  { title: 'IN BACKUP', cell: ({ inSnapshot }: Change) => String(inSnapshot), align: 'right' as const },
+  { title: 'REMOVED', cell: ({ lost }: Change) => figure(lost), align: 'right' as const },
+  { title: 'RESTORED', cell: ({ returning }: Change) => figure(returning), align: 'right' as const },
 ];
 
 type Replica = RestoreStatus['replicas'][number];

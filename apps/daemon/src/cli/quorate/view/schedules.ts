@@ -6,15 +6,16 @@ import { ago, moment, until } from './words';
 
 /** One line per schedule, and the names of those that cannot be read. */
 export const schedulesView = ({ schedules, unreadable }: z.infer<typeof ListSchedulesOutputSchema>, nowMs: number): string => {
-  const broken = unreadable.length === 0 ? '' : `\nThese schedules cannot be read and are not running: ${oneLine(unreadable.join(', '))}. Recreate or delete them.\n`;
+  const broken =
+    unreadable.length === 0 ? '' : `\nThese schedules cannot be read and are not running: ${oneLine(unreadable.join(', '))}. Recreate or delete them.\n`;
   if (schedules.length === 0) return `No schedules found. Create one with "quorate schedule set NAME --every 1h --kind KIND".\n${broken}`;
   const list = table<Schedule>(
     [
       { title: 'NAME', cell: ({ name }) => name },
-      { title: 'WHEN', cell: timingText },
+      { title: 'SCHEDULE', cell: timingText },
       { title: 'KIND', cell: ({ job }) => job.kind },
-      { title: 'NEXT', cell: (schedule) => nextText(schedule, nowMs) },
-      { title: 'LAST', cell: ({ last }) => (last === null ? 'never' : `${ago(last.at, nowMs)}: ${last.jobId}`) },
+      { title: 'NEXT RUN', cell: (schedule) => nextText(schedule, nowMs) },
+      { title: 'LAST RUN', cell: ({ last }) => (last === null ? 'never' : `${ago(last.at, nowMs)}: ${last.jobId}`) },
       { title: 'PROBLEM', cell: ({ problem }) => (problem === null ? '' : problem.code) },
     ],
     schedules,
@@ -27,8 +28,8 @@ export const scheduleView = (schedule: Schedule, nowMs: number): string => {
   const { job, last, problem } = schedule;
   const facts = pairs([
     ['name', schedule.name],
-    ['when', timingText(schedule)],
-    ['state', schedule.isPaused ? 'paused' : 'ticks'],
+    ['schedule', timingText(schedule)],
+    ['state', schedule.isPaused ? 'paused' : 'active'],
     ['kind', job.kind],
     ['queue', `${job.queue}, priority ${job.priority}`],
     ['payload', JSON.stringify(job.payload)],
@@ -49,7 +50,7 @@ export const scheduleView = (schedule: Schedule, nowMs: number): string => {
 export const scheduleLine = (schedule: Schedule, nowMs: number): string =>
   `${oneLine([schedule.name, timingText(schedule), nextText(schedule, nowMs)].join('  '))}\n`;
 
-const MISSED = { skip: 'lost', once: 'run once', all: 'run all' } as const satisfies Record<Schedule['missed'], string>;
+const MISSED = { skip: 'skip', once: 'run once', all: 'run all' } as const satisfies Record<Schedule['missed'], string>;
 
 const timingText = ({ timing }: Schedule): string => ('everyMs' in timing ? `every ${formatDuration(timing.everyMs)}` : `${timing.cron} (${timing.zone})`);
 

@@ -1,3 +1,4 @@
+import { formatTime } from '@quorate/core/text/format';
 import type { Setting, SettingsOutput } from '@quorate/core/api/settings';
 import { pairs, table } from './table';
 
@@ -6,11 +7,11 @@ export const settingsView = (output: SettingsOutput, all: boolean): string => {
   const { versions, timers } = output;
   const head = pairs([
     ['replica', output.replica],
-    ['file', output.configFile ?? 'none (using defaults)'],
-    ['data', output.dataDir],
+    ['config file', output.configFile ?? 'none (using defaults)'],
+    ['data directory', output.dataDir],
     ['versions', `quorate ${versions.quorate}, etcd ${versions.etcd}, Node.js ${versions.node}`],
     ['timers', `heartbeat ${timers.heartbeatMs} ms, election ${timers.electionMs} ms`],
-    ['started', output.startedAt],
+    ['started', formatTime(output.startedAt)],
   ]);
   const shown = output.settings.filter((setting) => all || !setting.isDefault);
   if (shown.length === 0) return head;

@@ -1,3 +1,4 @@
+import { formatTime } from '@quorate/core/text/format';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { Condition } from '@quorate/core/health/condition';
 import { paint, type Terminal } from '../terminal';
@@ -12,8 +13,8 @@ export const statusView = (status: ClusterStatus, terminal: Reader): string => {
   const head = pairs([
     ['cluster', `${status.clusterId}, generation ${status.generation}`],
     ['leader', leader === undefined ? 'none' : `${leader.name} (${leader.id}), term ${status.raftTerm}`],
-    ...(status.virtual ? [['address', `${status.virtual.addresses.join(', ')}, held by ${status.virtual.active ?? 'no replica'}`] as const] : []),
-    ['asked', `${status.servedBy.name} (${status.servedBy.role}) at ${formatUtcTime(status.observedAt)}`],
+    ...(status.virtual ? [['virtual IP', `${status.virtual.addresses.join(', ')}, held by ${status.virtual.active ?? 'no replica'}`] as const] : []),
+    ['reported by', `${status.servedBy.name} (${status.servedBy.role}) at ${formatTime(status.observedAt)}`],
     ['cluster CA', status.caFingerprint],
   ]);
   const parts = [

@@ -1,3 +1,4 @@
+import { formatTime } from '@quorate/core/text/format';
 import type { CreateJoinTokenOutput, JoinToken } from '@quorate/core/api/join-tokens';
 import { pairs, table } from './table';
 import { count, until } from './words';
@@ -26,11 +27,11 @@ export const tokensView = (tokens: readonly JoinToken[], nowMs: number): string 
     [
       { title: 'ID', cell: (token) => token.id },
       { title: 'NAME', cell: (token) => token.name ?? '' },
-      { title: 'FOR', cell: (token) => (token.kind === 'node' ? 'node' : 'replica') },
+      { title: 'KIND', cell: (token) => (token.kind === 'node' ? 'node' : 'replica') },
       { title: 'STATE', cell: (token) => token.state },
       { title: 'USES', cell: (token) => `${token.uses.length} of ${token.maxUses}`, align: 'right' },
       { title: 'EXPIRES', cell: (token) => until(token.expiresAt, nowMs) },
-      { title: 'CREATED', cell: (token) => token.createdAt },
+      { title: 'CREATED', cell: (token) => formatTime(token.createdAt) },
       { title: 'BY', cell: (token) => token.createdBy },
     ],
     tokens,
@@ -41,9 +42,9 @@ export const tokensView = (tokens: readonly JoinToken[], nowMs: number): string 
     [
       { title: 'TOKEN', cell: (use) => use.token },
       { title: 'USED BY', cell: (use) => use.memberName },
-      { title: 'FROM', cell: (use) => use.from },
-      { title: 'AT', cell: (use) => use.at },
-      { title: 'JOIN', cell: (use) => use.joinId },
+      { title: 'ADDRESS', cell: (use) => use.from },
+      { title: 'TIME', cell: (use) => formatTime(use.at) },
+      { title: 'JOIN ID', cell: (use) => use.joinId },
     ],
     uses,
   );

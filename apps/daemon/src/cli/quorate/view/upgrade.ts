@@ -1,9 +1,10 @@
+import { formatTime } from '@quorate/core/text/format';
 import type { UpgradePlan, UpgradeStatus } from '@quorate/core/api/upgrade';
 import type { Gate } from '@quorate/core/cluster/upgrade';
 import { wordsOf } from '@quorate/core/cluster/upgrade';
 import { oneLine, pairs, table } from './table';
 
-const MARKS = { ok: 'ok', warning: 'note', red: 'RED' } as const;
+const MARKS = { ok: 'ok', warning: 'note', red: 'FAILED' } as const;
 
 /** What runs and what is there, the rounds, and what stands against them. */
 export const upgradePlanView = ({ replicas, rounds, missing, gates, notes, confirm }: UpgradePlan): string => {
@@ -26,11 +27,11 @@ export const upgradeView = (upgrade: UpgradeStatus | null): string => {
   const head = pairs([
     ['upgrade', id],
     ['state', STATES[state]],
-    ['now', now],
+    ['status', now],
     ...rounds.map((round, at) => [`round ${at + 1} of ${rounds.length}`, `${wordsOf(round)}: ${round.state}`] as const),
-    ['snapshot', snapshot],
-    ['begun', `${formatUtcTime(startedAt)} by ${startedBy}`],
-    ['ended', endedAt],
+    ['backup', snapshot],
+    ['started', `${formatTime(startedAt)} by ${startedBy}`],
+    ['finished', endedAt === null ? null : formatTime(endedAt)],
   ]);
   return `${head}\n${table(statusColumns, replicas)}`;
 };
@@ -64,7 +65,7 @@ const gateColumns = [
 type Row = UpgradeStatus['replicas'][number];
 const statusColumns = [
   { title: 'REPLICA', cell: ({ name, isLeader }: Row) => `${name}${isLeader ? ' (leader)' : ''}` },
-  { title: 'ANSWERS', cell: ({ isReachable }: Row) => (isReachable ? 'yes' : 'NO') },
+  { title: 'REACHABLE', cell: ({ isReachable }: Row) => (isReachable ? 'yes' : 'NO') },
   { title: 'QUORATE', cell: ({ quorate }: Row) => quorate ?? '?' },
   { title: 'ETCD', cell: ({ etcd }: Row) => etcd ?? '?' },
   { title: 'THIS ROUND', cell: ({ isThere }: Row) => (isThere ? 'done' : 'not yet') },

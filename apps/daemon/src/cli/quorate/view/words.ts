@@ -1,5 +1,7 @@
 /** Figures as people read them. Pure. */
 
+import { formatTime } from '@quorate/core/text/format';
+
 const UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB'] as const;
 
 /** 1536 → "1.5 KiB". */
@@ -41,11 +43,12 @@ export const until = (iso: string, nowMs: number): string => {
   return left <= 0 ? `${seconds(-left)} ago` : `in ${seconds(left)}`;
 };
 
-/** A time as people know it here, then as programs tell it, and how long ago: "2026-01-02 04:04:05 GMT+1 (2026-01-02T03:04:05.000Z, 10 s ago)". */
+/** Formats a time in the local time zone, with its distance from now: "2026-01-02 04:04:05 GMT+1 (10 s ago)". */
 export const moment = (iso: string, nowMs: number, zone?: string): string => {
   const distance = Date.parse(iso) > nowMs ? until(iso, nowMs) : ago(iso, nowMs);
   const formatter = new Intl.DateTimeFormat('sv-SE', { dateStyle: 'short', timeStyle: 'long', ...(zone === undefined ? {} : { timeZone: zone }) });
-  return isUtc(formatter.resolvedOptions().timeZone) ? `${iso} (${distance})` : `${formatter.format(Date.parse(iso))} (${iso}, ${distance})`;
+  const time = isUtc(formatter.resolvedOptions().timeZone) ? formatTime(iso) : formatter.format(Date.parse(iso));
+  return `${time} (${distance})`;
 };
 
 const isUtc = (zone: string): boolean => zone === 'UTC' || zone === 'Etc/UTC' || zone === 'GMT';

@@ -10,10 +10,10 @@ export const workersView = (workers: readonly Worker[], nowMs: number): string =
         [
           { title: 'NAME', cell: ({ name }) => name },
           { title: 'TYPE', cell: ({ type }) => type },
-          { title: 'RUNS', cell: ({ running }) => String(running), align: 'right' },
+          { title: 'RUNNING', cell: ({ running }) => String(running), align: 'right' },
           { title: 'LEASE', cell: ({ leaseSeconds }) => (leaseSeconds === null ? '' : `${leaseSeconds} s`), align: 'right' },
-          { title: 'TAKES', cell: ({ type, kinds }) => (type === 'replica' ? 'built-in kinds' : kinds.join(', ')) },
-          { title: 'SINCE', cell: ({ startedAt }) => ago(startedAt, nowMs) },
+          { title: 'JOB KINDS', cell: ({ type, kinds }) => (type === 'replica' ? 'built-in kinds' : kinds.join(', ')) },
+          { title: 'STARTED', cell: ({ startedAt }) => ago(startedAt, nowMs) },
           { title: 'ID', cell: ({ id }) => id },
         ],
         workers,
