@@ -23,7 +23,7 @@ x-replica: &replica
   tmpfs: [/tmp]
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  # Longer than the daemon takes to hand leadership over and stop etcd.
+  # Longer than the daemon takes to transfer leadership and stop etcd.
   stop_grace_period: 60s
   healthcheck:
     test: ["CMD", "node", "/usr/lib/quorate/healthcheck.mjs"]
@@ -33,7 +33,7 @@ x-replica: &replica
 
 x-joiner: &joiner
   <<: *replica
-  # Started, not healthy: from the second start on, the first one has no quorum without these.
+  # Do not wait for quorate-1 to be healthy. After a restart, it needs the other replicas to reach quorum.
   depends_on: [quorate-1]
 
 services:

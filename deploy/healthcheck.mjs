@@ -1,4 +1,4 @@
-// Asks this container's own replica whether it is ready. The certificate is the cluster's and the address is loopback: nothing to verify.
+// Checks whether the replica in this container is ready. The request goes to loopback, so the certificate is not verified.
 import { get as getPlain } from 'node:http';
 import { get as getTls } from 'node:https';
 

@@ -1,16 +1,17 @@
 #!/bin/sh
-# Installs the Quorate that lies beside this file on a host with systemd, as root. What follows goes to "quorated join":
+# Installs the Quorate release in this directory. Requires root and systemd. Arguments are passed to "quorated join".
 #
-#   sh install.sh                       systemctl start quorated begins a cluster then
-#   sh install.sh --invite qri_…        makes the host a replica of that cluster
-#   sh install.sh --node --invite qri_… makes it a node, which needs no etcd: what follows --node goes to "quorated agent"
+#   sh install.sh                       install only; then run "systemctl start quorated" to create a cluster
+#   sh install.sh --invite qri_…        install and join a cluster as a replica
+#   sh install.sh --node --invite qri_… install and join as a node, without etcd; the arguments go to "quorated agent"
 #
-# Where the system has no Node.js and etcd that will do, they come from the replica that QUORATE_FROM names (https://HOST:8443; its CA is ../ca.pem).
+# If the host has no suitable Node.js and etcd, they are downloaded from the replica in QUORATE_FROM (https://HOST:8443),
+# which is verified with ../ca.pem.
 # The exit status is that of the join: it is 0 only if the host became a voter, a standby or a node.
-# Undone by "quorated uninstall".
+# To uninstall, run "quorated uninstall".
 set -eu
 from=${QUORATE_FROM:-}
-unset QUORATE_FROM # the programs take each QUORATE_… for a key of the configuration
+unset QUORATE_FROM # quorated treats every QUORATE_* variable as a configuration key
 as_node=
 if [ "${1:-}" = --node ]; then as_node=yes; shift; fi
 here=$(cd "$(dirname "$0")" && pwd)
@@ -20,22 +21,22 @@ fail() { echo "install.sh: $1" >&2; exit "$2"; }
 # at_least 20.19 "$(node --version)"
 at_least() { [ "$(printf '%s\n%s\n' "$1" "$(echo "$2" | grep -oE '[0-9]+(\.[0-9]+)+' | head -n 1)" | sort -V | head -n 1)" = "$1" ]; }
 
-[ "$(id -u)" = 0 ] || fail 'run it as root' 77
-[ -d /run/systemd/system ] || fail 'this system has no systemd: start "quorated serve" by hand, or in a container' 69
-if dpkg -s quorate > /dev/null 2>&1; then fail 'Quorate is installed here as a package: use "quorated join"' 73; fi
+[ "$(id -u)" = 0 ] || fail 'this script must be run as root' 77
+[ -d /run/systemd/system ] || fail 'systemd is required. Without systemd, run "quorated serve" manually or use the container image.' 69
+if dpkg -s quorate > /dev/null 2>&1; then fail 'Quorate is already installed as a Debian package. To join a cluster, run "quorated join".' 73; fi
 
 # has_runtime ETCD_VERSION: whether the PATH has a usable Node.js and, on a replica, at least that version of etcd.
 has_runtime() { at_least 20.19 "$(node --version 2> /dev/null)" && { [ -n "$as_node" ] || at_least "$1" "$(etcd --version 2> /dev/null)"; }; }
 
 # Unpacks into a temporary directory first, so that programs that do not run here never hide those of the system.
 fetch_runtime() {
-  echo 'fetching Node.js and etcd from the replica'
+  echo 'downloading Node.js and etcd from the replica'
   rm -rf "$runtime.new"
   mkdir -p "$runtime.new"
   if ! curl -fsS --retry 5 --cacert "$here/../ca.pem" --noproxy '*' "$from/install/runtime.tar" | tar -x -C "$runtime.new"; then
     problem="they could not be downloaded from $from"
   elif ! (PATH=$runtime.new/bin:$PATH && has_runtime 3.5.26); then
-    problem="those of $from do not run on this host"
+    problem="the binaries from $from do not run on this host"
   else
     rm -rf "$runtime"
     mv "$runtime.new" "$runtime"
@@ -48,13 +49,13 @@ PATH=$runtime/bin:$PATH
 problem='they were not found'
 # etcd 3.5 cannot join a cluster that runs 3.6, so the replica's etcd is preferred. Files of the runtime package are left to dpkg.
 if [ -n "$from" ] && ! has_runtime 3.6 && ! dpkg -s quorate-runtime > /dev/null 2>&1; then fetch_runtime; fi
-has_runtime 3.5.26 || fail "Quorate needs Node.js 20.19 or newer and etcd 3.5.26 or newer, and $problem. Install them, or the package quorate-runtime." 69
+has_runtime 3.5.26 || fail "Quorate requires Node.js 20.19 or newer and etcd 3.5.26 or newer, but $problem. Install them, or install the quorate-runtime package." 69
 
 rm -rf "$lib.new"
 cp -r "$here" "$lib.new"
 rm -rf "$lib"
 mv "$lib.new" "$lib"
-# What an upgrade brought before is not what was asked for now.
+# Use this release instead of one installed by an earlier cluster upgrade.
 rm -f "$lib-upgrades/current"
 install -d -m 0755 "$lib-upgrades"
 for name in quorated quorate; do
@@ -74,7 +75,7 @@ if [ -n "$as_node" ]; then
 fi
 
 systemctl enable --quiet quorated quorate-install
-[ $# -gt 0 ] || { echo 'installed: "systemctl start quorated" begins a cluster, "quorated join --invite …" joins one'; exit 0; }
+[ $# -gt 0 ] || { echo 'Quorate is installed. Run "systemctl start quorated" to create a cluster, or "quorated join --invite …" to join an existing cluster.'; exit 0; }
 status=0
 quorated join --name "$(hostname)" "$@" || status=$?
 # A host that has not joined must not create a cluster of its own at the next boot.

@@ -28,7 +28,7 @@ try {
   await bundleDaemonParts('ours', root);
   const besideAt = process.argv.indexOf('--beside');
   if (besideAt > 0) await bundleDaemonParts('beside', process.argv[besideAt + 1] ?? '');
-  process.exitCode = await runProgram({ name: 'bench-jobs', args: process.argv.slice(2), describe: 'The benchmark of the job queue' });
+  process.exitCode = await runProgram({ name: 'bench-jobs', args: process.argv.slice(2), describe: 'The job queue benchmark' });
 } catch (error) {
   printProblem(error);
   process.exitCode = 1;

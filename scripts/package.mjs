@@ -18,7 +18,7 @@ const exitUsage = 64;
 const maintainer = 'Quorate <maintainers@quorate.invalid>';
 const nodeVersion = process.versions.node;
 
-const say = (line) => process.stdout.write(`set-up  ${line}\n`);
+const say = (line) => process.stdout.write(`setup   ${line}\n`);
 
 const out = readArguments();
 try {
@@ -38,7 +38,7 @@ function readArguments() {
   try {
     return resolve(parseArgs({ options: { out: { type: 'string', default: join(stateDir, 'packages') } } }).values.out);
   } catch (error) {
-    process.stderr.write(`${error.message}\nnpm run package [-- --out DIR]\n`);
+    process.stderr.write(`${error.message}\nUsage: npm run package [-- --out DIR]\n`);
     process.exit(exitUsage);
   }
 }
@@ -46,7 +46,7 @@ function readArguments() {
 function requireTools() {
   const missing = ['dpkg-deb', 'git', 'ldd', 'tar'].filter((tool) => which(tool) === undefined);
   if (missing.length === 0) return;
-  throw new SetupProblem(`building the packages needs ${missing.join(', ')}`, {
+  throw new SetupProblem(`building the packages requires ${missing.join(', ')}`, {
     detail: 'Build them on Debian or Ubuntu, with git installed. For a container image, run "docker build ." on any system.',
   });
 }
@@ -146,7 +146,7 @@ async function makeClient(dir, version) {
   const about = {
     name: 'quorate-client',
     version,
-    description: 'Typed client of Quorate clusters',
+    description: 'TypeScript client for the Quorate API',
     license: 'Apache-2.0',
     type: 'module',
     types: './index.d.ts',

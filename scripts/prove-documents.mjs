@@ -4,6 +4,6 @@ import { runProgram } from './lib/program.mjs';
 process.exitCode = await runProgram({
   name: 'prove-documents',
   args: process.argv.slice(2),
-  describe: 'The proof of the documents',
+  describe: 'The documentation test',
   needs: { etcdVersions: true },
 });

@@ -45,7 +45,7 @@ function readArguments() {
   try {
     const { values, positionals } = parseArgs({ options: { only: { type: 'string' }, all: { type: 'boolean', default: false } }, allowPositionals: true });
     const names = ['checks', ...projects.map(({ name }) => name)];
-    if (values.only !== undefined && !names.includes(values.only)) throw new Error(`--only is one of ${names.join(', ')}, not ${values.only}`);
+    if (values.only !== undefined && !names.includes(values.only)) throw new Error(`--only must be one of ${names.join(', ')}, not ${values.only}`);
     return { only: values.only, all: values.all, filters: positionals };
   } catch (error) {
     process.stderr.write(`${error.message}\n`);

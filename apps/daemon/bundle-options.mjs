@@ -224,7 +224,7 @@ const banner = `#!/usr/bin/env node
 import { createRequire as __createRequire } from 'node:module';
 const [__major, __minor] = process.versions.node.split('.').map(Number);
 if (__major < 20 || (__major === 20 && __minor < 19)) {
-  process.stderr.write('error: Quorate needs Node.js 20.19 or newer; this is ' + process.versions.node + ' at ' + process.execPath + '\\n');
+  process.stderr.write('error: Quorate requires Node.js 20.19 or newer, but this is ' + process.versions.node + ' at ' + process.execPath + '\\n');
   process.exit(78);
 }
 const require = __createRequire(import.meta.url);`;

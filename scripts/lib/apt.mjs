@@ -37,15 +37,15 @@ export async function unpackDebianPackages({ suite, packages, dir, target }) {
     await unpackAll(debs, target);
     return;
   }
-  throw new SetupProblem(`apt could not fetch ${packages.join(' and ')} of suite ${suite} from this machine's mirror`, { detail: last });
+  throw new SetupProblem(`apt failed to download ${packages.join(' and ')} (suite ${suite}) from the configured mirror`, { detail: last });
 }
 
 /** A release that is not out yet is signed with the keys of those before it, so the whole keyring is taken and not one release's. */
 function findKeyring() {
   const found = ['debian-archive-keyring.pgp', 'debian-archive-keyring.gpg'].map((name) => join(keyringDir, name)).find(existsSync);
   if (found !== undefined) return found;
-  throw new SetupProblem('the Debian archive keyring is not installed, so nothing could be verified', {
-    detail: 'As root: apt-get install debian-archive-keyring',
+  throw new SetupProblem('cannot verify packages because the Debian archive keyring is not installed', {
+    detail: 'Run "apt-get install debian-archive-keyring" as root.',
   });
 }
 
@@ -56,7 +56,7 @@ function findKeyring() {
 export async function findMirrors() {
   const listed = await capture('apt-get', ['update', '--print-uris']);
   const mirrors = parseMirrors(listed.stdout, ownCodename());
-  if (mirrors.length === 0) throw new SetupProblem('apt on this machine names no Debian mirror', { detail: tail(listed.stderr) });
+  if (mirrors.length === 0) throw new SetupProblem('no Debian mirror is configured in apt', { detail: tail(listed.stderr) });
   return mirrors;
 }
 
@@ -130,7 +130,7 @@ async function unpackAll(debs, target) {
 /** What to do when apt (with gpgv, or with sqv in newer ones) does not know who signed the release. */
 function adviceOnKeys(words) {
   if (!/NO_PUBKEY|Missing key/.test(words)) return '';
-  return "\nThis machine's Debian archive keyring is too old. As root: apt-get update && apt-get install debian-archive-keyring";
+  return '\nThe Debian archive keyring on this host is outdated. Run "apt-get update && apt-get install debian-archive-keyring" as root.';
 }
 
 function tail(text) {

@@ -29,7 +29,7 @@ export async function ensureDebianGuest({ say }) {
   const digest = createHash('sha256').update(suite).update(readFileSync(buildScript)).digest('hex');
   if (existsSync(image) && existsSync(stampFile) && readFileSync(stampFile, 'utf8') === digest) return;
 
-  say('building the Debian guest for the cloud-init drill; this takes a few minutes');
+  say('building the Debian guest image for the cloud-init test; this takes a few minutes');
   const [mirror] = await findMirrors();
   const dir = join(toolsDir, 'debian-guest-build');
   rmSync(dir, { recursive: true, force: true });

@@ -19,13 +19,15 @@ export async function ensureEtcdVersions({ say }) {
   for (const version of Object.values(etcdVersions)) {
     const bin = join(etcdVersionsDir, version);
     if (etcdPrograms.every((name) => existsSync(join(bin, name)))) continue;
-    say(`building etcd ${version}, for the tests of upgrades`);
+    say(`building etcd ${version} for the upgrade tests`);
     try {
       await buildEtcd(version, bin);
     } catch (error) {
       if (!(error instanceof SetupProblem)) throw error;
-      const detail = [error.message, error.detail, `Or put ${etcdPrograms.join(', ')} of etcd ${version} into ${bin}.`].filter(Boolean).join('\n');
-      throw new SetupProblem(`etcd ${version} is missing, with which npm run test:all tests upgrades`, { detail, cause: error });
+      const detail = [error.message, error.detail, `Alternatively, copy ${etcdPrograms.join(', ')} from etcd ${version} into ${bin}.`]
+        .filter(Boolean)
+        .join('\n');
+      throw new SetupProblem(`etcd ${version} is missing and is required for the upgrade tests in "npm run test:all"`, { detail, cause: error });
     }
   }
 }
@@ -37,7 +39,7 @@ export async function ensureEtcdVersions({ say }) {
  */
 export async function buildEtcd(version, bin) {
   const go = which('go', [process.env.PATH ?? '', '/usr/local/go/bin'].join(delimiter));
-  if (go === undefined) throw new SetupProblem('Go was not found', { detail: 'Install Go 1.24 or newer, so that "go" is on the PATH.' });
+  if (go === undefined) throw new SetupProblem('Go was not found', { detail: 'Install Go 1.24 or newer and add "go" to the PATH.' });
   mkdirSync(etcdVersionsDir, { recursive: true });
   const dir = mkdtempSync(join(etcdVersionsDir, 'build-'));
   try {

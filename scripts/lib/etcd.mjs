@@ -57,7 +57,7 @@ export async function findEtcdOnPath({ searchPath = process.env.PATH ?? '', mini
 
 async function fetchCopy({ say, pinned }) {
   const fromDebian = (dir, target) => {
-    say(`fetching etcd from Debian ${suite} into the project`);
+    say(`downloading etcd from Debian ${suite} into the project directory`);
     return unpackDebianPackages({ suite, packages: ['etcd-server', 'etcd-client'], dir, target });
   };
   const fromRelease = async (_dir, target) => cpSync((await pinned({ say })).bin, join(target, 'usr', 'bin'), { recursive: true });
@@ -70,14 +70,14 @@ async function fetchCopy({ say, pinned }) {
       failures.push(`${error.message}\n${error.detail}`.trim());
     }
   }
-  throw new SetupProblem(`etcd ${minimum} or newer is needed, and it could not be fetched`, { detail: [...failures, installAdvice].join('\n') });
+  throw new SetupProblem(`etcd ${minimum} or newer is required and could not be downloaded`, { detail: [...failures, installAdvice].join('\n') });
 }
 
 const installAdvice = [
-  `Or install etcd ${minimum} or newer so that ${etcdPrograms.join(', ')} are on the PATH:`,
-  '  Fedora, Arch         the package named etcd',
+  `Alternatively, install etcd ${minimum} or newer so that ${etcdPrograms.join(', ')} are on the PATH:`,
+  '  Fedora, Arch         install the etcd package',
   '  macOS                brew install etcd',
-  '  elsewhere            the release archive of the etcd project, unpacked anywhere on the PATH',
+  '  other systems        unpack an official etcd release archive into a directory on the PATH',
 ].join('\n');
 
 /** Unpacks beside the final place and renames, so an interrupted fetch is never mistaken for a finished one. An older copy is replaced. */
@@ -90,7 +90,7 @@ async function replaceCopy(fill) {
     mkdirSync(target);
     await fill(dir, target);
     const { found, problem } = await inspectEtcd(join(target, 'usr', 'bin'), minimum);
-    if (found === undefined) throw new SetupProblem(`the fetched etcd cannot be used here: ${problem}`);
+    if (found === undefined) throw new SetupProblem(`the downloaded etcd does not work on this host: ${problem}`);
     rmSync(copyDir, { recursive: true, force: true });
     renameSync(target, copyDir);
     return { ...found, bin: copyBin };

@@ -23,7 +23,7 @@ export function checkImports(sources) {
     edges.set(path, [...new Set(imports.flatMap((one) => one.to ?? []))]);
     if (isGenerated(path)) continue;
     if (source.place.step === -1) {
-      problems.push(`${path}: ${source.place.room} is no room of ${source.place.package}`);
+      problems.push(`${path}: ${source.place.room} is not a known module of ${source.place.package}`);
       continue;
     }
     for (const one of imports) {
@@ -40,36 +40,38 @@ export function checkImports(sources) {
 function brokenArrow({ place }, { target, to, typeOnly }) {
   const toDaemon = target.startsWith('@quorate/daemon') || (to?.startsWith('apps/daemon/') ?? false);
   if (toDaemon && place.package !== 'daemon') {
-    if (place.package === 'core') return 'core imports nothing of ours';
+    if (place.package === 'core') return 'core must not import other workspace packages';
     if (target === '@quorate/daemon/played-replica' && place.package === 'e2e' && place.inside.startsWith('ui/testing/')) return undefined;
-    return target === '@quorate/daemon/router' && typeOnly ? undefined : "only `import type … from '@quorate/daemon/router'` may cross into the daemon";
+    return target === '@quorate/daemon/router' && typeOnly
+      ? undefined
+      : "the only allowed import from the daemon is `import type … from '@quorate/daemon/router'`";
   }
   if (to === undefined) return undefined;
   const there = placeOf(to);
-  if (there === undefined) return 'it lies outside every source directory';
+  if (there === undefined) return 'the imported file is outside the source directories';
   if (there.package === 'core')
-    return place.package === 'core' || target.startsWith('@quorate/core/') ? undefined : 'core is imported by its name, @quorate/core/…';
-  if (there.package !== place.package) return `${place.package} does not import ${there.package}`;
+    return place.package === 'core' || target.startsWith('@quorate/core/') ? undefined : 'core must be imported by its package name, @quorate/core/…';
+  if (there.package !== place.package) return `${place.package} must not import ${there.package}`;
   return brokenStep(place, there);
 }
 
 /** Inside one package: downwards only, and never into a neighbour. Tests may use a neighbour on their own step. */
 function brokenStep(from, to) {
   if (!isStaircase(from.package)) return undefined;
-  if (to.step > from.step) return `${from.room} stands below ${to.room}`;
-  if (to.step === from.step && to.part !== from.part && !from.test) return `${from.part} and ${to.part} do not know each other`;
+  if (to.step > from.step) return `${from.room} must not import ${to.room}, which is in a higher layer`;
+  if (to.step === from.step && to.part !== from.part && !from.test) return `${from.part} and ${to.part} must not import each other`;
   return undefined;
 }
 
 function forbiddenPackage({ place }, { target, clause }) {
   if (place.test) return undefined;
   if (place.package === 'core') {
-    if (isBuiltin(target)) return 'core has no Node modules';
-    if (/^react(?:$|[-/])/.test(target)) return 'core has no React';
+    if (isBuiltin(target)) return 'core must not import Node.js built-in modules';
+    if (/^react(?:$|[-/])/.test(target)) return 'core must not import React';
   }
   if (place.package !== 'daemon') return undefined;
-  if (/^(?:node:)?child_process$/.test(target) && !maySpawn(place)) return 'only etcd/process and kit/exec start processes';
-  if (/^(?:node:)?process$/.test(target) && /\benv\b/.test(clause) && place.room !== 'config') return 'only config reads the environment';
+  if (/^(?:node:)?child_process$/.test(target) && !maySpawn(place)) return 'only etcd/process and kit/exec may start processes';
+  if (/^(?:node:)?process$/.test(target) && /\benv\b/.test(clause) && place.room !== 'config') return 'only config may read environment variables';
   return undefined;
 }
 
@@ -80,5 +82,7 @@ function maySpawn({ inside }) {
 /** The words `process.env` and `process.exit` are the linter's affair (`biome.json`). */
 function spelledKeys({ path, place, literals }) {
   if (place.test || place.inside === 'store/keys.ts') return [];
-  return literals.filter(({ value }) => value.startsWith('/quorate/')).map(({ line }) => `${path}:${line} spells a key: only store/keys.ts does`);
+  return literals
+    .filter(({ value }) => value.startsWith('/quorate/'))
+    .map(({ line }) => `${path}:${line} contains an etcd key literal; define keys in store/keys.ts`);
 }

@@ -30,23 +30,48 @@ describe('the import check', () => {
   });
 
   const violations = [
-    ['an import up the staircase', 'apps/daemon/src/kit/up.ts', "import { leaf } from '../pki/leaf';", 'kit stands below pki'],
-    ['an import of a neighbour on the same step', 'apps/daemon/src/etcd/side.ts', "import { leaf } from '../pki/leaf';", 'etcd and pki do not know each other'],
+    ['an import up the staircase', 'apps/daemon/src/kit/up.ts', "import { leaf } from '../pki/leaf';", 'kit must not import pki, which is in a higher layer'],
+    [
+      'an import of a neighbour on the same step',
+      'apps/daemon/src/etcd/side.ts',
+      "import { leaf } from '../pki/leaf';",
+      'etcd and pki must not import each other',
+    ],
     ['a service that imports another', 'apps/daemon/src/services/health/x.ts', "import { saga } from '../join/saga';", 'do not know each other'],
-    ['a room below that imports main', 'apps/daemon/src/api/x.ts', "import type { run } from '../main';", 'api stands below main'],
+    [
+      'a room below that imports main',
+      'apps/daemon/src/api/x.ts',
+      "import type { run } from '../main';",
+      'api must not import main, which is in a higher layer',
+    ],
     ['a room the plan does not have', 'apps/daemon/src/util/x.ts', "import { clock } from '../kit/clock';", 'util is no room'],
-    ['core that imports Node', 'packages/core/src/x.ts', "import { readFileSync } from 'fs';", 'core has no Node modules'],
-    ['core that imports React', 'packages/core/src/x.ts', "import { jsx } from 'react/jsx-runtime';", 'core has no React'],
-    ['core that imports the daemon', 'packages/core/src/x.ts', "import { clock } from '../../../apps/daemon/src/kit/clock';", 'core imports nothing of ours'],
+    ['core that imports Node', 'packages/core/src/x.ts', "import { readFileSync } from 'fs';", 'core must not import Node.js built-in modules'],
+    ['core that imports React', 'packages/core/src/x.ts', "import { jsx } from 'react/jsx-runtime';", 'core must not import React'],
+    [
+      'core that imports the daemon',
+      'packages/core/src/x.ts',
+      "import { clock } from '../../../apps/daemon/src/kit/clock';",
+      'core must not import other workspace packages',
+    ],
     ['core imported by path', 'apps/daemon/src/kit/x.ts', "import { version } from '../../../../packages/core/src/version';", 'core is imported by its name'],
     ['a value import of the router', 'apps/web/src/lib/x.ts', "import { AppRouter } from '@quorate/daemon/router';", 'may cross into the daemon'],
     ['an import into the daemon by path', 'e2e/src/x.ts', "import type { clock } from '../../apps/daemon/src/kit/clock';", 'may cross into the daemon'],
     ['a drill that plays a replica', 'e2e/src/drills/x.e2e.ts', "import { start } from '@quorate/daemon/played-replica';", 'may cross into the daemon'],
     ['a feature that imports another', 'apps/web/src/features/tokens/x.tsx', "import { Table } from '../members/table';", 'do not know each other'],
-    ['ui that imports a feature', 'apps/web/src/ui/x.tsx', "import { Table } from '@/features/members/table';", 'ui stands below features'],
-    ['the dashboard imported by e2e', 'e2e/src/y.ts', "import { Button } from '../../apps/web/src/ui/button';", 'e2e does not import web'],
+    [
+      'ui that imports a feature',
+      'apps/web/src/ui/x.tsx',
+      "import { Table } from '@/features/members/table';",
+      'ui must not import features, which is in a higher layer',
+    ],
+    ['the dashboard imported by e2e', 'e2e/src/y.ts', "import { Button } from '../../apps/web/src/ui/button';", 'e2e must not import web'],
     ['a key spelled outside store/keys', 'apps/daemon/src/store/x.ts', 'const key = `/quorate/jobs/' + '${id}`;', 'spells a key'],
-    ['the environment imported outside config', 'apps/daemon/src/kit/x.ts', "import { env } from 'node:process';", 'only config reads the environment'],
+    [
+      'the environment imported outside config',
+      'apps/daemon/src/kit/x.ts',
+      "import { env } from 'node:process';",
+      'only config may read environment variables',
+    ],
     ['a process started outside etcd/process and kit/exec', 'apps/daemon/src/host/x.ts', "import { spawn } from 'node:child_process';", 'start processes'],
   ];
   it.each(violations)('refuses %s', (_name, path, text, words) => {

@@ -20,8 +20,9 @@ export async function withSetupLock({ say, work }) {
   const file = join(stampDir, 'lock');
   const until = Date.now() + waitMs;
   for (let told = false; !take(file); told = true) {
-    if (!told) say('waiting for another set-up of this checkout');
-    if (Date.now() > until) throw new SetupProblem('another set-up has held the lock for ten minutes', { detail: `If none is running, remove ${file}.` });
+    if (!told) say('waiting for another setup process in this checkout to finish');
+    if (Date.now() > until)
+      throw new SetupProblem('another setup process has held the lock for 10 minutes', { detail: `If no other setup is running, delete ${file}.` });
     await sleep(pollMs);
   }
   try {

@@ -27,9 +27,11 @@ export async function ensureNodeModules({ say }) {
   let installed = await install(['--prefer-offline']);
   if (installed.status !== 0 || lacksProgram()) installed = await install([]);
   if (installed.status !== 0)
-    throw new SetupProblem('npm could not install the modules', { detail: (installed.stderr || installed.stdout).trim().split('\n').slice(-12).join('\n') });
+    throw new SetupProblem('npm failed to install the dependencies', {
+      detail: (installed.stderr || installed.stdout).trim().split('\n').slice(-12).join('\n'),
+    });
   const left = staleReason();
-  if (left !== undefined) throw new SetupProblem(`npm finished, yet ${left}`, { detail: 'Remove node_modules and try again.' });
+  if (left !== undefined) throw new SetupProblem(`npm finished, but ${left}`, { detail: 'Remove node_modules and try again.' });
 }
 
 function install(more) {
@@ -39,7 +41,7 @@ function install(more) {
 
 /** npm records what it installed in node_modules/.package-lock.json; packages for other platforms are absent there, rightly. */
 function staleReason() {
-  if (!existsSync(recordFile)) return 'node modules are not installed';
+  if (!existsSync(recordFile)) return 'dependencies are not installed';
   const wanted = readPackages(lockFile);
   const installed = readPackages(recordFile);
   for (const [path, entry] of Object.entries(wanted)) {
@@ -68,6 +70,6 @@ function readPackages(file) {
 function npmCommand() {
   const running = process.env.npm_execpath;
   if (running?.endsWith('npm-cli.js')) return [process.execPath, running];
-  if (which('npm') === undefined) throw new SetupProblem('npm was not found on the PATH', { detail: 'It comes with Node.js; install Node.js 20.19 or newer.' });
+  if (which('npm') === undefined) throw new SetupProblem('npm was not found on the PATH', { detail: 'Install Node.js 20.19 or newer, which includes npm.' });
   return ['npm'];
 }

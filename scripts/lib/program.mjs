@@ -21,7 +21,7 @@ export async function runProgram({ name, args, describe, needs }) {
   }
   const file = join(root, 'e2e', 'dist', `${name}.mjs`);
   if (!existsSync(file)) {
-    process.stderr.write(`${describe} is not part of this checkout: ${file} was not built\n`);
+    process.stderr.write(`${describe} cannot run because ${file} was not built\n`);
     return 1;
   }
   return show(process.execPath, [file, ...args], { env, stdin: 'inherit' });

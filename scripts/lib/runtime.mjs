@@ -50,7 +50,7 @@ const howToGetEtcd = `Put ${etcdPrograms.join(', ')} from the etcd project's ${p
 
 function withWarning(etcd) {
   if (isOlder(etcd.version, wantedEtcd)) {
-    const lacks = 'Standbys do not work with it, and it cannot serve or join a cluster that already runs etcd 3.6.';
+    const lacks = 'This version does not support standbys, and it cannot run in a cluster that already uses etcd 3.6.';
     return { ...etcd, warning: `This build contains etcd ${etcd.version}, because etcd 3.6 was not available. ${lacks}\n${howToGetEtcd}` };
   }
   if (isOlder(etcd.version, '3.7.0')) return etcd;

@@ -31,7 +31,7 @@ export async function setup(
 ) {
   const startedAt = performance.now();
   checkNode();
-  const say = (line) => process.stdout.write(`set-up  ${line}\n`);
+  const say = (line) => process.stdout.write(`setup   ${line}\n`);
   return withSetupLock({
     say,
     work: async () => {
@@ -55,17 +55,17 @@ export async function setup(
 /** Prints what could not be done and what to do about it. Anything but a SetupProblem is a fault of the scripts: shown whole. */
 export function printProblem(problem) {
   if (!(problem instanceof SetupProblem)) {
-    process.stderr.write(`set-up  ${problem?.stack ?? problem}\n`);
+    process.stderr.write(`setup   ${problem?.stack ?? problem}\n`);
     return;
   }
-  process.stderr.write(`set-up  cannot go on: ${problem.message}\n`);
+  process.stderr.write(`setup   failed: ${problem.message}\n`);
   if (problem.detail !== '') process.stderr.write(`${problem.detail.replace(/^/gm, '        ')}\n`);
 }
 
 function checkNode() {
   const [major, minor] = process.versions.node.split('.').map(Number);
   if (major > minimumNode[0] || (major === minimumNode[0] && minor >= minimumNode[1])) return;
-  throw new SetupProblem(`Node.js ${minimumNode.join('.')} or newer is needed; this is ${process.versions.node}`);
+  throw new SetupProblem(`Node.js ${minimumNode.join('.')} or newer is required, but this is ${process.versions.node}`);
 }
 
 /** The tools are provided in sequence, because apt runs one installation at a time. */

@@ -42,8 +42,8 @@ export async function ensureTinyLinux({ say }) {
   for (const name of readdirSync(guestFiles).sort()) hash.update(readFileSync(join(guestFiles, name)));
   const digest = hash.digest('hex');
   if (existsSync(tinyLinuxImage) && existsSync(stampFile) && readFileSync(stampFile, 'utf8') === digest) return;
-  if (process.arch !== 'x64' || which('qemu-img') === undefined) throw new SetupProblem('building tiny-linux takes an x86-64 machine with qemu-img');
-  say('building the image tiny-linux from the packages of Debian');
+  if (process.arch !== 'x64' || which('qemu-img') === undefined) throw new SetupProblem('building tiny-linux requires an x86-64 host with qemu-img');
+  say('building the tiny-linux image from Debian packages');
   for (const dir of [toolsDir, stampDir]) mkdirSync(dir, { recursive: true });
   // What a build has left that was ended.
   for (const name of readdirSync(toolsDir)) {
@@ -65,7 +65,7 @@ export async function ensureTinyLinux({ say }) {
 
 async function run(file, args, options) {
   const { status, stderr } = await capture(file, args, options);
-  if (status !== 0) throw new SetupProblem(`${basename(file)} failed while tiny-linux was built`, { detail: stderr.trim() });
+  if (status !== 0) throw new SetupProblem(`${basename(file)} failed while building tiny-linux`, { detail: stderr.trim() });
 }
 
 /** Since Debian 13 packages have everything below /usr. */

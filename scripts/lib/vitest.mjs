@@ -18,7 +18,7 @@ export async function runVitestProject({ project, filters, env, repeats = false 
   const first = await runOnce({ project, name: project, filters, env });
   const files = failedFiles(first.report);
   if (!repeats || !isWorthRepeating(first, files)) return { ...countResults(first), flaky: [], skippedFiles: skippedFiles(first.report) };
-  process.stdout.write(`\n${project}: once more, by themselves: ${files.join(', ')}\n`);
+  process.stdout.write(`\n${project}: retrying the failed files one at a time: ${files.join(', ')}\n`);
   const second = await runOnce({ project, name: `${project}-again`, filters: files, env, extra: ['--no-file-parallelism'] });
   const failedAgain = failedFiles(second.report);
   const flaky = second.report === undefined ? [] : files.filter((file) => !failedAgain.includes(file));

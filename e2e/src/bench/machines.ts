@@ -34,7 +34,7 @@ const partOnNodes = (name: string, measure: (cluster: Cluster, context: BenchCon
     return withBenchCluster(context, { voters: 3, config: { node: { enabled: true, accel: 'tcg' } } }, async (cluster) => {
       const home = cluster.replica(0);
       const isNode = async () => ListNodesOutputSchema.parse(await home.ask('nodes.list', {})).nodes.filter(({ state }) => state === 'ready').length === 3;
-      await waitFor(isNode, { timeoutMs: 60_000, what: 'the replicas to be nodes' });
+      await waitFor(isNode, { timeoutMs: 60_000, what: 'the replicas to register as nodes' });
       // The first one brings the image to the node.
       await done(home, await home.tell('vms.create', wishFor(home, 'first')));
       return measure(cluster, context);
@@ -124,7 +124,7 @@ const starts = async (home: Replica, { rounds, dir, say }: BenchContext): Promis
     await sleep(300);
     const start = await (side === own ? byQuorate : byHand)(round);
     side.push(start);
-    say(`machine, ${side === own ? 'Quorate' : 'by hand'}: runs after ${formatMs(start.runsMs)}, first line after ${formatMs(start.greetsMs)}`);
+    say(`machine, ${side === own ? 'Quorate' : 'manual'}: runs after ${formatMs(start.runsMs)}, first line after ${formatMs(start.greetsMs)}`);
   }
   const figureOf = (what: string, key: keyof Start) =>
     beside(what, [own.map((one) => one[key]), other.map((one) => one[key])], { words: '"qemu-img create" and the same QEMU by hand', most: 1.25 });

@@ -51,7 +51,7 @@ describe('the continuous copy', () => {
     const first = await present().found();
     token = present().adminToken();
     const set = `backup policy set --s3-endpoint ${objects.config.endpoint} --s3-bucket drill --s3-access-key-id S3RVER --s3-secret-stdin --s3-continuous yes`;
-    expectSuccess('the policy', await first.quorate(set.split(' '), { stdin: 'S3RVER\n' }));
+    expectSuccess('backup policy', await first.quorate(set.split(' '), { stdin: 'S3RVER\n' }));
     writeFileSync(fileOf('passphrase'), 'a passphrase that is long enough for a kit\n');
     expectSuccess('the kit', await first.quorate(['recovery-kit', 'create', '--to', fileOf('kit.json'), '--passphrase-file', fileOf('passphrase')]));
     await expect.poll(() => copyAt(first), SOON).toMatchObject({ base: expect.any(String), problem: null });

@@ -107,7 +107,7 @@ describe('replicas with duties', () => {
     expect(refusals).toContainEqual(expect.stringMatching(/not safe to restart.*(is starting or stopping|is unreachable)/));
     expectSuccess('failover-safe', await replica(0).quorate(['cluster', 'reboot-safe', '--wait', '30s']));
     const etcdPid = replica(1).etcdPid();
-    expect(await member('restart', replica(1).name, '--yes')).toContain('was restarted, and serves');
+    expect(await member('restart', replica(1).name, '--yes')).toContain('has restarted and is ready');
     expect(replica(1).etcdPid()).not.toBe(etcdPid);
     await waitVoters(
       replica(0),

@@ -76,7 +76,7 @@ describe('a push', () => {
     writeFileSync(credentialFile, `${credential}\n`, { mode: 0o600 });
     const args = ['--url', secureUrl(host), '--credential-file', credentialFile, '--host-ca-fingerprint', await fingerprintOf(host), '--yes'];
     const added = expectSuccess('member add', await first.quorate(['cluster', 'member', 'add', ...args], { timeoutMs: 60_000 }));
-    expect(added.stdout).toContain('quorate-1 is a voter of this cluster');
+    expect(added.stdout).toContain('quorate-1 joined the cluster as a voter');
     await cluster.waitVoters(first, ['quorate-0', 'quorate-1']);
     expect(readFileSync(host.configFile, 'utf8')).toBe(config);
     await expectNoUsableToken(cluster);

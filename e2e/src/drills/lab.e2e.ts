@@ -44,7 +44,7 @@ describe('the lab', () => {
     lines.length = 0;
     await bringUp({ cluster, progress });
     expect(await cluster.tokens(cluster.replica(0))).toHaveLength(tokens.length);
-    expect(lines.filter((line) => line.includes('starting with its data'))).toHaveLength(3);
+    expect(lines.filter((line) => line.includes('starting with existing data'))).toHaveLength(3);
     expect(lines.at(-1)).toContain('3 voters, all in contact');
   });
 

@@ -146,7 +146,7 @@ describe('a restore of three replicas', () => {
   it('gives out no revision twice when the same snapshot is restored again, after it was taken back and after it was not', { timeout: 180_000 }, async () => {
     const cluster = present();
     for (const replica of cluster.replicas) rmSync(path.join(replica.dir, SERVED_ONLY), { force: true });
-    for (const _ of ['taken back', 'not']) {
+    for (const _ of ['aborted', 'not']) {
       expectSuccess('apply', await cluster.replica(1).quorate(['restore', 'apply', snapshot, '--yes']));
       await waitOver(cluster.replicas, (await restoreStatus(cluster.replica(1)))?.id ?? '');
       const all = await Promise.all(cluster.replicas.map(revisionAt));

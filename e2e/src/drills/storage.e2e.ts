@@ -39,7 +39,7 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
     mkdirSync(local('fast'));
     await said(0, `pool create fast --node quorate-1 --path ${local('fast')}`);
     for (let round = 0; round < 10; round += 1) {
-      writeFileSync(local('fast', `${round}.raw`), 'by hand');
+      writeFileSync(local('fast', `${round}.raw`), 'manual');
       rmSync(local('fast', `${round - 1}.raw`), { force: true });
       const { first } = JSON.parse(await said(round % 3, 'pool scan fast --wait --json'));
       expect(first).toEqual({ appeared: [`${round}.raw`], missing: round === 0 ? [] : [`${round - 1}.raw`] });

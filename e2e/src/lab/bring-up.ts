@@ -28,7 +28,7 @@ export const bringUp = async (lab: BringUp): Promise<void> => {
   await Promise.all(joiners.map(async (joiner) => (await continueJoin(lab, joiner)) || join(lab, joiner)));
   const names = cluster.replicas.map((replica) => replica.name);
   await cluster.waitVoters(cluster.replica(0), names, READY_TIMEOUT_MS);
-  progress.step('', `${names.length === 1 ? 'one voter' : `${names.length} voters`}, all in contact`);
+  progress.step('', names.length === 1 ? 'the voter is reachable' : `all ${names.length} voters are reachable`);
 };
 
 /** Starts the first replica and every other that is a member by its data, all at once: they need each other to form quorum. */
@@ -38,7 +38,7 @@ const resume = async ({ cluster, progress }: BringUp): Promise<readonly Replica[
   const known = [first, ...others.filter((replica) => hasMemberData(replica.dir))];
   for (const replica of known) {
     replica.ensureConfig();
-    progress.step(replica.name, hasMemberData(replica.dir) ? 'starting with its data' : 'starting as a cluster of its own');
+    progress.step(replica.name, hasMemberData(replica.dir) ? 'starting with existing data' : 'creating a new cluster');
     replica.start();
   }
   const ready = known.map(async (replica) => {
@@ -54,7 +54,7 @@ const resume = async ({ cluster, progress }: BringUp): Promise<readonly Replica[
 /** An earlier run was interrupted between join command and first data: the daemon goes on by itself. False when it cannot. */
 const continueJoin = async ({ cluster, progress }: BringUp, joiner: Replica): Promise<boolean> => {
   if (hasMemberData(joiner.dir) || !isToldToJoin(joiner)) return false;
-  progress.step(joiner.name, 'an earlier join was interrupted: continuing it');
+  progress.step(joiner.name, 'resuming an interrupted join');
   joiner.start();
   try {
     await watchJoin(cluster, joiner, { via: cluster.replica(0), say: (text) => progress.step(joiner.name, text), timeoutMs: JOIN_TIMEOUT_MS });
@@ -69,14 +69,14 @@ const isToldToJoin = (replica: Replica): boolean => existsSync(replica.configFil
 const join = async ({ cluster, progress }: BringUp, joiner: Replica): Promise<void> => {
   const via = cluster.replica(0);
   const hasData = hasMemberData(joiner.dir);
-  if (hasData || isToldToJoin(joiner)) progress.warn(joiner.name, 'it cannot go on with what it holds: joining anew, its data is set aside');
+  if (hasData || isToldToJoin(joiner)) progress.warn(joiner.name, 'cannot start with its existing data; moving the data to a backup directory and rejoining');
   await joiner.stop();
   const minted = await cluster.mint(via, { name: joiner.name });
-  progress.step(joiner.name, 'join token minted, checking both sides');
+  progress.step(joiner.name, 'join token created, running preflight checks');
   const onStdout = lineByLine((line) => sayCheck(line, (text) => progress.step(joiner.name, text)));
   const command = await cluster.join(joiner, { via, minted, onStdout, extraArgs: hasData ? ['--force'] : [] });
   expectSuccess(`quorated join for ${joiner.name}`, command);
-  progress.step(joiner.name, `${command.stdout.match(/^pass /gm)?.length ?? 0} checks passed on both sides, nothing spent so far`);
+  progress.step(joiner.name, `${command.stdout.match(/^pass /gm)?.length ?? 0} preflight checks passed`);
   joiner.start();
   await watchJoin(cluster, joiner, { via, say: (text) => progress.step(joiner.name, text), timeoutMs: JOIN_TIMEOUT_MS });
 };

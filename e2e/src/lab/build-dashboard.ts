@@ -18,7 +18,7 @@ export const buildDashboard = (progress: Progress, signal: AbortSignal): Promise
     setUp.stdout.setEncoding('utf8').on('data', (text: string) => {
       if (!text.includes('building')) return;
       isBuilding = true;
-      progress.step('dashboard', 'is being built meanwhile');
+      progress.step('dashboard', 'building in the background');
     });
     setUp.stderr.setEncoding('utf8').on('data', (text: string) => {
       problems += text;
@@ -26,7 +26,7 @@ export const buildDashboard = (progress: Progress, signal: AbortSignal): Promise
     setUp.once('error', reject);
     setUp.once('close', (status) => {
       signal.removeEventListener('abort', end);
-      if (status !== 0) return reject(new Error(`the dashboard could not be built\n${problems}`));
+      if (status !== 0) return reject(new Error(`failed to build the dashboard\n${problems}`));
       if (isBuilding) progress.step('dashboard', 'built');
       resolve();
     });

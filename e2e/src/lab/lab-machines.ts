@@ -48,7 +48,7 @@ export const furnish = async (cluster: Cluster, linux: Promise<string | null>, s
   const withAny = async (): Promise<string> => addImage(cluster.replicas.find((one) => one.pid() !== null) ?? cluster.replica(0), linux);
   const imaged = withAny().catch(() => waitFor(withAny, { timeoutMs: READY_MS, everyMs: 1_000, signal, what: `the image ${LINUX} to be added` }));
   const [image] = await Promise.all([imaged, addPool(cluster)]);
-  return `each replica is a host, with the pool "${SHARED_POOL}" and the image ${image}`;
+  return `every replica is a node, with the storage pool "${SHARED_POOL}" and the image ${image}`;
 };
 
 const addPool = async (cluster: Cluster): Promise<void> => {
@@ -57,7 +57,7 @@ const addPool = async (cluster: Cluster): Promise<void> => {
     const listed = ListNodesOutputSchema.parse(await home.ask('nodes.list', {})).nodes;
     return nodes.every((name) => listed.some((node) => node.name === name && node.freeDiskBytes !== null));
   };
-  await waitFor(isReady, { timeoutMs: READY_MS, everyMs: 250, what: 'the replicas to be nodes' });
+  await waitFor(isReady, { timeoutMs: READY_MS, everyMs: 250, what: 'the replicas to register as nodes' });
   const had = ListPoolsOutputSchema.parse(await home.ask('pools.list')).pools.find(({ name }) => name === SHARED_POOL);
   const all = [...new Set([...(had?.nodes.map(({ node }) => node) ?? []), ...nodes])];
   const dir = path.join(cluster.dir, SHARED_POOL);
@@ -70,7 +70,7 @@ const addImage = async (home: Replica, linux: Promise<string | null>): Promise<s
   const had = ListImagesOutputSchema.parse(await home.ask('images.list')).images.find(({ name }) => name === LINUX);
   if (had !== undefined && had.phase !== 'failed') return LINUX;
   const problem = await linux;
-  if (problem !== null) return `tiny; ${LINUX} could not be built: ${problem}`;
+  if (problem !== null) return `tiny (failed to build ${LINUX}: ${problem})`;
   const [image, file] = [path.join(repoRoot(), '.quorate/tools', `${LINUX}.qcow2`), ownFileOf(LINUX)];
   expectSuccess(`the upload of ${LINUX}`, await home.quorate(['file', 'put', image, '--name', file]));
   const { jobId } = ImageTaskSchema.parse(await home.tell('images.add', { name: LINUX, file }));
@@ -81,8 +81,8 @@ const addImage = async (home: Replica, linux: Promise<string | null>): Promise<s
 /** What a host does when it shuts down. The replicas must have stopped: they are not to learn of it, and start again next time what ran. */
 export const powerOffMachines = async (cluster: Cluster, progress: Progress): Promise<void> => {
   const machines = nodeProcessesBelow(cluster.dir).filter(({ isMachine }) => isMachine);
-  if (machines.length > 0) progress.step('machines', `pressing the power button of ${machines.length}`);
+  if (machines.length > 0) progress.step('VMs', `shutting down ${machines.length} ${machines.length === 1 ? 'VM' : 'VMs'}`);
   const isOff = async (dir: string) => (await askMachine(dir, 'system_powerdown').catch(() => 'gone')) !== 'running';
-  await Promise.allSettled(machines.map(({ dir }) => waitFor(() => isOff(dir), { timeoutMs: POWER_OFF_MS, everyMs: 300, what: 'a guest to power off' })));
+  await Promise.allSettled(machines.map(({ dir }) => waitFor(() => isOff(dir), { timeoutMs: POWER_OFF_MS, everyMs: 300, what: 'a VM to shut down' })));
   await cutPower(cluster.dir);
 };

@@ -8,14 +8,16 @@ export const DEFAULT_REPLICAS = 3;
 /** More voters make writes slower and survive nothing that 7 do not. */
 export const MOST_REPLICAS = 7;
 
-export const LAB_HELP = `npm start [-- OPTIONS]: a Quorate cluster on this machine, real processes with real etcd
+export const LAB_HELP = `Usage: npm start [-- OPTIONS]
 
-  --replicas N   how many replicas, 1 to ${MOST_REPLICAS}; odd numbers survive the most for their size (3 survive 1 failure, 5 survive 2).
-                 Default: as many as last time, ${DEFAULT_REPLICAS} the first time. More than last time: the cluster grows.
-  --fresh        throws the data of the last lab away and starts from nothing
-  --help         this text
+Run a local Quorate cluster (the lab), with real processes and real etcd.
 
-The data lives in .quorate/lab and survives a restart. Ctrl-C stops everything in order; Ctrl-C twice stops at once.
+  --replicas N   number of replicas, from 1 to ${MOST_REPLICAS} (default: the same as last time, or ${DEFAULT_REPLICAS} on the first run).
+                 Use an odd number: 3 replicas tolerate 1 failure, and 5 tolerate 2. A higher number adds replicas to the cluster.
+  --fresh        delete the existing lab data and create a new cluster
+  --help         show this help
+
+Data is stored in .quorate/lab and is kept between runs. Press Ctrl-C to shut down gracefully, or twice to stop immediately.
 `;
 
 /** Reads the command line; throws LabRefusal. */
@@ -38,9 +40,9 @@ const readFlags = (args: readonly string[]) => {
 const parseCount = (text: string): number => {
   const count = Number(text);
   if (/^\d+$/.test(text) && count >= 1 && count <= MOST_REPLICAS) return count;
-  throw new LabRefusal(`--replicas takes a number from 1 to ${MOST_REPLICAS}, not "${text}"`);
+  throw new LabRefusal(`--replicas must be a number from 1 to ${MOST_REPLICAS}, not "${text}"`);
 };
 
 /** What to say about an even number of replicas; null for an odd one. */
 export const evenAdvice = (count: number): string | null =>
-  count % 2 === 1 ? null : `${count} replicas survive no more failures than ${count - 1}: an odd number is better.`;
+  count % 2 === 1 ? null : `${count} replicas tolerate no more failures than ${count - 1}. An odd number of replicas is recommended.`;

@@ -23,7 +23,7 @@ const holderOf = async (host: string, port: number): Promise<string> => {
     if (process && (local === `${host}:${port}` || /^(0\.0\.0\.0|\*|\[::\])/.test(local))) return `${process[1]}, pid ${process[2]}`;
   }
   const pid = (await output(['lsof', '-t', '-s', 'TCP:LISTEN', '-i', `TCP@${host}:${port}`])).trim().split('\n')[0];
-  return pid ? `pid ${pid}` : 'a process of another user, or one that the system does not name';
+  return pid ? `pid ${pid}` : 'unknown process, possibly owned by another user';
 };
 
 const output = async (command: readonly string[]): Promise<string> =>

@@ -26,7 +26,7 @@ export const runLab = async (options: LabOptions): Promise<number> => {
   const dir = path.join(repoRoot(), '.quorate/lab');
   const progress = createProgress((text) => process.stdout.write(text), { color: process.stdout.isTTY === true });
   const holder = lockLab(dir);
-  if (holder !== null) throw new LabRefusal(`another lab runs already (pid ${holder}). Use that one, or stop it with Ctrl-C there or "kill ${holder}".`);
+  if (holder !== null) throw new LabRefusal(`another lab is already running (pid ${holder}). Stop it with Ctrl-C in its terminal or with "kill ${holder}".`);
   try {
     if (options.fresh) await cutPower(dir);
     const state = planState(options, dir);
@@ -55,7 +55,7 @@ const planState = (options: LabOptions, dir: string): LabState => {
   const wanted = options.replicas ?? readLabState(dir)?.wanted ?? DEFAULT_REPLICAS;
   if (wanted < has) {
     throw new LabRefusal(
-      `the lab has ${has} replicas, ${wanted} are fewer. Start it with --replicas ${has}, or from nothing with --fresh --replicas ${wanted}.`,
+      `cannot shrink the lab from ${has} replicas to ${wanted}. Use --replicas ${has}, or create a new cluster with --fresh --replicas ${wanted}.`,
     );
   }
   const state: LabState = { v: 1, wanted };
@@ -69,12 +69,12 @@ const PORTS_PATIENCE_MS = 10_000;
 const refuseTakenPorts = async (cluster: Cluster, progress: Progress): Promise<void> => {
   const addresses = cluster.replicas.map((replica) => replica.address);
   let taken = await takenPorts(addresses);
-  if (taken.length > 0) progress.say('The addresses of the lab are in use: waiting for whoever holds them to stop.');
+  if (taken.length > 0) progress.say("The lab's ports are in use. Waiting for them to become free.");
   for (const deadline = performance.now() + PORTS_PATIENCE_MS; taken.length > 0 && performance.now() < deadline; taken = await takenPorts(addresses))
     await sleep(500);
   if (taken.length === 0) return;
   throw new LabRefusal(
-    `the lab needs addresses that are in use:\n${taken.map((one) => `  ${one.where} (${one.what}): ${one.holder}`).join('\n')}\nStop what holds them and start again.`,
+    `the lab needs ports that are already in use:\n${taken.map((one) => `  ${one.where} (${one.what}): ${one.holder}`).join('\n')}\nStop these processes and try again.`,
   );
 };
 
@@ -90,7 +90,7 @@ const live = async ({ cluster, state, dir, progress }: Life): Promise<number> =>
   const grown = growWithMachines({ cluster, progress }, building.signal);
   const built = buildDashboard(progress, building.signal);
   const isGrownFirst = Promise.race([built.then(() => false), grown.then(() => true)]);
-  const told = isGrownFirst.then((is) => is && progress.step('dashboard', 'is still being built; that takes about a minute, the first time'));
+  const told = isGrownFirst.then((is) => is && progress.step('dashboard', 'still building; the first build takes about a minute'));
   const up = Promise.all([grown, built, told]).then(async () => {
     const status = await cluster.status(cluster.replica(0));
     progress.say(labSummary(cluster, { status, seconds: progress.elapsedSeconds() }));
@@ -118,19 +118,16 @@ const growWithMachines = async ({ cluster, progress }: Pick<Life, 'cluster' | 'p
   if (linux !== null) makeNodes(cluster);
   await bringUp({ cluster, progress });
   if (linux === null)
-    return progress.warn(
-      'machines',
-      'to run virtual machines install QEMU (apt install --no-install-recommends qemu-system-x86 qemu-utils), and start the lab again',
-    );
+    return progress.warn('VMs', 'to run VMs, install QEMU (apt install --no-install-recommends qemu-system-x86 qemu-utils) and restart the lab');
   void furnish(cluster, linux, signal).then(
-    (words) => progress.step('machines', words),
-    (error: unknown) => signal.aborted || progress.warn('machines', error instanceof Error ? error.message : String(error)),
+    (words) => progress.step('VMs', words),
+    (error: unknown) => signal.aborted || progress.warn('VMs', error instanceof Error ? error.message : String(error)),
   );
 };
 
 const describeFailure = (failure: unknown, cluster: Cluster): string => {
   const logs = cluster.replicas.map((replica) => `  ${path.relative(process.cwd(), replica.logFile)}`).join('\n');
-  return `\nThe lab did not come up: ${failure instanceof Error ? failure.message : String(failure)}\nThe logs are in\n${logs}`;
+  return `\nThe lab failed to start: ${failure instanceof Error ? failure.message : String(failure)}\nLog files:\n${logs}`;
 };
 
 /** First signal: resolves `requested`. Second signal: kills everything and exits. */
@@ -139,7 +136,7 @@ const onStopSignals = (progress: Progress, cluster: Cluster): { readonly request
   const requested = new Promise<void>((resolve) => {
     const onSignal = () => {
       if (isRequested) {
-        progress.say('stopping at once');
+        progress.say('stopping immediately');
         void stopAtOnce(cluster).then(() => process.exit(1));
         return;
       }
@@ -160,11 +157,11 @@ const stopAtOnce = async (cluster: Cluster): Promise<void> => {
 /** Newest first, one after the other; the last one needs no one to hand its leadership to. */
 const stopInOrder = async (cluster: Cluster, progress: Progress): Promise<void> => {
   const running = cluster.replicas.filter((replica) => replica.isRunning()).reverse();
-  progress.say(`\nStopping ${running.length} ${running.length === 1 ? 'replica' : 'replicas'} (Ctrl-C again stops at once)`);
+  progress.say(`\nStopping ${running.length} ${running.length === 1 ? 'replica' : 'replicas'} (press Ctrl-C again to stop immediately)`);
   for (const replica of running) progress.step(replica.name, `stopped (${describeExit(await replica.stop())})`);
   await powerOffMachines(cluster, progress);
   await cluster.close({ keepFiles: true });
-  progress.say('Everything is stopped; the data stays for the next npm start.');
+  progress.say('The lab has stopped. Its data is kept for the next "npm start".');
 };
 
 /** A replica that ends is told; its number and Enter start it again, and SIGUSR2 all that have ended, for a lab without a terminal. */
@@ -173,14 +170,14 @@ const startKeyboard = (cluster: Cluster, progress: Progress, isStopping: () => b
     const replica = cluster.replica(index);
     void replica.exited().then((exit) => {
       if (!isStopping())
-        progress.warn(replica.name, `is gone (${describeExit(exit)}); type ${index} and Enter to start it again, or elsewhere: kill -USR2 ${process.pid}`);
+        progress.warn(replica.name, `exited (${describeExit(exit)}); to restart it, type ${index} and press Enter, or run: kill -USR2 ${process.pid}`);
     });
   };
   for (const index of cluster.replicas.keys()) watch(index);
   const startAgain = (index: number): void => {
     const replica = cluster.replicas[index];
     if (!replica || replica.isRunning() || isStopping()) return;
-    progress.step(replica.name, 'starting again');
+    progress.step(replica.name, 'restarting');
     replica.start();
     watch(index);
     replica.waitReady().then(

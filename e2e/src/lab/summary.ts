@@ -16,28 +16,28 @@ export const labSummary = (cluster: Cluster, options: { readonly status: Cluster
   const row = (label: string, text: string) => `  ${label.padEnd(20)} ${text}`;
   return [
     '',
-    `${cluster.replicas.length === 1 ? 'One replica' : `${cluster.replicas.length} replicas, one cluster`}: ${status.quorum.words}. Up in ${options.seconds.toFixed(1)} s.`,
+    `The cluster started in ${options.seconds.toFixed(1)} s with ${cluster.replicas.length} ${cluster.replicas.length === 1 ? 'replica' : 'replicas'}.\nQuorum: ${status.quorum.words}.`,
     '',
     ...cluster.replicas.map((replica, index) => row(index === 0 ? 'Dashboard' : '', `${replica.publicUrl}   (${replica.name}, pid ${replica.pid()})`)),
     row('Sign in as', `${ADMINISTRATOR}, password ${readPassword(home)}`),
     row('API token', here(apiTokenFile(home))),
     row('Data and logs', here(path.join(repoRoot(), '.quorate/lab'))),
     '',
-    'Next things to try, in another terminal; docs/getting-started/quick-start.md has more',
-    ...(hasQemu() ? [row('run a machine', `${home.publicUrl}/vms`)] : []),
-    row('the command line', `export PATH="$PWD/${here(commandDirOf(cluster))}:$PATH"`),
-    row('see the members', 'quorate cluster member list'),
-    row('ask what would fail', `quorate cluster simulate --down ${victim.name}`),
+    'Try these in another terminal (see docs/getting-started/quick-start.md for more):',
+    ...(hasQemu() ? [row('Create a VM', `${home.publicUrl}/vms`)] : []),
+    row('Set up the CLI', `export PATH="$PWD/${here(commandDirOf(cluster))}:$PATH"`),
+    row('Show the status', 'quorate status'),
+    row('Simulate a failure', `quorate cluster simulate --down ${victim.name}`),
     row(
-      'write over REST',
+      'Call the REST API',
       `curl -X POST -H "authorization: Bearer $(cat ${here(apiTokenFile(home))})" -H 'content-type: application/json' -d '{"kind":"cluster"}' ${cluster.replica(0).publicUrl}/v1/nodes/join-tokens`,
     ),
     ...tryKilling(cluster.replicas, victim, row),
     row(
-      'add replicas',
+      'Add replicas',
       `Ctrl-C, then npm start -- --replicas ${cluster.replicas.length < 6 ? cluster.replicas.length + (cluster.replicas.length % 2 === 1 ? 2 : 1) : 7}`,
     ),
-    row('stop', 'Ctrl-C; everything is still there at the next npm start'),
+    row('Stop the lab', 'Ctrl-C (the data is kept for the next npm start)'),
     '',
   ].join('\n');
 };
@@ -45,4 +45,4 @@ export const labSummary = (cluster: Cluster, options: { readonly status: Cluster
 const tryKilling = (replicas: readonly Replica[], victim: Replica, row: (label: string, text: string) => string): readonly string[] =>
   replicas.length < 2
     ? []
-    : [row('kill a replica', `kill -9 ${victim.pid()}   (${victim.name}; type ${replicas.indexOf(victim)} and Enter here to start it again)`)];
+    : [row('Kill a replica', `kill -9 ${victim.pid()}   (${victim.name}; to restart it, type ${replicas.indexOf(victim)} here and press Enter)`)];

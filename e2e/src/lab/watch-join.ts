@@ -4,21 +4,22 @@ import type { Cluster } from '../harness/cluster';
 import type { Replica } from '../harness/replica';
 
 const PHASE_WORDS: Readonly<Record<JoinProgress['phase'], string>> = {
-  reserved: 'place reserved, nothing spent yet',
-  checked: 'waiting to be admitted',
-  'learner-added': 'token spent, learner added',
-  started: 'etcd started as learner',
+  reserved: 'join requested',
+  checked: 'waiting to be added as a learner',
+  'learner-added': 'added as a learner',
+  started: 'etcd started as a learner',
   'catching-up': 'catching up',
   promoted: 'promoted to voter',
-  undone: 'join undone',
+  undone: 'join rolled back',
 };
 
 /** The line for a state of a join. */
 export const joinWords = (join: JoinProgress): string => {
   const parts = [PHASE_WORDS[join.phase]];
-  if (join.percent !== null && join.phase !== 'promoted') parts.push(`${Math.floor(join.percent)} %`);
-  if (join.queuePosition !== null) parts.push(`number ${join.queuePosition} in the queue`);
-  if (join.stallReason !== null) parts.push(join.stallReason);
+  if (join.percent !== null && join.phase !== 'promoted') parts.push(`${Math.floor(join.percent)}%`);
+  // For a queued join, the stall reason only repeats the position.
+  if (join.queuePosition !== null) parts.push(`position ${join.queuePosition} in the join queue`);
+  else if (join.stallReason !== null) parts.push(join.stallReason);
   return parts.join(', ');
 };
 

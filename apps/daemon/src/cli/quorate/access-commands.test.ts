@@ -37,7 +37,7 @@ describe('quorate user', () => {
 
   it('creates one, and shows the password that was made this once', async () => {
     const { out } = await quorate(['user', 'create', 'grace', '--role', 'operator']);
-    expect(out).toBe('created grace (admin)\n\npassword  made-password\n\nIt is shown only this once, and must be changed at the next sign-in.\n');
+    expect(out).toBe('created grace (admin)\n\npassword  made-password\n\nThis password is shown only once and must be changed at next sign-in.\n');
     expect(inputOf('createUser')).toEqual({ userName: 'grace', role: 'operator' });
     expect((await quorate(['user', 'create', 'grace', '--role', 'god'])).status).toBe(64);
     expect((await quorate(['user', 'create', 'grace'])).status).toBe(64);
@@ -151,7 +151,7 @@ describe('quorate token', () => {
     expect((await quorate(['session', 'list'])).out).toMatch(/s-ada .this one. +ada +127\.0\.0\.1/);
     expect((await quorate(['token', 'revoke', 'k3v9x2m4qd'])).status).toBe(64);
     expect((await quorate(['token', 'revoke', 'k3v9x2m4qd'], { answer: 'k3v9x2m4qd' })).out).toContain('revoked k3v9x2m4qd');
-    expect((await quorate(['session', 'revoke', 's-ada', '--yes'])).out).toBe('ended session s-ada\n');
+    expect((await quorate(['session', 'revoke', 's-ada', '--yes'])).out).toBe('revoked session s-ada\n');
   });
 });
 
@@ -183,7 +183,7 @@ describe('quorate account', () => {
     const codes = await account(['2fa', 'recovery-codes', '--user', 'ada', '--password-stdin'], { input: PASSWORD });
     expect(codes.out).toContain('  aaaa-bbbb\n');
     const disabled = await account(['2fa', 'disable', '--user', 'ada', '--password-stdin', '--yes'], { input: PASSWORD });
-    expect(disabled.out).toBe('ada signs in with the password alone\n');
+    expect(disabled.out).toBe('disabled two-factor authentication for ada\n');
   });
 
   it('removes the link to the identity provider after the name was typed', async () => {
@@ -195,7 +195,7 @@ describe('quorate account', () => {
 
   it('renames a passkey, and removes one after its id was typed', async () => {
     const passkey = (...args: string[]) => account(['passkey', ...args, '--user', 'ada', '--password-stdin'], { input: PASSWORD });
-    expect((await passkey('rename', '5f1c09a2b7d4', 'old laptop')).out).toBe('the passkey 5f1c09a2b7d4 is called old laptop\n');
+    expect((await passkey('rename', '5f1c09a2b7d4', 'old laptop')).out).toBe('renamed passkey 5f1c09a2b7d4 to old laptop\n');
     expect((await passkey('delete', '5f1c09a2b7d4')).err).toContain('CONFIRMATION_REQUIRED');
     expect((await passkey('delete', '5f1c09a2b7d4', '--yes')).status).toBe(0);
     expect(inputOf('removePasskey')).toEqual({ id: '5f1c09a2b7d4', password: PASSWORD.trim() });
@@ -230,7 +230,7 @@ describe('what a replica runs with', () => {
 
   it('is shown: settings and figures over time', async () => {
     expect((await quorate(['settings', 'show'])).out).toMatch(/replica +n1\nfile +none[\s\S]*heartbeat 100 ms/);
-    expect((await quorate(['metrics'])).out).toBe('n1 has measured nothing yet.\n');
+    expect((await quorate(['metrics'])).out).toBe('n1 has not collected any metrics yet.\n');
     const point = {
       at: '2026-01-02T03:04:00.000Z',
       confirmedReadMs: 0.5,

@@ -175,7 +175,7 @@ describe('quorate backup', () => {
   });
 
   it('brings one back from the object store', async () => {
-    expect((await quorate(['fetch', NAME, '--replica', 'n2'])).out).toBe('The job jobone02 brings it. Follow it: quorate job wait jobone02\n');
+    expect((await quorate(['fetch', NAME, '--replica', 'n2'])).out).toBe('Started download job jobone02. To wait for it, run: quorate job wait jobone02\n');
     expect(JSON.parse((await quorate(['fetch', NAME, '--json'])).out)).toEqual({ jobId: 'jobone02', links: { self: '/v1/jobs/jobone02' } });
     expect(asked).toEqual([
       { name: NAME, replica: 'n2' },
@@ -207,7 +207,7 @@ describe('quorate backup', () => {
 
   it('says of a copy in an object store when it goes', () => {
     expect(deletedView(NAME, { deleted: ['n1'], waiting: ['s3:backups'] })).toBe(
-      `deleted ${NAME} on n1\nthe copy in s3:backups goes within a minute, where a replica can reach it\n`,
+      `deleted ${NAME} on n1\nthe copy in s3:backups will be deleted within a minute if a replica can reach the object store\n`,
     );
   });
 

@@ -52,14 +52,14 @@ const quorate = (args: readonly string[], options?: CommandOptions) =>
 
 it('shows what holds, where the files differ, and what the configuration of a replica says itself', async () => {
   const { out } = await quorate(['show']);
-  for (const part of ['by the configuration file of each replica', 'keep_daily    14', 'differ in retention', 'n1: dir (/etc/quorate/quorate.yaml:7)'])
+  for (const part of ['configuration file of each replica', 'keep_daily    14', 'differ in retention', 'n1: dir (/etc/quorate/quorate.yaml:7)'])
     expect(out).toContain(part);
   expect(JSON.parse((await quorate(['show', '--json'])).out)).toEqual({ policy });
 });
 
 it('changes what is given, keeps the rest, and only what was shown', async () => {
   const { out } = await quorate(['set', '--retention', '3', '--copies', 'no', '--interval', '90m']);
-  expect(out).toContain('for the whole cluster by ada');
+  expect(out).toContain('cluster-wide policy by ada');
   expect(asked).toMatchObject([{ retention: 3, copies: false, interval: 5_400_000, keep_daily: 14, enabled: true, ifMatch: '0' }]);
 });
 
@@ -79,7 +79,7 @@ it('sets the place, with secrets from standard input alone', async () => {
 it.each([
   [['set'], 'nothing to change'],
   [['set', '--retention', '0'], '--retention: must be at least 1'],
-  [['set', '--enabled', 'maybe'], '--enabled "maybe" is neither yes nor no'],
+  [['set', '--enabled', 'maybe'], 'invalid --enabled "maybe": must be yes or no'],
   [['set', '--keep-daily', '10001'], '--keep-daily'],
   [['set', '--dir', 'backups'], '--dir: must be the full path of a directory'],
   [['set', '--s3-bucket', 'acme', '--s3-secret-stdin'], 's3.endpoint'],

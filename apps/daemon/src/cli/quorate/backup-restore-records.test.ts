@@ -106,8 +106,8 @@ describe('quorate backup restore-records', () => {
     const { out } = await backup('restore-records', NAME, '--prefix', 'schedules/', '--dry-run');
     expect(out).toBe(recordRestorePlanView(plan));
     expect(out).toContain('+ schedules/gone\n~ schedules/a  timing.cron, isPaused\n! schedules/ b  is not in the snapshot\n');
-    expect(out).toContain('! access/sessions: 2 records, never put back: never\n');
-    expect(out).toContain('1 to make (+), 1 to change (~), 4 equal, 1 refused (!), 3 only in the live store, left as they are');
+    expect(out).toContain('! access/sessions: 2 records cannot be restored: never\n');
+    expect(out).toContain('1 to make (+), 1 to change (~), 4 equal, 1 refused (!), 3 not in the backup (kept)');
     expect(asked).toEqual([['plan', { name: NAME, prefix: 'schedules/' }]]);
     expect(JSON.parse((await backup('restore-records', NAME, '--path', 'a', 'b', '--dry-run', '--json')).out)).toEqual(plan);
     expect(asked.at(-1)).toEqual(['plan', { name: NAME, paths: ['a', 'b'] }]);
@@ -117,7 +117,7 @@ describe('quorate backup restore-records', () => {
     expect(await backup('restore-records', NAME, '--path', 'schedules/gone')).toMatchObject({ status: 64, err: expect.stringContaining('--yes') });
     expect(asked).toEqual([['plan', { name: NAME, paths: ['schedules/gone'] }]]);
     const { out } = await backup('restore-records', NAME, '--path', 'schedules/gone', '--yes');
-    expect(out).toContain(`Put back 2 records; 4 equal, 1 refused.\nUndo it within a day: quorate backup undo-records ${ID}\n`);
+    expect(out).toContain(`Restored 2 records (4 equal, 1 refused).\nTo undo this within 24 hours, run: quorate backup undo-records ${ID}\n`);
     expect(asked.at(-1)).toEqual(['apply', { name: NAME, paths: ['schedules/gone'], revision: '12' }]);
   });
 

@@ -292,7 +292,7 @@ quorum: 3 of 3 voters reachable, 2 needed; survives 1 more failure
 
   it('has nothing to do where the wanted one leads, and says why where it cannot lead', async () => {
     await serve();
-    expect(await quorate(['cluster', 'leader', 'transfer', 'n1', '--yes'])).toMatchObject({ status: 0, out: 'n1 (6e31) leads already\n' });
+    expect(await quorate(['cluster', 'leader', 'transfer', 'n1', '--yes'])).toMatchObject({ status: 0, out: 'n1 (6e31) is already the leader\n' });
     expect((await quorate(['cluster', 'leader', 'transfer', 'n9', '--yes'])).status).toBe(65);
     const alone = [member('n1', { isLeader: true })];
     await open.pop()?.close({ graceMs: 100 });
@@ -426,7 +426,7 @@ describe('quorate cluster join-token', () => {
     const { out } = await quorate(['cluster', 'join-token', 'list']);
     expect(out).toMatch(/tok-1 {2}a replica {2}exhausted {2}1 of 1 {2}in 59 min 50 s/);
     expect(out).toMatch(/tok-1 {2}n2 {7}10\.0\.0\.11/);
-    expect((await quorate(['cluster', 'join-token', 'revoke', 'tok-1'])).out).toBe('revoked tok-1: nobody can use it any more\n');
+    expect((await quorate(['cluster', 'join-token', 'revoke', 'tok-1'])).out).toBe('revoked join token tok-1\n');
     expect(fake.calls).toMatchObject([{ name: 'revoke', args: ['tok-1', { kind: 'admin-socket' }] }]);
   });
 });

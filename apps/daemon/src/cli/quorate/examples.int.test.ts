@@ -70,7 +70,7 @@ describe('a fresh administrator', () => {
       (await shell('source <(quorate completion bash); COMP_WORDS=(quorate cluster member remove n); COMP_CWORD=4; _quorate; echo "${COMPREPLY[@]}"', alone))
         .stdout,
     ).toBe('n1\n');
-    expect((await shell('quorate logout', alone)).stdout).toBe('signed out of lab; its token is revoked\n');
+    expect((await shell('quorate logout', alone)).stdout).toBe('signed out of lab and revoked the token\n');
     await expect(shell('quorate whoami', alone)).rejects.toMatchObject({ code: 77 });
   });
 

@@ -102,7 +102,7 @@ describe('quorate queue and schedule', () => {
     expect((await quorate('queue', 'set', 'slow', '--cluster-limit', '1')).out).toMatch(/at once, in the cluster +1\n/);
     expect((await quorate('queue', 'pause', 'slow')).status).toBe(0);
     const id = await enqueue('--queue', 'slow');
-    expect((await quorate('queue', 'drain', 'slow')).out).toBe('slow is paused, and nothing of it runs\n');
+    expect((await quorate('queue', 'drain', 'slow')).out).toBe('queue slow is paused and has no running jobs\n');
     expect((await quorate('job', 'wait', id, '--timeout', '500ms')).status).toBe(75);
     expect((await quorate('queue', 'resume', 'slow')).status).toBe(0);
     expect((await quorate('job', 'wait', id, '--timeout', '20s')).status).toBe(0);

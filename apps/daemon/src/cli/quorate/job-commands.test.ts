@@ -87,13 +87,13 @@ describe('quorate job enqueue', () => {
     expect(await wrong('--queue', 'Mail!')).toMatch(/--queue: a queue name is/);
     expect(await wrong('--attempts', '0')).toMatch(/--attempts: /);
     expect((await quorate(['job', 'enqueue', 'Not A Kind'])).err).toMatch(/--kind: a kind is words/);
-    expect((await quorate(['job', 'enqueue'])).err).toContain('a kind of job is missing');
+    expect((await quorate(['job', 'enqueue'])).err).toContain('the job kind is required');
     expect(calls).toEqual([]);
   });
 
   it('passes an idempotency key on, and says when the job was known', async () => {
     const { out } = await quorate(['job', 'enqueue', 'a.b', '--unique-key', 'known', '--idempotency-key', 'k1']);
-    expect(out).toBe('jobnew00  queued  known already: nothing new was taken in\n');
+    expect(out).toBe('jobnew00  queued  already exists; no new job was enqueued\n');
     expect(calls[0]?.[2]).toBe('k1');
     const json = JSON.parse((await quorate(['job', 'enqueue', 'a.b', '--json'])).out) as object;
     expect(json).toEqual({ job: job({ id: 'jobnew00', kind: 'a.b', payload: {} }), isNew: true, links: { self: '/v1/jobs/jobnew00' } });
@@ -193,7 +193,7 @@ jobpin01  http.request  default  queued     10 s ago   0/25  only n3
     await quorate(['job', 'list', '--phase', 'failed', '--queue', 'mail', '--kind', 'a.b', '--limit', '3', '--cursor', 'c1']);
     expect(calls).toMatchObject([['list', { phase: 'failed', queue: 'mail', kind: 'a.b', limit: 3, cursor: 'c1' }]]);
     expect((await quorate(['job', 'list', '--phase', 'sleeping'])).status).toBe(64);
-    expect((await quorate(['job', 'list', '--phase', 'failed'])).out).toBe('No such job.\n');
+    expect((await quorate(['job', 'list', '--phase', 'failed'])).out).toBe('No jobs found.\n');
   });
 
   it('goes on while a page holds none that fits', async () => {
@@ -330,7 +330,7 @@ describe('quorate job cancel, retry, delete', () => {
     expect((await quorate(['job', 'delete', 'jobone01'], { answer: 'yes' })).status).toBe(64);
     expect(calls).toEqual([]);
     const { out, questions } = await quorate(['job', 'delete', 'jobone01', 'jobtwo02'], { answer: 'delete' });
-    expect(questions).toEqual(['\nType delete to delete 2 jobs for good, with history, log and result: ']);
+    expect(questions).toEqual(['\nType permanently delete to delete 2 jobs, including history, logs and results: ']);
     expect(out).toBe('jobone01 is deleted; it was failed\njobtwo02 is deleted; it was cancelled\n');
     expect((await quorate(['job', 'delete', 'jobone01', '--yes'])).status).toBe(0);
   });
@@ -345,7 +345,7 @@ describe('quorate queue', () => {
     expect(JSON.parse((await quorate(['queue', 'show', 'default', '--json'])).out)).toEqual(queue());
     expect((await quorate(['queue', 'show', 'none'])).err).toContain('there is no queue "none"');
     have([], { queues: async () => [] });
-    expect((await quorate(['queue', 'list'])).out).toBe('There are no queues yet: the first job makes one.\n');
+    expect((await quorate(['queue', 'list'])).out).toBe('No queues found. A queue is created when its first job is enqueued.\n');
   });
 
   it('changes limits, pauses, resumes and drains', async () => {
@@ -366,13 +366,13 @@ describe('quorate queue', () => {
     };
     fake = { ...fake, queues };
     expect((await quorate(['queue', 'set', 'mail', '--cluster-limit', '10', '--replica-limit', 'none'])).out).toMatch(/name +mail\nstate +paused/);
-    expect((await quorate(['queue', 'set', 'mail'])).err).toContain('there is nothing to change');
+    expect((await quorate(['queue', 'set', 'mail'])).err).toContain('no changes were specified');
     expect((await quorate(['queue', 'set', 'mail', '--cluster-limit', '0'])).status).toBe(64);
     expect((await quorate(['queue', 'set', 'mail', '--cluster-limit', 'few'])).status).toBe(64);
     expect((await quorate(['queue', 'pause', 'mail'])).out).toBe('mail is paused; jobs of it that run: 1\n');
     expect((await quorate(['queue', 'resume', 'mail'])).out).toBe('mail goes on; jobs of it that wait: 2\n');
     expect(await quorate(['queue', 'drain', 'mail'])).toMatchObject({
-      out: 'mail is paused, and nothing of it runs\n',
+      out: 'queue mail is paused and has no running jobs\n',
       err: 'mail is paused; 2 jobs of it still run\n',
     });
     expect(await quorate(['queue', 'drain', 'mail', '--timeout', '0ms'])).toMatchObject({

@@ -67,7 +67,7 @@ describe('quorate recover report and plan', () => {
     expect(report.out).toMatch(/n2 +does not answer +- +- +-/);
     const { out, status } = await recover(['plan']);
     expect(status).toBe(0);
-    expect(out).toContain('n1 of cluster c0ffee00c0ffee00 goes on alone, as generation 2 (now 1)');
+    expect(out).toContain('n1 will become the only replica of cluster c0ffee00c0ffee00 (generation 1 → 2)');
     expect(out).toContain('- writes acknowledged only by n2 and n3');
     expect(out).not.toContain('In the way');
   });
@@ -79,7 +79,7 @@ describe('quorate recover report and plan', () => {
       blockers: [{ text: 'n3 answers at https://n3:2380', fix: 'Stop quorated on n3.', canAccept: false }],
     });
     const { out } = await recover(['plan']);
-    expect(out).toContain('What is lost: nothing that was acknowledged.');
+    expect(out).toContain('No acknowledged writes will be lost.');
     expect(out).toContain('Will be stopped: n2');
     expect(out).toContain('- n3 answers at https://n3:2380\n  to fix: Stop quorated on n3.');
     expect(JSON.parse((await recover(['plan', '--json'])).out)).toMatchObject({ standAside: ['n2'] });

@@ -37,7 +37,7 @@ const filesHere = async () => (await readdir(directory)).filter((name) => name !
 describe('quorate recovery-kit create', () => {
   it('asks for the passphrase twice and writes the kit that came to a new file that only its owner reads', async () => {
     const { status, out, questions } = await quorate(['create', '--to', file], { answer: PASSPHRASE });
-    expect([status, questions]).toEqual([0, ['Passphrase of the new kit: ', 'Again: ']]);
+    expect([status, questions]).toEqual([0, ['Passphrase for the new recovery kit: ', 'Again: ']]);
     expect(out).toContain(`quorated recovery-kit open ${file}`);
     expect(JSON.parse(await readFile(file, 'utf8'))).toEqual(recoveryKit({ createdBy: 'local administrator' }));
     expect((await stat(file)).mode & 0o777).toBe(0o600);
@@ -88,7 +88,7 @@ describe('quorate recovery-kit show', () => {
     state = { last, problem: 'older-key' };
     expect((await quorate(['show'])).out).toContain('another cluster key since');
     state = { last, problem: null };
-    expect((await quorate(['show'])).out).toContain('It opens what the cluster has now.');
+    expect((await quorate(['show'])).out).toContain('The recovery kit matches the current CA and cluster key.');
     expect(JSON.parse((await quorate(['show', '--json'])).out)).toEqual(state);
   });
 });

@@ -39,12 +39,12 @@ describe('quorate cluster rejoin', () => {
     expect(out).toMatch(/n3 +was removed +1 +waiting +2026[^\n]*\nn4 +left behind +1 +refused by ada/);
     expect(JSON.parse((await quorate('list', '--json')).out)).toEqual({ rejoins: asking });
     asking = [];
-    expect((await quorate('list')).out).toBe('Nobody asks to come back.\n');
+    expect((await quorate('list')).out).toBe('No rejoin requests found.\n');
   });
 
   it('approves and refuses by name, in the name of whoever asks', async () => {
     expect((await quorate('approve', 'n3')).out).toContain('n3 may come back');
-    expect((await quorate('deny', 'n4')).out).toBe('n4 is not let in again\n');
+    expect((await quorate('deny', 'n4')).out).toBe('Denied the rejoin request from n4.\n');
     const by = 'local administrator';
     expect(fake.calls).toEqual([
       { name: 'decideRejoin', args: ['n3', { state: 'approved', by }] },

@@ -33,7 +33,7 @@ describe('quorate ca rotate', () => {
     expect(out).toMatch(/now +n3 prepares/);
     expect(out).toMatch(/n3 +NO +both +of the old CA +not yet/);
     fake = { ...fake, ca: { ...fake.ca, rotation: async () => ({ rotation: null }) } };
-    expect((await quorate(['ca', 'rotate', 'status'])).out).toBe('The CA of this cluster was never replaced.\n');
+    expect((await quorate(['ca', 'rotate', 'status'])).out).toBe('The cluster CA has never been rotated.\n');
     expect((await quorate(['ca', 'rotate', 'status', '--json'])).out).toBe('{"rotation":null}\n');
   });
 
@@ -50,7 +50,7 @@ describe('quorate ca rotate', () => {
     expect(inputOf('caRotationStart')).toBeUndefined();
     const { status, out } = await quorate(['ca', 'rotate', 'start'], { answer: 'rotate' });
     expect(inputOf('caRotationStart')).toEqual({ confirm: clusterStatus().caFingerprint, hold: false });
-    expect(out).toContain('Replicas restart one at a time; the cluster serves all the time.');
+    expect(out).toContain('Replicas restart one at a time, and the cluster stays available.');
     expect(out).toMatch(/1 of 3[\s\S]*2 of 3: every replica gets certificates of the new CA \(n3 prepares\)\ndone\n/);
     expect(status).toBe(0);
   });
@@ -101,6 +101,6 @@ describe('quorate cluster-key', () => {
     };
     expect((await quorate(['cluster-key', 'status'])).out).toMatch(/now +waits for n1[\s\S]*n1 +not yet +not yet/);
     fake = { ...fake, clusterKey: { ...fake.clusterKey, rotation: async () => ({ rotation: null }) } };
-    expect((await quorate(['cluster-key', 'status'])).out).toBe('The cluster key was never replaced.\n');
+    expect((await quorate(['cluster-key', 'status'])).out).toBe('The cluster key has never been rotated.\n');
   });
 });

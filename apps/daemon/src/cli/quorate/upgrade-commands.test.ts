@@ -34,7 +34,7 @@ describe('quorate upgrade plan', () => {
     const { out } = await quorate(['plan', '--etcd', '/opt/a/etcd', '/opt/b/etcd']);
     expect(inputOf('upgradePlan')).toEqual({ etcd: ['/opt/a/etcd', '/opt/b/etcd'], downgrade: false, snapshot: true });
     expect(out).toMatch(/n2 +0\.1\.1 +0\.1\.1 +3\.5\.36 +3\.6\.17 \(\/usr\/bin\/etcd\)/);
-    expect(out).toContain('1. etcd 3.6.17: n2, n3, n1 (hands leadership over first)');
+    expect(out).toContain('1. etcd 3.6.17: n2, n3, n1 (transfers leadership first)');
     expect(out).toMatch(/snapshot +ok +a snapshot is taken/);
   });
 
@@ -91,6 +91,6 @@ describe('quorate upgrade status, pause and resume', () => {
     expect((await quorate(['pause'])).out).toMatch(/state +paused: "quorate upgrade resume"/);
     expect(JSON.parse((await quorate(['resume', '--json'])).out)).toMatchObject({ upgrade: { state: 'running' } });
     answer({ status: async () => ({ upgrade: null }) });
-    expect((await quorate(['status'])).out).toBe('This cluster was never upgraded by "quorate upgrade".\n');
+    expect((await quorate(['status'])).out).toBe('No upgrade has been run with "quorate upgrade" on this cluster.\n');
   });
 });

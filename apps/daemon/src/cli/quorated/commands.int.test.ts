@@ -198,7 +198,7 @@ describe('quorated join beside an earlier join that is not finished', () => {
     ]) {
       const refused = await runInside(...asked, ...args);
       expect(refused.code).toBe(73);
-      expect(refused.stderr).toContain(`error JOIN_UNFINISHED: the join of this host as n1 to cluster ${answer.clusterId} (installed) is not finished`);
+      expect(refused.stderr).toContain(`error JOIN_UNFINISHED: the earlier join to cluster ${answer.clusterId} as n1 (phase: installed) has not finished`);
       expect(refused.stderr).toContain('--force');
       await expectUntouched();
     }

@@ -136,7 +136,7 @@ const restore = async (options: RestoreOptions): Promise<void> => {
 };
 
 const replayWords = ({ snapshot, changes: { segments, upToRevision, completeAt, stopped } }: RestoredFromBucket): string =>
-  `using ${snapshot} and ${pluralize(segments, 'continuous backup segment')} up to revision ${upToRevision}, which include all writes acknowledged before ${formatTime(completeAt)}` +
+  `using ${snapshot} and ${pluralize(segments, 'continuous backup segment')} up to revision ${upToRevision}${completeAt === null ? '' : `, which include all writes acknowledged before ${formatTime(completeAt)}`}` +
   (stopped === null ? '' : `\nwarning: later segments of the continuous backup could not be used: ${stopped}`);
 
 /** Nobody at the terminal: then it is a copy until somebody says otherwise. */

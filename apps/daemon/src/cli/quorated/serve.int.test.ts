@@ -134,7 +134,7 @@ describe('mode bootstrap', () => {
 
     // At once, with the token that was only looked at, under another id: the look left no reservation behind.
     const joined = await quorated.run(...args);
-    expect(joined, joined.stdout).toMatchObject({ code: 0, stderr: '', stdout: expect.stringContaining('this host is a voter of the cluster') });
+    expect(joined, joined.stdout).toMatchObject({ code: 0, stderr: '', stdout: expect.stringContaining('this host joined the cluster as a voter') });
     for (const line of ['admitted as learner', 'moved the previous local data', 'promoted to voter', 'CA key received']) expect(joined.stdout).toContain(line);
     expect((await members(second)).map(({ name, role }) => [name, role])).toEqual([
       ['b0', 'voter'],

@@ -169,7 +169,7 @@ describe('schedules', () => {
   it('that somebody changed since the plan are not overwritten, and nothing else is written either', async () => {
     await clear(keys.schedules);
     const plan = await room().plan({ name: NAME, prefix: 'schedules/' }, signal);
-    await putAll([schedule('nightly', { edit: 'by hand' })]);
+    await putAll([schedule('nightly', { edit: 'manual' })]);
     const before = await read(keys.schedules);
     await expect(applied(plan, { prefix: 'schedules/' }, 'k4')).rejects.toMatchObject({ code: 'STALE_EDIT', data: { paths: ['schedules/nightly'] } });
     expect(await read(keys.schedules)).toEqual(before);
@@ -192,7 +192,7 @@ describe('schedules', () => {
     const plan = await room().plan({ name: NAME, prefix: 'schedules/' }, signal);
     const { restore } = await applied(plan, { prefix: 'schedules/' }, 'k8');
     const id = restore?.id ?? '';
-    await putAll([schedule('weekly', { edit: 'by hand' })]);
+    await putAll([schedule('weekly', { edit: 'manual' })]);
     await expect(room().undo({ id, skipChanged: false }, changeOf('k9').change)).rejects.toMatchObject({
       code: 'STALE_EDIT',
       data: { paths: ['schedules/weekly'] },

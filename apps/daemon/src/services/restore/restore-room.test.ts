@@ -197,7 +197,7 @@ describe('why a run ends that never served what was restored', () => {
 
   it('is no matter of the restore where the cluster went on without this replica', async () => {
     const { journal, room } = await placed();
-    expect((await room.verdictOn(new AppError('GENERATION_FENCED', { message: 'left behind' }), signal)).code).toBe('GENERATION_FENCED');
+    expect((await room.verdictOn(new AppError('GENERATION_FENCED', { message: 'outdated generation' }), signal)).code).toBe('GENERATION_FENCED');
     expect(journal.current()?.phase).toBe('switched');
   });
 });

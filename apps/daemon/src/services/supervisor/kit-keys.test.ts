@@ -47,7 +47,7 @@ describe('keys out of a recovery kit', () => {
     await writeFile(places.clusterKeyFile, 'another\n');
     expect(await differingKeys(places, KEYS)).toEqual([places.clusterKeyFile]);
     await mkdir(join(directory, 'etc', 'ca'), { recursive: true });
-    await writeFile(places.caFiles.certFile, 'of another cluster');
+    await writeFile(places.caFiles.certFile, 'from another cluster');
     await expect(requireNoOtherKeys(places, KEYS)).rejects.toMatchObject({
       code: 'CONFLICT',
       message: expect.stringContaining(places.caFiles.certFile),

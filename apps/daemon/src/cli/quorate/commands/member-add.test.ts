@@ -102,7 +102,7 @@ n4 is a voter of this cluster
     const asked = await serve({});
     const { status, out } = await add(['--check-only']);
     expect([status, asked.map(({ checkOnly }) => checkOnly)]).toEqual([0, [true]]);
-    expect(out).toContain('all checks passed; n4 was only checked; nothing was changed\n');
+    expect(out).toContain('all checks passed; n4 was not changed (--check-only)\n');
   });
 
   it('ends with what the failed check stands for, its fix printed', async () => {

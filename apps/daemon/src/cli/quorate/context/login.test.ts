@@ -141,7 +141,7 @@ describe('quorate login', () => {
 describe('quorate logout', () => {
   it('revokes the token, forgets it, and leaves the context', async () => {
     await login();
-    expect(await quorate(['logout'])).toMatchObject({ status: 0, out: 'signed out of prod; its token is revoked\n' });
+    expect(await quorate(['logout'])).toMatchObject({ status: 0, out: 'signed out of prod and revoked the token\n' });
     expect(called('revokeApiToken')[0]?.args[0]).toBe('k3v9x2m4qd');
     expect((await stored()).contexts.prod).toMatchObject({ endpoints: [url], credential: null });
     const after = await quorate(['cluster', 'status', '--json']);
@@ -163,7 +163,7 @@ describe('contexts', () => {
     await login();
     await login('--context', 'lab');
     expect((await quorate(['config', 'list'])).out).toMatch(/lab \(current\) +ada \(operator\)[\s\S]*prod +ada/);
-    expect((await quorate(['config', 'use', 'prod'])).out).toBe('the current context is prod\n');
+    expect((await quorate(['config', 'use', 'prod'])).out).toBe('switched to context prod\n');
     const shown = await quorate(['config', 'show', '--json']);
     expect(JSON.parse(shown.out)).toMatchObject({ name: 'prod', isCurrent: true, endpoints: [url] });
     expect(shown.out).not.toContain(ADMIN_TOKEN);

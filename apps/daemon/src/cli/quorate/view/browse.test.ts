@@ -37,13 +37,13 @@ describe('a snapshot on the terminal', () => {
     expect(view).toContain('schedules/a  1.5 KiB           9\n');
     expect(view).toContain('schedules/b  1.5 KiB           9  leased\n');
     expect(view).toContain("7 records searched. More: --cursor 'schedules/it'\\''s', or --all");
-    expect(recordsView({ snapshot, records: [], searched: 0, nextCursor: null })).toBe('No such records.\n');
+    expect(recordsView({ snapshot, records: [], searched: 0, nextCursor: null })).toBe('No matching records found.\n');
   });
 
   it('shows a record, what is left out of it, and what is wrong with it', () => {
     const view = recordView({ snapshot, record: record({ isRedacted: true, problem: 'invalid format' }) });
     expect(view).toContain('"name": "nightly"');
-    expect(view).toContain('left out; administrators add --secrets');
+    expect(view).toContain('redacted (administrators can use --secrets)');
     expect(view).toContain('invalid format');
     expect(recordView({ snapshot, record: record() })).not.toContain('secrets');
   });
@@ -92,7 +92,7 @@ describe('a search over snapshots on the terminal', () => {
       { name: 'a', outcome: 'there' as const },
     ];
     expect(lastSeenView({ found: { name: 'a', record: head('schedules/x') }, searched, nextName: null }, 'schedules/x')).toBe(
-      'b  not looked into: it lies on another replica\na  has it\n\nShow it: quorate backup browse a --record schedules/x\n',
+      'b  skipped (stored on another replica)\na  has it\n\nShow it: quorate backup browse a --record schedules/x\n',
     );
     expect(lastSeenView({ found: null, searched: [], nextName: 'c' }, 'schedules/x')).toContain('Go on: quorate backup find c schedules/x');
     expect(lastSeenView({ found: null, searched: [], nextName: null }, 'schedules/x')).toContain('No older snapshots.');

@@ -31,8 +31,8 @@ describe('the database', () => {
   it('is told with quota, members and what fills it', () => {
     expect(databaseView(usage())).toBe(
       [
-        'quota 2.0 GiB, in use on n0 400 MiB, history included',
-        'full in 2 d if it goes on as in the last day',
+        'quota 2.0 GiB; 400 MiB in use on n0, including history',
+        'estimated to be full in 2 d, based on growth over the last 24 hours',
         '',
         'MEMBER  DATABASE  OF QUOTA',
         'n0       1.8 GiB      87 %',

@@ -25,6 +25,6 @@ describe('the state of a restore on the terminal', () => {
   });
 
   it('says that there never was one', () => {
-    expect(restoreStatusView(null)).toBe('This cluster was never restored.\n');
+    expect(restoreStatusView(null)).toBe('This cluster has never been restored.\n');
   });
 });
