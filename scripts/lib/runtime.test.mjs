@@ -82,7 +82,7 @@ describe.skipIf(!isLinux)('the etcd that is packaged', () => {
   });
 
   it('falls back to the etcd of set-up, and says what that version lacks', async () => {
-    expect(await choose({ fallback: available('3.5.30') })).toMatchObject({ version: '3.5.30', warning: expect.stringContaining('Standbys do not work') });
+    expect(await choose({ fallback: available('3.5.30') })).toMatchObject({ version: '3.5.30', warning: expect.stringContaining('does not support standbys') });
   });
 });
 

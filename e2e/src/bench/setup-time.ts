@@ -24,7 +24,7 @@ export const startTime = partInTurn({
   name: 'npm-start',
   maxRounds: ROUNDS,
   figures: { start: { what: '"npm start" in a fresh clone → three voters and their page', format: formatMs, wanted: { ratio: 0.7, beside: '9d9fb8d' } } },
-  measure: async (scene) => ({ start: await timeInClone(scene, { script: 'start', until: 'Next things to try' }) }),
+  measure: async (scene) => ({ start: await timeInClone(scene, { script: 'start', until: 'Try these in another terminal' }) }),
 });
 
 /** Milliseconds until the script ends, or says `until`: then it is stopped. */

@@ -29,7 +29,7 @@ const ANSWERS: readonly (readonly [RegExp, string])[] = [
   [/^Type (\S+) to .*: $/, '$1'],
   [/^User: $/, 'ada'],
   [/^(?:Pass(?:word|phrase) .*|Again): $/, PASSWORD],
-  [/^Secret of the access key: $/, 'S3RVER'],
+  [/^S3 secret access key: $/, 'S3RVER'],
   [/^.*\[Y\/n\] $/, 'y'],
 ];
 

@@ -55,7 +55,7 @@ describe('the continuous copy', () => {
     writeFileSync(fileOf('passphrase'), 'a passphrase that is long enough for a kit\n');
     expectSuccess('the kit', await first.quorate(['recovery-kit', 'create', '--to', fileOf('kit.json'), '--passphrase-file', fileOf('passphrase')]));
     await expect.poll(() => copyAt(first), SOON).toMatchObject({ base: expect.any(String), problem: null });
-    expect((await first.quorate(['backup', 'status'])).stdout).toMatch(/continuous copy .* behind at most/);
+    expect((await first.quorate(['backup', 'status'])).stdout).toMatch(/continuous backup .* up to .* behind/);
   });
 
   it('goes on at another replica when the one that brings it dies, until all are destroyed', { timeout: 120_000 }, async () => {

@@ -45,7 +45,7 @@ describe('the lab', () => {
     await bringUp({ cluster, progress });
     expect(await cluster.tokens(cluster.replica(0))).toHaveLength(tokens.length);
     expect(lines.filter((line) => line.includes('starting with existing data'))).toHaveLength(3);
-    expect(lines.at(-1)).toContain('3 voters, all in contact');
+    expect(lines.at(-1)).toContain('all 3 voters are reachable');
   });
 
   it.skipIf(!hasQemu())('leaves no process of its machines behind, and brings back those that ran', { timeout: 240_000 }, async () => {

@@ -117,11 +117,11 @@ describe('a restore of three replicas', () => {
     const cluster = present();
     const undo = (replica: Replica) => replica.quorated(['restore', 'undo', '--confirm', id, '--config', replica.configFile]);
     await cluster.replica(0).stop();
-    expect((await undo(cluster.replica(0))).stderr).toContain('this host alone would be left behind');
+    expect((await undo(cluster.replica(0))).stderr).toContain('cannot undo the restore on this host alone');
     await Promise.all(cluster.replicas.map((replica) => replica.stop()));
     for (const replica of cluster.replicas) {
       const undone = expectSuccess('undo', await undo(replica));
-      expect(undone.stdout).toContain('once 2 of 3 have done the same');
+      expect(undone.stdout).toContain('after you undo the restore on 2 of 3 voters');
       replica.start();
     }
     for (const replica of cluster.replicas) await replica.waitReady();

@@ -58,7 +58,7 @@ describe('quorate user', () => {
     }
     expect([inputOf('removeUser'), inputOf('resetPassword')]).toEqual([undefined, undefined]);
     expect((await quorate(['user', 'reset-password', 'ada', '--disable-2fa'], { answer: 'ada' })).out).toContain('made-password');
-    expect((await quorate(['user', 'delete', 'ada', '--yes'])).out).toBe('removed ada\n');
+    expect((await quorate(['user', 'delete', 'ada', '--yes'])).out).toBe('deleted user ada\n');
     expect([inputOf('removeUser'), inputOf('resetPassword')]).toEqual([
       { id: 'u-ada', ifMatch: '7' },
       { id: 'u-ada', removeSecondFactor: true },
@@ -137,7 +137,7 @@ describe('a secret that is shown once', () => {
 describe('quorate token', () => {
   it('makes one, shown once or written to a file of its own', async () => {
     const shown = await quorate(['token', 'create', '--name', 'CI', '--role', 'operator', '--scope', 'join-tokens, events', '--ttl', '30d']);
-    expect(shown.out).toMatch(/token +qrt_api_secret\n\nIt cannot be shown again/);
+    expect(shown.out).toMatch(/token +qrt_api_secret\n\nSave the token now\. It cannot be shown again/);
     expect(inputOf('createApiToken')).toEqual({ name: 'CI', role: 'operator', scopes: ['join-tokens', 'events'], ttl: 30 * 86_400_000 });
     const to = path.join(directory, 'token');
     const { out } = await quorate(['token', 'create', '--name', 'CI', '--role', 'viewer', '--no-expiry', '--to', to, '--json']);
@@ -148,7 +148,7 @@ describe('quorate token', () => {
 
   it('lists and revokes, sessions too, after the id was typed', async () => {
     expect((await quorate(['token', 'list'])).out).toMatch(/k3v9x2m4qd +ci +active +operator +all +never +never +ada/);
-    expect((await quorate(['session', 'list'])).out).toMatch(/s-ada .this one. +ada +127\.0\.0\.1/);
+    expect((await quorate(['session', 'list'])).out).toMatch(/s-ada .current. +ada +127\.0\.0\.1/);
     expect((await quorate(['token', 'revoke', 'k3v9x2m4qd'])).status).toBe(64);
     expect((await quorate(['token', 'revoke', 'k3v9x2m4qd'], { answer: 'k3v9x2m4qd' })).out).toContain('revoked k3v9x2m4qd');
     expect((await quorate(['session', 'revoke', 's-ada', '--yes'])).out).toBe('revoked session s-ada\n');
@@ -170,7 +170,7 @@ describe('quorate account', () => {
 
   it('changes the password with a session of its own, which ends with the command', async () => {
     const { status, out } = await account(['password', '--user', 'ada', '--password-stdin'], { input: `${PASSWORD}\na much better one\n` });
-    expect([status, out]).toEqual([0, 'the password of ada is changed; 2 other sessions ended\n']);
+    expect([status, out]).toEqual([0, 'changed the password of ada and revoked 2 other sessions\n']);
     expect(inputOf('changePassword')).toEqual({ current: PASSWORD, next: 'a much better one' });
     expect(fake.calls.map(({ name }) => name)).toEqual(['signIn', 'changePassword', 'end']);
     expect((await account(['password', '--user', 'ada', '--password-stdin'], { input: PASSWORD })).err).toContain('no new password');
@@ -189,7 +189,7 @@ describe('quorate account', () => {
   it('removes the link to the identity provider after the name was typed', async () => {
     expect((await account(['unlink', '--user', 'ada', '--password-stdin'], { input: PASSWORD })).err).toContain('CONFIRMATION_REQUIRED');
     const { status, out } = await account(['unlink', '--user', 'ada', '--password-stdin', '--yes'], { input: PASSWORD });
-    expect([status, out]).toEqual([0, 'ada signs in with the password alone; 1 other sessions ended\n']);
+    expect([status, out]).toEqual([0, 'unlinked ada from the identity provider and revoked 1 other session\n']);
     expect(inputOf('removeIdentityLink')).toEqual({ password: PASSWORD });
   });
 
@@ -229,7 +229,7 @@ describe('what a replica runs with', () => {
   });
 
   it('is shown: settings and figures over time', async () => {
-    expect((await quorate(['settings', 'show'])).out).toMatch(/replica +n1\nfile +none[\s\S]*heartbeat 100 ms/);
+    expect((await quorate(['settings', 'show'])).out).toMatch(/replica +n1\nconfig file +none[\s\S]*heartbeat 100 ms/);
     expect((await quorate(['metrics'])).out).toBe('n1 has not collected any metrics yet.\n');
     const point = {
       at: '2026-01-02T03:04:00.000Z',
@@ -248,7 +248,7 @@ describe('what a replica runs with', () => {
     fake = { ...fake, metrics: { ...fake.metrics, history: () => ({ replica: 'n1', stepSeconds: 5, quotaBytes: 2_147_483_648, points }) } };
     const { out } = await quorate(['metrics']);
     expect(out).toMatch(/writes per second +10\.0 +0\.0 +10\.0 +▁█\n/);
-    expect(out).toMatch(/write, 99 % within +4\.0 ms +4\.0 ms +4\.0 ms +▁\n/);
+    expect(out).toMatch(/write latency \(p99\) +4\.0 ms +4\.0 ms +4\.0 ms +▁\n/);
     expect((await quorate(['metrics', '--last', '0'])).err).toContain('--last');
   });
 

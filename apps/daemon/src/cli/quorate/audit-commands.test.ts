@@ -61,8 +61,8 @@ describe('quorate audit list', () => {
     await serve(chain(3));
     const { status, out } = await quorate('audit', 'list', '--limit', '2');
     expect(status).toBe(0);
-    expect(out).toContain('ada  10.0.0.9  joinTokens.create  tok-3');
-    expect(out).toContain('Older ones: quorate audit list --cursor 1');
+    expect(out).toContain('ada    10.0.0.9  joinTokens.create  tok-3');
+    expect(out).toContain('Older entries: quorate audit list --cursor 1');
   });
 
   it('names the option that is wrong', async () => {
@@ -82,7 +82,7 @@ describe('quorate audit export', () => {
     expect(JSON.parse(exported.out)).toMatchObject({ ok: true, entries: 2_000, lastHash: entries.at(-1)?.hash });
     expect((await stat(file)).mode & 0o777).toBe(0o600);
     const verified = await runCommand(['audit', 'verify', '--file', file]);
-    expect([verified.status, verified.out]).toEqual([0, `All 2000 entries hold, 1 to 2000.\nHash of the newest: ${entries.at(-1)?.hash}\n`]);
+    expect([verified.status, verified.out]).toEqual([0, `The audit log is intact (2000 entries, 1 to 2000).\nLatest hash: ${entries.at(-1)?.hash}\n`]);
   });
 
   it('leaves no file behind when the log breaks off on the way', async () => {
@@ -104,7 +104,7 @@ describe('quorate audit verify', () => {
   it('says that all is well, and how to compare', async () => {
     const entries = chain(4);
     await serve(entries);
-    expect((await quorate('audit', 'verify')).out).toContain(`Hash of the newest: ${entries.at(-1)?.hash}`);
+    expect((await quorate('audit', 'verify')).out).toContain(`Latest hash: ${entries.at(-1)?.hash}`);
   });
 
   it('names the entry that was changed, in the cluster and in a copy', async () => {
@@ -121,7 +121,10 @@ describe('quorate audit verify', () => {
   it('refuses what is no copy of a log', async () => {
     const file = inDirectory('notes');
     await writeFile(file, 'shopping list\n');
-    expect(await quorate('audit', 'verify', '--file', file)).toMatchObject({ status: 65, err: expect.stringContaining('line 1 is not an entry') });
+    expect(await quorate('audit', 'verify', '--file', file)).toMatchObject({
+      status: 65,
+      err: expect.stringContaining('line 1 is not a valid audit log entry'),
+    });
     await writeFile(file, 'x'.repeat(400_000));
     expect((await quorate('audit', 'verify', '--file', file)).status).toBe(64);
     expect((await quorate('audit', 'verify', '--file', inDirectory('nothing'))).status).toBe(64);

@@ -135,8 +135,8 @@ describe('quorate backup', () => {
   it('lists snapshots with their copies, one line each', async () => {
     expect((await quorate(['list'])).out).toBe(
       [
-        'NAME                         TAKEN     SIZE  STATE     ON                      ORIGIN',
-        `${NAME}  15 s ago  31 B  verified  n1, n2 (away) (failed)  scheduled`,
+        'NAME                         CREATED   SIZE  STATE     COPIES                         ORIGIN',
+        `${NAME}  15 s ago  31 B  verified  n1, n2 (unreachable) (failed)  scheduled`,
         '',
       ].join('\n'),
     );
@@ -146,7 +146,14 @@ describe('quorate backup', () => {
 
   it('shows one with why a copy failed', async () => {
     const { out } = await quorate(['show', NAME]);
-    for (const part of ['3 jobs, 2 access', 'nothing had changed until then', 'n2 (away)', 'footer: a byte has changed', '800ms', sha256(CONTENT)])
+    for (const part of [
+      '3 jobs, 2 access',
+      'no data changed between the backup and this time',
+      'n2 (unreachable)',
+      'footer: a byte has changed',
+      '800ms',
+      sha256(CONTENT),
+    ])
       expect(out).toContain(part);
     expect(out).not.toContain('stored');
     const encoding = {
@@ -164,7 +171,7 @@ describe('quorate backup', () => {
 
   it('tells how backups stand, and that they are late', async () => {
     const { out } = await quorate(['status']);
-    for (const part of ['(LATE)', 'on two hosts     there is none', 'every 6h', '7 newest, 14 daily', '5.0 GiB', 'DISK_FULL: the disk of /backups is full'])
+    for (const part of ['(OVERDUE)', 'on two hosts     there is none', 'every 6h', '7 newest, 14 daily', '5.0 GiB', 'DISK_FULL: the disk of /backups is full'])
       expect(out).toContain(part);
   });
 
@@ -201,13 +208,13 @@ describe('quorate backup', () => {
       },
       Date.parse('2026-01-02T03:04:15.000Z'),
     );
-    expect(told).toContain('n1 → s3:backups: last copy 15 s ago; FAILED 5 s ago: OBJECT_STORE_DENIED: the key is not known\n');
+    expect(told).toContain('n1 → s3:backups: last upload 15 s ago; FAILED 5 s ago: OBJECT_STORE_DENIED: the key is not known\n');
     expect(told).toContain('n1 → ping_url: last told none yet\n');
   });
 
   it('says of a copy in an object store when it goes', () => {
     expect(deletedView(NAME, { deleted: ['n1'], waiting: ['s3:backups'] })).toBe(
-      `deleted ${NAME} on n1\nthe copy in s3:backups will be deleted within a minute if a replica can reach the object store\n`,
+      `deleted ${NAME} from n1\nthe copy in s3:backups will be deleted within a minute if a replica can reach the object store\n`,
     );
   });
 
@@ -215,7 +222,7 @@ describe('quorate backup', () => {
     expect(await quorate(['delete', NAME], { answer: 'yes' })).toMatchObject({ status: 64 });
     expect(asked).toEqual([]);
     const { out } = await quorate(['delete', NAME, '--replica', 'n1', '--force'], { answer: NAME });
-    expect(out).toBe(`deleted ${NAME} on n1\nn2 does not answer: it deletes its copy when it is back\n`);
+    expect(out).toBe(`deleted ${NAME} from n1\nn2 is unreachable and will delete its copy when it reconnects\n`);
     expect(asked).toEqual([{ name: NAME, replica: 'n1', force: true }]);
   });
 });
@@ -223,7 +230,7 @@ describe('quorate backup', () => {
 describe('quorate backup download', () => {
   it('writes the file, private, when it is the one that was recorded', async () => {
     const to = path.join(directory, 'copy.db');
-    expect(await quorate(['download', NAME, '--to', to])).toMatchObject({ status: 0, out: expect.stringContaining('SHA-256 as recorded') });
+    expect(await quorate(['download', NAME, '--to', to])).toMatchObject({ status: 0, out: expect.stringContaining('checksum verified') });
     expect([await readFile(to, 'utf8'), (await stat(to)).mode & 0o777]).toEqual([CONTENT, 0o600]);
   });
 
@@ -249,7 +256,7 @@ describe('quorate backup import', () => {
     const foreign = path.join(directory, 'etcd.snapshot');
     for (const file of [own, foreign]) await writeFile(file, CONTENT);
     await utimes(foreign, 0, 1_767_323_040);
-    expect(await quorate(['import', own])).toMatchObject({ status: 0, out: expect.stringContaining(`Imported on n1 as ${NAME}`) });
+    expect(await quorate(['import', own])).toMatchObject({ status: 0, out: expect.stringContaining(`Imported ${NAME} (31 B) to n1`) });
     await quorate(['import', foreign]);
     await quorate(['import', foreign, '--name', 'quorate-20200101T000000Z.db']);
     expect(asked).toEqual(

@@ -52,14 +52,14 @@ const quorate = (args: readonly string[], options?: CommandOptions) =>
 
 it('shows what holds, where the files differ, and what the configuration of a replica says itself', async () => {
   const { out } = await quorate(['show']);
-  for (const part of ['configuration file of each replica', 'keep_daily    14', 'differ in retention', 'n1: dir (/etc/quorate/quorate.yaml:7)'])
+  for (const part of ['configuration file of each replica', 'keep_daily    14', 'configuration files: retention', 'n1: dir (/etc/quorate/quorate.yaml:7)'])
     expect(out).toContain(part);
   expect(JSON.parse((await quorate(['show', '--json'])).out)).toEqual({ policy });
 });
 
 it('changes what is given, keeps the rest, and only what was shown', async () => {
   const { out } = await quorate(['set', '--retention', '3', '--copies', 'no', '--interval', '90m']);
-  expect(out).toContain('cluster-wide policy by ada');
+  expect(out).toContain('cluster-wide policy, set by ada');
   expect(asked).toMatchObject([{ retention: 3, copies: false, interval: 5_400_000, keep_daily: 14, enabled: true, ifMatch: '0' }]);
 });
 
@@ -77,7 +77,7 @@ it('sets the place, with secrets from standard input alone', async () => {
 });
 
 it.each([
-  [['set'], 'nothing to change'],
+  [['set'], 'no changes were specified'],
   [['set', '--retention', '0'], '--retention: must be at least 1'],
   [['set', '--enabled', 'maybe'], 'invalid --enabled "maybe": must be yes or no'],
   [['set', '--keep-daily', '10001'], '--keep-daily'],
@@ -90,7 +90,9 @@ it.each([
 
 it('deletes snapshots only when that was confirmed', async () => {
   preview = { removed: [{ name: 'quorate-20260102T030400Z.db', from: ['n1'], isLast: true }], next: [] };
-  expect((await quorate(['set', '--retention', '1', '--dry-run'])).out).toMatch(/No snapshots would be taken(.|\n)*quorate-20260102T030400Z\.db +n1 +no copy/);
+  expect((await quorate(['set', '--retention', '1', '--dry-run'])).out).toMatch(
+    /No backups would be scheduled(.|\n)*quorate-20260102T030400Z\.db +n1 +no copies/,
+  );
   expect(await quorate(['set', '--retention', '1'], { answer: 'yes' })).toMatchObject({ status: 64 });
   expect(await quorate(['reset'], { answer: 'no' })).toMatchObject({ status: 64 });
   expect(asked).toEqual([]);

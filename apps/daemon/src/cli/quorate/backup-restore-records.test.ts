@@ -107,7 +107,7 @@ describe('quorate backup restore-records', () => {
     expect(out).toBe(recordRestorePlanView(plan));
     expect(out).toContain('+ schedules/gone\n~ schedules/a  timing.cron, isPaused\n! schedules/ b  is not in the snapshot\n');
     expect(out).toContain('! access/sessions: 2 records cannot be restored: never\n');
-    expect(out).toContain('1 to make (+), 1 to change (~), 4 equal, 1 refused (!), 3 not in the backup (kept)');
+    expect(out).toContain('1 to create (+), 1 to update (~), 4 unchanged, 1 rejected (!), 3 not in the backup (kept)');
     expect(asked).toEqual([['plan', { name: NAME, prefix: 'schedules/' }]]);
     expect(JSON.parse((await backup('restore-records', NAME, '--path', 'a', 'b', '--dry-run', '--json')).out)).toEqual(plan);
     expect(asked.at(-1)).toEqual(['plan', { name: NAME, paths: ['a', 'b'] }]);
@@ -117,12 +117,12 @@ describe('quorate backup restore-records', () => {
     expect(await backup('restore-records', NAME, '--path', 'schedules/gone')).toMatchObject({ status: 64, err: expect.stringContaining('--yes') });
     expect(asked).toEqual([['plan', { name: NAME, paths: ['schedules/gone'] }]]);
     const { out } = await backup('restore-records', NAME, '--path', 'schedules/gone', '--yes');
-    expect(out).toContain(`Restored 2 records (4 equal, 1 refused).\nTo undo this within 24 hours, run: quorate backup undo-records ${ID}\n`);
+    expect(out).toContain(`Restored 2 records (4 unchanged, 1 rejected).\nTo undo this within 24 hours, run: quorate backup undo-records ${ID}\n`);
     expect(asked.at(-1)).toEqual(['apply', { name: NAME, paths: ['schedules/gone'], revision: '12' }]);
   });
 
   it('wants either paths or a prefix', async () => {
-    expect(await backup('restore-records', NAME)).toMatchObject({ status: 64, err: expect.stringContaining('--path or --prefix') });
+    expect(await backup('restore-records', NAME)).toMatchObject({ status: 64, err: expect.stringContaining('one of --path and --prefix') });
     expect((await backup('restore-records', NAME, '--path', 'a', '--prefix', 'b')).status).toBe(64);
     expect(asked).toEqual([]);
   });
@@ -132,14 +132,14 @@ describe('quorate backup undo-records', () => {
   it('lists what can be undone', async () => {
     expect((await backup('undo-records')).out).toMatch(/schedules\/\* +quorate-20260606T031500Z\.db +ada/);
     expect(recordRestoresView([{ ...restore, written: 1, undoUntil: null }], Date.parse(restore.at) + 60_000)).toMatch(/1 of 2 +0 +no/);
-    expect(recordRestoresView([restore], Date.parse(restore.at) + 60_000)).toContain('ends in 23 h 59 min');
+    expect(recordRestoresView([restore], Date.parse(restore.at) + 60_000)).toContain('expires in 23 h 59 min');
     expect(recordRestoresView([], 0)).toContain('Nothing');
   });
 
   it('undoes one, and leaves alone what changed since when it is told to', async () => {
     expect(await backup('undo-records', ID)).toMatchObject({ status: 75, err: expect.stringContaining('--skip-changed') });
     const { out } = await backup('undo-records', ID, '--skip-changed');
-    expect(out).toBe(`Undone: 1 of 2 records from ${NAME}.\n! schedules/a  changed since, left as it is\n`);
+    expect(out).toBe(`Reverted 1 of 2 records restored from ${NAME}.\n! schedules/a  skipped (modified after the restore)\n`);
     expect(asked).toEqual([
       ['undo', { id: ID, skipChanged: false }],
       ['undo', { id: ID, skipChanged: true }],

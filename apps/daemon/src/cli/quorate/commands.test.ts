@@ -68,7 +68,7 @@ describe('quorate cluster status', () => {
     await serve(withCluster({ status: () => status }));
     const { status: exit, out, err } = await quorate(['cluster', 'status']);
     expect([exit, err]).toEqual([0, '']);
-    expect(out).toBe(`quorum: 3 of 3 voters reachable, 2 needed; survives 1 more failure
+    expect(out).toBe(`quorum: 3 of 3 voters reachable, 2 required; survives 1 more failure
 
 cluster     c0ffee00c0ffee00, generation 1
 leader      n1 (6e31), term 4
@@ -93,7 +93,7 @@ conditions
 `);
   });
 
-  it('works without quorum, in words that say so', async () => {
+  it('works without quorum, summary  that say so', async () => {
     const words = 'cannot write: 2 of 3 voters are down';
     await serve(
       withCluster({ status: () => clusterStatus({ leaderId: null, quorum: { ...quorum, reachable: 1, hasQuorum: false, toleranceNow: 0, words } }) }),
@@ -107,7 +107,7 @@ conditions
   it('says so when no member is known yet', async () => {
     await serve(withCluster({ status: () => clusterStatus({ members: [], leaderId: null }), members: () => ({ members: [], quorum }) }));
     expect((await quorate(['cluster', 'status'])).out).not.toContain('NAME');
-    expect((await quorate(['cluster', 'member', 'list'])).out).toMatch(/^No member is known yet\.\n\nquorum: /);
+    expect((await quorate(['cluster', 'member', 'list'])).out).toMatch(/^No members have been reported yet\.\n\nquorum: /);
   });
 
   it('says the same with and without colours', async () => {
@@ -146,7 +146,7 @@ conditions
 describe('quorate cluster member list', () => {
   it('prints the members, and with --json the very answer of the API', async () => {
     await serve();
-    expect((await quorate(['cluster', 'member', 'list'])).out).toMatch(/6e31 {2}n1 \(here\) {2}voter, leader {2}ready[\s\S]*quorum: 3 of 3/);
+    expect((await quorate(['cluster', 'member', 'list'])).out).toMatch(/6e31 {2}n1 \(connected\) {2}voter, leader {2}ready[\s\S]*quorum: 3 of 3/);
     const json = await quorate(['cluster', 'member', 'list', '--json']);
     expect(JSON.parse(json.out)).toEqual({ members: clusterStatus().members, quorum });
   });
@@ -187,14 +187,14 @@ describe('quorate cluster member remove', () => {
                    NOW                      AFTER
 voters             3                        2
 reachable          3                        3
-needed             2                        2
-failures survived  1                        0
-in words           survives 1 more failure  does not survive another failure
+required           2                        2
+failure tolerance  1                        0
+summary            survives 1 more failure  does not survive another failure
 
 - One more failure stops all writes.
 
 removed n2 (6e32): survives 1 more failure
-3 certificates ended with it.
+Revoked 3 certificates.
 `);
     expect(questions).toEqual(['\nType n2 to remove it: ']);
     expect(removed()).toEqual([{ id: n2, force: false }]);
@@ -258,7 +258,7 @@ ID    NAME  LAG  CAN LEAD
 6e32  n2      0  yes
 6e33  n3      0  yes
 
-quorum: 3 of 3 voters reachable, 2 needed; survives 1 more failure
+quorum: 3 of 3 voters reachable, 2 required; survives 1 more failure
 `);
     const json = await quorate(['cluster', 'leader', '--json']);
     expect(JSON.parse(json.out)).toMatchObject({ leader: { name: 'n1' }, successor: { name: 'n2' }, candidates: [{ name: 'n2' }, { name: 'n3' }] });
@@ -269,8 +269,10 @@ quorum: 3 of 3 voters reachable, 2 needed; survives 1 more failure
     await serve();
     const { status, out, questions } = await quorate(['cluster', 'leader', 'transfer'], { answer: 'n2' });
     expect(status).toBe(0);
-    expect(out).toMatch(/^hand leadership from n1 to n2\n\n- Leadership is transferred from n1 to n2\. [\s\S]*n2 \(6e32\) leads, after 12 ms\n$/);
-    expect(questions).toEqual(['\nType n2 to make it the leader: ']);
+    expect(out).toMatch(
+      /^transfer leadership from n1 to n2\n\n- Leadership is transferred from n1 to n2\. [\s\S]*transferred leadership to n2 \(6e32\) in 12 ms\n$/,
+    );
+    expect(questions).toEqual(['\nType n2 to transfer leadership to this member: ']);
     expect(moved()).toEqual([{ to: n2 }]);
   });
 
@@ -358,7 +360,7 @@ describe('quorate cluster member promote', () => {
     await serve(withMember(learner()));
     const { status, out, questions } = await quorate(['cluster', 'member', 'promote', 'n4'], { answer: 'n4' });
     expect(status).toBe(0);
-    expect(out).toMatch(/^promote n4 \(4d\): learner, catching-up\n[\s\S]*voters +3 +4\n[\s\S]*n4 \(4d\) is a voter: survives 1 more failure\n$/);
+    expect(out).toMatch(/^promote n4 \(4d\): learner, catching-up\n[\s\S]*voters +3 +4\n[\s\S]*n4 \(4d\) is now a voter: survives 1 more failure\n$/);
     expect([questions, promoted()]).toEqual([['\nType n4 to promote it: '], [{ id: '4d' }]]);
   });
 
@@ -366,7 +368,7 @@ describe('quorate cluster member promote', () => {
     await serve(withMember(learner({ phase: 'stalled' })));
     const { status, err, questions } = await quorate(['cluster', 'member', 'promote', 'n4', '--yes']);
     expect([status, questions, promoted()]).toEqual([75, [], []]);
-    expect(err).toContain('error MEMBER_NOT_READY: n4 cannot be a voter yet: It is not in contact');
+    expect(err).toContain('error MEMBER_NOT_READY: cannot promote n4 yet: It is not in contact');
   });
 
   it('promotes nothing without a confirmation', async () => {
@@ -410,7 +412,7 @@ describe('quorate cluster join-token', () => {
   it.each([
     [['--ttl', '25h'], 'a join token lives between 1m and 24h'],
     [['--ttl', 'soon'], 'a duration is a whole number and a unit'],
-    [['--max-uses', '1.5'], '--max-uses "1.5" is not a whole number'],
+    [['--max-uses', '1.5'], '--max-uses "1.5": must be a positive integer'],
     [['--max-uses', '99'], 'maxUses'],
     [['--output', 'yaml'], 'Allowed choices are text, json'],
   ])('refuses %s and says why', async (args, why) => {
@@ -424,7 +426,7 @@ describe('quorate cluster join-token', () => {
     const use = { joinId: 'c'.repeat(32), memberName: 'n2', at: '2026-01-02T03:04:06.000Z', from: '10.0.0.11' };
     await serve({ ...fake, tokens: { ...fake.tokens, list: async () => [joinToken({ state: 'exhausted', uses: [use] })] } });
     const { out } = await quorate(['cluster', 'join-token', 'list']);
-    expect(out).toMatch(/tok-1 {2}a replica {2}exhausted {2}1 of 1 {2}in 59 min 50 s/);
+    expect(out).toMatch(/tok-1 {2}replica {2}exhausted {2}1 of 1 {2}in 59 min 50 s/);
     expect(out).toMatch(/tok-1 {2}n2 {7}10\.0\.0\.11/);
     expect((await quorate(['cluster', 'join-token', 'revoke', 'tok-1'])).out).toBe('revoked join token tok-1\n');
     expect(fake.calls).toMatchObject([{ name: 'revoke', args: ['tok-1', { kind: 'admin-socket' }] }]);
@@ -445,7 +447,7 @@ describe('quorate', () => {
     });
     expect((await quorate(['cluster', 'simulate', '--down', 'n1, n2'])).out).toContain('- Nothing changes.');
     expect(fake.calls).toMatchObject([{ name: 'simulate', args: [{ down: ['n1', 'n2'], links: [] }] }]);
-    expect((await quorate(['cluster', 'simulate', '--links', 'n1-n2,n1-n3'])).out).toContain('if down: nobody');
+    expect((await quorate(['cluster', 'simulate', '--links', 'n1-n2,n1-n3'])).out).toContain('members down: none');
     expect(fake.calls[1]).toMatchObject({ name: 'simulate', args: [{ down: [], links: ['n1-n2', 'n1-n3'] }] });
     const events = await quorate(['cluster', 'events', '--limit', '1']);
     expect(events.out).toMatch(/member\.promoted {2}n2 {7}after 0\.4 s {2}n1/);
@@ -500,7 +502,7 @@ describe('quorate', () => {
 
   it('shows what there is when nothing was asked for, and below a noun beside the error', async () => {
     const { status, out, err } = await quorate([]);
-    expect([status, err, out]).toEqual([0, '', expect.stringMatching(/Usage: quorate [\s\S]*cluster +The cluster/)]);
+    expect([status, err, out]).toEqual([0, '', expect.stringMatching(/Usage: quorate [\s\S]*cluster +Manage the cluster/)]);
     expect((await quorate(['cluster'])).err).toMatch(/Usage: quorate cluster[\s\S]*error INVALID_INPUT/);
   });
 
@@ -508,7 +510,7 @@ describe('quorate', () => {
     [['cluster', 'stat'], 'unknown command'],
     [['cluster', 'status', '--wacth'], 'unknown option'],
     [['cluster', 'member', 'remove'], 'missing required argument'],
-    [['cluster', 'simulate'], 'neither --down nor --links'],
+    [['cluster', 'simulate'], 'at least one failure with --down or --links'],
     [['cluster', 'status', 'now'], 'too many arguments'],
     [['cluster'], 'requires a subcommand'],
     [['cluster', 'member', 'list', '--watch', 'x'], 'too many arguments'],

@@ -76,7 +76,7 @@ describe('a fresh administrator', () => {
 
   it('reads what the replica runs with, and what was done', async () => {
     const out = await withToken('quorate certificate list && quorate settings show && quorate metrics && quorate audit list --limit 3 && quorate audit verify');
-    expect(out).toMatch(/cluster-ca +in [\s\S]*quorate \d+\.\d+\.\d+, etcd 3\.[\s\S]*entries hold/);
+    expect(out).toMatch(/cluster-ca +in [\s\S]*quorate \d+\.\d+\.\d+, etcd 3\.[\s\S]*audit log is intact/);
   });
 });
 

@@ -84,7 +84,7 @@ it('events of one subject alone are followed', async () => {
   };
   fake = { ...fake, events: { ...fake.events, follow } };
   const { out } = await quorate(['cluster', 'events', '--follow', '--subject', 'n3'], { signal: stop.signal, onOut: () => stop.abort() });
-  expect(out).toBe('2026-01-02T03:04:05.000Z  member.promoted  n3  the e2  (n1)\n');
+  expect(out).toBe('2026-01-02 03:04:05 UTC  member.promoted  n3  the e2  (n1)\n');
 });
 
 it('events are filtered alike in the list, which the replica does, and in what is followed', async () => {
@@ -109,6 +109,6 @@ it('events are filtered alike in the list, which the replica does, and in what i
 
 it('a type that no event has is refused: it would look like a quiet cluster', async () => {
   for (const type of ['leadr', 'member.', 'leader,,member', '']) {
-    expect(await quorate(['cluster', 'events', '--type', type])).toMatchObject({ status: 64, err: expect.stringContaining('no event is called') });
+    expect(await quorate(['cluster', 'events', '--type', type])).toMatchObject({ status: 64, err: expect.stringContaining('unknown event type') });
   }
 });

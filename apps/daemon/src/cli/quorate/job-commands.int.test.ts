@@ -99,7 +99,7 @@ describe('quorate job', () => {
 
 describe('quorate queue and schedule', () => {
   it('a paused queue begins nothing until it goes on', async () => {
-    expect((await quorate('queue', 'set', 'slow', '--cluster-limit', '1')).out).toMatch(/at once, in the cluster +1\n/);
+    expect((await quorate('queue', 'set', 'slow', '--cluster-limit', '1')).out).toMatch(/cluster concurrency +1\n/);
     expect((await quorate('queue', 'pause', 'slow')).status).toBe(0);
     const id = await enqueue('--queue', 'slow');
     expect((await quorate('queue', 'drain', 'slow')).out).toBe('queue slow is paused and has no running jobs\n');

@@ -104,7 +104,7 @@ describe('quorate job enqueue', () => {
     const jobs = await file('jobs.jsonl', `${lines.slice(0, 9).join('\n')}\n\n${lines.slice(9).join('\r\n')}`);
     expect(await quorate(['job', 'enqueue', '--file', jobs, '--idempotency-key', 'import'])).toMatchObject({
       status: 0,
-      out: 'enqueued 1202 jobs; 1 were known already\n',
+      out: 'enqueued 1202 jobs; skipped 1 duplicate\n',
     });
     expect(enqueued().map((call) => call.length)).toEqual([1_000, 203]);
     expect(calls.map(([, , key]) => key)).toEqual(['import.1', 'import.2']);
@@ -118,15 +118,15 @@ describe('quorate job enqueue', () => {
     const late = await quorate(['job', 'enqueue', '--file', await file('late.jsonl', `${good}\n{"kind": "a.b"}\n{"kind": "a.b", "delay": "x"}\n`)]);
     expect(late).toMatchObject({
       status: 64,
-      err: expect.stringMatching(/1000 jobs were taken in before this:\nerror INVALID_INPUT: line 1002: delay: a duration/),
+      err: expect.stringMatching(/enqueued 1000 jobs before this error:\nerror INVALID_INPUT: line 1002: delay: a duration/),
     });
     const wrong = async (text: string) => (await quorate(['job', 'enqueue', '--file', await file('wrong.jsonl', text)])).err;
     expect(await wrong('nonsense')).toContain('line 1 is not JSON');
     expect(await wrong('{"kind": "a.b", "colour": "red"}')).toMatch(/line 1: .*colour/);
-    expect(await wrong('\n\n')).toContain('there is no job in');
+    expect(await wrong('\n\n')).toContain('no jobs found in');
     expect((await quorate(['job', 'enqueue', '--file', `${directory}/none`])).err).toContain('cannot read');
-    expect((await quorate(['job', 'enqueue', 'a.b', '--file', 'x'])).err).toContain('"kind" cannot be given beside it');
-    expect((await quorate(['job', 'enqueue', '--file', 'x', '--delay', '5s'])).err).toContain('"delay" cannot be given beside it');
+    expect((await quorate(['job', 'enqueue', 'a.b', '--file', 'x'])).err).toContain('"kind" cannot be combined with --file');
+    expect((await quorate(['job', 'enqueue', '--file', 'x', '--delay', '5s'])).err).toContain('"delay" cannot be combined with --file');
   });
 
   it('waits while the cluster takes in as much as it can', async () => {
@@ -211,7 +211,7 @@ jobpin01  http.request  default  queued     10 s ago   0/25  only n3
   it('shows all of one job, its attempts below, and lets no control character through', async () => {
     have([running]);
     const { out } = await quorate(['job', 'show', 'jobrun01']);
-    expect(out).toMatch(/phase +running\nprogress +40 %, 12 of 30 files\nattempts +2 of 25\nenqueued +.*2026-01-02T03:04:05.000Z.*10 s ago\) by ada/);
+    expect(out).toMatch(/phase +running\nprogress +40 %, 12 of 30 files\nattempts +2 of 25\nenqueued +2026-01-0\d \d\d:\d\d:05 \S+ \(10 s ago\) by ada/);
     expect(out).toMatch(/TRY +REPLICA[\s\S]*1 +n2 .* 250 ms +failed +HTTP_503: not {2}\[31mnow\n +2 +n1 .* 5 s +running/);
     expect(JSON.parse((await quorate(['job', 'show', 'jobrun01', '--json'])).out)).toEqual(running);
     expect((await quorate(['job', 'show', 'nojob001'])).status).toBe(65);
@@ -248,7 +248,7 @@ describe('quorate job wait', () => {
     have([job({ phase: 'running' })]);
     const late = await quorate(['job', 'wait', 'jobone01', '--timeout', '150ms']);
     expect([late.status, late.out]).toEqual([75, '']);
-    expect(late.err).toMatch(/^jobone01 {2}running\nerror TIMEOUT: the job jobone01 is not over yet/);
+    expect(late.err).toMatch(/^jobone01 {2}running\nerror TIMEOUT: timed out waiting for job jobone01/);
     expect((await quorate(['job', 'wait', 'jobone01', '--timeout', 'long'])).status).toBe(64);
     expect((await quorate(['job', 'wait', 'nojob001'])).status).toBe(65);
   });
@@ -302,7 +302,7 @@ describe('quorate job log', () => {
 
   it('follows until the job is over, from where it is told to, and says what is not kept', async () => {
     havingSaid();
-    expect(await quorate(['job', 'logs', 'jobone01', '--follow'])).toMatchObject({ status: 0, out: said, err: '(3 older lines not kept)\n' });
+    expect(await quorate(['job', 'logs', 'jobone01', '--follow'])).toMatchObject({ status: 0, out: said, err: '(3 older lines discarded)\n' });
     expect((await quorate(['job', 'logs', 'jobone01', '--follow', '--after', '4'])).out).toBe('again\n');
     expect(calls).toEqual([
       ['watchLog', 'jobone01', 0],
@@ -330,8 +330,8 @@ describe('quorate job cancel, retry, delete', () => {
     expect((await quorate(['job', 'delete', 'jobone01'], { answer: 'yes' })).status).toBe(64);
     expect(calls).toEqual([]);
     const { out, questions } = await quorate(['job', 'delete', 'jobone01', 'jobtwo02'], { answer: 'delete' });
-    expect(questions).toEqual(['\nType permanently delete to delete 2 jobs, including history, logs and results: ']);
-    expect(out).toBe('jobone01 is deleted; it was failed\njobtwo02 is deleted; it was cancelled\n');
+    expect(questions).toEqual(['\nType delete to permanently delete 2 jobs, including history, logs and results: ']);
+    expect(out).toBe('deleted jobone01 (failed)\ndeleted jobtwo02 (cancelled)\n');
     expect((await quorate(['job', 'delete', 'jobone01', '--yes'])).status).toBe(0);
   });
 });
@@ -340,8 +340,8 @@ describe('quorate queue', () => {
   it('lists and shows counts and limits', async () => {
     have([], { queues: async () => [queue(), queue({ name: 'mail', isPaused: true, concurrency: { cluster: 10, replica: 2 } })] });
     const { out } = await quorate(['queue', 'list']);
-    expect(out).toMatch(/NAME +STATE +SCHEDULED +QUEUED +RUNNING.*LIMITS\ndefault +open +0 +2 +1 .*\nmail +paused .* 10 in the cluster, 2 on a replica\n/);
-    expect((await quorate(['queue', 'show', 'mail'])).out).toMatch(/state +paused\nat once, in the cluster +10\nat once, on a replica +2[\s\S]*queued +2/);
+    expect(out).toMatch(/NAME +STATE +SCHEDULED +QUEUED +RUNNING.*LIMITS\ndefault +active +0 +2 +1 .*\nmail +paused .* 10 per cluster, 2 per replica\n/);
+    expect((await quorate(['queue', 'show', 'mail'])).out).toMatch(/state +paused\ncluster concurrency +10\nreplica concurrency +2[\s\S]*queued +2/);
     expect(JSON.parse((await quorate(['queue', 'show', 'default', '--json'])).out)).toEqual(queue());
     expect((await quorate(['queue', 'show', 'none'])).err).toContain('there is no queue "none"');
     have([], { queues: async () => [] });
@@ -369,15 +369,15 @@ describe('quorate queue', () => {
     expect((await quorate(['queue', 'set', 'mail'])).err).toContain('no changes were specified');
     expect((await quorate(['queue', 'set', 'mail', '--cluster-limit', '0'])).status).toBe(64);
     expect((await quorate(['queue', 'set', 'mail', '--cluster-limit', 'few'])).status).toBe(64);
-    expect((await quorate(['queue', 'pause', 'mail'])).out).toBe('mail is paused; jobs of it that run: 1\n');
-    expect((await quorate(['queue', 'resume', 'mail'])).out).toBe('mail goes on; jobs of it that wait: 2\n');
+    expect((await quorate(['queue', 'pause', 'mail'])).out).toBe('paused queue mail (1 job still running)\n');
+    expect((await quorate(['queue', 'resume', 'mail'])).out).toBe('resumed queue mail (2 jobs queued)\n');
     expect(await quorate(['queue', 'drain', 'mail'])).toMatchObject({
       out: 'queue mail is paused and has no running jobs\n',
-      err: 'mail is paused; 2 jobs of it still run\n',
+      err: 'queue mail is paused; 2 jobs are still running\n',
     });
     expect(await quorate(['queue', 'drain', 'mail', '--timeout', '0ms'])).toMatchObject({
       status: 75,
-      err: expect.stringContaining('but 2 jobs of it still run'),
+      err: expect.stringContaining('but 2 jobs are still running'),
     });
     expect(asked).toEqual([
       { name: 'mail', cluster: 10, replica: null },

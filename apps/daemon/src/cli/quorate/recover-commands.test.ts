@@ -64,7 +64,7 @@ describe('quorate recover report and plan', () => {
   it('show who is left, how far each log goes, and what may be lost', async () => {
     const report = await recover(['report']);
     expect(report.out).toMatch(/n1 +this replica +4 +1211 +2026-/);
-    expect(report.out).toMatch(/n2 +does not answer +- +- +-/);
+    expect(report.out).toMatch(/n2 +unreachable +- +- +-/);
     const { out, status } = await recover(['plan']);
     expect(status).toBe(0);
     expect(out).toContain('n1 will become the only replica of cluster c0ffee00c0ffee00 (generation 1 → 2)');
@@ -80,7 +80,7 @@ describe('quorate recover report and plan', () => {
     });
     const { out } = await recover(['plan']);
     expect(out).toContain('No acknowledged writes will be lost.');
-    expect(out).toContain('Will be stopped: n2');
+    expect(out).toContain('Replicas that will be stopped: n2');
     expect(out).toContain('- n3 answers at https://n3:2380\n  to fix: Stop quorated on n3.');
     expect(JSON.parse((await recover(['plan', '--json'])).out)).toMatchObject({ standAside: ['n2'] });
   });
@@ -88,7 +88,7 @@ describe('quorate recover report and plan', () => {
 
 describe('quorate recover status', () => {
   it('says whether it may go on alone, and how far the newest recovery is', async () => {
-    expect((await recover(['status'])).out).toMatch(/none seen for 45 s[\s\S]+yes: quorate recover plan[\s\S]+never recovered/);
+    expect((await recover(['status'])).out).toMatch(/lost for 45 s[\s\S]+yes: quorate recover plan[\s\S]+No recovery has been run/);
     statuses = [done];
     const { out } = await recover(['status']);
     expect(out).toMatch(/no: there is a quorum/);
@@ -104,7 +104,7 @@ describe('quorate recover apply', () => {
     const { out, status } = await recover(['apply', '--confirm', 'n1-g2']);
     expect(status).toBe(0);
     expect(asked).toEqual([['apply', { confirm: 'n1-g2', acceptLoss: false }, 'admin-socket', 'admin']]);
-    expect(out).toMatch(/goes on alone, as generation 2[\s\S]+asked for by ada[\s\S]+recovery +done \(done\)/);
+    expect(out).toMatch(/only replica of cluster \w+ \(generation 1 → 2\)[\s\S]+asked for by ada[\s\S]+recovery +done \(done\)/);
   });
 
   it('asks at a terminal, and changes nothing for another word', async () => {
@@ -126,7 +126,7 @@ describe('quorate recover apply', () => {
   it('says why it was given up', async () => {
     statuses = [recoveryStatus({ recovery: recovered({ outcome: 'failed', problem: 'no room' }) })];
     const { status, err } = await recover(['apply', '--confirm', 'n1-g2']);
-    expect([status, err]).toEqual([errorRow('RECOVERY_REFUSED').exit, expect.stringContaining('given up: no room')]);
+    expect([status, err]).toEqual([errorRow('RECOVERY_REFUSED').exit, expect.stringContaining('the recovery was aborted: no room')]);
   });
 });
 

@@ -37,7 +37,7 @@ const filesHere = async () => (await readdir(directory)).filter((name) => name !
 describe('quorate recovery-kit create', () => {
   it('asks for the passphrase twice and writes the kit that came to a new file that only its owner reads', async () => {
     const { status, out, questions } = await quorate(['create', '--to', file], { answer: PASSPHRASE });
-    expect([status, questions]).toEqual([0, ['Passphrase for the new recovery kit: ', 'Again: ']]);
+    expect([status, questions]).toEqual([0, ['Passphrase for the new recovery kit: ', 'Retype passphrase: ']]);
     expect(out).toContain(`quorated recovery-kit open ${file}`);
     expect(JSON.parse(await readFile(file, 'utf8'))).toEqual(recoveryKit({ createdBy: 'local administrator' }));
     expect((await stat(file)).mode & 0o777).toBe(0o600);
@@ -54,11 +54,11 @@ describe('quorate recovery-kit create', () => {
 
   it('makes nothing when the file is there, when nobody can be asked, when the passphrase is too short', async () => {
     await writeFile(file, 'an older kit');
-    expect(await quorate(['create', '--to', file], { answer: PASSPHRASE })).toMatchObject({ status: 64, err: expect.stringContaining('exists already') });
+    expect(await quorate(['create', '--to', file], { answer: PASSPHRASE })).toMatchObject({ status: 64, err: expect.stringContaining('already exists') });
     expect(await readFile(file, 'utf8')).toBe('an older kit');
     expect(await quorate(['create', '--to', `${file}2`])).toMatchObject({ status: 64, err: expect.stringContaining('--passphrase-file') });
     expect((await quorate(['create', '--to', `${file}2`, '--passphrase-file', '/nowhere'])).err).toContain('cannot read the passphrase');
-    expect((await quorate(['create', '--to', `${file}.d/kit`], { answer: PASSPHRASE })).err).toContain('there is no directory');
+    expect((await quorate(['create', '--to', `${file}.d/kit`], { answer: PASSPHRASE })).err).toContain('does not exist');
     expect((await quorate(['create', '--to', `${file}2`], { answer: 'short' })).status).toBe(64);
     expect([asked(), await filesHere()]).toEqual([[], ['kit.json']]);
   });
@@ -81,12 +81,14 @@ describe('quorate recovery-kit create', () => {
 
 describe('quorate recovery-kit show', () => {
   it('says what is known of the newest, and what is wrong with it', async () => {
-    expect((await quorate(['show'])).out).toMatch(/^No recovery kit was made yet/);
+    expect((await quorate(['show'])).out).toMatch(/^No recovery kit has been created/);
     const last = { createdAt: '2026-01-02T03:04:05.000Z', createdBy: 'ada', caFingerprint: 'sha256:aa', clusterKeyId: 'beef', generation: 1 };
     state = { last, problem: 'older-ca' };
-    expect((await quorate(['show'])).out).toMatch(/made +2026-01-02T03:04:05.000Z by ada[\s\S]*sha256:aa[\s\S]*has another CA since: make a new one/);
+    expect((await quorate(['show'])).out).toMatch(
+      /created +2026-01-02 03:04:05 UTC by ada[\s\S]*sha256:aa[\s\S]*CA has changed since this kit was created\. Create a new kit/,
+    );
     state = { last, problem: 'older-key' };
-    expect((await quorate(['show'])).out).toContain('another cluster key since');
+    expect((await quorate(['show'])).out).toContain('cluster key has changed since');
     state = { last, problem: null };
     expect((await quorate(['show'])).out).toContain('The recovery kit matches the current CA and cluster key.');
     expect(JSON.parse((await quorate(['show', '--json'])).out)).toEqual(state);

@@ -36,14 +36,14 @@ const quorate = (...args: readonly string[]) => runCommand(['--socket', path.joi
 describe('quorate cluster rejoin', () => {
   it('lists who asks to come back, why, and what was decided', async () => {
     const { out } = await quorate('list');
-    expect(out).toMatch(/n3 +was removed +1 +waiting +2026[^\n]*\nn4 +left behind +1 +refused by ada/);
+    expect(out).toMatch(/n3 +removed +1 +waiting +2026[^\n]*\nn4 +outdated generation +1 +denied by ada/);
     expect(JSON.parse((await quorate('list', '--json')).out)).toEqual({ rejoins: asking });
     asking = [];
     expect((await quorate('list')).out).toBe('No rejoin requests found.\n');
   });
 
   it('approves and refuses by name, in the name of whoever asks', async () => {
-    expect((await quorate('approve', 'n3')).out).toContain('n3 may come back');
+    expect((await quorate('approve', 'n3')).out).toContain('Approved the rejoin request from n3');
     expect((await quorate('deny', 'n4')).out).toBe('Denied the rejoin request from n4.\n');
     const by = 'local administrator';
     expect(fake.calls).toEqual([

@@ -29,7 +29,7 @@ const inputOf = (name: string) => fake.calls.find((one) => one.name === name)?.a
 describe('quorate ca rotate', () => {
   it('shows how far it is, replica by replica, and that nothing was ever replaced', async () => {
     const { out } = await quorate(['ca', 'rotate', 'status']);
-    expect(out).toMatch(/phase +2 of 3: every replica gets certificates of the new CA/);
+    expect(out).toMatch(/phase +2 of 3: issuing certificates from the new CA/);
     expect(out).toMatch(/now +n3 prepares/);
     expect(out).toMatch(/n3 +NO +both +of the old CA +not yet/);
     fake = { ...fake, ca: { ...fake.ca, rotation: async () => ({ rotation: null }) } };
@@ -51,7 +51,7 @@ describe('quorate ca rotate', () => {
     const { status, out } = await quorate(['ca', 'rotate', 'start'], { answer: 'rotate' });
     expect(inputOf('caRotationStart')).toEqual({ confirm: clusterStatus().caFingerprint, hold: false });
     expect(out).toContain('Replicas restart one at a time, and the cluster stays available.');
-    expect(out).toMatch(/1 of 3[\s\S]*2 of 3: every replica gets certificates of the new CA \(n3 prepares\)\ndone\n/);
+    expect(out).toMatch(/1 of 3[\s\S]*2 of 3: issuing certificates from the new CA \(n3 prepares\)\ndone\n/);
     expect(status).toBe(0);
   });
 
@@ -72,7 +72,7 @@ describe('quorate ca rotate', () => {
   });
 
   it('can be taken back', async () => {
-    expect((await quorate(['ca', 'rotate', 'abort'])).out).toMatch(/phase +being taken back/);
+    expect((await quorate(['ca', 'rotate', 'abort'])).out).toMatch(/phase +rolling back/);
     expect(fake.calls.map(({ name }) => name)).toContain('caRotationAbort');
   });
 });
@@ -99,7 +99,7 @@ describe('quorate cluster-key', () => {
         }),
       },
     };
-    expect((await quorate(['cluster-key', 'status'])).out).toMatch(/now +waits for n1[\s\S]*n1 +not yet +not yet/);
+    expect((await quorate(['cluster-key', 'status'])).out).toMatch(/status +waits for n1[\s\S]*n1 +not yet +not yet/);
     fake = { ...fake, clusterKey: { ...fake.clusterKey, rotation: async () => ({ rotation: null }) } };
     expect((await quorate(['cluster-key', 'status'])).out).toBe('The cluster key has never been rotated.\n');
   });

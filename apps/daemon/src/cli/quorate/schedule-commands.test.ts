@@ -88,20 +88,20 @@ describe('quorate schedule list and show', () => {
   it('tell when each ticks next, what the last tick made, and what is wrong', async () => {
     const problem = { code: 'INVALID_INPUT', message: 'no such kind', at: '2026-01-02T03:04:10.000Z' };
     have([schedule(), schedule({ name: 'often', timing: { everyMs: 90_000 }, isPaused: true, next: [], last: null, problem })], ['broken']);
-    expect((await quorate(['schedule', 'list'])).out).toBe(`NAME     WHEN                       KIND  NEXT      LAST                PROBLEM
+    expect((await quorate(['schedule', 'list'])).out).toBe(`NAME     SCHEDULE                   KIND  NEXT RUN  LAST RUN            PROBLEM
 nightly  0 3 * * * (Europe/Berlin)  a.b   in 1 min  10 s ago: jobone01
 often    every 90s                  a.b   paused    never               INVALID_INPUT
 
-Not readable, and not ticking: broken. Set them anew, or remove them.
+These schedules cannot be read and are not running: broken. Recreate or delete them.
 `);
     have([]);
-    expect((await quorate(['schedule', 'list'])).out).toMatch(/^There are no schedules. Make one: quorate schedule set/);
+    expect((await quorate(['schedule', 'list'])).out).toMatch(/^No schedules found\. Create one with "quorate schedule set/);
   });
 
   it('show all of one, the next ticks below', async () => {
     const { out } = await quorate(['schedule', 'show', 'nightly']);
     expect(out).toMatch(
-      /when +0 3 \* \* \* \(Europe\/Berlin\)\nstate +ticks[\s\S]*attempts +3\ntimeout +1m\nmissed ticks +each runs; 2 made no job so far\noverlap +no tick while/,
+      /schedule +0 3 \* \* \* \(Europe\/Berlin\)\nstate +active[\s\S]*attempts +3\ntimeout +1m\nmissed runs +run all \(2 skipped so far\)\noverlap +skip a run while/,
     );
     expect(out).toMatch(/next ticks\n {2}.*2026-01-02T03:05:15.000Z.*\n {2}.*2026-01-03T03:05:15.000Z.*\n$/);
     expect(JSON.parse((await quorate(['schedule', 'show', 'nightly', '--json'])).out)).toEqual({ schedule: schedule() });
@@ -174,13 +174,13 @@ describe('quorate schedule set', () => {
     have([schedule({ name: 'often', timing: { everyMs: 90_000 } })]);
     await quorate(['schedule', 'set', 'often', '--kind', 'c.d']);
     expect(puts).toMatchObject([{ timing: { every: 90_000 }, job: { kind: 'c.d', queue: 'mail' } }]);
-    expect((await quorate(['schedule', 'set', 'often', '--zone', 'UTC'])).err).toContain('ticks at an interval');
+    expect((await quorate(['schedule', 'set', 'often', '--zone', 'UTC'])).err).toContain('uses a fixed interval');
   });
 
   it('says what is missing or contradicts itself', async () => {
     have([]);
-    expect((await quorate(['schedule', 'set', 'new', '--kind', 'a.b'])).err).toContain('it needs --kind, and --cron or --every');
-    expect((await quorate(['schedule', 'set', 'new', '--every', '1m'])).err).toContain('it needs --kind');
+    expect((await quorate(['schedule', 'set', 'new', '--kind', 'a.b'])).err).toContain('it requires --kind and either --cron or --every');
+    expect((await quorate(['schedule', 'set', 'new', '--every', '1m'])).err).toContain('it requires --kind');
     expect((await quorate(['schedule', 'set', 'new', '--every', '1m', '--cron', '* * * * *', '--kind', 'a.b'])).status).toBe(64);
     expect((await quorate(['schedule', 'set', 'New!', '--every', '1m', '--kind', 'a.b'])).err).toContain('a schedule name is');
     expect((await quorate(['schedule', 'set', 'new', '--every', 'often', '--kind', 'a.b'])).status).toBe(64);
@@ -206,7 +206,7 @@ describe('quorate schedule pause, resume, run, remove', () => {
   it('remove after the name was typed, and only what was seen', async () => {
     expect((await quorate(['schedule', 'delete', 'nightly'])).err).toContain('CONFIRMATION_REQUIRED');
     expect((await quorate(['schedule', 'delete', 'nightly'], { answer: 'daily' })).status).toBe(64);
-    expect((await quorate(['schedule', 'delete', 'nightly'], { answer: 'nightly' })).out).toBe('removed nightly\n');
+    expect((await quorate(['schedule', 'delete', 'nightly'], { answer: 'nightly' })).out).toBe('deleted schedule nightly\n');
     expect((await quorate(['schedule', 'delete', 'nightly', '--yes', '--json'])).out).toBe('{"name":"nightly"}\n');
     expect(asked).toEqual([
       ['remove', { name: 'nightly', ifMatch: '7' }],

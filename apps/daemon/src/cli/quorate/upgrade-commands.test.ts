@@ -42,9 +42,9 @@ describe('quorate upgrade plan', () => {
     const red = { gate: 'members', outcome: 'red', detail: 'n3 does not answer' } as const;
     answer({ plan: async () => upgradePlan({ gates: [red], missing: ['Put etcd 3.6 on every host.'], confirm: null }) });
     const { out } = await quorate(['plan']);
-    expect(out).toMatch(/members +RED +n3 does not answer/);
+    expect(out).toMatch(/members +FAILED +n3 does not answer/);
     expect(out).toContain('- Put etcd 3.6 on every host.\n');
-    expect(out).toContain('The upgrade would be refused');
+    expect(out).toContain('The upgrade cannot start');
   });
 });
 
@@ -61,7 +61,7 @@ describe('quorate upgrade start', () => {
     expect(inputOf('upgradeStart')).toBeUndefined();
     const { status: code, out } = await quorate(['start', '--no-snapshot'], { answer: 'upgrade' });
     expect(inputOf('upgradeStart')).toEqual({ etcd: [], downgrade: false, snapshot: false, confirm: 'etcd 3.6.17' });
-    expect(out).toMatch(/1 of 1, etcd 3\.6\.17: a snapshot is taken\n1 of 1, etcd 3\.6\.17: n3 restarts with etcd 3\.6\.17\ndone\n/);
+    expect(out).toMatch(/1 of 1, etcd 3\.6\.17: a snapshot is taken\nround 1 of 1, etcd 3\.6\.17: n3 restarts with etcd 3\.6\.17\ndone\n/);
     expect(code).toBe(0);
   });
 
@@ -77,7 +77,7 @@ describe('quorate upgrade give', () => {
   it('sends the file with its checksum, and tells which version it is', async () => {
     const file = path.join(directory, 'quorate.tar.gz');
     await writeFile(file, 'an archive');
-    expect((await quorate(['upload', file])).out).toContain('the cluster has Quorate 0.9.0 now');
+    expect((await quorate(['upload', file])).out).toContain('uploaded Quorate 0.9.0');
     expect(inputOf('giveProgram')).toBe('an archive');
     expect((await quorate(['upload', path.join(directory, 'none')])).err).toContain('cannot be read');
   });
@@ -86,9 +86,9 @@ describe('quorate upgrade give', () => {
 describe('quorate upgrade status, pause and resume', () => {
   it('tell how far each replica is', async () => {
     const { out } = await quorate(['status']);
-    expect(out).toMatch(/now +n3 restarts with etcd 3\.6\.17/);
+    expect(out).toMatch(/status +n3 restarts with etcd 3\.6\.17/);
     expect(out).toMatch(/n3 +NO +0\.1\.1 +3\.5\.36 +not yet/);
-    expect((await quorate(['pause'])).out).toMatch(/state +paused: "quorate upgrade resume"/);
+    expect((await quorate(['pause'])).out).toMatch(/state +paused; to continue, run "quorate upgrade resume"/);
     expect(JSON.parse((await quorate(['resume', '--json'])).out)).toMatchObject({ upgrade: { state: 'running' } });
     answer({ status: async () => ({ upgrade: null }) });
     expect((await quorate(['status'])).out).toBe('No upgrade has been run with "quorate upgrade" on this cluster.\n');

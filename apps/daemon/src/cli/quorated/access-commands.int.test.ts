@@ -44,7 +44,7 @@ describe('a new cluster', () => {
 
   it('is not set up by a command that cannot finish: nothing is made', async () => {
     const nowhere = await init('--api-token', join(quorated.directory, 'missing', 'token'));
-    expect(nowhere).toMatchObject({ code: errorRow('INVALID_INPUT').exit, stderr: expect.stringContaining('there is no directory') });
+    expect(nowhere).toMatchObject({ code: errorRow('INVALID_INPUT').exit, stderr: expect.stringContaining('does not exist') });
     expect((await init('--api-token', '/proc/token')).stderr).toContain('nothing was created');
     expect(await init('--api-token', host.configFile)).toMatchObject({
       code: errorRow('INVALID_INPUT').exit,

@@ -25,7 +25,7 @@ it('judges places as the service will see them, and says what its unit needs', a
   await expect(check(text, [SHIPPED])).rejects.toMatchObject({
     code: 'CONFIG_INVALID',
     message: expect.stringMatching(
-      /quorate\.yaml:1 data_dir = "\/opt\/quorate": the service may not write there: .*ProtectSystem=strict(.|\n)*:5 workers\.backup\.dir/,
+      /quorate\.yaml:1 data_dir = "\/opt\/quorate": the systemd service has no write access to this path because .*ProtectSystem=strict(.|\n)*:5 workers\.backup\.dir/,
     ),
     hint: expect.stringContaining('mkdir -p -m 0700 /opt/quorate /media/backups'),
     data: { dropIn: '[Service]\nProtectHome=tmpfs\nReadWritePaths=/opt/quorate\nReadWritePaths=/media/backups\nBindReadOnlyPaths=/home/isos' },

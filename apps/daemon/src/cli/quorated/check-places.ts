@@ -42,7 +42,7 @@ export const checkPlaces = async (loaded: LoadedConfig, unitDirectories?: readon
   for (const place of placesIn(loaded)) {
     const why = refusalOfUnit(sandbox, place.path, place.access) ?? (await refusalOfOwner(sandbox, place));
     if (why === null) continue;
-    const rule = `the systemd service cannot ${place.access} this path because ${sandbox.file} sets ${why}`;
+    const rule = `the systemd service has no ${place.access} access to this path because ${sandbox.file} sets ${why}`;
     found.push({ problem: problemAt(loaded, place, rule), need: { ...place, why } });
   }
   if (found.length === 0) return;

@@ -112,7 +112,7 @@ describe('quorated join refuses, before it asks the cluster anything,', () => {
     ['without an address and a fingerprint', ['--token', TOKEN], 'INVALID_INPUT', /missing --cp-url and --ca-fingerprint/],
     ['without a token', to, 'INVALID_INPUT', /exactly one of --token and --token-path/],
     ['with two tokens', [...to, '--token', TOKEN, '--token-path', '/x'], 'INVALID_INPUT', /exactly one of --token and --token-path/],
-    ['with an invitation and more', ['--invite', 'qri_x', '--token', TOKEN], 'INVALID_INPUT', /--invite stands alone/],
+    ['with an invitation and more', ['--invite', 'qri_x', '--token', TOKEN], 'INVALID_INPUT', /--invite cannot be combined/],
     [
       'with a fingerprint that is none',
       ['--cp-url', 'https://127.0.24.152:9', '--ca-fingerprint', 'sha256:12', '--token', TOKEN],
@@ -256,7 +256,7 @@ describe('quorated join --set', () => {
   });
 
   it('says where it goes', async () => {
-    expect((await runInside('join', '--help')).stdout).toMatch(/--set <key=value> +set one key in the configuration file/);
+    expect((await runInside('join', '--help')).stdout).toMatch(/--set <key=value> +write a key to the configuration file/);
   });
 });
 

@@ -80,9 +80,9 @@ describe('quorate cluster member add', () => {
     const { status, out, err, questions } = await add(['--name', 'n4'], { answer: 'n4' });
     expect([status, err]).toEqual([0, '']);
     expect(out).toBe(`pass  name               cluster  no member is called n4
-n4 has accepted and restarts into the join
+n4 accepted the request and is restarting to join
 n4 is joining
-n4 is a voter of this cluster
+n4 joined the cluster as a voter
 `);
     expect(questions).toEqual([expect.stringContaining('Type n4 to add https://n4.example:8080')]);
     expect(asked.map(({ checkOnly, credential, name }) => [checkOnly, credential, name])).toEqual([

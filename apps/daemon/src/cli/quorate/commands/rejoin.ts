@@ -62,6 +62,6 @@ const columns = [
   { title: 'NAME', cell: ({ name }: Rejoin) => name },
   { title: 'REASON', cell: ({ reason }: Rejoin) => WHY[reason] },
   { title: 'GENERATION', cell: ({ generation }: Rejoin) => String(generation) },
-  { title: 'STATE', cell: ({ state, by }: Rejoin) => (by === null ? state : `${state} by ${by}`) },
+  { title: 'STATE', cell: ({ state, by }: Rejoin) => `${state === 'refused' ? 'denied' : state}${by === null ? '' : ` by ${by}`}` },
   { title: 'LAST REQUEST', cell: ({ askedAt }: Rejoin) => formatTime(askedAt) },
 ];

@@ -104,7 +104,9 @@ describe('completion in other shells', () => {
   it('is printed for zsh and fish, and refused for what is none', async () => {
     expect((await runCommand(['completion', 'zsh'])).out).toMatch(/^#compdef quorate\n[\s\S]*bashcompinit[\s\S]*_quorate\(\) \{/);
     const fish = (await runCommand(['completion', 'fish'])).out;
-    expect(fish).toContain(`complete -c quorate -n '__quorate_at "cluster member"' -a remove -d 'Remove a member, after showing what will be left'`);
+    expect(fish).toContain(
+      `complete -c quorate -n '__quorate_at "cluster member"' -a remove -d 'Remove a member from the cluster, after showing the effect on quorum'`,
+    );
     expect(fish).toContain(`complete -c quorate -n '__quorate_at "cluster member remove"' -a '(quorate __complete members 2> /dev/null)'`);
     expect((await runCommand(['completion', 'powershell'])).status).toBe(64);
   });

@@ -124,7 +124,7 @@ describe('quorate login', () => {
     [['--user', 'ada'], '', 'Give --user NAME and --password-stdin'],
     [['--password-stdin'], 'x\n', 'Give --user NAME'],
     [['--user', 'ada', '--password-stdin'], '\n', 'standard input holds no password'],
-    [['--user', 'ada', '--password-stdin', '--context', 'a/b'], 'x\n', 'is not a name for a context'],
+    [['--user', 'ada', '--password-stdin', '--context', 'a/b'], 'x\n', 'is not a valid context name'],
   ])('needs to know who comes: %j', async (args, input, why) => {
     const { status, err } = await quorate(['login', ...pin(), ...args], { input });
     expect([status, err]).toEqual([64, expect.stringContaining(why)]);

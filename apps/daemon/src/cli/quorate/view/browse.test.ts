@@ -27,15 +27,15 @@ const kind = (name: string, bytes: number | null, isBookkeeping = false) => ({ k
 describe('a snapshot on the terminal', () => {
   it('shows its kinds with their sizes, once these are known', () => {
     expect(recordKindsView({ snapshot, kinds: [kind('events', 2_048), kind('once', 10, true)] })).toBe(
-      ['KIND    RECORDS     SIZE', 'events        3  2.0 KiB', 'once          3     10 B  bookkeeping', '', `${NAME} at revision 12`, ''].join('\n'),
+      ['KIND    RECORDS     SIZE', 'events        3  2.0 KiB', 'once          3     10 B  internal', '', `${NAME} at revision 12`, ''].join('\n'),
     );
-    expect(recordKindsView({ snapshot, kinds: [kind('events', null)] })).toContain('Sizes are still being measured');
+    expect(recordKindsView({ snapshot, kinds: [kind('events', null)] })).toContain('Sizes are still being calculated');
   });
 
   it('lists records, and says how to go on', () => {
     const view = recordsView({ snapshot, records: [head('schedules/a'), head('schedules/b', { isLeased: true })], searched: 7, nextCursor: "schedules/it's" });
-    expect(view).toContain('schedules/a  1.5 KiB           9\n');
-    expect(view).toContain('schedules/b  1.5 KiB           9  leased\n');
+    expect(view).toContain('schedules/a  1.5 KiB             9\n');
+    expect(view).toContain('schedules/b  1.5 KiB             9  leased\n');
     expect(view).toContain("7 records searched. More: --cursor 'schedules/it'\\''s', or --all");
     expect(recordsView({ snapshot, records: [], searched: 0, nextCursor: null })).toBe('No matching records found.\n');
   });
@@ -72,7 +72,9 @@ describe('a comparison on the terminal', () => {
     const view = diffView({ before: snapshot, after: live, differences, searched: 9, nextCursor: null });
     expect(view).toBe(`+ schedules/a\n- schedules/b\n~ schedules/c\n\n${NAME} (revision 12) → live (revision 40): 3 differences\n`);
     expect(diffView({ before: snapshot, after: live, differences: [], searched: 9, nextCursor: null })).toMatch(/^No differences\.\n/);
-    expect(diffView({ before: snapshot, after: live, differences: [], searched: 9, nextCursor: '40.x' })).toMatch(/^No differences so far\.\n/);
+    expect(diffView({ before: snapshot, after: live, differences: [], searched: 9, nextCursor: '40.x' })).toMatch(
+      /^No differences in the records searched so far\.\n/,
+    );
   });
 
   it('shows a record field by field', () => {
@@ -81,7 +83,7 @@ describe('a comparison on the terminal', () => {
       { field: 'isPaused', after: true },
     ];
     const view = comparedView({ before: snapshot, after: live, records: { before: record(), after: null }, fields });
-    expect(view).toBe(`job.queue\n  - "mail"\n  + "default"\nisPaused\n  + true\n\n- ${NAME}: changed at revision 9\n+ live: not there\n`);
+    expect(view).toBe(`job.queue\n  - "mail"\n  + "default"\nisPaused\n  + true\n\n- ${NAME}: modified at revision 9\n+ live: does not exist\n`);
   });
 });
 
@@ -92,9 +94,11 @@ describe('a search over snapshots on the terminal', () => {
       { name: 'a', outcome: 'there' as const },
     ];
     expect(lastSeenView({ found: { name: 'a', record: head('schedules/x') }, searched, nextName: null }, 'schedules/x')).toBe(
-      'b  skipped (stored on another replica)\na  has it\n\nShow it: quorate backup browse a --record schedules/x\n',
+      'b  skipped (stored on another replica)\na  found\n\nTo show the record, run: quorate backup browse a --record schedules/x\n',
     );
-    expect(lastSeenView({ found: null, searched: [], nextName: 'c' }, 'schedules/x')).toContain('Go on: quorate backup find c schedules/x');
-    expect(lastSeenView({ found: null, searched: [], nextName: null }, 'schedules/x')).toContain('No older snapshots.');
+    expect(lastSeenView({ found: null, searched: [], nextName: 'c' }, 'schedules/x')).toContain(
+      'To search older backups, run: quorate backup find c schedules/x',
+    );
+    expect(lastSeenView({ found: null, searched: [], nextName: null }, 'schedules/x')).toContain('There are no older backups.');
   });
 });

@@ -34,12 +34,12 @@ describe('the database', () => {
         'quota 2.0 GiB; 400 MiB in use on n0, including history',
         'estimated to be full in 2 d, based on growth over the last 24 hours',
         '',
-        'MEMBER  DATABASE  OF QUOTA',
-        'n0       1.8 GiB      87 %',
-        'b2             -         -',
+        'MEMBER  DATABASE  QUOTA USED',
+        'n0       1.8 GiB        87 %',
+        'b2             -           -',
         '',
-        'RECORDS   KEYS    BYTES',
-        'jobs/log    12  300 MiB',
+        'RECORD TYPE  KEYS     SIZE',
+        'jobs/log       12  300 MiB',
         '',
       ].join('\n'),
     );
@@ -47,13 +47,13 @@ describe('the database', () => {
 
   it('that is full says what to do, and not when it will be', () => {
     const text = databaseView(usage({ isFull: true, fullInMs: 0 }));
-    expect(text).toContain('quorate cluster reclaim');
+    expect(text).toContain('quorate cluster defrag');
     expect(text).not.toContain('full in');
   });
 
   it('says that a part was counted, and leaves out what is not known', () => {
     const text = databaseView(usage({ isComplete: false, inUseBytes: null, fullInMs: null }));
-    expect(text).toContain('more records than could be counted');
+    expect(text).toContain('record counts are incomplete');
     expect(text.split('\n')[0]).toBe('quota 2.0 GiB');
   });
 });
@@ -68,7 +68,7 @@ describe('a step', () => {
 
   it('of many is summed up at the end', () => {
     const state = { phase: 'done' as const, replica: 'n0', startedAt: '', endedAt: '', error: null };
-    expect(reclaimEnd({ ...state, steps: [step(), step({ phase: 'skipped' })] })).toBe('done by n0: 1 member defragmented, 1 skipped\n');
+    expect(reclaimEnd({ ...state, steps: [step(), step({ phase: 'skipped' })] })).toBe('1 member defragmented, 1 skipped (coordinated by n0)\n');
     expect(reclaimEnd({ ...state, steps: [step(), step()] })).toBe('done by n0: 2 members defragmented\n');
   });
 });

@@ -8,7 +8,7 @@ describe('a plan on the terminal', () => {
     const view = restorePlanView(restorePlan({ checks: [failed], isAllowed: false }));
     expect(view).toMatch(/n2 +FAILED +is a learner/);
     expect(view).toContain('To fix n2: Wait until it is a voter, or remove it.\n');
-    expect(view).toContain('This restore is refused. Apply the fix shown for each failed check.');
+    expect(view).toContain('The restore cannot start. Apply the fix shown for each failed check.');
   });
 
   it('shows no fix when all checks passed', () => {

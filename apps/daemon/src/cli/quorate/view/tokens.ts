@@ -32,7 +32,7 @@ export const tokensView = (tokens: readonly JoinToken[], nowMs: number): string 
       { title: 'USES', cell: (token) => `${token.uses.length} of ${token.maxUses}`, align: 'right' },
       { title: 'EXPIRES', cell: (token) => until(token.expiresAt, nowMs) },
       { title: 'CREATED', cell: (token) => formatTime(token.createdAt) },
-      { title: 'BY', cell: (token) => token.createdBy },
+      { title: 'CREATED BY', cell: (token) => token.createdBy },
     ],
     tokens,
   );

@@ -28,7 +28,7 @@ export const upgradeView = (upgrade: UpgradeStatus | null): string => {
     ['upgrade', id],
     ['state', STATES[state]],
     ['status', now],
-    ...rounds.map((round, at) => [`round ${at + 1} of ${rounds.length}`, `${wordsOf(round)}: ${round.state}`] as const),
+    ...rounds.map((round, at) => [`round ${at + 1} of ${rounds.length}`, `${wordsOf(round)}: ${round.state === 'now' ? 'in progress' : round.state}`] as const),
     ['backup', snapshot],
     ['started', `${formatTime(startedAt)} by ${startedBy}`],
     ['finished', endedAt === null ? null : formatTime(endedAt)],
