@@ -242,7 +242,7 @@ const moveAddress = async (hosts: Hosts): Promise<string> => {
   const next = await holderOf(hosts.filter((one) => one !== before));
   const tookMs = performance.now() - beganMs;
   await untilVoters(before, 3);
-  const said = await before.must('journalctl --unit quorated --output cat | grep "the address of the cluster is not on this host"');
+  const said = await before.must('journalctl --unit quorated --output cat | grep "released the virtual IP"');
   await before.must(`curl -fsS --cacert /var/lib/quorate/ca/cluster-ca.crt https://${address}:8080/v1/health/active`);
   return `${next.name} has it after ${(tookMs / 1_000).toFixed(1)} s; ${headOf(said)}`;
 };

@@ -28,7 +28,7 @@ const NAMES: readonly (readonly [RegExp, string])[] = [
 const ANSWERS: readonly (readonly [RegExp, string])[] = [
   [/^Type (\S+) to .*: $/, '$1'],
   [/^User: $/, 'ada'],
-  [/^(?:Pass(?:word|phrase) .*|Again): $/, PASSWORD],
+  [/^(?:Pass(?:word|phrase) .*|Retype pass(?:word|phrase)): $/, PASSWORD],
   [/^S3 secret access key: $/, 'S3RVER'],
   [/^.*\[Y\/n\] $/, 'y'],
 ];

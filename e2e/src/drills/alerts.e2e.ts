@@ -77,7 +77,7 @@ describe('alerts', () => {
     expect(phone).toMatchObject({ url: '/topic?title=%5Btest%5D+Test+alert&priority=default', headers: { authorization: 'Bearer tk_plugh' } });
     expect(mails.join()).toMatch(/To: ops@example.net[\s\S]*Subject: \[test\] Test alert/);
     const audit = await present().replica(0).ask('audit.list', {});
-    expect(JSON.stringify([audit, await listed()]) + present().logs(1_000)).not.toMatch(/xyzzy|plugh|is signed with/);
+    expect(JSON.stringify([audit, await listed()]) + present().logs(1_000)).not.toMatch(/xyzzy|plugh|are signed with/);
   });
 
   it('tell of a killed replica once, and once that it is back; also when it is the one that would have told', async () => {

@@ -119,11 +119,11 @@ describe('a join that must not be', () => {
     const learner = await waitFor(findLearner, { timeoutMs: 10_000, what: 'the learner to be listed' });
     const refused = await cluster.join(joiner, { minted, again: true, name: 'other' });
     expectRefusal(refused, 'JOIN_UNFINISHED');
-    expect(refused.stderr).toContain(`JOIN_UNFINISHED: the join of this host as ${joiner.name}`);
+    expect(refused.stderr).toMatch(new RegExp(`JOIN_UNFINISHED: the earlier join to cluster \\S+ as ${joiner.name}`));
     expect(await usesOf(cluster, minted)).toHaveLength(1);
     const forced = await cluster.join(joiner, { minted, again: true, name: 'other', extraArgs: ['--force', '--set', 'membership.promote_interval=7s'] });
     expectSuccess('quorated join --force', forced);
-    expect(forced.stdout).toContain('undid the join of this host');
+    expect(forced.stdout).toContain('rolled back the earlier join');
     expect(await usesOf(cluster, minted)).toEqual([]);
     joiner.start();
     await joiner.waitReady();

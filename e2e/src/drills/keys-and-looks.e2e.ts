@@ -75,7 +75,7 @@ describe('keys of one’s own, and a look into the hosts', () => {
     interrupt.abort();
     const ends = await Promise.all([log.ended, hosts.ended, keys.ended]);
     expect(ends.map(({ code }) => code)).toEqual([130, 130, 130]);
-    expect(ends[0].stderr).toContain('lines may be missing here');
+    expect(ends[0].stderr).toContain('some log lines may be missing');
     expect(ends[2].stdout.replace(/ \d+ /g, ' ').trim().split('\n').sort()).toEqual(['delete seen/a', 'put seen/a 1', 'put seen/b 2']);
   });
 

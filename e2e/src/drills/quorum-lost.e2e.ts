@@ -95,7 +95,7 @@ describe('a cluster that lost its quorum for good', () => {
     const plan = await recover(cluster, ['plan', '--report', file]);
     expect(plan.code).toBe(errorRow('RECOVERY_REFUSED').exit);
     expect(plan.stderr).toContain('enough for a quorum of the 3 voters');
-    expect(plan.stdout).toContain('nothing that was acknowledged');
+    expect(plan.stdout).toContain('No acknowledged writes will be lost');
   });
 
   it('is made a cluster of one by a command that dies at every step', { timeout: 300_000 }, async () => {

@@ -33,7 +33,7 @@ const shutDown = async (one: Replica): Promise<number> => {
   const [beganMs, before] = [performance.now(), one.output().length];
   await one.stop();
   const said = one.output().slice(before);
-  if (/did not close cleanly|worker cannot reach the cluster/.test(said)) throw new Error(`${one.name} did not stop in order: ${said.slice(-1_500)}`);
+  if (/a shutdown step failed|worker cannot reach the cluster/.test(said)) throw new Error(`${one.name} did not stop in order: ${said.slice(-1_500)}`);
   return Math.round(performance.now() - beganMs);
 };
 
@@ -204,7 +204,7 @@ export const processes = clusterTopic({
         try {
           const rotated = await stage.cluster.replica(0).quorate(['ca', 'rotate', 'start', '--yes'], { timeoutMs: 180_000 });
           if (rotated.code !== 0) throw new Error(`the rotation did not end well: ${rotated.stderr}`);
-          if (!one.output().includes('goes on with the one it had')) throw new Error(`${one.name} did not say that its configuration cannot be read`);
+          if (!one.output().includes('keeping the previous configuration')) throw new Error(`${one.name} did not say that its configuration cannot be read`);
         } finally {
           writeFileSync(one.configFile, good);
         }

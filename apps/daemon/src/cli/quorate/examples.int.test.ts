@@ -63,7 +63,7 @@ describe('a fresh administrator', () => {
     await shell(`printf '%s\\n' "$N" | quorate login --user ada --password-stdin --context lab`, { N: NEW_PASSWORD });
     const alone = { QUORATE_ENDPOINTS: '', QUORATE_CA_FINGERPRINT: '' };
     expect((await shell('quorate cluster status && quorate whoami && quorate token list', alone)).stdout).toMatch(
-      /n1 \(here\) +voter, leader[\s\S]*role +admin[\s\S]*quorate login on /,
+      /n1 \(connected\) +voter, leader[\s\S]*role +admin[\s\S]*quorate login on /,
     );
     expect((await shell('quorate session list --json', alone)).stdout).toContain('"sessions":[]');
     expect(
@@ -121,7 +121,7 @@ describe('the examples', () => {
   it('sign-in.sh signs in, looks, makes a token and signs out', async () => {
     const { stdout } = await shell('./sign-in.sh', { QUORATE_USER: 'ada', PASSWORD: NEW_PASSWORD });
     expect(stdout).toMatch(
-      /signed in as ada[\s\S]*role +admin[\s\S]*quorum: 1 of 1[\s\S]*quorum: 1 of 1[\s\S]*signed out of 127\.0\.36\.10; its token is revoked/,
+      /signed in as ada[\s\S]*role +admin[\s\S]*quorum: 1 of 1[\s\S]*quorum: 1 of 1[\s\S]*signed out of 127\.0\.36\.10 and revoked the token/,
     );
   });
 });

@@ -55,7 +55,7 @@ describe('quorate job', () => {
     const waited = await quorate('job', 'wait', id, '--timeout', '20s');
     expect([waited.status, waited.out]).toEqual([0, expect.stringMatching(new RegExp(`^${id}  succeeded`))]);
     const shown = await quorate('job', 'show', id);
-    expect(shown.out).toMatch(/kind +http\.request\nqueue +hooks, priority 5\nphase +succeeded\nattempts +1 of [\s\S]*TRY +REPLICA[\s\S]*1 +n1 .*succeeded/);
+    expect(shown.out).toMatch(/kind +http\.request\nqueue +hooks, priority 5\nphase +succeeded\nattempts +1 of [\s\S]*ATTEMPT +REPLICA[\s\S]*1 +n1 .*succeeded/);
     expect((await quorate('job', 'logs', id, '--follow')).status).toBe(0);
     expect((await json<{ jobs: Job[] }>('job', 'list', '--phase', 'succeeded', '--queue', 'hooks')).jobs.map((one) => one.id)).toEqual([id]);
     expect((await quorate('queue', 'list')).out).toMatch(/hooks +open/);

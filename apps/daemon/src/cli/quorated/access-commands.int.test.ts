@@ -48,7 +48,7 @@ describe('a new cluster', () => {
     expect((await init('--api-token', '/proc/token')).stderr).toContain('nothing was created');
     expect(await init('--api-token', host.configFile)).toMatchObject({
       code: errorRow('INVALID_INPUT').exit,
-      stderr: expect.stringContaining('exists already'),
+      stderr: expect.stringContaining('already exists'),
     });
     expect(await quorated.feed('short\n', 'init', '--user', 'ada', '--password-stdin', '--config', host.configFile)).toMatchObject({
       code: errorRow('PASSWORD_REFUSED').exit,

@@ -92,7 +92,7 @@ describe('a snapshot that a replica has compressed and encrypted', () => {
     expect([verified.code, verified.stdout]).toEqual([0, expect.stringMatching(/^decode +passed .*gzip, AES-256-GCM with cluster key [0-9a-f]{16}/)]);
     const to = join(quorated.directory, 'plain.db');
     const decoded = await runInside('backup', 'decode', file, '--to', to, '--config', host.configFile);
-    expect([decoded.code, decoded.stderr, decoded.stdout]).toEqual([0, '', expect.stringContaining(`Written to ${to}`)]);
+    expect([decoded.code, decoded.stderr, decoded.stdout]).toEqual([0, '', expect.stringContaining(`Wrote ${to}`)]);
     expect([totalKeys(to) > 0, (await stat(to)).mode & 0o777]).toEqual([true, 0o600]);
     expect((await runInside('backup', 'decode', file, '--to', to, '--config', host.configFile)).stderr).toContain('error CONFLICT');
     const key = join(quorated.directory, 'copied.key');

@@ -70,7 +70,7 @@ describe('quorated ca', () => {
 describe('quorated config', () => {
   it('check says that a file is good, and every problem of one that is not', async () => {
     const good = await host('config1');
-    expect(await runInside('config', 'check', '--config', good.configFile)).toMatchObject({ code: 0, stdout: expect.stringContaining('is good') });
+    expect(await runInside('config', 'check', '--config', good.configFile)).toMatchObject({ code: 0, stdout: expect.stringContaining('is valid') });
     const bad = await host('config2', '  heartbeat: 5\n  mode: triple\n');
     const checked = await runInside('config', 'check', '--config', bad.configFile);
     expect(checked.code).toBe(78);
@@ -120,7 +120,7 @@ describe('quorated join refuses, before it asks the cluster anything,', () => {
       /fingerprint/,
     ],
     ['with a mistyped token', [...to, '--token', `${TOKEN.slice(0, -1)}${TOKEN.endsWith('a') ? 'b' : 'a'}`], 'JOIN_TOKEN_INVALID', /mistyped/],
-    ['with something that is no token', [...to, '--token', 'hunter2'], 'JOIN_TOKEN_INVALID', /not a join token/],
+    ['with something that is no token', [...to, '--token', 'hunter2'], 'JOIN_TOKEN_INVALID', /invalid join token/],
     ['with a token file that is not there', [...to, '--token-path', '/nonexistent'], 'JOIN_TOKEN_INVALID', /\/nonexistent/],
   ] as const)('%s', async (_title, args, code, text) => {
     const { configFile, dataDir } = await host('join1');
@@ -219,7 +219,7 @@ describe.concurrent('quorated join, when the cluster does not answer,', () => {
   it('undoes an earlier join when forced, tells that its cluster could not be told, and begins anew', async () => {
     const { dataDir, own, asked } = await admitted('waits2', 'installed');
     const forced = await quorated.run(...asked, '--name', 'other', '--ca-fingerprint', own, '--force');
-    expect(forced.stdout).toMatch(/undid the join of this host as n1 .*\n.*could not be told/);
+    expect(forced.stdout).toMatch(/rolled back the earlier join to cluster \S+ as n1 .*\n.*failed to notify that cluster/);
     expect(forced.stderr).toContain('error JOIN_UNREACHABLE');
     expect(await readJoinerState(dataDir)).toMatchObject({ name: 'other', phase: 'requested', answer: null });
   });

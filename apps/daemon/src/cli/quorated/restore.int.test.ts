@@ -121,8 +121,8 @@ describe('quorated restore', () => {
     const host = await another('n5');
     await keysFrom(first, host);
     const { code, stdout } = await quorated.type('y\n', 'restore', '--from', snapshot, '--config', host.configFile);
-    expect([code, stdout]).toEqual([0, expect.stringMatching(/gone for good[\s\S]*\[y\/N\][\s\S]*restored: generation 2/)]);
-    expect(stdout).not.toContain('held as a copy:');
+    expect([code, stdout]).toEqual([0, expect.stringMatching(/permanently down[\s\S]*\[y\/N\][\s\S]*restored: generation 2/)]);
+    expect(stdout).not.toContain('are suspended until');
   });
 
   it('refuses a host whose keys are not those of the snapshot, and one that has data', async () => {

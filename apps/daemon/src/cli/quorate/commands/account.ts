@@ -166,7 +166,7 @@ const passkeyRenameCommand: AddCommand = (run) =>
     );
 
 const passkeyRemoveCommand: AddCommand = (run) =>
-  withPerson(verb('delete', 'Delete one of your passkeys.', ['quorate account passkey remove 5f1c09a2b7d4 --user ada']))
+  withPerson(verb('delete', 'Delete one of your passkeys.', ['quorate account passkey delete 5f1c09a2b7d4 --user ada']))
     .argument(...PASSKEY_ID)
     .option('--yes', 'skip the confirmation prompt')
     .action(
