@@ -26,7 +26,7 @@ const NAMES: readonly (readonly [RegExp, string])[] = [
 
 /** By the end of the screen. */
 const ANSWERS: readonly (readonly [RegExp, string])[] = [
-  [/^Type (\S+) to .*: $/, '$1'],
+  [/^Type "(\S+)" to .*: $/, '$1'],
   [/^User: $/, 'ada'],
   [/^(?:Pass(?:word|phrase) .*|Retype pass(?:word|phrase)): $/, PASSWORD],
   [/^S3 secret access key: $/, 'S3RVER'],

@@ -75,7 +75,7 @@ describe('pages', () => {
       return { users: [user({ userName: `u${pages.length}` })], nextCursor: pages.length % 3 === 0 ? null : `c${pages.length}` };
     };
     fake = { ...fake, users: { ...fake.users, list } };
-    expect((await quorate(['user', 'list', '--limit', '1'])).out).toContain('More: quorate user list --cursor c1');
+    expect((await quorate(['user', 'list', '--limit', '1'])).out).toContain('Next page: quorate user list --cursor c1');
     pages.length = 0;
     const all = JSON.parse((await quorate(['user', 'list', '--all', '--json'])).out) as { users: { userName: string }[]; nextCursor: null };
     expect([all.users.map(({ userName }) => userName), all.nextCursor]).toEqual([['u1', 'u2', 'u3'], null]);
@@ -173,7 +173,7 @@ describe('quorate account', () => {
     expect([status, out]).toEqual([0, 'changed the password of ada and revoked 2 other sessions\n']);
     expect(inputOf('changePassword')).toEqual({ current: PASSWORD, next: 'a much better one' });
     expect(fake.calls.map(({ name }) => name)).toEqual(['signIn', 'changePassword', 'end']);
-    expect((await account(['password', '--user', 'ada', '--password-stdin'], { input: PASSWORD })).err).toContain('no new password');
+    expect((await account(['password', '--user', 'ada', '--password-stdin'], { input: PASSWORD })).err).toContain('the new password is missing');
   });
 
   it('adds a second factor and shows the recovery codes once', async () => {
@@ -204,7 +204,7 @@ describe('quorate account', () => {
   it('does not sign in at an admin socket', async () => {
     expect(await quorate(['account', 'password', '--user', 'ada', '--password-stdin'], { input: 'a\nb' })).toMatchObject({
       status: 64,
-      err: expect.stringContaining('needs no sign-in'),
+      err: expect.stringContaining('cannot sign in over the admin socket'),
     });
   });
 });
@@ -224,7 +224,7 @@ describe('what a replica runs with', () => {
     fake = { ...fake, certificates: { list: async () => ({ replicas, now: '2026-01-02T03:04:05.000Z' }) } };
     const { out } = await quorate(['certificate', 'list']);
     expect(out).toMatch(
-      /n1 +public +EXPIRED 1 d ago[\s\S]*n1 +peer +in 1 d +2026-01-03 +by itself[\s\S]*n1 +cluster-ca +in 3652 d[^\n]*by hand[\s\S]*n2 did not answer\./,
+      /n1 +public +EXPIRED 1 d ago[\s\S]*n1 +peer +in 1 d +2026-01-03 +automatic[\s\S]*n1 +cluster-ca +in 3652 d[^\n]*manual[\s\S]*n2 did not respond\./,
     );
   });
 

@@ -111,7 +111,7 @@ describe('quorate audit verify', () => {
     const forged = chain(4).map((entry) => (entry.seq === 3 ? { ...entry, target: 'other' } : entry));
     await serve(forged);
     const live = await quorate('audit', 'verify');
-    expect([live.status, live.err]).toEqual([65, expect.stringContaining('entry 3 was changed')]);
+    expect([live.status, live.err]).toEqual([65, expect.stringContaining('entry 3 was modified')]);
     const file = inDirectory('copy');
     await quorate('audit', 'export', '--to', file);
     expect((await readFile(file, 'utf8')).split('\n')).toHaveLength(5);

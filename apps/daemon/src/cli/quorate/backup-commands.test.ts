@@ -164,14 +164,14 @@ describe('quorate backup', () => {
       plainSha256: 'ab'.repeat(32),
     } as const;
     port = portOf(snapshot({ encoding }));
-    expect((await quorate(['show', NAME])).out).toMatch(/stored +gzip, AES-256-GCM with cluster key 0123456789abcdef; 4\.0 MiB when decoded/);
+    expect((await quorate(['show', NAME])).out).toMatch(/encoding +gzip, AES-256-GCM with cluster key 0123456789abcdef; 4\.0 MiB when decoded/);
     expect(await quorate(['show', 'quorate-20260102T030401Z.db'])).toMatchObject({ status: 65, err: expect.stringContaining('no replica has a snapshot') });
     expect((await quorate(['show', 'other.db'])).status).toBe(64);
   });
 
   it('tells how backups stand, and that they are late', async () => {
     const { out } = await quorate(['status']);
-    for (const part of ['(OVERDUE)', 'on two hosts     there is none', 'every 6h', '7 newest, 14 daily', '5.0 GiB', 'DISK_FULL: the disk of /backups is full'])
+    for (const part of ['(OVERDUE)', 'latest on two hosts  none', 'every 6h', '7 latest, 14 daily', '5.0 GiB', 'DISK_FULL: the disk of /backups is full'])
       expect(out).toContain(part);
   });
 
@@ -209,7 +209,7 @@ describe('quorate backup', () => {
       Date.parse('2026-01-02T03:04:15.000Z'),
     );
     expect(told).toContain('n1 → s3:backups: last upload 15 s ago; FAILED 5 s ago: OBJECT_STORE_DENIED: the key is not known\n');
-    expect(told).toContain('n1 → ping_url: last told none yet\n');
+    expect(told).toContain('n1 → ping_url: last ping never\n');
   });
 
   it('says of a copy in an object store when it goes', () => {

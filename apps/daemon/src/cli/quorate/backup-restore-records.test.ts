@@ -133,7 +133,7 @@ describe('quorate backup undo-records', () => {
     expect((await backup('undo-records')).out).toMatch(/schedules\/\* +quorate-20260606T031500Z\.db +ada/);
     expect(recordRestoresView([{ ...restore, written: 1, undoUntil: null }], Date.parse(restore.at) + 60_000)).toMatch(/1 of 2 +0 +no/);
     expect(recordRestoresView([restore], Date.parse(restore.at) + 60_000)).toContain('expires in 23 h 59 min');
-    expect(recordRestoresView([], 0)).toContain('Nothing');
+    expect(recordRestoresView([], 0)).toContain('No records were restored');
   });
 
   it('undoes one, and leaves alone what changed since when it is told to', async () => {

@@ -70,25 +70,25 @@ describe('quorate cluster status', () => {
     expect([exit, err]).toEqual([0, '']);
     expect(out).toBe(`quorum: 3 of 3 voters reachable, 2 required; survives 1 more failure
 
-cluster     c0ffee00c0ffee00, generation 1
-leader      n1 (6e31), term 4
-asked       n1 (voter) at 2026-01-02T03:04:05.000Z
-cluster CA  sha256:${'ab'.repeat(32)}
+cluster      c0ffee00c0ffee00, generation 1
+leader       n1 (6e31), term 4
+reported by  n1 (voter) at 2026-01-02 03:04:05 UTC
+cluster CA   sha256:${'ab'.repeat(32)}
 
-ID    NAME       ROLE           PHASE                                LAG  INDEX   DB SIZE  ETCD    QUORATE  LAST CONTACT  PEER URL
-6e31  n1 (here)  voter, leader  ready                                  0   1200  20.0 KiB  3.5.16  0.1.0    now           https://n1.example:2380
-6e32  n2         voter          ready                                  0   1200  20.0 KiB  3.5.16  0.1.0    now           https://n2.example:2380
-6e33  n3         voter          ready                                  0   1200  20.0 KiB  3.5.16  0.1.0    now           https://n3.example:2380
-4d    n4         learner        catching-up 62.5 %, 1 min 15 s left   37   1200  20.0 KiB  3.5.16  0.1.0    now           https://n4.example:2380
+ID    NAME            ROLE           PHASE                                LAG  INDEX   DB SIZE  ETCD    QUORATE  LAST CONTACT  PEER URL
+6e31  n1 (connected)  voter, leader  ready                                  0   1200  20.0 KiB  3.5.16  0.1.0    now           https://n1.example:2380
+6e32  n2              voter          ready                                  0   1200  20.0 KiB  3.5.16  0.1.0    now           https://n2.example:2380
+6e33  n3              voter          ready                                  0   1200  20.0 KiB  3.5.16  0.1.0    now           https://n3.example:2380
+4d    n4              learner        catching-up 62.5 %, 1 min 15 s left   37   1200  20.0 KiB  3.5.16  0.1.0    now           https://n4.example:2380
 
-joins under way
+joins in progress
   n4  catching-up 62.5 %, 1 min 15 s left
-  n5  waiting, number 1 in the queue
+  n5  waiting at position 1 in the join queue
 
 conditions
   warning EVEN_VOTERS: An even number of voters
-    why: No gain.
-    seen: 4 voters
+    impact: No gain.
+    details: 4 voters
     to fix: Add one.
 `);
   });
@@ -196,7 +196,7 @@ summary            survives 1 more failure  does not survive another failure
 removed n2 (6e32): survives 1 more failure
 Revoked 3 certificates.
 `);
-    expect(questions).toEqual(['\nType n2 to remove it: ']);
+    expect(questions).toEqual(['\nType "n2" to remove this member: ']);
     expect(removed()).toEqual([{ id: n2, force: false }]);
   });
 
@@ -238,9 +238,9 @@ Revoked 3 certificates.
   it('knows members by id and by name, and refuses what fits none or several', async () => {
     await serve(withCluster({ members: () => ({ quorum, members: [member('n1'), member('6e31', { id: 'ff' })] }) }));
     const nobody = await quorate(['cluster', 'member', 'remove', 'n9', '--yes']);
-    expect([nobody.status, nobody.err]).toEqual([65, expect.stringContaining('no other member uses the id or name "n9"')]);
+    expect([nobody.status, nobody.err]).toEqual([65, expect.stringContaining('no member has the ID or name "n9"')]);
     const several = await quorate(['cluster', 'member', 'remove', '6e31', '--yes']);
-    expect([several.status, several.err]).toEqual([64, expect.stringContaining('fits several members: n1 (6e31), 6e31 (ff)')]);
+    expect([several.status, several.err]).toEqual([64, expect.stringContaining('matches more than one member: n1 (6e31), 6e31 (ff)')]);
     expect((await quorate(['cluster', 'member', 'remove', '', '--yes'])).status).toBe(65);
   });
 });
@@ -272,7 +272,7 @@ quorum: 3 of 3 voters reachable, 2 required; survives 1 more failure
     expect(out).toMatch(
       /^transfer leadership from n1 to n2\n\n- Leadership is transferred from n1 to n2\. [\s\S]*transferred leadership to n2 \(6e32\) in 12 ms\n$/,
     );
-    expect(questions).toEqual(['\nType n2 to transfer leadership to this member: ']);
+    expect(questions).toEqual(['\nType "n2" to transfer leadership to this member: ']);
     expect(moved()).toEqual([{ to: n2 }]);
   });
 
@@ -361,14 +361,14 @@ describe('quorate cluster member promote', () => {
     const { status, out, questions } = await quorate(['cluster', 'member', 'promote', 'n4'], { answer: 'n4' });
     expect(status).toBe(0);
     expect(out).toMatch(/^promote n4 \(4d\): learner, catching-up\n[\s\S]*voters +3 +4\n[\s\S]*n4 \(4d\) is now a voter: survives 1 more failure\n$/);
-    expect([questions, promoted()]).toEqual([['\nType n4 to promote it: '], [{ id: '4d' }]]);
+    expect([questions, promoted()]).toEqual([['\nType "n4" to promote this member: '], [{ id: '4d' }]]);
   });
 
   it('refuses a learner that is not in contact before it asks', async () => {
     await serve(withMember(learner({ phase: 'stalled' })));
     const { status, err, questions } = await quorate(['cluster', 'member', 'promote', 'n4', '--yes']);
     expect([status, questions, promoted()]).toEqual([75, [], []]);
-    expect(err).toContain('error MEMBER_NOT_READY: cannot promote n4 yet: It is not in contact');
+    expect(err).toContain('error MEMBER_NOT_READY: cannot promote n4 yet: This replica is unreachable');
   });
 
   it('promotes nothing without a confirmation', async () => {
@@ -414,7 +414,7 @@ describe('quorate cluster join-token', () => {
     [['--ttl', 'soon'], 'a duration is a whole number and a unit'],
     [['--max-uses', '1.5'], '--max-uses "1.5": must be a positive integer'],
     [['--max-uses', '99'], 'maxUses'],
-    [['--output', 'yaml'], 'Allowed choices are text, json'],
+    [['--output', 'xml'], 'yaml'],
   ])('refuses %s and says why', async (args, why) => {
     await serve();
     const { status, err } = await quorate(['cluster', 'join-token', 'create', ...args]);
@@ -515,7 +515,7 @@ describe('quorate', () => {
     [['cluster'], 'requires a subcommand'],
     [['cluster', 'member', 'list', '--watch', 'x'], 'too many arguments'],
     [['backup', 'list', '--limit', '1', '--limit', '2'], 'can be specified only once'],
-    [['cluster', 'events', '--limit', 'all'], 'is not a whole number'],
+    [['cluster', 'events', '--limit', 'all'], 'must be a whole number'],
   ])('calls %s wrong usage', async (args, why) => {
     const { status, err, out } = await quorate(args);
     expect([status, out]).toEqual([64, '']);

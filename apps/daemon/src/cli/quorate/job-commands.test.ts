@@ -81,7 +81,7 @@ describe('quorate job enqueue', () => {
   it('names the option that is wrong before anything is sent', async () => {
     const wrong = async (...args: string[]) => (await quorate(['job', 'enqueue', 'a.b', ...args])).err.split('\n')[0];
     expect(await wrong('--priority', '11')).toMatch(/^error INVALID_INPUT: --priority: /);
-    expect(await wrong('--priority', 'high')).toBe('error INVALID_INPUT: --priority "high" is not a whole number');
+    expect(await wrong('--priority', 'high')).toBe('error INVALID_INPUT: --priority must be a whole number, but is "high"');
     expect(await wrong('--delay', 'soon')).toMatch(/--delay: a duration is a whole number and a unit/);
     expect(await wrong('--run-at', 'tomorrow')).toMatch(/--run-at: /);
     expect(await wrong('--queue', 'Mail!')).toMatch(/--queue: a queue name is/);
@@ -121,7 +121,7 @@ describe('quorate job enqueue', () => {
       err: expect.stringMatching(/enqueued 1000 jobs before this error:\nerror INVALID_INPUT: line 1002: delay: a duration/),
     });
     const wrong = async (text: string) => (await quorate(['job', 'enqueue', '--file', await file('wrong.jsonl', text)])).err;
-    expect(await wrong('nonsense')).toContain('line 1 is not JSON');
+    expect(await wrong('nonsense')).toContain('line 1 is not valid JSON');
     expect(await wrong('{"kind": "a.b", "colour": "red"}')).toMatch(/line 1: .*colour/);
     expect(await wrong('\n\n')).toContain('no jobs found in');
     expect((await quorate(['job', 'enqueue', '--file', `${directory}/none`])).err).toContain('cannot read');
@@ -175,20 +175,20 @@ describe('quorate job list and show', () => {
       job({ id: 'jobfai01', phase: 'failed', endedAt: '2026-01-02T03:04:05.000Z', ...waiting }),
       job({ id: 'jobpin01', replica: 'n3' }),
     ]);
-    expect((await quorate(['job', 'list'])).out).toBe(`ID        KIND          QUEUE    PHASE      ENQUEUED  TRIES  REPLICA  NOW
-jobrun01  http.request  default  running    10 s ago   2/25  n1       40 %, 12 of 30 files
-jobsch01  http.request  default  scheduled  10 s ago   0/25           in 1 min
-jobdep01  http.request  default  scheduled  10 s ago   0/25           after jobrun01
-jobret01  http.request  default  retrying   10 s ago   1/25           HTTP_503: busy; next try in 10 s
-jobfai01  http.request  default  failed     10 s ago   1/25           HTTP_503: busy, 10 s ago
-jobpin01  http.request  default  queued     10 s ago   0/25  only n3
+    expect((await quorate(['job', 'list'])).out).toBe(`ID        KIND          QUEUE    PHASE      ENQUEUED  ATTEMPTS  REPLICA       STATUS
+jobrun01  http.request  default  running    10 s ago      2/25  n1            40 %, 12 of 30 files
+jobsch01  http.request  default  scheduled  10 s ago      0/25                in 1 min
+jobdep01  http.request  default  scheduled  10 s ago      0/25                after jobrun01
+jobret01  http.request  default  retrying   10 s ago      1/25                HTTP_503: busy; next attempt in 10 s
+jobfai01  http.request  default  failed     10 s ago      1/25                HTTP_503: busy, 10 s ago
+jobpin01  http.request  default  queued     10 s ago      0/25  pinned to n3
 `);
   });
 
   it('filters, pages, and tells how to go on with the same filter', async () => {
     have([job()], { list: async () => ({ jobs: [job()], nextCursor: 'c1' }) });
     const { out } = await quorate(['job', 'list', '--phase', 'queued', '--queue', 'mail', '--kind', 'a.b']);
-    expect(out).toContain('More: quorate job list --phase queued --queue mail --kind a.b --cursor c1');
+    expect(out).toContain('Next page: quorate job list --phase queued --queue mail --kind a.b --cursor c1');
     have([job()]);
     await quorate(['job', 'list', '--phase', 'failed', '--queue', 'mail', '--kind', 'a.b', '--limit', '3', '--cursor', 'c1']);
     expect(calls).toMatchObject([['list', { phase: 'failed', queue: 'mail', kind: 'a.b', limit: 3, cursor: 'c1' }]]);
@@ -212,7 +212,7 @@ jobpin01  http.request  default  queued     10 s ago   0/25  only n3
     have([running]);
     const { out } = await quorate(['job', 'show', 'jobrun01']);
     expect(out).toMatch(/phase +running\nprogress +40 %, 12 of 30 files\nattempts +2 of 25\nenqueued +2026-01-0\d \d\d:\d\d:05 \S+ \(10 s ago\) by ada/);
-    expect(out).toMatch(/TRY +REPLICA[\s\S]*1 +n2 .* 250 ms +failed +HTTP_503: not {2}\[31mnow\n +2 +n1 .* 5 s +running/);
+    expect(out).toMatch(/ATTEMPT +REPLICA[\s\S]*1 +n2 .* 250 ms +failed +HTTP_503: not {2}\[31mnow\n +2 +n1 .* 5 s +running/);
     expect(JSON.parse((await quorate(['job', 'show', 'jobrun01', '--json'])).out)).toEqual(running);
     expect((await quorate(['job', 'show', 'nojob001'])).status).toBe(65);
   });
@@ -330,7 +330,7 @@ describe('quorate job cancel, retry, delete', () => {
     expect((await quorate(['job', 'delete', 'jobone01'], { answer: 'yes' })).status).toBe(64);
     expect(calls).toEqual([]);
     const { out, questions } = await quorate(['job', 'delete', 'jobone01', 'jobtwo02'], { answer: 'delete' });
-    expect(questions).toEqual(['\nType delete to permanently delete 2 jobs, including history, logs and results: ']);
+    expect(questions).toEqual(['\nType "delete" to permanently delete 2 jobs, including history, logs and results: ']);
     expect(out).toBe('deleted jobone01 (failed)\ndeleted jobtwo02 (cancelled)\n');
     expect((await quorate(['job', 'delete', 'jobone01', '--yes'])).status).toBe(0);
   });
@@ -343,7 +343,7 @@ describe('quorate queue', () => {
     expect(out).toMatch(/NAME +STATE +SCHEDULED +QUEUED +RUNNING.*LIMITS\ndefault +active +0 +2 +1 .*\nmail +paused .* 10 per cluster, 2 per replica\n/);
     expect((await quorate(['queue', 'show', 'mail'])).out).toMatch(/state +paused\ncluster concurrency +10\nreplica concurrency +2[\s\S]*queued +2/);
     expect(JSON.parse((await quorate(['queue', 'show', 'default', '--json'])).out)).toEqual(queue());
-    expect((await quorate(['queue', 'show', 'none'])).err).toContain('there is no queue "none"');
+    expect((await quorate(['queue', 'show', 'none'])).err).toContain('queue "none" does not exist');
     have([], { queues: async () => [] });
     expect((await quorate(['queue', 'list'])).out).toBe('No queues found. A queue is created when its first job is enqueued.\n');
   });

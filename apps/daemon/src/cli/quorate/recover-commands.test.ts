@@ -93,7 +93,7 @@ describe('quorate recover status', () => {
     const { out } = await recover(['status']);
     expect(out).toMatch(/no: there is a quorum/);
     expect(out).toMatch(/412 keys, replayed to revision 843/);
-    expect(out).toMatch(/can be taken back +yes/);
+    expect(out).toMatch(/can be undone +yes/);
   });
 });
 
@@ -110,7 +110,7 @@ describe('quorate recover apply', () => {
   it('asks at a terminal, and changes nothing for another word', async () => {
     const { status, questions } = await recover(['apply'], { answer: 'n1' });
     expect(status).toBe(errorRow('CONFIRMATION_REQUIRED').exit);
-    expect(questions.join('')).toContain('Type n1-g2');
+    expect(questions.join('')).toContain('Type "n1-g2"');
     expect(asked).toEqual([]);
   });
 

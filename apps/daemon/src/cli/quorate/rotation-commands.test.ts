@@ -30,8 +30,8 @@ describe('quorate ca rotate', () => {
   it('shows how far it is, replica by replica, and that nothing was ever replaced', async () => {
     const { out } = await quorate(['ca', 'rotate', 'status']);
     expect(out).toMatch(/phase +2 of 3: issuing certificates from the new CA/);
-    expect(out).toMatch(/now +n3 prepares/);
-    expect(out).toMatch(/n3 +NO +both +of the old CA +not yet/);
+    expect(out).toMatch(/status +n3 prepares/);
+    expect(out).toMatch(/n3 +NO +both +from the old CA +not yet/);
     fake = { ...fake, ca: { ...fake.ca, rotation: async () => ({ rotation: null }) } };
     expect((await quorate(['ca', 'rotate', 'status'])).out).toBe('The cluster CA has never been rotated.\n');
     expect((await quorate(['ca', 'rotate', 'status', '--json'])).out).toBe('{"rotation":null}\n');

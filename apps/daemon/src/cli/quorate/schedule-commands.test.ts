@@ -103,7 +103,7 @@ These schedules cannot be read and are not running: broken. Recreate or delete t
     expect(out).toMatch(
       /schedule +0 3 \* \* \* \(Europe\/Berlin\)\nstate +active[\s\S]*attempts +3\ntimeout +1m\nmissed runs +run all \(2 skipped so far\)\noverlap +skip a run while/,
     );
-    expect(out).toMatch(/next ticks\n {2}.*2026-01-02T03:05:15.000Z.*\n {2}.*2026-01-03T03:05:15.000Z.*\n$/);
+    expect(out).toMatch(/next runs\n {2}2026-01-0\d \d\d:\d\d:15 \S+ \(in 1 min\)\n {2}2026-01-0\d \d\d:\d\d:15 \S+ \(in 1 d\)\n$/);
     expect(JSON.parse((await quorate(['schedule', 'show', 'nightly', '--json'])).out)).toEqual({ schedule: schedule() });
     expect((await quorate(['schedule', 'show', 'none'])).status).toBe(65);
   });

@@ -61,7 +61,7 @@ describe('quorate upgrade start', () => {
     expect(inputOf('upgradeStart')).toBeUndefined();
     const { status: code, out } = await quorate(['start', '--no-snapshot'], { answer: 'upgrade' });
     expect(inputOf('upgradeStart')).toEqual({ etcd: [], downgrade: false, snapshot: false, confirm: 'etcd 3.6.17' });
-    expect(out).toMatch(/1 of 1, etcd 3\.6\.17: a snapshot is taken\nround 1 of 1, etcd 3\.6\.17: n3 restarts with etcd 3\.6\.17\ndone\n/);
+    expect(out).toMatch(/1 of 1, etcd 3\.6\.17: a snapshot is taken\nround 1 of 1, etcd 3\.6\.17: n3 is restarting with etcd 3\.6\.17\ndone\n/);
     expect(code).toBe(0);
   });
 
@@ -79,14 +79,14 @@ describe('quorate upgrade give', () => {
     await writeFile(file, 'an archive');
     expect((await quorate(['upload', file])).out).toContain('uploaded Quorate 0.9.0');
     expect(inputOf('giveProgram')).toBe('an archive');
-    expect((await quorate(['upload', path.join(directory, 'none')])).err).toContain('cannot be read');
+    expect((await quorate(['upload', path.join(directory, 'none')])).err).toContain('cannot read');
   });
 });
 
 describe('quorate upgrade status, pause and resume', () => {
   it('tell how far each replica is', async () => {
     const { out } = await quorate(['status']);
-    expect(out).toMatch(/status +n3 restarts with etcd 3\.6\.17/);
+    expect(out).toMatch(/status +n3 is restarting with etcd 3\.6\.17/);
     expect(out).toMatch(/n3 +NO +0\.1\.1 +3\.5\.36 +not yet/);
     expect((await quorate(['pause'])).out).toMatch(/state +paused; to continue, run "quorate upgrade resume"/);
     expect(JSON.parse((await quorate(['resume', '--json'])).out)).toMatchObject({ upgrade: { state: 'running' } });

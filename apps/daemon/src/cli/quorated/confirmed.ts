@@ -3,7 +3,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 
 /** Resolves when the word was given, as an option or typed at a terminal. Throws CONFIRMATION_REQUIRED. */
 export const confirmed = async (option: string | undefined, expected: string): Promise<void> => {
-  const given = option ?? (await ask(`Type ${expected} to continue: `));
+  const given = option ?? (await ask(`Type "${expected}" to continue: `));
   if (given?.trim() === expected) return;
   throw new AppError('CONFIRMATION_REQUIRED', {
     message: given === null ? 'this operation requires confirmation' : `"${given}" does not match the confirmation text`,

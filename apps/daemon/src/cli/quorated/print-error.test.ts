@@ -59,7 +59,7 @@ describe('a command', () => {
   it('that may not use a file says so, naming the file, and is no defect', async () => {
     const denied = Object.assign(new Error("EACCES: permission denied, mkdir '/var/lib/quorate'"), { code: 'EACCES', path: '/var/lib/quorate' });
     await runCommand(() => Promise.reject(denied));
-    expect(printed).toMatch(/^error FILE_PERMISSION_DENIED: \/var\/lib\/quorate cannot be used/);
+    expect(printed).toMatch(/^error FILE_PERMISSION_DENIED: cannot access \/var\/lib\/quorate/);
     expect(process.exitCode).toBe(73);
   });
 

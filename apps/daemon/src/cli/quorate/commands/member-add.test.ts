@@ -79,12 +79,12 @@ describe('quorate cluster member add', () => {
     const asked = await serve({ states: [{ phase: 'joining' }, { phase: 'promoted' }] });
     const { status, out, err, questions } = await add(['--name', 'n4'], { answer: 'n4' });
     expect([status, err]).toEqual([0, '']);
-    expect(out).toBe(`pass  name               cluster  no member is called n4
+    expect(out).toBe(`pass  name               cluster  the name n4 is available
 n4 accepted the request and is restarting to join
 n4 is joining
 n4 joined the cluster as a voter
 `);
-    expect(questions).toEqual([expect.stringContaining('Type n4 to add https://n4.example:8080')]);
+    expect(questions).toEqual([expect.stringContaining('Type "n4" to add https://n4.example:8080')]);
     expect(asked.map(({ checkOnly, credential, name }) => [checkOnly, credential, name])).toEqual([
       [true, 'secret-of-the-host', 'n4'],
       [false, 'secret-of-the-host', 'n4'],

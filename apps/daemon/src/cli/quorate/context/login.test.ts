@@ -62,7 +62,7 @@ describe('quorate login', () => {
     const args = ['login', ...pin(), '--user', 'ada', '--password-stdin'];
     const { status, err } = await quorate(args, { input: `${PASSWORD}\n`, env: { XDG_CONFIG_HOME: undefined } });
     expect([status, called('mint')]).toEqual([64, []]);
-    expect(err).toContain('no place for contexts');
+    expect(err).toContain('cannot determine the directory for the CLI configuration file');
   });
 
   it('makes a token of limited life, keeps it where only its owner reads, and ends the session', async () => {
@@ -114,16 +114,16 @@ describe('quorate login', () => {
     };
     fake = { ...fake, session: { ...fake.session, signIn: withCode } };
     const asked = await quorate(['login', ...pin()], { answer: '123456' });
-    expect(asked.questions).toEqual(['User: ', 'Password of 123456: ', 'Code of the authenticator app, or a recovery code: ']);
+    expect(asked.questions).toEqual(['User: ', 'Password for 123456: ', 'Authenticator code or recovery code: ']);
     expect([asked.status, called('signIn')[0]?.args[0]]).toMatchObject([0, { code: '123456' }]);
     const silent = await login('--json');
     expect([silent.status, silent.err]).toEqual([77, expect.stringContaining('--code')]);
   });
 
   it.each([
-    [['--user', 'ada'], '', 'Give --user NAME and --password-stdin'],
-    [['--password-stdin'], 'x\n', 'Give --user NAME'],
-    [['--user', 'ada', '--password-stdin'], '\n', 'standard input holds no password'],
+    [['--user', 'ada'], '', 'Use --user NAME and --password-stdin'],
+    [['--password-stdin'], 'x\n', 'Specify the user with --user NAME'],
+    [['--user', 'ada', '--password-stdin'], '\n', 'the password is missing from standard input'],
     [['--user', 'ada', '--password-stdin', '--context', 'a/b'], 'x\n', 'is not a valid context name'],
   ])('needs to know who comes: %j', async (args, input, why) => {
     const { status, err } = await quorate(['login', ...pin(), ...args], { input });
@@ -216,6 +216,6 @@ describe('contexts', () => {
     expect([open.status, open.err]).toEqual([78, expect.stringContaining('chmod 600')]);
     await writeFile(file(), '{"v":2}');
     await chmod(file(), 0o600);
-    expect(await quorate(['config', 'list'])).toMatchObject({ status: 78, err: expect.stringContaining('is not a file of contexts') });
+    expect(await quorate(['config', 'list'])).toMatchObject({ status: 78, err: expect.stringContaining('is not a valid CLI configuration file') });
   });
 });

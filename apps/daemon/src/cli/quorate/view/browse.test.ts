@@ -36,7 +36,7 @@ describe('a snapshot on the terminal', () => {
     const view = recordsView({ snapshot, records: [head('schedules/a'), head('schedules/b', { isLeased: true })], searched: 7, nextCursor: "schedules/it's" });
     expect(view).toContain('schedules/a  1.5 KiB             9\n');
     expect(view).toContain('schedules/b  1.5 KiB             9  leased\n');
-    expect(view).toContain("7 records searched. More: --cursor 'schedules/it'\\''s', or --all");
+    expect(view).toContain("7 records searched. To continue, use --cursor 'schedules/it'\\''s' or --all");
     expect(recordsView({ snapshot, records: [], searched: 0, nextCursor: null })).toBe('No matching records found.\n');
   });
 

@@ -69,6 +69,6 @@ describe('a step', () => {
   it('of many is summed up at the end', () => {
     const state = { phase: 'done' as const, replica: 'n0', startedAt: '', endedAt: '', error: null };
     expect(reclaimEnd({ ...state, steps: [step(), step({ phase: 'skipped' })] })).toBe('1 member defragmented, 1 skipped (coordinated by n0)\n');
-    expect(reclaimEnd({ ...state, steps: [step(), step()] })).toBe('done by n0: 2 members defragmented\n');
+    expect(reclaimEnd({ ...state, steps: [step(), step()] })).toBe('2 members defragmented (coordinated by n0)\n');
   });
 });

@@ -64,6 +64,6 @@ describe('a table', () => {
 it('a moment is told as people know it there and as programs tell it', () => {
   const nowMs = Date.parse('2026-01-02T03:04:15.000Z');
   expect(moment('2026-01-02T03:04:05.000Z', nowMs, 'Europe/Berlin')).toMatch(/^2026-01-02 04:04:05 \S+ \(10 s ago\)$/);
-  expect(moment('2026-01-02T03:05:15.000Z', nowMs, 'Asia/Kolkata')).toMatch(/^2026-01-02 08:35:15 \S+ \(2026-01-02T03:05:15\.000Z, in 1 min\)$/);
-  expect(moment('2026-01-02T03:04:05.000Z', nowMs, 'UTC')).toBe('2026-01-02T03:04:05.000Z (10 s ago)');
+  expect(moment('2026-01-02T03:05:15.000Z', nowMs, 'Asia/Kolkata')).toMatch(/^2026-01-02 08:35:15 \S+ \(in 1 min\)$/);
+  expect(moment('2026-01-02T03:04:05.000Z', nowMs, 'UTC')).toBe('2026-01-02 03:04:05 UTC (10 s ago)');
 });

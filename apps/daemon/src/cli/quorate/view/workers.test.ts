@@ -13,7 +13,7 @@ it('workers are told apart by where they run, and none is explained', () => {
       ],
       nowMs,
     ),
-  ).toBe(`NAME     TYPE      RUNNING  LEASE  JOB KINDS       STARTED    ID
+  ).toBe(`NAME     TYPE      RUNNING  LEASE  JOB KINDS       STARTED   ID
 n1       replica        12         built-in kinds  10 s ago  n1-aaaa0000
 reports  external        0   30 s  report.make     10 s ago  x-bbbb0000
 `);
