@@ -119,7 +119,7 @@ describe('the continuous copy', () => {
           `${await objects.getText(name, signal)}`.replace(/.(?=.{9}$)/, (one) => (one === 'A' ? 'B' : 'A')),
           signal,
         ),
-      /is damaged/,
+      /is corrupt/,
     ],
   ])('is replayed up to a segment that is %s, and no further', async (_how, spoil, why) => {
     start('n0');

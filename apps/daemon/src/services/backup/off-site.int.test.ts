@@ -335,7 +335,7 @@ describe('an object store that cannot be used', () => {
     const replica = await replicaOf('n1');
     const name = await replica.has(1, whole(1_000));
     s3.refuse({ status: 403, code: 'QuotaExceeded' });
-    await expect(replica.turn()).rejects.toMatchObject({ code: 'OBJECT_STORE_FULL', message: expect.stringContaining('bucket backups of 127.0.105.3') });
+    await expect(replica.turn()).rejects.toMatchObject({ code: 'OBJECT_STORE_FULL', message: expect.stringContaining('bucket backups on 127.0.105.3') });
     expect(replica.state.now()).toMatchObject({ lastFailure: null, failuresInRow: 0, offSite: { failuresInRow: 1 } });
     s3.refuse(null);
     await replica.turn();

@@ -76,7 +76,7 @@ describe('a replica that asks to come back', () => {
   it('is refused when somebody says so, also by a policy that would let it in; until it is approved', async () => {
     await ask();
     await decide('refused');
-    expect(await ask(rejoins({ policy: 'automatic' }))).toEqual({ verdict: 'refused', why: 'refused by ada' });
+    expect(await ask(rejoins({ policy: 'automatic' }))).toEqual({ verdict: 'refused', why: 'denied by ada' });
     await decide('approved');
     expect((await ask()).verdict).toBe('admitted');
   });
