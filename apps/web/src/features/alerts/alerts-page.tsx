@@ -198,7 +198,7 @@ const AlertItem = ({ alert: { title, severity, since, until, told, isMuted }, on
 const MuteItem = ({ mute: { code, subject, until, reason, by } }: { readonly mute: Mute }) => {
   const api = useApi();
   const { refusalFor } = useFrame();
-  const label = subject === null ? finding : `${finding} (${subject})`;
+  const label = subject === null ? code : `${code} (${subject})`;
   const unmute = useChange({
     run: (_input: undefined, once) => api.alerts.unmute.mutate({ code: code as ConditionCode, ...(subject === null ? {} : { subject }) }, once),
     onSettled: useReadAlertsAgain(),
