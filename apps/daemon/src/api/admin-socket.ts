@@ -74,12 +74,12 @@ export const createAdminSocket = async (deps: AdminSocketDeps): Promise<AdminSoc
   });
   app.fastify.post('/local/addresses', async (request, reply) => {
     const port = deps.local.addresses?.() ?? null;
-    if (port === null) throw new AppError('STARTING', { message: 'this replica has not opened its listeners yet' });
+    if (port === null) throw new AppError('STARTING', { message: 'this replica is still starting and has not opened its listeners yet' });
     const { replicas } = FindReplicasInputSchema.parse(request.body);
     return reply.send({ replicas: await port.find(replicas, requestSignal(reply)) });
   });
   app.fastify.setNotFoundHandler(async () => {
-    throw new AppError('NOT_FOUND', { message: 'there is nothing at this address' });
+    throw new AppError('NOT_FOUND', { message: 'the requested path does not exist' });
   });
   let boundTo: string | null = null;
   return Object.freeze({
@@ -98,7 +98,7 @@ const listenAt = async (fastify: FastifyInstance, socketPath: string): Promise<v
   const failed = (message: string, options: { cause?: unknown; hint?: string } = {}) =>
     new AppError('LISTEN_FAILED', { message, data: { path: socketPath }, ...options });
   if (await isAnswered(socketPath))
-    throw failed(`another daemon answers on ${socketPath}`, { hint: 'Stop it first, or choose another listeners.admin_socket.path.' });
+    throw failed(`another daemon is already listening on ${socketPath}`, { hint: 'Stop the other daemon, or change listeners.admin_socket.path.' });
   const directory = path.dirname(socketPath);
   let nursery: string | null = null;
   try {
@@ -113,7 +113,7 @@ const listenAt = async (fastify: FastifyInstance, socketPath: string): Promise<v
   } catch (cause) {
     throw failed(`cannot listen on ${socketPath}`, {
       cause,
-      hint: 'The directory must exist or be creatable, be writable, and the path must not be longer than 107 bytes.',
+      hint: 'Make sure that the daemon can create or write to the directory, and that the socket path is at most 107 bytes long.',
     });
   } finally {
     if (nursery !== null) await rm(nursery, { recursive: true, force: true });

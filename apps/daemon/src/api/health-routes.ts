@@ -36,83 +36,83 @@ const judgeReady = (health: Health): Verdict => ({ ok: health.ready, reason: hea
 const judgeQuorum = (health: Health): Verdict => ({ ok: health.hasQuorum, reason: health.hasQuorum ? slownessOf(health) : (health.reason ?? 'no quorum') });
 /** A leader that cannot serve gets no traffic either. */
 const judgeLeader = (health: Health): Verdict => {
-  if (!health.isLeader) return { ok: false, reason: health.ready ? 'another replica leads' : (health.reason ?? 'this replica does not lead') };
+  if (!health.isLeader) return { ok: false, reason: health.ready ? 'another replica is the leader' : (health.reason ?? 'this replica is not the leader') };
   return judgeReady(health);
 };
-const badCode = { 400: 'The code is not a whole number from 400 to 599.' };
+const badCode = { 400: 'The `code` parameter is not an integer from 400 to 599.' };
 
 /** All but /healthz, which asks nobody. */
 const CHECKED_ROUTES: readonly HealthRoute[] = [
   {
     id: 'readyz',
     path: '/readyz',
-    summary: 'Does this replica serve reads and writes',
+    summary: 'Check whether this replica can serve reads and writes',
     badStatus: 503,
     judge: judgeReady,
-    responses: { 200: 'It does.', 503: 'Not now; `reason` says why.' },
+    responses: { 200: 'The check passed.', 503: 'The replica is not ready. See `reason`.' },
   },
   {
     id: 'health.quorum',
     path: '/v1/health/quorum',
-    summary: 'Is this replica part of a quorum',
+    summary: 'Check whether this replica is part of a quorum',
     badStatus: 503,
     judge: judgeQuorum,
-    responses: { 200: 'It is.', 503: 'It is not.' },
+    responses: { 200: 'The check passed.', 503: 'The check failed.' },
   },
   {
     id: 'health.leader',
     path: '/v1/health/leader',
-    summary: 'Is this replica the leader',
+    summary: 'Check whether this replica is the leader',
     badStatus: DEFAULT_NOT_LEADER,
     judge: judgeLeader,
-    responses: { 200: 'It is: at most one replica says so.', 404: 'It is not.' },
+    responses: { 200: 'The check passed. At most one replica returns this status.', 404: 'The check failed.' },
   },
   {
     id: 'health.leaderWithCode',
     path: '/v1/health/leader/{code}',
-    summary: 'Is this replica the leader; a chosen status when not',
+    summary: 'Check whether this replica is the leader, with a custom failure status',
     badStatus: DEFAULT_NOT_LEADER,
     judge: judgeLeader,
-    responses: { 200: 'It is.', ...badCode, default: 'It is not; the status is the chosen one.' },
+    responses: { 200: 'The check passed.', ...badCode, default: 'The replica is not the leader. The status is the value of `code`.' },
   },
   {
     id: 'health.active',
     path: '/v1/health/active',
-    summary: 'Is this replica the active one, which the address of the cluster leads to',
+    summary: 'Check whether this replica is active and should receive traffic for the virtual IP',
     badStatus: 503,
     judge: (health) =>
-      health.isActive === true ? judgeReady(health) : { ok: false, reason: (health.ready ? null : health.reason) ?? 'this replica is not the active one' },
-    responses: { 200: 'It is: at most one replica says so.', 503: 'It is not, or `virtual` is not configured.' },
+      health.isActive === true ? judgeReady(health) : { ok: false, reason: (health.ready ? null : health.reason) ?? 'this replica is not the active replica for the virtual IP' },
+    responses: { 200: 'The check passed. At most one replica returns this status.', 503: 'The replica is not active, or `virtual_ip` is not configured.' },
   },
   {
     id: 'leaderCheck',
     path: '/api/leader-check',
-    summary: 'Is this replica the leader',
+    summary: 'Check whether this replica is the leader',
     badStatus: DEFAULT_NOT_LEADER,
     judge: judgeLeader,
-    responses: { 200: 'It is: at most one replica says so.', 404: 'It is not.' },
+    responses: { 200: 'The check passed. At most one replica returns this status.', 404: 'The check failed.' },
   },
   {
     id: 'leaderCheckWithCode',
     path: '/api/leader-check/{code}',
-    summary: 'Is this replica the leader; a chosen status when not',
+    summary: 'Check whether this replica is the leader, with a custom failure status',
     badStatus: DEFAULT_NOT_LEADER,
     judge: judgeLeader,
-    responses: { 200: 'It is.', ...badCode, default: 'It is not; the status is the chosen one.' },
+    responses: { 200: 'The check passed.', ...badCode, default: 'The replica is not the leader. The status is the value of `code`.' },
   },
   {
     id: 'raftHealth',
     path: '/api/raft-health',
-    summary: 'May traffic go to this replica',
+    summary: 'Check whether this replica should receive traffic',
     badStatus: 500,
     judge: judgeReady,
-    responses: { 200: 'It is a healthy part of the cluster.', 500: 'It is not; `reason` says why.' },
+    responses: { 200: 'The replica is healthy.', 500: 'The replica is unhealthy. See `reason`.' },
   },
 ];
 
 /** What the OpenAPI document tells of these routes. */
 export const HEALTH_ROUTES: readonly Pick<HealthRoute, 'id' | 'path' | 'summary' | 'responses'>[] = [
-  { id: 'healthz', path: '/healthz', summary: 'Does the process answer', responses: { 200: 'It does.' } },
+  { id: 'healthz', path: '/healthz', summary: 'Check whether the daemon is alive', responses: { 200: 'The check passed.' } },
   ...CHECKED_ROUTES,
 ];
 
@@ -134,7 +134,7 @@ export const registerHealthRoutes = (
       config,
       handler: async (request, reply) => {
         const badStatus = chosenCode(request) ?? route.badStatus;
-        const verdict = await check().then(route.judge, (error: unknown) => ({ ok: false, reason: errorChain(error)[0] ?? 'the check failed' }));
+        const verdict = await check().then(route.judge, (error: unknown) => ({ ok: false, reason: errorChain(error)[0] ?? 'the health check failed' }));
         return answer(reply, verdict.ok ? 200 : badStatus, verdict);
       },
     });
@@ -154,7 +154,7 @@ const chosenCode = (request: FastifyRequest): number | null => {
   const { code } = request.params as { code?: string };
   if (code === undefined) return null;
   if (/^[45]\d\d$/.test(code)) return Number(code);
-  throw new AppError('INVALID_INPUT', { message: 'the code is not a whole number from 400 to 599' });
+  throw new AppError('INVALID_INPUT', { message: 'the status code must be an integer from 400 to 599' });
 };
 
 /**

@@ -111,7 +111,7 @@ const isOwn = (site: Site): boolean => site === 'own' || site === 'none';
 
 const whyEnded = ({ actor, refusal }: Caller): AppError | null => {
   if (actor !== null) return null;
-  return refusal ?? new AppError('SESSION_EXPIRED', { message: 'the credentials of this stream are no longer valid' });
+  return refusal ?? new AppError('SESSION_EXPIRED', { message: 'the credentials used to open this stream are no longer valid' });
 };
 
 /** Built when it is first asked for: most replicas never are. */
@@ -128,6 +128,6 @@ const setNotFound = (app: App, dashboard: Dashboard): void => {
   app.fastify.setNotFoundHandler({ preHandler: app.fastify.rateLimit() }, async (request, reply) => {
     const wantsPage = (request.headers.accept ?? '').includes('text/html') && (request.method === 'GET' || request.method === 'HEAD');
     if (wantsPage && dashboard.sendNotFound(reply)) return reply;
-    throw new AppError('NOT_FOUND', { message: 'there is nothing at this address', hint: `All addresses are listed in ${OPENAPI_PATH}.` });
+    throw new AppError('NOT_FOUND', { message: 'the requested path does not exist', hint: `See ${OPENAPI_PATH} for the list of API endpoints.` });
   });
 };

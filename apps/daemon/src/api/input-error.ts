@@ -8,5 +8,5 @@ export const isZodError = (error: unknown): error is z.core.$ZodError => error i
 export const inputError = (error: z.core.$ZodError): AppError => {
   const issues = error.issues.slice(0, 16).map((issue) => ({ path: issue.path.map(String).join('.'), message: issue.message }));
   const message = issues.map((issue) => (issue.path === '' ? issue.message : `${issue.path}: ${issue.message}`)).join('; ');
-  return new AppError('INVALID_INPUT', { message: `the request is not valid: ${message}`, data: { issues } });
+  return new AppError('INVALID_INPUT', { message: `invalid request: ${message}`, data: { issues } });
 };

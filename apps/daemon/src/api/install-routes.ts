@@ -51,11 +51,11 @@ export const addInstallRoutes = (fastify: FastifyInstance, { caPem, programDir }
   const downloads = new Set<Download>();
   const requirePlace = (source: string): void => {
     const busy = (message: string) => new AppError('RATE_LIMITED', { message, data: { retryAfterSeconds: 5 } });
-    if ([...downloads].filter((one) => one.source === source).length >= SHARE) throw busy('this address is fetching it already');
+    if ([...downloads].filter((one) => one.source === source).length >= SHARE) throw busy('too many concurrent package downloads from this IP address');
     const fast = [...downloads].filter((one) => !isSlow(one));
     if (fast.length < DOWNLOADS_MAX && downloads.size < ALL_MAX) return;
     const [oldest] = fast.length < DOWNLOADS_MAX ? downloads : fast;
-    if (oldest === undefined || performance.now() - oldest.sinceMs < GIVES_WAY_MS) throw busy('others are fetching it already');
+    if (oldest === undefined || performance.now() - oldest.sinceMs < GIVES_WAY_MS) throw busy('too many concurrent package downloads');
     downloads.delete(oldest);
     oldest.stream.destroy();
   };
@@ -72,14 +72,14 @@ export const addInstallRoutes = (fastify: FastifyInstance, { caPem, programDir }
   };
   fastify.get(INSTALL_PATHS.ca, FOR_ANYONE, (_request, reply) => reply.type('application/x-pem-file').send(caPem()));
   fastify.get(INSTALL_PATHS.program, FOR_ANYONE, (_request, reply) => {
-    if (!canHandOn(programDir)) throw nothing('the program of this replica was not installed from a package');
+    if (!canHandOn(programDir)) throw nothing('this replica cannot provide an installation package because it was not installed from one');
     return tar(reply, ['-C', programDir, '--transform=s,^\\.,quorate,', '.']);
   });
   fastify.get(INSTALL_PATHS.runtime, FOR_ANYONE, (_request, reply) => {
     const runtimeDir = runtimeOf(programDir);
-    if (!existsSync(runtimeDir)) throw nothing('this replica runs with the Node.js and the etcd of its system');
+    if (!existsSync(runtimeDir)) throw nothing("this replica has no runtime package because it uses the system's Node.js and etcd");
     return tar(reply, ['-C', runtimeDir, '.']);
   });
 };
 
-const nothing = (message: string): AppError => new AppError('NOT_FOUND', { message, hint: 'Install the packages that "npm run package" makes.' });
+const nothing = (message: string): AppError => new AppError('NOT_FOUND', { message, hint: 'Build the packages with "npm run package" and install them.' });

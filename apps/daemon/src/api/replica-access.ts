@@ -82,7 +82,7 @@ type Checking = Omit<PeerCheck, 'identify'> & { readonly shown: Shown };
 /** Checks every request by the rule of its route. Call before adding any. */
 export const checkReplicas = (fastify: FastifyInstance, check: Checking): void => {
   fastify.addHook('onRoute', ({ method, url, config }) => {
-    if (config?.asks === undefined) throw new Error(`${String(method)} ${url} does not say who may ask`);
+    if (config?.asks === undefined) throw new Error(`the route ${String(method)} ${url} has no access rule`);
   });
   // Behind the limits, before the body is read.
   fastify.addHook('preParsing', async (request) => {
@@ -127,8 +127,8 @@ const claimsNode = ({ certificate }: ReturnType<Shown>): boolean => certificate 
 export const peerOf = (request: FastifyRequest, check: Checking): Peer => {
   const { certificate, identity: peer } = check.shown(request.raw.socket as TLSSocket);
   if (certificate === null || peer === null) {
-    const message = certificate === null ? 'this needs a replica certificate' : 'the certificate is not a valid one of this cluster';
-    throw new AppError('UNAUTHENTICATED', { message, hint: 'Only replicas of this cluster may ask this.' });
+    const message = certificate === null ? 'this endpoint requires a replica certificate' : 'the client certificate is not valid for this cluster';
+    throw new AppError('UNAUTHENTICATED', { message, hint: 'Only replicas of this cluster can use this endpoint.' });
   }
   const rule = REPLICA_RULES[request.routeOptions.config.asks ?? 'member'] ?? REPLICA_RULES['own join'];
   const refusal = mismatchOf(peer, check, rule.anyGeneration);
@@ -139,17 +139,17 @@ export const peerOf = (request: FastifyRequest, check: Checking): Peer => {
 };
 
 const mismatchOf = (peer: PeerIdentity, self: Pick<PeerCheck, 'clusterId' | 'generation'>, anyGeneration: boolean): string | null => {
-  if (peer.kind !== 'replica') return `this needs a replica certificate, not one of kind ${peer.kind}`;
-  if (peer.clusterId !== self.clusterId) return 'the certificate belongs to another cluster';
+  if (peer.kind !== 'replica') return `this endpoint requires a replica certificate, but the client presented a ${peer.kind} certificate`;
+  if (peer.clusterId !== self.clusterId) return 'the client certificate belongs to another cluster';
   if (!anyGeneration && peer.generation !== self.generation)
-    return `the certificate is of generation ${peer.generation}, this cluster is at ${self.generation}`;
+    return `the client certificate was issued for cluster generation ${peer.generation}, but the current generation is ${self.generation}`;
   return null;
 };
 
 const ended = (name: string, atMs: number): AppError => {
   const at = new Date(atMs).toISOString();
   return new AppError('CERTIFICATE_REVOKED', {
-    message: `this certificate of ${name} ended at ${at}, when its member was taken out of the cluster`,
+    message: `the certificate of ${name} was revoked at ${formatTimestamp(at)}, when the replica was removed from the cluster`,
     data: { memberName: name, endedAt: at },
   });
 };

@@ -96,8 +96,8 @@ export const createReplicaServer = async (given: ReplicaServerDeps): Promise<Tcp
   const failures = await registerRateLimits(app.fastify, { ...DEFAULT_LIMITS, ...deps.limits }, () => false);
   app.fastify.setNotFoundHandler({ preHandler: app.fastify.rateLimit() }, async () => {
     throw new AppError('NOT_FOUND', {
-      message: 'there is nothing at this address',
-      hint: 'This is the listener for other replicas. Dashboard and API are on the public listener (port 8080 by default).',
+      message: 'the requested path does not exist',
+      hint: 'This port is for traffic between replicas. The dashboard and API are on the public listener (port 8080 by default).',
     });
   });
   addInstallRoutes(app.fastify, deps.install);
@@ -119,7 +119,7 @@ export const createReplicaServer = async (given: ReplicaServerDeps): Promise<Tcp
     tunnel: (request, signal) => portOf(deps).tunnel(peerOf(request, deps), signal),
     link: (request) => {
       const { certificate, identity } = deps.shown(request.raw.socket as TLSSocket);
-      if (certificate === null) throw new AppError('UNAUTHENTICATED', { message: 'this needs the certificate of a node' });
+      if (certificate === null) throw new AppError('UNAUTHENTICATED', { message: 'this endpoint requires a node certificate' });
       const take = nodesOf(deps).link({ certificate, identity });
       app.signedIn(request);
       return take;
@@ -280,7 +280,7 @@ const addUndoRoute = (fastify: FastifyInstance, deps: Serving, failures: Failure
 /** Refuses an address that showed too many wrong tokens before its next one is even looked at; each look costs a read in the store. */
 const withTokenLimit = async <T>(request: FastifyRequest, failures: FailureCount, act: () => Promise<T>): Promise<T> => {
   const retryAfterSeconds = await failures.peek(request);
-  if (retryAfterSeconds !== null) throw new AppError('RATE_LIMITED', { message: 'too many wrong join tokens from this address', data: { retryAfterSeconds } });
+  if (retryAfterSeconds !== null) throw new AppError('RATE_LIMITED', { message: 'too many invalid join tokens from this IP address', data: { retryAfterSeconds } });
   try {
     return await act();
   } catch (error) {
@@ -302,7 +302,7 @@ const portOf = (deps: Serving): ReplicaPort => startedOf(deps.replica());
 const nodesOf = (deps: Serving): NodesPort => startedOf(deps.nodes?.() ?? null);
 
 const startedOf = <P>(port: P | null): P => {
-  if (port === null) throw new AppError('STARTING', { message: 'this replica does not serve yet' });
+  if (port === null) throw new AppError('STARTING', { message: 'this replica is still starting' });
   return port;
 };
 
@@ -312,5 +312,5 @@ const joinIdOf = (request: FastifyRequest): string => z.object({ id: JoinIdSchem
 const answerOf = <S extends z.ZodType>(schema: S, answer: z.input<S>): z.output<S> => {
   const parsed = schema.safeParse(answer);
   if (parsed.success) return parsed.data;
-  throw new AppError('INTERNAL', { message: 'something unexpected went wrong', cause: parsed.error });
+  throw new AppError('INTERNAL', { message: 'the response failed schema validation', cause: parsed.error });
 };

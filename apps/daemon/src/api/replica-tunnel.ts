@@ -37,7 +37,7 @@ export const addUpgradeRoutes = (fastify: FastifyInstance, open: Opening): void 
   const switchTo = (protocol: string, reply: FastifyReply): Socket => {
     const { socket } = reply.request.raw;
     if (!handedOver.has(reply.request.raw) || socket.destroyed)
-      throw new AppError('INVALID_INPUT', { message: `this takes the header "Upgrade: ${protocol}"` });
+      throw new AppError('INVALID_INPUT', { message: `this endpoint requires the header "Upgrade: ${protocol}"` });
     reply.hijack();
     socket.setTimeout(0).setNoDelay().setKeepAlive(true, KEEP_ALIVE_MS);
     socket.write(`HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: ${protocol}\r\n\r\n`);

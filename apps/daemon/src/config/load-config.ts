@@ -77,7 +77,7 @@ const readConfigFile = async ({ path, explicitPath }: LoadConfigOptions): Promis
   } catch (cause) {
     const isMissing = cause instanceof Error && 'code' in cause && cause.code === 'ENOENT';
     if (isMissing && !explicitPath) return null;
-    const rule = isMissing ? 'there is no such file' : 'the file cannot be read';
+    const rule = isMissing ? 'the file does not exist' : 'the file cannot be read';
     throw configInvalid([{ file: path, line: null, where: path, key: '', value: null, rule }], cause);
   }
 };

@@ -69,7 +69,7 @@ export const overlayFlags = (flags: Readonly<Record<string, string>>, keys: read
 /** "no such key; did you mean etcd.peer_url?" */
 export const unknownRule = (name: string, candidates: readonly string[]): string => {
   const guess = nearest(name, candidates);
-  return guess === null ? 'no such key' : `no such key; did you mean ${guess}?`;
+  return guess === null ? 'unknown key' : `unknown key; did you mean ${guess}?`;
 };
 
 /** Kubernetes tells every pod of every Service; of one that is called quorate, or quorate-…, in variables that begin as ours do. A pod cannot refuse them. */
@@ -81,7 +81,7 @@ const isCommandVariable = (variable: string): boolean => [...COMMAND_VARIABLES, 
 
 const unknown = (variable: string, candidates: readonly string[]): ConfigProblem => {
   const guess = nearest(variable, candidates);
-  const rule = guess === null ? 'no such variable: remove it, all that begin with QUORATE_ are ours' : `no such variable; did you mean ${guess}?`;
+  const rule = guess === null ? 'unknown environment variable; unset it, because the prefix QUORATE_ is reserved' : `unknown environment variable; did you mean ${guess}?`;
   return describeProblem({ key: '', value: undefined, rule, isSecret: false }, { from: 'environment', variable }, null);
 };
 

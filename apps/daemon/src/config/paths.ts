@@ -48,6 +48,6 @@ export const checkPaths = (config: Config): RuleProblem[] => {
   const length = Buffer.byteLength(adminSocket);
   if (length <= SOCKET_PATH_MAX) return [];
   const key = 'listeners.admin_socket.path';
-  const rule = `would be ${adminSocket}, ${length} bytes long; a socket path holds ${SOCKET_PATH_MAX}. Name a shorter one (data_dir is ${dataDir})`;
+  const rule = `the socket path ${adminSocket} is ${length} bytes long, but the limit is ${SOCKET_PATH_MAX}. Set a shorter path (data_dir is ${dataDir})`;
   return [{ key, value: config.listeners.admin_socket.path, rule, related: ['data_dir'] }];
 };

@@ -28,8 +28,8 @@ export const toSchemaProblems = (issues: readonly z.core.$ZodIssue[], values: Tr
     if (map) return [{ key: path, value: entryOf(getAt(values, map.key), path.slice(map.key.length + 1)), rule: entryRule(map), prune: map.key }];
     const value = path === '' ? undefined : getAt(values, path);
     const key = known.keys.find((candidate) => candidate.key === path);
-    if (value === undefined) return [{ key: path, value, rule: `is required${key ? `: ${key.description}` : ''}`, prune: parentOf(path) }];
-    return [{ key: path, value, rule: isQuoted(value, key) ? `${ruleOf(issue, key)}; write it without quotes` : ruleOf(issue, key), prune: path }];
+    if (value === undefined) return [{ key: path, value, rule: `is required${key ? `. ${key.description}` : ''}`, prune: parentOf(path) }];
+    return [{ key: path, value, rule: isQuoted(value, key) ? `${ruleOf(issue, key)}; remove the quotes` : ruleOf(issue, key), prune: path }];
   });
 
 /** Suggests a key of the same group first, then one with the same name elsewhere, then the most similar of all. */
@@ -42,11 +42,11 @@ const unknownKeyRule = (key: string, { keys, groups }: Known): string => {
     sibling === null
       ? (all.find((candidate) => lastOf(candidate) === name) ?? nearest(key, all))
       : (siblings.find((candidate) => lastOf(candidate) === sibling) ?? null);
-  return guess === null ? 'no such key' : `no such key; did you mean ${guess}?`;
+  return guess === null ? 'unknown key' : `unknown key; did you mean ${guess}?`;
 };
 
 const ruleOf = (issue: z.core.$ZodIssue, key: ConfigKey | undefined): string => {
-  if (!key) return 'must be a group of keys';
+  if (!key) return 'must be a section with nested keys';
   switch (issue.code) {
     case 'invalid_type':
       return typeRule(key);
@@ -66,16 +66,16 @@ const isQuoted = (value: unknown, key: ConfigKey | undefined): boolean =>
 
 const entryOf = (map: unknown, name: string): unknown => (isTree(map) ? map[name] : undefined);
 
-const entryRule = ({ choices }: ConfigKey): string => `must map a text to one of ${choices.join(', ')}`;
+const entryRule = ({ choices }: ConfigKey): string => `must map each string to one of ${choices.join(', ')}`;
 
 const typeRule = (key: ConfigKey): string => {
   switch (key.type) {
     case 'text':
-      return 'must be a text; put it in quotes';
+      return 'must be a string; put the value in quotes';
     case 'duration':
-      return 'a duration is a whole number and a unit: 500ms, 30s, 15m, 6h, 7d';
+      return 'must be a duration such as 500ms, 30s, 15m, 6h or 7d';
     case 'number':
-      return 'must be a whole number';
+      return 'must be an integer';
     case 'boolean':
       return 'must be true or false';
     case 'choice':

@@ -7,15 +7,15 @@ import { SearchSchema, TotalSchema } from './search';
 
 /** Of every list below: `limit` and the `nextCursor` of the page before. */
 export const PageInputSchema = z.object({
-  limit: z.number().int().min(1).max(200).default(50).describe('How many.'),
-  cursor: z.string().max(256).optional().describe('`nextCursor` of the page before.'),
+  limit: z.number().int().min(1).max(200).default(50).describe('Maximum number of results per page.'),
+  cursor: z.string().max(256).optional().describe('The `nextCursor` value from the previous page.'),
   search: SearchSchema,
 });
 
 /** Changes whenever the record does; goes back as `ifMatch` (header If-Match). */
 const etag = z.string().regex(/^[0-9]{1,20}$/);
-const ifMatch = etag.optional().describe('`etag` of the record that was shown; when it has changed since, the change is refused (STALE_EDIT).');
-const userId = z.string().min(1).max(64).describe('Id of the user, as the list of users shows it.');
+const ifMatch = etag.optional().describe('The `etag` of the record as you last read it. If the record has changed since, the request fails with STALE_EDIT.');
+const userId = z.string().min(1).max(64).describe('User ID, as shown in the user list.');
 
 export const UserSchema = z.object({
   id: z.string(),
@@ -42,7 +42,7 @@ export const CreateUserInputSchema = z.object({
   userName: UserNameSchema,
   displayName: DisplayNameSchema.optional(),
   role: RoleSchema,
-  password: z.string().min(1).max(256).optional().describe('When absent one is made and shown once; either way it must be changed at first sign-in.'),
+  password: z.string().min(1).max(256).optional().describe('Initial password. If omitted, a password is generated and returned once. The user must change it at first sign-in.'),
 });
 export type CreateUserInput = z.output<typeof CreateUserInputSchema>;
 /** The only answer that carries a password, and only one that was made for the user. */
@@ -60,7 +60,7 @@ export const UserIdInputSchema = z.object({ id: userId });
 export const RemoveUserInputSchema = z.object({ id: userId, ifMatch });
 export const ResetPasswordInputSchema = z.object({
   id: userId,
-  removeSecondFactor: z.boolean().default(false).describe('For somebody who lost the authenticator and the recovery codes.'),
+  removeSecondFactor: z.boolean().default(false).describe('Also disable two-factor authentication, for a user who lost the authenticator app and the recovery codes.'),
 });
 
 /** `POST /v1/account/password`: of the caller. Ends all other sessions of the user. */
@@ -73,7 +73,7 @@ export const BeginSecondFactorOutputSchema = z.object({
   /** The same secret to type in, base32 in groups of four. */
   secret: z.string(),
 });
-export const ConfirmSecondFactorInputSchema = z.object({ code: z.string().regex(/^\d{6}$/, 'six digits') });
+export const ConfirmSecondFactorInputSchema = z.object({ code: z.string().regex(/^\d{6}$/, 'must be six digits') });
 export const RecoveryCodesOutputSchema = z.object({ recoveryCodes: z.array(z.string()) });
 export const RemoveSecondFactorInputSchema = z.object({ password: z.string().min(1).max(256) });
 /** `POST /v1/account/identity-link`: answered as a sign-in at the identity provider is begun; ended with what comes back from there; `/remove` undoes it. */
@@ -97,7 +97,7 @@ export const SessionSchema = z.object({
 });
 export type Session = z.infer<typeof SessionSchema>;
 export const ListSessionsInputSchema = PageInputSchema.extend({
-  all: z.boolean().default(false).describe('Of all users (administrators); else the own ones.'),
+  all: z.boolean().default(false).describe('List the sessions of all users instead of only your own. Requires the admin role.'),
 });
 export const ListSessionsOutputSchema = z.object({ sessions: z.array(SessionSchema), nextCursor: z.string().nullable(), total: TotalSchema });
 export const RevokeSessionInputSchema = z.object({ id: z.string().min(1).max(64) });
@@ -124,13 +124,13 @@ export const ApiTokenSchema = z.object({
 export type ApiToken = z.infer<typeof ApiTokenSchema>;
 export const ListApiTokensOutputSchema = z.object({ tokens: z.array(ApiTokenSchema), nextCursor: z.string().nullable(), total: TotalSchema });
 export const CreateApiTokenInputSchema = z.object({
-  name: DisplayNameSchema.describe('What the token is for.'),
-  role: RoleSchema.describe('At most the role of whoever creates it.'),
-  scopes: z.array(ScopeSchema).min(1).max(16).optional().describe('The nouns it may touch; all when absent.'),
-  ttl: DurationSchema.refine((ms) => ms >= API_TOKEN_TTL_MS.min && ms <= API_TOKEN_TTL_MS.max, 'an API token lives between 5m and 366d')
+  name: DisplayNameSchema.describe('A name that describes the purpose of the token.'),
+  role: RoleSchema.describe('Role of the token. It cannot be higher than your own role.'),
+  scopes: z.array(ScopeSchema).min(1).max(16).optional().describe('Restrict the token to these parts of the API. If omitted, the token has all scopes.'),
+  ttl: DurationSchema.refine((ms) => ms >= API_TOKEN_TTL_MS.min && ms <= API_TOKEN_TTL_MS.max, 'must be between 5m and 366d')
     .nullish()
-    .describe('How long it is good for; "90d" when absent, null for ever. What a token makes ends with it at the latest.'),
-  password: z.string().min(1).max(256).optional().describe('Of the signed-in user who makes one that does not expire; nobody else is asked for it.'),
+    .describe('Lifetime of the token. Default: "90d". Use null for a token that never expires. A token created by another token cannot outlive its parent.'),
+  password: z.string().min(1).max(256).optional().describe('Your password. Required only when a signed-in user creates a token that never expires.'),
 });
 export type CreateApiTokenInput = z.output<typeof CreateApiTokenInputSchema>;
 /** The only answer that carries the plaintext: it is shown once. */
@@ -138,7 +138,7 @@ export const CreateApiTokenOutputSchema = z.object({ token: ApiTokenSchema, plai
 
 /** `access.init`, on the admin socket alone: makes the first administrator, and on request an API token that does not expire. */
 export const InitInputSchema = CreateUserInputSchema.omit({ role: true }).extend({
-  apiToken: CreateApiTokenInputSchema.pick({ name: true, role: true, scopes: true }).optional().describe('An API token for automation, made in the same step.'),
+  apiToken: CreateApiTokenInputSchema.pick({ name: true, role: true, scopes: true }).optional().describe('Also create an API token for automation.'),
 });
 export type InitInput = Omit<z.output<typeof InitInputSchema>, 'apiToken'>;
 /** Answered like the creation of a user. */

@@ -12,36 +12,36 @@ const MUTE_MS = { min: 1_000, max: 365 * 86_400_000 } as const;
 export const ChannelInputSchema = z.object({
   name: z
     .string()
-    .regex(/^[a-z0-9][a-z0-9._-]{0,62}$/, 'a name is 1 to 63 lower-case letters, digits, ".", "_" or "-", and starts with a letter or digit')
-    .describe('Name of the channel.'),
+    .regex(/^[a-z0-9][a-z0-9._-]{0,62}$/, 'must be 1 to 63 lowercase letters, digits, ".", "_" or "-", starting with a letter or digit')
+    .describe('Name of the notification channel.'),
 });
 
 /** Also without a dot: `root@localhost` is where many hosts keep their mail. */
 const MailboxSchema = z
   .string()
   .max(254)
-  .regex(/^[\w.+=-]+@[A-Za-z0-9.-]+$/, 'an address is name@host');
+  .regex(/^[\w.+=-]+@[A-Za-z0-9.-]+$/, 'must be an email address such as name@example.com');
 
 export const PutChannelInputSchema = ChannelInputSchema.extend({
-  kind: ChannelKindSchema.describe('"webhook": signed JSON. "slack": also Mattermost, Rocket.Chat and the like. "ntfy": a topic. "mail": by SMTP.'),
+  kind: ChannelKindSchema.describe('Channel type: "webhook" (signed JSON), "slack" (also for Mattermost and Rocket.Chat), "ntfy" (an ntfy topic) or "mail" (SMTP).'),
   url: z
-    .url({ protocol: /^(https?|smtps?)$/, error: 'a URL begins with https://, http://, smtp:// or smtps://' })
+    .url({ protocol: /^(https?|smtps?)$/, error: 'must be a URL that starts with https://, http://, smtp:// or smtps://' })
     .max(2_048)
     .optional()
-    .describe('Where to send; for mail smtp://USER@HOST:587 or smtps://USER@HOST. Never shown again. When absent, that of the channel stays.')
+    .describe('Destination URL. For email, use smtp://USER@HOST:587 or smtps://USER@HOST. The API never returns the URL. If omitted, the current URL is kept.')
     .meta({ secret: true }),
   secret: z
     .string()
-    .regex(/^[\x20-\x7e]{1,512}$/, 'a secret is 1 to 512 printable ASCII characters')
+    .regex(/^[\x20-\x7e]{1,512}$/, 'must be 1 to 512 printable ASCII characters')
     .optional()
     .describe(
-      'What a webhook is signed with (made when absent), the access token of ntfy, the password of mail. When absent it stays, unless the channel goes to another host.',
+      'The webhook signing key (generated if omitted), the ntfy access token or the SMTP password. If omitted, an existing secret is kept unless the host of the URL changes.',
     )
     .meta({ secret: true }),
-  from: MailboxSchema.optional().describe('Of mail: the sender.'),
-  to: z.array(MailboxSchema).max(16).default([]).describe('Of mail: who gets it.'),
-  severity: SeveritySchema.default('warning').describe('The least that it is told of.'),
-  quiet: QuietSchema.nullable().default(null).describe('Every day, when only what is critical is sent; the rest follows afterwards if it still stands.'),
+  from: MailboxSchema.optional().describe('Sender address of an email channel.'),
+  to: z.array(MailboxSchema).max(16).default([]).describe('Recipient addresses of an email channel.'),
+  severity: SeveritySchema.default('warning').describe('Minimum severity of the alerts that are sent to this channel.'),
+  quiet: QuietSchema.nullable().default(null).describe('Daily quiet hours, during which only critical alerts are sent. Other alerts are sent afterward if they are still firing.'),
 });
 export type PutChannelInput = z.output<typeof PutChannelInputSchema>;
 
@@ -55,16 +55,16 @@ export type PutChannelOutput = z.infer<typeof PutChannelOutputSchema>;
 export const ChannelOutputSchema = z.object({ channel: ChannelSchema });
 
 export const UnmuteInputSchema = z.object({
-  code: ConditionCodeSchema.describe('Code of the finding.'),
-  subject: z.string().min(1).max(128).optional().describe('What it is about, mostly a replica; when absent, whatever it is about.'),
+  code: ConditionCodeSchema.describe('Code of the health check.'),
+  subject: z.string().min(1).max(128).optional().describe('Subject of the alert, usually a replica name. If omitted, the mute applies to all subjects.'),
 });
 export type UnmuteInput = z.output<typeof UnmuteInputSchema>;
 
 export const MuteInputSchema = UnmuteInputSchema.extend({
-  for: DurationSchema.refine((ms) => ms >= MUTE_MS.min && ms <= MUTE_MS.max, 'a finding is muted for between 1s and 365d').describe(
-    'For how long, "1s" to "365d".',
+  for: DurationSchema.refine((ms) => ms >= MUTE_MS.min && ms <= MUTE_MS.max, 'must be between 1s and 365d').describe(
+    'How long to mute the alert, from "1s" to "365d".',
   ),
-  reason: DisplayNameSchema.optional().describe('For whoever wonders.'),
+  reason: DisplayNameSchema.optional().describe('Reason for the mute, shown to other users.'),
 });
 export type MuteInput = z.output<typeof MuteInputSchema>;
 

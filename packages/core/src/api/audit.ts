@@ -40,17 +40,17 @@ export type AuditEntry = z.infer<typeof AuditEntrySchema>;
 
 /** `GET /v1/audit`: newest first. */
 export const ListAuditInputSchema = z.object({
-  limit: z.number().int().min(1).max(200).default(50).describe('How many entries.'),
+  limit: z.number().int().min(1).max(200).default(50).describe('Maximum number of entries per page.'),
   cursor: z
     .string()
     .regex(/^\d{1,16}$/)
     .optional()
-    .describe('`nextCursor` of the page before.'),
-  actor: z.string().max(80).optional().describe('Only of this actor (name).'),
-  action: z.string().max(80).optional().describe('Only actions that begin with this: "joinTokens", "access.users.create".'),
-  target: z.string().max(128).optional().describe('Only those done to this.'),
+    .describe('The `nextCursor` value from the previous page.'),
+  actor: z.string().max(80).optional().describe('Filter by the name of the user or API token that made the request.'),
+  action: z.string().max(80).optional().describe('Filter by action prefix, for example "joinTokens" or "access.users.create".'),
+  target: z.string().max(128).optional().describe('Filter by the name or ID of the affected resource.'),
   result: z.enum(['done', 'refused', 'failed', 'unknown']).optional(),
-  text: z.string().max(128).optional().describe('Only entries that contain this text.'),
+  text: z.string().max(128).optional().describe('Return only entries that contain this text.'),
   since: z.iso.datetime().optional(),
   until: z.iso.datetime().optional(),
 });

@@ -8,7 +8,7 @@ import { checkBackupRules, isFullPath } from '../config/rules-backup';
 import { checkBucket, checkPingUrl } from '../config/rules-off-site';
 
 const etag = z.string().regex(/^[0-9]{1,20}$/);
-const ifMatch = etag.optional().describe('`etag` of the policy that was shown; when it has changed since, the change is refused (STALE_EDIT).');
+const ifMatch = etag.optional().describe('The `etag` of the policy as you last read it. If the policy has changed since, the request fails with STALE_EDIT.');
 
 const BucketSchema = S3ConfigSchema.omit({ secret_access_key: true, secret_access_key_path: true });
 
@@ -65,26 +65,26 @@ const place = {
   dir: z
     .string()
     .max(4_096)
-    .refine(isFullPath, 'must be the full path of a directory')
+    .refine(isFullPath, 'must be an absolute directory path')
     .nullable()
     .optional()
-    .describe('Full path of the directory of snapshots, the same on every replica; null: backups in data_dir. Snapshots are taken along.'),
+    .describe('Absolute path of the backup directory on every replica. Use null for the default, <data_dir>/backups. Existing backups are moved to the new directory.'),
   s3: BucketSchema.extend({
     secret_access_key: S3ConfigSchema.shape.secret_access_key.describe(
-      'Its secret, kept sealed with the cluster key and never shown. Left out: the one that is set stays.',
+      'S3 secret access key. It is encrypted with the cluster key and never returned. If omitted, the current key is kept.',
     ),
   })
     .superRefine((s3, context) => addIssues(checkBucket(s3), context, 'workers.backup.s3'))
     .nullable()
     .optional()
-    .describe('Object store for copies; null: none.'),
+    .describe('Object store (S3) for off-site copies of cluster backups. Use null to disable off-site copies.'),
   ping_url: z
     .string()
     .max(2_048)
     .superRefine((url, context) => addIssues(checkPingUrl(url), context, 'workers.backup.ping_url'))
     .nullable()
     .optional()
-    .describe('URL that is asked whenever a backup was verified, kept sealed and never shown; null: none.'),
+    .describe('URL that receives a GET request after each verified backup. It is stored encrypted and never returned. Use null to remove the URL.'),
 };
 
 /** `PUT /v1/backups/policy`: all rules at once. */
@@ -99,7 +99,7 @@ export type ResetBackupPolicy = z.output<typeof ResetBackupPolicyInputSchema>;
 export const PreviewBackupPolicyInputSchema = z
   .object({
     ...BackupRulesSchema.shape,
-    files: z.boolean().default(false).describe('Instead: what it would do to go back to the configuration files.'),
+    files: z.boolean().default(false).describe('Preview the effect of deleting the policy and using the configuration files instead.'),
   })
   .superRefine(judge);
 export type PreviewBackupPolicy = z.output<typeof PreviewBackupPolicyInputSchema>;

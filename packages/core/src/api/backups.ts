@@ -11,7 +11,7 @@ import { SearchSchema, TotalSchema } from './search';
 
 export const SnapshotNameSchema = z
   .string()
-  .refine((name) => snapshotTimeOf(name) !== null, 'a snapshot is named quorate-<UTC time>-<digits>.db, as the list shows');
+  .refine((name) => snapshotTimeOf(name) !== null, 'must be a backup name of the form quorate-<UTC time>-<digits>.db, as shown in the backup list');
 /** Of a replica, or of a place that is none: `s3:<bucket>@<host>`. */
 const ReplicaNameSchema = z.string().min(1).max(640);
 

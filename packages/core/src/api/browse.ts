@@ -16,9 +16,9 @@ const PrefixSchema = z
   .default('')
   // Keys of others, as Kubernetes has them, are named "other:/registry/…": whoever leaves that out means the same.
   .transform((prefix) => (prefix.startsWith('/') ? otherPath(prefix) : prefix))
-  .describe('Only records whose path begins with this, "access/" or "jobs/over/failed/"; "/registry/" for keys that are not Quorate\'s.');
+  .describe('Filter by path prefix, for example "access/" or "jobs/over/failed/". For etcd keys that do not belong to Quorate, start with a slash, as in "/registry/".');
 const limit = z.number().int().min(1).max(200).default(50);
-const cursor = z.string().max(8_192).optional().describe('`nextCursor` of the page before.');
+const cursor = z.string().max(8_192).optional().describe('The `nextCursor` value from the previous page.');
 
 /** A snapshot that is open, or the live store. */
 export const SideSchema = z.object({
@@ -60,7 +60,7 @@ export type RecordHead = z.infer<typeof RecordHeadSchema>;
 export const ListRecordsInputSchema = z.object({
   name: SnapshotNameSchema,
   prefix: PrefixSchema,
-  text: z.string().min(1).max(256).optional().describe('Only records whose path contains this.'),
+  text: z.string().min(1).max(256).optional().describe('Return only records whose path contains this text.'),
   limit,
   cursor,
 });
@@ -90,9 +90,9 @@ export type ShowRecordOutput = z.infer<typeof ShowRecordOutputSchema>;
 
 const AgainstSchema = z
   .string()
-  .refine((name) => name === 'live' || snapshotTimeOf(name) !== null, 'either "live" or the name of a snapshot, quorate-<UTC time>-<digits>.db')
+  .refine((name) => name === 'live' || snapshotTimeOf(name) !== null, 'must be "live" or a backup name of the form quorate-<UTC time>-<digits>.db')
   .default('live')
-  .describe('What is compared with: "live", the store as it is, or another snapshot.');
+  .describe('What to compare the backup with: "live" for the current cluster state, or the name of another backup.');
 
 export const RECORD_CHANGES = ['added', 'removed', 'changed'] as const;
 export const RecordChangeSchema = z.enum(RECORD_CHANGES);
@@ -102,8 +102,8 @@ export const DiffSnapshotInputSchema = z.object({
   name: SnapshotNameSchema,
   against: AgainstSchema,
   prefix: PrefixSchema,
-  change: RecordChangeSchema.optional().describe('Only these.'),
-  bookkeeping: z.boolean().default(false).describe('Also what the daemon keeps for itself: counts, leases, claims.'),
+  change: RecordChangeSchema.optional().describe('Filter by type of change.'),
+  bookkeeping: z.boolean().default(false).describe('Include internal records such as counters, leases and job claims.'),
   limit,
   cursor,
 });
@@ -151,7 +151,7 @@ export type CompareRecordOutput = z.infer<typeof CompareRecordOutputSchema>;
 export const LastSeenInputSchema = z.object({
   name: SnapshotNameSchema,
   path: RecordPathSchema,
-  limit: z.number().int().min(1).max(20).default(5).describe('Snapshots to open at most; each takes seconds.'),
+  limit: z.number().int().min(1).max(20).default(5).describe('Maximum number of backups to search. Opening each backup takes several seconds.'),
 });
 export type LastSeenInput = z.output<typeof LastSeenInputSchema>;
 export const LastSeenOutputSchema = z.object({

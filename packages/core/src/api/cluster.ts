@@ -64,8 +64,8 @@ export const RemovalPreviewSchema = z.object({
 export type RemovalPreview = z.infer<typeof RemovalPreviewSchema>;
 
 export const RemoveMemberInputSchema = z.object({
-  id: MemberIdSchema.describe('Id of the member, as the list of members shows it.'),
-  force: z.boolean().default(false).describe('Removes it although the cluster then survives fewer failures than is safe.'),
+  id: MemberIdSchema.describe('Member ID, as shown in the member list.'),
+  force: z.boolean().default(false).describe('Remove the member even if this reduces failure tolerance to an unsafe level.'),
 });
 export const RemoveMemberOutputSchema = z.object({
   removedId: MemberIdSchema,
@@ -95,7 +95,7 @@ export const LeadershipPreviewSchema = z.object({
 export type LeadershipPreview = z.infer<typeof LeadershipPreviewSchema>;
 
 export const TransferLeadershipInputSchema = z.object({
-  to: MemberIdSchema.optional().describe('Id of the voter that is to lead; without it the one that is least behind.'),
+  to: MemberIdSchema.optional().describe('Member ID of the new leader. Default: the voter with the least replication lag.'),
 });
 export const TransferLeadershipOutputSchema = z.object({
   leaderId: MemberIdSchema,
@@ -133,12 +133,12 @@ export const RebuildMemberOutputSchema = z.object({
 export type RebuildMemberOutput = z.infer<typeof RebuildMemberOutputSchema>;
 
 export const SimulateInputSchema = z.object({
-  down: z.array(z.string().max(64)).max(32).default([]).describe('Ids or names of the members to think away.'),
+  down: z.array(z.string().max(64)).max(32).default([]).describe('IDs or names of the members to simulate as down.'),
   links: z
     .array(z.string().max(140))
     .max(128)
     .default([])
-    .describe('Raft links to think cut, each as two ids or names with a dash between them: "quorate-0-quorate-1".'),
+    .describe('Raft links to simulate as down. Write each link as two IDs or names joined by a hyphen, for example "quorate-0-quorate-1".'),
 });
 export type SimulateInput = z.infer<typeof SimulateInputSchema>;
 

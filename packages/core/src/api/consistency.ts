@@ -4,11 +4,11 @@ import { z } from 'zod';
 export const ConsistencySchema = z
   .enum(['confirmed', 'local'])
   .optional()
-  .describe('`confirmed`, the default: with everything that was acknowledged before. `local`: as this replica has it, also without a quorum; see `maxAgeMs`.');
+  .describe('Read consistency. `confirmed` (the default) includes every acknowledged write. `local` reads from this replica only, works without quorum and may be stale (see `maxAgeMs`).');
 export type Consistency = z.infer<typeof ConsistencySchema>;
 
 export const MaxAgeSchema = z
   .number()
   .nullable()
   .optional()
-  .describe('Of a local read: what was acknowledged more than so many milliseconds before the call is in it. Null: nobody knows how old it is.');
+  .describe('Maximum staleness of a local read, in milliseconds. The response includes all writes that were acknowledged before that. Null if the staleness is unknown.');

@@ -36,24 +36,24 @@ export type HostsOutput = z.infer<typeof HostsOutputSchema>;
 const TREND_POINTS_MAX = 720;
 
 export const TrendsInputSchema = z.object({
-  span: DurationSchema.refine((ms) => ms >= 60_000 && ms <= TREND_DAYS * 86_400_000, `between 1m and ${TREND_DAYS}d`)
+  span: DurationSchema.refine((ms) => ms >= 60_000 && ms <= TREND_DAYS * 86_400_000, `must be between 1m and ${TREND_DAYS}d`)
     .prefault('24h')
-    .describe('How far back from `until`: "90m", "24h", "30d".'),
+    .describe('Length of the time range that ends at `until`, for example "90m", "24h" or "30d".'),
   until: z
     .string()
     .max(40)
-    .regex(/^\d{4}-\d\d-\d\dT.+(?:Z|[+-]\d\d:\d\d)$/, 'a time with its zone, as 2026-11-21T14:00Z')
-    .refine((text) => Date.parse(text) > 0, 'no such time')
+    .regex(/^\d{4}-\d\d-\d\dT.+(?:Z|[+-]\d\d:\d\d)$/, 'must be a timestamp with a time zone, for example 2026-11-21T14:00Z')
+    .refine((text) => Date.parse(text) > 0, 'must be a valid date and time')
     .optional()
-    .describe('ISO 8601; now when absent.'),
-  points: z.number().int().min(10).max(TREND_POINTS_MAX).default(360).describe('So many steps at most; a step is a whole number of minutes.'),
+    .describe('End of the time range (ISO 8601). Default: now.'),
+  points: z.number().int().min(10).max(TREND_POINTS_MAX).default(360).describe('Maximum number of data points. The interval between points is a whole number of minutes.'),
 });
 export type TrendsInput = z.output<typeof TrendsInputSchema>;
 
 /** What one replica asks of another: `count` steps, from a minute since 1970 on. */
 export const TrendGridSchema = z
   .object({ firstMinute: z.number().int().min(0), stepMinutes: z.number().int().min(1), count: z.number().int().min(1).max(TREND_POINTS_MAX) })
-  .refine(({ stepMinutes, count }) => stepMinutes * count <= 2 * TREND_DAYS * 1_440, 'longer than anything is kept');
+  .refine(({ stepMinutes, count }) => stepMinutes * count <= 2 * TREND_DAYS * 1_440, 'the time range exceeds the retention period of the metrics');
 export type TrendGrid = z.infer<typeof TrendGridSchema>;
 
 /** By figure, one value a step, oldest first; null: nothing was measured then. */
@@ -74,11 +74,11 @@ export const SHOWN_LEVELS = ['debug', 'info', 'warn', 'error'] as const;
 export const LOG_LINES_MAX = 1_000;
 
 export const LogQuerySchema = z.object({
-  source: z.enum(['daemon', 'etcd']).default('daemon').describe('Whose log: that of quorated, or that of the etcd that runs there, or ran last.'),
-  level: z.enum(SHOWN_LEVELS).default('debug').describe('The least severe that is wanted.'),
-  text: z.string().min(1).max(128).optional().describe('Only lines that contain this, in whatever case.'),
-  limit: z.number().int().min(1).max(LOG_LINES_MAX).default(200).describe('The newest so many.'),
-  after: z.string().max(64).optional().describe('`cursor` of the answer before: only what came since.'),
+  source: z.enum(['daemon', 'etcd']).default('daemon').describe('Log source: the quorated daemon, or the most recent etcd process on the replica.'),
+  level: z.enum(SHOWN_LEVELS).default('debug').describe('Minimum log level.'),
+  text: z.string().min(1).max(128).optional().describe('Return only lines that contain this text (case-insensitive).'),
+  limit: z.number().int().min(1).max(LOG_LINES_MAX).default(200).describe('Maximum number of lines, counted from the end of the log.'),
+  after: z.string().max(64).optional().describe('The `cursor` value from the previous response. Only newer lines are returned.'),
 });
 export type LogQuery = z.output<typeof LogQuerySchema>;
 export const ReadLogInputSchema = LogQuerySchema.extend({ replica: MemberNameSchema });

@@ -10,24 +10,24 @@ const MAINTENANCE_MS = { min: 1_000, max: 30 * 86_400_000 } as const;
 /** The longest that one question waits; whoever has more time asks again. */
 export const SAFETY_WAIT_MAX_MS = 5_000;
 
-export const NamedMemberInputSchema = z.object({ id: MemberIdSchema.describe('Id of the member, as the list of members shows it.') });
+export const NamedMemberInputSchema = z.object({ id: MemberIdSchema.describe('Member ID, as shown in the member list.') });
 
 export const SetMemberInputSchema = NamedMemberInputSchema.extend({
   leadership: LeadershipSchema.optional().describe(
-    'Of a voter. "preferred": it leads whenever it is well. "never": a witness, which votes and does not lead. "any": neither.',
+    'Leadership preference of a voter. A "preferred" voter becomes the leader whenever it is healthy. "never" makes the voter a witness, which votes but does not lead. "any" sets no preference.',
   ),
-  replacesAfter: DurationSchema.refine((ms) => ms >= REPLACES_AFTER_MS.min && ms <= REPLACES_AFTER_MS.max, 'a standby waits between 10s and 7d')
+  replacesAfter: DurationSchema.refine((ms) => ms >= REPLACES_AFTER_MS.min && ms <= REPLACES_AFTER_MS.max, 'must be between 10s and 7d')
     .nullable()
     .optional()
-    .describe('Of a standby: it takes the place of a voter that has been away for so long, "10s" to "7d". Null: it takes none.'),
+    .describe('How long a voter must be unreachable before this standby replaces it, from "10s" to "7d". Use null to disable automatic replacement.'),
 });
 export type SetMemberInput = z.output<typeof SetMemberInputSchema>;
 
 export const BeginMaintenanceInputSchema = NamedMemberInputSchema.extend({
-  for: DurationSchema.refine((ms) => ms >= MAINTENANCE_MS.min && ms <= MAINTENANCE_MS.max, 'maintenance lasts between 1s and 30d').describe(
-    'After how long it ends by itself, "1s" to "30d".',
+  for: DurationSchema.refine((ms) => ms >= MAINTENANCE_MS.min && ms <= MAINTENANCE_MS.max, 'must be between 1s and 30d').describe(
+    'Duration of maintenance mode, from "1s" to "30d". Maintenance mode ends automatically after this time.',
   ),
-  reason: DisplayNameSchema.optional().describe('For whoever finds the mark.'),
+  reason: DisplayNameSchema.optional().describe('Reason for the maintenance, shown to other users.'),
 });
 export type BeginMaintenanceInput = z.output<typeof BeginMaintenanceInputSchema>;
 
@@ -36,9 +36,9 @@ export const MemberOutputSchema = z.object({ member: MemberSchema });
 export type MemberOutput = z.infer<typeof MemberOutputSchema>;
 
 export const FailoverSafeInputSchema = z.object({
-  wait: DurationSchema.refine((ms) => ms <= SAFETY_WAIT_MAX_MS, 'one question waits for 5s at most')
+  wait: DurationSchema.refine((ms) => ms <= SAFETY_WAIT_MAX_MS, 'must be at most 5s')
     .optional()
-    .describe('How long to wait for it to become safe, "5s" at most.'),
+    .describe('How long to wait for the check to pass, at most "5s".'),
 });
 export const RebootSafeInputSchema = NamedMemberInputSchema.extend(FailoverSafeInputSchema.shape);
 
@@ -54,12 +54,12 @@ export const SafetySchema = z.object({
 export type Safety = z.infer<typeof SafetySchema>;
 
 export const RestartMemberInputSchema = NamedMemberInputSchema.extend({
-  force: z.boolean().default(false).describe('Restarts it although nothing can be written meanwhile.'),
+  force: z.boolean().default(false).describe('Restart the replica even if the cluster cannot accept writes during the restart.'),
 });
 export type RestartMemberInput = z.output<typeof RestartMemberInputSchema>;
 
 export const DemoteMemberInputSchema = NamedMemberInputSchema.extend({
-  force: z.boolean().default(false).describe('Takes its vote although the cluster then survives fewer failures than is safe.'),
+  force: z.boolean().default(false).describe('Demote the voter even if this reduces failure tolerance to an unsafe level.'),
 });
 export type DemoteMemberInput = z.output<typeof DemoteMemberInputSchema>;
 /** Its member is gone then; it comes back as a standby under its name, with another id. */

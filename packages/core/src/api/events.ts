@@ -3,28 +3,28 @@ import { EventSchema } from '../events/event';
 
 /** `GET /v1/events`: newest first. */
 export const ListEventsInputSchema = z.object({
-  limit: z.number().int().min(1).max(200).default(50).describe('How many events.'),
+  limit: z.number().int().min(1).max(200).default(50).describe('Maximum number of events per page.'),
   cursor: z
     .string()
-    .regex(/^[0-9a-f]{1,64}$/, 'must be the nextCursor of an earlier page')
+    .regex(/^[0-9a-f]{1,64}$/, 'must be the nextCursor value from a previous page')
     .optional()
-    .describe('`nextCursor` of the page before.'),
+    .describe('The `nextCursor` value from the previous page.'),
   subject: z
     .string()
     .min(1)
     .max(128)
     .optional()
     .describe(
-      'Only what happened to this member or token: its name as events tell it. A page may then hold fewer events than `limit` and still have a next one.',
+      'Filter by event subject, such as a replica or VM name. With this filter, a page can contain fewer than `limit` events even if more pages follow.',
     ),
   type: z
     .string()
     .max(256)
-    .regex(/^[a-z-]+(\.[a-z-]+)?(,[a-z-]+(\.[a-z-]+)?)*$/, 'must be types separated by commas')
+    .regex(/^[a-z-]+(\.[a-z-]+)?(,[a-z-]+(\.[a-z-]+)?)*$/, 'must be a comma-separated list of event types')
     .optional()
-    .describe('Only events of these types, separated by commas; a noun stands for all of its types: `leader,member.removed`.'),
-  replica: z.string().min(1).max(128).optional().describe('Only what this replica told: its name.'),
-  text: z.string().min(1).max(128).optional().describe('Only events that contain this text, in whatever case.'),
+    .describe('Filter by a comma-separated list of event types. A prefix selects all of its types, as in `leader,member.removed`.'),
+  replica: z.string().min(1).max(128).optional().describe('Filter by the name of the replica that recorded the event.'),
+  text: z.string().min(1).max(128).optional().describe('Return only events that contain this text (case-insensitive).'),
 });
 export const ListEventsOutputSchema = z.object({ events: z.array(EventSchema), nextCursor: z.string().nullable() });
 export type ListEventsOutput = z.infer<typeof ListEventsOutputSchema>;
@@ -33,7 +33,7 @@ export type ListEventsOutput = z.infer<typeof ListEventsOutputSchema>;
 export const WatchEventsInputSchema = z.object({
   lastEventId: z
     .string()
-    .regex(/^\d{1,19}$/, 'must be the id of an earlier message')
+    .regex(/^\d{1,19}$/, 'must be the ID of a previous message in the stream')
     .nullish(),
 });
 /**

@@ -4,9 +4,9 @@ import { z } from 'zod';
 /** Safe in a URL, in a header and as the name of a file. */
 export const FileNameSchema = z
   .string()
-  .regex(/^\w[\w.+@-]{0,99}$/, 'must be 1 to 100 characters: a letter, a digit or _, and then those or . + @ -')
-  .describe('As `debian-13.iso`.');
-export const Sha256Schema = z.string().regex(/^[0-9a-f]{64}$/, 'must be a SHA-256: 64 lower-case hex digits');
+  .regex(/^\w[\w.+@-]{0,99}$/, 'must be 1 to 100 letters, digits, "_", ".", "+", "@" or "-", starting with a letter, digit or "_"')
+  .describe('File name, for example `debian-13.iso`.');
+export const Sha256Schema = z.string().regex(/^[0-9a-f]{64}$/, 'must be a SHA-256 checksum (64 lowercase hex digits)');
 
 /** `uploading`: no replica has had all of it. `copying`: one has. `stored`: a majority of the voters has had it on disk. */
 export const FilePhaseSchema = z.enum(['uploading', 'copying', 'stored']);
@@ -42,7 +42,7 @@ export type FileContent = z.infer<typeof UploadFileInputSchema>;
 export const FileUploadSchema = GetFileOutputSchema.extend({ offset: z.number() });
 export type FileUpload = z.infer<typeof FileUploadSchema>;
 
-export const DeleteFileInputSchema = z.object({ name: FileNameSchema, sha256: Sha256Schema.optional().describe('Only while it has this content.') });
+export const DeleteFileInputSchema = z.object({ name: FileNameSchema, sha256: Sha256Schema.optional().describe('Delete the file only if it has this SHA-256 checksum.') });
 export type DeleteFileInput = z.infer<typeof DeleteFileInputSchema>;
 
 /** What a replica tells another of its disk, by SHA-256. */

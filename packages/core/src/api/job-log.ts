@@ -21,7 +21,7 @@ export type JobLogLine = z.infer<typeof JobLogLineSchema>;
 /** `GET /v1/jobs/{id}/log`: oldest first, behind line `after`. */
 export const ReadJobLogInputSchema = z.object({
   id: JobIdSchema,
-  after: z.coerce.number().int().nonnegative().default(0).describe('Only lines behind the one with this number.'),
+  after: z.coerce.number().int().nonnegative().default(0).describe('Return only lines after this line number.'),
   limit: z.coerce.number().int().min(1).max(1_000).default(500),
 });
 export const JobLogSchema = z.object({

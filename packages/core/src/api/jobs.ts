@@ -22,35 +22,35 @@ export const JOB_AFTER_MAX = 64;
 /** 0 is claimed first. */
 export const JOB_PRIORITY = { first: 0, default: 5, last: 9 } as const;
 
-export const JobIdSchema = z.string().regex(/^[0-9a-z]{8,48}$/, 'a job id is 8 to 48 lower-case letters and digits');
+export const JobIdSchema = z.string().regex(/^[0-9a-z]{8,48}$/, 'must be a job ID (8 to 48 lowercase letters and digits)');
 export const QueueNameSchema = z
   .string()
-  .regex(/^[a-z0-9][a-z0-9._-]{0,62}$/, 'a queue name is 1 to 63 lower-case letters, digits, ".", "_" or "-", and starts with a letter or digit');
+  .regex(/^[a-z0-9][a-z0-9._-]{0,62}$/, 'must be 1 to 63 lowercase letters, digits, ".", "_" or "-", starting with a letter or digit');
 export const JobKindSchema = z
   .string()
-  .regex(/^[a-z][a-z0-9-]*(\.[a-z][a-z0-9-]*){0,4}$/, 'a kind is words of lower-case letters and digits, joined by dots: "http.request"')
+  .regex(/^[a-z][a-z0-9-]*(\.[a-z][a-z0-9-]*){0,4}$/, 'must be a job kind: lowercase words separated by dots, for example "http.request"')
   .max(63);
 
 /** `POST /v1/jobs`: what is asked for. */
 export const EnqueueJobSchema = z.object({
-  kind: JobKindSchema.describe('What is to be done.'),
-  payload: z.record(z.string(), JsonSchema).default({}).describe('Input of the kind; at most 256 KiB of JSON.'),
+  kind: JobKindSchema.describe('Job kind, for example "http.request".'),
+  payload: z.record(z.string(), JsonSchema).default({}).describe('Input for the job, at most 256 KiB of JSON.'),
   secrets: z
     .array(z.string().min(1).max(128))
     .max(32)
     .optional()
     .describe(
-      'Fields of the payload that are secret: sealed, shown to nobody, and given to whoever runs the job. Addresses, headers and passwords are anyway.',
+      'Names of payload fields that contain secrets. They are stored encrypted and revealed only to the worker that runs the job. URLs, headers and passwords are always treated as secrets.',
     ),
   queue: QueueNameSchema.default('default'),
-  priority: z.number().int().min(0).max(9).default(JOB_PRIORITY.default).describe('0 is claimed first, 9 last.'),
-  delay: DurationSchema.optional().describe('Not before this long from now.'),
-  runAt: z.iso.datetime().optional().describe('Not before this time; instead of delay.'),
-  after: z.array(JobIdSchema).max(JOB_AFTER_MAX).default([]).describe('Only when these jobs have succeeded; when one of them fails, it is cancelled.'),
-  uniqueKey: z.string().min(1).max(128).optional().describe('At most one job of this kind with this key is alive; a second call answers the first job.'),
-  retry: RetryPolicySchema.optional().describe('Instead of the policy of the kind.'),
-  timeout: DurationSchema.optional().describe('How long one attempt may take.'),
-  replica: MemberNameSchema.optional().describe('Only the workers of this replica may run it; it waits while that one is away.'),
+  priority: z.number().int().min(0).max(9).default(JOB_PRIORITY.default).describe('Priority from 0 (highest) to 9 (lowest).'),
+  delay: DurationSchema.optional().describe('How long to wait before the job can start.'),
+  runAt: z.iso.datetime().optional().describe('Earliest start time of the job. Use either `runAt` or `delay`.'),
+  after: z.array(JobIdSchema).max(JOB_AFTER_MAX).default([]).describe('IDs of jobs that must succeed before this job starts. If one of them fails, this job is canceled.'),
+  uniqueKey: z.string().min(1).max(128).optional().describe('Deduplication key. If an unfinished job of the same kind has this key, that job is returned and no new job is created.'),
+  retry: RetryPolicySchema.optional().describe('Retry policy. Overrides the default policy of the job kind.'),
+  timeout: DurationSchema.optional().describe('Timeout for each attempt.'),
+  replica: MemberNameSchema.optional().describe('Run the job only on this replica. The job waits while the replica is unavailable.'),
 });
 export type EnqueueJob = z.output<typeof EnqueueJobSchema>;
 export const EnqueueJobsInputSchema = z.object({ jobs: z.array(EnqueueJobSchema).min(1).max(JOB_BULK_MAX) });
@@ -116,13 +116,13 @@ export const EnqueuedSchema = z.object({
 
 /** `GET /v1/jobs`: newest first within a phase. */
 export const ListJobsInputSchema = z.object({
-  phase: JobPhaseSchema.optional().describe('Only jobs in this phase.'),
+  phase: JobPhaseSchema.optional().describe('Filter by job phase.'),
   queue: QueueNameSchema.optional(),
   kind: JobKindSchema.optional(),
   search: SearchSchema,
-  stranded: z.boolean().optional().describe('Only jobs that are ready and that nobody can run.'),
+  stranded: z.boolean().optional().describe('Return only jobs that are ready to run but have no eligible worker.'),
   limit: z.number().int().min(1).max(200).default(50),
-  cursor: z.string().max(256).optional().describe('`nextCursor` of the page before. All pages show the jobs as they were at the first page.'),
+  cursor: z.string().max(256).optional().describe('The `nextCursor` value from the previous page. All pages reflect the state at the time of the first request.'),
   consistency: ConsistencySchema,
 });
 export const ListJobsOutputSchema = z.object({ jobs: z.array(JobSchema), nextCursor: z.string().nullable(), maxAgeMs: MaxAgeSchema });

@@ -12,17 +12,17 @@ const KeySchema = z
   .max(KEY_MAX)
   .regex(
     /^\w[\w.:@-]*(?:\/\w[\w.:@-]*)*$/,
-    'must be words between slashes, as db/main/master: each begins with a letter, a digit or _, and goes on with those or . : @ -',
+    'must be a slash-separated path such as db/main/primary. Each segment starts with a letter, digit or "_" and can also contain ".", ":", "@" and "-"',
   )
-  .describe('Words between slashes, as `db/main/master`.');
+  .describe('Key, written as a slash-separated path such as `db/main/primary`.');
 const PrefixSchema = z
   .string()
   .max(KEY_MAX)
-  .regex(/^[\w.:@/-]*$/, 'must be the beginning of a key: letters, digits and _ . : @ - /');
+  .regex(/^[\w.:@/-]*$/, 'must be a key prefix that contains only letters, digits, "_", ".", ":", "@", "-" and "/"');
 const ValueSchema = z
   .string()
-  .refine((text) => new TextEncoder().encode(text).length <= KV_VALUE_MAX_BYTES, `must be ${KV_VALUE_MAX_BYTES} bytes at most`)
-  .describe(`Text of ${KV_VALUE_MAX_BYTES} bytes at most. No secret: every viewer reads it.`);
+  .refine((text) => new TextEncoder().encode(text).length <= KV_VALUE_MAX_BYTES, `must be at most ${KV_VALUE_MAX_BYTES / 1024} KiB`)
+  .describe(`Value, at most ${KV_VALUE_MAX_BYTES / 1024} KiB of text. Do not store secrets, because every viewer can read values.`);
 const VersionSchema = z.number().int().nonnegative();
 
 export const KvEntrySchema = z.object({
@@ -39,10 +39,10 @@ export const GetKvInputSchema = z.object({ key: KeySchema, consistency: Consiste
 export const GetKvOutputSchema = KvEntrySchema.extend({ maxAgeMs: MaxAgeSchema });
 
 export const ListKvInputSchema = z.object({
-  prefix: PrefixSchema.optional().describe('Only keys that begin so.'),
+  prefix: PrefixSchema.optional().describe('Filter by key prefix.'),
   limit: z.number().int().min(1).max(200).default(50),
   search: SearchSchema,
-  cursor: PrefixSchema.optional().describe('`nextCursor` of the page before.'),
+  cursor: PrefixSchema.optional().describe('The `nextCursor` value from the previous page.'),
   consistency: ConsistencySchema,
 });
 export type ListKvInput = z.output<typeof ListKvInputSchema>;
@@ -61,21 +61,21 @@ export type ListKvOutput = z.infer<typeof ListKvOutputSchema>;
 export const PutKvInputSchema = z.object({
   key: KeySchema,
   value: ValueSchema,
-  ifVersion: VersionSchema.optional().describe('Only while the key has this version; 0: only while there is no such key.'),
+  ifVersion: VersionSchema.optional().describe('Write only if the key has this version (compare-and-swap). Use 0 to write only if the key does not exist.'),
 });
 export type PutKvInput = z.output<typeof PutKvInputSchema>;
 export const PutKvOutputSchema = KvEntrySchema.pick({ key: true, version: true });
 
-export const DeleteKvInputSchema = z.object({ key: KeySchema, ifVersion: VersionSchema.optional().describe('Only while the key has this version.') });
+export const DeleteKvInputSchema = z.object({ key: KeySchema, ifVersion: VersionSchema.optional().describe('Delete the key only if it has this version.') });
 export type DeleteKvInput = z.output<typeof DeleteKvInputSchema>;
 export const DeleteKvOutputSchema = KvEntrySchema.pick({ key: true });
 
 export const WatchKvInputSchema = z.object({
-  key: KeySchema.optional().describe('Only this key.'),
-  prefix: PrefixSchema.optional().describe('Only keys that begin so.'),
+  key: KeySchema.optional().describe('Watch only this key.'),
+  prefix: PrefixSchema.optional().describe('Filter by key prefix.'),
   lastEventId: z
     .string()
-    .regex(/^\d{1,9}-\d{1,19}$/, 'must be the id of an earlier message')
+    .regex(/^\d{1,9}-\d{1,19}$/, 'must be the ID of a previous message in the stream')
     .nullish(),
 });
 export type WatchKvInput = z.output<typeof WatchKvInputSchema>;

@@ -6,7 +6,7 @@ import { MemberIdSchema } from '../cluster/member';
 export const METRICS_STEPS = { fine: { stepSeconds: 5, points: 360 }, coarse: { stepSeconds: 60, points: 1_440 } } as const;
 
 export const MetricsInputSchema = z.object({
-  span: z.enum(['30m', '24h']).default('30m').describe('How far back: half an hour in points of 5 s, or a day in points of a minute.'),
+  span: z.enum(['30m', '24h']).default('30m').describe('Time range: the last 30 minutes at 5-second resolution, or the last 24 hours at 1-minute resolution.'),
 });
 
 export const MetricsPointSchema = z.object({

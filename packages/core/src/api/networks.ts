@@ -40,15 +40,15 @@ export const SetNetworkRulesInputSchema = NamedNetworkSchema.extend(NetworkRules
 export type SetNetworkRulesInput = z.output<typeof SetNetworkRulesInputSchema>;
 
 export const CreateNetworkInputSchema = NamedNetworkSchema.extend({
-  type: TypeSchema.default('nat').describe('nat: its machines go out through their node. bridge: they are on a bridge that the hosts have.'),
+  type: TypeSchema.default('nat').describe('Network type. With `nat`, VM traffic leaves through NAT on the node. With `bridge`, VMs are attached to an existing Linux bridge on the nodes.'),
   bridge: z
     .string()
-    .regex(/^[A-Za-z0-9][\w.-]{0,14}$/, 'the name of a bridge is 1 to 15 letters, digits, "_", "." or "-"')
+    .regex(/^[A-Za-z0-9][\w.-]{0,14}$/, 'must be an interface name of 1 to 15 letters, digits, "_", "." or "-"')
     .optional()
-    .describe('Of type bridge: its name on the hosts, as br0.'),
-  cidr: z.cidrv4().optional().describe('Its addresses, as 10.93.0.0/24. Default: for nat a free block; on a bridge they come from its own DHCP server.'),
-  gateway: z.ipv4().optional().describe('Of a bridge with a cidr.'),
-  dns: z.array(z.ipv4()).max(3).default([]).describe('Of a bridge with a cidr: name servers.'),
-  range: RangeSchema.optional().describe('The addresses that machines are given. A bridge with a cidr needs it: others live there too.'),
+    .describe('Name of the Linux bridge on the nodes, for example br0. Only for bridge networks.'),
+  cidr: z.cidrv4().optional().describe("Subnet, for example 10.93.0.0/24. By default, a NAT network gets a free subnet, and VMs on a bridge network use that network's DHCP server."),
+  gateway: z.ipv4().optional().describe('Default gateway. Only for bridge networks with `cidr`.'),
+  dns: z.array(z.ipv4()).max(3).default([]).describe('DNS servers. Only for bridge networks with `cidr`.'),
+  range: RangeSchema.optional().describe('Range of IP addresses to assign to VMs. Required for bridge networks with `cidr`, because other devices share the subnet.'),
 });
 export type CreateNetworkInput = z.output<typeof CreateNetworkInputSchema>;

@@ -31,8 +31,8 @@ export const RemoveNodeInputSchema = NamedNodeSchema.extend({
   force: z
     .boolean()
     .default(false)
-    .describe('Also while machines or their backups are on it: machines are forgotten, backups out of reach; all files stay where they are.'),
-  confirm: z.string().max(64).optional().describe('With force: its name once more.'),
+    .describe('Delete the node even if it has VMs or VM backups. The VMs are removed from the cluster and the backups become inaccessible. No files are deleted.'),
+  confirm: z.string().max(64).optional().describe('The node name, as confirmation. Required with `force`.'),
 });
 export type RemoveNodeInput = z.output<typeof RemoveNodeInputSchema>;
 /** `forgotten`: names of machines. */

@@ -9,7 +9,7 @@ const bytes = (most: number) =>
     .max(most)
     .regex(/^[\w-]+$/, 'base64url');
 const [short, long] = [bytes(1_400), bytes(8_192)];
-const passkeyId = z.string().min(1).max(64).describe('As the list of passkeys shows it.');
+const passkeyId = z.string().min(1).max(64).describe('Passkey ID, as shown in the passkey list.');
 
 export const PasskeySchema = z.object({
   id: z.string(),
@@ -36,16 +36,16 @@ export type BeginPasskeyOutput = z.infer<typeof BeginPasskeyOutputSchema>;
 const answered = { ticket: z.string().min(1).max(2_048), credentialId: short, clientData: long };
 
 export const AddPasskeyInputSchema = z.object({
-  name: DisplayNameSchema.describe('What its owner knows it by.'),
+  name: DisplayNameSchema.describe('A name that helps you recognize the passkey.'),
   made: z
     .strictObject({ ...answered, attestation: long })
-    .describe('The ticket, and what `navigator.credentials.create` answered: `credentialId`, `clientData`, `attestation`.')
+    .describe('The ticket and the result of `navigator.credentials.create`: `credentialId`, `clientData` and `attestation`.')
     .meta({ secret: true }),
 });
 export type AddPasskeyInput = z.output<typeof AddPasskeyInputSchema>;
 
 export const PasskeyProofSchema = z
   .strictObject({ ...answered, authenticatorData: long, signature: short, userHandle: short.optional() })
-  .describe('The ticket, and what `navigator.credentials.get` answered: `credentialId`, `clientData`, `authenticatorData`, `signature`, `userHandle`.')
+  .describe('The ticket and the result of `navigator.credentials.get`: `credentialId`, `clientData`, `authenticatorData`, `signature` and `userHandle`.')
   .meta({ secret: true });
 export type PasskeyProof = z.output<typeof PasskeyProofSchema>;

@@ -64,22 +64,22 @@ const Nodes = z
   .array(MemberNameSchema)
   .min(1)
   .max(32)
-  .refine((nodes) => new Set(nodes).size === nodes.length, 'names a node twice');
+  .refine((nodes) => new Set(nodes).size === nodes.length, 'must not contain duplicate nodes');
 
 export const CreatePoolInputSchema = NamedPoolSchema.extend({
   path: z
     .string()
     .max(512)
-    .regex(/^(\/(?!\.\.?(\/|$))[\w.+@ =:-]+)+$/, 'must be the full path of a directory, of letters, digits, spaces and . _ + @ = : -, without "/" at its end')
-    .describe('A directory that is there on each of the nodes.'),
+    .regex(/^(\/(?!\.\.?(\/|$))[\w.+@ =:-]+)+$/, 'must be an absolute directory path without a trailing slash, containing only letters, digits, spaces and . _ + @ = : -')
+    .describe('Path of a directory that exists on each of the nodes.'),
   nodes: Nodes,
-  shared: z.boolean().default(false).describe('It is the same directory on all of them. Either way a trial must show it.'),
+  shared: z.boolean().default(false).describe('Whether all nodes mount the same shared directory at this path. Quorate verifies this setting by writing a test file.'),
 });
 export type CreatePoolInput = z.output<typeof CreatePoolInputSchema>;
-export const EditPoolInputSchema = NamedPoolSchema.extend({ nodes: Nodes.describe('All that have it from now on. The trial is made again.') });
+export const EditPoolInputSchema = NamedPoolSchema.extend({ nodes: Nodes.describe('The complete new list of nodes for the pool. Quorate tests the directory on these nodes again.') });
 export type EditPoolInput = z.output<typeof EditPoolInputSchema>;
 export const DeletePoolInputSchema = NamedPoolSchema.extend({
-  confirm: z.string().max(64).optional().describe('Its name once more. The directory stays, with all that is in it.'),
+  confirm: z.string().max(64).optional().describe('The pool name, as confirmation. The directory and its contents are not deleted.'),
 });
 export type DeletePoolInput = z.output<typeof DeletePoolInputSchema>;
 

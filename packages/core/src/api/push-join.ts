@@ -11,7 +11,7 @@ const UrlInput = z
   .string()
   .trim()
   .max(256)
-  .regex(/^https?:\/\/[^\s/?#@]+\/?$/, 'must be https://host:port and nothing behind it');
+  .regex(/^https?:\/\/[^\s/?#@]+\/?$/, 'must be https://host:port without a path');
 const FingerprintInput = z.string().max(160);
 
 /** Why something failed, as a problem document says it. */
@@ -20,13 +20,13 @@ export type Failure = z.infer<typeof FailureSchema>;
 
 /** `POST /v1/host/join`, asked of the fresh host. */
 export const HostJoinInputSchema = z.object({
-  cpUrls: z.array(UrlInput).min(1).max(32).describe('Replica listeners of the cluster, https://host:8443.'),
-  token: z.string().min(1).max(256).describe('Join token of the cluster.').meta({ secret: true }),
-  caFingerprint: FingerprintInput.describe('Fingerprint of the CA of the cluster.'),
-  clusterToken: z.string().min(1).max(128).optional().describe("The cluster's etcd.cluster_token, when it is not the default."),
-  name: MemberNameSchema.optional().describe('Name in the cluster; etcd.name of the host when absent.'),
-  force: z.boolean().default(false).describe('Sets data aside that the host holds as a member of a cluster of several.'),
-  checkOnly: z.boolean().default(false).describe('Runs the checks of both sides and changes nothing.'),
+  cpUrls: z.array(UrlInput).min(1).max(32).describe("URLs of the cluster's replica listeners (https://host:8443)."),
+  token: z.string().min(1).max(256).describe('Join token issued by the cluster.').meta({ secret: true }),
+  caFingerprint: FingerprintInput.describe('Fingerprint of the cluster CA.'),
+  clusterToken: z.string().min(1).max(128).optional().describe("The cluster's etcd.cluster_token, if it differs from the default."),
+  name: MemberNameSchema.optional().describe("Name of the new replica. Default: the host's etcd.name."),
+  force: z.boolean().default(false).describe('Join even if the host already belongs to a cluster with several members. Its existing data is moved to a backup directory.'),
+  checkOnly: z.boolean().default(false).describe('Run the preflight checks on the host and the cluster without changing anything.'),
 });
 export type HostJoinInput = z.output<typeof HostJoinInputSchema>;
 
@@ -57,22 +57,22 @@ export type HostJoinState = z.infer<typeof HostJoinStateSchema>;
 
 /** `POST /v1/cluster/replicas`, asked of the cluster. */
 export const PullInInputSchema = z.object({
-  url: UrlInput.describe('Public listener of the fresh host, https://host:8080. Plain http only for a loopback address.'),
+  url: UrlInput.describe('Public URL of the new host (https://host:8080). Plain HTTP is allowed only for loopback addresses.'),
   credential: z
     .string()
     .trim()
     .min(1)
     .max(512)
-    .regex(/^[\x21-\x7e]+$/, 'is one word')
-    .describe("The fresh host's own bearer secret. Sent to that host alone, and only after its CA was compared with the fingerprint; stored nowhere.")
+    .regex(/^[\x21-\x7e]+$/, 'must contain only printable ASCII characters and no spaces')
+    .describe("An administrator's bearer token for the new host. It is sent only to that host, after the host's CA fingerprint is verified, and is never stored.")
     .meta({ secret: true }),
   hostCaFingerprint: FingerprintInput.optional().describe(
-    'Fingerprint of the CA of the fresh host, as "quorated ca fingerprint" prints it there. Needed for https.',
+    'CA fingerprint of the new host, as printed by "quorated ca fingerprint" on that host. Required for HTTPS.',
   ),
-  name: MemberNameSchema.optional().describe('Name in this cluster; when absent etcd.name of the host, or the next free one where a member has that.'),
-  force: z.boolean().default(false).describe('Sets data aside that the host holds as a member of a cluster of several.'),
-  standby: z.boolean().optional().describe('It stands by: it gets all data and no vote. Needs etcd 3.6 or newer.'),
-  checkOnly: z.boolean().default(false).describe('Runs the checks of both sides and changes nothing.'),
+  name: MemberNameSchema.optional().describe("Name of the new replica. Default: the host's etcd.name, or the next free name if that name is taken."),
+  force: z.boolean().default(false).describe('Join even if the host already belongs to a cluster with several members. Its existing data is moved to a backup directory.'),
+  standby: z.boolean().optional().describe('Add the host as a standby, which replicates all data but does not vote. Requires etcd 3.6 or later.'),
+  checkOnly: z.boolean().default(false).describe('Run the preflight checks on the host and the cluster without changing anything.'),
 });
 export type PullInInput = z.output<typeof PullInInputSchema>;
 
@@ -80,7 +80,7 @@ export const PullInStateInputSchema = z.object({
   tokenId: z
     .string()
     .regex(/^[a-z2-7]{1,32}$/)
-    .describe('`tokenId` of the answer to the request.'),
+    .describe('The `tokenId` returned by `POST /v1/cluster/replicas`.'),
 });
 
 /** `GET /v1/cluster/replicas/{tokenId}`, and the answer to the request itself. */

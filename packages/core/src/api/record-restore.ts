@@ -14,11 +14,11 @@ export const RESTORE_PATHS_MAX = 200;
 
 const selected = {
   name: SnapshotNameSchema,
-  paths: z.array(RecordPathSchema).min(1).max(RESTORE_PATHS_MAX).optional().describe('These records.'),
-  prefix: z.string().min(1).max(4_096).optional().describe('All records whose path begins with this, "schedules/".'),
+  paths: z.array(RecordPathSchema).min(1).max(RESTORE_PATHS_MAX).optional().describe('Paths of the records to restore.'),
+  prefix: z.string().min(1).max(4_096).optional().describe('Restore all records with this path prefix, for example "schedules/".'),
 };
 const isOneOf = ({ paths, prefix }: { readonly paths?: unknown; readonly prefix?: unknown }): boolean => (paths === undefined) !== (prefix === undefined);
-const ONE_OF = 'name the records with either paths or prefix';
+const ONE_OF = 'specify either paths or prefix';
 
 export const PlanRecordRestoreInputSchema = z.strictObject(selected).refine(isOneOf, ONE_OF);
 export type PlanRecordRestoreInput = z.output<typeof PlanRecordRestoreInputSchema>;
@@ -61,7 +61,7 @@ export const RecordRestorePlanSchema = z.object({
 export type RecordRestorePlan = z.infer<typeof RecordRestorePlanSchema>;
 
 export const ApplyRecordRestoreInputSchema = z
-  .strictObject({ ...selected, revision: RevisionSchema.describe('`live.revision` of the plan: a record that has changed since is not overwritten.') })
+  .strictObject({ ...selected, revision: RevisionSchema.describe('The `live.revision` value from the restore plan. Records that changed after this revision are not overwritten.') })
   .refine(isOneOf, ONE_OF);
 export type ApplyRecordRestoreInput = z.output<typeof ApplyRecordRestoreInputSchema>;
 
@@ -95,7 +95,7 @@ export type ApplyRecordRestoreOutput = z.infer<typeof ApplyRecordRestoreOutputSc
 
 export const UndoRecordRestoreInputSchema = z.strictObject({
   id: z.string().regex(/^[0-9a-f]{32}$/),
-  skipChanged: z.boolean().default(false).describe('Leave records alone that somebody changed since; otherwise nothing is undone while there are such.'),
+  skipChanged: z.boolean().default(false).describe('Skip records that were modified after the restore. By default, the undo fails if there are any.'),
 });
 export type UndoRecordRestoreInput = z.output<typeof UndoRecordRestoreInputSchema>;
 export const UndoRecordRestoreOutputSchema = z.object({

@@ -9,14 +9,14 @@ export const CreateRecoveryKitInputSchema = z.object({
     .string()
     .min(PASSWORD_LENGTH.min)
     .max(PASSWORD_LENGTH.max)
-    .describe('The kit opens with it alone; nobody can find it out later.')
+    .describe('Passphrase that encrypts the recovery kit. A lost passphrase cannot be recovered.')
     .meta({ secret: true }),
   password: z
     .string()
     .min(1)
     .max(1024)
     .optional()
-    .describe("The caller's own password. Not needed on the admin socket, nor for an account without a password within ten minutes of its sign-in.")
+    .describe('Your password. Not required on the admin socket, or if your account has no password and you signed in within the last 10 minutes.')
     .meta({ secret: true }),
 });
 export type CreateRecoveryKitInput = z.output<typeof CreateRecoveryKitInputSchema>;

@@ -92,9 +92,9 @@ export type RecoveryStatus = z.output<typeof RecoveryStatusSchema>;
 
 const ConfirmSchema = z.string().max(128);
 export const ApplyRecoveryInputSchema = z.object({
-  confirm: ConfirmSchema.describe('What the plan says is to be typed: name and next generation, for example "n1-g2".'),
-  acceptLoss: z.boolean().default(false).describe('Goes on although the plan says that another way would lose less.'),
+  confirm: ConfirmSchema.describe('The confirmation text from the recovery plan: the replica name and the next generation, for example "n1-g2".'),
+  acceptLoss: z.boolean().default(false).describe('Proceed even if the plan shows another option that loses less data.'),
 });
 export const UndoRecoveryInputSchema = z.object({
-  confirm: ConfirmSchema.describe('Name and generation of the recovery that is taken back, for example "n1-g2".'),
+  confirm: ConfirmSchema.describe('The replica name and generation of the recovery to undo, for example "n1-g2".'),
 });

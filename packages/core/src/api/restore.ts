@@ -4,7 +4,7 @@ import { RestoreCountsSchema } from '../restore/counts';
 import { OperationIdSchema, RestorePhaseSchema } from '../restore/operation';
 import { SnapshotNameSchema } from './backups';
 
-export const RestorePlanInputSchema = z.object({ name: SnapshotNameSchema.describe('Name of the snapshot; any replica may have it.') });
+export const RestorePlanInputSchema = z.object({ name: SnapshotNameSchema.describe('Name of the cluster backup. The backup can be stored on any replica.') });
 
 /** One line of the plan; a restore is refused while one of them has failed. */
 export const RestoreCheckSchema = z.object({
@@ -33,14 +33,14 @@ export const RestorePlanSchema = z.object({
 export type RestorePlan = z.output<typeof RestorePlanSchema>;
 
 export const ApplyRestoreInputSchema = z.object({
-  name: SnapshotNameSchema.describe('Name of the snapshot.'),
-  confirm: z.string().max(255).describe('The name once more, typed by whoever wants it.'),
+  name: SnapshotNameSchema.describe('Name of the cluster backup.'),
+  confirm: z.string().max(255).describe('The backup name, as confirmation.'),
 });
 export const UndoRestoreInputSchema = z.object({
-  id: OperationIdSchema.describe('Id of the restore that is taken back.'),
-  confirm: z.string().max(255).describe('The id once more, typed by whoever wants it.'),
+  id: OperationIdSchema.describe('ID of the restore to undo.'),
+  confirm: z.string().max(255).describe('The restore ID, as confirmation.'),
 });
-export const AbortRestoreInputSchema = z.object({ id: OperationIdSchema.describe('Id of the restore that is given up.') });
+export const AbortRestoreInputSchema = z.object({ id: OperationIdSchema.describe('ID of the restore to abort.') });
 
 /** The newest operation, as the replica that answers knows it. */
 export const RestoreStatusSchema = z.object({

@@ -8,7 +8,7 @@ import { SearchSchema, TotalSchema } from './search';
 
 export const ScheduleNameSchema = z
   .string()
-  .regex(/^[a-z0-9][a-z0-9._-]{0,62}$/, 'a schedule name is 1 to 63 lower-case letters, digits, ".", "_" or "-", and starts with a letter or digit');
+  .regex(/^[a-z0-9][a-z0-9._-]{0,62}$/, 'must be 1 to 63 lowercase letters, digits, ".", "_" or "-", starting with a letter or digit');
 
 /**
  * What happens with ticks that nobody was there for. `skip`: they are lost, the next one counts. `once`: one run makes up for all of them.
@@ -19,19 +19,19 @@ export const MissedTicksSchema = z.enum(['skip', 'once', 'all']);
 /** Exactly one of the two. */
 export const ScheduleTimingSchema = z.union([
   z.strictObject({
-    cron: z.string().min(1).max(128).describe('Five fields (minute hour day month weekday), or six with seconds first: "0 3 * * *".'),
-    zone: z.string().max(64).default('UTC').describe('Time zone of the expression: "Europe/Berlin".'),
+    cron: z.string().min(1).max(128).describe('Cron expression with five fields (minute, hour, day, month, weekday), or six fields with seconds first. Example: "0 3 * * *".'),
+    zone: z.string().max(64).default('UTC').describe('Time zone of the cron expression, for example "Europe/Berlin".'),
   }),
   z.strictObject({
-    every: DurationSchema.refine((ms) => ms >= 1_000, 'an interval is at least 1s').describe(
-      'Interval, at least 1 s; counted from when the schedule was made.',
+    every: DurationSchema.refine((ms) => ms >= 1_000, 'must be at least 1s').describe(
+      'Interval between runs, at least 1s, counted from the time the schedule was created.',
     ),
   }),
 ]);
 
 /** Changes with every change of a person, not with ticks; goes back as `ifMatch` (header If-Match). */
 const etag = z.string().regex(/^[0-9]{1,20}$/);
-const ifMatch = etag.optional().describe('`etag` of the schedule that was shown; when it has changed since, the change is refused (STALE_EDIT).');
+const ifMatch = etag.optional().describe('The `etag` of the schedule as you last read it. If the schedule has changed since, the request fails with STALE_EDIT.');
 
 /** The job that each tick makes. */
 export const ScheduledJobSchema = EnqueueJobSchema.omit({ delay: true, runAt: true, after: true, uniqueKey: true }).strict();

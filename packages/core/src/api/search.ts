@@ -1,7 +1,7 @@
 /** What all lists that can be searched share. */
 import { z } from 'zod';
 
-export const SearchSchema = z.string().max(128).optional().describe('Only those in which each of these words occurs, in capitals or not.');
+export const SearchSchema = z.string().max(128).optional().describe('Return only results that contain all of these words (case-insensitive).');
 
 /** Of a list that comes whole; it may be left out. */
 export const SearchInputSchema = z.strictObject({ search: SearchSchema }).optional();

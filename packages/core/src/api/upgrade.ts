@@ -6,10 +6,10 @@ import { GateSchema, UpgradeRoundSchema } from '../cluster/upgrade';
 
 const wish = {
   etcd: EtcdFilesSchema.default([]).describe(
-    'Executables of etcd on the hosts, beside the one that the configuration names: absolute paths, the same everywhere.',
+    'Absolute paths of etcd binaries to consider in addition to the configured one. The paths must be the same on all replicas.',
   ),
-  downgrade: z.boolean().default(false).describe('Goes down to an older version instead of up.'),
-  snapshot: z.boolean().default(true).describe('Takes a snapshot and verifies it before anything restarts.'),
+  downgrade: z.boolean().default(false).describe('Downgrade to an older version instead of upgrading.'),
+  snapshot: z.boolean().default(true).describe('Create and verify a cluster backup before restarting any replica.'),
 };
 export const UpgradePlanInputSchema = z.object(wish);
 export type UpgradeWish = z.output<typeof UpgradePlanInputSchema>;
@@ -38,7 +38,7 @@ export type UpgradePlan = z.infer<typeof UpgradePlanSchema>;
 
 export const StartUpgradeInputSchema = z.object({
   ...wish,
-  confirm: z.string().max(200).describe('`confirm` of the plan: what every replica runs in the end.'),
+  confirm: z.string().max(200).describe('The `confirm` value from the upgrade plan, which names the target versions.'),
 });
 export type StartUpgradeInput = z.output<typeof StartUpgradeInputSchema>;
 
@@ -75,12 +75,12 @@ const ARCHIVE_MAX_CHARS = Math.ceil(PROGRAM_MAX_BYTES / 3) * 4;
 export const GIVE_PROGRAM_MAX_BYTES = ARCHIVE_MAX_CHARS + 1_024;
 
 export const GiveProgramInputSchema = z.object({
-  archive: z.string().min(1).max(ARCHIVE_MAX_CHARS).describe('`quorate-VERSION.tar.gz` or `quorate_VERSION_all.deb`, in Base64.').meta({ secret: true }),
+  archive: z.string().min(1).max(ARCHIVE_MAX_CHARS).describe('The Base64-encoded contents of `quorate-VERSION.tar.gz` or `quorate_VERSION_all.deb`.').meta({ secret: true }),
   sha256: z
     .string()
     .regex(/^[0-9a-f]{64}$/)
     .optional()
-    .describe('Of the file: another one is refused.'),
+    .describe('Expected SHA-256 checksum of the package. The upload is rejected if the checksum differs.'),
 });
 
 export const GiveProgramOutputSchema = z.object({

@@ -17,7 +17,7 @@ export const VmBackupProofSchema = z.object({
   isGood: z.boolean(),
   /** What was seen, or what failed. */
   words: z.string(),
-  consoleText: z.string().describe('The end of the console output during verification. Empty for the role viewer.'),
+  consoleText: z.string().describe('The last console output of the boot test. Empty for users with the viewer role.'),
 });
 export type VmBackupProof = z.infer<typeof VmBackupProofSchema>;
 
@@ -45,7 +45,7 @@ export const VmBackupSchema = z.object({
 });
 export type VmBackup = z.infer<typeof VmBackupSchema>;
 
-export const ListVmBackupsInputSchema = z.object({ vm: ComputeNameSchema.optional().describe('Only those of this machine.') });
+export const ListVmBackupsInputSchema = z.object({ vm: ComputeNameSchema.optional().describe('Filter by VM name.') });
 export type ListVmBackupsInput = z.output<typeof ListVmBackupsInputSchema>;
 /** Newest first. */
 export const ListVmBackupsOutputSchema = z.object({
@@ -57,10 +57,10 @@ export type ListVmBackupsOutput = z.infer<typeof ListVmBackupsOutputSchema>;
 
 export const TakeVmBackupInputSchema = z.object({
   vm: ComputeNameSchema,
-  to: z.enum(['node', 'object-store']).optional().describe('Default: the object store where snapshots have one and no node or pool is named; else a node.'),
-  node: MemberNameSchema.optional().describe("Default: the one with most room that is not the machine's."),
-  pool: ComputeNameSchema.optional().describe('Of that node. Default: `local`.'),
-  prove: z.boolean().default(true).describe('Start it once, without a network, in a machine that is thrown away.'),
+  to: z.enum(['node', 'object-store']).optional().describe('Backup destination. Default: the object store if one is configured for cluster backups and no node or pool is specified, otherwise a node.'),
+  node: MemberNameSchema.optional().describe("Node that stores the backup. Default: the node with the most free space, other than the VM's own node."),
+  pool: ComputeNameSchema.optional().describe('Storage pool on the destination node. Default: `local`.'),
+  prove: z.boolean().default(true).describe('Verify the backup by booting it in a temporary VM without network access.'),
 });
 export type TakeVmBackupInput = z.output<typeof TakeVmBackupInputSchema>;
 
@@ -71,10 +71,10 @@ export type VmBackupTask = z.infer<typeof VmBackupTaskSchema>;
 
 /** Answered as creating a machine is. */
 export const RestoreVmBackupInputSchema = OneVmBackupSchema.extend({
-  as: ComputeNameSchema.describe('Name of the new machine.'),
-  node: MemberNameSchema.optional().describe('Default: placed by free capacity.'),
-  pool: ComputeNameSchema.optional().describe('Default: `local`.'),
-  nics: z.array(NicWishSchema).max(8).optional().describe('Default: the networks that it had, with new addresses and without forwards.'),
+  as: ComputeNameSchema.describe('Name of the new VM.'),
+  node: MemberNameSchema.optional().describe('Node for the new VM. Default: chosen by free capacity.'),
+  pool: ComputeNameSchema.optional().describe('Storage pool for the disks. Default: `local`.'),
+  nics: z.array(NicWishSchema).max(8).optional().describe('NICs of the new VM. Default: the networks of the original VM, with new addresses and no port forwarding.'),
   start: z.boolean().default(false),
   allowUnauthenticated: z.boolean().optional().describe('Restore the backup even if its manifest has no valid signature. Requires the role `admin`.'),
 });
@@ -82,7 +82,7 @@ export type RestoreVmBackupInput = z.output<typeof RestoreVmBackupInputSchema>;
 /** The backup that a restore reads from. */
 export type RestoreSource = Pick<RestoreVmBackupInput, 'allowUnauthenticated' | 'id'>;
 
-export const DeleteVmBackupInputSchema = OneVmBackupSchema.extend({ confirm: z.string().max(64).optional().describe('The name of its machine.') });
+export const DeleteVmBackupInputSchema = OneVmBackupSchema.extend({ confirm: z.string().max(64).optional().describe('The name of the backed-up VM, as confirmation.') });
 export type DeleteVmBackupInput = z.output<typeof DeleteVmBackupInputSchema>;
 
 /** 202: its job will run, and says in its result how many were `found`, how many more are `unauthenticated`, and how many are `gone`. */

@@ -11,9 +11,9 @@ const inMib = (leastMib: number, mostMib: number) =>
   z
     .number()
     .int()
-    .min(leastMib * MIB, `must be at least ${leastMib} MiB, in bytes`)
+    .min(leastMib * MIB, `must be at least ${leastMib} MiB, specified in bytes`)
     .max(mostMib * MIB)
-    .multipleOf(MIB, 'must be whole MiB, in bytes');
+    .multipleOf(MIB, 'must be a multiple of 1 MiB, specified in bytes');
 const Cpus = z.number().int().min(1).max(255);
 const MemoryBytes = inMib(16, 4 * 2 ** 20);
 const DiskBytes = inMib(1, 64 * 2 ** 20);
@@ -51,7 +51,7 @@ export const ListVmsInputSchema = z.object({
   node: MemberNameSchema.optional(),
   search: SearchSchema,
   limit: z.number().int().min(1).max(200).default(100),
-  cursor: ComputeNameSchema.optional().describe('`nextCursor` of the page before.'),
+  cursor: ComputeNameSchema.optional().describe('The `nextCursor` value from the previous page.'),
 });
 export type ListVmsInput = z.output<typeof ListVmsInputSchema>;
 const Amounts = z.object({ vms: z.number(), cpus: z.number(), memoryBytes: z.number(), diskBytes: z.number() });
@@ -66,8 +66,8 @@ export type VmTask = z.infer<typeof VmTaskSchema>;
 
 export const NicWishSchema = z.strictObject({
   network: ComputeNameSchema,
-  address: z.ipv4().optional().describe('Instead of the next free one.'),
-  forwards: z.array(ForwardSchema.strict()).max(32).default([]).describe('Ports of its node that lead to it; of a nat network.'),
+  address: z.ipv4().optional().describe('Static IP address. Default: the next free address in the network.'),
+  forwards: z.array(ForwardSchema.strict()).max(32).default([]).describe('Ports to forward from the node to the VM. Only for NAT networks.'),
 });
 export type NicWish = z.output<typeof NicWishSchema>;
 const Nics = z.array(NicWishSchema).max(8);
@@ -79,9 +79,9 @@ const Nics = z.array(NicWishSchema).max(8);
 const AUTHORIZED_KEY = /^([A-Za-z]([^\s"]|"([^"\\\r\n]|\\.)*")*[ \t]+)?(ssh|ecdsa|sk)-[\w@.-]+[ \t]+[A-Za-z0-9+/=]+([ \t][^\r\n]*)?$/;
 
 export const CloudInitSchema = z.strictObject({
-  user: z.string().regex(/^[a-z_][a-z0-9_-]{0,31}$/, 'a user is 1 to 32 lower-case letters, digits, "_" or "-"'),
-  password: z.string().min(1).max(128).optional().meta({ secret: true, description: 'For the console. The guest is given its hash.' }),
-  sshKeys: z.array(z.string().max(4_096).regex(AUTHORIZED_KEY, 'must be one public key, as in authorized_keys')).max(16).default([]),
+  user: z.string().regex(/^[a-z_][a-z0-9_-]{0,31}$/, 'must be a username of 1 to 32 lowercase letters, digits, "_" or "-"'),
+  password: z.string().min(1).max(128).optional().meta({ secret: true, description: 'Password for signing in on the console. Only its hash is passed to the guest.' }),
+  sshKeys: z.array(z.string().max(4_096).regex(AUTHORIZED_KEY, 'must be a single SSH public key in authorized_keys format')).max(16).default([]),
 });
 export type CloudInit = z.output<typeof CloudInitSchema>;
 
@@ -89,16 +89,16 @@ export const CreateVmInputSchema = z.object({
   name: ComputeNameSchema,
   cpus: Cpus.default(1),
   memoryBytes: MemoryBytes.default(256 * MIB),
-  image: ImageName.optional().describe('Its disk begins as this image; without one it is empty.'),
-  iso: ImageName.optional().describe('An image that lies in its CD drive.'),
-  diskBytes: DiskBytes.optional().describe('Default: as large as the image, or 1 GiB.'),
+  image: ImageName.optional().describe('Image to create the disk from. If omitted, the disk is empty.'),
+  iso: ImageName.optional().describe('ISO image to attach to the CD-ROM drive.'),
+  diskBytes: DiskBytes.optional().describe('Disk size in bytes. Default: the size of the image, or 1 GiB without an image.'),
   cloudInit: CloudInitSchema.optional(),
-  nics: Nics.optional().describe('Default: one, in the network `default`.'),
-  node: MemberNameSchema.optional().describe('Default: placed by free capacity.'),
-  spread: z.array(ComputeNameSchema).max(32).default([]).describe('Machines that it should not share a node with.'),
-  pool: ComputeNameSchema.optional().describe('Default: `local`; with ha the shared pool that has most room.'),
-  ha: z.boolean().default(false).describe('Runs elsewhere when its node is lost. Takes a shared pool.'),
-  startOrder: StartOrder.default(100).describe('Lower ones start first and stop last.'),
+  nics: Nics.optional().describe('NICs of the VM. Default: one NIC on the `default` network.'),
+  node: MemberNameSchema.optional().describe('Target node. Default: chosen by free capacity.'),
+  spread: z.array(ComputeNameSchema).max(32).default([]).describe('Names of VMs that should not run on the same node as this VM (anti-affinity).'),
+  pool: ComputeNameSchema.optional().describe('Storage pool for the disk. Default: `local`, or for an HA VM the shared pool with the most free space.'),
+  ha: z.boolean().default(false).describe('Enable high availability (HA), which restarts the VM on another node if its node fails. Requires a shared storage pool.'),
+  startOrder: StartOrder.default(100).describe('Start order. VMs with lower values start first and stop last.'),
   start: z.boolean().default(true),
 });
 export type CreateVmInput = z.output<typeof CreateVmInputSchema>;
@@ -106,16 +106,16 @@ export type CreateVmInput = z.output<typeof CreateVmInputSchema>;
 export const EditVmInputSchema = NamedVmSchema.extend({
   cpus: Cpus.optional(),
   memoryBytes: MemoryBytes.optional(),
-  iso: ImageName.nullable().optional().describe('Null takes it out.'),
-  nics: Nics.optional().describe('All of them; one that stays in its network keeps MAC and address.'),
-  ha: z.boolean().optional().describe('Only while it is stopped.'),
+  iso: ImageName.nullable().optional().describe('ISO image to attach to the CD-ROM drive. Use null to eject the current image.'),
+  nics: Nics.optional().describe('The complete new list of NICs. A NIC that stays on the same network keeps its MAC and IP address.'),
+  ha: z.boolean().optional().describe('Enable or disable high availability (HA). The VM must be stopped.'),
   startOrder: StartOrder.optional(),
 });
 export type EditVmInput = z.output<typeof EditVmInputSchema>;
 
 export const StopVmInputSchema = NamedVmSchema.extend({
-  wait: DurationSchema.optional().describe('How long the guest has after the power button. Default: 2m, with force none.'),
-  force: z.boolean().default(false).describe('End it when that time is over, as if its plug were pulled.'),
+  wait: DurationSchema.optional().describe('How long to wait for the guest to shut down after the ACPI signal. Default: 2m, or no wait with `force`.'),
+  force: z.boolean().default(false).describe('Power off the VM if it is still running after `wait`.'),
 });
 export type StopVmInput = z.output<typeof StopVmInputSchema>;
 
@@ -130,15 +130,15 @@ export const GrowVmInputSchema = NamedVmSchema.extend({ disk: z.number().int().m
 export type GrowVmInput = z.output<typeof GrowVmInputSchema>;
 export const VmSnapshotInputSchema = NamedVmSchema.extend({ snapshot: ComputeNameSchema });
 export type VmSnapshotInput = z.output<typeof VmSnapshotInputSchema>;
-export const CloneVmInputSchema = NamedVmSchema.extend({ as: ComputeNameSchema.describe('Name of the new machine.'), start: z.boolean().default(false) });
+export const CloneVmInputSchema = NamedVmSchema.extend({ as: ComputeNameSchema.describe('Name of the new VM.'), start: z.boolean().default(false) });
 export type CloneVmInput = z.output<typeof CloneVmInputSchema>;
 export const MoveVmInputSchema = NamedVmSchema.extend({
-  node: MemberNameSchema.optional().describe('Default: placed by free capacity.'),
-  pool: ComputeNameSchema.optional().describe('Default: the one it is in. Disks are copied unless that is shared.'),
+  node: MemberNameSchema.optional().describe('Target node. Default: chosen by free capacity.'),
+  pool: ComputeNameSchema.optional().describe('Target storage pool. Default: the current pool. The disks are copied unless they stay in the same shared pool.'),
 });
 export type MoveVmInput = z.output<typeof MoveVmInputSchema>;
 export const DeleteVmInputSchema = NamedVmSchema.extend({
-  confirm: z.string().max(64).optional().describe('Its name once more: its disks and snapshots go with it.'),
+  confirm: z.string().max(64).optional().describe("The VM name, as confirmation. The VM's disks and snapshots are also deleted."),
 });
 export type DeleteVmInput = z.output<typeof DeleteVmInputSchema>;
 

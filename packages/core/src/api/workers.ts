@@ -7,13 +7,13 @@ import { JobIdSchema, JobKindSchema, JobSchema, QueueNameSchema } from './jobs';
 import { JsonSchema } from './json';
 import { SearchSchema, TotalSchema } from './search';
 
-export const WorkerIdSchema = z.string().regex(/^[a-z0-9][a-z0-9-]{7,95}$/, 'the id that the registration answered with');
-const NameSchema = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/, 'a name is 1 to 63 letters, digits, ".", "_" or "-"');
+export const WorkerIdSchema = z.string().regex(/^[a-z0-9][a-z0-9-]{7,95}$/, 'must be the worker ID that was returned at registration');
+const NameSchema = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/, 'must be 1 to 63 letters, digits, ".", "_" or "-"');
 
 /** `POST /v1/workers`. */
 export const RegisterWorkerInputSchema = z.object({
-  name: NameSchema.describe('What people see: a host or a program. Need not be unique.'),
-  lease: z.coerce.number().int().min(5).max(300).default(30).describe('Seconds without a heartbeat after which its jobs run elsewhere.'),
+  name: NameSchema.describe('Display name of the worker, such as a host or application name. The name does not need to be unique.'),
+  lease: z.coerce.number().int().min(5).max(300).default(30).describe("Lease duration in seconds. If the worker sends no heartbeat for this long, its jobs are reassigned."),
 });
 export const WorkerSchema = z.object({
   id: WorkerIdSchema,
@@ -33,7 +33,7 @@ export type Worker = z.infer<typeof WorkerSchema>;
 /** `GET /v1/workers`: by id. */
 export const ListWorkersInputSchema = z.object({
   limit: z.number().int().min(1).max(200).default(100),
-  cursor: WorkerIdSchema.optional().describe('`nextCursor` of the page before.'),
+  cursor: WorkerIdSchema.optional().describe('The `nextCursor` value from the previous page.'),
   search: SearchSchema,
 });
 export const ListWorkersOutputSchema = z.object({ workers: z.array(WorkerSchema), nextCursor: z.string().nullable(), total: TotalSchema });
@@ -47,15 +47,15 @@ export const WorkerInputSchema = z.object({ id: WorkerIdSchema });
 export const ClaimJobsInputSchema = z.object({
   id: WorkerIdSchema,
   kinds: z.array(JobKindSchema).min(1).max(32),
-  queues: z.array(QueueNameSchema).min(1).max(32).optional().describe('Only from these queues.'),
+  queues: z.array(QueueNameSchema).min(1).max(32).optional().describe('Claim jobs only from these queues.'),
   max: z.number().int().min(1).max(100).default(1),
-  wait: z.number().int().min(0).max(60).default(20).describe('Seconds.'),
+  wait: z.number().int().min(0).max(60).default(20).describe('How long to wait for a job, in seconds (long polling).'),
   holding: z
     .array(JobIdSchema)
     .max(1_000)
     .optional()
     .describe(
-      'Jobs that the worker has and did not end yet. What it was given besides these, in an answer that was lost, is answered again, with the same fence. If a replica has started since, the job is claimed again with a higher fence.',
+      'IDs of the jobs that the worker is currently running. Any other job claimed by this worker, for example in a lost response, is returned again with the same fencing token. If a replica has started in the meantime, the job is claimed again with a higher token.',
     ),
 });
 export type ClaimJobsInput = z.output<typeof ClaimJobsInputSchema>;
@@ -98,7 +98,7 @@ export const FailJobInputSchema = z.object({
     message: z.string().max(2_000),
     hint: z.string().max(1_000).optional().describe('How to fix the error.'),
   }),
-  isFinal: z.boolean().default(false).describe('Another attempt cannot do better.'),
+  isFinal: z.boolean().default(false).describe('Mark the failure as permanent, so that the job is not retried.'),
 });
 /** `POST /v1/workers/{id}/jobs/{jobId}/release`: no attempt is counted. */
 export const HandBackJobInputSchema = z.object(Attempt);

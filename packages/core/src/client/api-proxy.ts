@@ -43,7 +43,7 @@ export const createApiProxy = <Router extends AnyRouter>(deps: CallDeps): TRPCCl
   };
   return proxyAt([], (path, [input, options = {}]) => {
     const verb = verbs[path.at(-1) ?? ''];
-    if (verb === undefined) throw new TypeError(`a call ends in query, mutate or subscribe, not "${path.join('.')}"`);
+    if (verb === undefined) throw new TypeError(`invalid call "${path.join('.')}": it must end with query, mutate or subscribe`);
     return verb({ path: path.slice(0, -1).join('.'), input }, options);
   }) as TRPCClient<Router>;
 };

@@ -104,7 +104,7 @@ const tryOnce = async ({ ports, serving, watchdog }: CallDeps, question: Questio
     if (isAppError(error) && error.code !== 'DAEMON_UNREACHABLE') serving.heard(url);
     if (signal.aborted) throw error;
     if (left.aborted) throw unreachable(url, 'left', error);
-    if (late.aborted) throw new AppError('TIMEOUT', { message: `${url} did not answer in time`, cause: error, data: { url } });
+    if (late.aborted) throw new AppError('TIMEOUT', { message: `the request to ${url} timed out`, cause: error, data: { url } });
     throw error;
   } finally {
     watch.stop();
@@ -115,5 +115,5 @@ const tryOnce = async ({ ports, serving, watchdog }: CallDeps, question: Questio
 const silence = (serving: Serving, last: AppError): AppError => {
   if (last.code !== 'DAEMON_UNREACHABLE') return last;
   const asked = serving.state().endpoints.map(({ url, name, failure }) => `${name ?? url} (${failure?.reason ?? 'no answer'})`);
-  return new AppError('DAEMON_UNREACHABLE', { message: `no replica answers: ${asked.join(', ')}`, cause: last, data: last.data });
+  return new AppError('DAEMON_UNREACHABLE', { message: `cannot reach any replica: ${asked.join(', ')}`, cause: last, data: last.data });
 };

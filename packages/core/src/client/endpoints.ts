@@ -26,7 +26,7 @@ export type KnownReplica = { readonly name: string; readonly publicUrl: string |
 export const createEndpointList = (seeds: readonly string[], known: readonly string[] = []): EndpointList => {
   const given = [...new Set(seeds.map(requireAddress))];
   const [first] = given;
-  if (first === undefined) throw new AppError('INVALID_INPUT', { message: 'the client has no endpoint' });
+  if (first === undefined) throw new AppError('INVALID_INPUT', { message: 'no endpoint is configured for the client' });
   const others = [...new Set(known.flatMap((url) => addressOf(url) ?? []))].filter((url) => !given.includes(url));
   const endpoints = [...given, ...others].map((url) => ({ url, name: null, isSeed: given.includes(url), failure: null }));
   return { endpoints, servingUrl: first };
@@ -79,7 +79,7 @@ export const otherEndpoints = ({ endpoints, servingUrl }: EndpointList): readonl
 const requireAddress = (text: string): string => {
   // Only by whoever makes the client: what the cluster says never leads to a socket.
   const address = text.startsWith('unix:/') ? text : addressOf(text);
-  if (address === null) throw new AppError('INVALID_INPUT', { message: `"${text}" is not the address of a replica: http://host:port or https://host:port` });
+  if (address === null) throw new AppError('INVALID_INPUT', { message: `invalid endpoint "${text}": expected http://host:port or https://host:port` });
   return address;
 };
 

@@ -141,8 +141,8 @@ const streamedRefusal = (text: string, url: string): AppError => {
 /** Not of ours: a proxy, a login wall, another program on that port. Nothing to repeat. */
 const foreign = (url: string, status: number): AppError =>
   new AppError('INTERNAL', {
-    message: `${url} answered with status ${status}, but not like a Quorate replica`,
-    hint: 'Look for a proxy between here and the replica; if there is none, the page or the client may be of another version: load it again.',
+    message: `${url} returned HTTP ${status} with a response that is not from the Quorate API`,
+    hint: 'Check any proxy in front of the replica. If there is none, the client and server versions may differ. Reload the dashboard or update the client.',
     data: { url, status, reason: 'not-quorate' },
   });
 

@@ -64,10 +64,10 @@ const untilCopied = async ({ look, sleep }: PutFilePorts): Promise<StoredFile> =
 
 const notSafe = ({ name, copies, replicas }: StoredFile): AppError => {
   const why = replicas.flatMap(({ replica, has, problem }) =>
-    has === 'all' ? [] : [`${replica}: ${problem ?? (has === 'no-answer' ? 'no answer' : 'lacks it')}`],
+    has === 'all' ? [] : [`${replica}: ${problem ?? (has === 'no-answer' ? 'no response' : 'no complete copy')}`],
   );
   return new AppError('FILE_UNAVAILABLE', {
-    message: `${name} lies on ${copies} of ${replicas.length} replicas, which is no majority (${why.join('; ')})`,
-    hint: 'Keep the original. Mend that, and put it again: it goes on where it is.',
+    message: `${name} is stored on only ${copies} of ${replicas.length} replicas, which is not a majority (${why.join('; ')})`,
+    hint: 'Keep the original file. Fix the listed replicas, then upload the file again. The upload resumes where it stopped.',
   });
 };

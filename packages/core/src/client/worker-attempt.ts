@@ -15,11 +15,11 @@ const MESSAGE_CHARS_MAX = 2_000;
 
 /** Why an attempt is ended from outside. */
 export const ENDED = {
-  cancelled: new Error('the job was cancelled'),
-  stopping: new Error('the worker stops'),
+  cancelled: new Error('the job was canceled'),
+  stopping: new Error('the worker is shutting down'),
   /** Others may take the job over; what is finished is kept until somebody takes it, or says that it came too late. */
   unsure: new Error('the worker cannot reach the cluster'),
-  lost: new Error('the worker has lost this job'),
+  lost: new Error('the worker no longer holds the lease for this job'),
 } as const;
 
 export type AttemptDeps = {
@@ -35,7 +35,7 @@ export type AttemptDeps = {
 /** Resolves when the cluster knows how it ended, or the job is not ours any more. Never rejects. */
 export const runClaimed = async (deps: AttemptDeps, claimed: ClaimedJob, controller: AbortController): Promise<void> => {
   const teller = createTeller(deps, claimed, controller);
-  const timeout = new Error(`the attempt took longer than ${claimed.timeoutMs} ms`);
+  const timeout = new Error(`the attempt timed out after ${claimed.timeoutMs} ms`);
   const timer = claimed.timeoutMs === null ? null : setTimeout(() => controller.abort(timeout), claimed.timeoutMs);
   const answer = await answerOf(deps, claimed, { controller, timeout, teller });
   if (timer !== null) clearTimeout(timer);

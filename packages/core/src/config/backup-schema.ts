@@ -8,21 +8,21 @@ import { DurationSchema } from './duration';
 import { PingUrlSchema, S3ConfigSchema } from './off-site-schema';
 
 const rules = {
-  enabled: z.boolean().describe('Whether this replica takes snapshots by itself; otherwise it only keeps copies of what others have taken.'),
-  interval: DurationSchema.describe('Time between snapshots.'),
-  retention: z.number().int().describe('Number of newest snapshots to keep.'),
-  keep_hourly: z.number().int().min(0).max(10_000).describe('Beside the newest: the newest of each of so many hours that have one.'),
-  keep_daily: z.number().int().min(0).max(10_000).describe('The same for days, in UTC.'),
-  keep_weekly: z.number().int().min(0).max(10_000).describe('The same for weeks, from Monday, in UTC.'),
-  keep_monthly: z.number().int().min(0).max(10_000).describe('The same for months, in UTC.'),
+  enabled: z.boolean().describe('Create cluster backups automatically on this replica. If false, the replica only stores copies of backups from other replicas.'),
+  interval: DurationSchema.describe('Interval between cluster backups.'),
+  retention: z.number().int().describe('Number of most recent cluster backups to keep.'),
+  keep_hourly: z.number().int().min(0).max(10_000).describe('Also keep the last backup of each hour, for this many hours that have a backup.'),
+  keep_daily: z.number().int().min(0).max(10_000).describe('Also keep the last backup of each day (UTC), for this many days that have a backup.'),
+  keep_weekly: z.number().int().min(0).max(10_000).describe('Also keep the last backup of each week (starting Monday, UTC), for this many weeks that have a backup.'),
+  keep_monthly: z.number().int().min(0).max(10_000).describe('Also keep the last backup of each month (UTC), for this many months that have a backup.'),
   per_replica: z
     .boolean()
-    .describe('Whether each replica with backups enabled takes its own; otherwise one of them takes one for the cluster, a follower if there is one.'),
-  copies: z.boolean().describe('Whether this replica pulls and verifies what other replicas have taken, so that one lost host loses no backup.'),
-  target_age: DurationSchema.describe('The newest verified snapshot should never be older; when it is, a condition says so.'),
-  compression: z.enum(SNAPSHOT_COMPRESSIONS).describe('How the snapshots that this replica takes are made smaller; copies and imports stay as they come.'),
-  encryption: z.enum(SNAPSHOT_ENCRYPTIONS).describe('Whether the snapshots that this replica takes can be read only with the cluster key.'),
-  rate_limit: z.number().int().min(0).describe('Bytes a second that a snapshot is written or copied with, at most; 0: as fast as it goes.'),
+    .describe('Create a separate backup on every replica that has backups enabled. If false, one replica, preferably a follower, creates the backup for the cluster.'),
+  copies: z.boolean().describe('Copy and verify the backups of other replicas, so that no backup is lost if one host fails.'),
+  target_age: DurationSchema.describe('Maximum age of the latest verified backup. A health check fails if the backup is older.'),
+  compression: z.enum(SNAPSHOT_COMPRESSIONS).describe('Compression for backups that this replica creates. Copied and imported backups are not recompressed.'),
+  encryption: z.enum(SNAPSHOT_ENCRYPTIONS).describe('Encryption for backups that this replica creates. With `cluster-key`, a backup can be read only with the cluster key.'),
+  rate_limit: z.number().int().min(0).describe('Bandwidth limit for writing and copying backups, in bytes per second. 0 means no limit.'),
 };
 /** Every rule said: for whoever replaces them all, and must not turn one off by leaving it out. */
 export const WholeBackupRulesSchema = z.strictObject(rules);
@@ -30,7 +30,7 @@ export const WholeBackupRulesSchema = z.strictObject(rules);
 export const BackupConfigSchema = z.strictObject({
   enabled: rules.enabled.default(true),
   interval: rules.interval.prefault('6h'),
-  dir: z.string().default('').describe('Full path of the directory of snapshots on this host. Default: backups in data_dir.'),
+  dir: z.string().default('').describe('Absolute path of the backup directory on this host. Default: <data_dir>/backups.'),
   retention: rules.retention.default(7),
   keep_hourly: rules.keep_hourly.default(0),
   keep_daily: rules.keep_daily.default(0),
@@ -43,7 +43,7 @@ export const BackupConfigSchema = z.strictObject({
   encryption: rules.encryption.default('none'),
   rate_limit: rules.rate_limit.default(0),
   ping_url: PingUrlSchema,
-  s3: S3ConfigSchema.optional().describe('Copies in an object store that speaks the S3 protocol, beside those on replicas.'),
+  s3: S3ConfigSchema.optional().describe('S3-compatible object store for off-site copies of cluster backups.'),
 });
 export type BackupConfig = z.output<typeof BackupConfigSchema>;
 

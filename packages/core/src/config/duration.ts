@@ -22,7 +22,7 @@ export const DurationSchema = z
   .transform((text, context) => {
     const ms = parseDurationMs(text);
     if (ms === null) {
-      context.addIssue({ code: 'custom', message: 'a duration is a whole number and a unit: 500ms, 30s, 15m, 6h, 7d' });
+      context.addIssue({ code: 'custom', message: 'must be a duration such as 500ms, 30s, 15m, 6h or 7d' });
       return z.NEVER;
     }
     return ms;

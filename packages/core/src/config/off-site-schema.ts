@@ -6,36 +6,36 @@ export const S3ConfigSchema = z.strictObject({
     .string()
     .min(1)
     .max(512)
-    .describe('URL of the object store: https://s3.eu-central-1.amazonaws.com, or of any server that speaks the S3 protocol.'),
-  bucket: z.string().describe('Bucket that is there already.'),
-  region: z.string().min(1).max(64).default('us-east-1').describe('Region that requests are signed for; servers of your own mostly take any.'),
+    .describe('URL of the S3-compatible object store, for example https://s3.eu-central-1.amazonaws.com.'),
+  bucket: z.string().describe('Name of an existing S3 bucket.'),
+  region: z.string().min(1).max(64).default('us-east-1').describe('Region used to sign S3 requests. Most self-hosted object stores accept any value.'),
   prefix: z
     .string()
     .max(256)
     .default('')
-    .describe('Put before every name, with a slash at its end. The id of the cluster follows by itself, so that several may share a bucket.'),
-  access_key_id: z.string().min(1).max(256).describe('Who Quorate is there. It must read, write, list and delete below the prefix; no more.'),
+    .describe('Prefix for object names, ending with a slash. The cluster ID is appended automatically, so several clusters can share a bucket.'),
+  access_key_id: z.string().min(1).max(256).describe('S3 access key ID. The key needs permission to read, write, list and delete objects under the prefix.'),
   secret_access_key: z
     .string()
     .min(1)
     .max(1_024)
     .optional()
-    .describe('Its secret. Prefer secret_access_key_path: this one is readable in the file.')
+    .describe('S3 secret access key. Prefer secret_access_key_path, which keeps the secret out of the configuration file.')
     .meta({ secret: true }),
-  secret_access_key_path: z.string().min(1).optional().describe('File that holds the secret; read again before each use.'),
+  secret_access_key_path: z.string().min(1).optional().describe('Path of a file that contains the S3 secret access key. The file is read before each use.'),
   path_style: z
     .boolean()
     .default(true)
-    .describe('Whether the bucket stands in the path of the URL, as nearly every server takes it; false: in the name of the host.'),
+    .describe('Use path-style S3 URLs, which most object stores support. If false, the bucket name is part of the hostname (virtual-hosted style).'),
   continuous: z
     .boolean()
     .optional()
-    .describe('Whether every change is brought there too, each second: then the loss of all replicas costs seconds, not hours.'),
+    .describe('Enable continuous backup, which uploads changes to the object store every second. If all replicas are lost, only the last seconds of data are lost.'),
   ca_file: z
     .string()
     .min(1)
     .optional()
-    .describe('PEM: the authorities that the TLS certificate of the object store may come from, instead of those of the system.'),
+    .describe("Path of a PEM file with CA certificates for verifying the object store's TLS certificate. Replaces the system trust store."),
 });
 export type S3Config = z.output<typeof S3ConfigSchema>;
 
@@ -45,6 +45,6 @@ export const PingUrlSchema = z
   .max(2_048)
   .optional()
   .describe(
-    'URL that is asked (GET) whenever a backup of this replica was verified, or found still current: for a service that raises an alarm when it hears nothing. The same on all replicas.',
+    "URL of a dead man's switch service. The replica sends a GET request to it after verifying a backup or confirming that the latest backup is current. Use the same value on all replicas.",
   )
   .meta({ secret: true });

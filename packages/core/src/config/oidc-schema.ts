@@ -9,35 +9,35 @@ export const OidcConfigSchema = z.strictObject({
     .min(1)
     .max(512)
     .describe(
-      'Issuer URL of the provider, as its discovery document names it: https://id.example.com. Its document is below /.well-known/openid-configuration.',
+      'Issuer URL of the OIDC provider, for example https://id.example.com. It must match the issuer in /.well-known/openid-configuration.',
     ),
-  client_id: z.string().min(1).max(256).describe('Name under which the provider knows this cluster.'),
+  client_id: z.string().min(1).max(256).describe('OIDC client ID of this cluster.'),
   client_secret: z
     .string()
     .min(1)
     .max(1_024)
     .optional()
-    .describe('Secret of the client. Prefer client_secret_path: this one is readable in the file. Neither of the two: a public client, with PKCE alone.')
+    .describe('OIDC client secret. Prefer client_secret_path, which keeps the secret out of the configuration file. If neither is set, Quorate acts as a public client with PKCE.')
     .meta({ secret: true }),
-  client_secret_path: z.string().min(1).optional().describe('File that holds the secret of the client; read again when it may have changed.'),
-  label: DisplayNameSchema.default('single sign-on').describe('What the button of the sign-in page calls the provider: "Continue with …".'),
-  scopes: z.string().min(1).max(512).default('openid profile email').describe('What is asked for, separated by spaces; openid among it.'),
+  client_secret_path: z.string().min(1).optional().describe('Path of a file that contains the OIDC client secret. Changes to the file are picked up automatically.'),
+  label: DisplayNameSchema.default('single sign-on').describe('Provider name for the "Continue with …" button on the sign-in page.'),
+  scopes: z.string().min(1).max(512).default('openid profile email').describe('Space-separated list of OIDC scopes to request. The list must include openid.'),
   role_claim: z
     .string()
     .min(1)
     .max(128)
     .default('groups')
-    .describe('Claim that decides about the role: a text or a list of texts. A name with dots is looked for as it is, then as a path (realm_access.roles).'),
+    .describe("Claim that determines the user's role. Its value is a string or a list of strings. A name with dots is tried literally first, then as a nested path such as realm_access.roles."),
   role_map: z
     .record(z.string().min(1).max(256), RoleSchema)
     .optional()
-    .describe('Value of the claim → role. Of several the highest counts. With it, the role follows the claim at each sign-in; not that of a linked account.'),
-  default_role: RoleSchema.optional().describe('Role of people whom role_map does not name. Without it they are refused.'),
-  allow_insecure_issuer: z.boolean().default(false).describe('Takes a provider without TLS: only on a loopback address, for trying things out.'),
+    .describe('Maps claim values to roles. If several values match, the highest role applies. Roles are updated at each sign-in, except for linked local accounts.'),
+  default_role: RoleSchema.optional().describe('Role for users who match no entry in role_map. If not set, these users cannot sign in.'),
+  allow_insecure_issuer: z.boolean().default(false).describe('Allow an issuer URL without TLS, for testing. The issuer must be on a loopback address.'),
   ca_file: z
     .string()
     .min(1)
     .optional()
-    .describe('PEM: the authorities that the TLS certificate of the provider may come from, instead of those of the system.'),
+    .describe("Path of a PEM file with CA certificates for verifying the OIDC provider's TLS certificate. Replaces the system trust store."),
 });
 export type OidcConfig = z.output<typeof OidcConfigSchema>;

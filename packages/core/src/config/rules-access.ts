@@ -14,31 +14,31 @@ const checkIssuer = ({ issuer: value, allow_insecure_issuer: allowInsecure }: Oi
   const insecure = keyOf('allow_insecure_issuer');
   const problem = (rule: string, related: string[] = []): RuleProblem[] => [{ key, value, rule, related }];
   const url = URL.canParse(value) ? new URL(value) : null;
-  if (url === null || !['https:', 'http:'].includes(url.protocol)) return problem('must be the URL of the provider, for example https://id.example.com');
-  if (url.username !== '' || url.password !== '') return problem('must not hold a user or a password');
-  if (/[?#]/.test(value)) return problem('must end with the path: an issuer has no query and no fragment');
+  if (url === null || !['https:', 'http:'].includes(url.protocol)) return problem('must be the URL of the OIDC provider, for example https://id.example.com');
+  if (url.username !== '' || url.password !== '') return problem('must not contain a username or password');
+  if (/[?#]/.test(value)) return problem('must not contain a query string or fragment');
   if (url.protocol === 'https:') {
     if (!allowInsecure) return [];
-    return [{ key: insecure, value: allowInsecure, rule: `must be false: ${key} is https already`, related: [key] }];
+    return [{ key: insecure, value: allowInsecure, rule: `must be false because ${key} already uses https`, related: [key] }];
   }
-  if (!isLoopbackHost(url.hostname.replace(/^\[(.*)\]$/, '$1'))) return problem('must be https: whoever is on the way could sign in as anybody');
-  return allowInsecure ? [] : problem(`must be https; a provider on this very host may do without when ${insecure} is true`, [insecure]);
+  if (!isLoopbackHost(url.hostname.replace(/^\[(.*)\]$/, '$1'))) return problem('must use https; otherwise an attacker on the network could sign in as any user');
+  return allowInsecure ? [] : problem(`must use https. To allow http for a provider on this host, set ${insecure} to true`, [insecure]);
 };
 
 const checkSecret = ({ client_secret: secret, client_secret_path: path }: OidcConfig): RuleProblem[] => {
   const keys = { secret: keyOf('client_secret'), path: keyOf('client_secret_path') };
   if (secret === undefined || path === undefined) return [];
-  return [{ key: keys.secret, value: secret, rule: `must not be given beside ${keys.path}: at most one of the two`, related: [keys.path] }];
+  return [{ key: keys.secret, value: secret, rule: `cannot be set together with ${keys.path}`, related: [keys.path] }];
 };
 
 const checkScopes = ({ scopes: value }: OidcConfig): RuleProblem[] => {
   const problem = (rule: string): RuleProblem[] => [{ key: keyOf('scopes'), value, rule, related: [] }];
-  if (!/^[\x21\x23-\x5b\x5d-\x7e]+( [\x21\x23-\x5b\x5d-\x7e]+)*$/.test(value)) return problem('must be scopes separated by single spaces');
-  return value.split(' ').includes('openid') ? [] : problem('must contain openid: without it the provider does not say who somebody is');
+  if (!/^[\x21\x23-\x5b\x5d-\x7e]+( [\x21\x23-\x5b\x5d-\x7e]+)*$/.test(value)) return problem('must be a list of scopes separated by single spaces');
+  return value.split(' ').includes('openid') ? [] : problem('must include openid, which the provider requires to identify the user');
 };
 
 const checkRoles = ({ role_map: map, default_role: role }: OidcConfig): RuleProblem[] => {
   if (role !== undefined || Object.keys(map ?? {}).length > 0) return [];
-  const rule = `must name at least one value of the claim, unless ${keyOf('default_role')} is given: nobody could sign in`;
+  const rule = `must have at least one entry unless ${keyOf('default_role')} is set; otherwise no user could sign in`;
   return [{ key: keyOf('role_map'), value: map, rule, related: [keyOf('default_role')] }];
 };

@@ -14,7 +14,7 @@ export const checkBackupRules = (rules: BackupRules): RuleProblem[] => {
     problems.push({ key: `workers.backup.${key}`, value, rule, related: [] });
   };
   for (const key of ['interval', 'target_age'] as const) {
-    if (rules[key] <= 0) add(key, formatDuration(rules[key]), 'must be longer than zero');
+    if (rules[key] <= 0) add(key, formatDuration(rules[key]), 'must be greater than zero');
     if (rules[key] > LONGEST_MS) add(key, formatDuration(rules[key]), `must be at most ${formatDuration(LONGEST_MS)}`);
   }
   if (rules.retention < 1) add('retention', rules.retention, 'must be at least 1');
@@ -30,9 +30,9 @@ export const checkBackup = (config: Config): RuleProblem[] => {
 /** What is wrong with a directory of snapshots, on a replica with this configuration. */
 export const checkSnapshotDir = (dir: string, { data_dir, etcd }: Pick<Config, 'data_dir' | 'etcd'>): RuleProblem[] => {
   const problem = (rule: string, related: readonly string[] = []): RuleProblem[] => [{ key: 'workers.backup.dir', value: dir, rule, related }];
-  if (!isFullPath(dir)) return problem('must be the full path of a directory');
+  if (!isFullPath(dir)) return problem('must be an absolute directory path');
   if (isWithin(dir, etcd.data_dir ?? `${trimmed(data_dir)}/etcd`) || trimmed(dir) === trimmed(data_dir))
-    return problem('must lie outside the data of etcd, and not be data_dir itself: what is set aside or restored there would take the backups along', [
+    return problem('must not be data_dir itself or inside the etcd data directory, because a join or restore would move the backups along with the data', [
       'data_dir',
     ]);
   return [];

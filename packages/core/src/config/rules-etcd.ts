@@ -20,10 +20,10 @@ export const checkEtcd = ({ etcd }: Config): RuleProblem[] => [
 const peerUrlRule = (text: string): string | null => {
   const url = parsePlainUrl(text);
   if (!url) return 'must be https://host:port, for example https://10.0.0.12:2380, or auto';
-  if (url.scheme !== 'https') return 'must be https: peer traffic is always mutual TLS';
-  if (url.rest !== '') return `must end with the port: etcd refuses a path ("${url.rest}")`;
-  if (isWildcardHost(url.host)) return 'must name an address under which the other replicas reach this host';
-  if (url.port === 0) return 'must name a port: the other replicas connect to it';
+  if (url.scheme !== 'https') return 'must use https, because peer traffic always uses mutual TLS';
+  if (url.rest !== '') return `must not contain a path (found "${url.rest}")`;
+  if (isWildcardHost(url.host)) return 'must be an address that the other replicas can reach, not a wildcard address';
+  if (url.port === 0) return 'must specify a nonzero port';
   return null;
 };
 
@@ -36,9 +36,9 @@ const checkClientUrl = ({ client_url: value }: Etcd): RuleProblem[] => {
   const problem = (rule: string): RuleProblem[] => [{ key: 'etcd.client_url', value, rule, related: [] }];
   const url = parsePlainUrl(value);
   if (url?.rest !== '') return problem('must be https://host:port on a loopback address, for example https://127.0.0.1:2379');
-  if (url.scheme !== 'https') return problem('must be https: only this daemon may speak to its etcd, with its own certificate');
-  if (!isLoopbackHost(url.host)) return problem('must be on a loopback address (127.0.0.0/8, ::1 or localhost): nobody else speaks to this etcd');
-  if (url.port === 0) return problem('must name a port');
+  if (url.scheme !== 'https') return problem('must use https, because the daemon authenticates to etcd with a client certificate');
+  if (!isLoopbackHost(url.host)) return problem('must use a loopback address (127.0.0.0/8, ::1 or localhost), because only the local daemon connects to etcd');
+  if (url.port === 0) return problem('must specify a nonzero port');
   return [];
 };
 
@@ -52,8 +52,8 @@ const checkTimers = (etcd: Etcd): RuleProblem[] => {
   const heartbeatKey = 'etcd.heartbeat_interval';
   const electionKey = 'etcd.election_timeout';
   if (heartbeatMs === undefined && electionMs === undefined) return [];
-  if (heartbeatMs === undefined) return [{ key: heartbeatKey, value: undefined, rule: `must be given together with ${electionKey}`, related: [electionKey] }];
-  if (electionMs === undefined) return [{ key: electionKey, value: undefined, rule: `must be given together with ${heartbeatKey}`, related: [heartbeatKey] }];
+  if (heartbeatMs === undefined) return [{ key: heartbeatKey, value: undefined, rule: `must be set together with ${electionKey}`, related: [electionKey] }];
+  if (electionMs === undefined) return [{ key: electionKey, value: undefined, rule: `must be set together with ${heartbeatKey}`, related: [heartbeatKey] }];
   const problems: RuleProblem[] = [];
   if (heartbeatMs < HEARTBEAT_MIN_MS)
     problems.push({ key: heartbeatKey, value: formatDuration(heartbeatMs), rule: `must be at least ${HEARTBEAT_MIN_MS}ms`, related: [] });
@@ -61,11 +61,11 @@ const checkTimers = (etcd: Etcd): RuleProblem[] => {
     problems.push({
       key: electionKey,
       value: formatDuration(electionMs),
-      rule: `must be at most ${formatDuration(ELECTION_MAX_MS)}: etcd refuses more`,
+      rule: `must be at most ${formatDuration(ELECTION_MAX_MS)}, the maximum that etcd accepts`,
       related: [],
     });
   if (electionMs <= 5 * heartbeatMs) {
-    const rule = `must be more than 5 × ${heartbeatKey} (5 × ${formatDuration(heartbeatMs)} = ${formatDuration(5 * heartbeatMs)}): a few late heartbeats would depose the leader`;
+    const rule = `must be more than 5 × ${heartbeatKey} (5 × ${formatDuration(heartbeatMs)} = ${formatDuration(5 * heartbeatMs)}); otherwise a few late heartbeats would trigger an election`;
     problems.push({ key: electionKey, value: formatDuration(electionMs), rule, related: [heartbeatKey] });
   }
   return problems;
@@ -75,8 +75,8 @@ const checkTimers = (etcd: Etcd): RuleProblem[] => {
 const checkRestoreFrom = ({ mode, restore_from: value }: Etcd): RuleProblem[] => {
   const problem = (rule: string): RuleProblem[] => [{ key: 'etcd.restore_from', value, rule, related: ['etcd.mode'] }];
   if (value === undefined) return [];
-  if (mode !== 'single') return problem(`must not be given in etcd.mode ${mode}: one replica is restored in mode single, and the others join it`);
-  return value.startsWith('/') ? [] : problem('must be the full path of a snapshot');
+  if (mode !== 'single') return problem(`cannot be set when etcd.mode is ${mode}. Restore one replica in single mode, then join the others to it`);
+  return value.startsWith('/') ? [] : problem('must be the absolute path of an etcd snapshot file');
 };
 
 const KEY = 'etcd.initial_cluster';
@@ -85,15 +85,15 @@ const checkInitialCluster = (etcd: Etcd): RuleProblem[] => {
   const { mode, initial_cluster: value } = etcd;
   const related = ['etcd.mode'];
   if (mode === 'bootstrap' && value === undefined)
-    return [{ key: KEY, value, rule: 'is required in mode bootstrap: all members, "n0=https://10.0.0.10:2380,n1=https://10.0.0.11:2380"', related }];
+    return [{ key: KEY, value, rule: 'is required in bootstrap mode. List all members, for example "n0=https://10.0.0.10:2380,n1=https://10.0.0.11:2380"', related }];
   if (value === undefined) return [];
   const problems: RuleProblem[] = [];
   if (mode !== 'bootstrap') {
-    const why = mode === 'join' ? 'the list comes from the cluster' : 'a single replica starts alone and grows by joins';
-    problems.push({ key: KEY, value, rule: `must not be given in etcd.mode ${mode}: ${why}`, related });
+    const why = mode === 'join' ? 'a joining replica gets the member list from the cluster' : 'the first replica starts alone and the others join it later';
+    problems.push({ key: KEY, value, rule: `cannot be set when etcd.mode is ${mode}, because ${why}`, related });
   }
   const members = parseInitialCluster(value);
-  if (!members) return [...problems, { key: KEY, value, rule: 'must be name=https://host:port for each member, separated by commas', related: [] }];
+  if (!members) return [...problems, { key: KEY, value, rule: 'must be a comma-separated list with one name=https://host:port entry per member', related: [] }];
   problems.push(...checkEntries(members, value));
   if (mode === 'bootstrap') problems.push(...checkSelf(members, etcd));
   return problems;
@@ -102,9 +102,9 @@ const checkInitialCluster = (etcd: Etcd): RuleProblem[] => {
 const checkEntries = (members: readonly InitialMember[], value: string): RuleProblem[] => {
   const rules: string[] = [];
   for (const { name, peerUrl } of members) {
-    if (!MemberNameSchema.safeParse(name).success) rules.push(`"${name}" is not a member name: letters, digits, ".", "_", "-", at most 63`);
+    if (!MemberNameSchema.safeParse(name).success) rules.push(`"${name}" is not a valid member name (at most 63 letters, digits, ".", "_" or "-")`);
     const rule = peerUrlRule(peerUrl);
-    if (rule !== null) rules.push(`the URL of ${name}, "${peerUrl}", ${rule.replace(', or auto', '')}`);
+    if (rule !== null) rules.push(`the URL of ${name} ("${peerUrl}") ${rule.replace(', or auto', '')}`);
   }
   for (const name of repeated(members.map((member) => member.name))) rules.push(`the name ${name} appears more than once`);
   for (const url of repeated(members.map((member) => normalizeUrl(member.peerUrl)))) rules.push(`the URL ${url} appears more than once`);
@@ -119,13 +119,13 @@ const checkSelf = (members: readonly InitialMember[], etcd: Etcd): RuleProblem[]
       {
         key: KEY,
         value: etcd.initial_cluster,
-        rule: `must contain this member itself: etcd.name is ${etcd.name}, the list has ${members.map(({ name }) => name).join(', ')}`,
+        rule: `must include this member: etcd.name is ${etcd.name}, but the list contains ${members.map(({ name }) => name).join(', ')}`,
         related,
       },
     ];
   if (etcd.peer_url === 'auto' && isAutoForm(self.peerUrl)) return [];
   if (normalizeUrl(self.peerUrl) === normalizeUrl(etcd.peer_url)) return [];
-  return [{ key: 'etcd.peer_url', value: etcd.peer_url, rule: `must be the URL that ${KEY} gives to ${etcd.name}: ${self.peerUrl}`, related }];
+  return [{ key: 'etcd.peer_url', value: etcd.peer_url, rule: `must match the URL of ${etcd.name} in ${KEY} (${self.peerUrl})`, related }];
 };
 
 /** "auto" is an address with the default port: it can begin as what the list says, and follow the host from then on. */

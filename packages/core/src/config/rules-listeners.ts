@@ -34,15 +34,15 @@ const checkAdvertised = ({ listeners }: Config): RuleProblem[] =>
     const isPlainAllowed = name === 'public' && listeners.public.tls === 'off';
     const scheme = isPlainAllowed ? 'http(s)' : 'https';
     if (url === null || !path.test(url.rest) || url.port === 0) {
-      const rest = name === 'public' ? 'and the path of a proxy, if there is one' : 'without a path';
+      const rest = name === 'public' ? 'with an optional path prefix for a reverse proxy' : 'without a path';
       return [{ key, value, rule: `must be auto or ${scheme}://host:port ${rest}`, related: [] }];
     }
     const related = name === 'public' ? ['listeners.public.tls'] : [];
     if (url.scheme !== 'https' && !(isPlainAllowed && url.scheme === 'http')) {
-      const why = name === 'public' ? `listeners.public.tls is ${listeners.public.tls}` : 'replicas speak TLS only';
-      return [{ key, value, rule: `must be https: ${why}`, related }];
+      const why = name === 'public' ? `listeners.public.tls is ${listeners.public.tls}` : 'traffic between replicas always uses TLS';
+      return [{ key, value, rule: `must use https, because ${why}`, related }];
     }
-    if (isWildcardHost(url.host)) return [{ key, value, rule: 'must name an address under which others reach this listener', related: [] }];
+    if (isWildcardHost(url.host)) return [{ key, value, rule: 'must be an address that other hosts can reach, not a wildcard address', related: [] }];
     return [];
   });
 
@@ -50,7 +50,7 @@ const checkPublicTls = ({ listeners: { public: listener } }: Config): RuleProble
   if (listener.tls !== 'off' || listener.behind_proxy) return [];
   const address = parseAddress(listener.address);
   if (!address || isLoopbackHost(address.host)) return [];
-  const rule = `must be auto or files: listeners.public.address ${listener.address} is reachable from other hosts, and credentials would travel unencrypted. If a proxy ends TLS in front of it, set listeners.public.behind_proxy: true`;
+  const rule = `must be auto or files, because listeners.public.address ${listener.address} is reachable from other hosts and credentials would be sent unencrypted. If a reverse proxy terminates TLS, set listeners.public.behind_proxy: true`;
   return [{ key: 'listeners.public.tls', value: listener.tls, rule, related: ['listeners.public.address', 'listeners.public.behind_proxy'] }];
 };
 
@@ -59,13 +59,13 @@ const ProxySchema = z.union([z.ipv4(), z.ipv6(), z.cidrv4(), z.cidrv6()]);
 const checkProxies = ({ listeners: { public: listener } }: Config): RuleProblem[] => {
   const key = 'listeners.public.proxies';
   const wrong = itemsIn(listener.proxies).find((one) => !ProxySchema.safeParse(one).success);
-  if (wrong !== undefined) return [{ key, value: wrong, rule: 'must be an address or a network, for example 203.0.113.7 or 10.1.0.0/16', related: [] }];
+  if (wrong !== undefined) return [{ key, value: wrong, rule: 'must be an IP address or CIDR range, for example 203.0.113.7 or 10.1.0.0/16', related: [] }];
   if (listener.proxies === '' || listener.behind_proxy) return [];
   return [
     {
       key,
       value: listener.proxies,
-      rule: 'must not be given while listeners.public.behind_proxy is false: it would not be used',
+      rule: 'cannot be set unless listeners.public.behind_proxy is true',
       related: ['listeners.public.behind_proxy'],
     },
   ];
@@ -80,17 +80,17 @@ const checkPublicFiles = ({ listeners: { public: listener } }: Config): RuleProb
     return PUBLIC_FILES.filter((name) => listener[name] !== undefined).map((name) => ({
       key: keyOf(name),
       value: listener[name],
-      rule: `must not be given while listeners.public.tls is ${listener.tls}: it would not be used. Set listeners.public.tls: files`,
+      rule: `cannot be set when listeners.public.tls is ${listener.tls}. To use this file, set listeners.public.tls: files`,
       related,
     }));
   const missing = PUBLIC_FILES.filter((name) => listener[name] === undefined).map((name) => ({
     key: keyOf(name),
     value: undefined,
-    rule: 'is required while listeners.public.tls is files',
+    rule: 'is required when listeners.public.tls is files',
     related,
   }));
   if (missing.length > 0 || listener.cert_file !== listener.key_file) return missing;
-  return [{ key: keyOf('key_file'), value: listener.key_file, rule: 'must be another file than listeners.public.cert_file', related: [keyOf('cert_file')] }];
+  return [{ key: keyOf('key_file'), value: listener.key_file, rule: 'must not be the same file as listeners.public.cert_file', related: [keyOf('cert_file')] }];
 };
 
 /** `host` is null for "auto": the routable address, which is not known here. */
@@ -111,7 +111,7 @@ const checkPorts = ({ etcd, listeners }: Config): RuleProblem[] => {
       .map((earlier) => ({
         key: port.key,
         value: port.value,
-        rule: `must not use the port of ${earlier.key} (${earlier.value}) on the same address`,
+        rule: `must not use the same address and port as ${earlier.key} (${earlier.value})`,
         related: [earlier.key],
       })),
   );

@@ -11,7 +11,7 @@ export const checkOffSite = ({ workers: { backup } }: Config): RuleProblem[] => 
   if (pingUrl !== undefined) {
     problems.push(...checkPingUrl(pingUrl));
     const related = ['workers.backup.enabled'];
-    if (!enabled) problems.push({ key: PING, value: pingUrl, rule: 'needs workers.backup.enabled: nothing would ever be told', related });
+    if (!enabled) problems.push({ key: PING, value: pingUrl, rule: 'requires workers.backup.enabled, because the URL is only requested after a backup', related });
   }
   return problems;
 };
@@ -31,17 +31,17 @@ const safeUrl = (value: string): URL | null => {
 };
 
 export const checkPingUrl = (value: string): RuleProblem[] =>
-  safeUrl(value) === null ? [{ key: PING, value, rule: 'must be a URL with https, or with http on a loopback address', related: [] }] : [];
+  safeUrl(value) === null ? [{ key: PING, value, rule: 'must be an https URL (http is allowed only for loopback addresses)', related: [] }] : [];
 
 const checkEndpoint = ({ endpoint: value }: Pick<S3Config, 'endpoint'>): RuleProblem[] => {
   const problem = (rule: string): RuleProblem[] => [{ key: keyOf('endpoint'), value, rule, related: [] }];
   const url = safeUrl(value);
-  if (url === null) return problem('must be a URL with https, or with http on a loopback address: a snapshot is not for everybody on the way');
+  if (url === null) return problem('must be an https URL, so that backups are encrypted in transit (http is allowed only for loopback addresses)');
   if (url.username !== '' || url.password !== '')
-    return [{ key: keyOf('endpoint'), value: url.origin, rule: 'must not hold a user or a password: they have keys of their own', related: [] }];
+    return [{ key: keyOf('endpoint'), value: url.origin, rule: 'must not contain a username or password; use access_key_id and secret_access_key instead', related: [] }];
   return url.search === '' && url.hash === '' && url.pathname === '/'
     ? []
-    : problem('must end with the host or the port: bucket and prefix have keys of their own');
+    : problem('must not contain a path or query string; use bucket and prefix instead');
 };
 
 const checkNames = ({ bucket, prefix }: Pick<S3Config, 'bucket' | 'prefix'>): RuleProblem[] => {
@@ -50,20 +50,20 @@ const checkNames = ({ bucket, prefix }: Pick<S3Config, 'bucket' | 'prefix'>): Ru
     problems.push({
       key: keyOf('bucket'),
       value: bucket,
-      rule: 'must be 3 to 63 lower-case letters, digits, dots or dashes, as buckets are named',
+      rule: 'must be a valid bucket name (3 to 63 lowercase letters, digits, dots or hyphens)',
       related: [],
     });
   if (prefix !== '' && !/^([A-Za-z0-9!_.*'()-]+\/)+$/.test(prefix))
-    problems.push({ key: keyOf('prefix'), value: prefix, rule: 'must be empty, or words that each end with a slash: "backups/quorate/"', related: [] });
+    problems.push({ key: keyOf('prefix'), value: prefix, rule: 'must be empty or a relative path that ends with a slash, for example "backups/quorate/"', related: [] });
   if (prefix.split('/').some((part) => part === '.' || part === '..'))
-    problems.push({ key: keyOf('prefix'), value: prefix, rule: 'must not have "." or ".." for a word', related: [] });
+    problems.push({ key: keyOf('prefix'), value: prefix, rule: 'must not contain "." or ".." as a path segment', related: [] });
   return problems;
 };
 
 const checkSecret = ({ secret_access_key: secret, secret_access_key_path: path }: S3Config): RuleProblem[] => {
   const keys = { secret: keyOf('secret_access_key'), path: keyOf('secret_access_key_path') };
   if (secret !== undefined && path !== undefined)
-    return [{ key: keys.secret, value: secret, rule: `must not be given beside ${keys.path}: exactly one of the two`, related: [keys.path] }];
+    return [{ key: keys.secret, value: secret, rule: `cannot be set together with ${keys.path}`, related: [keys.path] }];
   if (secret !== undefined || path !== undefined) return [];
-  return [{ key: keys.path, value: undefined, rule: `is required, or ${keys.secret}: exactly one of the two`, related: [keys.secret] }];
+  return [{ key: keys.path, value: undefined, rule: `is required unless ${keys.secret} is set`, related: [keys.secret] }];
 };

@@ -30,7 +30,7 @@ export const checkRules = (config: Config): RuleProblem[] => [
   ...checkOffSite(config),
 ];
 
-const CP_URL_RULE = 'must be https://host:port of a replica listener (port 8443 by default), several separated by commas';
+const CP_URL_RULE = 'must be a comma-separated list of replica listener URLs (https://host:port, port 8443 by default)';
 /** Bounds of cluster_join.timeout. */
 const JOIN_TIMEOUT_MS = { min: 1000, max: 3_600_000 };
 
@@ -40,14 +40,14 @@ const checkClusterJoin = ({ etcd, cluster_join: join }: Config): RuleProblem[] =
   const isJoin = etcd.mode === 'join';
   if (join) return [...checkCpUrl(join), ...checkFingerprint(join, isJoin), ...checkToken(join, isJoin), ...checkJoinTimeout(join)];
   if (!isJoin) return [];
-  return [{ key: 'cluster_join', value: undefined, rule: 'is required in mode join: cp_url, ca_fingerprint, and token_path or token', related: ['etcd.mode'] }];
+  return [{ key: 'cluster_join', value: undefined, rule: 'is required in join mode. Set cp_url, ca_fingerprint, and either token_path or token', related: ['etcd.mode'] }];
 };
 
 const checkCpUrl = ({ cp_url: value }: JoinBlock): RuleProblem[] => {
   const problem = (rule: string): RuleProblem[] => [{ key: 'cluster_join.cp_url', value, rule, related: [] }];
   const urls = value.split(',').map((text) => parsePlainUrl(text.trim()));
   if (urls.some((url) => url === null || url.rest !== '')) return problem(CP_URL_RULE);
-  if (urls.some((url) => url?.scheme !== 'https')) return problem(`must be https: the token travels over it; ${CP_URL_RULE}`);
+  if (urls.some((url) => url?.scheme !== 'https')) return problem(`must use https to protect the join token. The value ${CP_URL_RULE}`);
   return [];
 };
 
@@ -55,25 +55,25 @@ const checkFingerprint = ({ ca_fingerprint: value }: JoinBlock, isJoin: boolean)
   const key = 'cluster_join.ca_fingerprint';
   if (value !== undefined) return isFingerprint(value) ? [] : [{ key, value, rule: FINGERPRINT_RULE, related: [] }];
   if (!isJoin) return [];
-  return [{ key, value, rule: 'is required in mode join: without it anybody could pose as the cluster and take the token', related: ['etcd.mode'] }];
+  return [{ key, value, rule: 'is required in join mode; otherwise an attacker could impersonate the cluster and steal the join token', related: ['etcd.mode'] }];
 };
 
 const checkToken = ({ token, token_path: path }: JoinBlock, isJoin: boolean): RuleProblem[] => {
   const keys = { token: 'cluster_join.token', path: 'cluster_join.token_path' };
   const problems: RuleProblem[] = [];
   if (token !== undefined && path !== undefined)
-    problems.push({ key: keys.token, value: token, rule: `must not be given beside ${keys.path}: exactly one of the two`, related: [keys.path] });
+    problems.push({ key: keys.token, value: token, rule: `cannot be set together with ${keys.path}`, related: [keys.path] });
   if (token === undefined && path === undefined && isJoin)
     problems.push({
       key: keys.path,
       value: undefined,
-      rule: `is required in mode join, or ${keys.token}: exactly one of the two`,
+      rule: `is required in join mode unless ${keys.token} is set`,
       related: ['etcd.mode', keys.token],
     });
   if (token !== undefined && !parseJoinToken(token).ok)
-    problems.push({ key: keys.token, value: token, rule: 'is not a join token (qrt_join_…), or a character of it is wrong: copy it again', related: [] });
+    problems.push({ key: keys.token, value: token, rule: 'is not a valid join token (qrt_join_…); check that you copied the whole token correctly', related: [] });
   if (path?.startsWith('qrt_'))
-    problems.push({ key: keys.path, value: path, rule: 'must be the path of a file that holds the token, not the token', related: [] });
+    problems.push({ key: keys.path, value: path, rule: 'must be the path of a file that contains the token, not the token itself', related: [] });
   return problems;
 };
 
@@ -88,14 +88,14 @@ const checkFiles = ({ data_dir, etcd, cluster_ca: ca }: Config): RuleProblem[] =
     problems.push({
       key: 'etcd.data_dir',
       value: etcd.data_dir,
-      rule: 'must not be data_dir itself: it is set aside as a whole when this host joins a cluster',
+      rule: 'must not be data_dir itself, because the whole etcd data directory is moved when this host joins a cluster',
       related: ['data_dir'],
     });
   if (ca.cert_file !== undefined && ca.cert_file === ca.key_file)
     problems.push({
       key: 'cluster_ca.key_file',
       value: ca.key_file,
-      rule: 'must be another file than cluster_ca.cert_file',
+      rule: 'must not be the same file as cluster_ca.cert_file',
       related: ['cluster_ca.cert_file'],
     });
   if ((ca.cert_file === undefined) !== (ca.key_file === undefined)) {
@@ -103,7 +103,7 @@ const checkFiles = ({ data_dir, etcd, cluster_ca: ca }: Config): RuleProblem[] =
     problems.push({
       key: `cluster_ca.${missing}`,
       value: undefined,
-      rule: `must be given together with cluster_ca.${given}`,
+      rule: `must be set together with cluster_ca.${given}`,
       related: [`cluster_ca.${given}`],
     });
   }
@@ -122,7 +122,7 @@ const checkMembership = ({ membership }: Config): RuleProblem[] => {
     problems.push({
       key: 'membership.evict_after',
       value: formatDuration(evict),
-      rule: `must be longer than membership.promote_interval (${formatDuration(tick)}): a learner would be removed before it could be promoted`,
+      rule: `must be longer than membership.promote_interval (${formatDuration(tick)}); otherwise a learner would be evicted before it could be promoted`,
       related: ['membership.promote_interval'],
     });
   return problems;
@@ -132,7 +132,7 @@ const checkPools = ({ workers: { pools } }: Config): RuleProblem[] =>
   itemsIn(pools).flatMap((path) =>
     path.startsWith('/') && !path.split('/').includes('..')
       ? []
-      : [{ key: 'workers.pools', value: path, rule: 'must be the full path of a directory', related: [] }],
+      : [{ key: 'workers.pools', value: path, rule: 'must be an absolute directory path', related: [] }],
   );
 
 const trimSlash = (path: string): string => path.replace(/\/+$/, '');

@@ -8,19 +8,19 @@ export const VirtualSchema = z.strictObject({
     .string()
     .max(128)
     .describe(
-      'The address of the cluster, or one of IPv4 and one of IPv6 with a comma between them. The same on all replicas. A prefix such as /24 is allowed and not used.',
+      'The virtual IP, or one IPv4 and one IPv6 address separated by a comma. A prefix length such as /24 is accepted but ignored. Use the same value on all replicas.',
     ),
   interface: z
     .string()
-    .regex(/^[A-Za-z0-9_][A-Za-z0-9_.-]{0,14}$/, 'the name of an interface has up to 15 letters, digits, ".", "_" or "-"')
+    .regex(/^[A-Za-z0-9_][A-Za-z0-9_.-]{0,14}$/, 'must be an interface name of at most 15 letters, digits, ".", "_" or "-"')
     .optional()
-    .describe('Where the active replica puts it.'),
+    .describe('Network interface to which the active replica adds the virtual IP.'),
   script: z
     .string()
-    .startsWith('/', 'the full path of a program')
+    .startsWith('/', 'must be the absolute path of an executable')
     .optional()
-    .describe('Moves the address in the place of Quorate: called with "add" or "remove", the interface and one address.'),
-  load_balanced: z.boolean().default(false).describe('A balancer holds the address, and asks /v1/health/active where to send what comes there.'),
+    .describe('Script that manages the virtual IP instead of Quorate. Its arguments are "add" or "remove", the interface and one address.'),
+  load_balanced: z.boolean().default(false).describe('Set to true if an external load balancer owns the virtual IP and uses /v1/health/active to find the active replica.'),
 });
 export type Virtual = z.infer<typeof VirtualSchema>;
 
@@ -46,18 +46,18 @@ export const checkVirtual = ({ virtual_ip: virtual, etcd, listeners }: Around): 
   const addresses = virtualAddresses(virtual);
   const families = new Set(addresses.map((address) => address.includes(':')));
   if (addresses.length === 0 || families.size !== itemsIn(virtual.address).length || addresses.some((one) => isLoopbackHost(one) || isWildcardHost(one)))
-    return problem('address', 'must be an IP address that other hosts can reach, or one of IPv4 and one of IPv6 with a comma between them');
+    return problem('address', 'must be an IP address that other hosts can reach, or one IPv4 and one IPv6 address separated by a comma');
   if (addresses.includes(canonicalAddress(parsePlainUrl(etcd.peer_url)?.host ?? '') ?? ''))
-    return problem('address', 'must not be the address of etcd.peer_url: it moves from host to host', ['etcd.peer_url']);
+    return problem('address', 'must differ from the address in etcd.peer_url, because the virtual IP moves between hosts', ['etcd.peer_url']);
   if (virtual.load_balanced)
     return virtual.interface === undefined && virtual.script === undefined
       ? []
-      : problem('load_balanced', 'must not be given beside virtual_ip.interface or virtual_ip.script: the balancer holds the address', [
+      : problem('load_balanced', 'cannot be set together with virtual_ip.interface or virtual_ip.script, because the load balancer owns the address', [
           'virtual_ip.interface',
           'virtual_ip.script',
         ]);
-  if (virtual.interface === undefined) return problem('interface', 'is required, unless virtual_ip.load_balanced is true', ['virtual_ip.load_balanced']);
+  if (virtual.interface === undefined) return problem('interface', 'is required unless virtual_ip.load_balanced is true', ['virtual_ip.load_balanced']);
   const listensOn = parseAddress(listeners.public.address)?.host ?? '::';
   const isHeard = virtual.script !== undefined || listensOn === '::' || (listensOn === '0.0.0.0' && !families.has(true));
-  return isHeard ? [] : problem('address', 'would not be answered: listeners.public.address must be every address, "[::]:8080"', ['listeners.public.address']);
+  return isHeard ? [] : problem('address', 'requires listeners.public.address to listen on all addresses, for example "[::]:8080"', ['listeners.public.address']);
 };

@@ -192,7 +192,7 @@ const addHooks = (fastify: FastifyInstance, { logger, headers }: AppOptions, clo
   fastify.addHook('onRequest', (request, reply, done) => {
     reply.headers(usual).header('x-request-id', request.id);
     if (request.headers.host === undefined && request.raw.httpVersion === '1.1' && request.routeOptions.config.alwaysAnswers !== true)
-      return done(new AppError('INVALID_INPUT', { message: 'the header Host is missing' }));
+      return done(new AppError('INVALID_INPUT', { message: 'the Host header is missing' }));
     if (!closing.aborted) return done();
     reply.header('connection', 'close');
     done(request.routeOptions.config.alwaysAnswers === true ? undefined : closing.reason);
@@ -203,7 +203,7 @@ const addHooks = (fastify: FastifyInstance, { logger, headers }: AppOptions, clo
     // The route, not the URL: a query string may hold what nobody should read.
     logger.debug(
       { method, route: request.routeOptions.url ?? null, status: reply.statusCode, durationMs: Math.round(reply.elapsedTime), requestId: id, from: ip },
-      'request answered',
+      'request completed',
     );
     done();
   });

@@ -41,10 +41,10 @@ export const refuseConnection = (error: Error & { readonly code?: string }, sock
   ];
   socket.end(`${head.join('\r\n')}\r\n\r\n${body}`, () => socket.destroy());
 };
-const NO_HTTP = new AppError('INVALID_INPUT', { message: 'this is no HTTP request' });
+const NO_HTTP = new AppError('INVALID_INPUT', { message: 'the request is not valid HTTP' });
 const BROKEN: ReadonlyMap<string, AppError> = new Map([
-  ['HPE_HEADER_OVERFLOW', new AppError('HEADERS_TOO_LARGE', { message: 'the headers are larger than 16 KiB' })],
-  ['ERR_HTTP_REQUEST_TIMEOUT', new AppError('REQUEST_TOO_SLOW', { message: 'the request did not arrive in time' })],
+  ['HPE_HEADER_OVERFLOW', new AppError('HEADERS_TOO_LARGE', { message: 'the request headers are larger than 16 KiB' })],
+  ['ERR_HTTP_REQUEST_TIMEOUT', new AppError('REQUEST_TOO_SLOW', { message: 'timed out while reading the request' })],
 ]);
 
 /** Headers that belong to an error, whatever the edge. */
@@ -57,7 +57,7 @@ export const headersOf = (error: AppError): Readonly<Record<string, string>> => 
 /** Logs what failed: an unexpected error with its whole chain, an expected one at debug. */
 export const logFailure = (logger: Logger, error: AppError, fields: Readonly<Record<string, unknown>>): void => {
   if (error.code === 'INTERNAL' || error.code === 'RECORD_UNREADABLE') logger.error({ ...fields, err: error }, 'request failed');
-  else logger.debug({ ...fields, code: error.code, reason: errorChain(error).join(': ') }, 'request refused');
+  else logger.debug({ ...fields, code: error.code, reason: errorChain(error).join(': ') }, 'request rejected');
 };
 
 /** What a request failed of, in our own words: Fastify's codes become ours. */
@@ -65,10 +65,10 @@ export const requestErrorOf = (error: unknown): AppError => {
   if (error instanceof AppError) return error;
   if (isZodError(error)) return inputError(error);
   const { code, statusCode } = fastifyFacts(error);
-  if (code === 'FST_ERR_CTP_BODY_TOO_LARGE') return new AppError('PAYLOAD_TOO_LARGE', { message: 'the body is larger than this call takes' });
-  if (code === 'FST_ERR_CTP_INVALID_MEDIA_TYPE') return new AppError('UNSUPPORTED_MEDIA_TYPE', { message: 'the body is not declared as JSON' });
-  if (code === 'FST_ERR_BAD_URL' || code === 'FST_ERR_MAX_PARAM_LENGTH') return new AppError('INVALID_INPUT', { message: 'the path is not valid' });
-  if (code.startsWith('FST_ERR_CTP_') || statusCode === 400) return new AppError('INVALID_INPUT', { message: 'the body is not valid JSON' });
+  if (code === 'FST_ERR_CTP_BODY_TOO_LARGE') return new AppError('PAYLOAD_TOO_LARGE', { message: 'the request body exceeds the size limit of this endpoint' });
+  if (code === 'FST_ERR_CTP_INVALID_MEDIA_TYPE') return new AppError('UNSUPPORTED_MEDIA_TYPE', { message: 'the Content-Type of the request body must be application/json' });
+  if (code === 'FST_ERR_BAD_URL' || code === 'FST_ERR_MAX_PARAM_LENGTH') return new AppError('INVALID_INPUT', { message: 'the request path is invalid' });
+  if (code.startsWith('FST_ERR_CTP_') || statusCode === 400) return new AppError('INVALID_INPUT', { message: 'the request body is not valid JSON' });
   return appErrorOf(error);
 };
 

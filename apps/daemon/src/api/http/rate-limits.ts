@@ -33,7 +33,7 @@ export const registerRateLimits = async (
     timeWindow: WINDOW_MS,
     allowList: (request) => isExempt(request),
     errorResponseBuilder: (_request, { ttl }) =>
-      new AppError('RATE_LIMITED', { message: 'too many requests from this address', data: { retryAfterSeconds: Math.ceil(ttl / 1000) } }),
+      new AppError('RATE_LIMITED', { message: 'too many requests from this IP address', data: { retryAfterSeconds: Math.ceil(ttl / 1000) } }),
   });
   // Not the plugin's own hook: that works out the address, and takes three promises, also for whom it then lets pass.
   const limitStranger = fastify.rateLimit();

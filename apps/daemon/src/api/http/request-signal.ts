@@ -27,7 +27,7 @@ export const briefSignal = (reply: FastifyReply): AbortSignal => {
 const abortWhenCut = ({ raw }: FastifyReply, controller: AbortController, onAnswered?: () => void): AbortSignal => {
   raw.on('close', () => {
     if (raw.writableFinished) onAnswered?.();
-    else controller.abort(new DOMException('the client went away', 'AbortError'));
+    else controller.abort(new DOMException('the client disconnected', 'AbortError'));
   });
   return controller.signal;
 };

@@ -61,10 +61,10 @@ const listenTcp = async (fastify: FastifyInstance, address: { readonly host: str
 
 const hintFor = (error: unknown): string => {
   const code = error instanceof Error && 'code' in error ? error.code : '';
-  if (code === 'EADDRINUSE') return 'Another program listens there. Stop it, or choose another address in the configuration.';
-  if (code === 'EADDRNOTAVAIL') return 'This host does not have that address. Choose one that it has ("ip addr" lists them).';
-  if (code === 'EACCES') return 'Ports below 1024 need root or CAP_NET_BIND_SERVICE. Choose a higher port, or grant it.';
-  return 'Free the address or choose another one in the configuration.';
+  if (code === 'EADDRINUSE') return 'Another process is using this address. Stop that process, or configure a different address.';
+  if (code === 'EADDRNOTAVAIL') return 'This IP address is not assigned to this host. Run "ip addr" to list the available addresses.';
+  if (code === 'EACCES') return 'Ports below 1024 require root or CAP_NET_BIND_SERVICE. Use a higher port, or grant the capability.';
+  return 'Make sure that the address is available, or configure a different address.';
 };
 
 declare module 'fastify' {

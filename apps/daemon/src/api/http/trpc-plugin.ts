@@ -28,7 +28,7 @@ export const registerTrpc = async (fastify: FastifyInstance, deps: TrpcDeps): Pr
         const context = await deps.context(req);
         // One key stands for one change: with several calls it would say nothing about any of them.
         if (context.idempotencyKey !== null && info.calls.length > 1)
-          throw new AppError('INVALID_INPUT', { message: 'an Idempotency-Key belongs to one call: send this call without the others' });
+          throw new AppError('INVALID_INPUT', { message: 'the Idempotency-Key header cannot be used with a batch of calls; send the call on its own' });
         return context;
       },
       responseMeta: ({ errors }) => {
@@ -75,7 +75,7 @@ const LARGEST_BODY_BYTES = Math.max(BODY_LIMIT_BYTES, ...BODY_LIMITS.values());
 /** Throws PAYLOAD_TOO_LARGE. Several calls at once have no more than one that says nothing. */
 const checkBody = (request: FastifyRequest, bytes: number): void => {
   const { path = '' } = request.params as { readonly path?: string };
-  if (bytes > (BODY_LIMITS.get(path) ?? BODY_LIMIT_BYTES)) throw new AppError('PAYLOAD_TOO_LARGE', { message: 'the body is larger than this call takes' });
+  if (bytes > (BODY_LIMITS.get(path) ?? BODY_LIMIT_BYTES)) throw new AppError('PAYLOAD_TOO_LARGE', { message: 'the request body exceeds the size limit of this endpoint' });
 };
 
 /** Lower case, as Node gives header names. */
@@ -87,5 +87,5 @@ export const idempotencyKeyOf = (request: FastifyRequest): string | null => {
   const header = request.headers[HEADER];
   if (header === undefined) return null;
   if (typeof header === 'string' && KEY.test(header)) return header;
-  throw new AppError('INVALID_INPUT', { message: 'the header Idempotency-Key must be 1 to 128 printable ASCII characters without spaces' });
+  throw new AppError('INVALID_INPUT', { message: 'the Idempotency-Key header must be 1 to 128 printable ASCII characters without spaces' });
 };

@@ -22,7 +22,7 @@ export const registerAuditExport = (fastify: FastifyInstance, deps: { readonly c
     const signal = requestSignal(reply);
     const getRawInput = async () => ({ limit: 1 });
     await callTRPCProcedure({ router: appRouter, path: 'audit.list', type: 'query', ctx, signal, getRawInput, batchIndex: 0 });
-    if (ctx.services === null) throw new AppError('STARTING', { message: 'this replica does not serve yet' });
+    if (ctx.services === null) throw new AppError('STARTING', { message: 'this replica is still starting' });
     const name = `audit-${new Date().toISOString().slice(0, 10)}.ndjson`;
     reply.type('application/x-ndjson').header('content-disposition', `attachment; filename="${name}"`);
     // A failure on the way cuts the connection: a copy that is not whole must not look whole.

@@ -26,14 +26,14 @@ export const renderClientTypes = (): string => {
   return [
     `export type ErrorCode = ${union(Object.keys(errorTable).map((code) => JSON.stringify(code)))};`,
     '',
-    '/** Every call, by noun and verb. */',
+    '/** All API procedures, grouped by resource. */',
     `export type QuorateApi = ${treeText(api)};`,
     '',
-    '/** Throws INVALID_INPUT for a missing or false address. */',
+    '/** Creates a client. Throws INVALID_INPUT if an endpoint is missing or invalid. */',
     'export declare const createQuorateClient: (options: QuorateClientOptions) => QuorateClient<QuorateApi>;',
-    '/** The error behind whatever a call threw. `data.requestId` names the request in the log of the replica. */',
+    "/** Converts anything thrown by a call to a QuorateError. `data.requestId` identifies the request in the replica's log. */",
     'export declare const toClientError: (thrown: unknown) => QuorateError<ErrorCode>;',
-    '/** Runs jobs of your own kinds until the signal aborts; resolves when everything was handed back. */',
+    '/** Runs jobs of custom kinds until the signal aborts. Resolves after all unfinished jobs have been released. */',
     'export declare const runWorker: (options: WorkerOptions) => Promise<void>;',
     '',
   ].join('\n');

@@ -50,12 +50,12 @@ export const registerConsoleSocket = (app: App, deps: ConsoleDeps): void => {
   fastify.get(routeOf(CONSOLE_SOCKET_PATH), async (request, reply) => {
     const { services, machine, kind, refusal } = await admit(deps, reply);
     const head = heads.get(request.raw);
-    if (head === undefined) throw new AppError('INVALID_INPUT', { message: 'this is a WebSocket', hint: 'Open it with "quorate vm console", or on the page.' });
+    if (head === undefined) throw new AppError('INVALID_INPUT', { message: 'this endpoint requires a WebSocket connection', hint: 'Open the console with "quorate vm console" or in the dashboard.' });
     app.signedIn(request);
     const { socket } = request.raw;
     const over = new AbortController();
-    socket.once('close', () => over.abort(new AppError('CANCELLED', { message: 'the viewer has left' })));
-    if (socket.destroyed) throw new AppError('CANCELLED', { message: 'the viewer has left' });
+    socket.once('close', () => over.abort(new AppError('CANCELLED', { message: 'the console client disconnected' })));
+    if (socket.destroyed) throw new AppError('CANCELLED', { message: 'the console client disconnected' });
     const { WebSocketServer } = await import('ws');
     const guest = await services.consoles.open(machine, kind, over.signal);
     reply.hijack();
@@ -76,24 +76,24 @@ export const registerConsoleSocket = (app: App, deps: ConsoleDeps): void => {
 /** Throws why not. `refusal` tells later why no longer. */
 const admit = async (deps: ConsoleDeps, reply: FastifyReply) => {
   const { request } = reply;
-  if (deps.isForeign(request)) throw new AppError('CROSS_SITE', { message: 'another site asked for this console' });
+  if (deps.isForeign(request)) throw new AppError('CROSS_SITE', { message: 'cross-site requests cannot open a console' });
   const ctx = await deps.context(request);
   const input = { ...(request.query as object), ...(request.params as object) };
   const offered = (request.headers['sec-websocket-protocol'] ?? '').split(/ *, */);
   const ticket = ticketAmong(offered) ?? ticketAmong(((await askProcedure({ ctx, path: 'vms.console', input }, reply)) as VmConsole).protocols);
   const { services } = ctx;
-  if (services === null) throw new AppError('STARTING', { message: 'this replica does not serve yet' });
+  if (services === null) throw new AppError('STARTING', { message: 'this replica is still starting' });
   const asked = VmConsoleInputSchema.parse(input);
   // Before anything is read: strangers get this far.
   const holder = services.authenticate.byTicket(ticket ?? '', consolePurpose(asked), originOf(request));
   if (holder === null)
-    throw new AppError('FORBIDDEN', { message: 'this ticket is not good for this console', hint: `Ask for one: POST /v1/vms/${asked.name}/console.` });
+    throw new AppError('FORBIDDEN', { message: 'the ticket is not valid for this console', hint: `Request a ticket with POST /v1/vms/${asked.name}/console.` });
   const refusal = (): AppError | null => whyNot(holder());
   const refused = refusal();
   if (refused !== null) throw refused;
   const machine = await services.consoles.find(asked.name, ctx.closing);
   if (!(await services.authenticate.spendTicket(ticket ?? '', ctx.closing)))
-    throw new AppError('FORBIDDEN', { message: 'this console ticket was already used', hint: `Request a new ticket: POST /v1/vms/${asked.name}/console.` });
+    throw new AppError('FORBIDDEN', { message: 'this console ticket was already used', hint: `Request a new ticket with POST /v1/vms/${asked.name}/console.` });
   return { services, machine, kind: asked.kind, refusal };
 };
 
@@ -101,7 +101,7 @@ const ticketAmong = (protocols: readonly string[]): string | undefined => protoc
 
 const whyNot = (actor: Actor | null): AppError | null =>
   actor === null
-    ? new AppError('SESSION_EXPIRED', { message: 'the session or token that opened this console has ended' })
+    ? new AppError('SESSION_EXPIRED', { message: 'the session or API token that opened this console has expired or was revoked' })
     : refusalOf(actor, { access: 'operator', scope: 'vms' });
 
 /** Bytes both ways, each no faster than the other end takes them. Gives what looks whether it may go on, and ends it if not. */

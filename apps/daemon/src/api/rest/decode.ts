@@ -22,8 +22,8 @@ export const decodersOf = (input: z.ZodObject | null): Decoders => {
 export const decodeParams = (raw: Readonly<Record<string, unknown>>, decoders: Decoders): Record<string, unknown> => {
   const entries = Object.entries(raw).map(([name, text]) => {
     const decode = decoders.get(name);
-    if (decode === undefined) throw new AppError('INVALID_INPUT', { message: `there is no parameter "${printable(name)}"` });
-    if (typeof text !== 'string') throw new AppError('INVALID_INPUT', { message: `${name}: given more than once` });
+    if (decode === undefined) throw new AppError('INVALID_INPUT', { message: `unknown parameter "${printable(name)}"` });
+    if (typeof text !== 'string') throw new AppError('INVALID_INPUT', { message: `${name}: specified more than once` });
     return [name, decode(text)] as const;
   });
   return Object.fromEntries(entries);
@@ -32,7 +32,7 @@ export const decodeParams = (raw: Readonly<Record<string, unknown>>, decoders: D
 /** Two sources of one input. Throws INVALID_INPUT when both name the same member: nobody can say which one was meant. */
 export const mergeInputs = (first: Readonly<Record<string, unknown>>, second: Readonly<Record<string, unknown>>): Record<string, unknown> => {
   const twice = Object.keys(second).find((name) => Object.hasOwn(first, name));
-  if (twice !== undefined) throw new AppError('INVALID_INPUT', { message: `${printable(twice)}: given more than once` });
+  if (twice !== undefined) throw new AppError('INVALID_INPUT', { message: `${printable(twice)}: specified more than once` });
   // A spread defines members; assignment would let "__proto__" change the object instead.
   return { ...first, ...second };
 };
@@ -44,16 +44,16 @@ const decoderOf = (name: string, type: unknown): Decode => {
     case 'integer':
       return (text) => {
         if (INTEGER.test(text) && Number.isSafeInteger(Number(text))) return Number(text);
-        throw new AppError('INVALID_INPUT', { message: `${name}: a whole number is expected` });
+        throw new AppError('INVALID_INPUT', { message: `${name}: must be an integer` });
       };
     case 'boolean':
       return (text) => {
         if (text === 'true' || text === 'false') return text === 'true';
-        throw new AppError('INVALID_INPUT', { message: `${name}: "true" or "false" is expected` });
+        throw new AppError('INVALID_INPUT', { message: `${name}: must be "true" or "false"` });
       };
     default:
       return () => {
-        throw new AppError('INVALID_INPUT', { message: `${name}: belongs into the body` });
+        throw new AppError('INVALID_INPUT', { message: `${name}: must be sent in the request body` });
       };
   }
 };

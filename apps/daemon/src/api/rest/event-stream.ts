@@ -24,7 +24,7 @@ const BEAT_MS = 2_000;
 /** Comments in long silences, and at a failure one `problem` event. What is no event ends no block: many clients hand out an empty event for one without data. */
 export const restDialect = (requestId: string): Dialect => ({
   opening: 'retry: 1000\n',
-  ping: ': still here\n',
+  ping: ': keepalive\n',
   ending: '',
   failure: (error) => `event: problem\ndata: ${JSON.stringify(toProblem(appErrorOf(error), requestId))}\n\n`,
 });

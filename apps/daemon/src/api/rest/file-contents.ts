@@ -38,6 +38,6 @@ const read = async (deps: BytesDeps, request: FastifyRequest) => {
   const { name } = z.object({ name: FileNameSchema }).parse(request.params);
   const query = z.object({ ticket: z.string().max(200).optional(), sha256: Sha256Schema.optional(), offset: z.coerce.number().int().min(0).default(0) });
   const asked = query.parse(request.query);
-  if (ctx.services === null) throw new AppError('STARTING', { message: 'this replica does not serve yet' });
+  if (ctx.services === null) throw new AppError('STARTING', { message: 'this replica is still starting' });
   return { ctx, files: ctx.services.files, name, ...asked };
 };

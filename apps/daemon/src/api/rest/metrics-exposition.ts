@@ -18,7 +18,7 @@ export const registerMetricsExposition = (fastify: FastifyInstance, deps: { read
     const getRawInput = async () => ({ span: '30m' });
     const signal = requestSignal(reply);
     await callTRPCProcedure({ router: appRouter, path: 'metrics.history', type: 'query', ctx, signal, getRawInput, batchIndex: 0 });
-    if (ctx.services === null) throw new AppError('STARTING', { message: 'this replica does not serve yet' });
+    if (ctx.services === null) throw new AppError('STARTING', { message: 'this replica is still starting' });
     const { contentType, text } = await ctx.services.metrics.exposition();
     return reply.header('content-type', contentType).send(text);
   });

@@ -21,7 +21,7 @@ export const openApiDocument = (): Json => ({
   info: {
     title: 'Quorate',
     version: QUORATE_VERSION,
-    description: 'Every replica serves this API. Each call names the role it needs; health routes and this document need none.',
+    description: 'Every replica serves this API. Each operation states the role that it requires. The health endpoints and this document require no authentication.',
     license: { name: 'Apache-2.0', identifier: 'Apache-2.0' },
   },
   security: [{ bearer: [] }],
@@ -34,13 +34,13 @@ export const openApiDocument = (): Json => ({
         type: 'apiKey',
         in: 'cookie',
         name: '__Host-quorate-session',
-        description: 'Of a browser at its own origin; without TLS: quorate-session.',
+        description: 'Browser session cookie, accepted only from the same origin. Without TLS, the cookie is named quorate-session.',
       },
     },
     schemas: { Problem: problemSchema() },
     responses: {
       Problem: {
-        description: 'Refused. `code` is stable, `hint` says what to do.',
+        description: 'The request failed. `code` is a stable error code, and `hint` suggests a fix.',
         content: { [PROBLEM_TYPE]: { schema: { $ref: '#/components/schemas/Problem' } } },
       },
     },
@@ -54,31 +54,31 @@ const paths = (): Json => {
   for (const route of HEALTH_ROUTES) add(route.path, 'get', healthOperation(route));
   add(AUDIT_EXPORT_PATH, 'get', {
     operationId: 'audit.export',
-    summary: 'Export the whole audit log, oldest entry first, one JSON object a line',
+    summary: 'Export the audit log as newline-delimited JSON, oldest entry first',
     description: accessWords({ access: 'operator', scope: 'audit' }),
     tags: ['audit'],
     responses: {
-      200: { description: 'The log.', content: { 'application/x-ndjson': { schema: { type: 'string' } } } },
+      200: { description: 'The audit log.', content: { 'application/x-ndjson': { schema: { type: 'string' } } } },
       default: { $ref: '#/components/responses/Problem' },
     },
   });
   add(METRICS_PATH, 'get', {
     operationId: 'metrics.exposition',
-    summary: 'The figures of this replica for monitoring, in the Prometheus text format',
+    summary: "Get this replica's metrics in the Prometheus text format",
     description: accessWords({ access: 'viewer', scope: 'cluster' }),
     tags: ['cluster'],
     responses: {
-      200: { description: 'The figures.', content: { 'text/plain': { schema: { type: 'string' } } } },
+      200: { description: 'The metrics.', content: { 'text/plain': { schema: { type: 'string' } } } },
       default: { $ref: '#/components/responses/Problem' },
     },
   });
   for (const { path, method, ...operation } of wholeFileOperations()) add(path, method, operation);
   add(OPENAPI_PATH, 'get', {
     operationId: 'openapi',
-    summary: 'This document',
+    summary: 'Get this OpenAPI document',
     tags: ['meta'],
     security: [],
-    responses: { 200: { description: 'OpenAPI 3.1', content: { 'application/json': { schema: {} } } } },
+    responses: { 200: { description: 'The OpenAPI 3.1 document.', content: { 'application/json': { schema: {} } } } },
   });
   return Object.fromEntries(all);
 };
@@ -89,7 +89,7 @@ const operationObject = (operation: RestOperation): Json => {
   return {
     operationId: aliasOf === null ? procedure : `${procedure}:${rest.path.split('/')[2]}`,
     summary: rest.summary,
-    description: `${aliasOf === null ? '' : `The same as ${rest.method} ${aliasOf}. `}${accessWords(operation)}`,
+    description: `${aliasOf === null ? '' : `Alias of ${rest.method} ${aliasOf}. `}${accessWords(operation)}`,
     tags: [rest.tag],
     ...(access === 'open' ? { security: [] } : acceptsCookie ? { security: [{ bearer: [] }, { sessionCookie: [] }] } : {}),
     'x-quorate-access': access,
@@ -100,7 +100,7 @@ const operationObject = (operation: RestOperation): Json => {
       [rest.status]:
         type === 'subscription'
           ? eventsResponse(operation.output)
-          : { description: 'Done.', content: { 'application/json': { schema: schemaOf(operation.output, 'output') } } },
+          : { description: 'The request succeeded.', content: { 'application/json': { schema: schemaOf(operation.output, 'output') } } },
       default: { $ref: '#/components/responses/Problem' },
     },
   };
@@ -120,18 +120,18 @@ const parameters = (operation: RestOperation): readonly Json[] => {
 /** Headers that say more about a change. */
 const headerParameters = ({ rest, type, input }: RestOperation): readonly Json[] => {
   if (rest.method === 'GET') {
-    const description = 'Id of the last event that was seen: the stream goes on behind it';
+    const description = 'ID of the last event received. The stream resumes after this event.';
     return type === 'subscription' ? [{ name: 'Last-Event-ID', in: 'header', required: false, description, schema: { type: 'string' } }] : [];
   }
   const key = {
     name: 'Idempotency-Key',
     in: 'header',
     required: false,
-    description: 'Repeats with the same key happen once',
+    description: 'Requests with the same key are applied only once.',
     schema: { type: 'string', maxLength: 128 },
   };
   if (input === null || !Object.hasOwn(input.shape, 'ifMatch')) return [key];
-  return [key, { name: 'If-Match', in: 'header', required: false, description: 'ETag of the record that was shown', schema: { type: 'string' } }];
+  return [key, { name: 'If-Match', in: 'header', required: false, description: 'ETag of the record as you last read it. The request fails if the record has changed since.', schema: { type: 'string' } }];
 };
 
 /** POST, PUT and PATCH say all in the body. DELETE may, too, but one way is enough for whoever reads this. */
@@ -143,7 +143,7 @@ const requestBody = ({ input, pathParams, rest }: RestOperation): Json | null =>
 };
 
 const eventsResponse = (schema: z.ZodType): Json => ({
-  description: 'Server-sent events; the data of each is JSON of this form. A last event named "problem" says why the stream ends early.',
+  description: 'Server-sent events whose data is JSON with this schema. If the stream ends with an error, the last event is named "problem".',
   content: { 'text/event-stream': { schema: schemaOf(schema, 'output') } },
 });
 
@@ -158,7 +158,7 @@ const healthOperation = (route: (typeof HEALTH_ROUTES)[number]): Json => ({
           name: 'code',
           in: 'path',
           required: true,
-          description: 'Status to answer with instead of 404',
+          description: 'HTTP status to return instead of 404 if this replica is not the leader.',
           schema: { type: 'integer', minimum: 400, maximum: 599 },
         },
       ]

@@ -45,8 +45,8 @@ export const restOperations = (): readonly RestOperation[] =>
     const isFilter = (definition.type === 'subscription' || declared instanceof z.ZodOptional) && pathParams.length === 0;
     const input = isFilter ? filterOf(declared) : declared;
     if (rest === undefined || access === undefined || !(output instanceof z.ZodType))
-      throw incomplete(procedure, 'needs access, meta.rest and an output schema');
-    if (input !== undefined && !(input instanceof z.ZodObject)) throw incomplete(procedure, 'needs an object as input');
+      throw incomplete(procedure, 'must declare access, meta.rest and an output schema');
+    if (input !== undefined && !(input instanceof z.ZodObject)) throw incomplete(procedure, 'must have an object as its input');
     const scope = access === 'open' || access === 'self' ? null : (meta.scope ?? restTags[rest.tag]);
     const operation = {
       procedure,
@@ -72,16 +72,16 @@ const filterOf = (input: unknown): z.ZodObject | undefined => {
 
 /** The same call at another path. Throws INTERNAL when that path lacks what the call needs, or asks for more. */
 const aliased = (operation: RestOperation, path: `/v1/${string}`): RestOperation => {
-  if (pathParamsOf(path).join() !== operation.pathParams.join()) throw incomplete(operation.procedure, `has the alias ${path} with other parameters`);
+  if (pathParamsOf(path).join() !== operation.pathParams.join()) throw incomplete(operation.procedure, `has an alias with different path parameters (${path})`);
   return { ...operation, rest: { ...operation.rest, path }, aliasOf: operation.rest.path };
 };
 
 /** Who may call it, for the documents. */
 export const accessWords = ({ access, scope }: Pick<RestOperation, 'access' | 'scope'>): string => {
-  if (access === 'open') return 'Open to everybody.';
-  if (access === 'self') return 'For every signed-in caller.';
-  if (access === 'admission') return `Needs the role admin, or operator where \`membership.admission_role\` says so; an API token with scopes needs ${scope}.`;
-  return `Needs the role ${access}${scope === null ? '' : `; an API token with scopes needs ${scope}`}.`;
+  if (access === 'open') return 'Requires no authentication.';
+  if (access === 'self') return 'Available to any authenticated caller.';
+  if (access === 'admission') return `Requires the role set in \`membership.admission_role\` (admin by default). A scoped API token must have the ${scope} scope.`;
+  return `Requires the ${access} role.${scope === null ? '' : ` A scoped API token must have the ${scope} scope.`}`;
 };
 
 /** Flat at run time, dotted names; the type of `_def.procedures` tells of the nested record that it was declared as. */

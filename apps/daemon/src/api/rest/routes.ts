@@ -82,7 +82,7 @@ const preconditionOf = ({ rest, input }: RestOperation, request: FastifyRequest)
   if (header === undefined || rest.method === 'GET') return {};
   const ifMatch = ifMatchOf(header);
   if (ifMatch === null) return {};
-  if (input === null || !Object.hasOwn(input.shape, 'ifMatch')) throw new AppError('INVALID_INPUT', { message: 'this takes no header If-Match' });
+  if (input === null || !Object.hasOwn(input.shape, 'ifMatch')) throw new AppError('INVALID_INPUT', { message: 'this endpoint does not support the If-Match header' });
   return { ifMatch };
 };
 
@@ -105,12 +105,12 @@ const queryOf = (request: FastifyRequest): Record<string, unknown> => ({ ...(req
 const bodyOf = (request: FastifyRequest, operation: RestOperation): Record<string, unknown> | undefined => {
   const { body } = request;
   if (body === undefined || operation.rest.method === 'GET') return undefined;
-  if (typeof body !== 'object' || body === null || Array.isArray(body)) throw new AppError('INVALID_INPUT', { message: 'the body is not a JSON object' });
+  if (typeof body !== 'object' || body === null || Array.isArray(body)) throw new AppError('INVALID_INPUT', { message: 'the request body must be a JSON object' });
   return body as Record<string, unknown>;
 };
 
 const refuseBody = (): never => {
-  throw new AppError('INVALID_INPUT', { message: 'this takes no body' });
+  throw new AppError('INVALID_INPUT', { message: 'this endpoint does not accept a request body' });
 };
 
 // The version of a record, as HTTP says it: header ETag in answers, If-Match in changes. It is the `etag` of the record, in quotes.
@@ -129,7 +129,7 @@ const ifMatchOf = (header: string): string | null => {
   if (text === '*') return null;
   const tag = /^"?([0-9]{1,20})"?$/.exec(text)?.[1];
   if (tag !== undefined) return tag;
-  throw new AppError('INVALID_INPUT', { message: 'the header If-Match must be the ETag of one answer' });
+  throw new AppError('INVALID_INPUT', { message: 'the If-Match header must contain a single ETag from a previous response' });
 };
 
 const textIn = (value: unknown): string | null =>

@@ -13,11 +13,11 @@ const binary = { 'application/octet-stream': { schema: { type: 'string', format:
 const json = (schema: z.ZodType) => ({ 'application/json': { schema: z.toJSONSchema(schema, { io: 'output', unrepresentable: 'any' }) } });
 const parameters = [
   { name: 'name', in: 'path', required: true, schema: { type: 'string' } },
-  { name: 'ticket', in: 'query', required: false, description: 'Ticket that was given before; without it credentials are needed', schema: { type: 'string' } },
+  { name: 'ticket', in: 'query', required: false, description: 'A download or upload ticket. Without a ticket, the request must be authenticated.', schema: { type: 'string' } },
 ];
 const common = { tags: ['backups'], description: accessWords({ access: 'admin', scope: 'backups' }) };
-const sha256 = { name: 'sha256', in: 'query', required: false, description: 'Of the whole file; needed to upload', schema: { type: 'string' } };
-const offset = { name: 'offset', in: 'query', required: false, description: 'Where in the file the body begins', schema: { type: 'integer' } };
+const sha256 = { name: 'sha256', in: 'query', required: false, description: 'SHA-256 checksum of the complete file. Required for uploads.', schema: { type: 'string' } };
+const offset = { name: 'offset', in: 'query', required: false, description: 'Byte offset in the file at which the request body starts.', schema: { type: 'integer' } };
 
 /** Made when it is asked for. */
 export const wholeFileOperations = () =>
@@ -27,11 +27,11 @@ export const wholeFileOperations = () =>
       path: SNAPSHOT_FILE_PATH,
       method: 'get',
       operationId: 'backups.file',
-      summary: 'Download a snapshot that this replica has; takes Range',
+      summary: 'Download a cluster backup from this replica (supports Range requests)',
       parameters,
       responses: {
-        200: { description: 'The file.', content: binary },
-        206: { description: 'The part that was asked for.', content: binary },
+        200: { description: 'The complete file.', content: binary },
+        206: { description: 'The requested byte range.', content: binary },
         default: problem,
       },
     },
@@ -40,17 +40,17 @@ export const wholeFileOperations = () =>
       path: SNAPSHOT_FILE_PATH,
       method: 'put',
       operationId: 'backups.import',
-      summary: 'Upload a snapshot to this replica; taken in whole or not at all',
+      summary: 'Upload a cluster backup to this replica',
       parameters,
       requestBody: { required: true, content: binary },
-      responses: { 201: { description: 'Taken in; a job verifies it.', content: json(ImportedSnapshotSchema) }, default: problem },
+      responses: { 201: { description: 'The backup was stored, and a job was started to verify it.', content: json(ImportedSnapshotSchema) }, default: problem },
     },
     {
       ...common,
       path: SNAPSHOT_MANIFEST_PATH,
       method: 'get',
       operationId: 'backups.manifest',
-      summary: 'Download what is known of a snapshot since it was taken',
+      summary: 'Download the manifest of a cluster backup',
       parameters,
       responses: { 200: { description: 'The manifest.', content: json(ManifestSchema) }, default: problem },
     },
@@ -60,11 +60,11 @@ export const wholeFileOperations = () =>
       path: FILE_CONTENT_PATH,
       method: 'get',
       operationId: 'files.content',
-      summary: 'Download a file through any replica; takes Range',
+      summary: 'Download a replicated file (supports Range requests)',
       parameters: [...parameters, sha256],
       responses: {
-        200: { description: 'The file.', content: binary },
-        206: { description: 'The part that was asked for.', content: binary },
+        200: { description: 'The complete file.', content: binary },
+        206: { description: 'The requested byte range.', content: binary },
         default: problem,
       },
     },
@@ -74,23 +74,23 @@ export const wholeFileOperations = () =>
       path: FILE_CONTENT_PATH,
       method: 'put',
       operationId: 'files.send',
-      summary: 'Upload a file, or go on with it, at any replica',
+      summary: 'Upload a file, or resume an upload on any replica',
       parameters: [...parameters, sha256, offset],
       requestBody: { required: true, content: binary },
       responses: {
-        201: { description: 'A majority of the voters has it on disk.', content: json(StoredFileSchema) },
-        202: { description: 'Not safe yet: bytes lack, or it is still being copied.', content: json(StoredFileSchema) },
+        201: { description: 'The file is stored on a majority of the voters.', content: json(StoredFileSchema) },
+        202: { description: 'The upload is incomplete, or the file is still being replicated.', content: json(StoredFileSchema) },
         default: problem,
       },
     },
     {
       tags: ['vms'],
-      description: `A WebSocket (RFC 6455). Offer the \`protocols\` of POST /v1/vms/{name}/console, or show credentials. ${accessWords({ access: 'operator', scope: 'vms' })}`,
+      description: `Opens a WebSocket (RFC 6455). Authenticate with a bearer token, or send the \`protocols\` returned by POST /v1/vms/{name}/console as subprotocols. ${accessWords({ access: 'operator', scope: 'vms' })}`,
       path: CONSOLE_SOCKET_PATH,
       method: 'get',
       operationId: 'vms.socket',
-      summary: 'Open the serial console or the screen of a machine, through any replica',
+      summary: "Connect to a VM's serial or VNC console through any replica",
       parameters: [parameters[0], { name: 'kind', in: 'query', required: false, schema: { type: 'string', enum: ['serial', 'screen'], default: 'serial' } }],
-      responses: { 101: { description: 'Bytes both ways, in binary messages.' }, default: problem },
+      responses: { 101: { description: 'Console data is exchanged as binary WebSocket messages.' }, default: problem },
     },
   ] as const;

@@ -51,7 +51,7 @@ const admitted = async (deps: BytesDeps, reply: FastifyReply, path: 'backups.dow
   const ctx = await deps.context(request);
   const { name } = z.object({ name: SnapshotNameSchema }).parse(request.params);
   const { ticket } = z.object({ ticket: z.string().max(200).optional() }).parse(request.query);
-  if (ctx.services === null) throw new AppError('STARTING', { message: 'this replica does not serve yet' });
+  if (ctx.services === null) throw new AppError('STARTING', { message: 'this replica is still starting' });
   const { backups } = ctx.services;
   if (ticket !== undefined) return { backups, name, ticket };
   const given = (await askProcedure({ ctx, path, input: { name } }, reply)) as SnapshotDownload | SnapshotUpload;

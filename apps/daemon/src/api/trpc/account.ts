@@ -27,7 +27,7 @@ import { changeOf, selfProcedure } from './procedures';
 
 const changePassword = selfProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/account/password', status: 200, summary: 'Change the own password; ends all other own sessions', tag: 'account' },
+    rest: { method: 'POST', path: '/v1/account/password', status: 200, summary: 'Change your password and sign out your other sessions', tag: 'account' },
   })
   .input(ChangePasswordInputSchema.strict())
   .output(RevokedSessionsSchema)
@@ -35,7 +35,7 @@ const changePassword = selfProcedure
 
 const enableTwoFactor = selfProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/account/2fa', status: 201, summary: 'Begin a second factor; it holds once it is confirmed', tag: 'account' },
+    rest: { method: 'POST', path: '/v1/account/2fa', status: 201, summary: 'Start setting up two-factor authentication (TOTP)', tag: 'account' },
   })
   .input(BeginSecondFactorInputSchema.strict())
   .output(BeginSecondFactorOutputSchema)
@@ -47,7 +47,7 @@ const confirmTwoFactor = selfProcedure
       method: 'POST',
       path: '/v1/account/2fa/confirm',
       status: 200,
-      summary: 'Confirm the second factor with six digits; answers the recovery codes',
+      summary: 'Confirm two-factor authentication with a TOTP code and get recovery codes',
       tag: 'account',
     },
   })
@@ -57,7 +57,7 @@ const confirmTwoFactor = selfProcedure
 
 const disableTwoFactor = selfProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/account/2fa/disable', status: 200, summary: 'Remove the own second factor', tag: 'account' },
+    rest: { method: 'POST', path: '/v1/account/2fa/disable', status: 200, summary: 'Disable two-factor authentication for your account', tag: 'account' },
   })
   .input(RemoveSecondFactorInputSchema.strict())
   .output(z.object({}))
@@ -68,7 +68,7 @@ const disableTwoFactor = selfProcedure
 
 const newRecoveryCodes = selfProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/account/2fa/recovery-codes', status: 200, summary: 'Replace all own recovery codes', tag: 'account' },
+    rest: { method: 'POST', path: '/v1/account/2fa/recovery-codes', status: 200, summary: 'Generate new recovery codes, replacing the old ones', tag: 'account' },
   })
   .input(RemoveSecondFactorInputSchema.strict())
   .output(RecoveryCodesOutputSchema)
@@ -80,7 +80,7 @@ const beginIdentityLink = selfProcedure
       method: 'POST',
       path: '/v1/account/identity-link',
       status: 200,
-      summary: 'Begin to link the own account to an identity at the provider',
+      summary: 'Start linking your account to the SSO provider',
       tag: 'account',
     },
   })
@@ -94,7 +94,7 @@ const confirmIdentityLink = selfProcedure
       method: 'POST',
       path: '/v1/account/identity-link/confirm',
       status: 200,
-      summary: 'Link the own account with what the identity provider answered; ends all other own sessions',
+      summary: 'Finish linking your account to the SSO provider and sign out your other sessions',
       tag: 'account',
     },
   })
@@ -112,7 +112,7 @@ const removeIdentityLink = selfProcedure
       method: 'POST',
       path: '/v1/account/identity-link/remove',
       status: 200,
-      summary: 'Remove the link to the identity provider; ends all other own sessions',
+      summary: 'Unlink your account from the SSO provider and sign out your other sessions',
       tag: 'account',
     },
   })
@@ -128,13 +128,13 @@ const PASSKEYS = '/v1/account/passkeys';
 
 const passkeys = t.router({
   list: selfProcedure
-    .meta({ rest: { method: 'GET', path: PASSKEYS, status: 200, summary: 'List the own passkeys', tag: 'account' } })
+    .meta({ rest: { method: 'GET', path: PASSKEYS, status: 200, summary: 'List your passkeys', tag: 'account' } })
     .output(ListPasskeysOutputSchema)
     .query(({ ctx, signal }) => ctx.services.account.listPasskeys({ actor: ctx.actor, signal: signal ?? ctx.closing })),
 
   begin: selfProcedure
     .meta({
-      rest: { method: 'POST', path: `${PASSKEYS}/begin`, status: 200, summary: 'Begin to add a passkey, for the origin of the request', tag: 'account' },
+      rest: { method: 'POST', path: `${PASSKEYS}/begin`, status: 200, summary: 'Start registering a passkey for the origin of the request', tag: 'account' },
     })
     .input(BeginSecondFactorInputSchema.strict())
     .output(BeginPasskeyOutputSchema)
@@ -144,7 +144,7 @@ const passkeys = t.router({
     }),
 
   add: selfProcedure
-    .meta({ rest: { method: 'POST', path: PASSKEYS, status: 201, summary: 'Add the passkey that the browser has made', tag: 'account' } })
+    .meta({ rest: { method: 'POST', path: PASSKEYS, status: 201, summary: 'Register a passkey that the browser created', tag: 'account' } })
     .input(AddPasskeyInputSchema.strict())
     .output(PasskeyOutputSchema)
     .mutation(async ({ ctx, input, signal }) => {
@@ -154,13 +154,13 @@ const passkeys = t.router({
     }),
 
   rename: selfProcedure
-    .meta({ rest: { method: 'PATCH', path: `${PASSKEYS}/{id}`, status: 200, summary: 'Give an own passkey another name', tag: 'account' } })
+    .meta({ rest: { method: 'PATCH', path: `${PASSKEYS}/{id}`, status: 200, summary: 'Rename one of your passkeys', tag: 'account' } })
     .input(RenamePasskeyInputSchema.strict())
     .output(PasskeyOutputSchema)
     .mutation(async ({ ctx, input, signal }) => ({ passkey: await ctx.services.account.renamePasskey(input, changeOf(ctx, signal)) })),
 
   remove: selfProcedure
-    .meta({ rest: { method: 'POST', path: `${PASSKEYS}/{id}/remove`, status: 200, summary: 'Remove an own passkey', tag: 'account' } })
+    .meta({ rest: { method: 'POST', path: `${PASSKEYS}/{id}/remove`, status: 200, summary: 'Delete one of your passkeys', tag: 'account' } })
     .input(RemovePasskeyInputSchema.strict())
     .output(z.object({}))
     .mutation(async ({ ctx, input, signal }) => {

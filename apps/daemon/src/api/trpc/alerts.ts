@@ -21,7 +21,7 @@ export const alertsRouter = t.router({
         ...rest,
         method: 'GET',
         path: '/v1/alerts',
-        summary: 'List the alerts that stand or have passed, the channels (a search narrows these), and what is muted',
+        summary: 'List firing and resolved alerts, mutes, and the notification channels that match the search',
       },
     })
     .input(SearchInputSchema)
@@ -32,19 +32,19 @@ export const alertsRouter = t.router({
     }),
 
   putChannel: adminProcedure
-    .meta({ rest: { ...rest, method: 'PUT', path: '/v1/alerts/channels/{name}', summary: 'Make a channel for alerts, or replace it' } })
+    .meta({ rest: { ...rest, method: 'PUT', path: '/v1/alerts/channels/{name}', summary: 'Create or replace a notification channel' } })
     .input(PutChannelInputSchema.strict())
     .output(PutChannelOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.alerts.putChannel(input, changeOf(ctx, signal))),
 
   testChannel: operatorProcedure
-    .meta({ rest: { ...rest, method: 'POST', path: '/v1/alerts/channels/{name}/test', summary: 'Send a test to a channel, and wait until it has arrived' } })
+    .meta({ rest: { ...rest, method: 'POST', path: '/v1/alerts/channels/{name}/test', summary: 'Send a test notification to a channel and wait for delivery' } })
     .input(ChannelInputSchema.strict())
     .output(ChannelOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.alerts.testChannel(input, changeOf(ctx, signal))),
 
   deleteChannel: adminProcedure
-    .meta({ rest: { ...rest, method: 'DELETE', path: '/v1/alerts/channels/{name}', summary: 'Delete a channel' } })
+    .meta({ rest: { ...rest, method: 'DELETE', path: '/v1/alerts/channels/{name}', summary: 'Delete a notification channel' } })
     .input(ChannelInputSchema.strict())
     .output(ChannelInputSchema)
     .mutation(async ({ ctx, input, signal }) => {
@@ -53,13 +53,13 @@ export const alertsRouter = t.router({
     }),
 
   mute: operatorProcedure
-    .meta({ rest: { ...rest, method: 'PUT', path: '/v1/alerts/mutes/{code}', summary: 'Send no alerts for a finding for some time' } })
+    .meta({ rest: { ...rest, method: 'PUT', path: '/v1/alerts/mutes/{code}', summary: 'Mute the alerts of a health check for a limited time' } })
     .input(MuteInputSchema.strict())
     .output(MutesOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.alerts.mute(input, changeOf(ctx, signal))),
 
   unmute: operatorProcedure
-    .meta({ rest: { ...rest, method: 'DELETE', path: '/v1/alerts/mutes/{code}', summary: 'Send alerts for a finding again' } })
+    .meta({ rest: { ...rest, method: 'DELETE', path: '/v1/alerts/mutes/{code}', summary: 'Unmute the alerts of a health check' } })
     .input(UnmuteInputSchema.strict())
     .output(MutesOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.alerts.unmute(input, changeOf(ctx, signal))),

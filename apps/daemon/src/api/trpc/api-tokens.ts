@@ -12,14 +12,14 @@ import { t } from './init';
 import { changeOf, viewerProcedure } from './procedures';
 
 const list = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/api-tokens', status: 200, summary: 'List API tokens with their last use; never a plaintext', tag: 'access' } })
+  .meta({ rest: { method: 'GET', path: '/v1/api-tokens', status: 200, summary: 'List API tokens, without their secrets', tag: 'access' } })
   .input(PageInputSchema.strict())
   .output(ListApiTokensOutputSchema)
   .query(({ ctx, input }) => ctx.services.apiTokens.list(input, ctx.actor));
 
 const create = viewerProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/api-tokens', status: 201, summary: 'Create an API token; its plaintext is shown only in this answer', tag: 'access' },
+    rest: { method: 'POST', path: '/v1/api-tokens', status: 201, summary: 'Create an API token and return its secret once', tag: 'access' },
   })
   .input(CreateApiTokenInputSchema.strict())
   .output(CreateApiTokenOutputSchema)
@@ -36,7 +36,7 @@ const create = viewerProcedure
   });
 
 const revoke = viewerProcedure
-  .meta({ rest: { method: 'DELETE', path: '/v1/api-tokens/{id}', status: 200, summary: 'End an API token', tag: 'access' } })
+  .meta({ rest: { method: 'DELETE', path: '/v1/api-tokens/{id}', status: 200, summary: 'Revoke an API token', tag: 'access' } })
   .input(RevokeApiTokenInputSchema.strict())
   .output(RevokeApiTokenOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {

@@ -4,7 +4,7 @@ import { operatorProcedure } from './procedures';
 
 /** Who changed what, newest first; a page searches at most 2,000 entries and says how many. */
 const listAudit = operatorProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/audit', status: 200, summary: 'List the audit log, newest first, filtered', tag: 'audit' } })
+  .meta({ rest: { method: 'GET', path: '/v1/audit', status: 200, summary: 'List audit log entries, newest first', tag: 'audit' } })
   .input(ListAuditInputSchema.strict())
   .output(ListAuditOutputSchema)
   .query(({ ctx, input, signal }) => ctx.services.audit.list(input, signal ?? ctx.closing));
@@ -16,7 +16,7 @@ const verifyAudit = operatorProcedure
       method: 'POST',
       path: '/v1/audit/verify',
       status: 200,
-      summary: 'Check the chain of the audit log from its oldest entry to its newest',
+      summary: 'Verify the hash chain of the audit log',
       tag: 'audit',
     },
     record: 'never',

@@ -14,7 +14,7 @@ import { adminProcedure, changeOf, viewerProcedure } from './procedures';
 
 const get = viewerProcedure
   .meta({
-    rest: { method: 'GET', path: '/v1/backups/policy', status: 200, summary: 'Show the policy of backups, and which replica goes by it', tag: 'backups' },
+    rest: { method: 'GET', path: '/v1/backups/policy', status: 200, summary: 'Get the backup policy and its status on each replica', tag: 'backups' },
   })
   .output(BackupPolicyOutputSchema)
   .query(async ({ ctx, signal }) => ({ policy: await ctx.services.backupPolicy.get(signal ?? ctx.closing) }));
@@ -25,7 +25,7 @@ const preview = viewerProcedure
       method: 'GET',
       path: '/v1/backups/policy/preview',
       status: 200,
-      summary: 'Show what other rules would do: which snapshots they delete, and when the next is taken',
+      summary: 'Preview which backups a policy would delete and when the next backup would run',
       tag: 'backups',
     },
   })
@@ -39,7 +39,7 @@ const set = adminProcedure
       method: 'PUT',
       path: '/v1/backups/policy',
       status: 200,
-      summary: 'Set the policy of backups for the whole cluster, in place of the configuration files',
+      summary: 'Set the cluster-wide backup policy',
       tag: 'backups',
     },
   })
@@ -57,7 +57,7 @@ const reset = adminProcedure
       method: 'DELETE',
       path: '/v1/backups/policy',
       status: 200,
-      summary: 'Remove the policy of backups: each replica goes by its configuration file again',
+      summary: 'Delete the cluster-wide backup policy, so that each replica uses its configuration file',
       tag: 'backups',
     },
   })
@@ -65,7 +65,7 @@ const reset = adminProcedure
   .output(BackupPolicyOutputSchema)
   .mutation(async ({ ctx, input, signal }) => noted(ctx, await ctx.services.backupPolicy.reset(input, changeOf(ctx, signal))));
 
-const FILES = 'as the files say';
+const FILES = 'defined by the configuration files';
 
 const noted = ({ audit }: { readonly audit: AuditNotes }, { before, after }: PolicyChanged) => {
   audit.change({ target: 'policy', before: before ?? FILES, after: after.source === 'cluster' ? { ...after.rules, ...after.place } : FILES });

@@ -19,7 +19,7 @@ import { t } from './init';
 import { adminProcedure, changeOf, operatorProcedure, viewerProcedure } from './procedures';
 
 const takeSnapshot = operatorProcedure
-  .meta({ rest: { method: 'POST', path: '/v1/backups', status: 202, summary: 'Take a snapshot now, as a job', tag: 'backups' } })
+  .meta({ rest: { method: 'POST', path: '/v1/backups', status: 202, summary: 'Start a job that creates a cluster backup', tag: 'backups' } })
   .input(TakeSnapshotInputSchema.strict())
   .output(SnapshotJobOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
@@ -30,7 +30,7 @@ const takeSnapshot = operatorProcedure
 
 /** Restores it in a throwaway etcd and compares. */
 const verifySnapshot = operatorProcedure
-  .meta({ rest: { method: 'POST', path: '/v1/backups/{name}/verify', status: 202, summary: 'Verify a snapshot by restoring it, as a job', tag: 'backups' } })
+  .meta({ rest: { method: 'POST', path: '/v1/backups/{name}/verify', status: 202, summary: 'Start a job that verifies a cluster backup with a test restore', tag: 'backups' } })
   .input(VerifySnapshotInputSchema.strict())
   .output(SnapshotJobOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
@@ -42,7 +42,7 @@ const verifySnapshot = operatorProcedure
 /** There it is verified, as a job that follows. */
 const fetchSnapshot = operatorProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/backups/{name}/fetch', status: 202, summary: 'Bring a snapshot back from the object store, as a job', tag: 'backups' },
+    rest: { method: 'POST', path: '/v1/backups/{name}/fetch', status: 202, summary: 'Start a job that fetches a cluster backup from the object store', tag: 'backups' },
   })
   .input(FetchSnapshotInputSchema.strict())
   .output(SnapshotJobOutputSchema)
@@ -55,7 +55,7 @@ const fetchSnapshot = operatorProcedure
 /** Replicas that are away delete theirs when they are back. */
 const removeSnapshot = adminProcedure
   .meta({
-    rest: { method: 'DELETE', path: '/v1/backups/{name}', status: 200, summary: 'Delete a snapshot, on every replica that has it or on one', tag: 'backups' },
+    rest: { method: 'DELETE', path: '/v1/backups/{name}', status: 200, summary: 'Delete a cluster backup from one replica or from all replicas', tag: 'backups' },
   })
   .input(DeleteSnapshotInputSchema.strict())
   .output(DeleteSnapshotOutputSchema)
@@ -70,7 +70,7 @@ const linked = (jobId: string) => ({ jobId, links: { self: `/v1/jobs/${jobId}` }
 /** Newest first; copies of one file are one entry. */
 const listSnapshots = viewerProcedure
   .meta({
-    rest: { method: 'GET', path: '/v1/backups', status: 200, summary: 'List snapshots, newest first, with their copies on all replicas', tag: 'backups' },
+    rest: { method: 'GET', path: '/v1/backups', status: 200, summary: 'List cluster backups and their copies, newest first', tag: 'backups' },
   })
   .input(ListSnapshotsInputSchema.strict())
   .output(ListSnapshotsOutputSchema)
@@ -82,7 +82,7 @@ const showBackupStatus = viewerProcedure
       method: 'GET',
       path: '/v1/backups/status',
       status: 200,
-      summary: 'Show how backups stand: each replica, the age of the newest proven copies, the measured time to restore',
+      summary: 'Get the backup status of each replica, the age of the latest verified backup and the measured restore time',
       tag: 'backups',
     },
   })
@@ -90,7 +90,7 @@ const showBackupStatus = viewerProcedure
   .query(async ({ ctx, signal }) => ({ status: await ctx.services.backups.status(signal ?? ctx.closing) }));
 
 const showSnapshot = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/backups/{name}', status: 200, summary: 'Show a snapshot with its copies', tag: 'backups' } })
+  .meta({ rest: { method: 'GET', path: '/v1/backups/{name}', status: 200, summary: 'Get a cluster backup and its copies', tag: 'backups' } })
   .input(SnapshotInputSchema.strict())
   .output(SnapshotOutputSchema)
   .query(async ({ ctx, input, signal }) => ({ snapshot: await ctx.services.backups.show(input.name, signal ?? ctx.closing) }));
@@ -104,7 +104,7 @@ const downloadSnapshot = adminProcedure
       method: 'POST',
       path: '/v1/backups/{name}/download',
       status: 200,
-      summary: 'Get a ticket to download a snapshot from this replica, with one address for the file and one for its manifest',
+      summary: 'Create temporary URLs for downloading a cluster backup and its manifest from this replica',
       tag: 'backups',
     },
     record: 'audit-only',
@@ -119,7 +119,7 @@ const uploadSnapshot = adminProcedure
       method: 'POST',
       path: '/v1/backups/{name}/upload',
       status: 200,
-      summary: 'Get a ticket to upload a snapshot to this replica, with the address to PUT it to',
+      summary: 'Create a temporary URL for uploading a cluster backup to this replica',
       tag: 'backups',
     },
     record: 'audit-only',

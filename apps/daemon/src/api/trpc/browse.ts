@@ -22,7 +22,7 @@ const diffSnapshot = operatorProcedure
       method: 'GET',
       path: '/v1/backups/{name}/diff',
       status: 200,
-      summary: 'Compare a snapshot with the live store, or with another snapshot, record by record',
+      summary: 'Compare a cluster backup with the current state or with another backup',
       tag: 'backups',
     },
   })
@@ -36,7 +36,7 @@ const compareRecord = operatorProcedure
       method: 'GET',
       path: '/v1/backups/{name}/diff/record',
       status: 200,
-      summary: 'Compare one record in a snapshot, field by field',
+      summary: 'Compare the fields of one record in a cluster backup with the current state or another backup',
       tag: 'backups',
     },
   })
@@ -50,7 +50,7 @@ const findLastSeen = operatorProcedure
       method: 'GET',
       path: '/v1/backups/{name}/records/last-seen',
       status: 200,
-      summary: 'Find the newest snapshot, from this one back, that still has a record',
+      summary: 'Find the latest cluster backup that contains a record, searching backward from this backup',
       tag: 'backups',
     },
   })
@@ -61,7 +61,7 @@ const findLastSeen = operatorProcedure
 /** The first call opens the snapshot, which takes seconds for a large one; it stays open for five minutes behind the last. */
 const listRecordKinds = operatorProcedure
   .meta({
-    rest: { method: 'GET', path: '/v1/backups/{name}/records/kinds', status: 200, summary: 'Count the records in a snapshot by kind', tag: 'backups' },
+    rest: { method: 'GET', path: '/v1/backups/{name}/records/kinds', status: 200, summary: 'Count the records in a cluster backup by kind', tag: 'backups' },
   })
   .input(ListRecordKindsInputSchema.strict())
   .output(ListRecordKindsOutputSchema)
@@ -70,7 +70,7 @@ const listRecordKinds = operatorProcedure
 /** In the order of their paths. */
 const listRecords = operatorProcedure
   .meta({
-    rest: { method: 'GET', path: '/v1/backups/{name}/records', status: 200, summary: 'List the records in a snapshot, by prefix and text', tag: 'backups' },
+    rest: { method: 'GET', path: '/v1/backups/{name}/records', status: 200, summary: 'List the records in a cluster backup', tag: 'backups' },
   })
   .input(ListRecordsInputSchema.strict())
   .output(ListRecordsOutputSchema)
@@ -78,7 +78,7 @@ const listRecords = operatorProcedure
 
 const showRecord = operatorProcedure
   .meta({
-    rest: { method: 'GET', path: '/v1/backups/{name}/records/value', status: 200, summary: 'Show a record in a snapshot, without its secrets', tag: 'backups' },
+    rest: { method: 'GET', path: '/v1/backups/{name}/records/value', status: 200, summary: 'Get a record from a cluster backup, with secrets redacted', tag: 'backups' },
   })
   .input(ShowRecordInputSchema.strict())
   .output(ShowRecordOutputSchema)
@@ -91,7 +91,7 @@ const revealRecord = adminProcedure
       method: 'POST',
       path: '/v1/backups/{name}/records/reveal',
       status: 200,
-      summary: 'Show a record in a snapshot with its secrets: digests, hashes and sealed values',
+      summary: 'Get a record from a cluster backup, including its hashes and encrypted values',
       tag: 'backups',
     },
     record: 'audit-only',

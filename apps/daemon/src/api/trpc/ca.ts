@@ -17,7 +17,7 @@ const trusted = viewerProcedure
       method: 'GET',
       path: '/v1/ca',
       status: 200,
-      summary: 'Hand out the CA that clients have to trust; both while one replaces the other',
+      summary: 'Get the CA certificate that clients must trust (both certificates during a CA rotation)',
       tag: 'certificates',
     },
   })
@@ -27,7 +27,7 @@ const trusted = viewerProcedure
 /** Says of a CA that nobody shows any more what took its place: public things, for whoever could not even sign in. */
 const successor = openProcedure
   .meta({
-    rest: { method: 'GET', path: '/v1/ca/successor', status: 200, summary: 'Tell whether a pinned CA was replaced, and by which', tag: 'certificates' },
+    rest: { method: 'GET', path: '/v1/ca/successor', status: 200, summary: 'Check whether a pinned CA was rotated, and get the fingerprint of the current CA', tag: 'certificates' },
   })
   .input(CaSuccessorInputSchema)
   .output(CaSuccessorOutputSchema)
@@ -35,14 +35,14 @@ const successor = openProcedure
 
 const rotation = viewerProcedure
   .meta({
-    rest: { method: 'GET', path: '/v1/ca/rotation', status: 200, summary: 'Show how far the replacing of the CA is on each replica', tag: 'certificates' },
+    rest: { method: 'GET', path: '/v1/ca/rotation', status: 200, summary: 'Get the progress of the CA rotation on each replica', tag: 'certificates' },
   })
   .output(CaRotationOutputSchema)
   .query(({ ctx, signal }) => ctx.services.ca.rotation(signal ?? ctx.closing));
 
 const start = adminProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/ca/rotation', status: 202, summary: 'Replace the CA of the cluster while it serves', tag: 'certificates' },
+    rest: { method: 'POST', path: '/v1/ca/rotation', status: 202, summary: 'Start rotating the cluster CA without downtime', tag: 'certificates' },
   })
   .input(StartCaRotationInputSchema.strict())
   .output(CaRotationOutputSchema)
@@ -50,7 +50,7 @@ const start = adminProcedure
 
 const resume = adminProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/ca/rotation/resume', status: 202, summary: 'Let the replacing of the CA go on that was held', tag: 'certificates' },
+    rest: { method: 'POST', path: '/v1/ca/rotation/resume', status: 202, summary: 'Resume a paused CA rotation', tag: 'certificates' },
   })
   .output(CaRotationOutputSchema)
   .mutation(({ ctx, signal }) => ctx.services.ca.resume(changeOf(ctx, signal)));
@@ -61,7 +61,7 @@ const abort = adminProcedure
       method: 'POST',
       path: '/v1/ca/rotation/abort',
       status: 202,
-      summary: 'Take the replacing of the CA back, while no certificate of the new one is in use',
+      summary: 'Abort a CA rotation before any certificate from the new CA is in use',
       tag: 'certificates',
     },
   })
@@ -72,7 +72,7 @@ export const caRouter = t.router({ trusted, successor, rotation, start, resume, 
 
 export const listCertificates = viewerProcedure
   .meta({
-    rest: { method: 'GET', path: '/v1/certificates', status: 200, summary: 'List the certificates of every replica with their dates', tag: 'certificates' },
+    rest: { method: 'GET', path: '/v1/certificates', status: 200, summary: 'List the certificates of all replicas with their validity periods', tag: 'certificates' },
   })
   .output(ListCertificatesOutputSchema)
   .query(({ ctx, signal }) => ctx.services.certificates.list(signal ?? ctx.closing));

@@ -26,7 +26,7 @@ export const callProcedure = (call: Call, reply: FastifyReply): Called => {
 
 const callerOf = (path: string) => {
   const procedure = (appRouter._def.procedures as unknown as Record<string, AnyTRPCProcedure | undefined>)[path];
-  if (procedure === undefined) throw new AppError('INTERNAL', { message: `there is no procedure ${path}` });
+  if (procedure === undefined) throw new AppError('INTERNAL', { message: `unknown procedure ${path}` });
   const { type, inputs, output, meta } = procedure._def as AnyTRPCProcedure['_def'] & { readonly output?: unknown; readonly meta?: ProcedureMeta };
   const used = compileWhenHot([...inputs, output], HOT_CALLS[type]);
   const signalOf = meta?.isOneWrite === true || meta?.isBrief === true ? briefSignal : requestSignal;

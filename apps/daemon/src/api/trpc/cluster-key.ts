@@ -5,14 +5,14 @@ import { adminProcedure, changeOf, viewerProcedure } from './procedures';
 
 const rotation = viewerProcedure
   .meta({
-    rest: { method: 'GET', path: '/v1/cluster-key/rotation', status: 200, summary: 'Show how far the replacing of the cluster key is', tag: 'certificates' },
+    rest: { method: 'GET', path: '/v1/cluster-key/rotation', status: 200, summary: 'Get the progress of the cluster key rotation', tag: 'certificates' },
   })
   .output(KeyRotationOutputSchema)
   .query(({ ctx, signal }) => ctx.services.clusterKey.rotation(signal ?? ctx.closing));
 
 const start = adminProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/cluster-key/rotation', status: 202, summary: 'Replace the key that secrets are sealed with', tag: 'certificates' },
+    rest: { method: 'POST', path: '/v1/cluster-key/rotation', status: 202, summary: 'Start rotating the cluster key, which encrypts stored secrets', tag: 'certificates' },
   })
   .output(KeyRotationOutputSchema)
   .mutation(({ ctx, signal }) => ctx.services.clusterKey.start(changeOf(ctx, signal)));

@@ -30,7 +30,7 @@ import { streamUntil } from './stream';
 
 /** Members with role, lag, phase and join progress, and what the quorum survives. */
 const clusterMembers = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/cluster/members', status: 200, summary: 'List the members and what the quorum survives', tag: 'cluster' } })
+  .meta({ rest: { method: 'GET', path: '/v1/cluster/members', status: 200, summary: "List the etcd members and the cluster's failure tolerance", tag: 'cluster' } })
   .output(MemberListSchema)
   .query(({ ctx }) => ctx.services.cluster.members());
 
@@ -41,7 +41,7 @@ const previewLeadership = viewerProcedure
       method: 'GET',
       path: '/v1/cluster/leader',
       status: 200,
-      summary: 'Show who leads, who could, and what a hand-over would mean; changes nothing',
+      summary: 'Get the current leader and preview a leadership transfer',
       tag: 'cluster',
     },
   })
@@ -56,7 +56,7 @@ const previewRemoval = viewerProcedure
       method: 'GET',
       path: '/v1/cluster/members/{id}/removal',
       status: 200,
-      summary: 'Show what removing a member would do; changes nothing',
+      summary: 'Preview the effect of removing a member',
       tag: 'cluster',
     },
   })
@@ -71,7 +71,7 @@ const promoteMember = operatorProcedure
       method: 'POST',
       path: '/v1/cluster/members/{id}/promote',
       status: 200,
-      summary: 'Give a learner or a standby its vote, if it is ready',
+      summary: 'Promote a learner or standby to a voter',
       tag: 'cluster',
     },
   })
@@ -84,7 +84,7 @@ const promoteMember = operatorProcedure
 
 /** How far a host is that was pulled in; on any replica. */
 const addReplicaStatus = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/cluster/replicas/{tokenId}', status: 200, summary: 'Show how far a host is that was pulled in', tag: 'cluster' } })
+  .meta({ rest: { method: 'GET', path: '/v1/cluster/replicas/{tokenId}', status: 200, summary: 'Get the join progress of a replica that is being added', tag: 'cluster' } })
   .input(PullInStateInputSchema.strict())
   .output(PullInStateSchema)
   .query(({ ctx, input, signal }) => ctx.services.pullIn.state(input.tokenId, signal ?? ctx.closing));
@@ -96,7 +96,7 @@ const addReplica = admissionProcedure
       method: 'POST',
       path: '/v1/cluster/replicas',
       status: 202,
-      summary: 'Pull a fresh host into the cluster, or only check whether it could join',
+      summary: 'Add a new host to the cluster as a replica, or only run the preflight checks',
       tag: 'cluster',
     },
   })
@@ -111,7 +111,7 @@ const rebuildMember = operatorProcedure
       method: 'POST',
       path: '/v1/cluster/members/{id}/rebuild',
       status: 202,
-      summary: 'Remove a member that a majority found to hold other data, and have it join again with its data set aside',
+      summary: 'Rebuild a corrupt member by removing it and joining it again with fresh data',
       tag: 'cluster',
     },
   })
@@ -125,7 +125,7 @@ const rejoins = viewerProcedure
       method: 'GET',
       path: '/v1/cluster/rejoins',
       status: 200,
-      summary: 'List the replicas that were removed or left behind and ask to come back',
+      summary: 'List rejoin requests from former replicas',
       tag: 'cluster',
     },
   })
@@ -138,7 +138,7 @@ const approveRejoin = admissionProcedure
       method: 'POST',
       path: '/v1/cluster/rejoins/{name}/approve',
       status: 200,
-      summary: 'Let a replica in again, as a learner with its old data set aside',
+      summary: 'Approve a rejoin request, so that the replica joins as a learner with fresh data',
       tag: 'cluster',
     },
   })
@@ -152,7 +152,7 @@ const denyRejoin = operatorProcedure
       method: 'POST',
       path: '/v1/cluster/rejoins/{name}/deny',
       status: 200,
-      summary: 'Do not let a replica in again, whatever the policy',
+      summary: 'Deny a rejoin request, regardless of the rejoin policy',
       tag: 'cluster',
     },
   })
@@ -162,7 +162,7 @@ const denyRejoin = operatorProcedure
 
 /** Removes a member, dangling learners included; refuses what the quorum would not survive unless forced. */
 const removeMember = operatorProcedure
-  .meta({ rest: { method: 'DELETE', path: '/v1/cluster/members/{id}', status: 200, summary: 'Remove a member', tag: 'cluster' } })
+  .meta({ rest: { method: 'DELETE', path: '/v1/cluster/members/{id}', status: 200, summary: 'Remove a member from the cluster', tag: 'cluster' } })
   .input(RemoveMemberInputSchema.strict())
   .output(RemoveMemberOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
@@ -187,7 +187,7 @@ const simulate = viewerProcedure
       method: 'POST',
       path: '/v1/cluster/simulate',
       status: 200,
-      summary: 'Work out what the loss of members and links would mean; changes nothing',
+      summary: 'Simulate the failure of members and network links',
       tag: 'cluster',
     },
   })
@@ -197,7 +197,7 @@ const simulate = viewerProcedure
 
 /** The whole cluster as the answering replica sees it; from memory, also without quorum. */
 const clusterStatus = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/cluster', status: 200, summary: 'Show the cluster as the answering replica sees it', tag: 'cluster' } })
+  .meta({ rest: { method: 'GET', path: '/v1/cluster', status: 200, summary: 'Get the cluster status as seen by this replica', tag: 'cluster' } })
   .output(ClusterStatusSchema)
   .query(({ ctx }) => ctx.services.cluster.status());
 
@@ -208,7 +208,7 @@ const takeOver = adminProcedure
       method: 'POST',
       path: '/v1/cluster/take-over',
       status: 200,
-      summary: 'Let a cluster that is held as a copy take the place of the original: its jobs, schedules, requests and copies begin',
+      summary: 'Let a restored or cloned cluster replace the original, resuming its suspended jobs, schedules, alerts and uploads',
       tag: 'cluster',
     },
   })
@@ -222,7 +222,7 @@ const takeOver = adminProcedure
 
 /** Hands leadership to a voter, asked of any replica. */
 const transferLeadership = operatorProcedure
-  .meta({ rest: { method: 'POST', path: '/v1/cluster/leader', status: 200, summary: 'Hand leadership to another voter', tag: 'cluster' } })
+  .meta({ rest: { method: 'POST', path: '/v1/cluster/leader', status: 200, summary: 'Transfer leadership to another voter', tag: 'cluster' } })
   .input(TransferLeadershipInputSchema.strict())
   .output(TransferLeadershipOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
@@ -249,7 +249,7 @@ const watchCluster = viewerProcedure
       method: 'GET',
       path: '/v1/cluster/watch',
       status: 200,
-      summary: 'Follow the cluster: its present status at once, then each changed one',
+      summary: 'Stream the cluster status, starting with the current state',
       tag: 'cluster',
       events: ClusterStatusSchema,
     },

@@ -4,7 +4,7 @@ import { t } from './init';
 import { operatorProcedure, viewerProcedure } from './procedures';
 
 const usage = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/cluster/database', status: 200, summary: 'Show how full the database is and what fills it', tag: 'cluster' } })
+  .meta({ rest: { method: 'GET', path: '/v1/cluster/database', status: 200, summary: 'Get the size of the etcd database and its usage by record type', tag: 'cluster' } })
   .output(DatabaseUsageSchema)
   .query(({ ctx, signal }) => ctx.services.database.usage(signal ?? ctx.closing));
 
@@ -15,7 +15,7 @@ const defragment = operatorProcedure
       method: 'POST',
       path: '/v1/cluster/database/defragment',
       status: 202,
-      summary: 'Compact, defragment every member, and take the alarm of a full database back; works while nothing can be written',
+      summary: 'Compact and defragment the etcd database and clear the NOSPACE alarm, even while writes are blocked',
       tag: 'cluster',
     },
     record: 'never',
@@ -26,7 +26,7 @@ const defragment = operatorProcedure
 
 const defragmentStatus = viewerProcedure
   .meta({
-    rest: { method: 'GET', path: '/v1/cluster/database/defragment', status: 200, summary: 'Show how far the newest reclaiming of space is', tag: 'cluster' },
+    rest: { method: 'GET', path: '/v1/cluster/database/defragment', status: 200, summary: 'Get the progress of the latest defragmentation', tag: 'cluster' },
   })
   .output(ReclaimStateSchema)
   .query(({ ctx }) => ctx.services.database.reclaimState());

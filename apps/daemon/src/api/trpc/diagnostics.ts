@@ -23,28 +23,28 @@ const BUNDLE_SCOPES = ['settings', 'certificates', 'events', 'jobs', 'backups'] 
 
 export const diagnosticsRouter = t.router({
   hosts: viewerProcedure
-    .meta({ rest: { ...rest, path: '/v1/diagnostics/hosts', summary: 'Show processor, memory, disks, round trips and clock of the host of each replica' } })
+    .meta({ rest: { ...rest, path: '/v1/diagnostics/hosts', summary: "Get the CPU, memory, disk usage, network latency and clock offset of each replica's host" } })
     .output(HostsOutputSchema)
     .query(({ ctx, signal }) => ctx.services.diagnostics.hosts(signal ?? ctx.closing)),
 
   trends: viewerProcedure
-    .meta({ rest: { ...rest, path: '/v1/diagnostics/trends', summary: 'Show the figures of all replicas and their hosts over hours or weeks' } })
+    .meta({ rest: { ...rest, path: '/v1/diagnostics/trends', summary: 'Get historical metrics for all replicas and their hosts' } })
     .input(TrendsInputSchema.strict())
     .output(TrendsOutputSchema)
     .query(({ ctx, input, signal }) => ctx.services.diagnostics.trends(input, signal ?? ctx.closing)),
 
   log: operatorProcedure
-    .meta({ rest: { ...rest, path: '/v1/diagnostics/logs/{replica}', summary: 'Show the end of the log of a replica, or of its etcd' } })
+    .meta({ rest: { ...rest, path: '/v1/diagnostics/logs/{replica}', summary: 'Get recent log lines from a replica or its etcd member' } })
     .input(ReadLogInputSchema.strict())
     .output(ReadLogOutputSchema)
     .query(({ ctx, input, signal }) => ctx.services.diagnostics.log(input, signal ?? ctx.closing)),
 
   bundle: adminProcedure
-    .meta({ rest: { ...rest, path: '/v1/diagnostics/bundle', summary: 'Gather state, settings, events and the logs of all replicas, without secrets' } })
+    .meta({ rest: { ...rest, path: '/v1/diagnostics/bundle', summary: 'Collect a support bundle with status, settings, events and logs from all replicas, without secrets' } })
     .output(DebugBundleSchema)
     .query(({ ctx, signal }) => {
       const lacking = BUNDLE_SCOPES.filter((scope) => !scopeAllows(ctx.actor.scopes, scope));
-      if (lacking.length > 0) throw new AppError('FORBIDDEN', { message: `the API token ${ctx.actor.name} is not scoped for ${lacking.join(', ')}` });
+      if (lacking.length > 0) throw new AppError('FORBIDDEN', { message: `the API token ${ctx.actor.name} is missing required scopes: ${lacking.join(', ')}` });
       return gatherBundle(ctx.services, signal ?? ctx.closing);
     }),
 });

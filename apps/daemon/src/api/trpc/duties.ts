@@ -18,7 +18,7 @@ const rest = { status: 200, tag: 'cluster' } as const;
 export const dutiesProcedures = {
   setMember: operatorProcedure
     .meta({
-      rest: { ...rest, method: 'PATCH', path: '/v1/cluster/members/{id}', summary: 'Say whether a voter leads, or when a standby takes the place of one' },
+      rest: { ...rest, method: 'PATCH', path: '/v1/cluster/members/{id}', summary: "Set a voter's leadership preference, or when a standby replaces a failed voter" },
     })
     .input(SetMemberInputSchema.strict())
     .output(MemberOutputSchema)
@@ -26,7 +26,7 @@ export const dutiesProcedures = {
 
   demoteMember: operatorProcedure
     .meta({
-      rest: { ...rest, status: 202, method: 'POST', path: '/v1/cluster/members/{id}/demote', summary: 'Take the vote of a voter: it comes back as a standby' },
+      rest: { ...rest, status: 202, method: 'POST', path: '/v1/cluster/members/{id}/demote', summary: 'Demote a voter to a standby' },
     })
     .input(DemoteMemberInputSchema.strict())
     .output(DemotedSchema)
@@ -47,7 +47,7 @@ export const dutiesProcedures = {
         ...rest,
         method: 'PUT',
         path: '/v1/cluster/members/{id}/maintenance',
-        summary: 'Put a replica under maintenance: no warnings, no leadership, no jobs',
+        summary: 'Put a replica in maintenance mode, in which it does not lead, run jobs or trigger alerts',
       },
     })
     .input(BeginMaintenanceInputSchema.strict())
@@ -55,14 +55,14 @@ export const dutiesProcedures = {
     .mutation(({ ctx, input, signal }) => ctx.services.duties.beginMaintenance(input, changeOf(ctx, signal))),
 
   endMaintenance: operatorProcedure
-    .meta({ rest: { ...rest, method: 'DELETE', path: '/v1/cluster/members/{id}/maintenance', summary: 'End the maintenance of a replica before its time' } })
+    .meta({ rest: { ...rest, method: 'DELETE', path: '/v1/cluster/members/{id}/maintenance', summary: 'Take a replica out of maintenance mode' } })
     .input(NamedMemberInputSchema.strict())
     .output(MemberOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.duties.endMaintenance(input, changeOf(ctx, signal))),
 
   restartMember: operatorProcedure
     .meta({
-      rest: { ...rest, status: 202, method: 'POST', path: '/v1/cluster/members/{id}/restart', summary: 'Restart a replica, if the others can do without it' },
+      rest: { ...rest, status: 202, method: 'POST', path: '/v1/cluster/members/{id}/restart', summary: 'Restart a replica if the cluster keeps quorum without it' },
     })
     .input(RestartMemberInputSchema.strict())
     .output(SafetySchema)
@@ -74,7 +74,7 @@ export const dutiesProcedures = {
         ...rest,
         method: 'GET',
         path: '/v1/cluster/members/{id}/reboot-safe',
-        summary: 'Ask whether the cluster would go on without a member; changes nothing',
+        summary: 'Check whether a member can be stopped without losing quorum',
       },
     })
     .input(RebootSafeInputSchema.strict())
@@ -87,7 +87,7 @@ export const dutiesProcedures = {
         ...rest,
         method: 'GET',
         path: '/v1/cluster/failover-safe',
-        summary: 'Ask whether another voter would take over from the leader; changes nothing',
+        summary: 'Check whether another voter can take over if the leader fails',
       },
     })
     .input(FailoverSafeInputSchema.strict())

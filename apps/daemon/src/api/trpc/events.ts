@@ -8,7 +8,7 @@ import { streamUntil } from './stream';
 
 /** What happened, newest first, page by page. */
 const listEvents = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/events', status: 200, summary: 'List what happened, newest first', tag: 'events' } })
+  .meta({ rest: { method: 'GET', path: '/v1/events', status: 200, summary: 'List cluster events, newest first', tag: 'events' } })
   .input(ListEventsInputSchema.strict())
   .output(ListEventsOutputSchema)
   .query(({ ctx, input, signal }) => ctx.services.events.list(input, signal ?? ctx.closing));
@@ -23,7 +23,7 @@ const watchEvents = viewerProcedure
       method: 'GET',
       path: '/v1/events/watch',
       status: 200,
-      summary: 'Follow what happens: the newest events, or those since the last one that was seen, then each further one',
+      summary: 'Stream cluster events, starting with recent events or after the last event received',
       tag: 'events',
       events: EventsMessageSchema,
     },

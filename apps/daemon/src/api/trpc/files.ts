@@ -13,12 +13,12 @@ const rest = { status: 200, tag: 'files', path: '/v1/files/{name}' } as const;
 
 export const filesRouter = t.router({
   list: viewerProcedure
-    .meta({ rest: { ...rest, method: 'GET', path: '/v1/files', summary: 'List files, and which replicas have them' } })
+    .meta({ rest: { ...rest, method: 'GET', path: '/v1/files', summary: 'List replicated files and the replicas that store them' } })
     .output(ListFilesOutputSchema)
     .query(({ ctx, signal }) => ctx.services.files.list(signal ?? ctx.closing)),
 
   get: viewerProcedure
-    .meta({ rest: { ...rest, method: 'GET', summary: 'Show a file, with the address that its bytes are fetched from' } })
+    .meta({ rest: { ...rest, method: 'GET', summary: "Get a file's details and a temporary download URL" } })
     .input(NamedFileSchema.strict())
     .output(GetFileOutputSchema)
     .query(({ ctx, input, signal }) => ctx.services.files.get(input.name, signal ?? ctx.closing)),
@@ -29,7 +29,7 @@ export const filesRouter = t.router({
         ...rest,
         method: 'POST',
         path: '/v1/files/{name}/upload',
-        summary: 'Begin to upload a file, or go on: tells where to PUT it, and from which byte on',
+        summary: 'Start or resume a file upload, and get the upload URL and byte offset',
       },
       // Its answer holds a ticket, and is another one each time.
       record: 'audit-only',
@@ -39,7 +39,7 @@ export const filesRouter = t.router({
     .mutation(({ ctx, input, signal }) => ctx.services.files.upload(input, changeOf(ctx, signal))),
 
   delete: operatorProcedure
-    .meta({ rest: { ...rest, method: 'DELETE', summary: 'Delete a file on every replica, or give up its upload' } })
+    .meta({ rest: { ...rest, method: 'DELETE', summary: 'Delete a file from all replicas, or cancel its upload' } })
     .input(DeleteFileInputSchema.strict())
     .output(NamedFileSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.files.remove(input, changeOf(ctx, signal))),

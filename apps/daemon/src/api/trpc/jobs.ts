@@ -66,7 +66,7 @@ const cancelJob = operatorProcedure
   });
 
 const retryJob = operatorProcedure
-  .meta({ rest: { method: 'POST', path: '/v1/jobs/{id}/retry', status: 202, summary: 'Queue a job again, now', tag: 'jobs' } })
+  .meta({ rest: { method: 'POST', path: '/v1/jobs/{id}/retry', status: 202, summary: 'Retry a job immediately', tag: 'jobs' } })
   .input(JobInputSchema.strict())
   .output(JobSchema)
   .mutation(async ({ ctx, input, signal }) => {
@@ -75,7 +75,7 @@ const retryJob = operatorProcedure
   });
 
 const removeJob = operatorProcedure
-  .meta({ rest: { method: 'DELETE', path: '/v1/jobs/{id}', status: 200, summary: 'Delete the record of a job that is over or set aside', tag: 'jobs' } })
+  .meta({ rest: { method: 'DELETE', path: '/v1/jobs/{id}', status: 200, summary: 'Delete a finished or quarantined job', tag: 'jobs' } })
   .input(JobInputSchema.strict())
   .output(JobSchema)
   .mutation(async ({ ctx, input, signal }) => {
@@ -97,7 +97,7 @@ const enqueueJob = operatorProcedure
   .output(EnqueuedSchema)
   .mutation(async (call) => {
     const [accepted] = await enqueueChecked(call, [call.input]);
-    if (accepted === undefined) throw new AppError('INTERNAL', { message: 'a job without an answer' });
+    if (accepted === undefined) throw new AppError('INTERNAL', { message: 'the job queue returned no result for the enqueued job' });
     return linked(accepted);
   });
 
@@ -109,7 +109,7 @@ const enqueueJobs = operatorProcedure
       path: '/v1/jobs/bulk',
       bodyLimitBytes: JOB_BULK_BODY_MAX_BYTES,
       status: 202,
-      summary: 'Enqueue up to 1,000 jobs at once',
+      summary: 'Enqueue up to 1,000 jobs in one request',
       tag: 'jobs',
     },
     record: 'never',
@@ -138,7 +138,7 @@ const readJobLog = viewerProcedure
       path: '/v1/jobs/{id}/log',
       aliases: ['/v1/tasks/{id}/log'],
       status: 200,
-      summary: 'Read the log of a job, oldest line first',
+      summary: "Get a job's log, oldest line first",
       tag: 'jobs',
     },
   })
@@ -156,7 +156,7 @@ const watchJobLog = viewerProcedure
       method: 'GET',
       path: '/v1/jobs/{id}/log/watch',
       status: 200,
-      summary: 'Follow the log of a job: its lines so far, or those behind the last one that was seen, then each further one, until the job is over',
+      summary: "Stream a job's log until the job finishes",
       tag: 'jobs',
       events: JobLogMessageSchema,
     },
@@ -170,7 +170,7 @@ const watchJobLog = viewerProcedure
   });
 
 const showJob = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/jobs/{id}', aliases: ['/v1/tasks/{id}'], status: 200, summary: 'Show a job with its attempts', tag: 'jobs' } })
+  .meta({ rest: { method: 'GET', path: '/v1/jobs/{id}', aliases: ['/v1/tasks/{id}'], status: 200, summary: 'Get a job and its attempts', tag: 'jobs' } })
   .input(JobInputSchema.strict())
   .output(JobSchema)
   .query(async ({ ctx, input, signal }) => {
@@ -181,7 +181,7 @@ const showJob = viewerProcedure
 
 /** Page by page; a filtered page may hold fewer jobs than asked for although more follow. */
 const listJobs = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/jobs', aliases: ['/v1/tasks'], status: 200, summary: 'List jobs, by phase, queue or kind', tag: 'jobs' } })
+  .meta({ rest: { method: 'GET', path: '/v1/jobs', aliases: ['/v1/tasks'], status: 200, summary: 'List jobs, optionally filtered by phase, queue or kind', tag: 'jobs' } })
   .input(ListJobsInputSchema.strict())
   .output(ListJobsOutputSchema)
   .query(async ({ ctx, input, signal }) => {
@@ -190,7 +190,7 @@ const listJobs = viewerProcedure
   });
 
 const listQueues = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/queues', status: 200, summary: 'List queues with their counts per phase', tag: 'jobs' } })
+  .meta({ rest: { method: 'GET', path: '/v1/queues', status: 200, summary: 'List queues with the number of jobs in each phase', tag: 'jobs' } })
   .input(SearchInputSchema)
   .output(ListQueuesOutputSchema)
   .query(async ({ ctx, input, signal }) => {
@@ -205,7 +205,7 @@ const watchJob = viewerProcedure
       method: 'GET',
       path: '/v1/jobs/{id}/watch',
       status: 200,
-      summary: 'Follow a job: as it is now, then whenever its phase or its progress changes, until it is over',
+      summary: "Stream a job's phase and progress until the job finishes",
       tag: 'jobs',
       events: JobSchema,
     },

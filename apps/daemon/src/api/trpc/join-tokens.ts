@@ -20,7 +20,7 @@ const createJoinToken = admissionProcedure
       method: 'POST',
       path: '/v1/nodes/join-tokens',
       status: 201,
-      summary: 'Create a join token; its plaintext is shown only in this answer',
+      summary: 'Create a join token and return its secret once',
       tag: 'join tokens',
     },
     isOneWrite: true,
@@ -31,7 +31,7 @@ const createJoinToken = admissionProcedure
 
 /** Join tokens with who used them, when and from where, newest first; never a plaintext. */
 const listJoinTokens = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/nodes/join-tokens', status: 200, summary: 'List join tokens and their uses', tag: 'join tokens' } })
+  .meta({ rest: { method: 'GET', path: '/v1/nodes/join-tokens', status: 200, summary: 'List join tokens and the hosts that used them', tag: 'join tokens' } })
   .input(ListJoinTokensInputSchema.strict())
   .output(ListJoinTokensOutputSchema)
   .query(async ({ ctx, input, signal }) => {

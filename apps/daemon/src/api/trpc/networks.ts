@@ -7,18 +7,18 @@ const one = { ...all, path: '/v1/networks/{name}' } as const;
 
 export const networksRouter = t.router({
   list: viewerProcedure
-    .meta({ rest: { ...all, method: 'GET', summary: 'List networks of machines, and who is on them' } })
+    .meta({ rest: { ...all, method: 'GET', summary: 'List networks and their attached VMs' } })
     .output(ListNetworksOutputSchema)
     .query(({ ctx, signal }) => ctx.services.networks.list(signal ?? ctx.closing)),
 
   get: viewerProcedure
-    .meta({ rest: { ...one, method: 'GET', summary: 'Show a network, and who is on it' } })
+    .meta({ rest: { ...one, method: 'GET', summary: 'Get a network and its attached VMs' } })
     .input(NamedNetworkSchema.strict())
     .output(NetworkSchema)
     .query(({ ctx, input, signal }) => ctx.services.networks.get(input.name, signal ?? ctx.closing)),
 
   create: adminProcedure
-    .meta({ rest: { ...all, method: 'POST', status: 201, summary: 'Make a network: nat, or a bridge that the hosts have' } })
+    .meta({ rest: { ...all, method: 'POST', status: 201, summary: 'Create a NAT or bridge network' } })
     .input(CreateNetworkInputSchema.strict())
     .output(NetworkSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.networks.create(input, changeOf(ctx, signal))),
@@ -30,7 +30,7 @@ export const networksRouter = t.router({
     .mutation(({ ctx, input, signal }) => ctx.services.networks.setRules(input, changeOf(ctx, signal))),
 
   delete: adminProcedure
-    .meta({ rest: { ...one, method: 'DELETE', summary: 'Delete a network that no machine is on' } })
+    .meta({ rest: { ...one, method: 'DELETE', summary: 'Delete a network that has no attached VMs' } })
     .input(NamedNetworkSchema.strict())
     .output(NamedNetworkSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.networks.remove(input, changeOf(ctx, signal))),

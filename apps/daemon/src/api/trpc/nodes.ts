@@ -14,19 +14,19 @@ const rest = { status: 200, tag: 'nodes', path: '/v1/nodes/{name}' } as const;
 
 export const nodesRouter = t.router({
   list: viewerProcedure
-    .meta({ rest: { ...rest, method: 'GET', path: '/v1/nodes', summary: 'List the hosts that run machines' } })
+    .meta({ rest: { ...rest, method: 'GET', path: '/v1/nodes', summary: 'List nodes (hosts that run VMs)' } })
     .input(ListNodesInputSchema.strict())
     .output(ListNodesOutputSchema)
     .query(({ ctx, input, signal }) => ctx.services.nodes.list(input, signal ?? ctx.closing)),
 
   get: viewerProcedure
-    .meta({ rest: { ...rest, method: 'GET', summary: 'Show a node' } })
+    .meta({ rest: { ...rest, method: 'GET', summary: 'Get a node' } })
     .input(NamedNodeSchema.strict())
     .output(NodeSchema)
     .query(({ ctx, input, signal }) => ctx.services.nodes.get(input.name, signal ?? ctx.closing)),
 
   drain: operatorProcedure
-    .meta({ rest: { ...rest, method: 'POST', path: '/v1/nodes/{name}/drain', summary: 'Put a node under maintenance: its machines are moved, or stopped' } })
+    .meta({ rest: { ...rest, method: 'POST', path: '/v1/nodes/{name}/drain', summary: 'Drain a node by marking it unschedulable and migrating or stopping its VMs' } })
     .input(NamedNodeSchema.strict())
     .output(DrainNodeOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.nodes.drain(input.name, changeOf(ctx, signal))),
@@ -44,7 +44,7 @@ export const nodesRouter = t.router({
     .mutation(({ ctx, input, signal }) => ctx.services.nodes.uncordon(input.name, changeOf(ctx, signal))),
 
   remove: adminProcedure
-    .meta({ rest: { ...rest, method: 'DELETE', summary: 'Take a node out of the cluster; its certificate ends' } })
+    .meta({ rest: { ...rest, method: 'DELETE', summary: 'Delete a node from the cluster and revoke its certificate' } })
     .input(RemoveNodeInputSchema.strict())
     .output(RemoveNodeOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.nodes.remove(input, changeOf(ctx, signal))),

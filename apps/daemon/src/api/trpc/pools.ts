@@ -16,37 +16,37 @@ const rest = { status: 200, tag: 'storage pools', path: '/v1/storage-pools/{name
 /** A pool names a directory of hosts: so only admins make one. */
 export const poolsRouter = t.router({
   list: viewerProcedure
-    .meta({ rest: { ...rest, method: 'GET', path: '/v1/storage-pools', summary: 'List storage pools, with the room that their nodes see in them' } })
+    .meta({ rest: { ...rest, method: 'GET', path: '/v1/storage-pools', summary: 'List storage pools with their free space on each node' } })
     .output(ListPoolsOutputSchema)
     .query(({ ctx, signal }) => ctx.services.pools.list(signal ?? ctx.closing)),
 
   get: viewerProcedure
-    .meta({ rest: { ...rest, method: 'GET', summary: 'Show a pool, with its volumes and whose they are' } })
+    .meta({ rest: { ...rest, method: 'GET', summary: 'Get a storage pool with its volumes and their owners' } })
     .input(NamedPoolSchema.strict())
     .output(GetPoolOutputSchema)
     .query(({ ctx, input, signal }) => ctx.services.pools.get(input.name, signal ?? ctx.closing)),
 
   create: adminProcedure
-    .meta({ rest: { ...rest, method: 'POST', path: '/v1/storage-pools', status: 201, summary: 'Make a directory of nodes a pool, after a trial' } })
+    .meta({ rest: { ...rest, method: 'POST', path: '/v1/storage-pools', status: 201, summary: 'Create a storage pool from a directory on one or more nodes' } })
     .input(CreatePoolInputSchema.strict())
     .output(PoolSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.pools.create(input, changeOf(ctx, signal))),
 
   edit: adminProcedure
-    .meta({ rest: { ...rest, method: 'PATCH', summary: 'Say which nodes have a pool, and try it again' } })
+    .meta({ rest: { ...rest, method: 'PATCH', summary: 'Change the nodes of a storage pool and test its directory again' } })
     .input(EditPoolInputSchema.strict())
     .output(PoolSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.pools.edit(input, changeOf(ctx, signal))),
 
   delete: adminProcedure
-    .meta({ rest: { ...rest, method: 'DELETE', summary: 'Forget a pool that no machine uses; its directory stays' } })
+    .meta({ rest: { ...rest, method: 'DELETE', summary: 'Delete an unused storage pool, keeping its directory' } })
     .input(DeletePoolInputSchema.strict())
     .output(NamedPoolSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.pools.remove(input, changeOf(ctx, signal))),
 
   scan: operatorProcedure
     .meta({
-      rest: { ...rest, method: 'POST', path: '/v1/storage-pools/{name}/scan', status: 202, summary: 'Have a job find what appeared and what is missing' },
+      rest: { ...rest, method: 'POST', path: '/v1/storage-pools/{name}/scan', status: 202, summary: 'Start a job that scans a storage pool for new and missing volumes' },
     })
     .input(NamedPoolSchema.strict())
     .output(PoolTaskSchema)

@@ -136,7 +136,7 @@ const runOnce = async ({ ctx, path, meta, getRawInput, signal }: Passing, next: 
 
 /** Everything is refused while the replica starts. */
 const servicesOf = ({ services, refusal }: ApiContext): ApiServices => {
-  if (services === null) throw toTrpcError(refusal ?? new AppError('STARTING', { message: 'this replica does not serve yet' }));
+  if (services === null) throw toTrpcError(refusal ?? new AppError('STARTING', { message: 'this replica is still starting' }));
   return services;
 };
 
@@ -145,7 +145,7 @@ const servedBy = ({ ctx, meta }: Passing): ApiServices => {
   const services = servicesOf(ctx);
   if (meta?.localOnly === true && !ctx.isLocal)
     throw toTrpcError(
-      new AppError('FORBIDDEN', { message: 'only the admin socket of a replica serves this', hint: 'Run the command as root on the host of a replica.' }),
+      new AppError('FORBIDDEN', { message: 'this operation is available only on the admin socket', hint: 'Run the command as root on a replica.' }),
     );
   return services;
 };
@@ -154,7 +154,7 @@ const servedBy = ({ ctx, meta }: Passing): ApiServices => {
 const requireBounded = async ({ getRawInput }: Passing): Promise<void> => {
   const rawInput = await getRawInput().catch((error: unknown) => Promise.reject(withStatus(error)));
   if (isTooDeep(rawInput)) throw toTrpcError(tooDeep());
-  if (namesPrototype(rawInput)) throw toTrpcError(new AppError('INVALID_INPUT', { message: 'no field may be named "__proto__"' }));
+  if (namesPrototype(rawInput)) throw toTrpcError(new AppError('INVALID_INPUT', { message: 'the field name "__proto__" is not allowed' }));
 };
 
 /** As REST refuses it: a payload goes on to programs that may merge it into their own objects. */
@@ -210,8 +210,8 @@ export const adminProcedure = gatedProcedure.meta({ access: 'admin' });
 /** Why a caller that shows no valid credentials is refused. */
 const strangerError = ({ refusal }: ApiContext, services: ApiServices): AppError => {
   if (refusal !== null) return refusal;
-  if (services.session.options().needsSetup) return new AppError('SETUP_NEEDED', { message: 'there is no administrator yet' });
-  return new AppError('UNAUTHENTICATED', { message: 'this needs valid credentials' });
+  if (services.session.options().needsSetup) return new AppError('SETUP_NEEDED', { message: 'no administrator account has been created yet' });
+  return new AppError('UNAUTHENTICATED', { message: 'authentication is required' });
 };
 
 /** Why this known caller may not do what the declaration asks for; null when it may. `admittedBy`: the least role that may let hosts in. */
@@ -221,22 +221,22 @@ export const refusalOf = (actor: Actor, meta: ProcedureMeta, admittedBy: Role = 
   if (rule === 'open' || rule === 'self') return null;
   if (actor.mustChangePassword)
     return new AppError('PASSWORD_CHANGE_REQUIRED', {
-      message: `the password of ${actor.name} was given by an administrator: it must be changed before anything else`,
+      message: `${actor.name} has a temporary password and must change it before continuing`,
     });
   if (!roleAllows(actor.role, rule, admittedBy) && rule === 'admission')
     return new AppError('FORBIDDEN', {
-      message: `this lets a host in, which needs the role ${admittedBy}; ${actor.name} has the role ${actor.role}`,
-      hint: 'Root on a host of the cluster is an administrator. To let operators do it all the same, set membership.admission_role: operator on every replica.',
+      message: `adding hosts to the cluster requires the ${admittedBy} role, but ${actor.name} has the ${actor.role} role`,
+      hint: 'This is restricted because root on a replica has administrator access. To allow operators to add hosts, set membership.admission_role: operator on every replica.',
       data: { neededRole: admittedBy, role: actor.role, setting: 'membership.admission_role' },
     });
   if (!roleAllows(actor.role, rule, admittedBy))
     return new AppError('FORBIDDEN', {
-      message: `this needs the role ${rule}; ${actor.name} has the role ${actor.role}`,
+      message: `this operation requires the ${rule} role, but ${actor.name} has the ${actor.role} role`,
       data: { neededRole: rule, role: actor.role },
     });
   const scope = meta.scope ?? (meta.rest === undefined ? null : restTags[meta.rest.tag]);
   if (scope === null || scopeAllows(actor.scopes, scope)) return null;
-  return new AppError('FORBIDDEN', { message: `the API token ${actor.name} is not scoped for ${scope}`, data: { neededScope: scope, scopes: actor.scopes } });
+  return new AppError('FORBIDDEN', { message: `the API token ${actor.name} does not have the ${scope} scope`, data: { neededScope: scope, scopes: actor.scopes } });
 };
 
 type Changer<A> = { readonly actor: A; readonly once: Once; readonly audit: AuditNotes; readonly closing: AbortSignal };

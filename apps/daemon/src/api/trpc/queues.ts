@@ -10,7 +10,7 @@ import { operatorProcedure } from './procedures';
 
 /** Limits that are absent stay. A limit holds for all jobs of the queue, whoever runs them. */
 const changeQueue = operatorProcedure
-  .meta({ rest: { method: 'PATCH', path: '/v1/queues/{name}', status: 200, summary: 'Change the limits of a queue', tag: 'jobs' } })
+  .meta({ rest: { method: 'PATCH', path: '/v1/queues/{name}', status: 200, summary: 'Set the concurrency limits of a queue', tag: 'jobs' } })
   .input(ChangeQueueInputSchema.strict())
   .output(QueueSchema)
   .mutation(async ({ ctx, input, signal }) => {
@@ -20,7 +20,7 @@ const changeQueue = operatorProcedure
 
 /** What runs goes on; nothing begins any more. */
 const pauseQueue = operatorProcedure
-  .meta({ rest: { method: 'POST', path: '/v1/queues/{name}/pause', status: 200, summary: 'Let nothing of a queue begin', tag: 'jobs' } })
+  .meta({ rest: { method: 'POST', path: '/v1/queues/{name}/pause', status: 200, summary: 'Pause a queue, so that no new jobs start', tag: 'jobs' } })
   .input(QueueInputSchema.strict())
   .output(QueueSchema)
   .mutation(async ({ ctx, input, signal }) => {
@@ -29,7 +29,7 @@ const pauseQueue = operatorProcedure
   });
 
 const resumeQueue = operatorProcedure
-  .meta({ rest: { method: 'POST', path: '/v1/queues/{name}/resume', status: 200, summary: 'Let a paused queue go on', tag: 'jobs' } })
+  .meta({ rest: { method: 'POST', path: '/v1/queues/{name}/resume', status: 200, summary: 'Resume a paused queue', tag: 'jobs' } })
   .input(QueueInputSchema.strict())
   .output(QueueSchema)
   .mutation(async ({ ctx, input, signal }) => {
@@ -40,7 +40,7 @@ const resumeQueue = operatorProcedure
 /** Waits for what runs: so it does not count in the window of writes. */
 const drainQueue = operatorProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/queues/{name}/drain', status: 200, summary: 'Pause a queue and wait until nothing of it runs', tag: 'jobs' },
+    rest: { method: 'POST', path: '/v1/queues/{name}/drain', status: 200, summary: 'Pause a queue and wait for its running jobs to finish', tag: 'jobs' },
     writes: () => 0,
   })
   .input(DrainQueueInputSchema.strict())

@@ -18,7 +18,7 @@ const plan = operatorProcedure
       method: 'POST',
       path: '/v1/backups/{name}/records/restore-plan',
       status: 200,
-      summary: 'Show what putting records of a snapshot back would create, change, leave and refuse',
+      summary: 'Preview restoring individual records from a cluster backup',
       tag: 'backups',
     },
     record: 'never',
@@ -35,7 +35,7 @@ const start = adminProcedure
       method: 'POST',
       path: '/v1/backups/{name}/records/restore',
       status: 200,
-      summary: 'Put records of a snapshot back, as a plan showed it',
+      summary: 'Restore individual records from a cluster backup',
       tag: 'backups',
     },
   })
@@ -45,7 +45,7 @@ const start = adminProcedure
 
 const undo = adminProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/record-restores/{id}/undo', status: 200, summary: 'Take back what was put back from a snapshot', tag: 'backups' },
+    rest: { method: 'POST', path: '/v1/record-restores/{id}/undo', status: 200, summary: 'Undo a restore of individual records', tag: 'backups' },
   })
   .input(UndoRecordRestoreInputSchema)
   .output(UndoRecordRestoreOutputSchema)
@@ -53,7 +53,7 @@ const undo = adminProcedure
 
 const list = operatorProcedure
   .meta({
-    rest: { method: 'GET', path: '/v1/record-restores', status: 200, summary: 'List what was put back from snapshots in the last day', tag: 'backups' },
+    rest: { method: 'GET', path: '/v1/record-restores', status: 200, summary: 'List the record restores of the last 24 hours', tag: 'backups' },
   })
   .output(ListRecordRestoresOutputSchema)
   .query(({ ctx, signal }) => ctx.services.recordRestore.list(signal ?? ctx.closing));

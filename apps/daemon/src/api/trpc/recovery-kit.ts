@@ -10,7 +10,7 @@ const create = adminProcedure
       method: 'POST',
       path: '/v1/recovery-kit',
       status: 201,
-      summary: 'Make a recovery kit: CA and cluster key, sealed with a passphrase; API tokens may not',
+      summary: 'Create a recovery kit with the CA and cluster key, encrypted with a passphrase (not available to API tokens)',
       tag: 'certificates',
     },
     record: 'audit-only',
@@ -33,7 +33,7 @@ const state = viewerProcedure
       method: 'GET',
       path: '/v1/recovery-kit',
       status: 200,
-      summary: 'Show when the newest recovery kit was made, and whether it is out of date',
+      summary: 'Get the creation time of the latest recovery kit and whether the kit is outdated',
       tag: 'certificates',
     },
   })

@@ -14,7 +14,7 @@ const status = viewerProcedure
       method: 'GET',
       path: '/v1/recovery',
       status: 200,
-      summary: 'Show whether this replica may go on alone, and how far its newest recovery is',
+      summary: 'Check whether this replica can start a quorum recovery, and get the progress of the latest recovery',
       tag: 'cluster',
     },
   })
@@ -27,7 +27,7 @@ const report = viewerProcedure
       method: 'GET',
       path: '/v1/recovery/report',
       status: 200,
-      summary: 'Show what is left of the cluster: who answers, and how far the log of each goes',
+      summary: 'List which members are reachable and how up to date their Raft logs are',
       tag: 'cluster',
     },
   })
@@ -40,7 +40,7 @@ const plan = viewerProcedure
       method: 'GET',
       path: '/v1/recovery/plan',
       status: 200,
-      summary: 'Show what going on with this replica alone would mean, and what is in the way',
+      summary: 'Preview recovering the cluster from this replica, including blockers and possible data loss',
       tag: 'cluster',
     },
   })
@@ -53,7 +53,7 @@ const start = adminProcedure
       method: 'POST',
       path: '/v1/recovery',
       status: 202,
-      summary: 'Make this replica the one member of a new generation, when the quorum is lost for good',
+      summary: 'Recover from permanent quorum loss by making this replica the only member of the cluster',
       tag: 'cluster',
     },
     record: 'never',
@@ -65,7 +65,7 @@ const start = adminProcedure
 
 const undo = adminProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/recovery/undo', status: 202, summary: 'Put back the data of before the recovery of this replica', tag: 'cluster' },
+    rest: { method: 'POST', path: '/v1/recovery/undo', status: 202, summary: 'Undo a quorum recovery on this replica and restore its previous data', tag: 'cluster' },
     record: 'audit-only',
     writes: () => 0,
   })

@@ -6,7 +6,7 @@ import { adminProcedure, viewerProcedure } from './procedures';
 
 /** What became of the last join that was asked of this host over the API. */
 const hostJoinState = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/host/join', status: 200, summary: 'Show what became of the join that this host was asked for', tag: 'cluster' } })
+  .meta({ rest: { method: 'GET', path: '/v1/host/join', status: 200, summary: "Get the status of this host's latest join request", tag: 'cluster' } })
   .output(HostJoinStateSchema)
   .query(({ ctx }) => ctx.services.host.state());
 
@@ -17,7 +17,7 @@ const joinHost = adminProcedure
       method: 'POST',
       path: '/v1/host/join',
       status: 202,
-      summary: 'Make this host, with all it holds, a replica of another cluster; its own data are set aside',
+      summary: 'Join this host to another cluster, moving its existing data to a backup directory',
       tag: 'cluster',
     },
     record: 'audit-only',
@@ -31,12 +31,12 @@ const joinHost = adminProcedure
 export const hostRouter = t.router({ join: joinHost, joinState: hostJoinState });
 
 export const metricsHistory = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/metrics', status: 200, summary: 'Show the figures of this replica over time', tag: 'cluster' } })
+  .meta({ rest: { method: 'GET', path: '/v1/metrics', status: 200, summary: 'Get recent metrics of this replica', tag: 'cluster' } })
   .input(MetricsInputSchema.strict())
   .output(MetricsOutputSchema)
   .query(({ ctx, input }) => ctx.services.metrics.history(input.span));
 
 export const showSettings = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/settings', status: 200, summary: 'Show what this replica runs with, secrets hidden', tag: 'settings' } })
+  .meta({ rest: { method: 'GET', path: '/v1/settings', status: 200, summary: 'Get the effective configuration of this replica, with secrets hidden', tag: 'settings' } })
   .output(SettingsOutputSchema)
   .query(({ ctx }) => ctx.services.settings.show());

@@ -40,7 +40,7 @@ const plan = viewerProcedure
       method: 'GET',
       path: '/v1/restore/plan',
       status: 200,
-      summary: 'Show what restoring a snapshot would change, and whether every replica can',
+      summary: 'Preview a cluster restore and check that every replica is ready for it',
       tag: 'backups',
     },
   })
@@ -50,7 +50,7 @@ const plan = viewerProcedure
 
 const start = adminProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/restore', status: 202, summary: 'Replace the whole state of the cluster by a snapshot', tag: 'backups' },
+    rest: { method: 'POST', path: '/v1/restore', status: 202, summary: 'Restore the whole cluster from a cluster backup', tag: 'backups' },
     record: 'never',
     writes: () => 0,
   })
@@ -60,7 +60,7 @@ const start = adminProcedure
 
 const undo = adminProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/restore/{id}/undo', status: 202, summary: 'Put back what a restore replaced', tag: 'backups' },
+    rest: { method: 'POST', path: '/v1/restore/{id}/undo', status: 202, summary: 'Undo a cluster restore', tag: 'backups' },
     record: 'never',
     writes: () => 0,
   })
@@ -70,7 +70,7 @@ const undo = adminProcedure
 
 const abort = adminProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/restore/{id}/abort', status: 200, summary: 'Give up a restore that is prepared and not decided', tag: 'backups' },
+    rest: { method: 'POST', path: '/v1/restore/{id}/abort', status: 200, summary: 'Abort a cluster restore that has not been committed yet', tag: 'backups' },
     record: 'never',
     writes: () => 0,
   })
@@ -82,7 +82,7 @@ const abort = adminProcedure
   });
 
 const status = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/restore', status: 200, summary: 'Show the newest restore, and how far each replica is with it', tag: 'backups' } })
+  .meta({ rest: { method: 'GET', path: '/v1/restore', status: 200, summary: 'Get the progress of the latest cluster restore on each replica', tag: 'backups' } })
   .output(RestoreStatusOutputSchema)
   .query(({ ctx, signal }) => ctx.services.restore.status(signal ?? ctx.closing));
 

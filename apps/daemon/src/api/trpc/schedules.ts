@@ -20,7 +20,7 @@ const putSchedule = operatorProcedure
       path: '/v1/schedules/{name}',
       bodyLimitBytes: JOB_BODY_MAX_BYTES,
       status: 200,
-      summary: 'Make a schedule, or replace it',
+      summary: 'Create or replace a schedule',
       tag: 'jobs',
     },
     isOneWrite: true,
@@ -31,7 +31,7 @@ const putSchedule = operatorProcedure
 
 const pauseSchedule = operatorProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/schedules/{name}/pause', status: 200, summary: 'Let a schedule make no more jobs', tag: 'jobs' },
+    rest: { method: 'POST', path: '/v1/schedules/{name}/pause', status: 200, summary: 'Pause a schedule', tag: 'jobs' },
     isOneWrite: true,
   })
   .input(ChangeScheduleInputSchema.strict())
@@ -40,7 +40,7 @@ const pauseSchedule = operatorProcedure
 
 const resumeSchedule = operatorProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/schedules/{name}/resume', status: 200, summary: 'Let a paused schedule go on with its next tick', tag: 'jobs' },
+    rest: { method: 'POST', path: '/v1/schedules/{name}/resume', status: 200, summary: 'Resume a paused schedule', tag: 'jobs' },
     isOneWrite: true,
   })
   .input(ChangeScheduleInputSchema.strict())
@@ -49,7 +49,7 @@ const resumeSchedule = operatorProcedure
 
 /** Jobs that it has made stay. */
 const removeSchedule = operatorProcedure
-  .meta({ rest: { method: 'DELETE', path: '/v1/schedules/{name}', status: 200, summary: 'Delete a schedule; its jobs stay', tag: 'jobs' } })
+  .meta({ rest: { method: 'DELETE', path: '/v1/schedules/{name}', status: 200, summary: 'Delete a schedule, keeping the jobs that it created', tag: 'jobs' } })
   .input(ChangeScheduleInputSchema.strict())
   .output(ScheduleInputSchema)
   .mutation(async ({ ctx, input, signal }) => {
@@ -60,7 +60,7 @@ const removeSchedule = operatorProcedure
 
 const runSchedule = operatorProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/schedules/{name}/run', status: 202, summary: 'Enqueue the job of a schedule now, besides its ticks', tag: 'jobs' },
+    rest: { method: 'POST', path: '/v1/schedules/{name}/run', status: 202, summary: 'Run a scheduled job now, in addition to its regular runs', tag: 'jobs' },
   })
   .input(ScheduleInputSchema.strict())
   .output(EnqueuedSchema)
@@ -78,7 +78,7 @@ const noted = ({ audit }: Noting, { before, after }: ScheduleChanged) => {
 };
 
 const showSchedule = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/schedules/{name}', status: 200, summary: 'Show a schedule with its next ticks', tag: 'jobs' } })
+  .meta({ rest: { method: 'GET', path: '/v1/schedules/{name}', status: 200, summary: 'Get a schedule and its next run times', tag: 'jobs' } })
   .input(ScheduleInputSchema.strict())
   .output(ScheduleOutputSchema)
   .query(async ({ ctx, input, signal }) => {

@@ -30,13 +30,13 @@ const answerOf = (ctx: ApiContext, { answer, cookie, maxAgeSeconds }: SignedIn):
 };
 
 const start = openProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/session/start', status: 200, summary: 'Show what the sign-in page must know', tag: 'session' } })
+  .meta({ rest: { method: 'GET', path: '/v1/session/start', status: 200, summary: 'Get the available sign-in methods and whether initial setup is required', tag: 'session' } })
   .output(SignInOptionsSchema)
   .query(({ ctx }) => ctx.services.session.options());
 
 const setup = openProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/session/setup', status: 201, summary: 'Make the first administrator, with the set-up secret', tag: 'session' },
+    rest: { method: 'POST', path: '/v1/session/setup', status: 201, summary: 'Create the first administrator, using the setup secret', tag: 'session' },
     record: 'audit-only',
   })
   .input(SetupInputSchema.strict())
@@ -52,7 +52,7 @@ const signIn = openProcedure
 /** The page asks every few minutes: it changes nothing that anybody would want to read of. */
 const refresh = selfProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/session/refresh', status: 200, summary: 'Go on with the session: a new access token', tag: 'session' },
+    rest: { method: 'POST', path: '/v1/session/refresh', status: 200, summary: 'Get a new access token for the current session', tag: 'session' },
     acceptsCookie: true,
     record: 'never',
   })
@@ -65,7 +65,7 @@ const transfer = openProcedure
       method: 'POST',
       path: '/v1/session/transfer',
       status: 200,
-      summary: 'Go on with a session at another replica, with its hand-over code',
+      summary: 'Continue a session on another replica, using the single-use `handOverCode` from sign-in or refresh',
       tag: 'session',
     },
     record: 'audit-only',
@@ -79,7 +79,7 @@ const transfer = openProcedure
 
 const end = selfProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/session/end', status: 200, summary: 'Sign out, here or everywhere', tag: 'session' },
+    rest: { method: 'POST', path: '/v1/session/end', status: 200, summary: 'Sign out of the current session or of all your sessions', tag: 'session' },
     acceptsCookie: true,
     record: 'audit-only',
   })
@@ -92,13 +92,13 @@ const end = selfProcedure
   });
 
 const whoAmI = selfProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/session', status: 200, summary: 'Show who the caller is', tag: 'session' } })
+  .meta({ rest: { method: 'GET', path: '/v1/session', status: 200, summary: 'Get the identity and role of the caller', tag: 'session' } })
   .output(WhoAmISchema)
   .query(({ ctx }) => ctx.services.session.whoAmI(ctx.actor));
 
 const oidcStart = openProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/session/oidc/start', status: 200, summary: 'Begin to sign in at the identity provider', tag: 'session' },
+    rest: { method: 'POST', path: '/v1/session/oidc/start', status: 200, summary: 'Start single sign-on (OIDC)', tag: 'session' },
     record: 'never',
   })
   .input(OidcStartInputSchema.strict())
@@ -107,7 +107,7 @@ const oidcStart = openProcedure
 
 const oidcFinish = openProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/session/oidc/finish', status: 201, summary: 'Sign in with what the identity provider answered', tag: 'session' },
+    rest: { method: 'POST', path: '/v1/session/oidc/finish', status: 201, summary: "Complete single sign-on with the OIDC provider's response", tag: 'session' },
     record: 'audit-only',
   })
   .input(OidcFinishInputSchema.strict())
@@ -124,7 +124,7 @@ const passkeyStart = openProcedure
       method: 'POST',
       path: '/v1/session/passkey/start',
       status: 200,
-      summary: 'Get a challenge for a passkey, for the origin of the request',
+      summary: 'Get a WebAuthn challenge for signing in with a passkey',
       tag: 'session',
     },
     record: 'never',
@@ -134,7 +134,7 @@ const passkeyStart = openProcedure
 
 const passkeyFinish = openProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/session/passkey/finish', status: 201, summary: 'Sign in with a passkey alone', tag: 'session' },
+    rest: { method: 'POST', path: '/v1/session/passkey/finish', status: 201, summary: 'Sign in with a passkey, without a password', tag: 'session' },
     record: 'audit-only',
   })
   .input(z.strictObject({ proof: PasskeyProofSchema }))

@@ -12,7 +12,7 @@ import { t } from './init';
 import { adminProcedure, changeOf, viewerProcedure } from './procedures';
 
 const status = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/upgrade', status: 200, summary: 'Show how far the newest upgrade is on each replica', tag: 'cluster' } })
+  .meta({ rest: { method: 'GET', path: '/v1/upgrade', status: 200, summary: 'Get the progress of the latest upgrade on each replica', tag: 'cluster' } })
   .output(UpgradeOutputSchema)
   .query(({ ctx, signal }) => ctx.services.upgrade.status(signal ?? ctx.closing));
 
@@ -22,7 +22,7 @@ const plan = adminProcedure
       method: 'POST',
       path: '/v1/upgrade/plan',
       status: 200,
-      summary: 'Show what runs, what is on the hosts, and what stands against going over to it; changes nothing',
+      summary: 'Preview an upgrade, including running versions, installed versions and blockers',
       tag: 'cluster',
     },
   })
@@ -37,7 +37,7 @@ const uploadPackage = adminProcedure
       path: '/v1/upgrade/package',
       bodyLimitBytes: GIVE_PROGRAM_MAX_BYTES,
       status: 201,
-      summary: 'Give the cluster another Quorate, which every replica keeps for the next upgrade',
+      summary: 'Upload a Quorate package to all replicas for the next upgrade',
       tag: 'cluster',
     },
   })
@@ -47,14 +47,14 @@ const uploadPackage = adminProcedure
 
 const start = adminProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/upgrade', status: 202, summary: 'Bring every replica to the programs on its host, one after the other', tag: 'cluster' },
+    rest: { method: 'POST', path: '/v1/upgrade', status: 202, summary: 'Start a rolling upgrade to the versions installed on the replicas', tag: 'cluster' },
   })
   .input(StartUpgradeInputSchema.strict())
   .output(UpgradeOutputSchema)
   .mutation(({ ctx, input, signal }) => ctx.services.upgrade.start(input, changeOf(ctx, signal)));
 
 const pause = adminProcedure
-  .meta({ rest: { method: 'POST', path: '/v1/upgrade/pause', status: 200, summary: 'Let nobody restart until the upgrade is resumed', tag: 'cluster' } })
+  .meta({ rest: { method: 'POST', path: '/v1/upgrade/pause', status: 200, summary: 'Pause an upgrade, so that no further replicas restart', tag: 'cluster' } })
   .output(UpgradeOutputSchema)
   .mutation(({ ctx, signal }) => ctx.services.upgrade.pause(changeOf(ctx, signal)));
 
@@ -64,7 +64,7 @@ const resume = adminProcedure
       method: 'POST',
       path: '/v1/upgrade/resume',
       status: 202,
-      summary: 'Let a paused or stopped upgrade go on; what failed is tried again',
+      summary: 'Resume a paused or stopped upgrade and retry the failed step',
       tag: 'cluster',
     },
   })

@@ -20,14 +20,14 @@ const list = adminProcedure
   .query(({ ctx, input }) => ctx.services.users.list(input));
 
 const get = adminProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/users/{id}', status: 200, summary: 'Show a user', tag: 'access' } })
+  .meta({ rest: { method: 'GET', path: '/v1/users/{id}', status: 200, summary: 'Get a user', tag: 'access' } })
   .input(UserIdInputSchema.strict())
   .output(UserOutputSchema)
   .query(({ ctx, input }) => ({ user: ctx.services.users.get(input.id) }));
 
 const create = adminProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/users', status: 201, summary: 'Create a user; a password that is made is shown only in this answer', tag: 'access' },
+    rest: { method: 'POST', path: '/v1/users', status: 201, summary: 'Create a user, and return the password once if it was generated', tag: 'access' },
   })
   .input(CreateUserInputSchema.strict())
   .output(CreateUserOutputSchema)
@@ -38,7 +38,7 @@ const create = adminProcedure
   });
 
 const update = adminProcedure
-  .meta({ rest: { method: 'PATCH', path: '/v1/users/{id}', status: 200, summary: 'Change name, role or state of a user', tag: 'access' } })
+  .meta({ rest: { method: 'PATCH', path: '/v1/users/{id}', status: 200, summary: "Update a user's display name or role, or disable the user", tag: 'access' } })
   .input(UpdateUserInputSchema.strict())
   .output(UserOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
@@ -50,7 +50,7 @@ const update = adminProcedure
   });
 
 const remove = adminProcedure
-  .meta({ rest: { method: 'DELETE', path: '/v1/users/{id}', status: 200, summary: 'Remove a user, with all sessions and API tokens', tag: 'access' } })
+  .meta({ rest: { method: 'DELETE', path: '/v1/users/{id}', status: 200, summary: "Delete a user and revoke the user's sessions and API tokens", tag: 'access' } })
   .input(RemoveUserInputSchema.strict())
   .output(UserOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
@@ -65,7 +65,7 @@ const resetPassword = adminProcedure
       method: 'POST',
       path: '/v1/users/{id}/reset-password',
       status: 200,
-      summary: 'Give a user a new password, shown only in this answer',
+      summary: "Reset a user's password and return the new password once",
       tag: 'access',
     },
   })
@@ -78,7 +78,7 @@ const resetPassword = adminProcedure
   });
 
 const unlock = adminProcedure
-  .meta({ rest: { method: 'POST', path: '/v1/users/{id}/unlock', status: 200, summary: 'Let a user try again after too many wrong passwords', tag: 'access' } })
+  .meta({ rest: { method: 'POST', path: '/v1/users/{id}/unlock', status: 200, summary: 'Unlock an account that was locked after too many failed sign-in attempts', tag: 'access' } })
   .input(UserIdInputSchema.strict())
   .output(UserOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {

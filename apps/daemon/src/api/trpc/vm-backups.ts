@@ -30,41 +30,41 @@ const visibleTo = ({ role }: Actor, backup: VmBackup): VmBackup =>
   roleAllows(role, 'operator') || backup.proof === null ? backup : { ...backup, proof: { ...backup.proof, consoleText: '' } };
 
 export const vmBackupsRouter = t.router({
-  list: read(ALL, 'List backups of machines, newest first')
+  list: read(ALL, 'List VM backups, newest first')
     .input(ListVmBackupsInputSchema.strict())
     .output(ListVmBackupsOutputSchema)
     .query(async ({ ctx, input, signal }) => {
       const list = await ctx.services.vmBackups.list(input, signal ?? ctx.closing);
       return { ...list, backups: list.backups.map((backup) => visibleTo(ctx.actor, backup)) };
     }),
-  get: read(ONE, 'Show a backup of a machine, and what its proof has seen')
+  get: read(ONE, 'Get a VM backup and its verification result')
     .input(OneVmBackupSchema.strict())
     .output(VmBackupSchema)
     .query(async ({ ctx, input, signal }) => visibleTo(ctx.actor, await ctx.services.vmBackups.get(input.id, signal ?? ctx.closing))),
-  create: task('POST', ALL, 'Back a machine up, also while it runs')
+  create: task('POST', ALL, 'Back up a running or stopped VM')
     .input(TakeVmBackupInputSchema.strict())
     .output(VmBackupTaskSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.vmBackups.take(input, changeOf(ctx, signal))),
-  scan: task('POST', `${ALL}/scan`, 'Find the backups that lie in pools and in the object store, and forget those that are gone')
+  scan: task('POST', `${ALL}/scan`, 'Scan storage pools and the object store for VM backups and update the backup list')
     .output(ScanVmBackupsOutputSchema)
     .mutation(({ ctx, signal }) => ctx.services.vmBackups.scan(changeOf(ctx, signal))),
-  verify: task('POST', `${ONE}/verify`, 'Check a backup, and start it in a machine that is thrown away')
+  verify: task('POST', `${ONE}/verify`, 'Verify a VM backup by checking its checksums and booting it in a temporary VM')
     .input(OneVmBackupSchema.strict())
     .output(VmBackupTaskSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.vmBackups.prove(input.id, changeOf(ctx, signal))),
-  restore: task('POST', `${ONE}/restore`, 'Make a new machine of a backup')
+  restore: task('POST', `${ONE}/restore`, 'Restore a VM backup as a new VM')
     .input(RestoreVmBackupInputSchema.strict())
     .output(VmTaskSchema)
     .mutation(({ ctx, input, signal }) => {
       const { name, role } = ctx.actor;
       if (input.allowUnauthenticated && role !== 'admin')
         throw new AppError('FORBIDDEN', {
-          message: `restoring an unauthenticated backup needs the role admin; ${name} has the role ${role}`,
+          message: `restoring an unauthenticated backup requires the admin role, but ${name} has the ${role} role`,
           data: { neededRole: 'admin', role },
         });
       return ctx.services.vms.restore(input, changeOf(ctx, signal));
     }),
-  delete: task('DELETE', ONE, 'Delete a backup of a machine')
+  delete: task('DELETE', ONE, 'Delete a VM backup')
     .input(DeleteVmBackupInputSchema.strict())
     .output(VmBackupTaskSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.vmBackups.remove(input, changeOf(ctx, signal))),

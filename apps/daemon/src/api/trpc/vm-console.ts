@@ -15,7 +15,7 @@ export const openConsole = operatorProcedure
       path: '/v1/vms/{name}/console',
       status: 200,
       tag: 'vms',
-      summary: 'Get a ticket for the serial console or the screen of a machine',
+      summary: "Create a single-use ticket for a VM's serial or VNC console",
     },
     // Its answer holds a ticket.
     record: 'audit-only',

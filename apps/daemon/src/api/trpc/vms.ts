@@ -32,72 +32,72 @@ const task = (method: RestMeta['method'], path: RestMeta['path'], summary: strin
 
 export const vmsRouter = t.router({
   list: viewerProcedure
-    .meta(read('/v1/vms', 'List virtual machines, each in the state that its node tells'))
+    .meta(read('/v1/vms', 'List VMs with their current state'))
     .input(ListVmsInputSchema.strict())
     .output(ListVmsOutputSchema)
     .query(({ ctx, input, signal }) => ctx.services.vms.list(input, signal ?? ctx.closing)),
   get: viewerProcedure
-    .meta(read(ONE, 'Show a machine'))
+    .meta(read(ONE, 'Get a VM'))
     .input(Named)
     .output(VmSchema)
     .query(({ ctx, input, signal }) => ctx.services.vms.get(input.name, signal ?? ctx.closing)),
   metrics: viewerProcedure
-    .meta(read(`${ONE}/metrics`, 'Read what a machine has used of processor, memory, disk and network'))
+    .meta(read(`${ONE}/metrics`, "Get a VM's CPU, memory, disk and network metrics"))
     .input(Named)
     .output(VmFiguresSchema)
     .query(({ ctx, input, signal }) => ctx.services.vms.figures(input.name, signal ?? ctx.closing)),
   // What was typed on a console is in it.
   consoleLog: operatorProcedure
-    .meta(read(`${ONE}/console-log`, 'Read the end of what the serial console of a machine has printed'))
+    .meta(read(`${ONE}/console-log`, "Get the recent output of a VM's serial console"))
     .input(Named)
     .output(VmConsoleLogSchema)
     .query(({ ctx, input, signal }) => ctx.services.vms.consoleLog(input.name, signal ?? ctx.closing)),
   console: openConsole,
 
-  create: task('POST', '/v1/vms', 'Make a machine, and start it')
+  create: task('POST', '/v1/vms', 'Create a VM and, by default, start it')
     .meta({ writesItself: true })
     .input(CreateVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.create(input, changeOf(ctx, signal))),
-  clone: task('POST', `${ONE}/clone`, 'Make a copy of a machine that is stopped')
+  clone: task('POST', `${ONE}/clone`, 'Clone a stopped VM')
     .input(CloneVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.clone(input, changeOf(ctx, signal))),
-  migrate: task('POST', `${ONE}/migrate`, 'Move a machine to another node or pool; one that runs goes on running where that can be done')
+  migrate: task('POST', `${ONE}/migrate`, 'Migrate a VM to another node or storage pool, using live migration if possible')
     .input(MoveVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.move(input, changeOf(ctx, signal))),
-  edit: task('PATCH', ONE, 'Change a machine; one that runs takes it up with its next start')
+  edit: task('PATCH', ONE, "Update a VM's configuration (a running VM applies the changes at its next start)")
     .input(EditVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.edit(input, changeOf(ctx, signal))),
-  start: task('POST', `${ONE}/start`, 'Start a machine')
+  start: task('POST', `${ONE}/start`, 'Start a VM')
     .input(Named)
     .mutation(({ ctx, input, signal }) => ctx.services.vms.start(input, changeOf(ctx, signal))),
-  stop: task('POST', `${ONE}/stop`, 'Stop a machine by its power button, or by force')
+  stop: task('POST', `${ONE}/stop`, 'Shut down a VM gracefully (ACPI), or power it off with `force`')
     .input(StopVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.stop(input, changeOf(ctx, signal))),
   reboot: task('POST', `${ONE}/reboot`, 'Shut down a VM gracefully (ACPI) and start it again, applying pending configuration changes')
     .input(RebootVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.reboot(input, changeOf(ctx, signal))),
-  reset: task('POST', `${ONE}/reset`, 'Press the reset button of a machine')
+  reset: task('POST', `${ONE}/reset`, 'Hard-reset a VM')
     .input(Named)
     .mutation(({ ctx, input, signal }) => ctx.services.vms.reset(input, changeOf(ctx, signal))),
-  pause: task('POST', `${ONE}/pause`, 'Hold a machine still; it keeps its memory')
+  pause: task('POST', `${ONE}/pause`, 'Pause a VM, keeping its state in memory')
     .input(Named)
     .mutation(({ ctx, input, signal }) => ctx.services.vms.pause(input, changeOf(ctx, signal))),
-  resume: task('POST', `${ONE}/resume`, 'Let a machine go on that is paused, or was out of space')
+  resume: task('POST', `${ONE}/resume`, 'Resume a VM that was paused or ran out of disk space')
     .input(Named)
     .mutation(({ ctx, input, signal }) => ctx.services.vms.resume(input, changeOf(ctx, signal))),
-  resize: task('POST', `${ONE}/resize`, 'Make a disk of a machine larger')
+  resize: task('POST', `${ONE}/resize`, 'Increase the size of a VM disk')
     .input(GrowVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.grow(input, changeOf(ctx, signal))),
-  snapshot: task('PUT', SNAPSHOT, 'Take a snapshot of a machine, with its memory if it runs')
+  snapshot: task('PUT', SNAPSHOT, 'Create a VM snapshot, including memory if the VM is running')
     .input(OfSnapshot)
     .mutation(({ ctx, input, signal }) => ctx.services.vms.snapshot(input, changeOf(ctx, signal))),
-  revert: task('POST', `${SNAPSHOT}/revert`, 'Bring a machine back to a snapshot; what came after it is lost')
+  revert: task('POST', `${SNAPSHOT}/revert`, 'Revert a VM to a snapshot, discarding all later changes')
     .input(OfSnapshot)
     .mutation(({ ctx, input, signal }) => ctx.services.vms.revert(input, changeOf(ctx, signal))),
-  deleteSnapshot: task('DELETE', SNAPSHOT, 'Delete a snapshot of a machine')
+  deleteSnapshot: task('DELETE', SNAPSHOT, 'Delete a VM snapshot')
     .input(OfSnapshot)
     .mutation(({ ctx, input, signal }) => ctx.services.vms.deleteSnapshot(input, changeOf(ctx, signal))),
-  delete: task('DELETE', ONE, 'Delete a machine with its disks; one that runs is ended')
+  delete: task('DELETE', ONE, 'Delete a VM and its disks, powering off the VM if it is running')
     .input(DeleteVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.remove(input, changeOf(ctx, signal))),
 });

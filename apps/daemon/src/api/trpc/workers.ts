@@ -22,7 +22,7 @@ import { operatorProcedure, viewerProcedure } from './procedures';
 /** Waits for jobs; answers with none when none came. */
 const claimJobs = operatorProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/workers/{id}/claim', status: 200, summary: 'Claim jobs, or wait for some', tag: 'jobs' },
+    rest: { method: 'POST', path: '/v1/workers/{id}/claim', status: 200, summary: 'Claim jobs for a worker, waiting if none are ready', tag: 'jobs' },
     record: 'never',
     // It may wait for a minute: it is no write that others would have to wait behind.
     writes: () => 0,
@@ -42,7 +42,7 @@ const claimJobs = operatorProcedure
 /** Renews the lease. */
 const heartbeat = operatorProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/workers/{id}/heartbeat', status: 200, summary: 'Renew the lease of a worker, and hear of cancelled jobs', tag: 'jobs' },
+    rest: { method: 'POST', path: '/v1/workers/{id}/heartbeat', status: 200, summary: "Renew a worker's lease and get its canceled jobs", tag: 'jobs' },
     record: 'never',
     writes: () => 0,
   })
@@ -55,7 +55,7 @@ const heartbeat = operatorProcedure
 /** Shown with the job while it runs; lines go to its log. */
 const reportProgress = operatorProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/workers/{id}/jobs/{jobId}/progress', status: 204, summary: 'Report progress and lines of the log', tag: 'jobs' },
+    rest: { method: 'POST', path: '/v1/workers/{id}/jobs/{jobId}/progress', status: 204, summary: 'Report progress and log lines for a claimed job', tag: 'jobs' },
     record: 'never',
   })
   .input(ReportProgressInputSchema.strict())
@@ -65,7 +65,7 @@ const reportProgress = operatorProcedure
 /** The same answer again for a repeated call. */
 const completeJob = operatorProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/workers/{id}/jobs/{jobId}/complete', status: 200, summary: 'Complete a claimed job', tag: 'jobs' },
+    rest: { method: 'POST', path: '/v1/workers/{id}/jobs/{jobId}/complete', status: 200, summary: 'Mark a claimed job as succeeded', tag: 'jobs' },
     record: 'never',
   })
   .input(CompleteJobInputSchema.strict())
@@ -76,7 +76,7 @@ const completeJob = operatorProcedure
 
 /** Tried again by the job's policy, unless it is final or somebody wishes to cancel the job. */
 const failJob = operatorProcedure
-  .meta({ rest: { method: 'POST', path: '/v1/workers/{id}/jobs/{jobId}/fail', status: 200, summary: 'Fail a claimed job', tag: 'jobs' }, record: 'never' })
+  .meta({ rest: { method: 'POST', path: '/v1/workers/{id}/jobs/{jobId}/fail', status: 200, summary: 'Report a failed attempt of a claimed job', tag: 'jobs' }, record: 'never' })
   .input(FailJobInputSchema.strict())
   .output(JobSchema)
   .mutation(({ ctx, input: { error, isFinal, ...attempt }, signal }) =>
@@ -86,7 +86,7 @@ const failJob = operatorProcedure
 /** No attempt is counted. */
 const handBackJob = operatorProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/workers/{id}/jobs/{jobId}/release', status: 200, summary: 'Hand back a claimed job', tag: 'jobs' },
+    rest: { method: 'POST', path: '/v1/workers/{id}/jobs/{jobId}/release', status: 200, summary: 'Release a claimed job back to the queue without counting an attempt', tag: 'jobs' },
     record: 'never',
   })
   .input(HandBackJobInputSchema.strict())
@@ -97,14 +97,14 @@ const handBackJob = operatorProcedure
 
 /** The id is good until the lease ends. */
 const registerWorker = operatorProcedure
-  .meta({ rest: { method: 'POST', path: '/v1/workers', status: 201, summary: 'Register a worker from outside', tag: 'jobs' }, record: 'never' })
+  .meta({ rest: { method: 'POST', path: '/v1/workers', status: 201, summary: 'Register an external worker', tag: 'jobs' }, record: 'never' })
   .input(RegisterWorkerInputSchema.strict())
   .output(WorkerSchema)
   .mutation(({ ctx, input, signal }) => ctx.services.workers.register(input, signal ?? ctx.closing));
 
 /** Built-in workers and those from outside, with what each runs. */
 const listWorkers = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/workers', status: 200, summary: 'List workers, built-in and from outside', tag: 'jobs' } })
+  .meta({ rest: { method: 'GET', path: '/v1/workers', status: 200, summary: 'List built-in and external workers', tag: 'jobs' } })
   .input(ListWorkersInputSchema.strict())
   .output(ListWorkersOutputSchema)
   .query(({ ctx, input, signal }) => ctx.services.workers.list(input, signal ?? ctx.closing));
@@ -112,7 +112,7 @@ const listWorkers = viewerProcedure
 /** Hands back what the worker has: no attempt is counted. */
 const unregisterWorker = operatorProcedure
   .meta({
-    rest: { method: 'DELETE', path: '/v1/workers/{id}', status: 204, summary: 'End the registration of a worker from outside', tag: 'jobs' },
+    rest: { method: 'DELETE', path: '/v1/workers/{id}', status: 204, summary: 'Unregister an external worker', tag: 'jobs' },
     record: 'never',
   })
   .input(WorkerInputSchema.strict())

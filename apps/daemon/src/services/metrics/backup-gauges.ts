@@ -17,15 +17,15 @@ export type BackupFigures = {
 /** How backups go, drawn when they are asked for. */
 export const registerBackupGauges = (registry: Registry, read: () => BackupFigures): void => {
   const figures: readonly [name: string, help: string, read: (now: BackupFigures) => number | null][] = [
-    ['last_success_timestamp_seconds', 'When this replica last took a backup, or found its newest one still current.', (now) => seconds(now.lastSuccessAtMs)],
-    ['last_size_bytes', 'Size of the newest backup that this replica has taken since its start.', (now) => now.lastSizeBytes],
-    ['last_duration_seconds', 'How long that took.', (now) => seconds(now.lastDurationMs)],
-    ['newest_verified_age_seconds', 'Age of the newest verified backup of the cluster.', (now) => seconds(now.newestVerifiedAgeMs)],
-    ['newest_off_host_age_seconds', 'Age of the newest backup that is verified on at least two replicas.', (now) => seconds(now.newestOffHostAgeMs)],
-    ['target_age_seconds', 'No older should the newest verified backup be.', (now) => seconds(now.targetAgeMs)],
+    ['last_success_timestamp_seconds', 'Time when this replica last created a cluster backup or confirmed that the latest one is current.', (now) => seconds(now.lastSuccessAtMs)],
+    ['last_size_bytes', 'Size of the last cluster backup created by this replica since it started.', (now) => now.lastSizeBytes],
+    ['last_duration_seconds', 'Duration of the last cluster backup created by this replica.', (now) => seconds(now.lastDurationMs)],
+    ['newest_verified_age_seconds', 'Age of the latest verified cluster backup.', (now) => seconds(now.newestVerifiedAgeMs)],
+    ['newest_off_host_age_seconds', 'Age of the latest cluster backup that is verified on at least two replicas or stored in the object store.', (now) => seconds(now.newestOffHostAgeMs)],
+    ['target_age_seconds', 'Configured maximum age of the latest verified cluster backup (workers.backup.target_age).', (now) => seconds(now.targetAgeMs)],
     [
       'recovery_kit_current',
-      '1: the newest recovery kit opens what is backed up now. 0: it is older than the CA or the cluster key, or there is none.',
+      'Whether the latest recovery kit matches the current CA and cluster key. 0 if the kit is outdated or missing.',
       (now) => (now.isKitCurrent === null ? null : Number(now.isKitCurrent)),
     ],
   ];
@@ -43,9 +43,9 @@ export const registerBackupGauges = (registry: Registry, read: () => BackupFigur
     });
   }
   const counters: readonly [name: string, help: string, read: (now: BackupFigures) => number][] = [
-    ['failures', 'Backups of this replica that failed since its start.', (now) => now.failures],
-    ['off_site_failures', 'Attempts of this replica to keep copies in an object store that failed since its start.', (now) => now.offSiteFailures],
-    ['ping_failures', 'Signs of life of this replica that did not get through since its start.', (now) => now.pingFailures],
+    ['failures', 'Total number of failed cluster backups on this replica.', (now) => now.failures],
+    ['off_site_failures', 'Total number of failed attempts by this replica to copy cluster backups to the object store.', (now) => now.offSiteFailures],
+    ['ping_failures', 'Total number of failed requests from this replica to workers.backup.ping_url.', (now) => now.pingFailures],
   ];
   for (const [name, help, count] of counters) {
     const counter: Counter = new Counter({

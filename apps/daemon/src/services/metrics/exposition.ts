@@ -36,31 +36,31 @@ export const createExposition = (status: () => ClusterStatus, ports: ExpositionP
   const watchProcess = lazy(() => collectDefaultMetrics({ register: registry }));
   const writes = new Histogram({
     name: 'quorate_write_duration_seconds',
-    help: 'Acknowledged transactions of this replica.',
+    help: 'Latency of etcd transactions committed by this replica.',
     buckets: WRITE_BUCKETS,
     registers: [registry],
   });
   const figures: readonly [name: string, help: string, read: (status: ClusterStatus) => number | null][] = [
-    ['quorate_has_quorum', '1 while the cluster has quorum, according to the etcd member of this replica.', ({ quorum }) => Number(quorum.hasQuorum)],
-    ['quorate_is_leader', '1 on the replica whose member leads.', ({ leaderId, servedBy }) => Number(leaderId === servedBy.memberId)],
-    ['quorate_voters', 'Voters of the cluster.', ({ quorum }) => quorum.voters],
-    ['quorate_voters_reachable', 'Voters in contact.', ({ quorum }) => quorum.reachable],
-    ['quorate_members_slow', 'Voters and standbys that are up but respond slowly.', ({ members }) => members.filter(({ phase }) => phase === 'slow').length],
-    ['quorate_failure_tolerance', 'Further failures that the cluster survives.', ({ quorum }) => quorum.toleranceNow],
-    ['quorate_joins', 'Joins that are under way.', ({ joins }) => joins.length],
+    ['quorate_has_quorum', "Whether the cluster has quorum, according to this replica's etcd member (1 or 0).", ({ quorum }) => Number(quorum.hasQuorum)],
+    ['quorate_is_leader', 'Whether this replica is the etcd leader (1 or 0).', ({ leaderId, servedBy }) => Number(leaderId === servedBy.memberId)],
+    ['quorate_voters', 'Number of voting members in the cluster.', ({ quorum }) => quorum.voters],
+    ['quorate_voters_reachable', 'Number of reachable voting members.', ({ quorum }) => quorum.reachable],
+    ['quorate_members_slow', 'Number of voters and standbys that are up but respond slowly.', ({ members }) => members.filter(({ phase }) => phase === 'slow').length],
+    ['quorate_failure_tolerance', 'Number of additional voter failures that the cluster can tolerate without losing quorum.', ({ quorum }) => quorum.toleranceNow],
+    ['quorate_joins', 'Number of replica joins in progress.', ({ joins }) => joins.length],
     [
       'quorate_links_down',
-      'Raft links that are not up at both ends.',
+      'Number of Raft links between members that are down in one or both directions.',
       ({ links }) => links.filter(({ state }) => state === 'cut' || state === 'one-way').length,
     ],
-    ['quorate_database_size_bytes', "Size of this member's database.", ({ members }) => members.find(({ isSelf }) => isSelf)?.dbSizeBytes ?? null],
-    ['quorate_lag_entries', 'Log entries that this member is behind the leader.', ({ members }) => members.find(({ isSelf }) => isSelf)?.lagEntries ?? null],
+    ['quorate_database_size_bytes', 'Size of the etcd database on this replica.', ({ members }) => members.find(({ isSelf }) => isSelf)?.dbSizeBytes ?? null],
+    ['quorate_lag_entries', 'Number of Raft log entries by which this replica lags behind the leader.', ({ members }) => members.find(({ isSelf }) => isSelf)?.lagEntries ?? null],
     [
       'quorate_database_full_in_seconds',
-      "Until this member's database reaches its quota if it goes on as in the last day; absent when it does not grow.",
+      'Estimated time until the etcd database reaches its quota, based on the last 24 hours. Absent if the database is not growing.',
       () => toSeconds(ports.fullInMs()),
     ],
-    ['quorate_database_full', '1 while a NOSPACE alarm stops all writes.', ({ conditions }) => Number(conditions.some(({ code }) => code === 'ALARM_NOSPACE'))],
+    ['quorate_database_full', 'Whether an etcd NOSPACE alarm is blocking writes (1 or 0).', ({ conditions }) => Number(conditions.some(({ code }) => code === 'ALARM_NOSPACE'))],
   ];
   for (const [name, help, read] of figures) {
     const gauge: Gauge = new Gauge({
@@ -77,7 +77,7 @@ export const createExposition = (status: () => ClusterStatus, ports: ExpositionP
   }
   const conditions: Gauge<'severity'> = new Gauge({
     name: 'quorate_health_checks_failing',
-    help: 'Health findings that hold, by severity.',
+    help: 'Number of failing health checks, by severity.',
     labelNames: ['severity'],
     registers: [registry],
     collect: () => {
@@ -113,15 +113,15 @@ const createWindowFigures = (registry: Registry, window: () => Window): WindowFi
   const registers = [registry];
   const work = new Histogram({
     name: 'quorate_write_work_seconds',
-    help: 'work_timer: how long mutations in the window of writes took.',
+    help: 'Duration of rate-limited write requests (work_timer).',
     buckets: WORK_BUCKETS,
     registers,
   });
-  const refused = new Counter({ name: 'quorate_write_refused_total', help: 'Mutations that were refused with TOO_MANY_UPDATES.', registers });
+  const refused = new Counter({ name: 'quorate_write_refused_total', help: 'Total number of write requests rejected with TOO_MANY_UPDATES.', registers });
   const gauge = (name: string, help: string, read: () => number): void => {
     const own: Gauge = new Gauge({ name, help, registers, collect: () => own.set(read()) });
   };
-  gauge('quorate_write_queue_size', 'queue_size: writes of callers that wait at this replica; administrators are not counted.', () => window().waiting());
-  gauge('quorate_write_window_size', 'window_size: writes that may wait at this replica at once.', () => window().size());
+  gauge('quorate_write_queue_size', 'Number of pending write requests on this replica, excluding those from administrators (queue_size).', () => window().waiting());
+  gauge('quorate_write_window_size', 'Current limit on pending write requests on this replica (window_size).', () => window().size());
   return { worked: (tookMs) => work.observe(tookMs / 1_000), refused: () => refused.inc() };
 };

@@ -28,23 +28,23 @@ export const createJobFigures = (registry: Registry): JobFigures => {
   const registers = [registry];
   const finished = new Counter({
     name: 'quorate_jobs_finished_total',
-    help: 'Jobs that are over, by attempts of this replica.',
+    help: 'Total number of jobs that finished on this replica, by final phase.',
     labelNames: ['phase'],
     registers,
   });
   const pickup = new Histogram({
     name: 'quorate_job_pickup_seconds',
-    help: 'From the moment a job might begin to the moment it began here.',
+    help: 'Time from when a job became ready until it started on this replica.',
     buckets: PICKUP_BUCKETS,
     registers,
   });
   const duration = new Histogram({
     name: 'quorate_job_duration_seconds',
-    help: 'Last attempts of jobs that are over, of this replica.',
+    help: 'Duration of the final attempt of each job that finished on this replica.',
     buckets: DURATION_BUCKETS,
     registers,
   });
-  const running = new Gauge({ name: 'quorate_jobs_running', help: 'Jobs that run on this replica now.', registers });
+  const running = new Gauge({ name: 'quorate_jobs_running', help: 'Number of jobs currently running on this replica.', registers });
   for (const phase of ['succeeded', 'failed', 'cancelled'] satisfies OverPhase[]) finished.inc({ phase }, 0);
 
   const empty = (now: number) => ({ enqueued: 0, succeeded: 0, failed: 0, running: now, waitsMs: [] as number[], waits: 0 });

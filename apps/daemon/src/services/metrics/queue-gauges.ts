@@ -26,7 +26,7 @@ export const registerQueueGauges = (
 
   const gauge: Gauge<'queue' | 'phase'> = new Gauge({
     name: 'quorate_jobs',
-    help: 'Jobs in the cluster, by queue and phase.',
+    help: 'Number of jobs in the cluster, by queue and phase.',
     labelNames: ['queue', 'phase'],
     registers: [registry],
     collect: async () => {
