@@ -1,6 +1,6 @@
-# A schedule and a user, put in place by Ansible. Run again, it changes nothing:
+# Creates a schedule and a user. The playbook is idempotent.
 #   ansible-playbook docs/examples/ansible.yml -e quorate=https://10.0.0.10:8080 -e ca=cluster-ca.crt -e token_file=api-token
-# Needs an API token with the role admin, in a file of its own.
+# Requires a file that contains an API token with the admin role.
 - hosts: localhost
   gather_facts: false
   module_defaults:
@@ -9,13 +9,13 @@
       headers: { authorization: "Bearer {{ lookup('file', token_file) }}" }
       body_format: json
   tasks:
-    - name: Look at the schedule
+    - name: Read the current schedule
       ansible.builtin.uri:
         url: "{{ quorate }}/v1/schedules/report"
         status_code: [200, 404]
       register: before
 
-    - name: Put the schedule in place
+    - name: Create or update the schedule
       ansible.builtin.uri:
         url: "{{ quorate }}/v1/schedules/report"
         method: PUT
@@ -25,11 +25,11 @@
       register: after
       changed_when: after.etag != before.etag | default('')
 
-    - name: Let somebody in
+    - name: Create a user
       ansible.builtin.uri:
         url: "{{ quorate }}/v1/users"
         method: POST
         body: { userName: lin, role: operator }
-        status_code: [201, 409] # 409: there already
+        status_code: [201, 409] # 409 means that the user already exists
       register: user
       changed_when: user.status == 201

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# sign-in.sh: a day's work with the command line: sign in, look, make a token for a program, sign out.
-# Needs: QUORATE_ENDPOINTS, QUORATE_CA_FINGERPRINT (sha256:…), QUORATE_USER, PASSWORD, and quorate in the PATH.
+# Signs in with the CLI, shows the cluster status, creates an API token and signs out.
+# Requires quorate on PATH and the variables QUORATE_ENDPOINTS, QUORATE_CA_FINGERPRINT (sha256:…), QUORATE_USER and PASSWORD.
 set -euo pipefail
-# A context of its own, which is gone with the script.
+# Use a temporary CLI context that is deleted when the script exits.
 XDG_CONFIG_HOME=$(mktemp -d); export XDG_CONFIG_HOME
 trap 'quorate logout > /dev/null 2>&1 || true; rm -rf "$XDG_CONFIG_HOME"' EXIT
 

@@ -1,11 +1,11 @@
 /**
- * Prints each event as it happens, one JSON object a line; needs nothing but Node.js. When a replica is lost it goes on at the next, behind the last
- * message that it saw: nothing is left out. With a number it ends after so many messages.
+ * Prints cluster events as they occur, one JSON object per line. Requires only Node.js. If a replica fails, the script resumes on the
+ * next replica without missing events. Pass a number as the argument to exit after that many messages.
  *
  *   export QUORATE_ENDPOINTS="https://r1.example:8080,https://r2.example:8080" QUORATE_TOKEN=qrt_api_…
  *   node docs/examples/watch-events.mjs
  *
- * Where the replicas' certificates come from the cluster's own CA: NODE_EXTRA_CA_CERTS=/path/to/ca.crt.
+ * If the replicas use certificates from the cluster CA, set NODE_EXTRA_CA_CERTS=/path/to/ca.crt.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -28,7 +28,7 @@ async function follow(endpoint) {
   const headers = { authorization: `Bearer ${env.QUORATE_TOKEN}`, accept: 'text/event-stream', ...(lastId === '' ? {} : { 'last-event-id': lastId }) };
   const answer = await fetch(`${endpoint}/v1/events/watch`, { headers });
   if (!answer.ok) {
-    // Another replica would not let us in either.
+    // Authentication errors are the same on every replica, so do not retry.
     if (answer.status === 401 || answer.status === 403) {
       messagesLeft = 0;
       process.exitCode = 77;

@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
-# A worker outside of Quorate in a few lines of bash: claims jobs of the kind "text.shout", answers them, and ends when none came for a while.
-# Needs curl and jq.
+# A minimal external worker. It claims and completes jobs of the kind "text.shout", and exits when no more jobs arrive.
+# Requires curl and jq.
 #
 #   export QUORATE_ENDPOINTS="https://r1.example:8080 https://r2.example:8080" QUORATE_TOKEN=qrt_api_…
 #   docs/examples/worker.sh
 #
-# Where the replicas' certificates come from the cluster's own CA: CURL_CA_BUNDLE=/path/to/ca.crt.
+# If the replicas use certificates from the cluster CA, set CURL_CA_BUNDLE=/path/to/ca.crt.
 set -euo pipefail
 read -r -a endpoints <<<"${QUORATE_ENDPOINTS//,/ }"
 
-# ask PATH JSON: the answer of the first replica that gives one. A refusal is an answer too: it is printed, and ends the worker.
+# ask PATH JSON: prints the first response. If the request is rejected, the error is printed and the worker exits.
 ask() {
   local endpoint body status
   for endpoint in "${endpoints[@]}"; do
@@ -22,13 +22,13 @@ ask() {
     printf '%s\n' "$body" >&2
     return 1
   done
-  echo 'no replica answers' >&2
+  echo 'cannot reach any replica' >&2
   return 1
 }
 
 worker=$(ask '' "$(jq -n --arg name "$(uname -n)" '{name: $name, lease: 60}')" | jq -r .id)
 while true; do
-  # Waits up to two seconds for one job; each claim is a heartbeat too. Work that takes longer than the lease needs "/heartbeat" beside it.
+  # Wait up to two seconds for a job. A claim also renews the lease. For jobs that outlast the lease, call "/heartbeat" while they run.
   jobs=$(ask "/$worker/claim" '{"kinds": ["text.shout"], "wait": 2, "holding": []}')
   [[ $(jq '.jobs | length' <<<"$jobs") == 0 ]] && break
   id=$(jq -r '.jobs[0].job.id' <<<"$jobs")

@@ -1,11 +1,11 @@
 /**
- * A worker outside of Quorate: runs jobs of the kind "text.shout" until it gets SIGTERM or SIGINT, whichever replicas die meanwhile.
+ * An external worker that runs jobs of the kind "text.shout" until it receives SIGTERM or SIGINT. It fails over between replicas.
  *
  *   export QUORATE_ENDPOINTS="https://r1.example:8080 https://r2.example:8080" QUORATE_TOKEN=qrt_api_…
  *   npx esbuild docs/examples/worker.ts --bundle --platform=node --format=esm --log-level=error > worker.mjs && node worker.mjs
  *   quorate job enqueue text.shout --payload '{"text":"hello"}'
  *
- * Where the replicas' certificates come from the cluster's own CA: NODE_EXTRA_CA_CERTS=/path/to/ca.crt.
+ * If the replicas use certificates from the cluster CA, set NODE_EXTRA_CA_CERTS=/path/to/ca.crt.
  */
 import { hostname } from 'node:os';
 import { toClientError } from '@quorate/core/client/client-error';
@@ -31,10 +31,10 @@ await runWorker({
   },
   kinds: {
     'text.shout': ({ text }, { attempt, fence, log }) => {
-      log(`attempt ${attempt} under the fence ${fence}`);
+      log(`attempt ${attempt}, fencing token ${fence}`);
       if (typeof text !== 'string') throw Object.assign(new Error('the payload has no text'), { isFinal: true });
       return text.toUpperCase();
     },
   },
 });
-process.stdout.write('stopped; what was left is handed back\n');
+process.stdout.write('stopped; unfinished jobs were released\n');

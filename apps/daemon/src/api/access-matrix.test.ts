@@ -27,7 +27,7 @@ describe('who may ask what', () => {
   });
 
   it('is told by no page while a route does not say it', () => {
-    expect(() => publicRows([...served.routes, { method: 'GET', url: '/v1/secrets' }])).toThrow('nothing says who may ask GET /v1/secrets');
+    expect(() => publicRows([...served.routes, { method: 'GET', url: '/v1/secrets' }])).toThrow('the route GET /v1/secrets has no access rule');
     expect(() => replicaRows([...replica.routes, { method: 'POST', url: '/v1/replica/new' }])).toThrow('does not say who may ask');
   });
 

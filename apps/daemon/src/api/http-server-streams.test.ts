@@ -93,9 +93,9 @@ describe('event streams', () => {
     let text = '';
     for await (const piece of eventStream(events(), { dialect: restDialect('r'), signal: new AbortController().signal, pingMs: 1 })) {
       text += piece;
-      if (text.includes('still here')) speak();
+      if (text.includes('keepalive')) speak();
     }
-    expect(text).toMatch(/^retry: 1000\n(: still here\n)+data: \{"term":4\}\n\n$/);
+    expect(text).toMatch(/^retry: 1000\n(: keepalive\n)+data: \{"term":4\}\n\n$/);
   });
 
   it('over REST end with a problem when the replica stops, at once and not by the force of a time limit', async () => {

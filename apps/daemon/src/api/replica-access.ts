@@ -5,6 +5,7 @@
 import type { X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatTime } from '@quorate/core/text/format';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { shownChain } from '../kit/shown-chain';
 import type { PeerIdentity } from '../pki/api';
@@ -149,7 +150,7 @@ const mismatchOf = (peer: PeerIdentity, self: Pick<PeerCheck, 'clusterId' | 'gen
 const ended = (name: string, atMs: number): AppError => {
   const at = new Date(atMs).toISOString();
   return new AppError('CERTIFICATE_REVOKED', {
-    message: `the certificate of ${name} was revoked at ${formatTimestamp(at)}, when the replica was removed from the cluster`,
+    message: `the certificate of ${name} was revoked at ${formatTime(at)}, when the replica was removed from the cluster`,
     data: { memberName: name, endedAt: at },
   });
 };

@@ -1,6 +1,7 @@
 /** docs/reference/config.md, generated: every key as the schema declares it. */
 import { type ConfigKey, listConfigKeys, variableOf } from './config-keys';
 import { COMMAND_VARIABLES } from './overlay';
+import { RENAMED_KEYS } from './renamed-keys';
 
 export type ConfigRow = {
   readonly key: string;
@@ -79,7 +80,10 @@ const describeType = (key: ConfigKey): string => {
     case 'boolean':
       return '`true` or `false`';
     case 'number':
-      return key.minimum === undefined ? 'integer' : key.maximum === undefined ? `integer, at least ${key.minimum}` : `integer, ${key.minimum} to ${key.maximum}`;
+      if (key.minimum === undefined) return 'integer';
+      return key.maximum === undefined ? `integer, at least ${key.minimum}` : `integer, ${key.minimum} to ${key.maximum}`;
+    case 'text':
+      return 'string';
     default:
       return key.type;
   }

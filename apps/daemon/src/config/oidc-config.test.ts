@@ -42,13 +42,13 @@ describe('the configuration of the identity provider', () => {
     const { config } = await load(OIDC, { QUORATE_ACCESS__OIDC__ROLE_MAP: '{"staff":"viewer"}' });
     expect(config.access.oidc?.role_map).toEqual({ staff: 'viewer' });
     expect(await refusal(OIDC, { QUORATE_ACCESS__OIDC__ROLE_MAP: 'staff=viewer' })).toContain(
-      'QUORATE_ACCESS__OIDC__ROLE_MAP access.oidc.role_map = "staff=viewer": must map a text to one of viewer, operator, admin',
+      'QUORATE_ACCESS__OIDC__ROLE_MAP access.oidc.role_map = "staff=viewer": must map each string to one of viewer, operator, admin',
     );
   });
 
   it('refuses a role that does not exist, at its own line', async () => {
     expect(await refusal(`${OIDC}    role_map:\n      admins: admin\n      my.staff: root\n`)).toContain(
-      'quorate.yaml:8 access.oidc.role_map.my.staff = "root": must map a text to one of viewer, operator, admin',
+      'quorate.yaml:8 access.oidc.role_map.my.staff = "root": must map each string to one of viewer, operator, admin',
     );
     expect(await refusal(`${OIDC}    default_role: root\n`)).toContain(
       'quorate.yaml:6 access.oidc.default_role = "root": must be one of viewer, operator, admin',

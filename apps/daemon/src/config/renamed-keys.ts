@@ -5,7 +5,7 @@ import { getAt, without, withValue } from './tree';
 import type { YamlSource } from './yaml-source';
 
 /** Maps each old key to its new name. */
-const RENAMED_KEYS = Object.entries({
+export const RENAMED_KEYS = Object.entries({
   'virtual.address': 'virtual_ip.address',
   'virtual.interface': 'virtual_ip.interface',
   'virtual.script': 'virtual_ip.script',

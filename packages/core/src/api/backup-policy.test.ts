@@ -11,16 +11,16 @@ const problemsOf = (input: object): readonly string[] =>
 
 describe('a policy for the whole cluster', () => {
   it.each([
-    [{ interval: '0s' }, ['interval: must be longer than zero']],
+    [{ interval: '0s' }, ['interval: must be greater than zero']],
     [{ target_age: '99999d' }, ['target_age: must be at most 3650d']],
     [{ retention: 0 }, ['retention: must be at least 1']],
-    [{ interval: 'often' }, ['interval: a duration is a whole number and a unit: 500ms, 30s, 15m, 6h, 7d']],
+    [{ interval: 'often' }, ['interval: must be a duration such as 500ms, 30s, 15m, 6h or 7d']],
     [{ keep_daily: -1 }, ['keep_daily: Too small: expected number to be >=0']],
-    [{ dir: 'backups' }, ['dir: must be the full path of a directory']],
-    [{ ping_url: 'http://10.0.0.9/' }, ['ping_url: must be a URL with https, or with http on a loopback address']],
+    [{ dir: 'backups' }, ['dir: must be an absolute directory path']],
+    [{ ping_url: 'http://10.0.0.9/' }, ['ping_url: must be an https URL (http is allowed only for loopback addresses)']],
     [
       { s3: { endpoint: 'https://s3.example.com', bucket: 'A', access_key_id: 'AK' } },
-      ['s3.bucket: must be 3 to 63 lower-case letters, digits, dots or dashes, as buckets are named'],
+      ['s3.bucket: must be a valid bucket name (3 to 63 lowercase letters, digits, dots or hyphens)'],
     ],
     [{ enabled: true, interval: '90m', keep_weekly: 4, encryption: 'cluster-key', ifMatch: '7' }, []],
   ])('is judged as the configuration is: %j', (input, problems) => {

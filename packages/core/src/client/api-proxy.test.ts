@@ -60,7 +60,7 @@ describe('a name of the API', () => {
   });
 
   it('that ends in no verb is refused', () => {
-    expect(() => open().api.noun.verb.fetch()).toThrow('a call ends in query, mutate or subscribe, not "noun.verb.fetch"');
+    expect(() => open().api.noun.verb.fetch()).toThrow('invalid call "noun.verb.fetch": it must end with query, mutate or subscribe');
   });
 
   it('is not called by awaiting it', async () => {

@@ -1,6 +1,7 @@
 /** One call, tried until it has an answer, somebody refuses it for good, or its time is over. What may be tried again is in `retry.ts`. */
 import { AppError, isAppError, toAppError } from '../errors/app-error';
 import { ask, type Question, unreachable } from './exchange';
+import { describeReason } from './failure-reason';
 import type { ClientPorts } from './ports';
 import { readReplicas } from './read-answer';
 import { blamesEndpoint, decideRetry } from './retry';
@@ -114,6 +115,6 @@ const tryOnce = async ({ ports, serving, watchdog }: CallDeps, question: Questio
 /** Nobody answered: says who was asked and with what result. */
 const silence = (serving: Serving, last: AppError): AppError => {
   if (last.code !== 'DAEMON_UNREACHABLE') return last;
-  const asked = serving.state().endpoints.map(({ url, name, failure }) => `${name ?? url} (${failure?.reason ?? 'no answer'})`);
+  const asked = serving.state().endpoints.map(({ url, name, failure }) => `${name ?? url} (${describeReason(failure?.reason)})`);
   return new AppError('DAEMON_UNREACHABLE', { message: `cannot reach any replica: ${asked.join(', ')}`, cause: last, data: last.data });
 };

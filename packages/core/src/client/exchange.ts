@@ -4,6 +4,7 @@ import { isErrorCode } from '#codes';
 import { AppError, isAppError } from '../errors/app-error';
 import type { Problem } from '../errors/problem';
 import type { ClientPorts, FetchInit } from './ports';
+import { describeReason } from './failure-reason';
 import { readJson, readRefusal, readResult, readShape } from './read-answer';
 import { createSseParser, type ServerEvent } from './server-events';
 

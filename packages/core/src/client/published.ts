@@ -1,23 +1,23 @@
 /**
- * The types of the npm package `quorate-client`, as its users read them: this text begins its `index.d.ts`, so nothing is imported here. Behind it follow the types
- * of all calls, made from their schemas (`api/rest/client-types.ts` of the daemon). That the client keeps what is said here is checked in `package-entry.ts`.
+ * The public types of the npm package `quorate-client`. This file becomes the start of its `index.d.ts`, so it must not import anything.
+ * The daemon's `api/rest/client-types.ts` appends the types of all procedures, and `package-entry.ts` checks the client against them.
  */
 
 /** Any JSON value. */
 export type Json = string | number | boolean | null | readonly Json[] | { readonly [key: string]: Json };
 
-/** What every failed call throws. Match on `code`, never on text. */
+/** The error thrown by a failed call. Match on `code`, because the message can change. */
 export type QuorateError<Code extends string = string> = Error & {
   readonly code: Code;
-  /** What to do. */
+  /** How to fix the problem. */
   readonly hint: string;
-  /** Facts for machines. */
+  /** Machine-readable details. */
   readonly data: Readonly<Record<string, unknown>>;
 };
 
 export type CallOptions = {
   readonly signal?: AbortSignal;
-  /** Of a change: repeats with the same key happen once, also in a later run of your program. Without one each change gets its own. */
+  /** Mutations with the same `idempotencyKey` are applied only once, even across runs of your program. By default, each call gets a new key. */
   readonly context?: {
     readonly idempotencyKey?: string;
     /**
@@ -31,7 +31,7 @@ export type CallOptions = {
 export type StreamOptions<Data> = {
   readonly signal?: AbortSignal;
   readonly onData?: (event: { readonly id: string; readonly data: Data }) => void;
-  /** Lost (`connecting`, with the reason) and found again (`pending`). */
+  /** Called when the connection is lost (`connecting`, with the error) and when it is restored (`pending`). */
   readonly onConnectionStateChange?: (state: { readonly state: 'connecting' | 'pending'; readonly error: QuorateError | null }) => void;
   readonly onError?: (error: QuorateError) => void;
   readonly onComplete?: () => void;
@@ -41,42 +41,42 @@ type Given<Input> = undefined extends Input ? [input?: Input, options?: CallOpti
 
 export type Query<Input, Output> = { readonly query: (...given: Given<Input>) => Promise<Output> };
 export type Mutation<Input, Output> = { readonly mutate: (...given: Given<Input>) => Promise<Output> };
-/** Followed over lost replicas until it is unsubscribed. */
+/** A stream that fails over between replicas until you unsubscribe. */
 export type Subscription<Input, Data> = { readonly subscribe: (input: Input, on: StreamOptions<Data>) => { readonly unsubscribe: () => void } };
 
 export type QuorateClientOptions = {
-  /** Public addresses of replicas, the preferred first: "https://r1.example:8080". The others of the cluster are learnt from its answers. */
+  /** Public URLs of replicas in order of preference, such as "https://r1.example:8080". Other replicas are discovered automatically. */
   readonly endpoints: readonly string[];
-  /** An API token, or where the present token comes from. */
+  /** An API token, or a provider that returns and renews the current token. */
   readonly credentials: string | { readonly get: () => string | null; readonly renew?: (refused: string | null) => Promise<boolean> };
-  /** False: only these endpoints are asked, whatever the cluster says about others. Default true. */
+  /** Whether to discover other replicas. If false, the client uses only `endpoints`. Default: true. */
   readonly learns?: boolean;
 };
 
 export type Serving = {
   readonly url: string;
   readonly name: string | null;
-  /** `unreachable`: nobody answered the last time all were asked. */
+  /** `unreachable` means that no replica responded to the last round of probes. */
   readonly phase: 'serving' | 'unreachable';
-  /** Whom it took over from, and why. */
+  /** The replica that the client used before, and why the client switched. */
   readonly left: { readonly url: string; readonly name: string | null; readonly atMs: number; readonly reason: string } | null;
 };
 
 export type QuorateClient<Api> = {
-  /** `api.noun.verb.query(input)`: the calls of docs/reference/api.md, asked of whichever replica serves. */
+  /** The procedures in docs/reference/api.md, for example `api.vms.list.query({})`. Calls go to the current replica. */
   readonly api: Api;
   readonly serving: { readonly state: () => Serving; readonly subscribe: (listener: () => void) => () => void };
 };
 
-/** What a handler of a worker is given besides the payload. */
+/** The context that a job handler receives along with the payload. */
 export type WorkerRun = {
   readonly id: string;
   readonly kind: string;
-  /** 1 is the first. */
+  /** The attempt number, starting at 1. */
   readonly attempt: number;
-  /** Grows with every attempt of a job: pass it on to whatever the job changes, and let that refuse a smaller one. */
+  /** The fencing token, which increases with each attempt. Pass it to external systems so that they can reject older attempts. */
   readonly fence: string;
-  /** Aborts when the job is cancelled, takes too long, or the worker stops or has lost it: change nothing outside after that. */
+  /** Aborts when the job is canceled or times out, or when the worker stops or loses its lease. Make no external changes after that. */
   readonly signal: AbortSignal;
   readonly progress: (at: { readonly percent?: number | null; readonly words?: string }) => void;
   readonly log: (text: string, stream?: 'out' | 'err') => void;
@@ -84,15 +84,15 @@ export type WorkerRun = {
 
 export type WorkerOptions = {
   readonly client: QuorateClient<unknown>;
-  /** What people see: a host or a program. */
+  /** The display name of the worker, such as a host or application name. */
   readonly name: string;
-  /** By kind. What a handler resolves to is the result of the job; an error with `isFinal: true` is not tried again. */
+  /** Handlers by job kind. The return value becomes the job's result. If a handler throws an error with `isFinal: true`, the job is not retried. */
   readonly kinds: Readonly<Record<string, (payload: Record<string, Json>, run: WorkerRun) => Promise<Json | undefined> | Json | undefined>>;
-  /** Only jobs of these queues. */
+  /** Claim jobs only from these queues. */
   readonly queues?: readonly string[];
-  /** Jobs at once. Default 1. */
+  /** The maximum number of concurrent jobs. Default: 1. */
   readonly concurrency?: number;
-  /** Seconds without a heartbeat after which the jobs run elsewhere. Default 30. */
+  /** Seconds without a heartbeat after which the jobs are reassigned. Default: 30. */
   readonly leaseSeconds?: number;
   /** Stops the worker. */
   readonly signal: AbortSignal;

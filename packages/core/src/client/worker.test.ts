@@ -40,7 +40,7 @@ const createCluster = () => {
     progress: call('progress', () => null),
     complete: call('complete', () => null),
     fail: call('fail', () => null),
-    handBack: call('handBack', () => null),
+    release: call('release', () => null),
   };
   return {
     client: { api: { workers } as unknown as WorkerApi },
@@ -205,8 +205,8 @@ describe('a worker', () => {
     await vi.waitFor(() => expect(cluster.told('claim')).toHaveLength(1));
     cluster.refuse('heartbeat', 'WORKER_UNKNOWN');
     await vi.waitFor(() => expect(cluster.told('register')).toHaveLength(2), { timeout: 5_000 });
-    expect(reasons).toEqual(['the worker has lost this job']);
-    expect([cluster.told('complete'), cluster.told('fail'), cluster.told('handBack')]).toEqual([[], [], []]);
+    expect(reasons).toEqual(['the worker no longer holds the lease for this job']);
+    expect([cluster.told('complete'), cluster.told('fail'), cluster.told('release')]).toEqual([[], [], []]);
     cluster.give(2);
     await vi.waitFor(() => expect(cluster.told('claim').at(-1)).toMatchObject({ id: 'worker-2' }));
   });
@@ -221,7 +221,7 @@ describe('a worker', () => {
     cluster.give(1);
     await vi.waitFor(() => expect(isRunning).toBe(true));
     await end();
-    expect(cluster.told('handBack')).toEqual([{ id: 'worker-1', jobId: 'job00001', fence: '101' }]);
+    expect(cluster.told('release')).toEqual([{ id: 'worker-1', jobId: 'job00001', fence: '101' }]);
     expect(cluster.order().at(-1)).toBe('unregister');
   });
 

@@ -48,12 +48,12 @@ describe('a sign of life', () => {
   });
 
   it.each(['http://hc.example.com/ping', 'ftp://127.0.0.1/', 'hc.example.com'])('may not go to %s', (url) => {
-    expect(problemsOf({ ping_url: url })).toEqual(['workers.backup.ping_url must be a URL with https, or with http on a loopback address']);
+    expect(problemsOf({ ping_url: url })).toEqual(['workers.backup.ping_url must be an https URL (http is allowed only for loopback addresses)']);
   });
 
   it('is refused where no backups are taken: silence would mean nothing', () => {
     expect(problemsOf({ enabled: false, ping_url: 'https://hc.example.com/' })).toEqual([
-      'workers.backup.ping_url needs workers.backup.enabled: nothing would ever be told',
+      'workers.backup.ping_url requires workers.backup.enabled, because the URL is only requested after a backup',
     ]);
   });
 });

@@ -120,7 +120,7 @@ describe('the dashboard', () => {
     const bare = await servePublic({ dashboardDir: late });
     try {
       const response = await fetch(`${bare.url}/`);
-      expect([response.status, await response.text()]).toEqual([200, 'Quorate serves its API here. This installation has no dashboard.\n']);
+      expect([response.status, await response.text()]).toEqual([200, 'This is the Quorate API. The dashboard is not included in this installation.\n']);
       await mkdir(late);
       await writeFile(path.join(late, 'index.html'), '<p>built meanwhile</p>');
       expect(await (await fetch(`${bare.url}/`)).text()).toBe('<p>built meanwhile</p>');

@@ -106,11 +106,11 @@ const typeWords = (schema: Schema): string => {
     case 'integer':
       return `integer${rangeOf(schema)}`;
     case 'array':
-      return `array of ${schema.items === undefined || Array.isArray(schema.items) ? 'any' : listed(schema.items)}${schema.maxItems === undefined ? '' : `, at most ${schema.maxItems} items`}`;
+      return `array of ${schema.items === undefined || Array.isArray(schema.items) ? 'any JSON' : listed(schema.items)}${schema.maxItems === undefined ? '' : `, at most ${schema.maxItems} items`}`;
     case 'boolean':
       return '`true` or `false`';
     case 'string':
-      return schema.pattern === undefined ? 'text' : `string matching \`${schema.pattern}\``;
+      return schema.pattern === undefined ? 'string' : `string matching \`${schema.pattern}\``;
     case undefined:
       return 'any JSON';
     default:
@@ -118,7 +118,13 @@ const typeWords = (schema: Schema): string => {
   }
 };
 
-const listed = (schema: Schema): string => (typeof schema === 'object' && schema.type === 'object' ? 'objects' : 'text');
+/** zod reports the limits of safe integers as bounds, which say nothing to a reader. */
+const rangeOf = ({ minimum, maximum }: { readonly minimum?: number | undefined; readonly maximum?: number | undefined }): string => {
+  if (minimum === undefined || minimum === Number.MIN_SAFE_INTEGER) return '';
+  return maximum === undefined || maximum === Number.MAX_SAFE_INTEGER ? `, at least ${minimum}` : `, ${minimum} to ${maximum}`;
+};
+
+const listed = (schema: Schema): string => (typeof schema === 'object' && schema.type === 'object' ? 'objects' : 'strings');
 
 const defaultWords = (schema: Schema): string =>
   typeof schema === 'object' && schema.default !== undefined ? `no (default: \`${JSON.stringify(schema.default)}\`)` : 'no';

@@ -81,7 +81,7 @@ it.each([
   [['set', '--retention', '0'], '--retention: must be at least 1'],
   [['set', '--enabled', 'maybe'], 'invalid --enabled "maybe": must be yes or no'],
   [['set', '--keep-daily', '10001'], '--keep-daily'],
-  [['set', '--dir', 'backups'], '--dir: must be the full path of a directory'],
+  [['set', '--dir', 'backups'], '--dir: must be an absolute directory path'],
   [['set', '--s3-bucket', 'acme', '--s3-secret-stdin'], 's3.endpoint'],
 ])('refuses %j', async (args, words) => {
   expect(await quorate(args, { input: 'geheim\n' })).toMatchObject({ status: 64, err: expect.stringContaining(words) });

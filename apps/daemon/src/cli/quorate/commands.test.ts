@@ -410,7 +410,7 @@ describe('quorate cluster join-token', () => {
   });
 
   it.each([
-    [['--ttl', '25h'], 'a join token lives between 1m and 24h'],
+    [['--ttl', '25h'], 'must be between 1m and 24h'],
     [['--ttl', 'soon'], 'a duration is a whole number and a unit'],
     [['--max-uses', '1.5'], '--max-uses "1.5": must be a positive integer'],
     [['--max-uses', '99'], 'maxUses'],

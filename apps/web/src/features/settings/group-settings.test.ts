@@ -4,7 +4,7 @@ import { groupSettings, yamlOf } from './group-settings';
 const settings = [
   { key: 'data_dir', value: '/var/lib/quorate', isDefault: true, description: 'Everything this replica keeps.' },
   { key: 'etcd.name', value: 'r1', isDefault: false, description: 'Name of this member.' },
-  { key: 'listeners.public.address', value: '0.0.0.0:8080', isDefault: true, description: 'host:port to listen on.' },
+  { key: 'listeners.public.address', value: '0.0.0.0:8080', isDefault: true, description: 'Address to listen on (host:port).' },
   { key: 'etcd.binary', value: null, isDefault: true, description: 'The etcd executable.' },
 ];
 const told = (text: string) => groupSettings(settings, text).map(({ title, settings: own }) => [title, own.map(({ key }) => key)]);
