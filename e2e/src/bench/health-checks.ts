@@ -50,7 +50,11 @@ const timeCheck = async ({ address }: Replica): Promise<Timed> => {
   socket.write('GET /api/leader-check HTTP/1.0\r\n\r\n');
   const [answer = ''] = isOpen ? await once(socket, 'data').catch(() => []) : [];
   socket.destroy();
-  return { handshakeMs: askedAt - startedAt, answerMs: performance.now() - askedAt, isRight: /^HTTP\S+ 200 |another replica leads/.test(String(answer)) };
+  return {
+    handshakeMs: askedAt - startedAt,
+    answerMs: performance.now() - askedAt,
+    isRight: /^HTTP\S+ 200 |another replica is the leader/.test(String(answer)),
+  };
 };
 
 /** At a fixed pace, whether the one before is answered or not. */

@@ -120,7 +120,7 @@ describe.runIf(hasBrowser)('the records of a cluster', () => {
     await expectPage(logLevel).toBeVisible();
     await page.getByRole('textbox', { name: 'Search settings' }).fill('etcd.peer_url');
     await expectPage(list.getByRole('group', { name: 'Changed from the default' }).getByRole('definition').first()).toContainText(':2380');
-    await page.getByRole('textbox', { name: 'Search settings' }).fill('unknown key');
+    await page.getByRole('textbox', { name: 'Search settings' }).fill('no such key');
     await expectPage(list).toContainText('No settings match');
     await expectPage(page.getByRole('link', { name: 'quorate-1' })).toHaveAttribute('href', /quorate-1.*\/settings$/);
     await expectPage(page.getByRole('group', { name: 'Cluster ID' })).toContainText(/[0-9a-f]{16}/);

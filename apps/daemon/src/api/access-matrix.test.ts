@@ -28,7 +28,7 @@ describe('who may ask what', () => {
 
   it('is told by no page while a route does not say it', () => {
     expect(() => publicRows([...served.routes, { method: 'GET', url: '/v1/secrets' }])).toThrow('the route GET /v1/secrets has no access rule');
-    expect(() => replicaRows([...replica.routes, { method: 'POST', url: '/v1/replica/new' }])).toThrow('does not say who may ask');
+    expect(() => replicaRows([...replica.routes, { method: 'POST', url: '/v1/replica/new' }])).toThrow('has no access rule');
   });
 
   it('gives a former member nothing but its own join, its generation and the way back', () => {

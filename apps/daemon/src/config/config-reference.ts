@@ -6,7 +6,7 @@ import { RENAMED_KEYS } from './renamed-keys';
 export type ConfigRow = {
   readonly key: string;
   readonly variable: string;
-  /** "text", "duration", "one of a, b", "whole number, 1 to 10". */
+  /** "string", "duration", "one of a, b", "integer, 1 to 10". */
   readonly type: string;
   readonly fallback: string;
   readonly description: string;

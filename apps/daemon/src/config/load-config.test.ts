@@ -45,7 +45,7 @@ describe('loadConfig', () => {
 
   it('refuses a missing file that somebody named', async () => {
     const path = join(dir, 'nowhere.yaml');
-    await expect(loadConfig({ path, explicitPath: true, env: {}, flags: {} })).rejects.toThrow(`${path}: there is no such file`);
+    await expect(loadConfig({ path, explicitPath: true, env: {}, flags: {} })).rejects.toThrow(`${path}: the file does not exist`);
   });
 
   it('refuses a file that cannot be read, with the reason as cause', async () => {
@@ -177,16 +177,20 @@ describe('loadConfig refuses', () => {
     [
       'a missing key at the group that lacks it',
       { yaml: 'log: {}\ncluster_join:\n  timeout: 5s\n' },
-      ["quorate.yaml:2 cluster_join.cp_url: is required: Comma-separated URLs of the cluster's replica listeners (https://host:8443)."],
+      ["quorate.yaml:2 cluster_join.cp_url: is required. Comma-separated URLs of the cluster's replica listeners (https://host:8443)."],
     ],
     [
       'a missing block at the file',
       { yaml: 'etcd:\n  mode: join\n' },
       ['quorate.yaml cluster_join: is required in join mode. Set cp_url, ca_fingerprint, and either token_path or token'],
     ],
-    ['a key given twice', { yaml: 'etcd:\n  name: a\n  name: b\n' }, ['quorate.yaml:3: not valid YAML: duplicate key']],
+    ['a key given twice', { yaml: 'etcd:\n  name: a\n  name: b\n' }, ['quorate.yaml:3: invalid YAML: duplicate key']],
     ['a text that is no mapping', { yaml: 'just words\n' }, ['quorate.yaml:1: must be a YAML mapping, such as "etcd:" with "mode: single" indented below it']],
-    ['a mistyped variable', { env: { QUORATE_ETCD__PEERURL: 'auto' } }, ['QUORATE_ETCD__PEERURL: unknown environment variable; did you mean QUORATE_ETCD__PEER_URL?']],
+    [
+      'a mistyped variable',
+      { env: { QUORATE_ETCD__PEERURL: 'auto' } },
+      ['QUORATE_ETCD__PEERURL: unknown environment variable; did you mean QUORATE_ETCD__PEER_URL?'],
+    ],
     ['a variable like nothing', { env: { QUORATE_ZZ: '1' } }, ['QUORATE_ZZ: unknown environment variable; unset it, because the prefix QUORATE_ is reserved']],
     [
       'a wrong value in the environment',
@@ -245,13 +249,13 @@ describe('loadConfig refuses', () => {
     ['etcd: !custom x\n', 1],
   ])('YAML that is none, by line: %j', async (yaml, line) => {
     const problems = await problemsOf({ yaml });
-    expect(problems.join('\n')).toMatch(new RegExp(`^quorate\\.yaml:${line}: not valid YAML: \\S`, 'm'));
+    expect(problems.join('\n')).toMatch(new RegExp(`^quorate\\.yaml:${line}: invalid YAML: \\S`, 'm'));
     expect(problems.join('\n')).not.toContain('etcd.');
   });
 
   it('aliases that would grow without bound', async () => {
     const levels = Array.from({ length: 9 }, (_, n) => `k${n}: &a${n} [${Array.from({ length: 9 }, () => (n === 0 ? 'x' : `*a${n - 1}`)).join(', ')}]`);
-    expect((await problemsOf({ yaml: `${levels.join('\n')}\n` })).join('\n')).toMatch(/not valid YAML: more than 32 aliases/);
+    expect((await problemsOf({ yaml: `${levels.join('\n')}\n` })).join('\n')).toMatch(/invalid YAML: the file has more than 32 aliases/);
   });
 
   it('and never prints a token, wherever it was put', async () => {

@@ -38,8 +38,8 @@ describe('the generated reference', () => {
     expect(byKey.get('membership.evict_after')).toMatchObject({ type: 'duration', fallback: '`5m`', variable: 'QUORATE_MEMBERSHIP__EVICT_AFTER' });
     expect(byKey.get('etcd.heartbeat_interval')).toMatchObject({ type: 'duration', fallback: '' });
     expect(byKey.get('etcd.mode')?.type).toBe('one of `single`, `bootstrap`, `join`');
-    expect(byKey.get('membership.promote_max_lag')?.type).toBe('whole number, 1 to 1000000');
-    expect(byKey.get('cluster_join.token')?.description).toMatch(/Never shown or logged\.$/);
+    expect(byKey.get('membership.promote_max_lag')?.type).toBe('integer, 1 to 1000000');
+    expect(byKey.get('cluster_join.token')?.description).toMatch(/The value is never displayed or logged\.$/);
     expect(byKey.get('cluster_join.cp_url')?.fallback).toBe('required');
   });
 });

@@ -120,7 +120,7 @@ describe.skipIf(qemuHere === null)('pools and images of a replica that is a node
       headers,
       body: JSON.stringify({ name: 'x', file: 'any', format: 'raw' }),
     });
-    expect([answer.status, await answer.text()]).toEqual([403, expect.stringContaining('not scoped for files')]);
+    expect([answer.status, await answer.text()]).toEqual([403, expect.stringContaining('does not have the files scope')]);
   });
 
   it('fetches one by its URL when the SHA-256 is right, and shows nobody what opens it', async () => {

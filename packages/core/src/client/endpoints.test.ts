@@ -16,8 +16,8 @@ describe('the list of endpoints', () => {
 
   it('refuses to be empty, and addresses that are none', () => {
     expect(() => createEndpointList([])).toThrow('no endpoint');
-    expect(() => createEndpointList(['r1:8080'])).toThrow('not the address of a replica');
-    expect(() => createEndpointList(['ftp://r1'])).toThrow('not the address of a replica');
+    expect(() => createEndpointList(['r1:8080'])).toThrow('invalid endpoint');
+    expect(() => createEndpointList(['ftp://r1'])).toThrow('invalid endpoint');
   });
 
   it('takes an admin socket from whoever makes the client, and never from the cluster', () => {

@@ -78,7 +78,7 @@ export async function* openStream(
 /** The AppError for silence, a refused or broken connection, or an answer that comes from something in between. */
 export const unreachable = (url: string, reason: string, cause?: unknown): AppError =>
   new AppError('DAEMON_UNREACHABLE', {
-    message: reason === 'left' ? `the client switched to another replica before ${url} responded` : `no response from ${url} (${reason})`,
+    message: reason === 'left' ? `the client switched to another replica before ${url} responded` : `cannot reach ${url} (${describeReason(reason)})`,
     cause,
     data: { url, reason },
   });

@@ -21,15 +21,19 @@ describe('the rules of the identity provider', () => {
   it.each<[string, Partial<Oidc>, RegExp]>([
     ['what is no URL', { issuer: 'id.example.com' }, /^access\.oidc\.issuer: must be the URL/],
     ['another scheme', { issuer: 'ftp://id.example.com' }, /^access\.oidc\.issuer: must be the URL/],
-    ['plain HTTP elsewhere, allowed or not', { issuer: 'http://id.example.com', allow_insecure_issuer: true }, /^access\.oidc\.issuer: must be https: whoever/],
-    ['plain HTTP on loopback that nobody allowed', { issuer: 'http://localhost:9000' }, /access\.oidc\.allow_insecure_issuer is true$/],
+    [
+      'plain HTTP elsewhere, allowed or not',
+      { issuer: 'http://id.example.com', allow_insecure_issuer: true },
+      /^access\.oidc\.issuer: must use https; otherwise an attacker/,
+    ],
+    ['plain HTTP on loopback that nobody allowed', { issuer: 'http://localhost:9000' }, /set access\.oidc\.allow_insecure_issuer to true$/],
     ['an allowance without a use', { allow_insecure_issuer: true }, /^access\.oidc\.allow_insecure_issuer: must be false/],
-    ['a query', { issuer: 'https://id.example.com/?a=b' }, /has no query/],
-    ['a password in the URL', { issuer: 'https://a:b@id.example.com' }, /must not hold a user/],
-    ['both forms of the secret', { client_secret: 'x', client_secret_path: '/x' }, /^access\.oidc\.client_secret: must not be given beside/],
-    ['scopes without openid', { scopes: 'email profile' }, /must contain openid/],
+    ['a query', { issuer: 'https://id.example.com/?a=b' }, /must not contain a query/],
+    ['a password in the URL', { issuer: 'https://a:b@id.example.com' }, /must not contain a username/],
+    ['both forms of the secret', { client_secret: 'x', client_secret_path: '/x' }, /^access\.oidc\.client_secret: cannot be set together with/],
+    ['scopes without openid', { scopes: 'email profile' }, /must include openid/],
     ['scopes with commas and line breaks', { scopes: 'openid\nemail' }, /separated by single spaces/],
-    ['a map that lets nobody in', { role_map: {} }, /^access\.oidc\.role_map: must name at least one/],
+    ['a map that lets nobody in', { role_map: {} }, /^access\.oidc\.role_map: must have at least one entry/],
   ])('refuse %s', (_what, part, rule) => {
     const problems = problemsOf(part);
     expect(problems).toHaveLength(1);

@@ -20,16 +20,16 @@ describe('an object store for copies', () => {
   });
 
   it.each<[string, object, RegExp]>([
-    ['plain HTTP to another host', { endpoint: 'http://10.0.0.9:9000' }, /s3\.endpoint must be a URL with https/],
-    ['no URL', { endpoint: 's3.example.com' }, /s3\.endpoint must be a URL/],
-    ['credentials in the URL', { endpoint: 'https://me:it@s3.example.com' }, /must not hold a user or a password/],
-    ['the bucket in the URL', { endpoint: 'https://s3.example.com/backups' }, /bucket and prefix have keys of their own/],
-    ['a bucket that cannot be', { bucket: 'Backups' }, /s3\.bucket must be 3 to 63/],
-    ['a prefix that is no directory', { prefix: 'quorate' }, /s3\.prefix must be empty, or words that each end with a slash/],
+    ['plain HTTP to another host', { endpoint: 'http://10.0.0.9:9000' }, /s3\.endpoint must be an https URL/],
+    ['no URL', { endpoint: 's3.example.com' }, /s3\.endpoint must be an https URL/],
+    ['credentials in the URL', { endpoint: 'https://me:it@s3.example.com' }, /must not contain a username or password/],
+    ['the bucket in the URL', { endpoint: 'https://s3.example.com/backups' }, /use bucket and prefix instead/],
+    ['a bucket that cannot be', { bucket: 'Backups' }, /s3\.bucket must be a valid bucket name/],
+    ['a prefix that is no directory', { prefix: 'quorate' }, /s3\.prefix must be empty or a relative path that ends with a slash/],
     ['a prefix that begins with a slash', { prefix: '/quorate/' }, /s3\.prefix must be empty/],
-    ['a way up', { prefix: 'a/../b/' }, /must not have/],
-    ['two secrets', { secret_access_key: 'x' }, /secret_access_key must not be given beside/],
-    ['no secret', { secret_access_key_path: undefined }, /secret_access_key_path is required, or/],
+    ['a way up', { prefix: 'a/../b/' }, /must not contain "\." or "\.\."/],
+    ['two secrets', { secret_access_key: 'x' }, /secret_access_key cannot be set together with/],
+    ['no secret', { secret_access_key_path: undefined }, /secret_access_key_path is required unless/],
   ])('refuses %s', (_title, part, message) => {
     const found = problemsOf({ s3: { ...s3, ...part } });
     expect(found).toHaveLength(1);

@@ -49,11 +49,11 @@ describe('checkRules accepts', () => {
 
 describe('checkRules refuses', () => {
   it.each<[string, Input, RegExp]>([
-    ['mode join without its block', { etcd: { mode: 'join' } }, /^cluster_join = \(missing\): is required in mode join/],
+    ['mode join without its block', { etcd: { mode: 'join' } }, /^cluster_join = \(missing\): is required in join mode/],
     [
       'a join without the pin',
       { etcd: { mode: 'join' }, cluster_join: { ...join, ca_fingerprint: undefined } },
-      /^cluster_join\.ca_fingerprint = \(missing\): is required in mode join/,
+      /^cluster_join\.ca_fingerprint = \(missing\): is required in join mode/,
     ],
     [
       'a pin of the wrong form',
@@ -63,50 +63,50 @@ describe('checkRules refuses', () => {
     [
       'both token and token_path',
       { etcd: { mode: 'join' }, cluster_join: { ...join, token: TOKEN } },
-      /cluster_join\.token = "qrt_join_.*": must not be given beside cluster_join\.token_path: exactly one/,
+      /cluster_join\.token = "qrt_join_.*": cannot be set together with cluster_join\.token_path/,
     ],
     [
       'neither token nor token_path',
       { etcd: { mode: 'join' }, cluster_join: { ...join, token_path: undefined } },
-      /token_path = \(missing\): is required .* exactly one/,
+      /token_path = \(missing\): is required in join mode unless cluster_join\.token is set/,
     ],
     [
       'a token with a wrong character',
       { cluster_join: { ...join, token_path: undefined, token: TOKEN.replace('aaaa', 'aaba') } },
-      /token = .* is not a join token .*, or a character of it is wrong/,
+      /token = .* is not a valid join token/,
     ],
     ['a token where its file belongs', { cluster_join: { ...join, token_path: TOKEN } }, /token_path = .* must be the path of a file/],
     [
       'a plain cp_url',
       { etcd: { mode: 'join' }, cluster_join: { ...join, cp_url: 'http://10.0.0.10:8443' } },
-      /cp_url = "http:\/\/10\.0\.0\.10:8443": must be https: the token travels over it/,
+      /cp_url = "http:\/\/10\.0\.0\.10:8443": must use https to protect the join token/,
     ],
-    ['a cp_url without port', { cluster_join: { ...join, cp_url: 'https://10.0.0.10' } }, /cp_url .* must be https:\/\/host:port of a replica listener/],
+    ['a cp_url without port', { cluster_join: { ...join, cp_url: 'https://10.0.0.10' } }, /cp_url .* must be a comma-separated list of replica listener URLs/],
     ['a second cp_url that is none', { cluster_join: { ...join, cp_url: 'https://h:8443,nonsense' } }, /cp_url/],
     ['a join time-out of nothing', { cluster_join: { ...join, timeout: '0s' } }, /timeout = "0ms": must be between 1s and 1h/],
-    ['a bootstrap without the list', { etcd: { mode: 'bootstrap' } }, /etcd\.initial_cluster = \(missing\): is required in mode bootstrap/],
+    ['a bootstrap without the list', { etcd: { mode: 'bootstrap' } }, /etcd\.initial_cluster = \(missing\): is required in bootstrap mode/],
     [
       'a bootstrap without itself',
       { etcd: { mode: 'bootstrap', name: 'n9', initial_cluster: pair } },
-      /must contain this member itself: etcd\.name is n9, the list has n0, n1/,
+      /must include this member: etcd\.name is n9, but the list contains n0, n1/,
     ],
     [
       'a bootstrap with another URL for itself',
       { etcd: { mode: 'bootstrap', name: 'n1', peer_url: 'https://10.0.0.99:2380', initial_cluster: pair } },
-      /etcd\.peer_url = "https:\/\/10\.0\.0\.99:2380": must be the URL that etcd\.initial_cluster gives to n1: https:\/\/10\.0\.0\.11:2380/,
+      /etcd\.peer_url = "https:\/\/10\.0\.0\.99:2380": must match the URL of n1 in etcd\.initial_cluster \(https:\/\/10\.0\.0\.11:2380\)/,
     ],
     [
       'a bootstrap with peer_url auto and a name in the list',
       { etcd: { mode: 'bootstrap', name: 'n1', initial_cluster: 'n1=https://n1.example:2380' } },
-      /etcd\.peer_url = "auto": must be the URL/,
+      /etcd\.peer_url = "auto": must match the URL/,
     ],
     [
       'a snapshot to begin with in mode bootstrap',
       { etcd: { mode: 'bootstrap', restore_from: '/b/a.db' } },
-      /etcd\.restore_from .*: must not be given in etcd\.mode bootstrap/,
+      /etcd\.restore_from .*: cannot be set when etcd\.mode is bootstrap/,
     ],
-    ['a snapshot to begin with by half a path', { etcd: { restore_from: 'a.db' } }, /etcd\.restore_from .*: must be the full path/],
-    ['a list outside mode bootstrap', { etcd: { initial_cluster: pair } }, /initial_cluster .*: must not be given in etcd\.mode single/],
+    ['a snapshot to begin with by half a path', { etcd: { restore_from: 'a.db' } }, /etcd\.restore_from .*: must be the absolute path/],
+    ['a list outside mode bootstrap', { etcd: { initial_cluster: pair } }, /initial_cluster .*: cannot be set when etcd\.mode is single/],
     [
       'a name twice in the list',
       { etcd: { mode: 'bootstrap', name: 'n0', peer_url: 'https://a:1', initial_cluster: 'n0=https://a:1,n0=https://b:1' } },
@@ -120,18 +120,18 @@ describe('checkRules refuses', () => {
     [
       'a plain URL in the list',
       { etcd: { mode: 'bootstrap', name: 'n0', peer_url: 'https://a:1', initial_cluster: 'n0=https://a:1,n1=http://b:1' } },
-      /the URL of n1, "http:\/\/b:1", must be https/,
+      /the URL of n1 \("http:\/\/b:1"\) must use https/,
     ],
-    ['a list that is none', { etcd: { mode: 'bootstrap', initial_cluster: 'n0' } }, /must be name=https:\/\/host:port for each member/],
+    ['a list that is none', { etcd: { mode: 'bootstrap', initial_cluster: 'n0' } }, /one name=https:\/\/host:port entry per member/],
     [
       'a bad name in the list',
       { etcd: { mode: 'bootstrap', name: 'n0', peer_url: 'https://a:1', initial_cluster: 'n0=https://a:1,-x=https://b:1' } },
-      /"-x" is not a member name/,
+      /"-x" is not a valid member name/,
     ],
     [
       'a plain peer URL',
       { etcd: { peer_url: 'http://10.0.0.12:2380' } },
-      /etcd\.peer_url = "http:\/\/10\.0\.0\.12:2380": must be https: peer traffic is always mutual TLS/,
+      /etcd\.peer_url = "http:\/\/10\.0\.0\.12:2380": must use https, because peer traffic always uses mutual TLS/,
     ],
     ['a peer URL with a path', { etcd: { peer_url: 'https://10.0.0.12:2380/raft' } }, /must end with the port: etcd refuses a path/],
     ['a peer URL without port', { etcd: { peer_url: 'https://10.0.0.12' } }, /must be https:\/\/host:port/],

@@ -33,7 +33,7 @@ describe('the error of a job', () => {
 
   it('never recommends retrying a destructive job', () => {
     expect(hintAfterLostWorkers('vm.delete', LOST_LIMIT)).toContain('run "quorate vm delete" again');
-    const record = { ...recordOf('vm.delete'), error: { code: 'CANCELLED', message: 'the job was canceled' } };
+    const record = { ...recordOf('vm.delete'), error: { code: 'CANCELLED', message: 'the job was cancelled' } };
     expect(jobErrorOf({ id: 'job1', phase: 'cancelled', record })?.hint).toContain('cannot be retried');
   });
 });

@@ -411,7 +411,7 @@ describe('quorate cluster join-token', () => {
 
   it.each([
     [['--ttl', '25h'], 'must be between 1m and 24h'],
-    [['--ttl', 'soon'], 'a duration is a whole number and a unit'],
+    [['--ttl', 'soon'], 'must be a duration such as'],
     [['--max-uses', '1.5'], '--max-uses "1.5": must be a positive integer'],
     [['--max-uses', '99'], 'maxUses'],
     [['--output', 'xml'], 'yaml'],

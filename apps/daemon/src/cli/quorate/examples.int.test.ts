@@ -115,7 +115,7 @@ describe('the examples', () => {
     const line = `"${process.execPath}" "${quorated.directory}/worker.mjs" & worker=$!
       for _ in {1..100}; do [[ $(${shown}) == *'"phase":"succeeded"'* ]] && break; sleep 0.1; done
       kill $worker; wait $worker; ${shown}`;
-    expect(await withToken(line)).toMatch(/^stopped; what was left is handed back\n.*"result":"THERE"/);
+    expect(await withToken(line)).toMatch(/^stopped; unfinished jobs were released\n.*"result":"THERE"/);
   });
 
   it('sign-in.sh signs in, looks, makes a token and signs out', async () => {

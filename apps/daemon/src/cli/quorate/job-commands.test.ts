@@ -82,11 +82,11 @@ describe('quorate job enqueue', () => {
     const wrong = async (...args: string[]) => (await quorate(['job', 'enqueue', 'a.b', ...args])).err.split('\n')[0];
     expect(await wrong('--priority', '11')).toMatch(/^error INVALID_INPUT: --priority: /);
     expect(await wrong('--priority', 'high')).toBe('error INVALID_INPUT: --priority must be a whole number, but is "high"');
-    expect(await wrong('--delay', 'soon')).toMatch(/--delay: a duration is a whole number and a unit/);
+    expect(await wrong('--delay', 'soon')).toMatch(/--delay: must be a duration such as/);
     expect(await wrong('--run-at', 'tomorrow')).toMatch(/--run-at: /);
-    expect(await wrong('--queue', 'Mail!')).toMatch(/--queue: a queue name is/);
+    expect(await wrong('--queue', 'Mail!')).toMatch(/--queue: must be 1 to 63 lowercase letters/);
     expect(await wrong('--attempts', '0')).toMatch(/--attempts: /);
-    expect((await quorate(['job', 'enqueue', 'Not A Kind'])).err).toMatch(/--kind: a kind is words/);
+    expect((await quorate(['job', 'enqueue', 'Not A Kind'])).err).toMatch(/--kind: must be a job kind/);
     expect((await quorate(['job', 'enqueue'])).err).toContain('the job kind is required');
     expect(calls).toEqual([]);
   });

@@ -182,7 +182,7 @@ describe('quorate schedule set', () => {
     expect((await quorate(['schedule', 'set', 'new', '--kind', 'a.b'])).err).toContain('it requires --kind and either --cron or --every');
     expect((await quorate(['schedule', 'set', 'new', '--every', '1m'])).err).toContain('it requires --kind');
     expect((await quorate(['schedule', 'set', 'new', '--every', '1m', '--cron', '* * * * *', '--kind', 'a.b'])).status).toBe(64);
-    expect((await quorate(['schedule', 'set', 'New!', '--every', '1m', '--kind', 'a.b'])).err).toContain('a schedule name is');
+    expect((await quorate(['schedule', 'set', 'New!', '--every', '1m', '--kind', 'a.b'])).err).toContain('must be 1 to 63 lowercase letters');
     expect((await quorate(['schedule', 'set', 'new', '--every', 'often', '--kind', 'a.b'])).status).toBe(64);
     expect(puts).toEqual([]);
   });
