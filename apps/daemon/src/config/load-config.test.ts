@@ -138,7 +138,7 @@ describe('loadConfig refuses', () => {
     ],
     ['a key in the wrong group', { yaml: 'peer_url: auto\n' }, ['quorate.yaml:1 peer_url: unknown key; did you mean etcd.peer_url?']],
     ['an unknown group', { yaml: 'listener:\n  public: {}\n' }, ['quorate.yaml:1 listener: unknown key; did you mean listeners?']],
-    ['a key like nothing', { yaml: 'etcd:\n  zzzzzzzzzzz: 1\n' }, ['quorate.yaml:2 etcd.zzzzzzzzzzz: no such key']],
+    ['a key like nothing', { yaml: 'etcd:\n  zzzzzzzzzzz: 1\n' }, ['quorate.yaml:2 etcd.zzzzzzzzzzz: unknown key']],
     ['a number where text belongs', { yaml: 'etcd:\n  name: 7\n' }, ['quorate.yaml:2 etcd.name = 7: must be a string; put the value in quotes']],
     [
       'text where a number belongs',

@@ -219,7 +219,7 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
       headers: { authorization: `Bearer ${plaintext}`, 'content-type': 'application/json' },
       body: JSON.stringify({ as: 'refused', allowUnauthenticated: true }),
     });
-    expect([answer.status, await answer.text()]).toEqual([403, expect.stringContaining('needs the role admin')]);
+    expect([answer.status, await answer.text()]).toEqual([403, expect.stringContaining('requires the admin role')]);
   });
 
   it('are not hidden by a forged manifest with the same ID, and stay authenticated after a key rotation', async () => {

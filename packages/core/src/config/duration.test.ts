@@ -16,7 +16,7 @@ describe('duration', () => {
 
   it.each(['', '5', '5 s', '-5s', '1.5h', '5S', '1h30m', '1w', 's', '9999999999s'])('%j is none', (text) => {
     expect(parseDurationMs(text)).toBeNull();
-    expect(DurationSchema.safeParse(text).error?.issues[0]?.message).toMatch(/a whole number and a unit/);
+    expect(DurationSchema.safeParse(text).error?.issues[0]?.message).toMatch(/must be a duration such as/);
   });
 
   it('comes back from its shortest text', () => {
