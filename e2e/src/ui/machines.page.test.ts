@@ -112,7 +112,7 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
     await expectPage(machines.terminal).toContainText('login: after');
   });
 
-  it('shows the screen, and to release the keyboard', async () => {
+  it('shows the screen, and gives the keyboard back', async () => {
     await machines.tab('VNC console');
     await expect.poll(machines.litPixels).toBe(640 * 400);
     await machines.screen.click();
@@ -150,7 +150,7 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
 
   it('says what a broken state means, and of a silent host that nothing is known', async () => {
     await show('/vms?name=logs');
-    await sees(/The pool local is full. The VM is paused/);
+    await sees(/Storage pool local is full. The VM is paused/);
     await machines.press('Resume');
     await expectPage(machines.state).toHaveText('running');
     await show('/vms?name=old&tab=console', { vm: { state: 'unknown' } });
@@ -164,7 +164,7 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
     await page.getByLabel('Name', { exact: true }).fill('unlucky');
     await machines.press('Create and start');
     await sees('VM unlucky does not exist');
-    await sees('Creating failed');
+    await sees('Creating VM unlucky failed');
   });
 
   it('sends of an edit only what was changed, and is honest about fencing', async () => {

@@ -4,7 +4,6 @@
  */
 import type { Page } from '@playwright/test';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { takePicture } from '../harness/browser';
 import { expectPage } from '../harness/expect-page';
 import { ALL_PAGES, goAfresh, goTo, type PageRow } from '../pages/all-pages';
 import { createDashboardPage } from '../pages/dashboard-page';

@@ -16,7 +16,7 @@ import { AppFrame } from '../app-frame';
 export const ReplicasRoute = () => (
   <AppFrame
     title="Replicas"
-    description="The replicas that form the control plane, with the role and state of their etcd members."
+    description="The control plane replicas, with their etcd roles and health."
     actions={(frame) => (
       <Button look="primary" icon={Plus} disabledReason={frame.refusalFor('admission')} onClick={() => navigate('/join')}>
         Add replica

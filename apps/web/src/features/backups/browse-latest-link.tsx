@@ -21,7 +21,10 @@ export const BrowseLatestLink = () => {
   const latest = query.data?.snapshots[0];
   if (latest === undefined) return null;
   return (
-    <PageLink href={`/backups?browse=${latest.name}`} className="text-xs text-soft underline decoration-field underline-offset-4 hover:text-ink sm:py-1">
+    <PageLink
+      href={`/backups?browse=${latest.name}`}
+      className="text-xs whitespace-nowrap text-soft underline decoration-field underline-offset-4 hover:text-ink sm:py-1"
+    >
       Browse latest
     </PageLink>
   );

@@ -154,7 +154,7 @@ const Room = ({ name, isShared, nodes }: Pool) => {
     <div className="flex flex-col gap-2">
       {nodes.length === 0 && <span className="text-faint">not available on any node</span>}
       {(isShared ? ready.slice(0, 1) : ready).map(({ node, freeBytes, totalBytes }) => (
-        <div key={node} className="flex items-start gap-3">
+        <div key={node} className="flex items-start gap-x-3 max-sm:flex-col">
           <Meter label={`Space used in pool ${name} on ${node}`} used={(totalBytes ?? 0) - (freeBytes ?? 0)} all={totalBytes ?? 0}>
             {formatBytes(freeBytes ?? 0)} free
           </Meter>

@@ -12,7 +12,7 @@ import { PageLink } from '../../components/page-link';
 import { RelativeTime, TimeText } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
 import { COMPUTE, useComputeChange, useVmBackups } from '../../lib/compute-queries';
-import { formatBytes } from '../../lib/format';
+import { beginSentence, formatBytes } from '../../lib/format';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
@@ -88,7 +88,7 @@ export const BackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
           {tableOf('Unauthenticated backups', unauthenticated)}
         </Panel>
       )}
-      {doing?.deed === 'create' && vm && <CreateBackupDialog vm={vm} onBegun={follow('Backing up')} onClose={onClose} />}
+      {doing?.deed === 'create' && vm && <CreateBackupDialog vm={vm} onBegun={follow('Creating the backup')} onClose={onClose} />}
       {doing?.deed === 'schedule' && vm && <ScheduleBackupsDialog vm={vm} onClose={onClose} />}
       {doing?.deed === 'restore' && <RestoreBackupDialog backup={doing.backup} onClose={onClose} />}
       {doing?.deed === 'delete' && <DeleteBackupDialog backup={doing.backup} onBegun={follow('Deleting the backup')} onClose={onClose} />}
@@ -152,7 +152,7 @@ const BackupRow = ({ backup, isNamed, onDeed }: RowProps) => {
       </Cell>
       <Cell>
         <VerificationMark backup={backup} />
-        {proof && <span className="block min-w-48 text-xs text-soft">{proof.words}</span>}
+        {proof && <span className="block min-w-48 text-xs text-soft">{beginSentence(proof.words)}</span>}
         {proof?.consoleText && (
           <details className="text-xs">
             <summary className="w-fit rounded-sm py-1 text-soft select-none">Console output</summary>

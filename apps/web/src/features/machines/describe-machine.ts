@@ -33,27 +33,33 @@ export const STATES: Readonly<Record<VmState, StateWords>> = {
   },
 };
 
-const DOINGS: Readonly<Record<string, string>> = {
-  create: 'Creating',
-  edit: 'Updating',
-  start: 'Starting',
-  stop: 'Stopping',
-  reboot: 'Rebooting',
-  reset: 'Resetting',
-  pause: 'Pausing',
-  resume: 'Resuming',
-  grow: 'Resizing a disk',
-  snapshot: 'Creating a snapshot',
-  revert: 'Reverting to a snapshot',
-  'delete-snapshot': 'Deleting a snapshot',
-  clone: 'Cloning',
-  restore: 'Restoring',
-  move: 'Migrating',
-  delete: 'Deleting',
+/** For each kind of job: what to show while it runs, and the phrase that completes "Failed to …". */
+const JOB_LABELS: Readonly<Record<string, readonly [inProgress: string, infinitive: string]>> = {
+  create: ['Creating', 'create the VM'],
+  edit: ['Updating', 'update the VM'],
+  start: ['Starting', 'start the VM'],
+  stop: ['Stopping', 'stop the VM'],
+  reboot: ['Rebooting', 'reboot the VM'],
+  reset: ['Resetting', 'reset the VM'],
+  pause: ['Pausing', 'pause the VM'],
+  resume: ['Resuming', 'resume the VM'],
+  grow: ['Resizing a disk', 'resize a disk'],
+  snapshot: ['Creating a snapshot', 'create a snapshot'],
+  revert: ['Reverting to a snapshot', 'revert to a snapshot'],
+  'delete-snapshot': ['Deleting a snapshot', 'delete a snapshot'],
+  clone: ['Cloning', 'clone the VM'],
+  restore: ['Restoring', 'restore the VM'],
+  move: ['Migrating', 'migrate the VM'],
+  delete: ['Deleting', 'delete the VM'],
 };
 
+const labelsOf = (kind: string) => JOB_LABELS[kind.replace(/^vm\./, '')] ?? [kind, `run the job ${kind}`];
+
 /** "vm.start" is "Starting". */
-export const doingOf = (kind: string): string => DOINGS[kind.replace(/^vm\./, '')] ?? kind;
+export const doingOf = (kind: string): string => labelsOf(kind)[0];
+
+/** "vm.start" is "Failed to start the VM". */
+export const describeFailedJob = (kind: string): string => `Failed to ${labelsOf(kind)[1]}`;
 
 export const isOff = ({ state }: Pick<Vm, 'state'>): boolean => state === 'stopped' || state === 'powered-off' || state === 'crashed';
 

@@ -1,7 +1,7 @@
 import type { Vm } from '@quorate/core/api/vms';
 import { CirclePause, LoaderCircle } from 'lucide-react';
 import { ToneMark } from '../../ui/tone-mark';
-import { doingOf, STATES } from './describe-machine';
+import { describeFailedJob, doingOf, STATES } from './describe-machine';
 
 /** What its host says of it. In a list also what is being done to it, or failed; its own page says that at length. */
 export const MachineState = ({ vm: { state, task, failure, isRestartNeeded }, pill = false }: { readonly vm: Vm; readonly pill?: boolean }) => {
@@ -9,7 +9,7 @@ export const MachineState = ({ vm: { state, task, failure, isRestartNeeded }, pi
   // Its host has not heard of it yet.
   const isNew = state === 'unknown' && task !== null && /create|clone|restore/.test(task.kind);
   const icon = isNew ? LoaderCircle : state === 'paused' ? CirclePause : undefined;
-  const note = task ? `${doingOf(task.kind)}…` : failure ? `${doingOf(failure.kind)} failed` : isRestartNeeded ? 'Pending changes' : null;
+  const note = task ? `${doingOf(task.kind)}…` : failure ? describeFailedJob(failure.kind) : isRestartNeeded ? 'Pending changes' : null;
   return (
     <>
       <ToneMark tone={isNew ? 'info' : tone} pill={pill} {...(icon ? { icon } : {})}>

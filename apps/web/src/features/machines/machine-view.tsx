@@ -21,7 +21,7 @@ import { Skeleton } from '../../ui/skeleton';
 import { BackupsPanel } from './backups-panel';
 import { ConsolePanel } from './console-panel';
 import type { Made } from './create-machine-dialog';
-import { doingOf, STATES } from './describe-machine';
+import { describeFailedJob, doingOf, STATES } from './describe-machine';
 import { DetailsPanels, MachineEvents, SnapshotsPanel } from './machine-details';
 import { MachineState } from './machine-state';
 import { useVmActions, type VmActions } from './vm-actions';
@@ -65,7 +65,7 @@ export const MachineView = ({ name, made, charts }: MachineViewProps) => {
         {vm && <ActionBar vm={vm} actions={actions} />}
       </div>
       {isGone ? <Empty icon={Monitor} title={`VM ${name} does not exist`} /> : <ReadFailure error={query.error} what="The VM" isShown={vm !== undefined} />}
-      {isGone && lastTask && <JobNotice jobId={lastTask.jobId} doing={doingOf(lastTask.kind)} />}
+      {isGone && lastTask && <JobNotice jobId={lastTask.jobId} doing={`${doingOf(lastTask.kind)} VM ${name}`} />}
       {query.isPending && <Skeleton className="h-96" />}
       {actions.failure}
       {vm && (
@@ -152,7 +152,7 @@ const Notices = ({ vm, actions }: ActionProps) => {
         </Notice>
       )}
       {failure && (
-        <JobFailure title={`${doingOf(failure.kind)} failed`} jobId={failure.jobId} error={failure}>
+        <JobFailure title={describeFailedJob(failure.kind)} jobId={failure.jobId} error={failure}>
           {failure.code === 'VM_SHUTDOWN_TIMEOUT' && <ActionButton size="small" action={actions.actionOf(vm, 'stop')} />}
         </JobFailure>
       )}

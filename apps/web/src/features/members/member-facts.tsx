@@ -45,7 +45,7 @@ const ActiveBadge = ({ member }: FactProps) => {
 /** Name as the way to the details, what is special about it, and its id. */
 export const MemberIdentity = ({ member, onOpen }: FactProps & { readonly onOpen: (id: string) => void }) => (
   <div className="flex flex-col items-start">
-    <span className="flex flex-wrap items-center gap-x-2 font-semibold">
+    <span className="flex max-w-56 flex-wrap items-center gap-x-2 font-semibold">
       <button
         type="button"
         aria-haspopup="dialog"
@@ -100,14 +100,18 @@ export const MemberAddress = ({ member }: FactProps) => (
       <Unknown />
     ) : (
       member.peerUrls.map((url) => (
-        <span key={url} className="font-mono text-xs leading-5 wrap-anywhere">
+        <span key={url} className="font-mono text-xs min-w-44 leading-5 wrap-anywhere">
           {url}
         </span>
       ))
     )}
     {member.publicUrl !== null && !member.isSelf && (
-      <a href={member.publicUrl} className="inline-flex items-center gap-1 self-start text-xs text-accent underline-offset-4 hover:underline">
-        Dashboard on {memberLabel(member)}
+      <a
+        href={member.publicUrl}
+        aria-label={`Open dashboard on ${memberLabel(member)}`}
+        className="inline-flex items-center gap-1 self-start text-xs text-accent underline-offset-4 hover:underline"
+      >
+        Open dashboard
         <ExternalLink aria-hidden className="size-3" />
       </a>
     )}
@@ -118,7 +122,7 @@ export const MemberAddress = ({ member }: FactProps) => (
 export const MemberContact = ({ member, bare = false }: FactProps & { /** Without the time it took. */ readonly bare?: boolean }) => (
   <span className="flex flex-col items-start">
     {member.isSelf ? (
-      <span className="text-soft">this replica</span>
+      <span className="whitespace-nowrap text-soft">this replica</span>
     ) : member.lastContactAt === null ? (
       <span className="text-faint">never</span>
     ) : (
