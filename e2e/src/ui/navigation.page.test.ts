@@ -51,7 +51,6 @@ describe.runIf(hasBrowser)('the structure of the dashboard', () => {
     await button('Actions for quorate-1').focus();
     await page.keyboard.press('Enter');
     await expectPage(page.getByRole('menuitem', { name: 'Make leader…' })).toBeFocused();
-    await page.screenshot({ path: '/tmp/web-menu.png' });
     await expectAccessible(page, 'colours');
     await page.keyboard.press('ArrowDown');
     await page.keyboard.press('Enter');

@@ -12,7 +12,7 @@ describe('describeChanges', () => {
   });
   it('tells a lost member and what is left', () => {
     expect(describeChanges(clusterOf([r1, r2, r3]), clusterOf([r1, r2, { ...r3, phase: 'unreachable' }]))).toEqual([
-      'r3 is unreachable now.',
+      'r3 is now unreachable.',
       'Does not survive another failure.',
     ]);
   });
@@ -21,7 +21,7 @@ describe('describeChanges', () => {
     expect(describeChanges(clusterOf([r1, r2]), clusterOf([r1, r2, learner]))).toEqual(['r3 was added as a learner.']);
     expect(describeChanges(clusterOf([r1, r2, learner]), clusterOf([r1, r2, r3]))).toEqual([
       'r3 is now a voter.',
-      'r3 is ready now.',
+      'r3 is now ready.',
       'Survives 1 more failure.',
     ]);
   });

@@ -19,7 +19,7 @@ describe('readJobDraft', () => {
   });
 
   it('says where the JSON ends to be JSON', () => {
-    expect(problemsOf({ payload: '{"a": 1,}' }).payload).toMatch(/^This is not JSON\. .*position 8/);
+    expect(problemsOf({ payload: '{"a": 1,}' }).payload).toMatch(/^The payload is not valid JSON\. .*position 8/);
   });
 
   it.each(['[1]', '7', 'null', '"text"'])('wants an object and not %s', (payload) => {

@@ -17,8 +17,8 @@ describe('danglingReason', () => {
     expect([danglingReason(memberOf('a')), danglingReason(learner('catching-up')), danglingReason(learner('unstarted'))]).toEqual([null, null, null]);
   });
   it('tells stalled, lost and orphaned learners apart', () => {
-    expect(danglingReason(learner('stalled'))).toMatch(/no progress/);
-    expect(danglingReason(learner('unreachable'))).toMatch(/heard/);
-    expect(danglingReason(learner('unstarted', false))).toMatch(/No join/);
+    expect(danglingReason(learner('stalled'))).toMatch(/not making progress/);
+    expect(danglingReason(learner('unreachable'))).toMatch(/unreachable/);
+    expect(danglingReason(learner('unstarted', false))).toMatch(/no active join/);
   });
 });

@@ -18,7 +18,7 @@ describe('offersOf', () => {
       ['demote', true],
     ]);
     expect(offers[5]?.warning).toMatch(/tolerate none/);
-    expect(offers[4]?.warning).toMatch(/survives 1 failure now/);
+    expect(offers[4]?.warning).toMatch(/currently tolerates 1 failure/);
   });
 
   it('offers a learner promotion and eviction', () => {

@@ -5,7 +5,7 @@ const ask = (part: Partial<Parameters<typeof removalDisabledReason>[0]>) =>
   removalDisabledReason({ preview: { verdict: 'safe', consequences: [] }, label: 'r3', typed: 'r3', isForced: false, ...part });
 
 describe('removalDisabledReason', () => {
-  it('waits for the daemon to say what would be left', () => expect(ask({ preview: undefined })).toMatch(/not known yet/));
+  it('waits for the daemon to say what would be left', () => expect(ask({ preview: undefined })).toMatch(/has not finished yet/));
   it('lets a safe removal through once the name is typed', () => {
     expect(ask({ typed: 'r' })).toBe('Type r3 to confirm.');
     expect(ask({ typed: ' r3 ' })).toBeNull();

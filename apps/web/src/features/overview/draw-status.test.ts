@@ -10,7 +10,7 @@ describe('drawStatus', () => {
     const { nodes } = drawStatus(clusterOf([...members].reverse()));
     expect(nodes.map(({ id, look, caption }) => [id, look, caption])).toEqual([
       ['r1', 'leader', 'Leader'],
-      ['r2', 'voter', 'Voter, this page'],
+      ['r2', 'voter', 'Voter, serving'],
       ['r10', 'voter', 'Voter'],
     ]);
   });
@@ -38,8 +38,8 @@ describe('describeLinks', () => {
     describeLinks(clusterOf(members, { links: states.map((state, index) => link('r1', `r${index}`, state)) }));
   it('tells what is wrong first', () => {
     expect(say('up', 'up')).toEqual({ tone: 'ok', words: '2 of 2 up' });
-    expect(say('up', 'cut', 'one-way')).toEqual({ tone: 'critical', words: '1 cut, 1 one way' });
-    expect(say('up', 'one-way')).toEqual({ tone: 'warning', words: '1 one way' });
+    expect(say('up', 'cut', 'one-way')).toEqual({ tone: 'critical', words: '1 down, 1 one-way' });
+    expect(say('up', 'one-way')).toEqual({ tone: 'warning', words: '1 one-way' });
     expect(say('up', 'unknown')).toEqual({ tone: 'neutral', words: '1 of 2 up, 1 unknown' });
     expect(say()).toEqual({ tone: 'neutral', words: 'none' });
   });

@@ -41,8 +41,8 @@ export const groupSettings = (settings: readonly Setting[], text: string): reado
   for (const setting of settings) {
     const section = setting.key.split('.').slice(0, -1).join('.');
     if (!`${setting.key} ${setting.value ?? ''} ${setting.description} ${titles[section] ?? ''}`.toLowerCase().includes(wanted)) continue;
-    const key = setting.isDefault ? section : CHANGED;
-    groups.set(key, [...(groups.get(key) ?? []), setting]);
+    if (!groups.has(section)) groups.set(section, []);
+    groups.get(setting.isDefault ? section : CHANGED)?.push(setting);
   }
   return [...groups].filter(([, own]) => own.length > 0).map(([key, own]) => ({ key, title: titles[key] ?? key, settings: own }));
 };

@@ -17,7 +17,7 @@ describe('writeRefusal', () => {
   it('is null while this replica can write', () => expect(writeRefusal(status)).toBeNull());
   it('names the lost quorum, which also stands in the way of reading lists', () => {
     const down = clusterOf([memberOf('r1'), memberOf('r2', { phase: 'unreachable' }), memberOf('r3', { phase: 'unreachable' })]);
-    expect(writeRefusal(down)).toMatch(/^No quorum/);
+    expect(writeRefusal(down)).toMatch(/lost quorum/);
     expect([readObstacle(down), readObstacle(status)]).toEqual([expect.stringMatching(/quorum/), null]);
   });
   it('names the learner that serves the page', () => {
