@@ -23,7 +23,7 @@ export const BrowseLatestLink = () => {
   return (
     <PageLink
       href={`/backups?browse=${latest.name}`}
-      className="text-xs whitespace-nowrap text-soft underline decoration-field underline-offset-4 hover:text-ink sm:py-1"
+      className="py-1 text-xs whitespace-nowrap text-soft underline decoration-field underline-offset-4 hover:text-ink"
     >
       Browse latest
     </PageLink>
