@@ -36,7 +36,7 @@ const GROUPS: readonly SymptomGroup[] = [
         seen: 'All writes fail with NO_SPACE',
         cause: 'The etcd database has reached its size limit.',
         help: 'Run `quorate cluster defrag` to compact and defragment the database.',
-        read: 'troubleshooting/full-or-corrupt-database#it-is-full',
+        read: 'troubleshooting/full-or-corrupt-database#recover-from-a-full-database',
       },
       {
         seen: 'The cluster does not resume after a power failure or a network change',
@@ -71,7 +71,7 @@ const GROUPS: readonly SymptomGroup[] = [
         seen: 'A replica does not rejoin after an outage',
         cause: 'The replica was removed, its data is corrupt, or the cluster was restored or recovered while the replica was offline.',
         help: 'On another replica, run `quorate cluster rejoin list` and then `quorate cluster rejoin approve NAME`.',
-        read: 'troubleshooting/lost-quorum#an-old-replica-comes-back',
+        read: 'troubleshooting/lost-quorum#rejoin-an-old-replica',
       },
     ],
   },
