@@ -83,7 +83,7 @@ describe.runIf(executablePath !== null)('the page Backups', () => {
     await takeOne();
     await expectPage(page).toHaveURL(/job=/);
     await expectPage(backups.rows).toHaveCount(2, shown);
-    await expectPage(backups.rows.first()).toContainText('manual');
+    await expectPage(backups.rows.first()).toContainText('on demand');
     await expectPage(backups.rows.first()).toContainText('Verified', shown);
     await expectPage(backups.rows.first()).toContainText('passed a test restore in');
     // Both clocks: the reader's and that of the name.

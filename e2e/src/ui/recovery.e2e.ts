@@ -69,7 +69,7 @@ describe.runIf(executablePath !== null)('the page of the last survivor', () => {
   it('follows it through a kill and a restart, to the one voter of the next generation', { timeout: 180_000 }, async () => {
     await page.getByLabel(/^Type quorate-0-g2/).fill('quorate-0-g2');
     await goOn().click();
-    await expectPage(steps()).toContainText('Asked for by', { timeout: DONE_WITHIN_MS });
+    await expectPage(steps()).toContainText('requested recovery as a single-replica cluster', { timeout: DONE_WITHIN_MS });
     await expectKilled(survivor(), DONE_WITHIN_MS);
     await expectPage(page.getByRole('status').filter({ hasText: 'The dashboard will reconnect automatically' })).toBeVisible({ timeout: DONE_WITHIN_MS });
     await takePicture(page, 'recovery-away-light');

@@ -16,7 +16,7 @@ export const stateLooks = {
 
 export const originWords = {
   scheduled: 'scheduled',
-  'on-demand': 'manual',
+  'on-demand': 'on demand',
   safety: 'pre-restore',
   imported: 'imported',
 } as const satisfies Record<Snapshot['origin'], string>;

@@ -39,7 +39,7 @@ export const RecoveryConfirm = ({ status, plan, reader }: RecoveryConfirmProps) 
           The recovery runs on a copy of the data and verifies that the copy starts. The original data is kept, so you can undo the recovery until another
           replica joins.
         </li>
-        <li>The dashboard is unavailable while {plan.memberName} restarts and reconnects automatically.</li>
+        <li>The dashboard is unavailable while {plan.memberName} restarts. It then reconnects automatically.</li>
       </ul>
       {canAccept && (
         <Checkbox checked={acceptLoss} onChange={setAcceptLoss}>
