@@ -3,7 +3,7 @@ import { appendFile, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Vm } from '@quorate/core/api/vms';
 import type { QuorateEvent } from '@quorate/core/events/event';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { parse } from 'yaml';
 import { killQemusBelow, qemusBelow } from '../../agent/testing/machines';
 import { qemuHere } from '../../qemu/testing/installed';
@@ -45,9 +45,9 @@ describe.skipIf(qemuHere === null)('VM power commands', () => {
     await appendFile(host.configFile, 'node: { enabled: true, accel: tcg }\n');
     await startDaemon();
     await host.call('mutation', 'access.init', { userName: 'ada', password: 'a password that is long enough' });
-    await expect.poll(() => outputOf('node ls'), PATIENT).toMatch(/n1 +ready/);
+    await vi.waitFor(async () => expect(await outputOf('node ls')).toMatch(/n1 +ready/), PATIENT);
     await outputOf(`vm create web ${SMALL}`);
-    await expect.poll(() => bootCount('web'), PATIENT).toBe(1);
+    await vi.waitFor(async () => expect(await bootCount('web')).toBe(1), PATIENT);
   });
   afterAll(async () => {
     killQemusBelow(quorated.directory);
