@@ -2,7 +2,7 @@
  * Removes the node of a replica that has left the cluster, so that it does not stay listed as not ready.
  *
  * Only a departure that this replica sees while it serves counts. A restore or a recovery also changes the members, but its records
- * may not know all VMs of a node, so those nodes stay. If no replica sees the departure, `quorate node remove` removes the node.
+ * may not know all VMs of a node, so those nodes stay. If no replica sees the departure, `quorate node delete` removes the node.
  */
 import type { Member } from '@quorate/core/cluster/member';
 import type { Here } from '../../here';
