@@ -66,7 +66,7 @@ describe.skipIf(!hasQemu())('a move', () => {
     await expect.poll(() => said('vm logs web'), SOON).toContain('button');
     watched = watch();
     await expectWhole('quorate-1');
-    expect(await said('vm migrate web --node quorate-0')).toBe('web is on quorate-0\n');
+    expect(await said('vm migrate web --node quorate-0')).toBe('Migrated VM web to node quorate-0.\n');
     await expectWhole('quorate-0');
   });
 

@@ -51,7 +51,7 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
   it('tries a shared pool, and says what it has found', async () => {
     mkdirSync(local('nas'));
     expect(await refused(1, `pool create nas ${ALL} --path ${local('nas')}`)).toContain('is not marked as shared');
-    expect(await said(1, `pool create nas ${ALL} --path ${local('nas')} --shared`)).toContain('locks hold between its nodes');
+    expect(await said(1, `pool create nas ${ALL} --path ${local('nas')} --shared`)).toContain('file locking works across nodes');
   });
 
   it('takes an image by upload, and leaves nothing of one that is none', async () => {
@@ -60,7 +60,7 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
     await said(0, 'vm create seed --image tiny --memory 16M --pool nas --no-start');
     const disk = readdirSync(local('nas')).find((name) => name.startsWith('seed-')) ?? '';
     execFileSync('qemu-img', ['convert', '-c', '-f', 'qcow2', '-O', 'qcow2', local('nas', disk), local('guest.qcow2')]);
-    expect(await said(2, `image create guest --file ${local('guest.qcow2')}`)).toContain('guest, ready');
+    expect(await said(2, `image create guest --file ${local('guest.qcow2')}`)).toMatch(/Name +guest\nState +ready/);
     expect(JSON.parse(await said(1, 'file list --json')).files).toMatchObject([{ name: 'guest.image' }]);
   });
 
@@ -71,7 +71,7 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
     await said(2, 'schedule set nightly --every 5s --overlap skip --kind vm.backup --payload {"vm":"web1"}');
     await expect.poll(async () => (await backups()).some(({ proof }) => proof?.isGood), SOON).toBe(true);
     await said(2, 'schedule delete nightly --yes');
-    expect(await said(2, 'vm backup create web1 --node quorate-2')).toMatch(/Proof +good/);
+    expect(await said(2, 'vm backup create web1 --node quorate-2')).toMatch(/Verification +passed/);
     expect((await backups()).map(({ place }) => place)).not.toContainEqual(expect.objectContaining({ node: 'quorate-0' }));
   });
 
@@ -97,7 +97,7 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
     for (const { pid } of nodeProcessesBelow(at(0).dataDir)) process.kill(pid, 'SIGKILL');
     rmSync(path.join(at(0).dataDir, 'node'), { recursive: true });
     await expect.poll(async () => (await at(2).quorate(['node', 'list'])).stdout, SOON).toMatch(/quorate-0 +not.ready/);
-    expect(await said(2, `vm backup restore ${id} --name web2 --node quorate-2 --start`)).toContain('web2 runs on quorate-2');
+    expect(await said(2, `vm backup restore ${id} --name web2 --node quorate-2 --start`)).toContain('as VM web2 on node quorate-2. The VM is running.');
     expect(await typed('web2', 'D')).toBe('disk 3');
     expect(await said(1, `vm backup show ${id}`)).toContain('| Hello from the tiny guest');
   });
@@ -106,6 +106,6 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
     expect(await refused(1, 'node delete quorate-0 --yes')).toMatch(
       /quorate-0 still hosts these VMs: .*web1; node quorate-0 stores the only copy of backups of these VMs: spare/,
     );
-    expect(await said(1, 'node delete quorate-0 --force --yes')).toMatch(/forgotten: .*web1/);
+    expect(await said(1, 'node delete quorate-0 --force --yes')).toMatch(/VMs removed from the cluster: .*web1/);
   });
 });

@@ -59,7 +59,7 @@ describe.runIf(executablePath !== null)('finding, and doing to many', () => {
     expect(await call('GET /v1/kv/keys?search=there&limit=1')).toMatchObject({ entries: [{ key: 'db/three' }], count: 2, nextCursor: 'db/three' });
     expect(await call('GET /v1/kv/keys?search=there&cursor=db/three')).toMatchObject({ entries: [{ key: 'db/two' }], nextCursor: null });
     expect(await call('GET /v1/api-tokens?search=two+script')).toMatchObject({ total: 1 });
-    expect((await home().quorate(['user', 'list', '--search', 'nobody'])).stdout).toBe('Nothing fits nobody.\n');
+    expect((await home().quorate(['user', 'list', '--search', 'nobody'])).stdout).toBe('No results match nobody.\n');
     await createDashboardPage(page).open(home().publicUrl, present().adminToken());
     await expectPage(createDashboardPage(page).stream).toContainText('Live');
   });

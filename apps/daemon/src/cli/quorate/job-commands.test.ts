@@ -272,7 +272,7 @@ describe('quorate job wait', () => {
   });
 });
 
-describe('quorate job log', () => {
+describe('quorate job logs', () => {
   const lines = (
     [
       ['out', 'begins'],

@@ -73,7 +73,7 @@ describe('quorate upgrade start', () => {
   });
 });
 
-describe('quorate upgrade give', () => {
+describe('quorate upgrade upload', () => {
   it('sends the file with its checksum, and tells which version it is', async () => {
     const file = path.join(directory, 'quorate.tar.gz');
     await writeFile(file, 'an archive');

@@ -87,7 +87,7 @@ describe('reads', () => {
       response.writeHead(200, { 'content-type': 'application/json' }).end('{"result":{"data":{"members":[{"id":"new"}]}}}'),
     );
     const { status, out, err } = await quorate([newer.url], ['cluster', 'member', 'list']);
-    expect([status, out, err]).toEqual([65, '', expect.stringContaining('in a form this version does not know')]);
+    expect([status, out, err]).toEqual([65, '', expect.stringContaining('this version of the CLI cannot parse')]);
   });
 });
 
@@ -139,7 +139,7 @@ describe('a watch', () => {
     const { status, err } = await quorate([first.url, second.url], ['cluster', 'member', 'list', '--watch'], { signal: stop.signal, onOut });
     await moving;
     expect(status).toBe(130);
-    expect(err.match(/contact lost/g)).toHaveLength(1);
+    expect(err.match(/Connection lost/g)).toHaveLength(1);
     expect(err).toContain('STOPPING');
   });
 

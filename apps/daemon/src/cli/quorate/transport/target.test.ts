@@ -61,11 +61,11 @@ describe('an https endpoint', () => {
   it.each([
     [['--ca-file', '/nowhere/ca.crt'], 'cannot read the CA file'],
     [['--ca-fingerprint', 'sha256:12'], '64 hex digits'],
-    [['--ca-file', 'a', '--ca-fingerprint', 'b'], 'both'],
-    [['--token', 'a', '--token-file', 'b'], 'both'],
+    [['--ca-file', 'a', '--ca-fingerprint', 'b'], 'cannot be used together'],
+    [['--token', 'a', '--token-file', 'b'], 'cannot be used together'],
     [['--token-file', '/nowhere/token'], 'cannot read the token file'],
-    [['--token', 'two words'], 'characters that no token has'],
-    [['--token', 'a\r\nx-evil: 1'], 'characters that no token has'],
+    [['--token', 'two words'], 'contains invalid characters'],
+    [['--token', 'a\r\nx-evil: 1'], 'contains invalid characters'],
   ])('needs sound options, not %s', async (args, why) => {
     const { status: exit, err } = await status(['--endpoint', url, ...args]);
     expect([exit, err]).toEqual([64, expect.stringContaining(why)]);
