@@ -65,7 +65,7 @@ const unknownIn = ({ words: [name = '', ...args] }: ShellCommand): string | null
       continue;
     }
     if (word.includes('…')) isCut = true;
-    if (isCut || at.commands.length === 0 || !/^[a-z-]+$/.test(word)) continue;
+    if (isCut || at.commands.length === 0 || !/^\d?[a-z-]+$/.test(word)) continue;
     const below = childOf(at, word);
     if (below === undefined) return at.registeredArguments.length > 0 ? null : `${name} has no command ${word} here`;
     at = below;

@@ -113,6 +113,6 @@ export const askSecret = async ({ terminal, signal }: Session, question: string,
 export const askNewPassword = async (session: Session): Promise<string> => {
   const instead = 'Use --password-stdin to read the password from standard input.';
   const first = await askSecret(session, 'New password: ', instead);
-  if ((await askSecret(session, 'Confirm the new password: ', instead)) === first) return first;
+  if ((await askSecret(session, 'Retype password: ', instead)) === first) return first;
   throw new AppError('INVALID_INPUT', { message: 'the passwords do not match, so nothing was changed' });
 };
