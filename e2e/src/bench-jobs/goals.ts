@@ -24,11 +24,11 @@ export const goalsOf = (results: Results): readonly Figure[] => {
     cheaper(results, { replicas: 1, workload: 'single' }, 0.2),
     cheaper(results, { replicas: 3, workload: 'single' }, 0.25),
     cheaper(results, { replicas: 1, workload: 'one caller' }, 1),
-    atLeast('end to end, 1 replica, against BullMQ with fsync always', [ours(1, 'single'), always], 3),
-    atLeast('end to end, 3 replicas, against BullMQ with fsync always on one node', [ours(3, 'single'), always], 1.5),
-    atLeast('end to end, 3 replicas, against graphile-worker with a synchronous standby', [ours(3, 'single'), graphile('single')], 10),
-    atLeast('end to end, 3 replicas, against pg-boss with a synchronous standby', [ours(3, 'single'), pgBoss], 10),
-    atLeast('bulk steady, 3 replicas, against graphile-worker with a synchronous standby', [ours(3, 'bulk steady'), graphile('bulk steady')], 1),
+    atLeast('job throughput, 1 replica, relative to BullMQ with fsync always', [ours(1, 'single'), always], 3),
+    atLeast('job throughput, 3 replicas, relative to BullMQ with fsync always on one node', [ours(3, 'single'), always], 1.5),
+    atLeast('job throughput, 3 replicas, relative to graphile-worker with a synchronous standby', [ours(3, 'single'), graphile('single')], 10),
+    atLeast('job throughput, 3 replicas, relative to pg-boss with a synchronous standby', [ours(3, 'single'), pgBoss], 10),
+    atLeast('bulk job throughput, 3 replicas, relative to graphile-worker with a synchronous standby', [ours(3, 'bulk steady'), graphile('bulk steady')], 1),
     ...([1, 3] as const).map((replicas) => pickUp(results, replicas)),
     ...([1, 3] as const).map((replicas) => memory(results, replicas)),
   ].filter((figure) => figure !== null);
@@ -53,7 +53,7 @@ const cheaper = (results: Results, { replicas, workload }: { replicas: 1 | 3; wo
     .map((one) => one && one.cpuMicrosPerJob + one.serverMicrosPerJob);
   if (ours === undefined || beside === undefined) return null;
   return {
-    what: `processor time a job, ${replicas} replica${replicas > 1 ? 's' : ''}${workload === 'single' ? '' : `, ${workload}`}, against the build beside`,
+    what: `CPU time per job, ${replicas} replica${replicas > 1 ? 's' : ''}${workload === 'single' ? '' : `, ${workload}`}, relative to the baseline build`,
     measured: `${(ours / beside).toFixed(2)} (${Math.round(ours)} µs of ${Math.round(beside)} µs)`,
     against: `≤ ${goal}`,
     verdict: ours / beside <= goal ? 'met' : 'missed',
@@ -65,7 +65,7 @@ const pickUp = (results: Results, replicas: 1 | 3): Figure | null => {
   const [ours, raw] = ['ours', 'raw'].map((name) => results.get(`${name}-${replicas}`)?.['pick-up']?.pickUpP50Ms);
   if (ours === undefined) return null;
   return {
-    what: `pick-up at low load, ${replicas} replica${replicas > 1 ? 's' : ''}, p50`,
+    what: `job start latency at low load, ${replicas} replica${replicas > 1 ? 's' : ''}, p50`,
     measured: `${ours.toFixed(1)} ms${raw === undefined ? '' : ` (one put: ${raw.toFixed(1)} ms)`}`,
     against: `≤ ${P50_MAX_MS[replicas]} ms`,
     verdict: ours <= P50_MAX_MS[replicas] ? 'met' : 'missed',
@@ -76,6 +76,6 @@ const memory = (results: Results, replicas: 1 | 3): Figure | null => {
   const all = Object.values(results.get(`ours-${replicas}`) ?? {});
   if (all.length === 0) return null;
   const rss = Math.max(...all.map(({ peakRssBytes }) => peakRssBytes)) / MIB;
-  const what = `memory of the largest process of the engine under these loads, ${replicas} replica${replicas > 1 ? 's' : ''}`;
+  const what = `peak memory of the largest job engine process, ${replicas} replica${replicas > 1 ? 's' : ''}`;
   return { what, measured: `${Math.round(rss)} MiB`, against: `≤ ${RSS_MAX_MIB} MiB`, verdict: rss <= RSS_MAX_MIB ? 'met' : 'missed' };
 };

@@ -38,7 +38,7 @@ export const measureKilled = ({ say }: How): Promise<readonly Figure[]> =>
       say(`bench:jobs    a worker was killed with ${JOBS} jobs: the last ran elsewhere after ${(took / 1_000).toFixed(2)} s`);
       return [
         {
-          what: `worker killed with ${JOBS} jobs, lease ${LEASE_SECONDS} s: until the last has run elsewhere`,
+          what: `worker killed with ${JOBS} jobs, lease ${LEASE_SECONDS} s: time until all jobs have run on another worker`,
           measured: `${(took / 1_000).toFixed(2)} s`,
           against: `≤ ${LIMIT_MS / 1_000} s`,
           verdict: took <= LIMIT_MS ? 'met' : 'missed',

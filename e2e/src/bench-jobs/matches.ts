@@ -105,7 +105,7 @@ export const withEtcd = async <T>(replicas: number, use: (etcd: BenchEtcd) => Pr
   }
 };
 
-const TITLES = { ours: 'Quorate', beside: 'The build beside', raw: 'One put into etcd in place of a job' } as const;
+const TITLES = { ours: 'Quorate', beside: 'Baseline build', raw: 'Single etcd put (lower bound)' } as const;
 
 const onEtcd = (contender: keyof typeof TITLES, replicas: number, needed: readonly Workload[]): Match => ({
   name: `${contender}-${replicas}`,

@@ -56,7 +56,7 @@ const figuresOf = (few: Round, many: Round, depth: number): readonly Figure[] =>
   const against = (what: string, one: number, other: number): Figure => {
     const slower = 1 - other / one;
     return {
-      what: `${what} with ${depth.toLocaleString('en')} queued jobs, against ${FEW.toLocaleString('en')}, and in both what the loads add`,
+      what: `${what} with ${depth.toLocaleString('en')} queued jobs, compared with ${FEW.toLocaleString('en')} (plus the jobs that the benchmark adds)`,
       measured: `${Math.round(other)}/s against ${Math.round(one)}/s: ${Math.round(Math.abs(slower) * 100)} % ${slower > 0 ? 'slower' : 'faster'}`,
       against: `at most ${SLOWER_MAX * 100} % slower`,
       verdict: slower <= SLOWER_MAX ? 'met' : 'missed',
@@ -66,9 +66,9 @@ const figuresOf = (few: Round, many: Round, depth: number): readonly Figure[] =>
   return [
     against('single enqueues', few.single.enqueuedPerSecond, many.single.enqueuedPerSecond),
     against('bulk enqueues', few.bulk.enqueuedPerSecond, many.bulk.enqueuedPerSecond),
-    against('claimed and done', few.claimed.donePerSecond, many.claimed.donePerSecond),
+    against('job completions', few.claimed.donePerSecond, many.claimed.donePerSecond),
     {
-      what: 'memory of the process of the engine meanwhile',
+      what: 'memory of the job engine process with the large backlog',
       measured: `${Math.round(rss)} MiB`,
       against: `< ${RSS_MAX_MIB} MiB`,
       verdict: rss < RSS_MAX_MIB ? 'met' : 'missed',

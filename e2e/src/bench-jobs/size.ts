@@ -24,7 +24,7 @@ export const measureSize = async ({ jobs, hasBeside }: How): Promise<readonly Fi
   // At the same time: no time is taken here.
   const [ours, beside] = await Promise.all([sizeAfter('ours', jobs), sizeAfter('beside', jobs)]);
   return (['asIs', 'compacted'] as const).map((when) => ({
-    what: `database after ${jobs.toLocaleString('en')} jobs, ${when === 'asIs' ? 'with its history' : 'compacted and defragmented'}, against the build beside`,
+    what: `database after ${jobs.toLocaleString('en')} jobs, ${when === 'asIs' ? 'with its history' : 'compacted and defragmented'}, relative to the baseline build`,
     measured: `${(ours[when] / beside[when]).toFixed(2)} (${(ours[when] / MIB).toFixed(1)} MiB of ${(beside[when] / MIB).toFixed(1)} MiB)`,
     against: `≤ ${PART_MAX}`,
     verdict: ours[when] / beside[when] <= PART_MAX ? 'met' : 'missed',

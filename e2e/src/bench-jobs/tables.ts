@@ -22,7 +22,7 @@ const MIB = 1_048_576;
 
 export const figuresTables = ({ results, others, seconds, rounds, at, left }: Report): string =>
   [
-    `Measured ${at.toISOString().slice(0, 16).replace('T', ' ')} UTC, ${seconds} s for each load, ${rounds > 1 ? `medians of ${rounds} rounds` : 'once'}, ${os.cpus().length} × ${os.cpus()[0]?.model ?? 'unknown processor'}, ` +
+    `Measured ${at.toISOString().slice(0, 16).replace('T', ' ')} UTC, ${seconds} s per workload, ${rounds > 1 ? `medians of ${rounds} rounds` : 'once'}, ${os.cpus().length} × \`${os.cpus()[0]?.model ?? 'unknown CPU'}\`, ` +
       `${Math.round(os.totalmem() / 2 ** 30)} GiB, ${os.type()} ${os.release()}, load average ${os.loadavg()[0]?.toFixed(1)} at the end. ${versions()}`,
     ...(left.length === 0 ? [] : [`Not measured: ${left.join(', ')}.`]),
     '',
@@ -33,14 +33,14 @@ export const figuresTables = ({ results, others, seconds, rounds, at, left }: Re
 const rate = ({ endToEndPerSecond, enqueuedPerSecond }: Measured): string => (endToEndPerSecond ?? enqueuedPerSecond).toFixed(0);
 const cost = ({ cpuMicrosPerJob, serverMicrosPerJob }: Measured): string => `${cpuMicrosPerJob.toFixed(0)} + ${serverMicrosPerJob.toFixed(0)}`;
 const COLUMNS: readonly (readonly [title: string, load: Workload, cell: (measured: Measured) => string])[] = [
-  ['end to end/s', 'single', rate],
-  ['µs a job: its processes + its servers', 'single', cost],
-  ['largest process, MiB', 'single', ({ peakRssBytes }) => (peakRssBytes / MIB).toFixed(0)],
-  ['µs a job, one caller', 'one caller', cost],
-  ['end to end/s, 5 ms jobs', 'single, 5 ms jobs', rate],
-  ['bulk end to end/s', 'bulk steady', rate],
+  ['Jobs/s', 'single', rate],
+  ['CPU µs per job (queue + database)', 'single', cost],
+  ['Largest process, MiB', 'single', ({ peakRssBytes }) => (peakRssBytes / MIB).toFixed(0)],
+  ['CPU µs per job, one client', 'one caller', cost],
+  ['Jobs/s, 5 ms jobs', 'single, 5 ms jobs', rate],
+  ['Bulk jobs/s', 'bulk steady', rate],
   ['bulk enqueues/s', 'bulk enqueue', rate],
-  ['pick-up p50 / p99, ms', 'pick-up', ({ pickUpP50Ms, pickUpP99Ms }) => `${pickUpP50Ms.toFixed(1)} / ${pickUpP99Ms.toFixed(1)}`],
+  ['Start latency p50 / p99, ms', 'pick-up', ({ pickUpP50Ms, pickUpP99Ms }) => `${pickUpP50Ms.toFixed(1)} / ${pickUpP99Ms.toFixed(1)}`],
 ];
 
 const comparison = (results: Results): readonly string[] => {
@@ -58,7 +58,7 @@ const goals = (figures: readonly Figure[]): readonly string[] =>
   figures.length === 0
     ? []
     : [
-        '| goal | measured | wanted | |',
+        '| Benchmark | Result | Target | Status |',
         '|---|---|---|---|',
         ...figures.map(({ what, measured, against, verdict }) => `| ${what} | ${measured} | ${against} | ${verdict} |`),
         '',
