@@ -88,9 +88,9 @@ describe('a recovery kit', () => {
 
   it('wants a passphrase that is not guessed first, and says why', async () => {
     for (const [passphrase, why] of [
-      ['short', 'has 5 characters'],
-      ['passwordpassword', 'is'],
-      ['abcdeabcdeabcde', 'is'],
+      ['short', 'must have at least 12 characters, but has 5'],
+      ['passwordpassword', 'is too common'],
+      ['abcdeabcdeabcde', 'consists of a short repeated pattern'],
       ['aaaaaaaaaaaaaaaa', 'has fewer'],
     ] as const)
       await expect(make(kits(), passphrase)).rejects.toMatchObject({ code: 'PASSWORD_REFUSED', message: expect.stringContaining(`the passphrase ${why}`) });
