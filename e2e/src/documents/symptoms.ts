@@ -53,7 +53,7 @@ const GROUPS: readonly SymptomGroup[] = [
         seen: 'The daemon does not start',
         cause: 'The host has a problem that the daemon cannot fix, such as an invalid configuration, a port conflict or a locked data directory.',
         help: 'Run `journalctl -p err -u quorated` to see the error and its fix. Run `sudo quorated config check` to list all configuration errors.',
-        read: 'getting-started/install#if-it-does-not-start',
+        read: 'getting-started/install#troubleshoot-startup',
       },
       {
         seen: 'The CLI fails with DAEMON_UNREACHABLE on a replica',

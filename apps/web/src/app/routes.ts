@@ -162,7 +162,7 @@ export const routes: readonly Route[] = [
     icon: SlidersHorizontal,
     group: 'Cluster',
     key: 's',
-    help: 'getting-started/requirements#how-many-replicas',
+    help: 'getting-started/requirements#number-of-replicas',
     part: createLazyPart(() => import('./simulator/simulator-route').then((file) => file.SimulatorRoute)),
   },
   {
