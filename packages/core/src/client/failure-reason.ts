@@ -2,7 +2,7 @@
 const DESCRIPTIONS: ReadonlyMap<string, string> = new Map([
   ['left', 'the client switched to another replica'],
   ['no connection', 'connection failed'],
-  ['broken off', 'connection lost'],
+  ['connection lost', 'connection lost'],
   ['ended', 'connection closed'],
   ['reset', 'connection reset'],
   ['refused', 'connection refused'],
