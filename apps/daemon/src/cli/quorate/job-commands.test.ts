@@ -118,7 +118,7 @@ describe('quorate job enqueue', () => {
     const late = await quorate(['job', 'enqueue', '--file', await file('late.jsonl', `${good}\n{"kind": "a.b"}\n{"kind": "a.b", "delay": "x"}\n`)]);
     expect(late).toMatchObject({
       status: 64,
-      err: expect.stringMatching(/enqueued 1000 jobs before this error:\nerror INVALID_INPUT: line 1002: delay: a duration/),
+      err: expect.stringMatching(/enqueued 1000 jobs before this error:\nerror INVALID_INPUT: line 1002: delay: must be a duration/),
     });
     const wrong = async (text: string) => (await quorate(['job', 'enqueue', '--file', await file('wrong.jsonl', text)])).err;
     expect(await wrong('nonsense')).toContain('line 1 is not valid JSON');

@@ -54,7 +54,7 @@ describe('quorate vm console', () => {
     const { seat, sees, ended } = sit(['web1', '--endpoint', url], ACCESS_TOKEN);
     await sees(/login: $/);
     services.endSession();
-    expect(await ended).toMatchObject({ status: 77, err: expect.stringContaining('has ended') });
+    expect(await ended).toMatchObject({ status: 77, err: expect.stringContaining('has expired or was revoked') });
     expect(seat.isRaw).toBe(false);
   });
 
@@ -73,7 +73,10 @@ describe('quorate vm console', () => {
 
   it('does not wait for one that it never had, and prints the log without one', async () => {
     const { url, guests } = await serve();
-    expect(await sit(['far', '--endpoint', url]).ended).toMatchObject({ status: 69, err: expect.stringContaining('node n9, which hosts VM far, is not responding') });
+    expect(await sit(['far', '--endpoint', url]).ended).toMatchObject({
+      status: 69,
+      err: expect.stringContaining('node n9, which hosts VM far, is not responding'),
+    });
     expect(await runCommand(['vm', 'logs', 'web1', '--endpoint', url], { env: { QUORATE_TOKEN: OPERATOR_TOKEN } })).toMatchObject({
       status: 0,
       out: 'web1 login: ',
