@@ -75,7 +75,7 @@ describe.runIf(canRun)('a Debian guest with cloud-init', { timeout: 2 * BOOT_MS 
     return inspect(guest);
   };
   const backUpAndRestore = async (vm: string, restore: { readonly as: string; readonly nics?: readonly object[] }) => {
-    await task('vmBackups.create', { vm, node: replica().name, prove: false });
+    await task('vmBackups.create', { vm, node: replica().name, verify: false });
     const [backup] = ListVmBackupsOutputSchema.parse(await replica().ask('vmBackups.list', { vm })).backups;
     await task('vmBackups.restore', { id: backup?.id, start: true, ...restore });
   };

@@ -59,7 +59,7 @@ describe('keys of one’s own, and a look into the hosts', () => {
     await Promise.all([log.says(/ ready /), hosts.says(/quorate-2 +\d+ %/), keys.says(/^put seen\/a \d+ 1\n$/)]);
     const trends = async (index: number) => TrendsOutputSchema.parse(await present().replica(index).ask('diagnostics.trends', { span: '30d' })).replicas;
     const isMeasured = async () =>
-      (await trends(1)).map(({ figures }) => ['cpuPercent', 'memoryFreeBytes', 'diskFreeBytes'].every((id) => figures?.[id]?.some(Boolean)));
+      (await trends(1)).map(({ metrics }) => ['cpuPercent', 'memoryFreeBytes', 'diskFreeBytes'].every((id) => metrics?.[id]?.some(Boolean)));
     await expect.poll(isMeasured, { timeout: 20_000 }).toEqual([true, true, true]);
 
     await present().replica(2).stop();

@@ -69,7 +69,7 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
     expect(await refused(1, 'image delete guest --yes')).toContain('IN_USE');
     expect(await typed('web1', 'CCCW')).toBe('disk 3');
     await said(2, 'schedule set nightly --every 5s --overlap skip --kind vm.backup --payload {"vm":"web1"}');
-    await expect.poll(async () => (await backups()).some(({ proof }) => proof?.isGood), SOON).toBe(true);
+    await expect.poll(async () => (await backups()).some(({ verification }) => verification?.passed), SOON).toBe(true);
     await said(2, 'schedule delete nightly --yes');
     expect(await said(2, 'vm backup create web1 --node quorate-2')).toMatch(/Verification +passed/);
     expect((await backups()).map(({ place }) => place)).not.toContainEqual(expect.objectContaining({ node: 'quorate-0' }));

@@ -59,7 +59,7 @@ describe('networks', () => {
     const spec = { id: crypto.randomUUID(), name: 'db', ...hardware, ha: false, startOrder: 1, snapshots: [], createdAt: '', createdBy: '' };
     const key = keysIn('compute/vms').keyOf('db');
     await etcdctlAt(replica, 'put', key, JSON.stringify({ v: 1, spec, node: 'n7', wanted: 'stopped', task: null }));
-    expect(await replica.call('query', 'networks.get', { name: 'office' })).toMatchObject({ machines: [{ name: 'db', node: 'n7', ...card }] });
+    expect(await replica.call('query', 'networks.get', { name: 'office' })).toMatchObject({ vms: [{ name: 'db', node: 'n7', ...card }] });
     await expect(remove('office')).rejects.toThrow('is in use by these VMs: db');
     await etcdctlAt(replica, 'del', key);
     await remove('office');

@@ -93,7 +93,7 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
     await terminal.type('CCW', 'disk 2');
     const id = await take({});
     await terminal.type('CW', 'disk 3');
-    expect(await backups()).toMatchObject([{ id, wasRunning: true, place: { kind: 'object-store', isSealed: true }, proof: { isGood: true } }]);
+    expect(await backups()).toMatchObject([{ id, wasRunning: true, place: { kind: 'object-store', isEncrypted: true }, verification: { passed: true } }]);
     const disk = Buffer.concat(await Readable.from(objects.get((await inBucket()).find((key) => key.endsWith('.qcow2')) ?? '', signal)).toArray());
     expect([disk.includes('QFI\xfb', 0, 'latin1'), disk.includes(TINY_GREETING), inPool()]).toEqual([false, false, []]);
 
@@ -142,8 +142,8 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
     await done('vms.stop', { name: 'web1' });
     const [outside] = await backups();
     const proven = await take({ node: 'n1' });
-    await take({ node: 'n1', prove: false });
-    const newest = await take({ node: 'n1', prove: false });
+    await take({ node: 'n1', verify: false });
+    const newest = await take({ node: 'n1', verify: false });
     expect((await backups()).map(({ id, wasRunning }) => [id, wasRunning])).toEqual([
       [newest, false],
       [proven, false],
@@ -199,11 +199,11 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
   });
 
   it('list an unsigned or forged manifest separately, ignore it for retention, and restore it only on request', async () => {
-    const real = await take({ prove: false });
+    const real = await take({ verify: false });
     await putUnsigned(real, { id: 'unsigned0001', fence: '1', signature: undefined });
     await putUnsigned(real, { id: 'forged000001', fence: '1' });
     expect(await done('vmBackups.scan', {})).toMatchObject({ found: 0, unauthenticated: 2 });
-    const newer = await take({ prove: false });
+    const newer = await take({ verify: false });
     expect([(await backups()).map(({ id }) => id), await unauthenticatedIds()]).toEqual([[newer], ['forged000001', 'unsigned0001']]);
 
     await expect(tell('vmBackups.restore', { id: 'unsigned0001', as: 'old' })).rejects.toThrow(/BACKUP_UNAUTHENTICATED/);
@@ -230,14 +230,14 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
     await expect.poll(async () => (await ask(KeyRotationOutputSchema, 'clusterKey.rotation')).rotation?.phase, PATIENT).toBe('done');
     await etcdctlAt(replica, 'del', '--prefix', keysIn('compute/vm-backups').prefix);
     await done('vmBackups.scan', {});
-    expect([await backups(), await unauthenticatedIds()]).toMatchObject([[{ id, isAuthenticated: true, place: { isSealed: true } }], []]);
+    expect([await backups(), await unauthenticatedIds()]).toMatchObject([[{ id, isAuthenticated: true, place: { isEncrypted: true } }], []]);
     await done('vmBackups.verify', { id });
     for (const part of ['manifest.json', 'disk0.qcow2']) await objects.remove(await keyOf(`${id}-0-`, part), openPass(signal));
   });
 
   it("are not restored from another backup's disk or from an unencrypted disk", async () => {
     const { id: other = '' } = (await backups())[0] ?? {};
-    const id = await take({ prove: false });
+    const id = await take({ verify: false });
     const plain = readFileSync(join(pool(), readdirSync(pool()).find((name) => name.startsWith('web1-')) ?? ''));
     for (const [as, bytes] of Object.entries({ swapped: await readObject(await keyOf(other, '.qcow2')), plain })) {
       await putObject(await keyOf(id, '.qcow2'), bytes);
@@ -265,7 +265,7 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
     await done('vms.create', { name: 'seeded', image: 'tiny', memoryBytes: 16 * 2 ** 20, nics: [], cloudInit, start: false });
     const [hash = 'no hash'] = /\$6\$[^"]+/.exec(await seedOf('seeded')) ?? [];
     const id = await take({ vm: 'seeded' });
-    expect((await backups()).find((one) => one.id === id)).toMatchObject({ disks: [{}], proof: { isGood: true } });
+    expect((await backups()).find((one) => one.id === id)).toMatchObject({ disks: [{}], verification: { passed: true } });
     await done('vms.delete', { name: 'seeded', confirm: 'seeded' });
 
     await done('vmBackups.restore', { id, as: 'restored' });
@@ -277,7 +277,7 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
     for (const part of [hash, '"local-hostname": "cloned"', `"macaddress": "${cloned.nics[0]?.mac}"`]) expect(await seedOf('cloned')).toContain(part);
 
     // The backup of a running VM reads a seed that QEMU has open.
-    await take({ vm: 'cloned', prove: false });
+    await take({ vm: 'cloned', verify: false });
     await done('vms.delete', { name: 'cloned', confirm: 'cloned' });
     expect(readdirSync(pool()).filter((name) => name.startsWith('cloned-'))).toEqual([]);
   });

@@ -1,10 +1,13 @@
 /** Records of the backups of machines, by the id of the job that took each. A record is there before its first byte, and goes after its last. */
 import { JobIdSchema } from '@quorate/core/api/jobs';
-import { VmBackupProofSchema } from '@quorate/core/api/vm-backups';
 import { ComputeNameSchema, PoolPlaceSchema, VmSpecSchema, VolumeSchema } from '@quorate/core/compute/vm';
 import { z } from 'zod';
 import { recordsOf } from './pools-store';
 import { createCodec, type RecordsEtcd } from './records';
+
+/** The result of a boot test, with the field names that 0.3.2 stores. The API calls it `verification`. */
+const VmBackupProofSchema = z.object({ at: z.string(), isGood: z.boolean(), words: z.string(), consoleText: z.string() });
+export type VmBackupProof = z.infer<typeof VmBackupProofSchema>;
 
 /** What a backup is. It also lies beside the disks, so that it can be found without a record. */
 export const VmBackupManifestSchema = z.object({

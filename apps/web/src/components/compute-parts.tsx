@@ -206,7 +206,7 @@ export const JobNotice = ({ jobId, doing, done, isQuiet = false }: JobNoticeProp
 
 const progressWords = (job: Job | undefined): string => {
   if (job?.phase === 'retrying' && job.error) return `${job.error.message}; retrying`;
-  if (job?.phase === 'running') return job.progress?.words ?? 'in progress';
+  if (job?.phase === 'running') return job.progress?.message ?? 'in progress';
   return job?.waitsFor ? `waiting for ${job.waitsFor}` : 'queued';
 };
 

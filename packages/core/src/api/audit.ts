@@ -67,6 +67,6 @@ export const VerifyAuditOutputSchema = z.object({
   lastSeq: z.number().int().nullable(),
   lastHash: z.string().nullable(),
   /** What is wrong, in words, with the first entry where it is; null when all is well. */
-  problem: z.object({ seq: z.number().int(), words: z.string() }).nullable(),
+  problem: z.object({ seq: z.number().int(), message: z.string() }).nullable(),
 });
 export type VerifyAuditOutput = z.infer<typeof VerifyAuditOutputSchema>;

@@ -46,7 +46,13 @@ export const TrendsInputSchema = z.object({
     .refine((text) => Date.parse(text) > 0, 'must be a valid date and time')
     .optional()
     .describe('End of the time range (ISO 8601). Default: now.'),
-  points: z.number().int().min(10).max(TREND_POINTS_MAX).default(360).describe('Maximum number of data points. The interval between points is a whole number of minutes.'),
+  points: z
+    .number()
+    .int()
+    .min(10)
+    .max(TREND_POINTS_MAX)
+    .default(360)
+    .describe('Maximum number of data points. The interval between points is a whole number of minutes.'),
 });
 export type TrendsInput = z.output<typeof TrendsInputSchema>;
 
@@ -60,13 +66,13 @@ export type TrendGrid = z.infer<typeof TrendGridSchema>;
 export const TrendValuesSchema = z.record(z.string(), z.array(z.number().nullable()));
 export type TrendValues = z.infer<typeof TrendValuesSchema>;
 
-/** Of each replica either `figures`, or why there are none. */
+/** Of each replica either `metrics`, or why there are none. */
 export const TrendsOutputSchema = z.object({
   /** Start of the first step, ISO 8601, UTC. */
   from: z.string(),
   stepSeconds: z.number().int(),
   count: z.number().int(),
-  replicas: z.array(z.object({ replica: z.string(), figures: TrendValuesSchema.nullable(), problem: z.string().nullable() })),
+  replicas: z.array(z.object({ replica: z.string(), metrics: TrendValuesSchema.nullable(), problem: z.string().nullable() })),
 });
 export type TrendsOutput = z.infer<typeof TrendsOutputSchema>;
 

@@ -30,7 +30,7 @@ export const ImageSchema = z.object({
   /** Where it was fetched from, without credentials and query. */
   url: z.string().nullable(),
   /** Those that read from it. */
-  machines: z.array(z.string()),
+  vms: z.array(z.string()),
   /** That imports or deletes it. */
   jobId: z.string().nullable(),
   createdAt: z.string().nullable(),

@@ -46,8 +46,17 @@ export const EnqueueJobSchema = z.object({
   priority: z.number().int().min(0).max(9).default(JOB_PRIORITY.default).describe('Priority from 0 (highest) to 9 (lowest).'),
   delay: DurationSchema.optional().describe('How long to wait before the job can start.'),
   runAt: z.iso.datetime().optional().describe('Earliest start time of the job. Use either `runAt` or `delay`.'),
-  after: z.array(JobIdSchema).max(JOB_AFTER_MAX).default([]).describe('IDs of jobs that must succeed before this job starts. If one of them fails, this job is canceled.'),
-  uniqueKey: z.string().min(1).max(128).optional().describe('Deduplication key. If an unfinished job of the same kind has this key, that job is returned and no new job is created.'),
+  after: z
+    .array(JobIdSchema)
+    .max(JOB_AFTER_MAX)
+    .default([])
+    .describe('IDs of jobs that must succeed before this job starts. If one of them fails, this job is canceled.'),
+  uniqueKey: z
+    .string()
+    .min(1)
+    .max(128)
+    .optional()
+    .describe('Deduplication key. If an unfinished job of the same kind has this key, that job is returned and no new job is created.'),
   retry: RetryPolicySchema.optional().describe('Retry policy. Overrides the default policy of the job kind.'),
   timeout: DurationSchema.optional().describe('Timeout for each attempt.'),
   replica: MemberNameSchema.optional().describe('Run the job only on this replica. The job waits while the replica is unavailable.'),
@@ -97,8 +106,8 @@ export const JobSchema = z.object({
   waitsFor: z.string().nullable().default(null),
   /** It is ready, and nobody can run it: no worker takes its kind, or its replica is no member. */
   isStranded: z.boolean().optional(),
-  /** 0 to 100, and words; null: the handler does not tell. */
-  progress: z.object({ percent: z.number().min(0).max(100).nullable(), words: z.string() }).nullable(),
+  /** Percentage and status message. Null if the handler reports no progress. */
+  progress: z.object({ percent: z.number().min(0).max(100).nullable(), message: z.string() }).nullable(),
   result: JsonSchema.nullable(),
   error: JobErrorSchema.nullable(),
   /** Newest last; the last ten. */
@@ -122,7 +131,11 @@ export const ListJobsInputSchema = z.object({
   search: SearchSchema,
   stranded: z.boolean().optional().describe('Return only jobs that are ready to run but have no eligible worker.'),
   limit: z.number().int().min(1).max(200).default(50),
-  cursor: z.string().max(256).optional().describe('The `nextCursor` value from the previous page. All pages reflect the state at the time of the first request.'),
+  cursor: z
+    .string()
+    .max(256)
+    .optional()
+    .describe('The `nextCursor` value from the previous page. All pages reflect the state at the time of the first request.'),
   consistency: ConsistencySchema,
 });
 export const ListJobsOutputSchema = z.object({ jobs: z.array(JobSchema), nextCursor: z.string().nullable(), maxAgeMs: MaxAgeSchema });

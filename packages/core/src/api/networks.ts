@@ -24,7 +24,7 @@ export const NetworkSchema = z.object({
   /** Of a bridge: the nodes that answered, and whether they have it. Null: nat, which every node has. */
   nodes: z.array(z.object({ node: z.string(), hasBridge: z.boolean() })).nullable(),
   /** Who is on it: one entry for each network card. */
-  machines: z.array(z.object({ name: z.string(), node: z.string(), mac: z.string(), address: z.string().nullable(), forwards: z.array(ForwardSchema) })),
+  vms: z.array(z.object({ name: z.string(), node: z.string(), mac: z.string(), address: z.string().nullable(), forwards: z.array(ForwardSchema) })),
   createdAt: z.string().nullable(),
   createdBy: z.string().nullable(),
 });
@@ -40,15 +40,22 @@ export const SetNetworkRulesInputSchema = NamedNetworkSchema.extend(NetworkRules
 export type SetNetworkRulesInput = z.output<typeof SetNetworkRulesInputSchema>;
 
 export const CreateNetworkInputSchema = NamedNetworkSchema.extend({
-  type: TypeSchema.default('nat').describe('Network type. With `nat`, VM traffic leaves through NAT on the node. With `bridge`, VMs are attached to an existing Linux bridge on the nodes.'),
+  type: TypeSchema.default('nat').describe(
+    'Network type. With `nat`, VM traffic leaves through NAT on the node. With `bridge`, VMs are attached to an existing Linux bridge on the nodes.',
+  ),
   bridge: z
     .string()
     .regex(/^[A-Za-z0-9][\w.-]{0,14}$/, 'must be an interface name of 1 to 15 letters, digits, "_", "." or "-"')
     .optional()
     .describe('Name of the Linux bridge on the nodes, for example br0. Only for bridge networks.'),
-  cidr: z.cidrv4().optional().describe("Subnet, for example 10.93.0.0/24. By default, a NAT network gets a free subnet, and VMs on a bridge network use that network's DHCP server."),
+  cidr: z
+    .cidrv4()
+    .optional()
+    .describe("Subnet, for example 10.93.0.0/24. By default, a NAT network gets a free subnet, and VMs on a bridge network use that network's DHCP server."),
   gateway: z.ipv4().optional().describe('Default gateway. Only for bridge networks with `cidr`.'),
   dns: z.array(z.ipv4()).max(3).default([]).describe('DNS servers. Only for bridge networks with `cidr`.'),
-  range: RangeSchema.optional().describe('Range of IP addresses to assign to VMs. Required for bridge networks with `cidr`, because other devices share the subnet.'),
+  range: RangeSchema.optional().describe(
+    'Range of IP addresses to assign to VMs. Required for bridge networks with `cidr`, because other devices share the subnet.',
+  ),
 });
 export type CreateNetworkInput = z.output<typeof CreateNetworkInputSchema>;

@@ -28,7 +28,7 @@ export const PoolSchema = z.object({
     }),
   ),
   /** Those that have a volume in it. */
-  machines: z.array(z.string()),
+  vms: z.array(z.string()),
   /** How many volumes it found that were new, and how many it missed. */
   lastScan: z.object({ at: z.string(), appeared: z.number(), missing: z.number() }).nullable(),
   createdAt: z.string().nullable(),
@@ -43,7 +43,7 @@ export const PoolVolumeSchema = z.object({
   /** `appeared`: Quorate did not put it there, and it is new with the last scan or since. `missing`: a machine needs it, or a scan had seen it. */
   state: z.enum(['present', 'appeared', 'missing']),
   /** Null: nobody's that the cluster knows. */
-  owner: z.object({ kind: z.enum(['machine', 'image', 'backup']), name: z.string() }).nullable(),
+  owner: z.object({ kind: z.enum(['vm', 'image', 'backup']), name: z.string() }).nullable(),
   format: z.enum(['qcow2', 'raw']).nullable(),
   /** What it takes of the pool, and what a guest sees. */
   sizeBytes: z.number().nullable(),
@@ -70,13 +70,21 @@ export const CreatePoolInputSchema = NamedPoolSchema.extend({
   path: z
     .string()
     .max(512)
-    .regex(/^(\/(?!\.\.?(\/|$))[\w.+@ =:-]+)+$/, 'must be an absolute directory path without a trailing slash, containing only letters, digits, spaces and . _ + @ = : -')
+    .regex(
+      /^(\/(?!\.\.?(\/|$))[\w.+@ =:-]+)+$/,
+      'must be an absolute directory path without a trailing slash, containing only letters, digits, spaces and . _ + @ = : -',
+    )
     .describe('Path of a directory that exists on each of the nodes.'),
   nodes: Nodes,
-  shared: z.boolean().default(false).describe('Whether all nodes mount the same shared directory at this path. Quorate verifies this setting by writing a test file.'),
+  shared: z
+    .boolean()
+    .default(false)
+    .describe('Whether all nodes mount the same shared directory at this path. Quorate verifies this setting by writing a test file.'),
 });
 export type CreatePoolInput = z.output<typeof CreatePoolInputSchema>;
-export const EditPoolInputSchema = NamedPoolSchema.extend({ nodes: Nodes.describe('The complete new list of nodes for the pool. Quorate tests the directory on these nodes again.') });
+export const EditPoolInputSchema = NamedPoolSchema.extend({
+  nodes: Nodes.describe('The complete new list of nodes for the pool. Quorate tests the directory on these nodes again.'),
+});
 export type EditPoolInput = z.output<typeof EditPoolInputSchema>;
 export const DeletePoolInputSchema = NamedPoolSchema.extend({
   confirm: z.string().max(64).optional().describe('The pool name, as confirmation. The directory and its contents are not deleted.'),

@@ -11,15 +11,14 @@ export const VM_BACKUP_KIND = 'vm.backup';
 /** The id of the job that took it. */
 export const VmBackupIdSchema = JobIdSchema;
 
-/** What a start showed. It never shows that a guest's programs work: `consoleText` is what a person may judge that by. */
-export const VmBackupProofSchema = z.object({
+/** The result of a boot test. It does not show that the guest's applications work, but `consoleText` helps to assess that. */
+const VerificationSchema = z.object({
   at: z.string(),
-  isGood: z.boolean(),
-  /** What was seen, or what failed. */
-  words: z.string(),
+  passed: z.boolean(),
+  /** What the test observed, or why it failed. */
+  message: z.string(),
   consoleText: z.string().describe('The last console output of the boot test. Empty for users with the viewer role.'),
 });
-export type VmBackupProof = z.infer<typeof VmBackupProofSchema>;
 
 export const VmBackupSchema = z.object({
   id: z.string(),
@@ -32,7 +31,7 @@ export const VmBackupSchema = z.object({
   /** Where it lies: in a pool of a node, or in the object store of the snapshots. */
   place: z.discriminatedUnion('kind', [
     z.object({ kind: z.literal('node'), node: z.string(), pool: z.string() }),
-    z.object({ kind: z.literal('object-store'), isSealed: z.boolean() }),
+    z.object({ kind: z.literal('object-store'), isEncrypted: z.boolean() }),
   ]),
   /** False if a scan found the backup and its manifest has no valid signature of this cluster. It can then be forged. */
   isAuthenticated: z.boolean().default(true),
@@ -41,7 +40,7 @@ export const VmBackupSchema = z.object({
   memoryBytes: z.number(),
   disks: z.array(z.object({ sizeBytes: z.number(), virtualBytes: z.number(), sha256: z.string() })),
   /** Null: it was never started. */
-  proof: VmBackupProofSchema.nullable(),
+  verification: VerificationSchema.nullable(),
 });
 export type VmBackup = z.infer<typeof VmBackupSchema>;
 
@@ -57,12 +56,18 @@ export type ListVmBackupsOutput = z.infer<typeof ListVmBackupsOutputSchema>;
 
 export const TakeVmBackupInputSchema = z.object({
   vm: ComputeNameSchema,
-  to: z.enum(['node', 'object-store']).optional().describe('Backup destination. Default: the object store if one is configured for cluster backups and no node or pool is specified, otherwise a node.'),
+  to: z
+    .enum(['node', 'object-store'])
+    .optional()
+    .describe('Backup destination. Default: the object store if one is configured for cluster backups and no node or pool is specified, otherwise a node.'),
   node: MemberNameSchema.optional().describe("Node that stores the backup. Default: the node with the most free space, other than the VM's own node."),
   pool: ComputeNameSchema.optional().describe('Storage pool on the destination node. Default: `local`.'),
-  prove: z.boolean().default(true).describe('Verify the backup by booting it in a temporary VM without network access.'),
+  verify: z.boolean().default(true).describe('Verify the backup by booting it in a temporary VM without network access.'),
 });
 export type TakeVmBackupInput = z.output<typeof TakeVmBackupInputSchema>;
+
+/** The payload of a `vm.backup` job. `prove` is the name that `verify` had in 0.3.2, and `verify` takes precedence. */
+export const VmBackupPayloadSchema = TakeVmBackupInputSchema.extend({ verify: z.boolean().optional(), prove: z.boolean().default(true) });
 
 export const OneVmBackupSchema = z.object({ id: VmBackupIdSchema });
 /** 202: its job will run. */
@@ -74,7 +79,11 @@ export const RestoreVmBackupInputSchema = OneVmBackupSchema.extend({
   as: ComputeNameSchema.describe('Name of the new VM.'),
   node: MemberNameSchema.optional().describe('Node for the new VM. Default: chosen by free capacity.'),
   pool: ComputeNameSchema.optional().describe('Storage pool for the disks. Default: `local`.'),
-  nics: z.array(NicWishSchema).max(8).optional().describe('NICs of the new VM. Default: the networks of the original VM, with new addresses and no port forwarding.'),
+  nics: z
+    .array(NicWishSchema)
+    .max(8)
+    .optional()
+    .describe('NICs of the new VM. Default: the networks of the original VM, with new addresses and no port forwarding.'),
   start: z.boolean().default(false),
   allowUnauthenticated: z.boolean().optional().describe('Restore the backup even if its manifest has no valid signature. Requires the role `admin`.'),
 });
@@ -82,7 +91,9 @@ export type RestoreVmBackupInput = z.output<typeof RestoreVmBackupInputSchema>;
 /** The backup that a restore reads from. */
 export type RestoreSource = Pick<RestoreVmBackupInput, 'allowUnauthenticated' | 'id'>;
 
-export const DeleteVmBackupInputSchema = OneVmBackupSchema.extend({ confirm: z.string().max(64).optional().describe('The name of the backed-up VM, as confirmation.') });
+export const DeleteVmBackupInputSchema = OneVmBackupSchema.extend({
+  confirm: z.string().max(64).optional().describe('The name of the backed-up VM, as confirmation.'),
+});
 export type DeleteVmBackupInput = z.output<typeof DeleteVmBackupInputSchema>;
 
 /** 202: its job will run, and says in its result how many were `found`, how many more are `unauthenticated`, and how many are `gone`. */

@@ -13,7 +13,13 @@ const NameSchema = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/, 'must b
 /** `POST /v1/workers`. */
 export const RegisterWorkerInputSchema = z.object({
   name: NameSchema.describe('Display name of the worker, such as a host or application name. The name does not need to be unique.'),
-  lease: z.coerce.number().int().min(5).max(300).default(30).describe("Lease duration in seconds. If the worker sends no heartbeat for this long, its jobs are reassigned."),
+  lease: z.coerce
+    .number()
+    .int()
+    .min(5)
+    .max(300)
+    .default(30)
+    .describe('Lease duration in seconds. If the worker sends no heartbeat for this long, its jobs are reassigned.'),
 });
 export const WorkerSchema = z.object({
   id: WorkerIdSchema,
@@ -81,7 +87,7 @@ const Attempt = { id: WorkerIdSchema, jobId: JobIdSchema, fence: z.string().rege
 export const ReportProgressInputSchema = z.object({
   ...Attempt,
   percent: z.number().min(0).max(100).nullable().optional(),
-  words: z.string().max(256).optional(),
+  message: z.string().max(256).optional(),
   lines: z
     .array(z.object({ stream: z.enum(['out', 'err']).default('out'), text: z.string().max(4_096) }))
     .max(200)

@@ -85,7 +85,7 @@ describe('the chain of the audit log', () => {
   it('shows an entry that is missing, doubled or in the wrong place', () => {
     expect(check(entries.filter(({ seq }) => seq !== 3))).toMatchObject({
       ok: false,
-      problem: { seq: 3, words: 'audit log entry 3 is missing (the next entry is 4)' },
+      problem: { seq: 3, message: 'audit log entry 3 is missing (the next entry is 4)' },
     });
     expect(check([...entries.slice(0, 3), ...entries.slice(2)])).toMatchObject({ ok: false, problem: { seq: 3 } });
     expect(check(entries.slice(1))).toMatchObject({ ok: false, problem: { seq: 1 } });
@@ -101,6 +101,6 @@ describe('the chain of the audit log', () => {
     const one = createChainCheck(sha256, GENESIS);
     one.fail(7, 'unreadable');
     one.fail(8, 'later');
-    expect(one.report().problem).toEqual({ seq: 7, words: 'unreadable' });
+    expect(one.report().problem).toEqual({ seq: 7, message: 'unreadable' });
   });
 });

@@ -35,7 +35,7 @@ export const createChainCheck = (sha256: Sha256, start: ChainStart | null): Chai
   let report: VerifyAuditOutput = { ok: true, entries: 0, firstSeq: null, lastSeq: null, lastHash: null, problem: null };
   let expected = start;
   const fail = (seq: number, words: string): void => {
-    if (report.problem === null) report = { ...report, ok: false, problem: { seq, words } };
+    if (report.problem === null) report = { ...report, ok: false, problem: { seq, message: words } };
   };
   const add = (entry: AuditEntry): boolean => {
     if (report.problem !== null) return false;

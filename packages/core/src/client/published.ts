@@ -78,7 +78,7 @@ export type WorkerRun = {
   readonly fence: string;
   /** Aborts when the job is canceled or times out, or when the worker stops or loses its lease. Make no external changes after that. */
   readonly signal: AbortSignal;
-  readonly progress: (at: { readonly percent?: number | null; readonly words?: string }) => void;
+  readonly progress: (at: { readonly percent?: number | null; readonly message?: string }) => void;
   readonly log: (text: string, stream?: 'out' | 'err') => void;
 };
 

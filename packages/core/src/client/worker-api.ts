@@ -17,7 +17,7 @@ export type WorkerApi = {
       z.infer<typeof ClaimJobsOutputSchema>
     >;
     readonly heartbeat: Call<{ id: string }, z.infer<typeof HeartbeatOutputSchema>>;
-    readonly progress: Call<Attempt & { percent?: number | null; words?: string; lines: Line[] }, unknown>;
+    readonly progress: Call<Attempt & { percent?: number | null; message?: string; lines: Line[] }, unknown>;
     readonly complete: Call<Attempt & { result: Json }, unknown>;
     readonly fail: Call<Attempt & { error: { code: string; message: string; hint?: string }; isFinal: boolean }, unknown>;
     readonly release: Call<Attempt, unknown>;
@@ -35,7 +35,7 @@ export type WorkerRun = {
   /** Aborts when the job is cancelled, takes too long, or the worker stops or has lost it: change nothing outside after that. */
   readonly signal: AbortSignal;
   /** Never waits, never fails. */
-  readonly progress: (at: { readonly percent?: number | null; readonly words?: string }) => void;
+  readonly progress: (at: { readonly percent?: number | null; readonly message?: string }) => void;
   readonly log: (text: string, stream?: 'out' | 'err') => void;
 };
 

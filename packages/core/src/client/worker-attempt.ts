@@ -101,7 +101,7 @@ type Line = { readonly stream: 'out' | 'err'; readonly text: string };
 const createTeller = (deps: AttemptDeps, { job, fence }: ClaimedJob, controller: AbortController) => {
   const { api, worker, ports, failed } = deps;
   let lines: Line[] = [];
-  let shown: { percent?: number | null; words?: string } | null = null;
+  let shown: { percent?: number | null; message?: string } | null = null;
   let sending: Promise<void> | null = null;
   let isEnded = false;
 
@@ -126,8 +126,8 @@ const createTeller = (deps: AttemptDeps, { job, fence }: ClaimedJob, controller:
     });
   };
   return {
-    progress: (at: { readonly percent?: number | null; readonly words?: string }): void => {
-      shown = { ...shown, ...at, ...(at.words === undefined ? {} : { words: at.words.slice(0, WORDS_CHARS_MAX) }) };
+    progress: (at: { readonly percent?: number | null; readonly message?: string }): void => {
+      shown = { ...shown, ...at, ...(at.message === undefined ? {} : { message: at.message.slice(0, WORDS_CHARS_MAX) }) };
       poke();
     },
     log: (text: string, stream: 'out' | 'err' = 'out'): void => {

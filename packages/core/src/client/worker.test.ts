@@ -184,7 +184,7 @@ describe('a worker', () => {
     const cluster = createCluster();
     start(cluster, (_, { progress, log }) => {
       log('one\ntwo');
-      progress({ percent: 50, words: 'half' });
+      progress({ percent: 50, message: 'half' });
       log('three', 'err');
     });
     cluster.give(1);

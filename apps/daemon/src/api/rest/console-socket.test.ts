@@ -64,7 +64,7 @@ describe('the console of a machine', () => {
     expect(await refusal(PATH, [], bearer(SCOPED_TOKEN))).toBe('FORBIDDEN');
     expect(await refusal(PATH, ['binary', 'made.up'])).toBe('FORBIDDEN');
     expect(await refusal(PATH, await ticket(), { origin: 'https://evil.example' })).toBe('CROSS_SITE');
-    expect(await refusal(`${PATH}?kind=screen`, await ticket())).toBe('FORBIDDEN');
+    expect(await refusal(`${PATH}?kind=vnc`, await ticket())).toBe('FORBIDDEN');
     expect(await refusal('/v1/vms/db/console/socket', await ticket())).toBe('FORBIDDEN');
     expect(guests).toEqual([]);
   });
@@ -73,7 +73,7 @@ describe('the console of a machine', () => {
     const { ask, refusal, url } = await serve();
     expect(await (await ask('nobody')).json()).toMatchObject({ code: 'NOT_FOUND' });
     expect(await (await ask('far')).json()).toMatchObject({ code: 'NODE_UNREACHABLE' });
-    expect(await refusal('/v1/vms/firmware/console/socket?kind=screen', [], asAdmin)).toBe('VM_STATE');
+    expect(await refusal('/v1/vms/firmware/console/socket?kind=vnc', [], asAdmin)).toBe('VM_STATE');
     expect(await (await fetch(url + PATH, { headers: asAdmin })).json()).toMatchObject({ code: 'INVALID_INPUT' });
   });
 
@@ -130,7 +130,7 @@ describe('the console of a machine', () => {
   it('leaves a request that offers another upgrade as it is, body and all', async () => {
     const { url } = await serve();
     const headers = { ...asAdmin, connection: 'upgrade', upgrade: 'h2c', 'content-type': 'application/json' };
-    const [answer] = await once(http.request(`${url}/v1/vms/web/console`, { method: 'POST', headers }).end('{"kind":"screen"}'), 'response');
-    expect(JSON.parse(await text(answer))).toMatchObject({ path: `${PATH}?kind=screen` });
+    const [answer] = await once(http.request(`${url}/v1/vms/web/console`, { method: 'POST', headers }).end('{"kind":"vnc"}'), 'response');
+    expect(JSON.parse(await text(answer))).toMatchObject({ path: `${PATH}?kind=vnc` });
   });
 });

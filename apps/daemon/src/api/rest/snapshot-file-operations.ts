@@ -13,11 +13,29 @@ const binary = { 'application/octet-stream': { schema: { type: 'string', format:
 const json = (schema: z.ZodType) => ({ 'application/json': { schema: z.toJSONSchema(schema, { io: 'output', unrepresentable: 'any' }) } });
 const parameters = [
   { name: 'name', in: 'path', required: true, schema: { type: 'string' } },
-  { name: 'ticket', in: 'query', required: false, description: 'A download or upload ticket. Without a ticket, the request must be authenticated.', schema: { type: 'string' } },
+  {
+    name: 'ticket',
+    in: 'query',
+    required: false,
+    description: 'A download or upload ticket. Without a ticket, the request must be authenticated.',
+    schema: { type: 'string' },
+  },
 ];
 const common = { tags: ['backups'], description: accessWords({ access: 'admin', scope: 'backups' }) };
-const sha256 = { name: 'sha256', in: 'query', required: false, description: 'SHA-256 checksum of the complete file. Required for uploads.', schema: { type: 'string' } };
-const offset = { name: 'offset', in: 'query', required: false, description: 'Byte offset in the file at which the request body starts.', schema: { type: 'integer' } };
+const sha256 = {
+  name: 'sha256',
+  in: 'query',
+  required: false,
+  description: 'SHA-256 checksum of the complete file. Required for uploads.',
+  schema: { type: 'string' },
+};
+const offset = {
+  name: 'offset',
+  in: 'query',
+  required: false,
+  description: 'Byte offset in the file at which the request body starts.',
+  schema: { type: 'integer' },
+};
 
 /** Made when it is asked for. */
 export const wholeFileOperations = () =>
@@ -43,7 +61,10 @@ export const wholeFileOperations = () =>
       summary: 'Upload a cluster backup to this replica',
       parameters,
       requestBody: { required: true, content: binary },
-      responses: { 201: { description: 'The backup was stored, and a job was started to verify it.', content: json(ImportedSnapshotSchema) }, default: problem },
+      responses: {
+        201: { description: 'The backup was stored, and a job was started to verify it.', content: json(ImportedSnapshotSchema) },
+        default: problem,
+      },
     },
     {
       ...common,
@@ -90,7 +111,7 @@ export const wholeFileOperations = () =>
       method: 'get',
       operationId: 'vms.socket',
       summary: "Connect to a VM's serial or VNC console through any replica",
-      parameters: [parameters[0], { name: 'kind', in: 'query', required: false, schema: { type: 'string', enum: ['serial', 'screen'], default: 'serial' } }],
+      parameters: [parameters[0], { name: 'kind', in: 'query', required: false, schema: { type: 'string', enum: ['serial', 'vnc'], default: 'serial' } }],
       responses: { 101: { description: 'Console data is exchanged as binary WebSocket messages.' }, default: problem },
     },
   ] as const;

@@ -91,8 +91,8 @@ export const fakeDiagnostics = (status: () => ClusterStatus): ApiServices['diagn
         Array.from({ length: count }, (_, step) => usual * (1 + place / 4 + Math.sin(place + (firstMinute + step * stepMinutes) / 900) / 8));
       const replicas = status().members.map(({ name: replica }, place) =>
         isAway(replica)
-          ? { replica, figures: null, problem: `${replica} does not answer: the connection was refused` }
-          : { replica, figures: Object.fromEntries(Object.entries(USUAL).map(([id, usual]) => [id, wave(usual, place)])), problem: null },
+          ? { replica, metrics: null, problem: `${replica} does not answer: the connection was refused` }
+          : { replica, metrics: Object.fromEntries(Object.entries(USUAL).map(([id, usual]) => [id, wave(usual, place)])), problem: null },
       );
       return { from: new Date(firstMinute * 60_000).toISOString(), stepSeconds: stepMinutes * 60, count, replicas };
     },

@@ -5,11 +5,11 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { planNetwork } from '../../services/networks/plan-network';
 import type { ApiServices } from '../services';
 
-const shown = (plan: NetworkPlan, machines: Network['machines'] = []): Network => ({
+const shown = (plan: NetworkPlan, vms: Network['vms'] = []): Network => ({
   ...plan,
   dns: plan.type === 'nat' ? [natAddressesOf(plan.cidr ?? '').dns] : (plan.dns ?? []),
   nodes: plan.bridge === null ? null : [0, 1, 2].map((at) => ({ node: `quorate-${at}`, hasBridge: at < 2 })),
-  machines,
+  vms,
   rules: NO_RULES,
   ...(plan === DEFAULT_NETWORK
     ? { isBuiltIn: true, createdAt: null, createdBy: null }
@@ -41,8 +41,8 @@ export const fakeNetworks = (hasPast = false): ApiServices['networks'] => {
       return get(name);
     },
     remove: async ({ name }) => {
-      const { machines } = await get(name);
-      if (machines.length > 0) throw new AppError('IN_USE', { message: `${name} has machines on it: ${machines.map((one) => one.name).join(', ')}` });
+      const { vms } = await get(name);
+      if (vms.length > 0) throw new AppError('IN_USE', { message: `${name} has machines on it: ${vms.map((one) => one.name).join(', ')}` });
       networks.delete(name);
       return { name };
     },

@@ -23,27 +23,27 @@ const find = <T>(all: ReadonlyMap<string, T>, name: string): T => {
 const requireNew = (all: ReadonlyMap<string, unknown>, name: string): void => {
   if (all.has(name)) throw new AppError('CONFLICT', { message: `there is a ${name} already` });
 };
-const requireUnused = ({ name, machines }: Pool | Image, confirm: string | undefined): void => {
-  if (machines.length > 0) throw new AppError('IN_USE', { message: `${name} is used by ${machines.join(', ')}` });
+const requireUnused = ({ name, vms }: Pool | Image, confirm: string | undefined): void => {
+  if (vms.length > 0) throw new AppError('IN_USE', { message: `${name} is used by ${vms.join(', ')}` });
   if (confirm !== name) throw new AppError('CONFIRMATION_REQUIRED', { message: `deleting ${name} takes its name once more` });
 };
 
 const VOLUMES: PoolVolume[] = [
   { name: 'image-debian-13@5f1c2d3e4a5b6c7d.qcow2', state: 'present', owner: { kind: 'image', name: 'debian-13' } },
-  { name: 'web1-0c1d2e3f-disk0.qcow2', state: 'present', owner: { kind: 'machine', name: 'web1' }, base: 'image-debian-13@5f1c2d3e4a5b6c7d.qcow2' },
+  { name: 'web1-0c1d2e3f-disk0.qcow2', state: 'present', owner: { kind: 'vm', name: 'web1' }, base: 'image-debian-13@5f1c2d3e4a5b6c7d.qcow2' },
   { name: 'by-hand.qcow2', state: 'appeared', owner: null },
   { name: 'old.raw', state: 'missing', owner: null, format: null, sizeBytes: null, virtualBytes: null },
 ].map((volume) => ({ node: null, format: 'qcow2', sizeBytes: GIB / 2, virtualBytes: 8 * GIB, base: null, ...volume }) as PoolVolume);
 
 /** Pools in memory; a path that ends in `/away` is not there. */
 export const fakePools = (hasPast = false, job = anyJob): ApiServices['pools'] => {
-  const plain = { type: 'dir', isShared: false, locksHold: null, nodes: onNodes(NODES), machines: [], lastScan: null } satisfies Partial<Pool>;
+  const plain = { type: 'dir', isShared: false, locksHold: null, nodes: onNodes(NODES), vms: [], lastScan: null } satisfies Partial<Pool>;
   const pools = new Map<string, Pool>([['local', { ...plain, name: 'local', path: null, createdAt: null, createdBy: null }]]);
   if (hasPast) {
     const problem = '/mnt/vms does not contain the marker file .quorate-pool of storage pool shared; its file system may not be mounted';
     const away = { node: 'quorate-2', state: 'unusable', problem, freeBytes: null, totalBytes: null, volumes: null } as const;
     const lastScan = { at: new Date().toISOString(), appeared: 1, missing: 1 };
-    const shared = { name: 'shared', path: '/mnt/vms', isShared: true, locksHold: false, machines: ['web1'], lastScan };
+    const shared = { name: 'shared', path: '/mnt/vms', isShared: true, locksHold: false, vms: ['web1'], lastScan };
     pools.set('shared', { ...plain, ...born(), ...shared, nodes: [...onNodes(NODES.slice(0, 2)), away] });
   }
   const save = (pool: Pool): Pool => find(pools.set(pool.name, pool), pool.name);
@@ -72,11 +72,11 @@ export const fakePools = (hasPast = false, job = anyJob): ApiServices['pools'] =
 export const fakeImages = (hasPast = false, job = anyJob): ApiServices['images'] => {
   const imageOf = (name: string, more: Partial<Image> = {}): Image => ({
     ...{ name, phase: 'ready', format: 'qcow2', sizeBytes: GIB / 3, virtualBytes: 3 * GIB, sha256: '5f1c2d3e4a5b6c7d'.repeat(4) },
-    ...{ file: `${name}.image`, url: null, machines: [], jobId: null, ...born(), ...more },
+    ...{ file: `${name}.image`, url: null, vms: [], jobId: null, ...born(), ...more },
   });
   const tiny = imageOf('tiny', { format: 'raw', sizeBytes: 2 ** 20, virtualBytes: 2 ** 20, file: null, createdAt: null, createdBy: null });
   const past = [
-    imageOf('debian-13', { url: 'https://images.example/debian-13.qcow2', machines: ['web1'] }),
+    imageOf('debian-13', { url: 'https://images.example/debian-13.qcow2', vms: ['web1'] }),
     imageOf('installer', { format: 'iso', virtualBytes: null }),
   ];
   const images = new Map([tiny, ...(hasPast ? past : [])].map((image) => [image.name, image]));
@@ -99,20 +99,21 @@ export const fakeImages = (hasPast = false, job = anyJob): ApiServices['images']
 /** Backups of machines in memory; what is taken is there and proven at once. */
 export const fakeVmBackups = (hasPast = false, job = anyJob): ApiServices['vmBackups'] => {
   const backups = new Map<string, VmBackup>();
-  const proof = (isGood: boolean, words: string) => ({ at: new Date().toISOString(), isGood, words, consoleText: isGood ? 'web1 login: ' : '' });
-  const good = () => proof(true, 'the disks passed the checksum and integrity checks; the test VM booted and showed a login prompt on the serial console');
+  const verification = (passed: boolean, message: string) => ({ at: new Date().toISOString(), passed, message, consoleText: passed ? 'web1 login: ' : '' });
+  const good = () =>
+    verification(true, 'the disks passed the checksum and integrity checks; the test VM booted and showed a login prompt on the serial console');
   const keep = (vm: string, more: Partial<VmBackup> = {}): string => {
     const id = `backup${String(backups.size).padStart(6, '0')}`;
     const disks = [{ sizeBytes: GIB / 2, virtualBytes: 8 * GIB, sha256: '5f1c2d3e4a5b6c7d'.repeat(4) }];
     const usual = { takenAt: new Date().toISOString(), takenBy: 'ada', wasRunning: true, sizeBytes: GIB / 2, cpus: 1, memoryBytes: GIB / 4, disks };
-    backups.set(id, { id, vm, ...usual, isAuthenticated: true, place: { kind: 'node', node: 'quorate-1', pool: 'local' }, proof: good(), ...more });
+    backups.set(id, { id, vm, ...usual, isAuthenticated: true, place: { kind: 'node', node: 'quorate-1', pool: 'local' }, verification: good(), ...more });
     return id;
   };
   if (hasPast) {
-    keep('gone', { place: { kind: 'object-store', isSealed: true }, proof: null });
-    keep('web1', { proof: proof(false, 'disk 0 does not match its SHA-256 checksum') });
+    keep('gone', { place: { kind: 'object-store', isEncrypted: true }, verification: null });
+    keep('web1', { verification: verification(false, 'disk 0 does not match its SHA-256 checksum') });
     keep('web1');
-    keep('unsigned', { place: { kind: 'object-store', isSealed: false }, proof: null, isAuthenticated: false });
+    keep('unsigned', { place: { kind: 'object-store', isEncrypted: false }, verification: null, isAuthenticated: false });
   }
   return {
     list: async ({ vm }) => {
@@ -120,9 +121,9 @@ export const fakeVmBackups = (hasPast = false, job = anyJob): ApiServices['vmBac
       return { backups: all.filter((one) => one.isAuthenticated), unauthenticated: all.filter((one) => !one.isAuthenticated) };
     },
     get: async (id) => find(backups, id),
-    take: async ({ vm, prove }) => ({ id: keep(vm, prove ? {} : { proof: null }), jobId: await job('vm.backup', { vm }) }),
+    take: async ({ vm, verify }) => ({ id: keep(vm, verify ? {} : { verification: null }), jobId: await job('vm.backup', { vm }) }),
     prove: async (id) => {
-      backups.set(id, { ...find(backups, id), proof: good() });
+      backups.set(id, { ...find(backups, id), verification: good() });
       return { id, jobId: await job('vm.backup-prove', { id }) };
     },
     scan: async () => ({ jobId: await job('vm.backup-scan', {}) }),

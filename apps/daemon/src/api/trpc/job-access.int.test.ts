@@ -141,7 +141,7 @@ describe.each(KINDS)('the job kind $kind', ({ kind, role, scope, queue, command,
     await expectErrors('INVALID_INPUT', { claim: () => workers.claim({ id, kinds: [kind] }) });
     await expectErrors('JOB_LEASE_LOST', {
       complete: () => workers.complete({ id, jobId, fence: '1' }),
-      progress: () => workers.progress({ id, jobId, fence: '1', words: 'forged' }),
+      progress: () => workers.progress({ id, jobId, fence: '1', message: 'forged' }),
     });
   });
 

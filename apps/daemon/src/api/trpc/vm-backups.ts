@@ -27,7 +27,7 @@ const task = (method: RestMeta['method'], path: RestMeta['path'], summary: strin
 
 /** Console output can contain secrets, so it requires the same role as `vms.consoleLog`. */
 const visibleTo = ({ role }: Actor, backup: VmBackup): VmBackup =>
-  roleAllows(role, 'operator') || backup.proof === null ? backup : { ...backup, proof: { ...backup.proof, consoleText: '' } };
+  roleAllows(role, 'operator') || backup.verification === null ? backup : { ...backup, verification: { ...backup.verification, consoleText: '' } };
 
 export const vmBackupsRouter = t.router({
   list: read(ALL, 'List VM backups, newest first')

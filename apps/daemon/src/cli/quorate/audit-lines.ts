@@ -23,7 +23,8 @@ export const createLinesCheck = () => {
   const take = (text: string): void => {
     const lines = (rest + text).split('\n');
     rest = lines.pop() ?? '';
-    if (rest.length > MAX_LINE_CHARS) throw new AppError('INVALID_INPUT', { message: 'the file is not an audit log export: a line exceeds the maximum entry size' });
+    if (rest.length > MAX_LINE_CHARS)
+      throw new AppError('INVALID_INPUT', { message: 'the file is not an audit log export: a line exceeds the maximum entry size' });
     lines.forEach(line);
   };
   return {
@@ -47,5 +48,8 @@ const jsonOf = (text: string): unknown => {
 /** Throws AUDIT_CHAIN_INVALID with what is wrong. */
 export const refuseBroken = (report: VerifyAuditOutput, what: string): void => {
   if (report.problem === null) return;
-  throw new AppError('AUDIT_CHAIN_INVALID', { message: `${what} failed verification at entry ${report.problem.seq}: ${report.problem.words}`, data: { ...report } });
+  throw new AppError('AUDIT_CHAIN_INVALID', {
+    message: `${what} failed verification at entry ${report.problem.seq}: ${report.problem.message}`,
+    data: { ...report },
+  });
 };

@@ -150,7 +150,7 @@ describe('quorate job list and show', () => {
     phase: 'running',
     attempts: 2,
     startedAt: '2026-01-02T03:04:10.000Z',
-    progress: { percent: 40, words: '12 of 30 files' },
+    progress: { percent: 40, message: '12 of 30 files' },
     history: [
       {
         number: 1,

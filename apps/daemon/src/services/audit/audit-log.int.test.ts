@@ -176,7 +176,7 @@ describe('the verification of the audit log', () => {
     await tamper(3, (text) => text.replace('"ada"', '"eve"'));
     expect(await log.verify(NEVER)).toMatchObject({ ok: false, entries: 2, problem: { seq: 3 } });
     await tamper(2, () => '{}');
-    expect(await log.verify(NEVER)).toMatchObject({ ok: false, problem: { seq: 2, words: 'audit log entry 2 has an invalid format' } });
+    expect(await log.verify(NEVER)).toMatchObject({ ok: false, problem: { seq: 2, message: 'audit log entry 2 has an invalid format' } });
     await server.client.txn({ compares: [], then: [{ kind: 'delete', key: keys.auditEntry(1) }] });
     expect(await log.verify(NEVER)).toMatchObject({ ok: false, problem: { seq: 1 } });
   });
@@ -188,7 +188,7 @@ describe('the verification of the audit log', () => {
     await tamper(2, (text) => text.replace('"extra":1,', ''));
     expect(await log.verify(NEVER)).toMatchObject({ ok: true });
     await server.client.txn({ compares: [], then: [{ kind: 'delete', key: keys.auditEntry(4) }] });
-    expect(await log.verify(NEVER)).toMatchObject({ ok: false, problem: { seq: 4, words: 'audit log entry 4 is missing' } });
+    expect(await log.verify(NEVER)).toMatchObject({ ok: false, problem: { seq: 4, message: 'audit log entry 4 is missing' } });
   });
 
   it('ends when nobody waits for it any more', async () => {

@@ -55,7 +55,7 @@ export const createConsoles = ({ links, machine }: ConsolesDeps): Consoles => {
       const seat = { id: found.id };
       viewers.add(seat);
       try {
-        const stream = await links.open({ node: found.node, stream: vmStreams[kind] }, seat, signal);
+        const stream = await links.open({ node: found.node, stream: kind === 'vnc' ? vmStreams.screen : vmStreams.serial }, seat, signal);
         if (stream.destroyed) viewers.delete(seat);
         return stream.on('error', () => undefined).once('close', () => viewers.delete(seat));
       } catch (error) {

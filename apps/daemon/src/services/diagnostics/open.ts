@@ -101,7 +101,7 @@ export const openDiagnosticsRoom = (here: DiagnosticsHere, { logTail, etcdProces
         from: new Date(grid.firstMinute * 60_000).toISOString(),
         stepSeconds: grid.stepMinutes * 60,
         count: grid.count,
-        replicas: all.map(({ replica, answer, problem }) => ({ replica, figures: answer, problem })),
+        replicas: all.map(({ replica, answer, problem }) => ({ replica, metrics: answer, problem })),
       };
     },
     /** Throws MEMBER_NOT_FOUND, HOST_UNREACHABLE, UNSUPPORTED. */

@@ -24,7 +24,7 @@ export type ExternalReportDeps = {
 /** Throws JOB_LEASE_LOST when the worker does not hold the job under this fence. */
 export const createExternalReport = ({ etcd, clock, buckets, withLane }: ExternalReportDeps) => {
   const writeOnce = async (worker: ExternalWorker, input: ReportProgressInput, signal: AbortSignal): Promise<boolean> => {
-    const { jobId: id, percent, words, lines } = input;
+    const { jobId: id, percent, message: words, lines } = input;
     const { registration } = worker;
     const claim = claimOf((await readClaims(etcd, { worker: registration.id }, signal)).claims, input);
     const attempt = claim.jobs.find((job) => job.id === id)?.attempt ?? 1;

@@ -215,9 +215,9 @@ describe('a worker from outside', () => {
     const [jobId = ''] = await enqueue(n1, [wish(1)]);
     const claimed = first(await claim(n1, id));
     const attempt = attemptOf(id, claimed);
-    await n1.workers.progress({ ...attempt, percent: 40, words: 'encoding', lines: [{ stream: 'out', text: 'frame 1' }] }, NEVER);
+    await n1.workers.progress({ ...attempt, percent: 40, message: 'encoding', lines: [{ stream: 'out', text: 'frame 1' }] }, NEVER);
     await n1.workers.progress({ ...attempt, percent: 50, lines: [{ stream: 'err', text: 'frame 2' }] }, NEVER);
-    expect((await n1.jobs.show(jobId, NEVER)).progress).toEqual({ percent: 50, words: 'encoding' });
+    expect((await n1.jobs.show(jobId, NEVER)).progress).toEqual({ percent: 50, message: 'encoding' });
     const log = await n1.jobs.log({ id: jobId, after: 0, limit: 100 }, NEVER);
     expect(log.lines.map(({ stream, text }) => [stream, text])).toEqual([
       ['out', 'frame 1'],

@@ -38,7 +38,10 @@ export const toJob = ({ id, phase, record, over, claim }: Omit<FoundJob, 'kv' | 
 });
 
 /** The job with how far it is, where that is known. */
-export const withProgress = (job: Job, known: ReadonlyMap<string, Progress>): Job => ({ ...job, progress: known.get(job.id) ?? null });
+export const withProgress = (job: Job, known: ReadonlyMap<string, Progress>): Job => {
+  const stored = known.get(job.id);
+  return { ...job, progress: stored === undefined ? null : { percent: stored.percent, message: stored.words } };
+};
 
 const runningAttempt = (id: string, claim: FoundJob['claim']): Job['history'] => {
   const number = claim?.jobs.find((job) => job.id === id)?.attempt;

@@ -81,8 +81,8 @@ describe('a job that is watched', () => {
     const watched = collect(other.watch(id, NEVER));
     await expect.poll(step.isWaiting, poll).toBe(true);
     step.go();
-    await expect.poll(async () => (await other.show(id, NEVER)).progress, poll).toEqual({ percent: 40, words: 'nearly half' });
-    expect((await other.list({ limit: 10, phase: 'running' }, NEVER)).jobs[0]?.progress).toEqual({ percent: 40, words: 'nearly half' });
+    await expect.poll(async () => (await other.show(id, NEVER)).progress, poll).toEqual({ percent: 40, message: 'nearly half' });
+    expect((await other.list({ limit: 10, phase: 'running' }, NEVER)).jobs[0]?.progress).toEqual({ percent: 40, message: 'nearly half' });
     await expect.poll(() => watched.seen.at(-1)?.progress ?? null, poll).not.toBeNull();
     step.go();
     await watched.done;

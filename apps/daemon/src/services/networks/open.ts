@@ -197,7 +197,7 @@ const named = (name: string, rows: readonly NetworkRow[]): NetworkPlan => {
   throw new AppError('NOT_FOUND', { message: `network ${name} does not exist`, hint: 'Run "quorate network list" to list the networks.', data: { name } });
 };
 
-const machinesOn = (name: string, { vms }: VmsLook): Network['machines'] =>
+const machinesOn = (name: string, { vms }: VmsLook): Network['vms'] =>
   vms.flatMap(({ value: { spec, node } }) =>
     spec.nics.filter(({ network }) => network.name === name).map(({ mac, address, forwards }) => ({ name: spec.name, node, mac, address, forwards })),
   );
@@ -216,7 +216,7 @@ const shown = (network: NetworkPlan | NetworkRow, { look, heard, rules }: Seen):
     rules,
     isBuiltIn: !('id' in network),
     nodes: bridge === null ? null : heard.flatMap(({ node, bridges }) => (bridges === null ? [] : [{ node, hasBridge: bridges.includes(bridge) }])),
-    machines: machinesOn(network.name, look),
+    vms: machinesOn(network.name, look),
     createdAt: 'id' in network ? network.createdAt : null,
     createdBy: 'id' in network ? network.createdBy : null,
   };

@@ -16,11 +16,11 @@ export const createImages = (deps: PoolsDeps) => {
   const list = async (signal: AbortSignal): Promise<ListImagesOutput> => {
     const [records, { vms }] = await Promise.all([deps.store.images.all(signal), deps.vms.look(signal)]);
     const describe = async ({ name, phase, sha256, file, url, content, jobId, createdAt, createdBy }: ImageRow): Promise<Image> => ({
-      ...{ name, sha256, file, url, createdAt, createdBy, ...(content ?? NOT_INSPECTED), machines: usersOf(name, vms) },
+      ...{ name, sha256, file, url, createdAt, createdBy, ...(content ?? NOT_INSPECTED), vms: usersOf(name, vms) },
       phase: phase !== 'ready' && (await deps.queue().maker.isOver(jobId, signal)) ? 'failed' : phase,
       jobId: phase === 'ready' ? null : jobId,
     });
-    const tiny: Image = { ...tinyImage(), phase: 'ready', url: null, machines: usersOf(TINY_IMAGE, vms), jobId: null, createdAt: null, createdBy: null };
+    const tiny: Image = { ...tinyImage(), phase: 'ready', url: null, vms: usersOf(TINY_IMAGE, vms), jobId: null, createdAt: null, createdBy: null };
     return { images: [tiny, ...(await Promise.all(records.map(({ value }) => describe(value))))] };
   };
   return {
@@ -102,7 +102,7 @@ const remove = async (deps: PoolsDeps, { name, confirm }: DeleteImageInput, { ac
     if (found === null) throw unknownImage(name);
     const { value: row, modRevision } = found;
     const users = usersOf(name, vms);
-    if (users.length > 0) throw new AppError('IN_USE', { message: `image ${name} is in use by ${some(users)}`, data: { machines: users } });
+    if (users.length > 0) throw new AppError('IN_USE', { message: `image ${name} is in use by ${some(users)}`, data: { vms: users } });
     if (confirm !== name) throw new AppError('CONFIRMATION_REQUIRED', { message: `to delete image ${name}, confirm with its name` });
     audit.change({ target: name, before: row });
     if (row.phase === 'deleting' && !(await maker.isOver(row.jobId, signal))) return { name, jobId: row.jobId };

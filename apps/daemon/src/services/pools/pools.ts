@@ -59,7 +59,7 @@ export const createPools = (deps: PoolsDeps) => {
         ...place,
         ...{ isShared, locksHold, createdAt, createdBy },
         nodes: await Promise.all(nodes.map((node) => askSpace(place, node, signal))),
-        machines: usersOf(place.name, vms).map(({ value }) => value.spec.name),
+        vms: usersOf(place.name, vms).map(({ value }) => value.spec.name),
         lastScan: summaryOf(scans.flatMap(({ value }) => (value.pool === place.name ? [value] : []))),
       })),
     );
@@ -152,7 +152,7 @@ const findOwn = async ({ store }: PoolsDeps, name: string, signal: AbortSignal) 
 const requireUnused = async (deps: PoolsDeps, { name, nodes }: { readonly name: string; readonly nodes: readonly string[] | null }, signal: AbortSignal) => {
   const { vms, turn } = await deps.vms.look(signal);
   const users = usersOf(name, vms).flatMap(({ value: { node, spec } }) => (nodes?.includes(node) === false ? [] : [spec.name]));
-  if (users.length > 0) throw new AppError('IN_USE', { message: `storage pool ${name} contains the disks of ${some(users)}`, data: { machines: users } });
+  if (users.length > 0) throw new AppError('IN_USE', { message: `storage pool ${name} contains the disks of ${some(users)}`, data: { vms: users } });
   const kept = (await deps.backups.all(signal)).flatMap(({ value: { place, vm } }) =>
     place.kind === 'node' && place.pool.name === name && nodes?.includes(place.node) !== false ? [vm.name] : [],
   );

@@ -49,7 +49,7 @@ const claimsOf = async (deps: PoolsDeps, pool: string, signal: AbortSignal): Pro
       const own = ownVolumesOf(spec).filter((volume) => volume.pool.name === pool);
       const read = [...spec.disks, ...(spec.iso === null ? [] : [spec.iso])].filter(({ volume }) => isNeeded && volume.pool.name === pool);
       return [
-        ...own.map(({ name }): Claim => ({ name, node: isNeeded ? node : null, owner: { kind: 'machine', name: spec.name }, isNeeded })),
+        ...own.map(({ name }): Claim => ({ name, node: isNeeded ? node : null, owner: { kind: 'vm', name: spec.name }, isNeeded })),
         ...read.flatMap(({ image }) => (image !== null && bases.has(image) ? [ofImage(image, bases.get(image) ?? '', node)] : [])),
       ];
     }),

@@ -3,7 +3,7 @@
  *
  * Owns: which there are, where they lie, and when they go. Never: changes a machine; a restore is a new one, and the machines' room makes it.
  */
-import { OneVmBackupSchema, TakeVmBackupInputSchema, VM_BACKUP_KIND } from '@quorate/core/api/vm-backups';
+import { OneVmBackupSchema, VM_BACKUP_KIND, VmBackupPayloadSchema } from '@quorate/core/api/vm-backups';
 import { z } from 'zod';
 import { lazy, onceLoaded } from '../../kit/lazy';
 import { machinesKind } from '../../kit/machines-job';
@@ -18,7 +18,12 @@ export const openVmBackupsRoom = (here: BackupsHere, neighbours: Neighbours) => 
     forPeople: onceLoaded(parts, ['list', 'get', 'take', 'prove', 'scan', 'remove']),
     forMachines: onceLoaded(parts, ['shapeOf', 'fill']),
     kinds: [
-      machinesKind({ ...LONG, kind: VM_BACKUP_KIND, schema: TakeVmBackupInputSchema.strict(), run: work.takeBackup }),
+      machinesKind({
+        ...LONG,
+        kind: VM_BACKUP_KIND,
+        schema: VmBackupPayloadSchema.strict(),
+        run: ({ prove, verify = prove, ...input }, run) => work.takeBackup({ ...input, verify }, run),
+      }),
       machinesKind({ ...LONG, kind: 'vm.backup-prove', schema: OneVmBackupSchema, run: ({ id }, run) => work.proveBackup(id, run) }),
       machinesKind({ kind: 'vm.backup-scan', schema: z.object({}), run: (_, run) => work.scanBackups(run) }),
       machinesKind({ kind: 'vm.backup-delete', schema: OneVmBackupSchema, run: ({ id }, run) => work.deleteBackup(id, run) }),

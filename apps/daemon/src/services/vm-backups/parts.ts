@@ -42,7 +42,9 @@ export const createParts = (here: BackupsHere, neighbours: Neighbours) => {
       if (vm === undefined) throw unknownVm(wish.vm);
       await choosePlace(deps, { wish, vm }, change.signal);
       change.audit.change({ target: wish.vm });
-      const jobId = await enqueue(machinesJob(VM_BACKUP_KIND, JSON.parse(JSON.stringify(wish))), change);
+      // A replica that runs 0.3.2 may execute the job, and it rejects the field `verify`.
+      const { verify: prove, ...destination } = wish;
+      const jobId = await enqueue(machinesJob(VM_BACKUP_KIND, JSON.parse(JSON.stringify({ ...destination, prove }))), change);
       return { id: jobId, jobId };
     },
     /** Throws NOT_FOUND. */
@@ -86,8 +88,9 @@ const findRestorable = async (deps: BackupsDeps, { id, allowUnauthenticated }: R
 };
 
 const describe = ({ id, vm, takenAtMs, takenBy, wasRunning, place, disks, proof, isUnauthenticated }: VmBackupRow): VmBackup => ({
-  ...{ id, vm: vm.name, takenAt: new Date(takenAtMs).toISOString(), takenBy, wasRunning, cpus: vm.cpus, memoryBytes: vm.memoryBytes, proof },
-  place: place.kind === 'node' ? { ...place, pool: place.pool.name } : { kind: place.kind, isSealed: disks.every(({ key }) => key !== null) },
+  ...{ id, vm: vm.name, takenAt: new Date(takenAtMs).toISOString(), takenBy, wasRunning, cpus: vm.cpus, memoryBytes: vm.memoryBytes },
+  verification: proof && { at: proof.at, passed: proof.isGood, message: proof.words, consoleText: proof.consoleText },
+  place: place.kind === 'node' ? { ...place, pool: place.pool.name } : { kind: place.kind, isEncrypted: disks.every(({ key }) => key !== null) },
   isAuthenticated: !isUnauthenticated,
   sizeBytes: disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
   disks: withoutSeed({ vm }, disks).map(({ sizeBytes, virtualBytes, sha256 }) => ({ sizeBytes, virtualBytes, sha256 })),

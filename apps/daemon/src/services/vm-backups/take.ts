@@ -3,7 +3,7 @@ import { isInService } from '@quorate/core/compute/node';
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { LOCAL_POOL } from '@quorate/core/api/pools';
-import type { TakeVmBackupInput, VmBackupProof } from '@quorate/core/api/vm-backups';
+import type { TakeVmBackupInput } from '@quorate/core/api/vm-backups';
 import { backupCalls } from '@quorate/core/compute/backup-calls';
 import { SEED_BYTES } from '@quorate/core/compute/network-calls';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
@@ -13,7 +13,7 @@ import { without } from '@quorate/core/versions/features';
 import type { JobRun } from '../../kit/job-kind';
 import { MACHINES_RETRY, mayPass } from '../../kit/machines-job';
 import { commit } from '../../store/txn';
-import { backupFileOf, diskFileOf, manifestFileOf, type VmBackupRow, withoutSeed } from '../../store/vm-backups-store';
+import { type VmBackupProof, backupFileOf, diskFileOf, manifestFileOf, type VmBackupRow, withoutSeed } from '../../store/vm-backups-store';
 import type { VmRow } from '../../store/vms-store';
 import type { BackupsDeps } from './deps';
 import { changeRow, discard, endWork, findKept, rescue, tidy, unknownBackup } from './keep';
@@ -182,7 +182,7 @@ export const takeBackup = (deps: BackupsDeps, wish: TakeVmBackupInput, run: JobR
         hint: `Create a new backup with "quorate vm backup create ${wish.vm}".`,
       });
     try {
-      return { id, proof: wish.prove ? await prove(deps, id, run) : null };
+      return { id, proof: wish.verify ? await prove(deps, id, run) : null };
     } finally {
       if (!signal.aborted) await tidy(deps, row, run);
     }

@@ -10,7 +10,7 @@ describe('what a check of the audit log found', () => {
   });
 
   it('names the entry where it is broken, and what to do', () => {
-    expect(verifyWords({ ...intact, ok: false, problem: { seq: 7, words: 'its hash does not fit' } })).toMatchObject({
+    expect(verifyWords({ ...intact, ok: false, problem: { seq: 7, message: 'its hash does not fit' } })).toMatchObject({
       tone: 'critical',
       title: 'Audit log verification failed at entry 7',
       text: expect.stringContaining('its hash does not fit. Export'),

@@ -10,7 +10,7 @@ export const verifyWords = ({ ok, entries, firstSeq, lastSeq, problem }: VerifyA
     return {
       tone: 'critical',
       title: `Audit log verification failed at entry ${formatCount(problem.seq)}`,
-      text: `${problem.words}. Export the log now and compare it with an earlier export. Entries before this entry can be trusted, but later entries cannot.`,
+      text: `${problem.message}. Export the log now and compare it with an earlier export. Entries before this entry can be trusted, but later entries cannot.`,
     };
   if (!ok)
     return {

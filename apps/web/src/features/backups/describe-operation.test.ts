@@ -27,7 +27,7 @@ describe('nameOperation', () => {
 describe('describeOperation', () => {
   it.each([
     [jobIn({}), 'Running on r2.'],
-    [jobIn({ progress: { percent: 40, words: 'streamed 12 MiB' } }), 'Running on r2. Streamed 12 MiB.'],
+    [jobIn({ progress: { percent: 40, message: 'streamed 12 MiB' } }), 'Running on r2. Streamed 12 MiB.'],
     [jobIn({ phase: 'queued', history: [] }), 'Waiting for an available worker.'],
     [jobIn({ phase: 'queued', history: [], replica: 'r3' }), 'Waiting for an available worker on r3.'],
     [jobIn({ phase: 'succeeded' }), 'Completed on r2.'],

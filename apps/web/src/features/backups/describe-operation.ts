@@ -22,7 +22,7 @@ export const describeOperation = (job: Pick<Job, 'kind' | 'phase' | 'history' | 
     case 'scheduled':
       return `Waiting for an available worker${where}.`;
     case 'running':
-      return `Running${where}.${job.progress === null || job.progress.words === '' ? '' : ` ${capitalise(job.progress.words)}.`}`;
+      return `Running${where}.${job.progress === null || job.progress.message === '' ? '' : ` ${capitalise(job.progress.message)}.`}`;
     case 'retrying':
       return `Failed${where} and will be retried: ${job.error?.message ?? 'unknown error'}`;
     case 'succeeded':

@@ -54,7 +54,7 @@ export const NetworksPanel = () => {
 };
 
 const NetworkPanel = ({ network, refusal, onDelete }: { readonly network: Network; readonly refusal: string | null; readonly onDelete: () => void }) => {
-  const { name, type, bridge, cidr, gateway, range, machines } = network;
+  const { name, type, bridge, cidr, gateway, range, vms } = network;
   const lacking = network.nodes?.filter(({ hasBridge }) => !hasBridge).map(({ node }) => node) ?? [];
   const facts = [
     type === 'nat' ? 'NAT' : `bridge ${bridge}`,
@@ -63,7 +63,7 @@ const NetworkPanel = ({ network, refusal, onDelete }: { readonly network: Networ
     range && `address range ${range.first} to ${range.last}`,
   ];
   const [isEditingRules, setEditingRules] = useState(false);
-  const obstacle = network.isBuiltIn ? 'Built-in networks cannot be deleted.' : machines.length > 0 ? 'VMs are attached to this network.' : null;
+  const obstacle = network.isBuiltIn ? 'Built-in networks cannot be deleted.' : vms.length > 0 ? 'VMs are attached to this network.' : null;
   return (
     <Panel
       title={name}
@@ -76,18 +76,18 @@ const NetworkPanel = ({ network, refusal, onDelete }: { readonly network: Networ
       }
       flush
     >
-      <div className={`flex flex-col gap-3 px-4 py-3 ${machines.length > 0 ? 'border-b border-line' : ''}`}>
+      <div className={`flex flex-col gap-3 px-4 py-3 ${vms.length > 0 ? 'border-b border-line' : ''}`}>
         <p className="text-soft">
-          {MEANINGS[type]} {machines.length === 0 && 'No VMs are attached to this network.'}
+          {MEANINGS[type]} {vms.length === 0 && 'No VMs are attached to this network.'}
         </p>
         <p className="text-soft">{describeRules(network)}</p>
         {lacking.length > 0 && (
           <Notice tone="warning" title={`Bridge ${bridge} does not exist on ${formatList(lacking)}. VMs on this network cannot run there.`} />
         )}
       </div>
-      {machines.length > 0 && (
+      {vms.length > 0 && (
         <Table label={`VMs on network ${name}`} head={<Heads names={['VM', 'Node', 'IP address', 'MAC', 'Port forwarding']} />}>
-          {machines.map(({ name: machine, node, address, mac, forwards }) => (
+          {vms.map(({ name: machine, node, address, mac, forwards }) => (
             <tr key={mac} className="whitespace-nowrap">
               <RowHead>
                 <MachineLink name={machine} />

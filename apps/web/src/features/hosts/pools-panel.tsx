@@ -87,9 +87,9 @@ const Scanned = ({ pool, volumes, appeared, missing, unanswered }: PoolScanResul
 
 const PoolRow = ({ pool, onDeed }: { readonly pool: Pool; readonly onDeed: (deed: Deed) => void }) => {
   const { refusalFor } = useFrame();
-  const { name, path, machines, lastScan } = pool;
+  const { name, path, vms, lastScan } = pool;
   const fixed = refusalFor('admin') ?? (path === null ? 'The built-in pool exists on every node and cannot be changed.' : null);
-  const inUse = machines.length > 0 ? 'The pool contains VM disks.' : null;
+  const inUse = vms.length > 0 ? 'The pool contains VM disks.' : null;
   return (
     <tr>
       <RowHead>
@@ -105,7 +105,7 @@ const PoolRow = ({ pool, onDeed }: { readonly pool: Pool; readonly onDeed: (deed
         <Room {...pool} />
       </Cell>
       <Cell>
-        <MachineLinks names={machines} />
+        <MachineLinks names={vms} />
       </Cell>
       <Cell>
         {lastScan ? <RelativeTime at={lastScan.at} /> : <span className="text-faint">never</span>}
@@ -223,13 +223,7 @@ const VolumeRow = ({ name, node, state, owner, sizeBytes, virtualBytes, base }: 
       <ToneMark tone={state === 'missing' ? 'critical' : state === 'appeared' ? 'info' : 'ok'}>{state === 'appeared' ? 'new' : state}</ToneMark>
     </Cell>
     <Cell>
-      {owner === null ? (
-        <span className="text-faint">unknown</span>
-      ) : owner.kind === 'machine' ? (
-        <MachineLink name={owner.name} />
-      ) : (
-        `${owner.kind} ${owner.name}`
-      )}
+      {owner === null ? <span className="text-faint">unknown</span> : owner.kind === 'vm' ? <MachineLink name={owner.name} /> : `${owner.kind} ${owner.name}`}
     </Cell>
     <Cell>
       <span className="whitespace-nowrap">{node ?? 'shared'}</span>

@@ -42,7 +42,7 @@ export const JobDetails = ({ job, isQueuePaused, refusal, onNews, onGone }: JobD
             <ProgressBar label="Progress" percent={job.progress.percent} />
             <p className="text-xs text-soft tabular-nums">
               {job.progress.percent !== null && `${Math.round(job.progress.percent)}% `}
-              {job.progress.words}
+              {job.progress.message}
             </p>
           </div>
         )}

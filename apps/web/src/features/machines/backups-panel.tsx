@@ -129,7 +129,7 @@ type RowProps = { readonly backup: VmBackup; readonly isNamed: boolean; readonly
 const BackupRow = ({ backup, isNamed, onDeed }: RowProps) => {
   const refusal = useFrame().refusalFor('operator');
   const restoreRefusal = useFrame().refusalFor(backup.isAuthenticated ? 'operator' : 'admin');
-  const { vm, takenAt, place, proof } = backup;
+  const { vm, takenAt, place, verification } = backup;
   const name = `backup of ${vm} from ${takenAt.slice(0, 16).replace('T', ' ')} UTC`;
   return (
     <tr>
@@ -147,16 +147,16 @@ const BackupRow = ({ backup, isNamed, onDeed }: RowProps) => {
       </Cell>
       <Cell>
         <span className="block min-w-32">
-          {place.kind === 'node' ? `Pool ${place.pool} on ${place.node}` : `Object store (S3)${place.isSealed ? ', encrypted' : ''}`}
+          {place.kind === 'node' ? `Pool ${place.pool} on ${place.node}` : `Object store (S3)${place.isEncrypted ? ', encrypted' : ''}`}
         </span>
       </Cell>
       <Cell>
         <VerificationMark backup={backup} />
-        {proof && <span className="block min-w-48 text-xs text-soft">{beginSentence(proof.words)}</span>}
-        {proof?.consoleText && (
+        {verification && <span className="block min-w-48 text-xs text-soft">{beginSentence(verification.message)}</span>}
+        {verification?.consoleText && (
           <details className="text-xs">
             <summary className="w-fit rounded-sm py-1 text-soft select-none">Console output</summary>
-            <pre className="max-w-xl font-mono whitespace-pre-wrap wrap-anywhere">{proof.consoleText}</pre>
+            <pre className="max-w-xl font-mono whitespace-pre-wrap wrap-anywhere">{verification.consoleText}</pre>
           </details>
         )}
       </Cell>
@@ -175,7 +175,7 @@ const BackupRow = ({ backup, isNamed, onDeed }: RowProps) => {
 };
 
 /** Shows the result of a backup's boot test. */
-export const VerificationMark = ({ backup: { proof } }: { readonly backup: VmBackup }) => {
-  if (proof === null) return <ToneMark tone="neutral">not verified</ToneMark>;
-  return proof.isGood ? <ToneMark tone="ok">verified</ToneMark> : <ToneMark tone="critical">verification failed</ToneMark>;
+export const VerificationMark = ({ backup: { verification } }: { readonly backup: VmBackup }) => {
+  if (verification === null) return <ToneMark tone="neutral">not verified</ToneMark>;
+  return verification.passed ? <ToneMark tone="ok">verified</ToneMark> : <ToneMark tone="critical">verification failed</ToneMark>;
 };

@@ -31,7 +31,7 @@ type Kind = VmConsoleInput['kind'];
 
 /** Why it cannot be had now; null: it can. */
 const whyNot = (vm: Vm, kind: Kind): string | null => {
-  const isComing = vm.state === 'unknown' || (kind === 'screen' && (isOff(vm) || vm.state === 'starting'));
+  const isComing = vm.state === 'unknown' || (kind === 'vnc' && (isOff(vm) || vm.state === 'starting'));
   if (!isComing) return null;
   if (vm.task) return `${doingOf(vm.task.kind)}…`;
   return vm.state === 'unknown'

@@ -69,14 +69,10 @@ export const ImagesPanel = () => {
 };
 
 const ImageRow = ({ image, refusal, onDelete }: { readonly image: Image; readonly refusal: string | null; readonly onDelete: () => void }) => {
-  const { name, format, sizeBytes, virtualBytes, machines, createdAt } = image;
+  const { name, format, sizeBytes, virtualBytes, vms, createdAt } = image;
   const [word, tone] = PHASES[image.phase];
   const isBuiltIn = image.file === null && createdAt === null;
-  const obstacle = isBuiltIn
-    ? 'Built-in images cannot be deleted.'
-    : machines.length > 0
-      ? `The image is used by ${formatPlural(machines.length, 'VM')}.`
-      : null;
+  const obstacle = isBuiltIn ? 'Built-in images cannot be deleted.' : vms.length > 0 ? `The image is used by ${formatPlural(vms.length, 'VM')}.` : null;
   return (
     <tr>
       <RowHead>
@@ -94,7 +90,7 @@ const ImageRow = ({ image, refusal, onDelete }: { readonly image: Image; readonl
         {virtualBytes !== null && <span className="block text-xs whitespace-nowrap text-soft">{formatBytes(virtualBytes)} virtual size</span>}
       </Cell>
       <Cell>
-        <MachineLinks names={machines} />
+        <MachineLinks names={vms} />
       </Cell>
       <Cell>
         <span className="whitespace-nowrap">{createdAt === null ? 'built-in' : <RelativeTime at={createdAt} />}</span>

@@ -74,7 +74,7 @@ export const MachineView = ({ name, made, charts }: MachineViewProps) => {
           <PageTabs label="VM sections" tabs={TABS.map(([one, label]) => ({ href: machineAddress(name, one), label, isCurrent: one === tab }))} />
           {tab === 'summary' && <VmSummary vm={vm} signIn={made?.signIn} />}
           {(tab === 'console' || tab === 'screen') && (
-            <ConsolePanel key={`${vm.id} ${tab}`} vm={vm} kind={tab === 'screen' ? 'screen' : 'serial'} signIn={made?.signIn} />
+            <ConsolePanel key={`${vm.id} ${tab}`} vm={vm} kind={tab === 'screen' ? 'vnc' : 'serial'} signIn={made?.signIn} />
           )}
           {tab === 'metrics' && charts(vm)}
           {tab === 'hardware' && <DetailsPanels vm={vm} />}

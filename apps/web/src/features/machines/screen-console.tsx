@@ -16,7 +16,7 @@ export const ScreenConsole = ({ ref, ...props }: ConsoleProps & { readonly ref: 
   const host = useRef<HTMLDivElement>(null);
   const viewer = useRef<Rfb | null>(null);
   useImperativeHandle(ref, () => ({ sendCtrlAltDel: () => viewer.current?.sendCtrlAltDel() }));
-  useConsole(props, 'screen', (socket) => {
+  useConsole(props, 'vnc', (socket) => {
     if (!host.current) return () => undefined;
     const made = Object.assign(new Rfb(host.current, socket), { scaleViewport: true, background: 'transparent' });
     const canvas = host.current.querySelector('canvas');

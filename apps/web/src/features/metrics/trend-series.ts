@@ -26,7 +26,7 @@ export const buildTrendCharts = ({ from, stepSeconds, count, replicas }: TrendsO
     ...{ id, title, times, isPast, ...UNITS[unit] },
     meaning: `${meaning}. Each point is the ${OF_MANY[ofMany]} of its interval.`,
     isLowWorse: ofMany === 'least',
-    lines: replicas.map(({ replica, figures }) => ({ key: replica, label: replica, values: times.map((_, step) => figures?.[id]?.[step] ?? null) })),
+    lines: replicas.map(({ replica, metrics }) => ({ key: replica, label: replica, values: times.map((_, step) => metrics?.[id]?.[step] ?? null) })),
   }));
 };
 

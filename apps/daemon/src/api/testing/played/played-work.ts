@@ -83,7 +83,7 @@ const pastJobs = (): readonly Job[] => {
       attempts: 1,
       payload: { command: 'reindex' },
       startedAt: ago(1),
-      progress: { percent: 62, words: '31 of 50 shelves' },
+      progress: { percent: 62, message: '31 of 50 shelves' },
       history: [attempt(1, 'running')],
     },
     retrying: {

@@ -38,7 +38,7 @@ const imageView = (image: Image): string =>
     ['SHA-256', image.sha256],
     ['File', image.file ?? 'none (built-in image)'],
     ['Source URL', image.url && oneLine(image.url)],
-    ['Used by VMs', image.machines.join(', ') || 'none'],
+    ['Used by VMs', image.vms.join(', ') || 'none'],
     ['Job', image.jobId],
   ]);
 
@@ -55,7 +55,7 @@ const listCommand: AddCommand = (run) =>
             { title: 'SIZE', cell: ({ sizeBytes }) => sizeOf(sizeBytes), align: 'right' },
             { title: 'VIRTUAL SIZE', cell: ({ virtualBytes }) => sizeOf(virtualBytes), align: 'right' },
             { title: 'SHA-256', cell: ({ sha256 }) => sha256.slice(0, 12), extra: 1 },
-            { title: 'VMS', cell: ({ machines }) => String(machines.length), align: 'right' },
+            { title: 'VMS', cell: ({ vms }) => String(vms.length), align: 'right' },
             { title: 'CREATED BY', cell: ({ createdBy }) => createdBy ?? '-', isWideOnly: true },
             { title: 'SOURCE', cell: ({ url, file }) => url ?? file ?? 'built in', isWideOnly: true },
           ],

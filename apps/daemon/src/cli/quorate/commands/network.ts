@@ -21,12 +21,12 @@ const COLUMNS: readonly Column<Network>[] = [
   { title: 'NAME', cell: ({ name }) => name },
   { title: 'TYPE', cell: kindOf },
   { title: 'SUBNET', cell: ({ cidr }) => cidr ?? 'external DHCP' },
-  { title: 'VMS', cell: ({ machines }) => String(machines.length), align: 'right' },
+  { title: 'VMS', cell: ({ vms }) => String(vms.length), align: 'right' },
   { title: 'GATEWAY', cell: ({ gateway }) => gateway ?? '-', isWideOnly: true },
   { title: 'DNS', cell: ({ dns }) => dns.join(',') || '-', isWideOnly: true },
   { title: 'BRIDGE MISSING ON', cell: (network) => lacking(network).join(', ') },
 ];
-const CARD_COLUMNS: readonly Column<Network['machines'][number]>[] = [
+const CARD_COLUMNS: readonly Column<Network['vms'][number]>[] = [
   { title: 'VM', cell: ({ name }) => name },
   { title: 'NODE', cell: ({ node }) => node },
   { title: 'ADDRESS', cell: ({ address }) => address ?? '' },
@@ -41,7 +41,7 @@ const rulesView = ({ type, rules }: Network): string => {
 };
 
 const networkView = (network: Network, { terminal }: Session): string => {
-  const { name, cidr, range, gateway, dns, machines } = network;
+  const { name, cidr, range, gateway, dns, vms } = network;
   const facts = pairs([
     ['Name', name],
     ['Type', kindOf(network)],
@@ -51,7 +51,7 @@ const networkView = (network: Network, { terminal }: Session): string => {
     ['DNS servers', dns.join(', ') || null],
     ['Bridge missing on', lacking(network).join(', ') || null],
   ]);
-  const connected = machines.length === 0 ? 'No VMs are connected to this network.\n' : table(CARD_COLUMNS, machines, terminal);
+  const connected = vms.length === 0 ? 'No VMs are connected to this network.\n' : table(CARD_COLUMNS, vms, terminal);
   return `${facts}\n${rulesView(network)}\n${connected}`;
 };
 

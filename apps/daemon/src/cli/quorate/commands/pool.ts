@@ -60,7 +60,7 @@ const listView = (pools: readonly Pool[], session: Session): string => {
       { title: 'VOLUMES', cell: ({ on }) => String(on.volumes ?? '-'), align: 'right' },
       { title: 'LAST SCAN', cell: ({ pool }) => scanOf(pool, session), extra: 2 },
       { title: 'CAPACITY', cell: ({ on }) => sizeOf(on.totalBytes), align: 'right', isWideOnly: true },
-      { title: 'VMS', cell: ({ pool }) => pool.machines.join(',') || '-', isWideOnly: true },
+      { title: 'VMS', cell: ({ pool }) => pool.vms.join(',') || '-', isWideOnly: true },
       { title: 'STATE', cell: ({ on }) => stateOf(on) },
     ],
     rows,

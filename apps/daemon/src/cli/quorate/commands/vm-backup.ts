@@ -28,11 +28,11 @@ const UNAUTHENTICATED_HEADING =
 
 const waiting = (command: Command): Command => command.option(...NO_WAIT);
 const placeOf = ({ place }: VmBackup): string =>
-  place.kind === 'node' ? `node ${place.node}, pool ${place.pool}` : `object store${place.isSealed ? ', encrypted' : ''}`;
+  place.kind === 'node' ? `node ${place.node}, pool ${place.pool}` : `object store${place.isEncrypted ? ', encrypted' : ''}`;
 const backupOf = (client: QuorateClient, id: string) => client.ask(VmBackupSchema, (api, at) => api.vmBackups.get.query({ id }, at));
 
 const backupView = (backup: VmBackup, { terminal }: Session): string => {
-  const { id, vm, takenAt, takenBy, wasRunning, sizeBytes, proof } = backup;
+  const { id, vm, takenAt, takenBy, wasRunning, sizeBytes, verification } = backup;
   return pairs([
     ['ID', id],
     ['VM', `${vm} (${wasRunning ? 'running' : 'stopped'} during the backup)`],
@@ -40,7 +40,12 @@ const backupView = (backup: VmBackup, { terminal }: Session): string => {
     ['Location', placeOf(backup)],
     ['Authenticated', backup.isAuthenticated ? 'yes' : 'NO (the manifest has no valid signature from this cluster)'],
     ['Size', bytes(sizeBytes)],
-    ['Verification', proof === null ? 'not verified' : `${proof.isGood ? 'passed' : 'FAILED'} ${ago(proof.at, terminal.now())}: ${oneLine(proof.words)}`],
+    [
+      'Verification',
+      verification === null
+        ? 'not verified'
+        : `${verification.passed ? 'passed' : 'FAILED'} ${ago(verification.at, terminal.now())}: ${oneLine(verification.message)}`,
+    ],
   ]);
 };
 
@@ -72,8 +77,8 @@ const takeCommand: AddCommand = (run) =>
     .option('--pool <pool>', 'storage pool to store the backup in (default: "local")')
     .option('--no-verify', 'skip the boot test')
     .action(
-      run(async (session, { wait, to, node, pool, verify: prove }: Placed & Pick<TakeVmBackupInput, 'to'> & { readonly verify: boolean }, [vm = '']) => {
-        const input = checkInput(TakeVmBackupInputSchema, { vm, to, node, pool, prove }, 'vm backup create');
+      run(async (session, { wait, to, node, pool, verify }: Placed & Pick<TakeVmBackupInput, 'to'> & { readonly verify: boolean }, [vm = '']) => {
+        const input = checkInput(TakeVmBackupInputSchema, { vm, to, node, pool, verify }, 'vm backup create');
         await runOn(session, wait, (api, at) => api.vmBackups.create.mutate(input, at));
       }),
     );
@@ -93,7 +98,7 @@ const listCommand: AddCommand = (run) =>
               { title: 'CREATED', cell: ({ takenAt }) => ago(takenAt, session.terminal.now()) },
               { title: 'SIZE', cell: ({ sizeBytes }) => bytes(sizeBytes), align: 'right', extra: 1 },
               { title: 'LOCATION', cell: placeOf },
-              { title: 'VERIFICATION', cell: ({ proof }) => (proof === null ? 'not verified' : proof.isGood ? 'passed' : 'FAILED') },
+              { title: 'VERIFICATION', cell: ({ verification }) => (verification === null ? 'not verified' : verification.passed ? 'passed' : 'FAILED') },
               { title: 'VM STATE', cell: ({ wasRunning }) => (wasRunning ? 'running' : 'stopped'), isWideOnly: true },
               { title: 'CREATED BY', cell: ({ takenBy }) => takenBy, isWideOnly: true },
             ],
@@ -114,7 +119,7 @@ const showCommand: AddCommand = (run) =>
       run(async (session, _options, [id = '']) => {
         checkInput(OneVmBackupSchema, { id }, 'vm backup show');
         const backup = await backupOf(await session.connect(), id);
-        const lines = (backup.proof?.consoleText ?? '').split('\n').filter((line) => line !== '');
+        const lines = (backup.verification?.consoleText ?? '').split('\n').filter((line) => line !== '');
         show(session, backup, () => backupView(backup, session) + lines.map((line) => `  | ${oneLine(line)}\n`).join(''));
       }),
     );

@@ -34,7 +34,7 @@ export const metricsView = ({ replica, stepSeconds, quotaBytes, points }: Metric
 export const trendsView = ({ from, stepSeconds, count, replicas }: TrendsOutput): string => {
   const formats = { percent: (value: number) => `${Math.round(value)} %`, count: (value: number) => value.toFixed(1), bytes, ms };
   const rows = TREND_FIGURES.flatMap(({ id, title, unit }) => {
-    const lines = replicas.flatMap(({ replica, figures }) => (figures === null ? [] : [{ replica, values: figures[id] ?? [] }]));
+    const lines = replicas.flatMap(({ replica, metrics }) => (metrics === null ? [] : [{ replica, values: metrics[id] ?? [] }]));
     const scale = lines.flatMap(({ values }) => values);
     return lines.map((line, place) => ({ ...line, title: place === 0 ? title : '', format: formats[unit], scale }));
   });
