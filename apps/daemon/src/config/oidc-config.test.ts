@@ -58,7 +58,7 @@ describe('the configuration of the identity provider', () => {
   it('refuses both forms of the secret and an issuer without TLS, and shows no secret', async () => {
     const text = await refusal(`${OIDC.replace('https:', 'http:')}    client_secret_path: /etc/secret\n    default_role: viewer\n`);
     expect(text).toContain('quorate.yaml:3 access.oidc.issuer = "http://id.example.com": must use https');
-    expect(text).toContain('quorate.yaml:5 access.oidc.client_secret = (hidden): must not be given beside access.oidc.client_secret_path');
+    expect(text).toContain('quorate.yaml:5 access.oidc.client_secret = (hidden): cannot be set together with access.oidc.client_secret_path');
     expect(text).not.toContain('hunter2');
   });
 

@@ -139,11 +139,11 @@ describe.skipIf(qemuHere === null)('pools and images of a replica that is a node
 
   it('keeps image and pool while a machine has them, and misses its disk', async () => {
     await done('vms.create', { name: 'web1', image: 'base', pool: 'fast', nics: [], start: false });
-    expect(await volumes()).toEqual(['image base present', 'machine web1 present', 'machine web1 present']);
+    expect(await volumes()).toEqual(['image base present', 'vm web1 present', 'vm web1 present']);
     await expect(tell('images.delete', { name: 'base', confirm: 'base' })).rejects.toThrow(/IN_USE/);
     await expect(tell('pools.delete', { name: 'fast', confirm: 'fast' })).rejects.toThrow(/IN_USE/);
     renameSync(join(path, readdirSync(path).find((name) => /^web1.*disk0/.test(name)) ?? ''), join(path, 'kept.qcow2'));
-    expect(await volumes()).toEqual(['image base present', 'kept.qcow2 appeared', 'machine web1 present', 'machine web1 missing']);
+    expect(await volumes()).toEqual(['image base present', 'kept.qcow2 appeared', 'vm web1 present', 'vm web1 missing']);
     await done('vms.delete', { name: 'web1', confirm: 'web1' });
   });
 

@@ -53,12 +53,12 @@ describe('the OpenAPI document', () => {
       'get /v1/ca/successor',
       'get /v1/session/start',
       'post /v1/session',
-      'post /v1/session/transfer',
       'post /v1/session/oidc/finish',
       'post /v1/session/oidc/start',
       'post /v1/session/passkey/finish',
       'post /v1/session/passkey/start',
       'post /v1/session/setup',
+      'post /v1/session/transfer',
     ]);
   });
 
@@ -71,7 +71,7 @@ describe('the OpenAPI document', () => {
     const own = document.paths['/v1/jobs/{id}']?.['get'];
     const alias = document.paths['/v1/tasks/{id}']?.['get'];
     expect([own?.operationId, alias?.operationId]).toEqual(['jobs.show', 'jobs.show:tasks']);
-    expect(alias).toMatchObject({ description: expect.stringContaining('The same as GET /v1/jobs/{id}.') });
+    expect(alias).toMatchObject({ description: expect.stringContaining('Alias of GET /v1/jobs/{id}.') });
     expect({ ...alias, operationId: '', description: '' }).toEqual({ ...own, operationId: '', description: '' });
     expect(Object.keys(document.paths['/v1/tasks'] ?? {}).sort()).toEqual(['get', 'post']);
   });

@@ -116,7 +116,7 @@ it('tells the window of writes and the jobs, under the names of the specificatio
   expect(lineOf(text, 'quorate_write_refused_total ')).toMatch(/ 1$/);
   expect(lineOf(text, 'quorate_jobs{queue="mail",phase="succeeded"}')).toMatch(/ 40$/);
   expect(lineOf(text, 'quorate_jobs_running ')).toMatch(/ 5$/);
-  for (const name of ['queue_size', 'work_timer', 'window_size']) expect(text).toMatch(new RegExp(`^# HELP quorate_write_\\w+ ${name}:`, 'm'));
+  for (const name of ['queue_size', 'work_timer', 'window_size']) expect(text).toMatch(new RegExp(`^# HELP quorate_write_\\w+ .*\\(${name}\\)`, 'm'));
 });
 
 it('has every figure that the alerts and the dashboard of deploy/monitoring ask for', async () => {

@@ -23,7 +23,7 @@ type Nodes = { readonly node: string[] };
 
 const NAME = ['<pool>', 'name of the storage pool'] as const;
 
-const OWNER_KINDS = { machine: 'VM', image: 'image', backup: 'backup' } as const;
+const OWNER_KINDS = { vm: 'VM', image: 'image', backup: 'backup' } as const;
 
 const withNodes = (command: Command): Command =>
   command.requiredOption('--node <node>', "node that has the pool's directory; repeat the option for each node", (node, before: string[] | undefined) => [
