@@ -186,7 +186,7 @@ describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_
     await checkKeysAndFile('old-undo');
     const { job, fence } = await claimJob();
     // The cluster still runs the earlier release, in which `workers.release` had this name.
-    await first().tell('workers.release', { id: workerId, jobId: job.id, fence });
+    await first().tell('workers.handBack', { id: workerId, jobId: job.id, fence });
     expect(BigInt((await claimJob()).fence)).toBeLessThan(highest.fence);
   });
 

@@ -1,5 +1,5 @@
 /** Jobs as the API, the command line and the page see them. */
-import { currentErrorCode } from '../versions/legacy-names';
+import { currentErrorCode, withCurrentProgressNames } from '../versions/legacy-names';
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { DurationSchema } from '../config/duration';
@@ -107,7 +107,7 @@ export const JobSchema = z.object({
   /** It is ready, and nobody can run it: no worker takes its kind, or its replica is no member. */
   isStranded: z.boolean().optional(),
   /** Percentage and status message. Null if the handler reports no progress. */
-  progress: z.object({ percent: z.number().min(0).max(100).nullable(), message: z.string() }).nullable(),
+  progress: z.preprocess(withCurrentProgressNames, z.object({ percent: z.number().min(0).max(100).nullable(), message: z.string() })).nullable(),
   result: JsonSchema.nullable(),
   error: JobErrorSchema.nullable(),
   /** Newest last; the last ten. */

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { CreateApiTokenInputSchema } from '../api/access';
+import { JobSchema } from '../api/jobs';
 import { AppError } from '../errors/app-error';
 import { errorTable, isErrorCode } from '../errors/codes';
 import { ProblemSchema, toProblem } from '../errors/problem';
@@ -43,6 +44,10 @@ describe('legacy names', () => {
   it('reads a join check from 0.3.2', () => {
     const check = { id: 'clock', side: 'cluster', verdict: 'fail', detail: '', fix: '', code: 'JOIN_CLOCK_OFF' };
     expect(JoinCheckSchema.parse(check).code).toBe('JOIN_CLOCK_SKEW');
+  });
+
+  it('reads the progress of a job from 0.3.2', () => {
+    expect(JobSchema.shape.progress.parse({ percent: 40, words: 'copying' })).toEqual({ percent: 40, message: 'copying' });
   });
 
   it('accepts the legacy scope for a new API token', () => {

@@ -92,3 +92,6 @@ const renameKeys = (value: unknown, rename: (key: string) => string): unknown =>
 /** Renames the keys of an object that is indexed by backup rule. Any other value is returned unchanged. */
 export const withCurrentRuleNames = (rules: unknown): unknown => renameKeys(rules, (key) => toCurrent(BACKUP_RULES, key));
 export const withLegacyRuleNames = (rules: unknown): unknown => renameKeys(rules, (key) => toLegacy(BACKUP_RULES, key));
+
+/** Lets the CLI wait for a job on a replica that still runs 0.3.2, whose API returns the progress message as `words`. */
+export const withCurrentProgressNames = (progress: unknown): unknown => renameKeys(progress, (key) => (key === 'words' ? 'message' : key));
