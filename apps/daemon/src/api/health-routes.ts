@@ -81,7 +81,9 @@ const CHECKED_ROUTES: readonly HealthRoute[] = [
     summary: 'Check whether this replica is active and should receive traffic for the virtual IP',
     badStatus: 503,
     judge: (health) =>
-      health.isActive === true ? judgeReady(health) : { ok: false, reason: (health.ready ? null : health.reason) ?? 'this replica is not the active replica for the virtual IP' },
+      health.isActive === true
+        ? judgeReady(health)
+        : { ok: false, reason: (health.ready ? null : health.reason) ?? 'this replica is not the active replica for the virtual IP' },
     responses: { 200: 'The check passed. At most one replica returns this status.', 503: 'The replica is not active, or `virtual_ip` is not configured.' },
   },
   {

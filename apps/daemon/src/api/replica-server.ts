@@ -5,7 +5,6 @@
  * anew for every request. Nothing else is served.
  */
 
-import { withLegacyErrorCodes } from '@quorate/core/versions/legacy-names';
 import { constants } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 import { SnapshotNameSchema } from '@quorate/core/api/backups';
@@ -44,6 +43,7 @@ import {
   UndoRequestSchema,
   UndoResponseSchema,
 } from '@quorate/core/join/wire';
+import { withLegacyErrorCodes } from '@quorate/core/versions/legacy-names';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { Logger } from '../kit/logger';
@@ -130,10 +130,10 @@ export const createReplicaServer = async (given: ReplicaServerDeps): Promise<Tcp
 
 /** Replicas, joining hosts and nodes that run 0.3.2 act on error codes, so errors and join checks carry the legacy codes. */
 const sendLegacyErrorCodes = (fastify: FastifyInstance): void => {
-  fastify.addHook('onSend', (_request, reply, payload, done) => {
-    if (!String(reply.getHeader('content-type')).includes('json')) return done(null, payload);
-    if (Buffer.isBuffer(payload)) return done(null, Buffer.from(withLegacyErrorCodes(payload.toString())));
-    done(null, typeof payload === 'string' ? withLegacyErrorCodes(payload) : payload);
+  fastify.addHook('onSend', async (_request, reply, payload) => {
+    if (!String(reply.getHeader('content-type')).includes('json')) return payload;
+    if (Buffer.isBuffer(payload)) return Buffer.from(withLegacyErrorCodes(payload.toString()));
+    return typeof payload === 'string' ? withLegacyErrorCodes(payload) : payload;
   });
 };
 
@@ -280,7 +280,8 @@ const addUndoRoute = (fastify: FastifyInstance, deps: Serving, failures: Failure
 /** Refuses an address that showed too many wrong tokens before its next one is even looked at; each look costs a read in the store. */
 const withTokenLimit = async <T>(request: FastifyRequest, failures: FailureCount, act: () => Promise<T>): Promise<T> => {
   const retryAfterSeconds = await failures.peek(request);
-  if (retryAfterSeconds !== null) throw new AppError('RATE_LIMITED', { message: 'too many invalid join tokens from this IP address', data: { retryAfterSeconds } });
+  if (retryAfterSeconds !== null)
+    throw new AppError('RATE_LIMITED', { message: 'too many invalid join tokens from this IP address', data: { retryAfterSeconds } });
   try {
     return await act();
   } catch (error) {

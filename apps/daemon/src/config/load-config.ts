@@ -4,7 +4,7 @@
  * Everything that is wrong is found at once and refused together, each with file, line, key, value and rule. Nothing is corrected
  * silently: an unknown key or variable is a mistyped one.
  */
-import { applyRenamedKeys } from './renamed-keys';
+
 import { readFile } from 'node:fs/promises';
 import { checkRules } from '@quorate/core/config/rules';
 import { type Config, ConfigSchema } from '@quorate/core/config/schema';
@@ -13,6 +13,7 @@ import { type ConfigOrigin, type ConfigProblem, configInvalid, describeProblem }
 import type { Environment } from './environment';
 import { type Override, overlayEnvironment, overlayFlags } from './overlay';
 import { checkPaths } from './paths';
+import { applyRenamedKeys } from './renamed-keys';
 import { toSchemaProblems } from './schema-problems';
 import { getAt, isTree, keysOf, type Tree, without, withValue } from './tree';
 import { readYaml, type YamlSource } from './yaml-source';

@@ -81,7 +81,8 @@ const isCommandVariable = (variable: string): boolean => [...COMMAND_VARIABLES, 
 
 const unknown = (variable: string, candidates: readonly string[]): ConfigProblem => {
   const guess = nearest(variable, candidates);
-  const rule = guess === null ? 'unknown environment variable; unset it, because the prefix QUORATE_ is reserved' : `unknown environment variable; did you mean ${guess}?`;
+  const rule =
+    guess === null ? 'unknown environment variable; unset it, because the prefix QUORATE_ is reserved' : `unknown environment variable; did you mean ${guess}?`;
   return describeProblem({ key: '', value: undefined, rule, isSecret: false }, { from: 'environment', variable }, null);
 };
 

@@ -2,12 +2,13 @@
  * Many exchanges over one connection, begun by either end: a request, progress, and an answer or a stream. It knows no names and no schemas of them.
  * Why not HTTP/2: docs/decisions/0013.
  */
-import { formatBytes } from '@quorate/core/text/format';
-import { currentErrorCode, legacyErrorCode } from '@quorate/core/versions/legacy-names';
+
 import { Duplex } from 'node:stream';
 import type { Progress } from '@quorate/core/compute/link';
 import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
+import { formatBytes } from '@quorate/core/text/format';
+import { currentErrorCode, legacyErrorCode } from '@quorate/core/versions/legacy-names';
 import { z } from 'zod';
 import { exchangeFrames, FRAME_MAX_BYTES, type Frame, type SendFrame } from './wire-frames';
 import { createWireStream, joinStreams } from './wire-stream';

@@ -1,6 +1,6 @@
-import { legacyHealthCode } from '@quorate/core/versions/legacy-names';
 import { type ChannelRow, ChannelRowSchema, type MuteRow, MuteRowSchema } from '@quorate/core/alerts/channel';
 import { findingKey, type Incident, IncidentSchema } from '@quorate/core/alerts/incident';
+import { legacyHealthCode } from '@quorate/core/versions/legacy-names';
 import type { EtcdClient, Op } from '../etcd/api';
 import { confirmedRead } from './confirmed-read';
 import { keys, keysIn } from './keys';

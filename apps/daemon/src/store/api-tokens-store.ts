@@ -1,5 +1,5 @@
-import { legacyScope } from '@quorate/core/versions/legacy-names';
 import { RoleSchema, ScopeSchema } from '@quorate/core/access/role';
+import { legacyScope } from '@quorate/core/versions/legacy-names';
 import { z } from 'zod';
 import type { EtcdClient } from '../etcd/api';
 import { confirmedRead } from './confirmed-read';

@@ -1,8 +1,9 @@
 /** The one policy of backups that holds for the whole cluster. Absent: each replica goes by its configuration file. */
-import { withLegacyRuleNames } from '@quorate/core/versions/legacy-names';
+
 import { type BackupPolicyRow, BackupPolicyRowSchema } from '@quorate/core/backup/catalogue';
 import { type BackupRules, BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import { AppError } from '@quorate/core/errors/app-error';
+import { withLegacyRuleNames } from '@quorate/core/versions/legacy-names';
 import type { Compare, EtcdClient, KeyValue } from '../etcd/api';
 import { confirmedRead } from './confirmed-read';
 import { keys } from './keys';

@@ -2,8 +2,9 @@
  * What the cluster knows of snapshots: a record for each file on each replica, how backups go on each replica, and files that a replica shall delete
  * when it comes back. Records of a replica are written by that replica alone, but by several of its parts: each change compares what it has read.
  */
-import { withLegacyRuleNames } from '@quorate/core/versions/legacy-names';
+
 import { type BackupState, BackupStateSchema, type CatalogueRecord, CatalogueRecordSchema } from '@quorate/core/backup/catalogue';
+import { withLegacyRuleNames } from '@quorate/core/versions/legacy-names';
 import { z } from 'zod';
 import type { Compare, EtcdClient, KeyValue } from '../etcd/api';
 import { confirmedRead } from './confirmed-read';

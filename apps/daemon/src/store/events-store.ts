@@ -1,6 +1,6 @@
-import { currentEventType, legacyEventType } from '@quorate/core/versions/legacy-names';
 import { keyAfter, laterOf } from '@quorate/core/browse/key-order';
 import { EventSchema, type QuorateEvent } from '@quorate/core/events/event';
+import { currentEventType, legacyEventType } from '@quorate/core/versions/legacy-names';
 import type { EtcdClient, KeyValue, Op, WatchBatch } from '../etcd/api';
 import { confirmedRead } from './confirmed-read';
 import { keys } from './keys';

@@ -1,11 +1,12 @@
 /** The indexes of the three logs that are too long to be gone through: which keys each is of, and what it tells in the terms of that log's list. */
-import { searchTextOfEvent } from './events-store';
+
 import { laterOf } from '@quorate/core/browse/key-order';
 import { idInPage, newestFirst } from '@quorate/core/jobs/job-id';
 import { shownPayload } from '@quorate/core/jobs/payload-secrets';
 import type { JobPhase } from '@quorate/core/jobs/phase';
 import { PAGE_JOBS } from '@quorate/core/jobs/slots';
 import type { KeyValue } from '../etcd/api';
+import { searchTextOfEvent } from './events-store';
 import { seeJob, seeOver } from './jobs-records';
 import { keys } from './keys';
 import { textIn } from './records';

@@ -1,6 +1,6 @@
-import { legacyEventType } from '@quorate/core/versions/legacy-names';
 import { MemberIdSchema } from '@quorate/core/cluster/member';
 import { EventSchema, type QuorateEvent } from '@quorate/core/events/event';
+import { legacyEventType } from '@quorate/core/versions/legacy-names';
 import { z } from 'zod';
 import type { Compare, EtcdClient, Op } from '../etcd/api';
 import { endCertificates } from './ended-certificates-store';

@@ -2,8 +2,9 @@
  * Who may do what. A role is a rung of one ladder: each may do all that the rungs below it may. A scope narrows an API token to some
  * nouns; a person's session has no scopes.
  */
-import { currentScope } from '../versions/legacy-names';
+
 import { z } from 'zod';
+import { currentScope } from '../versions/legacy-names';
 
 /** From least to most: reads everything but secrets · runs the cluster · also grants access. */
 export const ROLES = ['viewer', 'operator', 'admin'] as const;

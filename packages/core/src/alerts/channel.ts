@@ -1,7 +1,8 @@
 /** Where alerts go, and which of them go there now. Pure. */
-import { currentHealthCode } from '../versions/legacy-names';
+
 import { z } from 'zod';
 import { SeveritySchema } from '../health/condition';
+import { currentHealthCode } from '../versions/legacy-names';
 import { type AlertState, type Incident, isAtLeast } from './incident';
 
 export const CHANNEL_KINDS = ['webhook', 'slack', 'ntfy', 'mail'] as const;

@@ -4,13 +4,14 @@
  * Every change is a `Step` that applies to one state of the record and to no other. So steps that were noted without a quorum can be written later, and by
  * several replicas, and each happens once.
  */
-import { currentHealthCode, legacyHealthCode } from '../versions/legacy-names';
+
 import { z } from 'zod';
 import type { ClusterStatus } from '../api/cluster';
 import { isUp, type Member } from '../cluster/member';
 import { restartingNow } from '../cluster/safety';
 import type { EventType } from '../events/event';
 import { type Condition, ConditionSchema, type Severity } from '../health/condition';
+import { currentHealthCode, legacyHealthCode } from '../versions/legacy-names';
 
 export const AlertStateSchema = z.enum(['raised', 'resolved']);
 export type AlertState = z.infer<typeof AlertStateSchema>;

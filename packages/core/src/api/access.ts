@@ -42,7 +42,12 @@ export const CreateUserInputSchema = z.object({
   userName: UserNameSchema,
   displayName: DisplayNameSchema.optional(),
   role: RoleSchema,
-  password: z.string().min(1).max(256).optional().describe('Initial password. If omitted, a password is generated and returned once. The user must change it at first sign-in.'),
+  password: z
+    .string()
+    .min(1)
+    .max(256)
+    .optional()
+    .describe('Initial password. If omitted, a password is generated and returned once. The user must change it at first sign-in.'),
 });
 export type CreateUserInput = z.output<typeof CreateUserInputSchema>;
 /** The only answer that carries a password, and only one that was made for the user. */
@@ -60,7 +65,10 @@ export const UserIdInputSchema = z.object({ id: userId });
 export const RemoveUserInputSchema = z.object({ id: userId, ifMatch });
 export const ResetPasswordInputSchema = z.object({
   id: userId,
-  removeSecondFactor: z.boolean().default(false).describe('Also disable two-factor authentication, for a user who lost the authenticator app and the recovery codes.'),
+  removeSecondFactor: z
+    .boolean()
+    .default(false)
+    .describe('Also disable two-factor authentication, for a user who lost the authenticator app and the recovery codes.'),
 });
 
 /** `POST /v1/account/password`: of the caller. Ends all other sessions of the user. */

@@ -23,7 +23,9 @@ const MailboxSchema = z
   .regex(/^[\w.+=-]+@[A-Za-z0-9.-]+$/, 'must be an email address such as name@example.com');
 
 export const PutChannelInputSchema = ChannelInputSchema.extend({
-  kind: ChannelKindSchema.describe('Channel type: "webhook" (signed JSON), "slack" (also for Mattermost and Rocket.Chat), "ntfy" (an ntfy topic) or "mail" (SMTP).'),
+  kind: ChannelKindSchema.describe(
+    'Channel type: "webhook" (signed JSON), "slack" (also for Mattermost and Rocket.Chat), "ntfy" (an ntfy topic) or "mail" (SMTP).',
+  ),
   url: z
     .url({ protocol: /^(https?|smtps?)$/, error: 'must be a URL that starts with https://, http://, smtp:// or smtps://' })
     .max(2_048)
@@ -41,7 +43,9 @@ export const PutChannelInputSchema = ChannelInputSchema.extend({
   from: MailboxSchema.optional().describe('Sender address of an email channel.'),
   to: z.array(MailboxSchema).max(16).default([]).describe('Recipient addresses of an email channel.'),
   severity: SeveritySchema.default('warning').describe('Minimum severity of the alerts that are sent to this channel.'),
-  quiet: QuietSchema.nullable().default(null).describe('Daily quiet hours, during which only critical alerts are sent. Other alerts are sent afterward if they are still firing.'),
+  quiet: QuietSchema.nullable()
+    .default(null)
+    .describe('Daily quiet hours, during which only critical alerts are sent. Other alerts are sent afterward if they are still firing.'),
 });
 export type PutChannelInput = z.output<typeof PutChannelInputSchema>;
 

@@ -68,7 +68,9 @@ const place = {
     .refine(isFullPath, 'must be an absolute directory path')
     .nullable()
     .optional()
-    .describe('Absolute path of the backup directory on every replica. Use null for the default, <data_dir>/backups. Existing backups are moved to the new directory.'),
+    .describe(
+      'Absolute path of the backup directory on every replica. Use null for the default, <data_dir>/backups. Existing backups are moved to the new directory.',
+    ),
   s3: BucketSchema.extend({
     secret_access_key: S3ConfigSchema.shape.secret_access_key.describe(
       'S3 secret access key. It is encrypted with the cluster key and never returned. If omitted, the current key is kept.',

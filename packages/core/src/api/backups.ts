@@ -1,11 +1,12 @@
 /** Snapshots of the whole state: taken, verified by restoring them, copied to other replicas. `/v1/backups`. */
-import { currentErrorCode } from '../versions/legacy-names';
+
 import { z } from 'zod';
 import { ContinuousStatusSchema } from '../backup/continuous';
 import { SnapshotEncodingSchema } from '../backup/encoding';
 import { SnapshotOriginSchema } from '../backup/manifest';
 import { snapshotTimeOf } from '../backup/snapshot-name';
 import { VerificationCheckSchema } from '../backup/verification';
+import { currentErrorCode } from '../versions/legacy-names';
 import { JobIdSchema } from './jobs';
 import { SearchSchema, TotalSchema } from './search';
 

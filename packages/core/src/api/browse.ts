@@ -16,7 +16,9 @@ const PrefixSchema = z
   .default('')
   // Keys of others, as Kubernetes has them, are named "other:/registry/…": whoever leaves that out means the same.
   .transform((prefix) => (prefix.startsWith('/') ? otherPath(prefix) : prefix))
-  .describe('Filter by path prefix, for example "access/" or "jobs/over/failed/". For etcd keys that do not belong to Quorate, start with a slash, as in "/registry/".');
+  .describe(
+    'Filter by path prefix, for example "access/" or "jobs/over/failed/". For etcd keys that do not belong to Quorate, start with a slash, as in "/registry/".',
+  );
 const limit = z.number().int().min(1).max(200).default(50);
 const cursor = z.string().max(8_192).optional().describe('The `nextCursor` value from the previous page.');
 

@@ -4,11 +4,15 @@ import { z } from 'zod';
 export const ConsistencySchema = z
   .enum(['confirmed', 'local'])
   .optional()
-  .describe('Read consistency. `confirmed` (the default) includes every acknowledged write. `local` reads from this replica only, works without quorum and may be stale (see `maxAgeMs`).');
+  .describe(
+    'Read consistency. `confirmed` (the default) includes every acknowledged write. `local` reads from this replica only, works without quorum and may be stale (see `maxAgeMs`).',
+  );
 export type Consistency = z.infer<typeof ConsistencySchema>;
 
 export const MaxAgeSchema = z
   .number()
   .nullable()
   .optional()
-  .describe('Maximum staleness of a local read, in milliseconds. The response includes all writes that were acknowledged before that. Null if the staleness is unknown.');
+  .describe(
+    'Maximum staleness of a local read, in milliseconds. The response includes all writes that were acknowledged before that. Null if the staleness is unknown.',
+  );

@@ -1,7 +1,8 @@
 /** The database of the cluster: how full it is, what fills it, and getting it back when it is full. */
-import { currentErrorCode } from '../versions/legacy-names';
+
 import { z } from 'zod';
 import { MemberIdSchema } from '../cluster/member';
+import { currentErrorCode } from '../versions/legacy-names';
 
 /** Records that belong together, by the beginning of their keys. */
 export const KeyFamilySchema = z.object({

@@ -42,7 +42,10 @@ export type FileContent = z.infer<typeof UploadFileInputSchema>;
 export const FileUploadSchema = GetFileOutputSchema.extend({ offset: z.number() });
 export type FileUpload = z.infer<typeof FileUploadSchema>;
 
-export const DeleteFileInputSchema = z.object({ name: FileNameSchema, sha256: Sha256Schema.optional().describe('Delete the file only if it has this SHA-256 checksum.') });
+export const DeleteFileInputSchema = z.object({
+  name: FileNameSchema,
+  sha256: Sha256Schema.optional().describe('Delete the file only if it has this SHA-256 checksum.'),
+});
 export type DeleteFileInput = z.infer<typeof DeleteFileInputSchema>;
 
 /** What a replica tells another of its disk, by SHA-256. */

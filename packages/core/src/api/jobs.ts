@@ -1,10 +1,11 @@
 /** Jobs as the API, the command line and the page see them. */
-import { currentErrorCode, withCurrentProgressNames } from '../versions/legacy-names';
+
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { DurationSchema } from '../config/duration';
 import { JobPhaseSchema } from '../jobs/phase';
 import { RetryPolicySchema } from '../jobs/retry';
+import { currentErrorCode, withCurrentProgressNames } from '../versions/legacy-names';
 import { ConsistencySchema, MaxAgeSchema } from './consistency';
 import { JsonSchema } from './json';
 import { SearchSchema } from './search';

@@ -31,7 +31,9 @@ export const RemoveNodeInputSchema = NamedNodeSchema.extend({
   force: z
     .boolean()
     .default(false)
-    .describe('Delete the node even if it has VMs or VM backups. The VMs are removed from the cluster and the backups become inaccessible. No files are deleted.'),
+    .describe(
+      'Delete the node even if it has VMs or VM backups. The VMs are removed from the cluster and the backups become inaccessible. No files are deleted.',
+    ),
   confirm: z.string().max(64).optional().describe('The node name, as confirmation. Required with `force`.'),
 });
 export type RemoveNodeInput = z.output<typeof RemoveNodeInputSchema>;

@@ -2,10 +2,11 @@
  * Push: a replica of a running cluster asks a fresh host to join it. The host runs the same saga as `quorated join`; these are the words
  * between an operator and the cluster (pull-in), and between the cluster and the host (host join).
  */
-import { currentErrorCode } from '../versions/legacy-names';
+
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { JoinCheckSchema, JoinProgressSchema } from '../join/saga';
+import { currentErrorCode } from '../versions/legacy-names';
 
 const UrlInput = z
   .string()
@@ -25,7 +26,10 @@ export const HostJoinInputSchema = z.object({
   caFingerprint: FingerprintInput.describe('Fingerprint of the cluster CA.'),
   clusterToken: z.string().min(1).max(128).optional().describe("The cluster's etcd.cluster_token, if it differs from the default."),
   name: MemberNameSchema.optional().describe("Name of the new replica. Default: the host's etcd.name."),
-  force: z.boolean().default(false).describe('Join even if the host already belongs to a cluster with several members. Its existing data is moved to a backup directory.'),
+  force: z
+    .boolean()
+    .default(false)
+    .describe('Join even if the host already belongs to a cluster with several members. Its existing data is moved to a backup directory.'),
   checkOnly: z.boolean().default(false).describe('Run the preflight checks on the host and the cluster without changing anything.'),
 });
 export type HostJoinInput = z.output<typeof HostJoinInputSchema>;
@@ -64,13 +68,18 @@ export const PullInInputSchema = z.object({
     .min(1)
     .max(512)
     .regex(/^[\x21-\x7e]+$/, 'must contain only printable ASCII characters and no spaces')
-    .describe("An administrator's bearer token for the new host. It is sent only to that host, after the host's CA fingerprint is verified, and is never stored.")
+    .describe(
+      "An administrator's bearer token for the new host. It is sent only to that host, after the host's CA fingerprint is verified, and is never stored.",
+    )
     .meta({ secret: true }),
   hostCaFingerprint: FingerprintInput.optional().describe(
     'CA fingerprint of the new host, as printed by "quorated ca fingerprint" on that host. Required for HTTPS.',
   ),
   name: MemberNameSchema.optional().describe("Name of the new replica. Default: the host's etcd.name, or the next free name if that name is taken."),
-  force: z.boolean().default(false).describe('Join even if the host already belongs to a cluster with several members. Its existing data is moved to a backup directory.'),
+  force: z
+    .boolean()
+    .default(false)
+    .describe('Join even if the host already belongs to a cluster with several members. Its existing data is moved to a backup directory.'),
   standby: z.boolean().optional().describe('Add the host as a standby, which replicates all data but does not vote. Requires etcd 3.6 or later.'),
   checkOnly: z.boolean().default(false).describe('Run the preflight checks on the host and the cluster without changing anything.'),
 });

@@ -61,7 +61,10 @@ export const RecordRestorePlanSchema = z.object({
 export type RecordRestorePlan = z.infer<typeof RecordRestorePlanSchema>;
 
 export const ApplyRecordRestoreInputSchema = z
-  .strictObject({ ...selected, revision: RevisionSchema.describe('The `live.revision` value from the restore plan. Records that changed after this revision are not overwritten.') })
+  .strictObject({
+    ...selected,
+    revision: RevisionSchema.describe('The `live.revision` value from the restore plan. Records that changed after this revision are not overwritten.'),
+  })
   .refine(isOneOf, ONE_OF);
 export type ApplyRecordRestoreInput = z.output<typeof ApplyRecordRestoreInputSchema>;
 

@@ -1,7 +1,8 @@
 /** Jobs that come again: by a cron expression in a time zone, or at an interval. One run for each tick in the whole cluster. */
-import { currentErrorCode } from '../versions/legacy-names';
+
 import { z } from 'zod';
 import { DurationSchema } from '../config/duration';
+import { currentErrorCode } from '../versions/legacy-names';
 import { EnqueueJobSchema, JobIdSchema } from './jobs';
 import { JsonSchema } from './json';
 import { SearchSchema, TotalSchema } from './search';
@@ -19,7 +20,11 @@ export const MissedTicksSchema = z.enum(['skip', 'once', 'all']);
 /** Exactly one of the two. */
 export const ScheduleTimingSchema = z.union([
   z.strictObject({
-    cron: z.string().min(1).max(128).describe('Cron expression with five fields (minute, hour, day, month, weekday), or six fields with seconds first. Example: "0 3 * * *".'),
+    cron: z
+      .string()
+      .min(1)
+      .max(128)
+      .describe('Cron expression with five fields (minute, hour, day, month, weekday), or six fields with seconds first. Example: "0 3 * * *".'),
     zone: z.string().max(64).default('UTC').describe('Time zone of the cron expression, for example "Europe/Berlin".'),
   }),
   z.strictObject({
@@ -31,7 +36,9 @@ export const ScheduleTimingSchema = z.union([
 
 /** Changes with every change of a person, not with ticks; goes back as `ifMatch` (header If-Match). */
 const etag = z.string().regex(/^[0-9]{1,20}$/);
-const ifMatch = etag.optional().describe('The `etag` of the schedule as you last read it. If the schedule has changed since, the request fails with STALE_EDIT.');
+const ifMatch = etag
+  .optional()
+  .describe('The `etag` of the schedule as you last read it. If the schedule has changed since, the request fails with STALE_EDIT.');
 
 /** The job that each tick makes. */
 export const ScheduledJobSchema = EnqueueJobSchema.omit({ delay: true, runAt: true, after: true, uniqueKey: true }).strict();

@@ -103,5 +103,10 @@ export const OidcStartInputSchema = z.object({ returnTo: z.string().max(512).def
 export const OidcStartOutputSchema = z.object({ url: z.string(), ticket: z.string() });
 export const OidcFinishInputSchema = z.object({
   callbackUrl: z.string().min(1).max(8_192).describe('The complete URL that the identity provider redirected the browser to.'),
-  ticket: z.string().min(1).max(2_048).describe('The ticket returned by `POST /v1/session/oidc/start` in the same browser. It can be used once and expires after 10 minutes.').meta({ secret: true }),
+  ticket: z
+    .string()
+    .min(1)
+    .max(2_048)
+    .describe('The ticket returned by `POST /v1/session/oidc/start` in the same browser. It can be used once and expires after 10 minutes.')
+    .meta({ secret: true }),
 });

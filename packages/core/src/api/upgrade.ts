@@ -75,7 +75,12 @@ const ARCHIVE_MAX_CHARS = Math.ceil(PROGRAM_MAX_BYTES / 3) * 4;
 export const GIVE_PROGRAM_MAX_BYTES = ARCHIVE_MAX_CHARS + 1_024;
 
 export const GiveProgramInputSchema = z.object({
-  archive: z.string().min(1).max(ARCHIVE_MAX_CHARS).describe('The Base64-encoded contents of `quorate-VERSION.tar.gz` or `quorate_VERSION_all.deb`.').meta({ secret: true }),
+  archive: z
+    .string()
+    .min(1)
+    .max(ARCHIVE_MAX_CHARS)
+    .describe('The Base64-encoded contents of `quorate-VERSION.tar.gz` or `quorate_VERSION_all.deb`.')
+    .meta({ secret: true }),
   sha256: z
     .string()
     .regex(/^[0-9a-f]{64}$/)

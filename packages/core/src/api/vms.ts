@@ -80,7 +80,12 @@ const AUTHORIZED_KEY = /^([A-Za-z]([^\s"]|"([^"\\\r\n]|\\.)*")*[ \t]+)?(ssh|ecds
 
 export const CloudInitSchema = z.strictObject({
   user: z.string().regex(/^[a-z_][a-z0-9_-]{0,31}$/, 'must be a username of 1 to 32 lowercase letters, digits, "_" or "-"'),
-  password: z.string().min(1).max(128).optional().meta({ secret: true, description: 'Password for signing in on the console. Only its hash is passed to the guest.' }),
+  password: z
+    .string()
+    .min(1)
+    .max(128)
+    .optional()
+    .meta({ secret: true, description: 'Password for signing in on the console. Only its hash is passed to the guest.' }),
   sshKeys: z.array(z.string().max(4_096).regex(AUTHORIZED_KEY, 'must be a single SSH public key in authorized_keys format')).max(16).default([]),
 });
 export type CloudInit = z.output<typeof CloudInitSchema>;
@@ -97,7 +102,10 @@ export const CreateVmInputSchema = z.object({
   node: MemberNameSchema.optional().describe('Target node. Default: chosen by free capacity.'),
   spread: z.array(ComputeNameSchema).max(32).default([]).describe('Names of VMs that should not run on the same node as this VM (anti-affinity).'),
   pool: ComputeNameSchema.optional().describe('Storage pool for the disk. Default: `local`, or for an HA VM the shared pool with the most free space.'),
-  ha: z.boolean().default(false).describe('Enable high availability (HA), which restarts the VM on another node if its node fails. Requires a shared storage pool.'),
+  ha: z
+    .boolean()
+    .default(false)
+    .describe('Enable high availability (HA), which restarts the VM on another node if its node fails. Requires a shared storage pool.'),
   startOrder: StartOrder.default(100).describe('Start order. VMs with lower values start first and stop last.'),
   start: z.boolean().default(true),
 });

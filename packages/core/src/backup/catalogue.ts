@@ -1,7 +1,8 @@
 /** What the cluster knows of the snapshots on the disks of its replicas: one record for each file on each replica, written by the replica that has it. */
-import { withCurrentRuleNames } from '../versions/legacy-names';
+
 import { z } from 'zod';
 import { BackupPlaceSchema, BackupRulesSchema } from '../config/backup-schema';
+import { withCurrentRuleNames } from '../versions/legacy-names';
 import { OffSiteStateSchema, PingStateSchema, StoredFailureSchema } from './follow-up';
 import { ManifestSchema } from './manifest';
 import { BackupRulesTextSchema } from './rules-text';

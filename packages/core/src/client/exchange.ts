@@ -1,10 +1,11 @@
 /** One question to one endpoint over tRPC's HTTP form; every refusal becomes the AppError it describes. Knows nothing of other endpoints. */
-import { currentErrorCode } from '../versions/legacy-names';
+
 import { isErrorCode } from '#codes';
 import { AppError, isAppError } from '../errors/app-error';
 import type { Problem } from '../errors/problem';
-import type { ClientPorts, FetchInit } from './ports';
+import { currentErrorCode } from '../versions/legacy-names';
 import { describeReason } from './failure-reason';
+import type { ClientPorts, FetchInit } from './ports';
 import { readJson, readRefusal, readResult, readShape } from './read-answer';
 import { createSseParser, type ServerEvent } from './server-events';
 

@@ -1,6 +1,7 @@
 /** What is asked of a node about its pools and the volumes in them. Each call may be repeated. All throw POOL_UNUSABLE for a pool that is not there. */
-import { currentErrorCode } from '../versions/legacy-names';
+
 import { z } from 'zod';
+import { currentErrorCode } from '../versions/legacy-names';
 import { nodeCall, nodeStream } from './link';
 import { PoolPlaceSchema, VolumeSchema } from './vm';
 

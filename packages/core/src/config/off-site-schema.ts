@@ -2,11 +2,7 @@
 import { z } from 'zod';
 
 export const S3ConfigSchema = z.strictObject({
-  endpoint: z
-    .string()
-    .min(1)
-    .max(512)
-    .describe('URL of the S3-compatible object store, for example https://s3.eu-central-1.amazonaws.com.'),
+  endpoint: z.string().min(1).max(512).describe('URL of the S3-compatible object store, for example https://s3.eu-central-1.amazonaws.com.'),
   bucket: z.string().describe('Name of an existing S3 bucket.'),
   region: z.string().min(1).max(64).default('us-east-1').describe('Region used to sign S3 requests. Most self-hosted object stores accept any value.'),
   prefix: z
@@ -30,7 +26,9 @@ export const S3ConfigSchema = z.strictObject({
   continuous: z
     .boolean()
     .optional()
-    .describe('Enable continuous backup, which uploads changes to the object store every second. If all replicas are lost, only the last seconds of data are lost.'),
+    .describe(
+      'Enable continuous backup, which uploads changes to the object store every second. If all replicas are lost, only the last seconds of data are lost.',
+    ),
   ca_file: z
     .string()
     .min(1)

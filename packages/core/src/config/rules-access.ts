@@ -21,7 +21,8 @@ const checkIssuer = ({ issuer: value, allow_insecure_issuer: allowInsecure }: Oi
     if (!allowInsecure) return [];
     return [{ key: insecure, value: allowInsecure, rule: `must be false because ${key} already uses https`, related: [key] }];
   }
-  if (!isLoopbackHost(url.hostname.replace(/^\[(.*)\]$/, '$1'))) return problem('must use https; otherwise an attacker on the network could sign in as any user');
+  if (!isLoopbackHost(url.hostname.replace(/^\[(.*)\]$/, '$1')))
+    return problem('must use https; otherwise an attacker on the network could sign in as any user');
   return allowInsecure ? [] : problem(`must use https. To allow http for a provider on this host, set ${insecure} to true`, [insecure]);
 };
 

@@ -85,7 +85,9 @@ const checkInitialCluster = (etcd: Etcd): RuleProblem[] => {
   const { mode, initial_cluster: value } = etcd;
   const related = ['etcd.mode'];
   if (mode === 'bootstrap' && value === undefined)
-    return [{ key: KEY, value, rule: 'is required in bootstrap mode. List all members, for example "n0=https://10.0.0.10:2380,n1=https://10.0.0.11:2380"', related }];
+    return [
+      { key: KEY, value, rule: 'is required in bootstrap mode. List all members, for example "n0=https://10.0.0.10:2380,n1=https://10.0.0.11:2380"', related },
+    ];
   if (value === undefined) return [];
   const problems: RuleProblem[] = [];
   if (mode !== 'bootstrap') {

@@ -11,7 +11,8 @@ export const checkOffSite = ({ workers: { backup } }: Config): RuleProblem[] => 
   if (pingUrl !== undefined) {
     problems.push(...checkPingUrl(pingUrl));
     const related = ['workers.backup.enabled'];
-    if (!enabled) problems.push({ key: PING, value: pingUrl, rule: 'requires workers.backup.enabled, because the URL is only requested after a backup', related });
+    if (!enabled)
+      problems.push({ key: PING, value: pingUrl, rule: 'requires workers.backup.enabled, because the URL is only requested after a backup', related });
   }
   return problems;
 };
@@ -38,10 +39,15 @@ const checkEndpoint = ({ endpoint: value }: Pick<S3Config, 'endpoint'>): RulePro
   const url = safeUrl(value);
   if (url === null) return problem('must be an https URL, so that backups are encrypted in transit (http is allowed only for loopback addresses)');
   if (url.username !== '' || url.password !== '')
-    return [{ key: keyOf('endpoint'), value: url.origin, rule: 'must not contain a username or password; use access_key_id and secret_access_key instead', related: [] }];
-  return url.search === '' && url.hash === '' && url.pathname === '/'
-    ? []
-    : problem('must not contain a path or query string; use bucket and prefix instead');
+    return [
+      {
+        key: keyOf('endpoint'),
+        value: url.origin,
+        rule: 'must not contain a username or password; use access_key_id and secret_access_key instead',
+        related: [],
+      },
+    ];
+  return url.search === '' && url.hash === '' && url.pathname === '/' ? [] : problem('must not contain a path or query string; use bucket and prefix instead');
 };
 
 const checkNames = ({ bucket, prefix }: Pick<S3Config, 'bucket' | 'prefix'>): RuleProblem[] => {
@@ -54,7 +60,12 @@ const checkNames = ({ bucket, prefix }: Pick<S3Config, 'bucket' | 'prefix'>): Ru
       related: [],
     });
   if (prefix !== '' && !/^([A-Za-z0-9!_.*'()-]+\/)+$/.test(prefix))
-    problems.push({ key: keyOf('prefix'), value: prefix, rule: 'must be empty or a relative path that ends with a slash, for example "backups/quorate/"', related: [] });
+    problems.push({
+      key: keyOf('prefix'),
+      value: prefix,
+      rule: 'must be empty or a relative path that ends with a slash, for example "backups/quorate/"',
+      related: [],
+    });
   if (prefix.split('/').some((part) => part === '.' || part === '..'))
     problems.push({ key: keyOf('prefix'), value: prefix, rule: 'must not contain "." or ".." as a path segment', related: [] });
   return problems;

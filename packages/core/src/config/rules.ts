@@ -40,7 +40,14 @@ const checkClusterJoin = ({ etcd, cluster_join: join }: Config): RuleProblem[] =
   const isJoin = etcd.mode === 'join';
   if (join) return [...checkCpUrl(join), ...checkFingerprint(join, isJoin), ...checkToken(join, isJoin), ...checkJoinTimeout(join)];
   if (!isJoin) return [];
-  return [{ key: 'cluster_join', value: undefined, rule: 'is required in join mode. Set cp_url, ca_fingerprint, and either token_path or token', related: ['etcd.mode'] }];
+  return [
+    {
+      key: 'cluster_join',
+      value: undefined,
+      rule: 'is required in join mode. Set cp_url, ca_fingerprint, and either token_path or token',
+      related: ['etcd.mode'],
+    },
+  ];
 };
 
 const checkCpUrl = ({ cp_url: value }: JoinBlock): RuleProblem[] => {
@@ -55,7 +62,9 @@ const checkFingerprint = ({ ca_fingerprint: value }: JoinBlock, isJoin: boolean)
   const key = 'cluster_join.ca_fingerprint';
   if (value !== undefined) return isFingerprint(value) ? [] : [{ key, value, rule: FINGERPRINT_RULE, related: [] }];
   if (!isJoin) return [];
-  return [{ key, value, rule: 'is required in join mode; otherwise an attacker could impersonate the cluster and steal the join token', related: ['etcd.mode'] }];
+  return [
+    { key, value, rule: 'is required in join mode; otherwise an attacker could impersonate the cluster and steal the join token', related: ['etcd.mode'] },
+  ];
 };
 
 const checkToken = ({ token, token_path: path }: JoinBlock, isJoin: boolean): RuleProblem[] => {
@@ -71,7 +80,12 @@ const checkToken = ({ token, token_path: path }: JoinBlock, isJoin: boolean): Ru
       related: ['etcd.mode', keys.token],
     });
   if (token !== undefined && !parseJoinToken(token).ok)
-    problems.push({ key: keys.token, value: token, rule: 'is not a valid join token (qrt_join_…); check that you copied the whole token correctly', related: [] });
+    problems.push({
+      key: keys.token,
+      value: token,
+      rule: 'is not a valid join token (qrt_join_…); check that you copied the whole token correctly',
+      related: [],
+    });
   if (path?.startsWith('qrt_'))
     problems.push({ key: keys.path, value: path, rule: 'must be the path of a file that contains the token, not the token itself', related: [] });
   return problems;

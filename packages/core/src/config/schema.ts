@@ -17,7 +17,9 @@ export const EtcdConfigSchema = z.strictObject({
   mode: z
     .enum(['single', 'bootstrap', 'join'])
     .default('single')
-    .describe('How a replica starts for the first time: as a single-replica cluster, by bootstrapping from initial_cluster, or by joining a cluster. Ignored once the replica has data.'),
+    .describe(
+      'How a replica starts for the first time: as a single-replica cluster, by bootstrapping from initial_cluster, or by joining a cluster. Ignored once the replica has data.',
+    ),
   name: MemberNameSchema.default('quorate-0').describe('Name of this replica and its etcd member. The name must be unique in the cluster.'),
   data_dir: z.string().min(1).optional().describe('Data directory of etcd. Default: <data_dir>/etcd.'),
   peer_url: z
@@ -28,7 +30,12 @@ export const EtcdConfigSchema = z.strictObject({
     ),
   client_url: z.string().default('https://127.0.0.1:2379').describe('Client URL of the local etcd member. It must be a loopback address and uses mutual TLS.'),
   initial_cluster: z.string().optional().describe('List of all members for bootstrap mode, for example "n0=https://10.0.0.10:2380,n1=https://10.0.0.11:2380".'),
-  cluster_token: z.string().min(1).max(128).default('quorate-cluster').describe('Token that distinguishes etcd clusters on the same network. Use the same value on all replicas.'),
+  cluster_token: z
+    .string()
+    .min(1)
+    .max(128)
+    .default('quorate-cluster')
+    .describe('Token that distinguishes etcd clusters on the same network. Use the same value on all replicas.'),
   binary: z.string().min(1).default('etcd').describe('Path of the etcd binary, or its name on PATH.'),
   timer_profile: z
     .enum(['default', 'lan', 'fast', 'auto'])
@@ -38,17 +45,19 @@ export const EtcdConfigSchema = z.strictObject({
     ),
   heartbeat_interval: DurationSchema.optional().describe('Raft heartbeat interval. Overrides timer_profile and requires election_timeout.'),
   election_timeout: DurationSchema.optional().describe('Raft election timeout. Overrides timer_profile and must be more than 5 × heartbeat_interval.'),
-  restore_from: z
-    .string()
-    .min(1)
-    .optional()
-    .describe('Path of an etcd snapshot to restore at first start in single mode. Ignored once the replica has data.'),
+  restore_from: z.string().min(1).optional().describe('Path of an etcd snapshot to restore at first start in single mode. Ignored once the replica has data.'),
   quota_backend_bytes: z.number().int().min(16_777_216).max(8_589_934_592).default(2_147_483_648).describe('Maximum size of the etcd database, in bytes.'),
 });
 
 export const ClusterJoinConfigSchema = z.strictObject({
   cp_url: z.string().describe("Comma-separated URLs of the cluster's replica listeners (https://host:8443)."),
-  token: z.string().min(1).max(256).optional().describe('Join token. Prefer token_path, which keeps the token out of the configuration file.').meta({ secret: true }),
+  token: z
+    .string()
+    .min(1)
+    .max(256)
+    .optional()
+    .describe('Join token. Prefer token_path, which keeps the token out of the configuration file.')
+    .meta({ secret: true }),
   token_path: z.string().min(1).optional().describe('Path of a file that contains the join token. The file is deleted after the token is used.'),
   ca_fingerprint: z.string().optional().describe('Expected fingerprint of the cluster CA, in the form sha256:<64 hex digits>.'),
   timeout: duration('30s').describe('How long to wait for the cluster to respond during a join. After a timeout, run "quorated join" again to resume.'),
@@ -69,7 +78,9 @@ export const ConfigSchema = z.strictObject({
       key_file: z.string().min(1).optional().describe('Path of the cluster CA private key. Default: <data_dir>/ca/cluster-ca.key.'),
       rotate_every: duration('30d')
         .refine((ms) => ms >= 10_000 && ms <= ROTATE_EVERY_MS, 'must be between 10s and 30d, because an issuing CA is valid for only three months')
-        .describe('How often this replica rotates its issuing CA and the certificates signed by it. The rotation requires no restart and does not change the cluster CA fingerprint.'),
+        .describe(
+          'How often this replica rotates its issuing CA and the certificates signed by it. The rotation requires no restart and does not change the cluster CA fingerprint.',
+        ),
     })
     .prefault({}),
   listeners: z
@@ -78,16 +89,22 @@ export const ConfigSchema = z.strictObject({
         address: z
           .string()
           .default('[::]:8080')
-          .describe('Listen address (host:port) for the dashboard, API and health endpoints. "[::]" listens on all IPv4 and IPv6 addresses, and "0.0.0.0" on all IPv4 addresses.'),
+          .describe(
+            'Listen address (host:port) for the dashboard, API and health endpoints. "[::]" listens on all IPv4 and IPv6 addresses, and "0.0.0.0" on all IPv4 addresses.',
+          ),
         tls: z
           .enum(['auto', 'files', 'off'])
           .default('auto')
-          .describe('TLS mode. auto uses a certificate from the cluster CA. files uses cert_file and key_file. off serves plain HTTP and is allowed only on a loopback address or behind a reverse proxy.'),
+          .describe(
+            'TLS mode. auto uses a certificate from the cluster CA. files uses cert_file and key_file. off serves plain HTTP and is allowed only on a loopback address or behind a reverse proxy.',
+          ),
         cert_file: z
           .string()
           .min(1)
           .optional()
-          .describe('Path of a PEM file with the server certificate, followed by any intermediate certificates. Used when tls is files. The file is reloaded automatically when it changes.'),
+          .describe(
+            'Path of a PEM file with the server certificate, followed by any intermediate certificates. Used when tls is files. The file is reloaded automatically when it changes.',
+          ),
         key_file: z.string().min(1).optional().describe('Path of a PEM file with the private key for cert_file. Used when tls is files.'),
         behind_proxy: z.boolean().default(false).describe('Set to true if a reverse proxy on this host or network terminates TLS for the public listener.'),
         proxies: z
@@ -98,7 +115,10 @@ export const ConfigSchema = z.strictObject({
           ),
       }).prefault({}),
       replica: ListenerSchema.extend({
-        address: z.string().default('[::]:8443').describe('Listen address (host:port) for other replicas, nodes and joining hosts. The listener uses TLS 1.3 with the cluster CA.'),
+        address: z
+          .string()
+          .default('[::]:8443')
+          .describe('Listen address (host:port) for other replicas, nodes and joining hosts. The listener uses TLS 1.3 with the cluster CA.'),
       }).prefault({}),
       admin_socket: z
         .strictObject({
@@ -117,8 +137,16 @@ export const ConfigSchema = z.strictObject({
   virtual_ip: VirtualSchema.optional().describe('A virtual IP for the cluster. The address is assigned to the active replica and fails over automatically.'),
   membership: z
     .strictObject({
-      promote_interval: duration('15s').describe('How often to check whether a learner can be promoted. The check also runs as soon as a learner has caught up.'),
-      promote_max_lag: z.number().int().min(1).max(1_000_000).default(1000).describe('Maximum number of Raft log entries by which a learner can lag behind the leader and still be promoted.'),
+      promote_interval: duration('15s').describe(
+        'How often to check whether a learner can be promoted. The check also runs as soon as a learner has caught up.',
+      ),
+      promote_max_lag: z
+        .number()
+        .int()
+        .min(1)
+        .max(1_000_000)
+        .default(1000)
+        .describe('Maximum number of Raft log entries by which a learner can lag behind the leader and still be promoted.'),
       evict_after: duration('5m').describe('Evict a learner that has made no progress for this long.'),
       slow_leader: duration('100ms').describe(
         'Latency threshold for a slow leader. If the leader\'s disk writes or responses take this long three times in a row, leadership moves to a voter that is five times faster. Set "1h" to disable.',
@@ -151,12 +179,16 @@ export const ConfigSchema = z.strictObject({
         .describe(
           'Automatically compact the etcd database and defragment one member at a time when the database reaches 80% of its quota. Use the same value on all replicas.',
         ),
-      hash_interval: duration('10m').describe('How often the leader compares database hashes between members to detect corruption. Each check reads the whole database on every member.'),
+      hash_interval: duration('10m').describe(
+        'How often the leader compares database hashes between members to detect corruption. Each check reads the whole database on every member.',
+      ),
     })
     .prefault({}),
   access: z
     .strictObject({
-      oidc: OidcConfigSchema.optional().describe('Single sign-on (SSO) with an OpenID Connect (OIDC) provider, in addition to passwords. Use the same values on all replicas.'),
+      oidc: OidcConfigSchema.optional().describe(
+        'Single sign-on (SSO) with an OpenID Connect (OIDC) provider, in addition to passwords. Use the same values on all replicas.',
+      ),
       passkey_domain: z
         .string()
         .max(253)
@@ -180,8 +212,18 @@ export const ConfigSchema = z.strictObject({
     .prefault({}),
   files: z
     .strictObject({
-      quota_bytes: z.number().int().min(0).default(34_359_738_368).describe('Maximum total size of replicated files on each replica, in bytes. Use the same value on all replicas.'),
-      max_bytes: z.number().int().min(0).default(17_179_869_184).describe('Maximum size of a single replicated file, in bytes. Use the same value on all replicas.'),
+      quota_bytes: z
+        .number()
+        .int()
+        .min(0)
+        .default(34_359_738_368)
+        .describe('Maximum total size of replicated files on each replica, in bytes. Use the same value on all replicas.'),
+      max_bytes: z
+        .number()
+        .int()
+        .min(0)
+        .default(17_179_869_184)
+        .describe('Maximum size of a single replicated file, in bytes. Use the same value on all replicas.'),
     })
     .prefault({}),
   node: z
@@ -213,7 +255,12 @@ export const ConfigSchema = z.strictObject({
     .prefault({}),
   vms: z
     .strictObject({
-      quota_count: z.number().int().min(0).default(1_000).describe('Maximum number of VMs in the cluster. 0 means no limit. Use the same value on all replicas.'),
+      quota_count: z
+        .number()
+        .int()
+        .min(0)
+        .default(1_000)
+        .describe('Maximum number of VMs in the cluster. 0 means no limit. Use the same value on all replicas.'),
       quota_cpus: z.number().int().min(0).default(0).describe('Maximum total number of vCPUs of all VMs. 0 means no limit.'),
       quota_memory_bytes: z.number().int().min(0).default(0).describe('Maximum total memory of all VMs, in bytes. 0 means no limit.'),
       quota_disk_bytes: z.number().int().min(0).default(0).describe('Maximum total disk size of all VMs, in bytes. 0 means no limit.'),
@@ -226,7 +273,10 @@ export const ConfigSchema = z.strictObject({
       concurrency: z.number().int().min(1).max(10_000).default(100).describe('Maximum number of jobs that this replica runs concurrently.'),
       lease: duration('5s').describe('How long a replica can miss heartbeats before its jobs are reassigned. Must be a whole number of seconds, at least 2s.'),
       commands: z.string().default('').describe('Comma-separated absolute paths of the commands that command.run jobs are allowed to run on this replica.'),
-      pools: z.string().default('').describe('Comma-separated absolute paths of the directories that storage-pool.scan jobs are allowed to scan on this replica.'),
+      pools: z
+        .string()
+        .default('')
+        .describe('Comma-separated absolute paths of the directories that storage-pool.scan jobs are allowed to scan on this replica.'),
       http_allow_local: z
         .boolean()
         .default(false)
@@ -236,7 +286,9 @@ export const ConfigSchema = z.strictObject({
         .min(16)
         .max(1_024)
         .optional()
-        .describe('Key for signing the requests of http.request jobs. The signature is sent in the Quorate-Signature header. Use the same value on all replicas.')
+        .describe(
+          'Key for signing the requests of http.request jobs. The signature is sent in the Quorate-Signature header. Use the same value on all replicas.',
+        )
         .meta({ secret: true }),
       window_max: z
         .number()
@@ -244,7 +296,9 @@ export const ConfigSchema = z.strictObject({
         .min(5)
         .max(100_000)
         .default(4_000)
-        .describe('Upper bound for pending write requests on this replica. The actual limit adapts to the load. Requests over the limit fail with TOO_MANY_UPDATES.'),
+        .describe(
+          'Upper bound for pending write requests on this replica. The actual limit adapts to the load. Requests over the limit fail with TOO_MANY_UPDATES.',
+        ),
       backup: BackupConfigSchema.prefault({}),
     })
     .prefault({}),

@@ -20,7 +20,10 @@ export const VirtualSchema = z.strictObject({
     .startsWith('/', 'must be the absolute path of an executable')
     .optional()
     .describe('Script that manages the virtual IP instead of Quorate. Its arguments are "add" or "remove", the interface and one address.'),
-  load_balanced: z.boolean().default(false).describe('Set to true if an external load balancer owns the virtual IP and uses /v1/health/active to find the active replica.'),
+  load_balanced: z
+    .boolean()
+    .default(false)
+    .describe('Set to true if an external load balancer owns the virtual IP and uses /v1/health/active to find the active replica.'),
 });
 export type Virtual = z.infer<typeof VirtualSchema>;
 
@@ -59,5 +62,7 @@ export const checkVirtual = ({ virtual_ip: virtual, etcd, listeners }: Around): 
   if (virtual.interface === undefined) return problem('interface', 'is required unless virtual_ip.load_balanced is true', ['virtual_ip.load_balanced']);
   const listensOn = parseAddress(listeners.public.address)?.host ?? '::';
   const isHeard = virtual.script !== undefined || listensOn === '::' || (listensOn === '0.0.0.0' && !families.has(true));
-  return isHeard ? [] : problem('address', 'requires listeners.public.address to listen on all addresses, for example "[::]:8080"', ['listeners.public.address']);
+  return isHeard
+    ? []
+    : problem('address', 'requires listeners.public.address to listen on all addresses, for example "[::]:8080"', ['listeners.public.address']);
 };

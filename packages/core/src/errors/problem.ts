@@ -1,5 +1,5 @@
-import { currentErrorCode } from '../versions/legacy-names';
 import { z } from 'zod';
+import { currentErrorCode } from '../versions/legacy-names';
 import type { AppError } from './app-error';
 import { errorRow } from './codes';
 

@@ -1,5 +1,5 @@
-import { currentEventType } from '../versions/legacy-names';
 import { z } from 'zod';
+import { currentEventType } from '../versions/legacy-names';
 
 /** Things that happened, past tense. */
 export const EVENT_TYPES = [

@@ -1,5 +1,5 @@
-import { currentHealthCode } from '../versions/legacy-names';
 import { z } from 'zod';
+import { currentHealthCode } from '../versions/legacy-names';
 
 /** A health finding: what is wrong, why it matters, what shows it, what to do. The catalogue is in `catalogue.ts`. */
 export const CONDITION_CODES = [

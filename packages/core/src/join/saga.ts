@@ -1,5 +1,5 @@
-import { currentErrorCode } from '../versions/legacy-names';
 import { z } from 'zod';
+import { currentErrorCode } from '../versions/legacy-names';
 
 /**
  * The phases of a join, in order. `undone` is the only other end. See apps/daemon/src/services/join/DESIGN.md.

@@ -1,6 +1,5 @@
 /** The bytes of a volume, out of this node and into it. Their SHA-256 follows them, so that nobody takes a part for the whole. */
-import { formatBytes } from '@quorate/core/text/format';
-import { legacyErrorCode } from '@quorate/core/versions/legacy-names';
+
 import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { chmod, type FileHandle, open } from 'node:fs/promises';
@@ -8,6 +7,8 @@ import { addAbortSignal, Duplex, PassThrough, pipeline } from 'node:stream';
 import { volumeStreams } from '@quorate/core/compute/pool-calls';
 import type { PoolPlace, Volume } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
+import { legacyErrorCode } from '@quorate/core/versions/legacy-names';
 import type { z } from 'zod';
 import { flawOfAlone, requireHarmless } from '../../qemu/disk-header';
 import type { DiskTool } from '../../qemu/disk-tool';

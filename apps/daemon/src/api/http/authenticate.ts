@@ -34,7 +34,12 @@ export const lookUp = (request: FastifyRequest, services: ApiServices | null): C
  */
 const renewable = (error: AppError): AppError =>
   error.code === 'SESSION_EXPIRED' && error.data['reason'] === 'access-token-expired'
-    ? new AppError('UNAUTHENTICATED', { message: error.message, hint: 'Request a new access token with POST /v1/session/refresh.', cause: error, data: error.data })
+    ? new AppError('UNAUTHENTICATED', {
+        message: error.message,
+        hint: 'Request a new access token with POST /v1/session/refresh.',
+        cause: error,
+        data: error.data,
+      })
     : error;
 
 /** True when the request carries a valid bearer secret. */
@@ -55,5 +60,8 @@ export const authenticate = async (request: FastifyRequest, services: ApiService
   if (caller.actor !== null || caller.refusal !== null) return caller;
   const retryAfterSeconds = await countFailure(request);
   if (retryAfterSeconds === null) return STRANGER;
-  return { actor: null, refusal: new AppError('RATE_LIMITED', { message: 'too many failed authentication attempts from this IP address', data: { retryAfterSeconds } }) };
+  return {
+    actor: null,
+    refusal: new AppError('RATE_LIMITED', { message: 'too many failed authentication attempts from this IP address', data: { retryAfterSeconds } }),
+  };
 };

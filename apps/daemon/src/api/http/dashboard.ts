@@ -113,7 +113,10 @@ const sendFile = (reply: FastifyReply, file: string, policies: ReadonlyMap<strin
 };
 
 const sendNote = (reply: FastifyReply): FastifyReply =>
-  reply.type('text/plain; charset=utf-8').header('cache-control', REVALIDATE).send('This is the Quorate API. The dashboard is not included in this installation.\n');
+  reply
+    .type('text/plain; charset=utf-8')
+    .header('cache-control', REVALIDATE)
+    .send('This is the Quorate API. The dashboard is not included in this installation.\n');
 
 const withoutDashboard = (fastify: FastifyInstance): Dashboard => {
   fastify.route({ method: ['GET', 'HEAD'], url: '/', handler: async (_request, reply) => sendNote(reply) });

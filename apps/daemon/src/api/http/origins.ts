@@ -39,7 +39,8 @@ export const registerOrigins = (fastify: FastifyInstance, publicUrls: () => read
     const site = siteOf(request, publicUrls);
     // Also without an origin: a cache must not give an answer without these headers to a page that needs them.
     reply.header('vary', 'Origin');
-    if (site === 'foreign' && !SAFE_METHODS.has(request.method)) return done(new AppError('CROSS_SITE', { message: 'cross-site requests cannot make changes' }));
+    if (site === 'foreign' && !SAFE_METHODS.has(request.method))
+      return done(new AppError('CROSS_SITE', { message: 'cross-site requests cannot make changes' }));
     if (site !== 'sibling') return done();
     reply.header('access-control-allow-origin', request.headers.origin).header('access-control-expose-headers', ANSWER_HEADERS);
     if (request.method !== 'OPTIONS' || request.headers['access-control-request-method'] === undefined) return done();

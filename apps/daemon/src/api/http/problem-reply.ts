@@ -66,7 +66,8 @@ export const requestErrorOf = (error: unknown): AppError => {
   if (isZodError(error)) return inputError(error);
   const { code, statusCode } = fastifyFacts(error);
   if (code === 'FST_ERR_CTP_BODY_TOO_LARGE') return new AppError('PAYLOAD_TOO_LARGE', { message: 'the request body exceeds the size limit of this endpoint' });
-  if (code === 'FST_ERR_CTP_INVALID_MEDIA_TYPE') return new AppError('UNSUPPORTED_MEDIA_TYPE', { message: 'the Content-Type of the request body must be application/json' });
+  if (code === 'FST_ERR_CTP_INVALID_MEDIA_TYPE')
+    return new AppError('UNSUPPORTED_MEDIA_TYPE', { message: 'the Content-Type of the request body must be application/json' });
   if (code === 'FST_ERR_BAD_URL' || code === 'FST_ERR_MAX_PARAM_LENGTH') return new AppError('INVALID_INPUT', { message: 'the request path is invalid' });
   if (code.startsWith('FST_ERR_CTP_') || statusCode === 400) return new AppError('INVALID_INPUT', { message: 'the request body is not valid JSON' });
   return appErrorOf(error);

@@ -75,7 +75,8 @@ const LARGEST_BODY_BYTES = Math.max(BODY_LIMIT_BYTES, ...BODY_LIMITS.values());
 /** Throws PAYLOAD_TOO_LARGE. Several calls at once have no more than one that says nothing. */
 const checkBody = (request: FastifyRequest, bytes: number): void => {
   const { path = '' } = request.params as { readonly path?: string };
-  if (bytes > (BODY_LIMITS.get(path) ?? BODY_LIMIT_BYTES)) throw new AppError('PAYLOAD_TOO_LARGE', { message: 'the request body exceeds the size limit of this endpoint' });
+  if (bytes > (BODY_LIMITS.get(path) ?? BODY_LIMIT_BYTES))
+    throw new AppError('PAYLOAD_TOO_LARGE', { message: 'the request body exceeds the size limit of this endpoint' });
 };
 
 /** Lower case, as Node gives header names. */

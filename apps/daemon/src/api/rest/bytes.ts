@@ -51,7 +51,10 @@ export const takeBytes = async (reply: FastifyReply, admit: () => Promise<(body:
     const take = await admit();
     release = allowLongRequests(raw);
     if (!isStream(body))
-      throw new AppError('INVALID_INPUT', { message: `the Content-Type of the request body must be ${MEDIA_TYPE}`, hint: 'For example, use curl -T FILE -H "content-type: application/octet-stream".' });
+      throw new AppError('INVALID_INPUT', {
+        message: `the Content-Type of the request body must be ${MEDIA_TYPE}`,
+        hint: 'For example, use curl -T FILE -H "content-type: application/octet-stream".',
+      });
     return await take(body);
   } finally {
     // First: a ticket is looked at by who takes the body, and one that was refused has lifted the limit for a moment only.

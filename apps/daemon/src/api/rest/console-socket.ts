@@ -50,7 +50,11 @@ export const registerConsoleSocket = (app: App, deps: ConsoleDeps): void => {
   fastify.get(routeOf(CONSOLE_SOCKET_PATH), async (request, reply) => {
     const { services, machine, kind, refusal } = await admit(deps, reply);
     const head = heads.get(request.raw);
-    if (head === undefined) throw new AppError('INVALID_INPUT', { message: 'this endpoint requires a WebSocket connection', hint: 'Open the console with "quorate vm console" or in the dashboard.' });
+    if (head === undefined)
+      throw new AppError('INVALID_INPUT', {
+        message: 'this endpoint requires a WebSocket connection',
+        hint: 'Open the console with "quorate vm console" or in the dashboard.',
+      });
     app.signedIn(request);
     const { socket } = request.raw;
     const over = new AbortController();

@@ -21,7 +21,8 @@ export const openApiDocument = (): Json => ({
   info: {
     title: 'Quorate',
     version: QUORATE_VERSION,
-    description: 'Every replica serves this API. Each operation states the role that it requires. The health endpoints and this document require no authentication.',
+    description:
+      'Every replica serves this API. Each operation states the role that it requires. The health endpoints and this document require no authentication.',
     license: { name: 'Apache-2.0', identifier: 'Apache-2.0' },
   },
   security: [{ bearer: [] }],
@@ -131,7 +132,16 @@ const headerParameters = ({ rest, type, input }: RestOperation): readonly Json[]
     schema: { type: 'string', maxLength: 128 },
   };
   if (input === null || !Object.hasOwn(input.shape, 'ifMatch')) return [key];
-  return [key, { name: 'If-Match', in: 'header', required: false, description: 'ETag of the record as you last read it. The request fails if the record has changed since.', schema: { type: 'string' } }];
+  return [
+    key,
+    {
+      name: 'If-Match',
+      in: 'header',
+      required: false,
+      description: 'ETag of the record as you last read it. The request fails if the record has changed since.',
+      schema: { type: 'string' },
+    },
+  ];
 };
 
 /** POST, PUT and PATCH say all in the body. DELETE may, too, but one way is enough for whoever reads this. */

@@ -80,7 +80,8 @@ const aliased = (operation: RestOperation, path: `/v1/${string}`): RestOperation
 export const accessWords = ({ access, scope }: Pick<RestOperation, 'access' | 'scope'>): string => {
   if (access === 'open') return 'Requires no authentication.';
   if (access === 'self') return 'Available to any authenticated caller.';
-  if (access === 'admission') return `Requires the role set in \`membership.admission_role\` (admin by default). A scoped API token must have the ${scope} scope.`;
+  if (access === 'admission')
+    return `Requires the role set in \`membership.admission_role\` (admin by default). A scoped API token must have the ${scope} scope.`;
   return `Requires the ${access} role.${scope === null ? '' : ` A scoped API token must have the ${scope} scope.`}`;
 };
 

@@ -82,7 +82,8 @@ const preconditionOf = ({ rest, input }: RestOperation, request: FastifyRequest)
   if (header === undefined || rest.method === 'GET') return {};
   const ifMatch = ifMatchOf(header);
   if (ifMatch === null) return {};
-  if (input === null || !Object.hasOwn(input.shape, 'ifMatch')) throw new AppError('INVALID_INPUT', { message: 'this endpoint does not support the If-Match header' });
+  if (input === null || !Object.hasOwn(input.shape, 'ifMatch'))
+    throw new AppError('INVALID_INPUT', { message: 'this endpoint does not support the If-Match header' });
   return { ifMatch };
 };
 
@@ -105,7 +106,8 @@ const queryOf = (request: FastifyRequest): Record<string, unknown> => ({ ...(req
 const bodyOf = (request: FastifyRequest, operation: RestOperation): Record<string, unknown> | undefined => {
   const { body } = request;
   if (body === undefined || operation.rest.method === 'GET') return undefined;
-  if (typeof body !== 'object' || body === null || Array.isArray(body)) throw new AppError('INVALID_INPUT', { message: 'the request body must be a JSON object' });
+  if (typeof body !== 'object' || body === null || Array.isArray(body))
+    throw new AppError('INVALID_INPUT', { message: 'the request body must be a JSON object' });
   return body as Record<string, unknown>;
 };
 

@@ -68,7 +68,13 @@ const disableTwoFactor = selfProcedure
 
 const newRecoveryCodes = selfProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/account/2fa/recovery-codes', status: 200, summary: 'Generate new recovery codes, replacing the old ones', tag: 'account' },
+    rest: {
+      method: 'POST',
+      path: '/v1/account/2fa/recovery-codes',
+      status: 200,
+      summary: 'Generate new recovery codes, replacing the old ones',
+      tag: 'account',
+    },
   })
   .input(RemoveSecondFactorInputSchema.strict())
   .output(RecoveryCodesOutputSchema)

@@ -38,7 +38,9 @@ export const alertsRouter = t.router({
     .mutation(({ ctx, input, signal }) => ctx.services.alerts.putChannel(input, changeOf(ctx, signal))),
 
   testChannel: operatorProcedure
-    .meta({ rest: { ...rest, method: 'POST', path: '/v1/alerts/channels/{name}/test', summary: 'Send a test notification to a channel and wait for delivery' } })
+    .meta({
+      rest: { ...rest, method: 'POST', path: '/v1/alerts/channels/{name}/test', summary: 'Send a test notification to a channel and wait for delivery' },
+    })
     .input(ChannelInputSchema.strict())
     .output(ChannelOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.alerts.testChannel(input, changeOf(ctx, signal))),

@@ -30,7 +30,15 @@ const takeSnapshot = operatorProcedure
 
 /** Restores it in a throwaway etcd and compares. */
 const verifySnapshot = operatorProcedure
-  .meta({ rest: { method: 'POST', path: '/v1/backups/{name}/verify', status: 202, summary: 'Start a job that verifies a cluster backup with a test restore', tag: 'backups' } })
+  .meta({
+    rest: {
+      method: 'POST',
+      path: '/v1/backups/{name}/verify',
+      status: 202,
+      summary: 'Start a job that verifies a cluster backup with a test restore',
+      tag: 'backups',
+    },
+  })
   .input(VerifySnapshotInputSchema.strict())
   .output(SnapshotJobOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
@@ -42,7 +50,13 @@ const verifySnapshot = operatorProcedure
 /** There it is verified, as a job that follows. */
 const fetchSnapshot = operatorProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/backups/{name}/fetch', status: 202, summary: 'Start a job that fetches a cluster backup from the object store', tag: 'backups' },
+    rest: {
+      method: 'POST',
+      path: '/v1/backups/{name}/fetch',
+      status: 202,
+      summary: 'Start a job that fetches a cluster backup from the object store',
+      tag: 'backups',
+    },
   })
   .input(FetchSnapshotInputSchema.strict())
   .output(SnapshotJobOutputSchema)
@@ -55,7 +69,13 @@ const fetchSnapshot = operatorProcedure
 /** Replicas that are away delete theirs when they are back. */
 const removeSnapshot = adminProcedure
   .meta({
-    rest: { method: 'DELETE', path: '/v1/backups/{name}', status: 200, summary: 'Delete a cluster backup from one replica or from all replicas', tag: 'backups' },
+    rest: {
+      method: 'DELETE',
+      path: '/v1/backups/{name}',
+      status: 200,
+      summary: 'Delete a cluster backup from one replica or from all replicas',
+      tag: 'backups',
+    },
   })
   .input(DeleteSnapshotInputSchema.strict())
   .output(DeleteSnapshotOutputSchema)

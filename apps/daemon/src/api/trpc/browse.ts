@@ -78,7 +78,13 @@ const listRecords = operatorProcedure
 
 const showRecord = operatorProcedure
   .meta({
-    rest: { method: 'GET', path: '/v1/backups/{name}/records/value', status: 200, summary: 'Get a record from a cluster backup, with secrets redacted', tag: 'backups' },
+    rest: {
+      method: 'GET',
+      path: '/v1/backups/{name}/records/value',
+      status: 200,
+      summary: 'Get a record from a cluster backup, with secrets redacted',
+      tag: 'backups',
+    },
   })
   .input(ShowRecordInputSchema.strict())
   .output(ShowRecordOutputSchema)

@@ -27,7 +27,13 @@ const trusted = viewerProcedure
 /** Says of a CA that nobody shows any more what took its place: public things, for whoever could not even sign in. */
 const successor = openProcedure
   .meta({
-    rest: { method: 'GET', path: '/v1/ca/successor', status: 200, summary: 'Check whether a pinned CA was rotated, and get the fingerprint of the current CA', tag: 'certificates' },
+    rest: {
+      method: 'GET',
+      path: '/v1/ca/successor',
+      status: 200,
+      summary: 'Check whether a pinned CA was rotated, and get the fingerprint of the current CA',
+      tag: 'certificates',
+    },
   })
   .input(CaSuccessorInputSchema)
   .output(CaSuccessorOutputSchema)
@@ -72,7 +78,13 @@ export const caRouter = t.router({ trusted, successor, rotation, start, resume, 
 
 export const listCertificates = viewerProcedure
   .meta({
-    rest: { method: 'GET', path: '/v1/certificates', status: 200, summary: 'List the certificates of all replicas with their validity periods', tag: 'certificates' },
+    rest: {
+      method: 'GET',
+      path: '/v1/certificates',
+      status: 200,
+      summary: 'List the certificates of all replicas with their validity periods',
+      tag: 'certificates',
+    },
   })
   .output(ListCertificatesOutputSchema)
   .query(({ ctx, signal }) => ctx.services.certificates.list(signal ?? ctx.closing));

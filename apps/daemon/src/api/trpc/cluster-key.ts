@@ -12,7 +12,13 @@ const rotation = viewerProcedure
 
 const start = adminProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/cluster-key/rotation', status: 202, summary: 'Start rotating the cluster key, which encrypts stored secrets', tag: 'certificates' },
+    rest: {
+      method: 'POST',
+      path: '/v1/cluster-key/rotation',
+      status: 202,
+      summary: 'Start rotating the cluster key, which encrypts stored secrets',
+      tag: 'certificates',
+    },
   })
   .output(KeyRotationOutputSchema)
   .mutation(({ ctx, signal }) => ctx.services.clusterKey.start(changeOf(ctx, signal)));

@@ -30,7 +30,9 @@ import { streamUntil } from './stream';
 
 /** Members with role, lag, phase and join progress, and what the quorum survives. */
 const clusterMembers = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/cluster/members', status: 200, summary: "List the etcd members and the cluster's failure tolerance", tag: 'cluster' } })
+  .meta({
+    rest: { method: 'GET', path: '/v1/cluster/members', status: 200, summary: "List the etcd members and the cluster's failure tolerance", tag: 'cluster' },
+  })
   .output(MemberListSchema)
   .query(({ ctx }) => ctx.services.cluster.members());
 
@@ -84,7 +86,15 @@ const promoteMember = operatorProcedure
 
 /** How far a host is that was pulled in; on any replica. */
 const addReplicaStatus = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/cluster/replicas/{tokenId}', status: 200, summary: 'Get the join progress of a replica that is being added', tag: 'cluster' } })
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/cluster/replicas/{tokenId}',
+      status: 200,
+      summary: 'Get the join progress of a replica that is being added',
+      tag: 'cluster',
+    },
+  })
   .input(PullInStateInputSchema.strict())
   .output(PullInStateSchema)
   .query(({ ctx, input, signal }) => ctx.services.pullIn.state(input.tokenId, signal ?? ctx.closing));

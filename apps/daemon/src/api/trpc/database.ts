@@ -4,7 +4,15 @@ import { t } from './init';
 import { operatorProcedure, viewerProcedure } from './procedures';
 
 const usage = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/cluster/database', status: 200, summary: 'Get the size of the etcd database and its usage by record type', tag: 'cluster' } })
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/cluster/database',
+      status: 200,
+      summary: 'Get the size of the etcd database and its usage by record type',
+      tag: 'cluster',
+    },
+  })
   .output(DatabaseUsageSchema)
   .query(({ ctx, signal }) => ctx.services.database.usage(signal ?? ctx.closing));
 

@@ -23,7 +23,9 @@ const BUNDLE_SCOPES = ['settings', 'certificates', 'events', 'jobs', 'backups'] 
 
 export const diagnosticsRouter = t.router({
   hosts: viewerProcedure
-    .meta({ rest: { ...rest, path: '/v1/diagnostics/hosts', summary: "Get the CPU, memory, disk usage, network latency and clock offset of each replica's host" } })
+    .meta({
+      rest: { ...rest, path: '/v1/diagnostics/hosts', summary: "Get the CPU, memory, disk usage, network latency and clock offset of each replica's host" },
+    })
     .output(HostsOutputSchema)
     .query(({ ctx, signal }) => ctx.services.diagnostics.hosts(signal ?? ctx.closing)),
 
@@ -40,7 +42,13 @@ export const diagnosticsRouter = t.router({
     .query(({ ctx, input, signal }) => ctx.services.diagnostics.log(input, signal ?? ctx.closing)),
 
   bundle: adminProcedure
-    .meta({ rest: { ...rest, path: '/v1/diagnostics/bundle', summary: 'Collect a support bundle with status, settings, events and logs from all replicas, without secrets' } })
+    .meta({
+      rest: {
+        ...rest,
+        path: '/v1/diagnostics/bundle',
+        summary: 'Collect a support bundle with status, settings, events and logs from all replicas, without secrets',
+      },
+    })
     .output(DebugBundleSchema)
     .query(({ ctx, signal }) => {
       const lacking = BUNDLE_SCOPES.filter((scope) => !scopeAllows(ctx.actor.scopes, scope));

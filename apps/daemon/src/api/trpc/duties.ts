@@ -18,7 +18,12 @@ const rest = { status: 200, tag: 'cluster' } as const;
 export const dutiesProcedures = {
   setMember: operatorProcedure
     .meta({
-      rest: { ...rest, method: 'PATCH', path: '/v1/cluster/members/{id}', summary: "Set a voter's leadership preference, or when a standby replaces a failed voter" },
+      rest: {
+        ...rest,
+        method: 'PATCH',
+        path: '/v1/cluster/members/{id}',
+        summary: "Set a voter's leadership preference, or when a standby replaces a failed voter",
+      },
     })
     .input(SetMemberInputSchema.strict())
     .output(MemberOutputSchema)
@@ -62,7 +67,13 @@ export const dutiesProcedures = {
 
   restartMember: operatorProcedure
     .meta({
-      rest: { ...rest, status: 202, method: 'POST', path: '/v1/cluster/members/{id}/restart', summary: 'Restart a replica if the cluster keeps quorum without it' },
+      rest: {
+        ...rest,
+        status: 202,
+        method: 'POST',
+        path: '/v1/cluster/members/{id}/restart',
+        summary: 'Restart a replica if the cluster keeps quorum without it',
+      },
     })
     .input(RestartMemberInputSchema.strict())
     .output(SafetySchema)

@@ -181,7 +181,16 @@ const showJob = viewerProcedure
 
 /** Page by page; a filtered page may hold fewer jobs than asked for although more follow. */
 const listJobs = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/jobs', aliases: ['/v1/tasks'], status: 200, summary: 'List jobs, optionally filtered by phase, queue or kind', tag: 'jobs' } })
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/jobs',
+      aliases: ['/v1/tasks'],
+      status: 200,
+      summary: 'List jobs, optionally filtered by phase, queue or kind',
+      tag: 'jobs',
+    },
+  })
   .input(ListJobsInputSchema.strict())
   .output(ListJobsOutputSchema)
   .query(async ({ ctx, input, signal }) => {

@@ -48,7 +48,9 @@ export const kvRouter = t.router({
     .mutation(({ ctx, input, signal }) => ctx.services.kv.remove(input, changeOf(ctx, signal))),
 
   watch: viewerProcedure
-    .meta({ rest: { ...rest, method: 'GET', path: '/v1/kv/watch', summary: 'Stream changes to keys, starting with their current values', events: KvMessageSchema } })
+    .meta({
+      rest: { ...rest, method: 'GET', path: '/v1/kv/watch', summary: 'Stream changes to keys, starting with their current values', events: KvMessageSchema },
+    })
     .input(WatchKvInputSchema.strict().optional())
     .subscription(async function* ({ ctx, input = {}, signal }): AsyncGenerator<TrackedEnvelope<KvMessage>, void, unknown> {
       for await (const { id, message } of streamUntil({ closing: ctx.closing, signal }, (until) => ctx.services.kv.watch(input, until)))

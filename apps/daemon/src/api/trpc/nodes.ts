@@ -26,7 +26,9 @@ export const nodesRouter = t.router({
     .query(({ ctx, input, signal }) => ctx.services.nodes.get(input.name, signal ?? ctx.closing)),
 
   drain: operatorProcedure
-    .meta({ rest: { ...rest, method: 'POST', path: '/v1/nodes/{name}/drain', summary: 'Drain a node by marking it unschedulable and migrating or stopping its VMs' } })
+    .meta({
+      rest: { ...rest, method: 'POST', path: '/v1/nodes/{name}/drain', summary: 'Drain a node by marking it unschedulable and migrating or stopping its VMs' },
+    })
     .input(NamedNodeSchema.strict())
     .output(DrainNodeOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.nodes.drain(input.name, changeOf(ctx, signal))),

@@ -46,7 +46,13 @@ export const poolsRouter = t.router({
 
   scan: operatorProcedure
     .meta({
-      rest: { ...rest, method: 'POST', path: '/v1/storage-pools/{name}/scan', status: 202, summary: 'Start a job that scans a storage pool for new and missing volumes' },
+      rest: {
+        ...rest,
+        method: 'POST',
+        path: '/v1/storage-pools/{name}/scan',
+        status: 202,
+        summary: 'Start a job that scans a storage pool for new and missing volumes',
+      },
     })
     .input(NamedPoolSchema.strict())
     .output(PoolTaskSchema)

@@ -236,7 +236,10 @@ export const refusalOf = (actor: Actor, meta: ProcedureMeta, admittedBy: Role = 
     });
   const scope = meta.scope ?? (meta.rest === undefined ? null : restTags[meta.rest.tag]);
   if (scope === null || scopeAllows(actor.scopes, scope)) return null;
-  return new AppError('FORBIDDEN', { message: `the API token ${actor.name} does not have the ${scope} scope`, data: { neededScope: scope, scopes: actor.scopes } });
+  return new AppError('FORBIDDEN', {
+    message: `the API token ${actor.name} does not have the ${scope} scope`,
+    data: { neededScope: scope, scopes: actor.scopes },
+  });
 };
 
 type Changer<A> = { readonly actor: A; readonly once: Once; readonly audit: AuditNotes; readonly closing: AbortSignal };

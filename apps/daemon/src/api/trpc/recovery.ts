@@ -65,7 +65,13 @@ const start = adminProcedure
 
 const undo = adminProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/recovery/undo', status: 202, summary: 'Undo a quorum recovery on this replica and restore its previous data', tag: 'cluster' },
+    rest: {
+      method: 'POST',
+      path: '/v1/recovery/undo',
+      status: 202,
+      summary: 'Undo a quorum recovery on this replica and restore its previous data',
+      tag: 'cluster',
+    },
     record: 'audit-only',
     writes: () => 0,
   })

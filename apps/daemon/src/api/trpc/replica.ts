@@ -37,6 +37,14 @@ export const metricsHistory = viewerProcedure
   .query(({ ctx, input }) => ctx.services.metrics.history(input.span));
 
 export const showSettings = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/settings', status: 200, summary: 'Get the effective configuration of this replica, with secrets hidden', tag: 'settings' } })
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/settings',
+      status: 200,
+      summary: 'Get the effective configuration of this replica, with secrets hidden',
+      tag: 'settings',
+    },
+  })
   .output(SettingsOutputSchema)
   .query(({ ctx }) => ctx.services.settings.show());

@@ -82,7 +82,9 @@ const abort = adminProcedure
   });
 
 const status = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/restore', status: 200, summary: 'Get the progress of the latest cluster restore on each replica', tag: 'backups' } })
+  .meta({
+    rest: { method: 'GET', path: '/v1/restore', status: 200, summary: 'Get the progress of the latest cluster restore on each replica', tag: 'backups' },
+  })
   .output(RestoreStatusOutputSchema)
   .query(({ ctx, signal }) => ctx.services.restore.status(signal ?? ctx.closing));
 

@@ -30,7 +30,15 @@ const answerOf = (ctx: ApiContext, { answer, cookie, maxAgeSeconds }: SignedIn):
 };
 
 const start = openProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/session/start', status: 200, summary: 'Get the available sign-in methods and whether initial setup is required', tag: 'session' } })
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/session/start',
+      status: 200,
+      summary: 'Get the available sign-in methods and whether initial setup is required',
+      tag: 'session',
+    },
+  })
   .output(SignInOptionsSchema)
   .query(({ ctx }) => ctx.services.session.options());
 
@@ -107,7 +115,13 @@ const oidcStart = openProcedure
 
 const oidcFinish = openProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/session/oidc/finish', status: 201, summary: "Complete single sign-on with the OIDC provider's response", tag: 'session' },
+    rest: {
+      method: 'POST',
+      path: '/v1/session/oidc/finish',
+      status: 201,
+      summary: "Complete single sign-on with the OIDC provider's response",
+      tag: 'session',
+    },
     record: 'audit-only',
   })
   .input(OidcFinishInputSchema.strict())

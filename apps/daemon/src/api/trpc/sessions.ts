@@ -4,14 +4,22 @@ import { t } from './init';
 import { changeOf, selfProcedure } from './procedures';
 
 const list = selfProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/sessions', status: 200, summary: "List your sessions, or as an administrator all users' sessions", tag: 'access' } })
+  .meta({
+    rest: { method: 'GET', path: '/v1/sessions', status: 200, summary: "List your sessions, or as an administrator all users' sessions", tag: 'access' },
+  })
   .input(ListSessionsInputSchema.strict())
   .output(ListSessionsOutputSchema)
   .query(({ ctx, input }) => ctx.services.sessions.list(input, ctx.actor));
 
 const revoke = selfProcedure
   .meta({
-    rest: { method: 'DELETE', path: '/v1/sessions/{id}', status: 200, summary: "Revoke one of your sessions, or as an administrator any user's session", tag: 'access' },
+    rest: {
+      method: 'DELETE',
+      path: '/v1/sessions/{id}',
+      status: 200,
+      summary: "Revoke one of your sessions, or as an administrator any user's session",
+      tag: 'access',
+    },
   })
   .input(RevokeSessionInputSchema.strict())
   .output(RevokedSessionsSchema)

@@ -21,7 +21,10 @@ export const appErrorOf = (error: unknown): AppError => {
     case 'UNSUPPORTED_MEDIA_TYPE':
       return new AppError('UNSUPPORTED_MEDIA_TYPE', { message: error.message });
     case 'NOT_FOUND':
-      return new AppError('NOT_FOUND', { message: error.message, hint: 'Check the procedure name, and make sure that the client and the server have the same version.' });
+      return new AppError('NOT_FOUND', {
+        message: error.message,
+        hint: 'Check the procedure name, and make sure that the client and the server have the same version.',
+      });
     case 'PAYLOAD_TOO_LARGE':
       return new AppError('PAYLOAD_TOO_LARGE', { message: error.message });
     case 'CLIENT_CLOSED_REQUEST':

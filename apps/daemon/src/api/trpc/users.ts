@@ -50,7 +50,9 @@ const update = adminProcedure
   });
 
 const remove = adminProcedure
-  .meta({ rest: { method: 'DELETE', path: '/v1/users/{id}', status: 200, summary: "Delete a user and revoke the user's sessions and API tokens", tag: 'access' } })
+  .meta({
+    rest: { method: 'DELETE', path: '/v1/users/{id}', status: 200, summary: "Delete a user and revoke the user's sessions and API tokens", tag: 'access' },
+  })
   .input(RemoveUserInputSchema.strict())
   .output(UserOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
@@ -78,7 +80,15 @@ const resetPassword = adminProcedure
   });
 
 const unlock = adminProcedure
-  .meta({ rest: { method: 'POST', path: '/v1/users/{id}/unlock', status: 200, summary: 'Unlock an account that was locked after too many failed sign-in attempts', tag: 'access' } })
+  .meta({
+    rest: {
+      method: 'POST',
+      path: '/v1/users/{id}/unlock',
+      status: 200,
+      summary: 'Unlock an account that was locked after too many failed sign-in attempts',
+      tag: 'access',
+    },
+  })
   .input(UserIdInputSchema.strict())
   .output(UserOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {

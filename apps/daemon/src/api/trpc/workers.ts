@@ -55,7 +55,13 @@ const heartbeat = operatorProcedure
 /** Shown with the job while it runs; lines go to its log. */
 const reportProgress = operatorProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/workers/{id}/jobs/{jobId}/progress', status: 204, summary: 'Report progress and log lines for a claimed job', tag: 'jobs' },
+    rest: {
+      method: 'POST',
+      path: '/v1/workers/{id}/jobs/{jobId}/progress',
+      status: 204,
+      summary: 'Report progress and log lines for a claimed job',
+      tag: 'jobs',
+    },
     record: 'never',
   })
   .input(ReportProgressInputSchema.strict())
@@ -76,7 +82,10 @@ const completeJob = operatorProcedure
 
 /** Tried again by the job's policy, unless it is final or somebody wishes to cancel the job. */
 const failJob = operatorProcedure
-  .meta({ rest: { method: 'POST', path: '/v1/workers/{id}/jobs/{jobId}/fail', status: 200, summary: 'Report a failed attempt of a claimed job', tag: 'jobs' }, record: 'never' })
+  .meta({
+    rest: { method: 'POST', path: '/v1/workers/{id}/jobs/{jobId}/fail', status: 200, summary: 'Report a failed attempt of a claimed job', tag: 'jobs' },
+    record: 'never',
+  })
   .input(FailJobInputSchema.strict())
   .output(JobSchema)
   .mutation(({ ctx, input: { error, isFinal, ...attempt }, signal }) =>
@@ -86,7 +95,13 @@ const failJob = operatorProcedure
 /** No attempt is counted. */
 const handBackJob = operatorProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/workers/{id}/jobs/{jobId}/release', status: 200, summary: 'Release a claimed job back to the queue without counting an attempt', tag: 'jobs' },
+    rest: {
+      method: 'POST',
+      path: '/v1/workers/{id}/jobs/{jobId}/release',
+      status: 200,
+      summary: 'Release a claimed job back to the queue without counting an attempt',
+      tag: 'jobs',
+    },
     record: 'never',
   })
   .input(HandBackJobInputSchema.strict())

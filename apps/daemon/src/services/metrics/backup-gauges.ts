@@ -17,11 +17,19 @@ export type BackupFigures = {
 /** How backups go, drawn when they are asked for. */
 export const registerBackupGauges = (registry: Registry, read: () => BackupFigures): void => {
   const figures: readonly [name: string, help: string, read: (now: BackupFigures) => number | null][] = [
-    ['last_success_timestamp_seconds', 'Time when this replica last created a cluster backup or confirmed that the latest one is current.', (now) => seconds(now.lastSuccessAtMs)],
+    [
+      'last_success_timestamp_seconds',
+      'Time when this replica last created a cluster backup or confirmed that the latest one is current.',
+      (now) => seconds(now.lastSuccessAtMs),
+    ],
     ['last_size_bytes', 'Size of the last cluster backup created by this replica since it started.', (now) => now.lastSizeBytes],
     ['last_duration_seconds', 'Duration of the last cluster backup created by this replica.', (now) => seconds(now.lastDurationMs)],
     ['newest_verified_age_seconds', 'Age of the latest verified cluster backup.', (now) => seconds(now.newestVerifiedAgeMs)],
-    ['newest_off_host_age_seconds', 'Age of the latest cluster backup that is verified on at least two replicas or stored in the object store.', (now) => seconds(now.newestOffHostAgeMs)],
+    [
+      'newest_off_host_age_seconds',
+      'Age of the latest cluster backup that is verified on at least two replicas or stored in the object store.',
+      (now) => seconds(now.newestOffHostAgeMs),
+    ],
     ['target_age_seconds', 'Configured maximum age of the latest verified cluster backup (workers.backup.target_age).', (now) => seconds(now.targetAgeMs)],
     [
       'recovery_kit_current',

@@ -45,8 +45,16 @@ export const createExposition = (status: () => ClusterStatus, ports: ExpositionP
     ['quorate_is_leader', 'Whether this replica is the etcd leader (1 or 0).', ({ leaderId, servedBy }) => Number(leaderId === servedBy.memberId)],
     ['quorate_voters', 'Number of voting members in the cluster.', ({ quorum }) => quorum.voters],
     ['quorate_voters_reachable', 'Number of reachable voting members.', ({ quorum }) => quorum.reachable],
-    ['quorate_members_slow', 'Number of voters and standbys that are up but respond slowly.', ({ members }) => members.filter(({ phase }) => phase === 'slow').length],
-    ['quorate_failure_tolerance', 'Number of additional voter failures that the cluster can tolerate without losing quorum.', ({ quorum }) => quorum.toleranceNow],
+    [
+      'quorate_members_slow',
+      'Number of voters and standbys that are up but respond slowly.',
+      ({ members }) => members.filter(({ phase }) => phase === 'slow').length,
+    ],
+    [
+      'quorate_failure_tolerance',
+      'Number of additional voter failures that the cluster can tolerate without losing quorum.',
+      ({ quorum }) => quorum.toleranceNow,
+    ],
     ['quorate_joins', 'Number of replica joins in progress.', ({ joins }) => joins.length],
     [
       'quorate_links_down',
@@ -54,13 +62,21 @@ export const createExposition = (status: () => ClusterStatus, ports: ExpositionP
       ({ links }) => links.filter(({ state }) => state === 'cut' || state === 'one-way').length,
     ],
     ['quorate_database_size_bytes', 'Size of the etcd database on this replica.', ({ members }) => members.find(({ isSelf }) => isSelf)?.dbSizeBytes ?? null],
-    ['quorate_lag_entries', 'Number of Raft log entries by which this replica lags behind the leader.', ({ members }) => members.find(({ isSelf }) => isSelf)?.lagEntries ?? null],
+    [
+      'quorate_lag_entries',
+      'Number of Raft log entries by which this replica lags behind the leader.',
+      ({ members }) => members.find(({ isSelf }) => isSelf)?.lagEntries ?? null,
+    ],
     [
       'quorate_database_full_in_seconds',
       'Estimated time until the etcd database reaches its quota, based on the last 24 hours. Absent if the database is not growing.',
       () => toSeconds(ports.fullInMs()),
     ],
-    ['quorate_database_full', 'Whether an etcd NOSPACE alarm is blocking writes (1 or 0).', ({ conditions }) => Number(conditions.some(({ code }) => code === 'ALARM_NOSPACE'))],
+    [
+      'quorate_database_full',
+      'Whether an etcd NOSPACE alarm is blocking writes (1 or 0).',
+      ({ conditions }) => Number(conditions.some(({ code }) => code === 'ALARM_NOSPACE')),
+    ],
   ];
   for (const [name, help, read] of figures) {
     const gauge: Gauge = new Gauge({
@@ -121,7 +137,9 @@ const createWindowFigures = (registry: Registry, window: () => Window): WindowFi
   const gauge = (name: string, help: string, read: () => number): void => {
     const own: Gauge = new Gauge({ name, help, registers, collect: () => own.set(read()) });
   };
-  gauge('quorate_write_queue_size', 'Number of pending write requests on this replica, excluding those from administrators (queue_size).', () => window().waiting());
+  gauge('quorate_write_queue_size', 'Number of pending write requests on this replica, excluding those from administrators (queue_size).', () =>
+    window().waiting(),
+  );
   gauge('quorate_write_window_size', 'Current limit on pending write requests on this replica (window_size).', () => window().size());
   return { worked: (tookMs) => work.observe(tookMs / 1_000), refused: () => refused.inc() };
 };

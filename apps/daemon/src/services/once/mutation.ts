@@ -1,8 +1,9 @@
 /** What the room `once` is asked to do, and what both of its ways share: the seed, the kept answer, the entry. */
-import { currentErrorCode, legacyErrorCode } from '@quorate/core/versions/legacy-names';
+
 import { createHmac } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type ErrorCode, errorRow, isErrorCode } from '@quorate/core/errors/codes';
+import { currentErrorCode, legacyErrorCode } from '@quorate/core/versions/legacy-names';
 import { z } from 'zod';
 import type { Op } from '../../etcd/api';
 import type { Clock } from '../../kit/clock';

@@ -1,11 +1,12 @@
 /** The work of `vm.backup` and `vm.backup-prove`. An attempt never goes on with what another has begun: it clears that away, and takes the disks anew. */
-import { isInService } from '@quorate/core/compute/node';
+
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { LOCAL_POOL } from '@quorate/core/api/pools';
 import type { TakeVmBackupInput } from '@quorate/core/api/vm-backups';
 import { backupCalls } from '@quorate/core/compute/backup-calls';
 import { SEED_BYTES } from '@quorate/core/compute/network-calls';
+import { isInService } from '@quorate/core/compute/node';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import type { Volume } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
@@ -13,7 +14,7 @@ import { without } from '@quorate/core/versions/features';
 import type { JobRun } from '../../kit/job-kind';
 import { MACHINES_RETRY, mayPass } from '../../kit/machines-job';
 import { commit } from '../../store/txn';
-import { type VmBackupProof, backupFileOf, diskFileOf, manifestFileOf, type VmBackupRow, withoutSeed } from '../../store/vm-backups-store';
+import { backupFileOf, diskFileOf, manifestFileOf, type VmBackupProof, type VmBackupRow, withoutSeed } from '../../store/vm-backups-store';
 import type { VmRow } from '../../store/vms-store';
 import type { BackupsDeps } from './deps';
 import { changeRow, discard, endWork, findKept, rescue, tidy, unknownBackup } from './keep';

@@ -2,7 +2,7 @@
  * Snapshots with copies and verifications, and the policy they are taken by. Nothing is being restored or replaced, and what could be recovered without a
  * quorum is known.
  */
-import { formatTime } from '@quorate/core/text/format';
+
 import type { BackupStatus, Snapshot } from '@quorate/core/api/backups';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { RecoveryPlanOutput } from '@quorate/core/api/recovery';
@@ -12,6 +12,7 @@ import { rulesTextOf } from '@quorate/core/backup/rules-text';
 import { snapshotNameAt } from '@quorate/core/backup/snapshot-name';
 import { BackupConfigSchema } from '@quorate/core/config/backup-schema';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatTime } from '@quorate/core/text/format';
 import type { ApiServices } from '../../services';
 import { recoveryPlan, recoveryStatus, survivorReport } from '../fake-recovery';
 import { restorePlan } from '../fake-restore';
