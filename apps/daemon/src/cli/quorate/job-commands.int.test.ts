@@ -55,10 +55,12 @@ describe('quorate job', () => {
     const waited = await quorate('job', 'wait', id, '--timeout', '20s');
     expect([waited.status, waited.out]).toEqual([0, expect.stringMatching(new RegExp(`^${id}  succeeded`))]);
     const shown = await quorate('job', 'show', id);
-    expect(shown.out).toMatch(/kind +http\.request\nqueue +hooks, priority 5\nphase +succeeded\nattempts +1 of [\s\S]*ATTEMPT +REPLICA[\s\S]*1 +n1 .*succeeded/);
+    expect(shown.out).toMatch(
+      /kind +http\.request\nqueue +hooks, priority 5\nphase +succeeded\nattempts +1 of [\s\S]*ATTEMPT +REPLICA[\s\S]*1 +n1 .*succeeded/,
+    );
     expect((await quorate('job', 'logs', id, '--follow')).status).toBe(0);
     expect((await json<{ jobs: Job[] }>('job', 'list', '--phase', 'succeeded', '--queue', 'hooks')).jobs.map((one) => one.id)).toEqual([id]);
-    expect((await quorate('queue', 'list')).out).toMatch(/hooks +open/);
+    expect((await quorate('queue', 'list')).out).toMatch(/hooks +active/);
   });
 
   it('ends with 10 for a job that failed, which a retry lets succeed, and deletes its record', async () => {
@@ -70,7 +72,7 @@ describe('quorate job', () => {
     expect((await quorate('job', 'retry', id)).status).toBe(0);
     expect((await quorate('job', 'wait', id, '--timeout', '20s')).status).toBe(0);
     expect((await quorate('job', 'delete', id)).err).toContain('CONFIRMATION_REQUIRED');
-    expect((await quorate('job', 'delete', id, '--yes')).out).toContain('is deleted');
+    expect((await quorate('job', 'delete', id, '--yes')).out).toContain(`deleted ${id}`);
     expect((await quorate('job', 'show', id)).status).toBe(65);
   });
 
@@ -91,7 +93,7 @@ describe('quorate job', () => {
     const lines = Array.from({ length: 1_500 }, (_, n) => JSON.stringify({ kind: 'http.request', queue: 'bulk', delay: '1h', payload: { url: `${url}${n}` } }));
     await writeFile(file, lines.join('\n'));
     expect((await quorate('job', 'enqueue', '--file', file, '--idempotency-key', 'import')).out).toBe('enqueued 1500 jobs\n');
-    expect((await quorate('job', 'enqueue', '--file', file, '--idempotency-key', 'import')).out).toBe('enqueued 0 jobs; 1500 were known already\n');
+    expect((await quorate('job', 'enqueue', '--file', file, '--idempotency-key', 'import')).out).toBe('enqueued 0 jobs; skipped 1500 duplicates\n');
     const all = await json<{ jobs: Job[] }>('job', 'list', '--queue', 'bulk', '--all');
     expect(new Set(all.jobs.map((one) => one.id)).size).toBe(1_500);
   });
@@ -116,7 +118,7 @@ describe('quorate queue and schedule', () => {
     expect((await quorate('schedule', 'pause', 'often')).out).toMatch(/^often {2}every 1s {2}paused/);
     expect((await quorate('schedule', 'run', 'often', '--wait')).status).toBe(0);
     expect((await quorate('schedule', 'list')).out).toMatch(/often +every 1s +http\.request +paused/);
-    expect((await quorate('schedule', 'delete', 'often', '--yes')).out).toBe('removed often\n');
+    expect((await quorate('schedule', 'delete', 'often', '--yes')).out).toBe('deleted schedule often\n');
     expect((await quorate('schedule', 'show', 'often')).status).toBe(65);
   });
 });

@@ -39,7 +39,7 @@ describe('a new cluster', () => {
     expect((await stat(file)).mode & 0o777).toBe(0o600);
     expect(daemon.stdout() + daemon.stderr()).not.toContain(secret);
     expect(daemon.stdout()).toContain(file);
-    expect(await run('user', 'list')).toMatchObject({ code: 0, stdout: expect.stringContaining('no users yet') });
+    expect(await run('user', 'list')).toMatchObject({ code: 0, stdout: expect.stringContaining('No users found') });
   });
 
   it('is not set up by a command that cannot finish: nothing is made', async () => {

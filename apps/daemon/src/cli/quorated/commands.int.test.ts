@@ -226,7 +226,7 @@ describe.concurrent('quorated join, when the cluster does not answer,', () => {
 
   it('leaves a member that may be a voter by now alone', async () => {
     const { own, asked, expectUntouched } = await admitted('waits3', 'started');
-    expect((await quorated.run(...asked, '--name', 'other', '--ca-fingerprint', own, '--force')).stderr).toMatch(/error CONFLICT: .*may be a voter/);
+    expect((await quorated.run(...asked, '--name', 'other', '--ca-fingerprint', own, '--force')).stderr).toMatch(/error CONFLICT: .*may already be a voter/);
     await expectUntouched();
   });
 });
