@@ -120,7 +120,7 @@ describe('keys of one’s own, and a look into the hosts', () => {
     expect(await quorate(2, 'job list --local')).toMatchObject({
       code: 0,
       stdout: expect.stringContaining('wait.for-nobody'),
-      stderr: expect.stringMatching(/may be \d+ s old/),
+      stderr: expect.stringMatching(/may be up to \d+ s old/),
     });
   });
 

@@ -59,7 +59,7 @@ describe('a fresh administrator', () => {
     const early = await shell(`printf '%s\\n' "$P" | quorate login --user ada --password-stdin`, { P: password }).catch((error: { stderr: string }) => error);
     expect(early.stderr).toContain('PASSWORD_CHANGE_REQUIRED');
     const changed = await shell(`printf '%s\\n%s\\n' "$P" "$N" | quorate account password --user ada --password-stdin`, { P: password, N: NEW_PASSWORD });
-    expect(changed.stdout).toContain('the password of ada is changed');
+    expect(changed.stdout).toContain('changed the password of ada');
     await shell(`printf '%s\\n' "$N" | quorate login --user ada --password-stdin --context lab`, { N: NEW_PASSWORD });
     const alone = { QUORATE_ENDPOINTS: '', QUORATE_CA_FINGERPRINT: '' };
     expect((await shell('quorate cluster status && quorate whoami && quorate token list', alone)).stdout).toMatch(
