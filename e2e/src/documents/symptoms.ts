@@ -82,7 +82,7 @@ const GROUPS: readonly SymptomGroup[] = [
         seen: 'Users cannot sign in',
         cause: 'The user has lost a password or an authenticator app, or the cluster has no quorum. Signing in requires a quorum.',
         help: 'Run `sudo quorate status` on a replica to check the quorum. To reset a password, run `sudo quorated user reset-password NAME`.',
-        read: 'guides/authentication#somebody-cannot-sign-in',
+        read: 'guides/authentication#troubleshoot-sign-in-problems',
       },
       {
         seen: 'The browser shows a certificate warning',
@@ -111,7 +111,7 @@ const GROUPS: readonly SymptomGroup[] = [
         seen: 'A job does not start',
         cause: 'The queue is paused, no worker handles that kind of job, or jobs are suspended because the cluster was restored or cloned.',
         help: 'Check the output of `quorate job show ID`, `quorate queue list` and `quorate worker list`.',
-        read: 'guides/jobs#if-a-job-does-not-run',
+        read: 'guides/jobs#troubleshooting',
       },
       {
         seen: 'A user, schedule or other record was deleted by mistake',

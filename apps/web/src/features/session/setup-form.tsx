@@ -44,7 +44,7 @@ export const SetupForm = () => {
           The setup secret is in the file <code className="font-mono">setup-secret</code> in the data directory of the first replica (by default,{' '}
           <code className="font-mono break-all">/var/lib/quorate/setup-secret</code>). Only root can read the file. Alternatively, run{' '}
           <code className="font-mono">quorated init</code> on that host to create the administrator without the secret.{' '}
-          <DocumentLink to="guides/authentication#the-first-administrator">Learn more</DocumentLink>
+          <DocumentLink to="guides/authentication#create-the-first-administrator">Learn more</DocumentLink>
         </p>
       }
     >

@@ -158,7 +158,8 @@ const OtherWays = ({ onUseToken }: Pick<SignInFormProps, 'onUseToken'>) => (
       Use an API token
     </button>{' '}
     instead. If you forgot your password, ask an administrator to reset it, or run this command as root on a replica:{' '}
-    <code className="font-mono">quorated user reset-password</code>. <DocumentLink to="guides/authentication#somebody-cannot-sign-in">Learn more</DocumentLink>
+    <code className="font-mono">quorated user reset-password</code>.{' '}
+    <DocumentLink to="guides/authentication#troubleshoot-sign-in-problems">Learn more</DocumentLink>
   </p>
 );
 
