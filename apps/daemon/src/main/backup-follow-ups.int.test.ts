@@ -146,7 +146,7 @@ describe('a replica with an object store and somebody who waits for signs of lif
       await expect.poll(() => readdir(copyDir), PATIENCE).not.toContain(oldest);
       expect(await readdir(copyDir)).toContain(newest);
 
-      expect(await copy.call('mutation', 'cluster.takeOver', {})).toEqual({ wasHeld: true });
+      expect(await copy.call('mutation', 'cluster.takeOver', {})).toEqual({ wasSuspended: true });
       await expect.poll(phase, PATIENCE).toBe('succeeded');
       expect(asked).toContain('/hook');
       await expect.poll(codes, PATIENCE).not.toContain('CLONE_SUSPENDED');

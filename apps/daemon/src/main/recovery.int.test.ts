@@ -69,7 +69,7 @@ describe('two survivors of four, whose daemons run', () => {
     await expect.poll(async () => (await plan(at(0))).survivors.length, WAIT).toBe(2);
     const { freshest } = await plan(at(0));
     [one, other] = freshest === 'n0' ? [at(0), at(1)] : [at(1), at(0)];
-    const wanted = { missing: ['n2', 'n3'], losses: [], blockers: [], standAside: [nameOf(other)], confirmation: `${nameOf(one)}-g2` };
+    const wanted = { missing: ['n2', 'n3'], losses: [], blockers: [], replicasToStop: [nameOf(other)], confirmation: `${nameOf(one)}-g2` };
     await expect.poll(() => plan(one), WAIT).toMatchObject(wanted);
     const { members } = RecoveryReportSchema.parse(await one.call('query', 'recovery.report'));
     expect(members.map(({ name, isSelf, report }) => [name, isSelf, report !== null])).toEqual(

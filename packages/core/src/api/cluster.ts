@@ -72,7 +72,7 @@ export const RemoveMemberOutputSchema = z.object({
   before: QuorumReportSchema,
   after: QuorumReportSchema,
   /** How many certificates ended with it; 0: none of them was known. Null: the others end them, within moments. */
-  endedCertificates: z.number().int().nonnegative().nullable().default(null),
+  revokedCertificates: z.number().int().nonnegative().nullable().default(null),
 });
 
 const NamedMemberSchema = z.object({ id: MemberIdSchema, name: z.string() });
@@ -108,7 +108,7 @@ export type TransferLeadershipOutput = z.infer<typeof TransferLeadershipOutputSc
 /** `POST /v1/cluster/take-over`: this cluster takes the place of the one that its data are from. */
 export const TakeOverOutputSchema = z.object({
   /** False: it was not held, and nothing has changed. */
-  wasHeld: z.boolean(),
+  wasSuspended: z.boolean(),
 });
 export type TakeOverOutput = z.infer<typeof TakeOverOutputSchema>;
 

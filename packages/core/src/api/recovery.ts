@@ -40,7 +40,7 @@ export const RecoveryPlanSchema = z.object({
   /** `canAccept`: `acceptLoss` overrides it. */
   blockers: z.array(z.object({ text: z.string(), fix: z.string(), canAccept: z.boolean() })),
   /** Replicas that run, and will be stopped when this one goes on alone. */
-  standAside: z.array(z.string()),
+  replicasToStop: z.array(z.string()),
   /** What is to be typed to confirm this very plan. */
   confirmation: z.string(),
 });

@@ -39,7 +39,7 @@ export const recoveryPlan = (part: Partial<RecoveryPlanOutput> = {}): RecoveryPl
   missing: ['n2', 'n3'],
   losses: ['writes acknowledged only by n2 and n3 after 2026-05-28 20:26:40 UTC, the time of the last log write on n1'],
   blockers: [],
-  standAside: [],
+  replicasToStop: [],
   confirmation: 'n1-g2',
   ...part,
 });

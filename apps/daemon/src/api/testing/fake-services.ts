@@ -170,7 +170,7 @@ const fakeSafety = (record: RecordCall) =>
   }) satisfies Partial<ApiServices>;
 
 const HEALTHY: Health = { live: true, ready: true, reason: null, isLeader: true, hasQuorum: true };
-const REMOVED = { before: quorum, after: quorum, endedCertificates: 3 } as const;
+const REMOVED = { before: quorum, after: quorum, revokedCertificates: 3 } as const;
 
 /** A fresh set; override single ports for the case at hand. */
 export const fakeServices = (part: Partial<ApiServices> = {}): FakeServices => {
@@ -198,7 +198,7 @@ export const fakeServices = (part: Partial<ApiServices> = {}): FakeServices => {
         return { member: found, before: quorum, after: { ...quorum, voters: 2, toleranceNow: 0 }, verdict: 'unsafe', consequences: ['One voter fewer.'] };
       },
       removeMember: async (input, actor) => record('removeMember', [input, actor], { removedId: input.id, ...REMOVED }),
-      takeOver: async (by) => ({ ...record('takeOver', [by], { wasHeld: true }), before: { hold: null, contested: null } }),
+      takeOver: async (by) => ({ ...record('takeOver', [by], { wasSuspended: true }), before: { hold: null, contested: null } }),
       previewLeadership: (to) => previewLeadership(clusterStatus().members, to),
       transferLeadership: async (input, actor) =>
         record('transferLeadership', [input, actor], { leaderId: input.to ?? member('n2').id, name: 'n2', tookMs: 12 }),

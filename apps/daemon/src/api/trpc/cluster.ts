@@ -185,7 +185,7 @@ const removeMember = operatorProcedure
       return await ctx.services.cluster.removeMember(input, ctx.actor, signal ?? ctx.closing);
     } catch (error) {
       // An earlier try of the same request removed it: the wish is fulfilled.
-      if (ctx.once.isRepeat && isAppError(error, 'MEMBER_NOT_FOUND')) return { removedId: input.id, before: quorum, after: quorum, endedCertificates: null };
+      if (ctx.once.isRepeat && isAppError(error, 'MEMBER_NOT_FOUND')) return { removedId: input.id, before: quorum, after: quorum, revokedCertificates: null };
       throw error;
     }
   });
@@ -225,9 +225,9 @@ const takeOver = adminProcedure
   .input(z.strictObject({}))
   .output(TakeOverOutputSchema)
   .mutation(async ({ ctx, signal }) => {
-    const { wasHeld, before } = await ctx.services.cluster.takeOver(ctx.actor.name, signal ?? ctx.closing);
+    const { wasSuspended, before } = await ctx.services.cluster.takeOver(ctx.actor.name, signal ?? ctx.closing);
     ctx.audit.change({ before, after: { hold: null, contested: null } });
-    return { wasHeld };
+    return { wasSuspended };
   });
 
 /** Hands leadership to a voter, asked of any replica. */

@@ -75,14 +75,14 @@ describe('quorate recover report and plan', () => {
   it('name who is stopped, and what is in the way with its remedy', async () => {
     plan = recoveryPlan({
       losses: [],
-      standAside: ['n2'],
+      replicasToStop: ['n2'],
       blockers: [{ text: 'n3 answers at https://n3:2380', fix: 'Stop quorated on n3.', canAccept: false }],
     });
     const { out } = await recover(['plan']);
     expect(out).toContain('No acknowledged writes will be lost.');
     expect(out).toContain('Replicas that will be stopped: n2');
     expect(out).toContain('- n3 answers at https://n3:2380\n  to fix: Stop quorated on n3.');
-    expect(JSON.parse((await recover(['plan', '--json'])).out)).toMatchObject({ standAside: ['n2'] });
+    expect(JSON.parse((await recover(['plan', '--json'])).out)).toMatchObject({ replicasToStop: ['n2'] });
   });
 });
 

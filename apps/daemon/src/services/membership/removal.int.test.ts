@@ -142,7 +142,7 @@ describe('the removal of a learner', () => {
       updatedAtMs: 1,
       certificates: ['4a01', '4a02'],
     });
-    expect(await remove(cluster, id)).toMatchObject({ endedCertificates: 2 });
+    expect(await remove(cluster, id)).toMatchObject({ revokedCertificates: 2 });
     const ended = await createEndedCertificatesStore(cluster.etcd).list();
     expect(ended.map(({ serial }) => serial)).toEqual(['4a01', '4a02']);
     expect(await cluster.learners()).toEqual([]);

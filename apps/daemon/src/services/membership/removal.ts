@@ -52,7 +52,7 @@ export const removeMember = async (
   deps: RemovalDeps,
   input: { id: string; force: boolean; by: string },
   signal: AbortSignal,
-): Promise<{ removedId: string; before: QuorumReport; after: QuorumReport; endedCertificates: number | null }> => {
+): Promise<{ removedId: string; before: QuorumReport; after: QuorumReport; revokedCertificates: number | null }> => {
   const preview = previewMemberRemoval(deps.members(), input.id);
   const { member, before, after } = preview;
   const data = { id: input.id, name: member.name, before: before.words, after: after.words, consequences: preview.consequences };
@@ -69,20 +69,20 @@ export const removeMember = async (
   } catch (error) {
     // A member that is removed stops, at times before it has answered.
     if (member.isSelf && isAppError(error, 'ETCD_UNAVAILABLE') && (await deps.wasRemoved(signal)))
-      return { removedId: input.id, before, after, endedCertificates: null };
+      return { removedId: input.id, before, after, revokedCertificates: null };
     // Where the answer is not known the row stays: the membership loop of any voter sees what became of the member.
     if (!isUnknown(error)) await deps.removals.drop(stored, { signal }).catch(() => undefined);
     throw error;
   }
   // A replica that removed itself has no etcd any more to tell it with: the others do.
-  const endedCertificates = member.isSelf
+  const revokedCertificates = member.isSelf
     ? null
     : await tellRemoval(deps, stored, signal).catch((error: unknown) => {
         deps.logger.warn({ err: error, memberId: input.id }, 'failed to record the removal of a member; retrying later');
         return null;
       });
   deps.onChange();
-  return { removedId: input.id, before, after, endedCertificates };
+  return { removedId: input.id, before, after, revokedCertificates };
 };
 
 const eventOf = ({ member, after }: RemovalPreview, by: string) => ({

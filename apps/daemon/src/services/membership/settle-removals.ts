@@ -38,6 +38,6 @@ export const tellRemoval = async (
 ): Promise<number | null> => {
   const { event } = stored.value;
   const ended = await deps.removals.finish(stored, deps.composeEvent(event), { signal });
-  if (ended !== null) deps.logger.info({ ...event, endedCertificates: ended }, 'event');
+  if (ended !== null) deps.logger.info({ ...event, revokedCertificates: ended }, 'event');
   return ended;
 };

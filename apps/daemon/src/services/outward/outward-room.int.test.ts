@@ -88,7 +88,7 @@ describe('a cluster that nobody ever restored', () => {
     const one = await start('a1');
     await one.isOpen();
     expect((await etcd.client.range({ prefix: keys.outward })).kvs).toEqual([]);
-    expect(await one.room.takeOver('ada', over.signal)).toMatchObject({ wasHeld: false });
+    expect(await one.room.takeOver('ada', over.signal)).toMatchObject({ wasSuspended: false });
   });
 });
 
@@ -97,7 +97,7 @@ describe('a copy', () => {
     await set(held);
     const [one, other] = [await start('a1'), await start('a2')];
     expect([one.gate.isOpen(), other.gate.isOpen(), one.room.told().hold?.what]).toEqual([false, false, 'from a.db']);
-    expect(await other.room.takeOver('ada', over.signal)).toMatchObject({ wasHeld: true });
+    expect(await other.room.takeOver('ada', over.signal)).toMatchObject({ wasSuspended: true });
     await one.isOpen();
     await other.isOpen();
     expect(other.events).toEqual(['cluster.taken-over']);

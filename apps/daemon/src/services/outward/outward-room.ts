@@ -131,18 +131,18 @@ export const createOutwardRoom = (deps: OutwardDeps) => {
       for await (const one of store.follow(signal)) await heard(one, signal);
     },
     /** This cluster takes the place of the one that its data are from. Resolves to whether that changed anything. */
-    takeOver: async (by: string, signal: AbortSignal): Promise<{ readonly wasHeld: boolean; readonly before: OutwardTold }> => {
+    takeOver: async (by: string, signal: AbortSignal): Promise<{ readonly wasSuspended: boolean; readonly before: OutwardTold }> => {
       const before = told();
       const said = { by, atMs: clock.now() };
-      const wasHeld = before.hold !== null || before.contested !== null;
-      if (!wasHeld) return { wasHeld, before };
+      const wasSuspended = before.hold !== null || before.contested !== null;
+      if (!wasSuspended) return { wasSuspended, before };
       await store.change((row) => takenOver(row, { lineage: lineageOf(deps.generation, randomHex(3)), said }), { signal }, true);
       deps.recordEvent({
         type: 'cluster.taken-over',
         subject: self().name,
         detail: `Resumed by ${by}. Reason for the suspension: ${before.hold?.what ?? before.contested?.what ?? 'unknown'}`.slice(0, 500),
       });
-      return { wasHeld, before };
+      return { wasSuspended, before };
     },
     /**
      * Somebody else writes where the copies of this cluster lie. Who came later is the copy, and is held; who was there before does no more there, and goes

@@ -28,12 +28,12 @@ describe('what a survivor sees of the others', () => {
 
 describe('the plan of a survivor that runs', () => {
   it('has nobody in its way when all others are gone', () => {
-    expect(planFrom(makeGathered())).toMatchObject({ blockers: [], standAside: [], missing: ['n2', 'n3', 'n4', 'n5'], confirmation: 'n1-g2' });
+    expect(planFrom(makeGathered())).toMatchObject({ blockers: [], replicasToStop: [], missing: ['n2', 'n3', 'n4', 'n5'], confirmation: 'n1-g2' });
   });
 
   it('counts those who stand aside as survivors, not as somebody in the way', () => {
     const plan = planFrom(makeGathered([makeRunning('n2')]));
-    expect(plan).toMatchObject({ blockers: [], standAside: ['n2'], missing: ['n3', 'n4', 'n5'] });
+    expect(plan).toMatchObject({ blockers: [], replicasToStop: ['n2'], missing: ['n3', 'n4', 'n5'] });
     expect(plan.survivors.map(({ memberName }) => memberName)).toEqual(['n1', 'n2']);
   });
 

@@ -49,7 +49,7 @@ export const planFrom = (gathered: Gathered): RecoveryPlanOutput => {
     missing: [...plan.missing],
     losses: [...plan.losses],
     blockers: [...plan.blockers],
-    standAside: [...aside].map(({ name, id }) => name || id),
+    replicasToStop: [...aside].map(({ name, id }) => name || id),
   };
 };
 

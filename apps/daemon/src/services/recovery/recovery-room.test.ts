@@ -150,5 +150,5 @@ describe('taking it back', () => {
 it('lists what is left, and plans from it', async () => {
   const { room } = await open({}, [makeRunning('n2')]);
   expect((await room.report(NEVER)).members.map(({ name }) => name)).toEqual(['n1', 'n2', 'n3', 'n4', 'n5']);
-  expect(await room.plan(NEVER)).toMatchObject({ standAside: ['n2'], confirmation: 'n1-g2' });
+  expect(await room.plan(NEVER)).toMatchObject({ replicasToStop: ['n2'], confirmation: 'n1-g2' });
 });

@@ -65,7 +65,7 @@ const plan: RecoveryPlanOutput = {
   missing: [],
   losses: [],
   blockers: [],
-  standAside: [],
+  replicasToStop: [],
   confirmation: 'n1-g2',
 };
 

@@ -20,8 +20,8 @@ export const RecoveryLosses = ({ plan }: { readonly plan: RecoveryPlanOutput }) 
         <p className="text-soft">All writes in the Raft log of {plan.memberName} are preserved.</p>
       </Notice>
     )}
-    {plan.standAside.length > 0 && (
-      <Notice tone="warning" title={`${formatList(plan.standAside)} will be stopped`}>
+    {plan.replicasToStop.length > 0 && (
+      <Notice tone="warning" title={`${formatList(plan.replicasToStop)} will be stopped`}>
         <p className="text-soft">
           Before it stops, each replica confirms that there is no quorum. Its data is moved to a backup directory. Rejoin each replica after the recovery.
         </p>

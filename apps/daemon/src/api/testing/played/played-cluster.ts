@@ -77,7 +77,7 @@ export const playCluster = ({ voters, hasDiedJoin, publicUrlOf }: ClusterWishes)
           1,
         );
         feed.set(draw());
-        return { removedId: id, before, after, endedCertificates: 3 };
+        return { removedId: id, before, after, revokedCertificates: 3 };
       },
       previewLeadership: (to) => previewLeadership(present(), to),
       transferLeadership: async ({ to }) => {
@@ -91,7 +91,7 @@ export const playCluster = ({ voters, hasDiedJoin, publicUrlOf }: ClusterWishes)
         const before = told.outward ?? ACTS;
         told = { ...told, outward: ACTS };
         feed.set(draw());
-        return { wasHeld: before.hold !== null, before: { hold: before.hold, contested: null } };
+        return { wasSuspended: before.hold !== null, before: { hold: before.hold, contested: null } };
       },
       simulate: (input) => {
         const all = present().map(toQuorumMember);

@@ -253,7 +253,7 @@ const memberRemoveCommand: AddCommand = (run) =>
         const input = { id, force: options.force === true };
         const removed = await client.ask(RemoveMemberOutputSchema, (api, at) => api.cluster.removeMember.mutate(input, at));
         const name = preview.member.name || 'unnamed member';
-        show(session, removed, () => `\nremoved ${name} (${removed.removedId}): ${removed.after.words}\n${endedWords(removed.endedCertificates)}\n`);
+        show(session, removed, () => `\nremoved ${name} (${removed.removedId}): ${removed.after.words}\n${endedWords(removed.revokedCertificates)}\n`);
       }),
     );
 

@@ -35,7 +35,7 @@ Examples:
         }
         const taken = await client.ask(TakeOverOutputSchema, (api, at) => api.cluster.takeOver.mutate({}, at));
         show(session, taken, () =>
-          taken.wasHeld
+          taken.wasSuspended
             ? 'This cluster has taken over. Jobs, schedules, alerts and uploads have resumed.\n'
             : 'This cluster is not suspended, so nothing was changed.\n',
         );

@@ -13,7 +13,7 @@ export const recoveryPlanView = (plan: RecoveryPlanOutput): string => {
     `${oneLine(plan.memberName)} will become the only replica of cluster ${plan.clusterId} (generation ${plan.fromGeneration} → ${plan.toGeneration})\n`,
     table(memberColumns, plan.members),
     plan.losses.length === 0 ? 'No acknowledged writes will be lost.\n' : `Possible data loss:\n${plan.losses.map(line).join('')}`,
-    plan.standAside.length === 0 ? '' : `Replicas that will be stopped: ${oneLine(plan.standAside.join(', '))}\n`,
+    plan.replicasToStop.length === 0 ? '' : `Replicas that will be stopped: ${oneLine(plan.replicasToStop.join(', '))}\n`,
     plan.blockers.length === 0 ? '' : `Blockers:\n${plan.blockers.map(({ text, fix }) => `${line(text)}  to fix: ${oneLine(fix)}\n`).join('')}`,
   ];
   return parts.filter((part) => part !== '').join('\n');
