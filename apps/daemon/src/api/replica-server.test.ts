@@ -271,8 +271,10 @@ describe('the replica listener', () => {
     const serial = new X509Certificate(removed.certPem).serialNumber;
     const at = await serve({ endedAt: ({ serialNumber }) => (serialNumber === serial ? Date.UTC(2026, 10, 21) : null) });
     const ask = (method: string, path: string, body?: unknown) => call({ port: at.port, method, path, body, as: removed });
-    // CERTIFICATE_REVOKED is sent under the name that 0.3.2 understands.
-    for (const [method, path, body] of PEER_ROUTES.slice(1)) expect([path, ...codeOf(await ask(method, path, body))]).toEqual([path, 403, 'CERTIFICATE_ENDED']);
+    for (const [method, path, body] of PEER_ROUTES.slice(1))
+      expect([path, ...codeOf(await ask(method, path, body))]).toEqual([path, 403, 'CERTIFICATE_REVOKED']);
+    // On the wire, the error has the code that 0.3.2 understands.
+    expect((await ask('GET', '/v1/replica/status')).json).toMatchObject({ code: 'CERTIFICATE_ENDED' });
     expect((await ask('GET', '/v1/replica/status')).json).toMatchObject({ detail: expect.stringContaining('2026-11-21'), data: { memberName: 'n9' } });
     expect((await ask('GET', '/v1/replica/generation')).json).toMatchObject({ hasLeft: true });
     expect((await ask('POST', '/v1/replica/rejoin', { reason: 'removed' })).status).toBe(200);
