@@ -1,0 +1,87 @@
+/** The screenshots in docs/images. To add one, list it here, run `npm run screenshots -- NAME`, and embed it in a page. */
+import type { Page } from '@playwright/test';
+import type { DemoCluster } from './demo-cluster';
+
+export type Screenshot = {
+  /** The file name in docs/images, without the extension. */
+  readonly name: string;
+  /** The dashboard URL to open, relative to the replica. */
+  readonly path: string | ((demo: DemoCluster) => string);
+  /** The height of the browser window in pixels, if the default does not suit the content. */
+  readonly height?: number;
+  /** Runs after the page has loaded, for example to open a dialog. */
+  readonly prepare?: (page: Page, demo: DemoCluster) => Promise<void>;
+};
+
+const SHORT = 600;
+const TALL = 1_400;
+const SLOW = { timeout: 120_000 };
+
+const clickButton = (name: RegExp) => (page: Page) => page.getByRole('button', { name }).first().click();
+
+const signInToSerialConsole = async (page: Page): Promise<void> => {
+  const waitForOutput = (text: string) => page.locator('.xterm-rows', { hasText: text }).waitFor(SLOW);
+  await waitForOutput('login:');
+  await page.locator('.xterm-screen').click();
+  await page.keyboard.type('demo\n');
+  await waitForOutput('$ ');
+  await page.keyboard.type('clear; uname -sr; free -m; ip -4 address show eth0\n');
+  await waitForOutput('inet ');
+};
+
+const fillInNewVm = async (page: Page): Promise<void> => {
+  await clickButton(/^Create VM/)(page);
+  const dialog = page.getByRole('dialog');
+  // The dialog generates a password, which should not appear in the documentation.
+  await dialog.getByLabel('Password', { exact: true }).fill('••••••••••••');
+  await dialog.getByLabel('Name', { exact: true }).fill('web-3');
+};
+
+const searchInPalette = async (page: Page): Promise<void> => {
+  await clickButton(/^Search/)(page);
+  await page.getByRole('dialog').getByRole('combobox').fill('backup');
+};
+
+const loseQuorum = async (page: Page, { cluster }: DemoCluster): Promise<void> => {
+  await Promise.all([cluster.replica(1).killAll(), cluster.replica(2).killAll()]);
+  await page.getByRole('main').getByRole('textbox').waitFor(SLOW);
+};
+
+/** Screenshots are captured in this order. */
+export const SCREENSHOTS: readonly Screenshot[] = [
+  { name: 'images', path: '/images', height: SHORT },
+  { name: 'storage', path: '/storage', height: SHORT },
+  { name: 'networks', path: '/networks' },
+  { name: 'nodes', path: '/nodes', height: SHORT },
+  { name: 'vm-backups', path: '/vm-backups', height: SHORT },
+  { name: 'jobs', path: '/jobs' },
+  { name: 'key-value-store', path: '/keys', height: SHORT },
+  { name: 'files', path: '/files', height: SHORT },
+  { name: 'command-palette', path: '/vms', prepare: searchInPalette },
+  { name: 'settings', path: '/settings?search=node.' },
+  { name: 'replicas', path: '/replicas' },
+  { name: 'replica-details', path: ({ memberId }) => `/replicas?id=${memberId}`, height: TALL },
+  { name: 'drain-replica', path: ({ memberId }) => `/replicas?do=drain&of=${memberId}` },
+  { name: 'restart-replica', path: ({ memberId }) => `/replicas?do=restart&of=${memberId}` },
+  { name: 'upgrade', path: '/replicas', prepare: clickButton(/^Plan upgrade/), height: TALL },
+  { name: 'add-replica', path: '/join' },
+  { name: 'failure-simulator', path: '/simulator', prepare: clickButton(/^Fail the leader/) },
+  { name: 'cluster-backups', path: '/backups' },
+  { name: 'backup-policy', path: '/backups', prepare: clickButton(/^Edit policy/), height: TALL },
+  { name: 'compare-backup', path: ({ backupName }) => `/backups?browse=${backupName}&view=compare` },
+  { name: 'restore-cluster', path: ({ backupName }) => `/backups?restore=${backupName}`, height: TALL },
+  { name: 'certificates', path: '/certificates' },
+  { name: 'rotate-ca', path: '/certificates', prepare: clickButton(/^Rotate CA/) },
+  { name: 'recovery-kit', path: '/certificates?kit=new' },
+  { name: 'access-control', path: '/access', height: SHORT },
+  { name: 'alerts', path: '/alerts', height: SHORT },
+  { name: 'events', path: '/events' },
+  { name: 'diagnostics', path: '/diagnostics' },
+  { name: 'vm-console', path: '/vms?name=web-2&tab=console', prepare: signInToSerialConsole },
+  { name: 'vm-summary', path: '/vms?name=web-1' },
+  { name: 'create-vm', path: '/vms', prepare: fillInNewVm, height: TALL },
+  { name: 'vms', path: '/vms' },
+  { name: 'overview', path: '/' },
+  // This screenshot must be last, because it kills two replicas.
+  { name: 'quorum-recovery', path: '/recovery', prepare: loseQuorum },
+];

@@ -1,0 +1,101 @@
+/** Fills a new cluster with the VMs, jobs, backups and users that the screenshots show. */
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import path from 'node:path';
+import type { Cluster } from '../harness/cluster';
+import { expectSuccess } from '../harness/run-command';
+import { buildLinux, furnish, makeNodes, SHARED_POOL } from '../lab/lab-machines';
+
+const COMMAND_TIMEOUT_MS = 180_000;
+
+export type DemoCluster = {
+  readonly cluster: Cluster;
+  /** The name of a verified cluster backup. */
+  readonly backupName: string;
+  /** The etcd member ID of quorate-2. */
+  readonly memberId: string;
+};
+
+/** Runs a `quorate` command and returns its output. `command` is split at spaces, and `extraArgs` are passed unchanged. */
+type Quorate = (command: string, ...extraArgs: string[]) => Promise<string>;
+
+/** Starts the replicas of `cluster`, and creates the demo content through the CLI. */
+export const startDemoCluster = async (cluster: Cluster, log: (line: string) => void): Promise<DemoCluster> => {
+  const replica = cluster.replica(0);
+  const quorate: Quorate = async (command, ...extraArgs) => {
+    const result = await replica.quorate([...command.split(' '), ...extraArgs], { timeoutMs: COMMAND_TIMEOUT_MS });
+    return expectSuccess(`quorate ${command}`, result).stdout;
+  };
+
+  log('Starting three replicas');
+  makeNodes(cluster);
+  await cluster.found();
+  const { signal } = new AbortController();
+  await furnish(cluster, buildLinux(signal), signal);
+
+  log('Creating VMs');
+  await createVms(quorate);
+
+  log('Creating users, jobs and backups');
+  await createUsersAndData(quorate, cluster.dir);
+  await createJobsAndAlerts(quorate, await startWebhookReceiver());
+  await replica.tell('recoveryKit.create', { passphrase: randomBytes(18).toString('base64url') });
+  await quorate('vm backup create db-1');
+  await quorate('vm backup create web-1');
+  const backupName = /quorate-[\w-]+\.db/.exec(await quorate('backup create --wait --json'))?.[0];
+  if (backupName === undefined) throw new Error('"quorate backup create" did not print the name of the backup');
+
+  // These changes give the comparison with the backup something to show.
+  await quorate('user delete contractor --yes');
+  await quorate('kv put releases/web/current 2.4.2');
+
+  const { members } = await cluster.members(replica);
+  const member = members.find(({ name }) => name === 'quorate-2');
+  if (member === undefined) throw new Error('quorate-2 is not a member of the cluster');
+  return { cluster, backupName, memberId: member.id };
+};
+
+const createVms = async (quorate: Quorate): Promise<void> => {
+  await quorate('network create backend --cidr 10.20.0.0/24');
+  const vms = [
+    `web-1 --node quorate-0 --memory 256M --disk 10G --pool ${SHARED_POOL} --ha --forward 18081:80`,
+    `web-2 --node quorate-1 --memory 256M --disk 10G --pool ${SHARED_POOL} --ha --forward 18082:80`,
+    'db-1 --node quorate-2 --memory 512M --disk 40G --cpus 2 --network backend',
+    'cache-1 --node quorate-2 --memory 256M --disk 5G --network backend',
+    'ci-runner --node quorate-1 --memory 512M --disk 20G --cpus 2 --no-start',
+  ];
+  for (const vm of vms) await quorate(`vm create ${vm} --image tiny-linux --user demo`);
+};
+
+const createUsersAndData = async (quorate: Quorate, dir: string): Promise<void> => {
+  await quorate('user create on-call --role operator --display-name', 'On-call engineer');
+  await quorate('user create auditor --role viewer --display-name', 'Security auditor');
+  await quorate('user create contractor --role viewer');
+  await quorate('token create --name prometheus --role viewer');
+  await quorate('kv put db/main/primary 10.20.0.2');
+  await quorate('kv put releases/web/current 2.4.1');
+  await quorate('kv put flags/new-checkout enabled');
+  const file = path.join(dir, 'web-2.4.1.tar.gz');
+  writeFileSync(file, randomBytes(3 * 1024 * 1024));
+  await quorate('file put', file);
+};
+
+const createJobsAndAlerts = async (quorate: Quorate, webhookUrl: string): Promise<void> => {
+  const payload = JSON.stringify({ url: webhookUrl });
+  await quorate(`alert channel set on-call --kind webhook --severity critical --url ${webhookUrl}`);
+  await quorate(`alert channel set ops-chat --kind slack --severity warning --url ${webhookUrl}`);
+  await quorate('schedule set db-1-nightly --kind vm.backup --payload {"vm":"db-1"} --cron', '0 3 * * *');
+  await quorate(`schedule set sync-inventory --kind http.request --payload ${payload} --every 30s`);
+  await quorate(`job enqueue http.request --queue webhooks --payload ${payload} --wait`);
+  await quorate(`job enqueue http.request --queue reports --payload ${payload} --delay 2h`);
+};
+
+/** Starts an HTTP server that accepts every request, and returns its URL. The server stops when the process exits. */
+const startWebhookReceiver = async (): Promise<string> => {
+  const server = createServer((_request, response) => response.end());
+  await once(server.listen(0, '127.0.0.1').unref(), 'listening');
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}/hook`;
+};
