@@ -235,7 +235,7 @@ const upgraded = `soon 'quorate upgrade status --json | jq -e ".upgrade.state ==
 const upgrades: readonly Step[] = [
   ...threeReplicas,
   type(0, ['quorate upgrade upload', 'quorate upgrade start'], {
-    before: 'cp next/quorate-90.0.0.tar.gz quorate-0.3.0.tar.gz',
+    before: 'cp next/quorate-90.0.0.tar.gz quorate-0.5.0.tar.gz',
     after: 'quorated --version | grep 90.0.0',
   }),
   type(0, ['quorate upgrade start --yes', 'quorate upgrade pause', 'quorate upgrade status', 'quorate upgrade resume'], {

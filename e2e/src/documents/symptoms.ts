@@ -59,7 +59,7 @@ const GROUPS: readonly SymptomGroup[] = [
         seen: 'The CLI fails with DAEMON_UNREACHABLE on a replica',
         cause: 'The daemon is not running, or your user cannot access the admin socket.',
         help: 'Check the daemon with `systemctl status quorated`. If the daemon is running, repeat the command with `sudo`.',
-        read: 'guides/restart-a-replica#if-it-does-not-come-back',
+        read: 'guides/restart-a-replica#troubleshooting',
       },
       {
         seen: 'A new host cannot join the cluster',
