@@ -14,7 +14,7 @@ const RUNTIME = '/usr/lib/quorate-runtime/bin';
 const STOP = 'systemctl stop quorated';
 const START = 'systemctl start quorated';
 const STATUS = 'quorate cluster status';
-const A_VOTER = /is a voter/;
+const A_VOTER = /joined the cluster as a voter/;
 
 /** What docs/guides/api-and-automation.md sets up, kept from step to step. */
 const FOR_CURL = `cp /root/quorate-token api-token; cp /var/lib/quorate/ca/cluster-ca.crt .
@@ -246,7 +246,7 @@ const upgrades: readonly Step[] = [
   type(0, 'quorate upgrade start --etcd', {
     after: `${upgraded}; quorate cluster member list --json | jq -e 'all(.members[]; .etcdVersion | startswith("3.7"))'`,
   }),
-  type(0, ['quorate cluster join-token create --standby', 'quorate cluster member demote'], { sees: /is a standby/ }),
+  type(0, ['quorate cluster join-token create --standby', 'quorate cluster member demote'], { sees: /is now a standby/ }),
   type(0, ['quorate cluster member set quorate-2 --replaces-after', 'quorate cluster member promote quorate-2 --yes'], { after: 'voters 3' }),
 ];
 

@@ -30,7 +30,7 @@ describe('a standby', () => {
     await waitVoters(first, ['quorate-0', 'quorate-1', 'quorate-2']);
     expect((await first.quorate(['cluster', 'member', 'demote', far.name, '--yes'])).stderr).toContain('MEMBER_REMOVE_UNSAFE');
     const [pid, writes] = [far.pid(), startClientWrites({ replicas: replicas.slice(0, 2), adminToken })];
-    expect(await run(first, 'cluster', 'member', 'demote', far.name, '--yes', '--force')).toContain('is a standby');
+    expect(await run(first, 'cluster', 'member', 'demote', far.name, '--yes', '--force')).toContain('is now a standby');
     await far.waitReady(WAIT);
     expect(far.pid()).toBe(pid);
     const { invitation } = JSON.parse(await run(far, 'cluster', 'join-token', 'create', '--standby', '--json'));
