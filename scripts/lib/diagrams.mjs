@@ -1,7 +1,6 @@
 // Renders the Graphviz sources in docs/diagrams. Graphviz runs as WebAssembly, so the output is the same on every host.
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { instance } from '@viz-js/viz';
 import { root } from './paths.mjs';
 
 const DIAGRAMS_DIR = join(root, 'docs/diagrams');
@@ -31,6 +30,7 @@ const DEFAULTS = {
  * @throws {Error} If a source has a syntax error or uses a color that is not in the palette.
  */
 export async function renderDiagrams() {
+  const { instance } = await import('@viz-js/viz');
   const graphviz = await instance();
   const sources = readdirSync(DIAGRAMS_DIR).filter((name) => name.endsWith('.dot'));
   return sources.sort().map((name) => {

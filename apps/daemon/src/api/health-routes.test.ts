@@ -105,7 +105,7 @@ describe('health routes', () => {
     const other = await servePublic({ fake: fakeServices({ health: { check: () => new Promise(() => undefined) } }) });
     try {
       const response = await fetch(`${other.url}/readyz`);
-      expect([response.status, await response.json()]).toEqual([503, { status: 'fail', reason: 'not done within 6000 ms' }]);
+      expect([response.status, await response.json()]).toEqual([503, { status: 'fail', reason: 'timed out after 6s' }]);
     } finally {
       await other.close();
     }

@@ -69,7 +69,7 @@ describe('a file that is not as it was written', () => {
         changed[at] = (changed[at] ?? 0) ^ 1;
         // A changed id of the key is a key that nobody has.
         await expect((async () => decode(changed))(), `${compression}, byte ${at}`).rejects.toMatchObject({
-          code: expect.stringMatching(/SNAPSHOT_(BROKEN|KEY_UNKNOWN)/),
+          code: expect.stringMatching(/SNAPSHOT_(CORRUPT|KEY_UNKNOWN)/),
         });
       }
     }
