@@ -68,6 +68,7 @@ describe.runIf(hasBrowser)('finding things', () => {
   it('knows actions, documents, settings and things in the palette', async () => {
     await ask('snapshot');
     await expectPage(page.getByRole('option', { name: /Help$/ }).first()).toBeVisible();
+    await page.keyboard.press('Escape');
     await ask('create cluster');
     await expectPage(page.getByRole('option').first()).toContainText('Create cluster backup');
     await takePicture(page, 'palette-snap');
