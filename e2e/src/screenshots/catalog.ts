@@ -14,7 +14,7 @@ export type Screenshot = {
 };
 
 const SHORT = 600;
-const TALL = 1_400;
+const TALL = 1_600;
 const SLOW = { timeout: 120_000 };
 
 const clickButton = (name: RegExp) => (page: Page) => page.getByRole('button', { name }).first().click();
@@ -35,6 +35,16 @@ const fillInNewVm = async (page: Page): Promise<void> => {
   // The dialog generates a password, which should not appear in the documentation.
   await dialog.getByLabel('Password', { exact: true }).fill('••••••••••••');
   await dialog.getByLabel('Name', { exact: true }).fill('web-3');
+};
+
+/** Fills in the form without saving it. */
+const enableContinuousBackup = async (page: Page): Promise<void> => {
+  await clickButton(/^Edit policy/)(page);
+  await page.getByLabel('Endpoint URL').fill('https://s3.example.com');
+  await page.getByLabel('Bucket').fill('quorate-backups');
+  await page.getByLabel('Access key ID').fill('EXAMPLEKEYID');
+  await page.getByLabel('Secret access key').fill('example-secret');
+  await page.getByRole('switch', { name: /^Continuous backup/ }).click();
 };
 
 const searchInPalette = async (page: Page): Promise<void> => {
@@ -67,7 +77,7 @@ export const SCREENSHOTS: readonly Screenshot[] = [
   { name: 'add-replica', path: '/join' },
   { name: 'failure-simulator', path: '/simulator', prepare: clickButton(/^Fail the leader/) },
   { name: 'cluster-backups', path: '/backups' },
-  { name: 'backup-policy', path: '/backups', prepare: clickButton(/^Edit policy/), height: TALL },
+  { name: 'backup-policy', path: '/backups', prepare: enableContinuousBackup, height: TALL },
   { name: 'compare-backup', path: ({ backupName }) => `/backups?browse=${backupName}&view=compare` },
   { name: 'restore-cluster', path: ({ backupName }) => `/backups?restore=${backupName}`, height: TALL },
   { name: 'certificates', path: '/certificates' },
