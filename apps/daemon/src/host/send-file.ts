@@ -104,7 +104,7 @@ const createReader = (handle: FileHandle, file: FileToSend): Reader => {
       if (at === file.sizeBytes && sum.digest('hex') === file.sha256) return;
       throw new AppError('SNAPSHOT_CORRUPT', {
         message: `${file.path} has changed since it was verified (SHA-256 mismatch)`,
-        hint: 'Run "quorate backup verify". If verification fails, delete this copy, and it is replaced with a verified copy from another replica.',
+        hint: 'Run "quorate backup verify". If verification fails, delete this copy. Quorate then replaces it with a verified copy from another replica.',
       });
     },
   };

@@ -165,7 +165,7 @@ const rejectLocal = async (host: string, addresses: readonly LookupAddress[]): P
 
 const forbidden = (reason: string): AppError =>
   new AppError('FORBIDDEN', {
-    message: `${reason}, and jobs are not allowed to connect to this host or to link-local addresses`,
+    message: `${reason}, and jobs are not allowed to connect to the replica's own host or to link-local addresses`,
     hint: 'To allow such requests, set workers.http_allow_local in the configuration of the replicas.',
     data: { isFinal: true },
   });

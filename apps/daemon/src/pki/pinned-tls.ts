@@ -143,7 +143,7 @@ const assertValidNow = async (chain: readonly X509Certificate[], request: PinReq
     });
   throw new AppError('JOIN_CLOCK_SKEW', {
     message: `${what}; the time is ${formatTime(here)} on this host${there === null ? '' : ` and ${formatTime(there)} on ${where}`}`,
-    hint: 'Synchronize the wrong clock with NTP. A replica that joins at startup retries automatically. If you ran "quorated join", run it again.',
+    hint: 'Synchronize the clocks of both hosts with NTP. A replica that joins at startup retries automatically. If you ran "quorated join", run it again.',
     data,
   });
 };

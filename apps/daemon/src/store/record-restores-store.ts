@@ -151,7 +151,7 @@ const commitWithAdmins = async (etcd: RestoresEtcd, { compares, then, shifts }: 
     const kv = await confirmedRead(etcd, () => etcd.get(keys.admins, write.signal ? { signal: write.signal } : {}));
     if (kv === null) throw new AppError('SETUP_NEEDED', { message: 'the initial setup must be completed before users can be restored' });
     const ids = shiftAdmins(adminsCodec.decode(kv).value.ids, shifts);
-    if (ids.length === 0) throw new AppError('LAST_ADMIN', { message: 'this would remove the last administrator who can sign in' });
+    if (ids.length === 0) throw new AppError('LAST_ADMIN', { message: 'this operation would remove the last administrator who can sign in' });
     const op: Op = { kind: 'put', key: keys.admins, value: adminsCodec.encode({ v: 1, ids }) };
     const all = { compares: [...compares, sameAs(keys.admins, kv.modRevision)], then: [...then, op], reads: [keys.admins] };
     const result = await commit({ etcd }, all, write);

@@ -92,8 +92,8 @@ const judgeRestart = (members: readonly Member[], member: Member): Permission =>
   if (member.role !== 'voter' || reportDependableQuorum(members).toleranceNow > 0) return yes;
   const isNeeded = reportQuorum(members.map(toQuorumMember)).toleranceNow === 0;
   const reason = isNeeded
-    ? 'The cluster cannot accept writes until this replica has restarted.'
-    : 'Some voters are responding slowly, so writes may stop until this replica has restarted.';
+    ? 'The cluster will not accept writes while this replica restarts.'
+    : 'Some voters are responding slowly, so writes may stop while this replica restarts.';
   return { allowed: true, needsForce: true, reason };
 };
 

@@ -107,7 +107,7 @@ export const planMembership = (view: MembershipView, policy: MembershipPolicy): 
   // Everything here ends in a write; without a leader none can be made, and the observation itself may be old.
   const change = view.hasLeader ? (possible[0] ?? null) : null;
   const reason = view.hasLeader
-    ? 'membership changes are applied one at a time, and another change is first'
+    ? 'membership changes are applied one at a time, and another change must be applied first'
     : 'the cluster has no leader to commit the change';
   const postponed = possible.filter((other) => other !== change).map((other) => ({ kind: other.kind, subject: subjectOf(other), reason }));
   return { change, rejected: [...postponed, ...rejected] };

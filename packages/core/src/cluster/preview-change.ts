@@ -48,7 +48,7 @@ const allowForSlowVoters = (judgement: Judgement, members: readonly QuorumMember
   const dependable = withSlowAsDown(members);
   const { verdict } = judgeRemoval(member, reportQuorum(dependable), reportQuorum(dependable.filter(({ id }) => id !== member.id)));
   if (STRICTNESS[verdict] <= STRICTNESS[judgement.verdict]) return judgement;
-  const why = `Quorate cannot verify that enough working voters would remain while these voters respond slowly: ${slow.join(', ')}. Try again when they are ready.`;
+  const why = `Quorate cannot verify that enough working voters would remain, because these voters are responding slowly: ${slow.join(', ')}. Try again when they are ready.`;
   return { verdict, why: [why, ...judgement.why] };
 };
 
@@ -86,7 +86,7 @@ const describeAftermath = (member: QuorumMember, { before, after, verdict }: Aft
   lines.push(
     member.role === 'learner'
       ? "The replica's certificates are revoked immediately."
-      : 'The replica\'s certificates are revoked immediately. Like every voter, it stores the CA key and the cluster key. If untrusted people could read its disk, run "quorate ca rotate" and "quorate cluster-key rotate" afterward.',
+      : 'The replica\'s certificates are revoked immediately. Like every voter, it stores the CA key and the cluster key. If untrusted people could read its disk, run "quorate ca rotate start" and "quorate cluster-key rotate" afterward.',
   );
   lines.push(`To return to the cluster, ${labelOf(member)} must join again. The data on its disk is not deleted.`);
   return lines;

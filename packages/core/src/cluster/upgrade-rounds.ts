@@ -51,7 +51,7 @@ const quorateRound = (offers: readonly Offer[], isDowngrade: boolean): Rounds =>
       offers.map(({ quorate }) => ({ version: quorate.running })),
     ).length === 0;
   if (hasFenceOffset && without('fence-offset', [{ version }]).length > 0) {
-    const reason = `Quorate ${version} would issue lower fencing tokens than nodes and workers have seen, so VMs could not be controlled.`;
+    const reason = `Quorate ${version} would issue lower fencing tokens than those already in use, so nodes would reject operations on VMs.`;
     return { rounds: [], missing: [`${reason} Install ${features['fence-offset']} or newer on each host.`] };
   }
   return { rounds: [{ program: 'quorate', version, isDowngrade: isLower }], missing: [] };

@@ -79,7 +79,7 @@ export const errorTable = {
     trpc: 'CONFLICT',
     exit: 65,
     remedy:
-      'Sign in, or ask an administrator for an account. To replace a lost first password, run "quorated user reset-password NAME" as root on a replica. To replace a lost API token, run "quorate token create NAME --role ROLE --to FILE" there.',
+      'Sign in, or ask an administrator for an account. If you lost your credentials, run one of these commands as root on a replica: "quorated user reset-password NAME" for a password, or "quorate token create NAME --role ROLE --to FILE" for an API token.',
   },
   SETUP_SECRET_INVALID: {
     http: 401,

@@ -104,7 +104,7 @@ export const aboutBackups = {
     severity: 'warning',
     title: `Continuous backup to ${place} is lagging.`,
     why: 'If all replicas fail now, the changes that have not been uploaded are lost. Continuous backup catches up automatically when it can.',
-    evidence: `the last ${formatDuration(Math.round(lagMs / 1_000) * 1_000)} of changes are not uploaded: ${problem ?? 'changes are written faster than they can be uploaded'}`,
+    evidence: `the last ${formatDuration(Math.round(lagMs / 1_000) * 1_000)} of changes have not been uploaded: ${problem ?? 'changes are written faster than they can be uploaded'}`,
     remedy:
       problem === null
         ? `Check the network bandwidth to ${place}. The upload is slower than the rate of changes.`

@@ -241,7 +241,7 @@ describe('evaluateConditions', () => {
     [
       'a continuous copy that is behind',
       { backups: { ...NO_BACKUPS, continuous: { replica: 'n0', place: 's3:b', base: 's', lagMs: 45_000, problem: 'no answer', isBehind: true } } },
-      ['CONTINUOUS_BACKUP_LAGGING warning: the last 45s of changes are not uploaded: no answer'],
+      ['CONTINUOUS_BACKUP_LAGGING warning: the last 45s of changes have not been uploaded: no answer'],
     ],
     ['an election', { hasLeader: false }, ['NO_LEADER critical: 3 of 3 voters are up, but none is the leader']],
     ['four voters', { members: [...three, member('n3')] }, ['EVEN_VOTERS info: 4 voters, fault tolerance 1']],
@@ -340,12 +340,12 @@ describe('evaluateConditions', () => {
     [
       'a CA that is being replaced',
       { caRotation: { phase: 'issue', now: 'n2 prepares', isHeld: false, phaseAtMs: NOW - 5_000 } },
-      ['CA_ROTATION_RUNNING info: phase issue for less than an hour: n2 prepares'],
+      ['CA_ROTATION_RUNNING info: in phase issue for less than an hour: n2 prepares'],
     ],
     [
       'a CA whose replacing waits',
       { caRotation: { phase: 'drop-old', now: null, isHeld: false, phaseAtMs: NOW - 2 * 3_600_000 } },
-      ['CA_ROTATION_RUNNING warning: phase drop-old for 2 hours'],
+      ['CA_ROTATION_RUNNING warning: in phase drop-old for 2 hours'],
     ],
     ['TLS files that do not fit together', { tlsFilesProblem: 'a is not the key of b' }, ['TLS_FILES_INVALID warning: a is not the key of b']],
     ['a voter without the CA key', { hasCaKey: false }, ['CA_KEY_MISSING warning: the CA key file is missing; a new voter downloads it from another voter']],

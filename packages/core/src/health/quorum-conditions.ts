@@ -21,9 +21,9 @@ export const describeNoQuorum = ({ voters, needed, reachable, down, isOwnEtcd }:
   if (isOwnEtcd)
     return {
       ...common,
-      title: 'The cluster cannot accept writes because etcd does not respond.',
+      title: 'The cluster cannot accept writes because etcd is not responding.',
       why: 'This replica is the only voter, so every write needs its etcd process.',
-      evidence: `quorated is running on ${list(down)}, but its etcd does not respond`,
+      evidence: `quorated is running on ${list(down)}, but its etcd is not responding`,
       remedy: OWN_ETCD_REMEDY,
     };
   if (reachable >= needed)
@@ -47,7 +47,7 @@ export const describeNoQuorum = ({ voters, needed, reachable, down, isOwnEtcd }:
 /** MEMBER_UNREACHABLE as the affected replica itself reports it. */
 export const describeOwnEtcdDown = (name: string): Text => ({
   severity: 'warning',
-  title: `etcd on ${name} does not respond.`,
+  title: `etcd on ${name} is not responding.`,
   why: 'This replica is running, but it cannot serve requests without its etcd process.',
   evidence: 'status requests to the local etcd fail',
   remedy: OWN_ETCD_REMEDY,

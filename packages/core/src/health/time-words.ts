@@ -32,7 +32,7 @@ export const aboutTime = {
       ? 'Schedules, sessions and tokens use the time of the majority and are not affected. However, each host validates certificates with its own clock, so a large clock skew breaks TLS connections between replicas.'
       : 'With only two clocks, Quorate cannot determine which one is correct. Schedules, sessions and tokens use the clock of the other replica, which may be the wrong one.',
     evidence: `compared with ${others.length === 1 ? 'the clock' : 'the clocks'} of ${list(others)}`,
-    remedy: `${isOutvoted ? '' : `Run "date" on ${name} and on ${list(others)} to find the wrong clock. `}Enable time synchronization on ${isOutvoted ? name : 'that host'} with "timedatectl set-ntp true", or run "chronyc makestep" if it uses chrony. No restart is needed.`,
+    remedy: `${isOutvoted ? '' : `Run "date" on ${name} and on ${list(others)} to find out which clock is wrong. `}Enable time synchronization on ${isOutvoted ? name : 'that host'} with "timedatectl set-ntp true", or run "chronyc makestep" if it uses chrony. No restart is needed.`,
     subject: name,
   }),
   CLOCK_BEHIND_DATA: ({ name, behindMs, latestAt }) => ({

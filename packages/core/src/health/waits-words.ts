@@ -61,7 +61,7 @@ export const aboutWaits = {
     why: isHeld
       ? 'The pause gives you time to install the new CA on clients. The rotation must be resumed manually, and no replica can join until it finishes.'
       : 'The replicas restart one at a time, and no replica can join until the rotation finishes. The rotation continues automatically after an outage.',
-    evidence: `phase ${phase} for ${duration(sinceMs)}${now === null ? '' : `: ${now}`}`,
+    evidence: `in phase ${phase} for ${duration(sinceMs)}${now === null ? '' : `: ${now}`}`,
     remedy: isHeld
       ? 'Install both CAs on your clients (see "quorate ca bundle"), then run "quorate ca rotate resume".'
       : 'Run "quorate ca rotate status". If the rotation is waiting for a replica, start that replica. If the replica is permanently gone, remove it with "quorate cluster member remove".',

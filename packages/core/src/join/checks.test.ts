@@ -34,12 +34,12 @@ const dial = (...results: Dial['result'][]) =>
 const ok = { kind: 'ok', rttMs: 0.42 } as const;
 
 const cases: readonly [title: string, check: JoinCheck, verdict: JoinCheck['verdict'], detail: RegExp, code?: string][] = [
-  ['the same cluster token', evaluateClusterToken({ joiner: 'a', cluster: 'a' }), 'pass', /both use "a"/],
+  ['the same cluster token', evaluateClusterToken({ joiner: 'a', cluster: 'a' }), 'pass', /both use the cluster token "a"/],
   [
     'another cluster token',
     evaluateClusterToken({ joiner: 'a', cluster: 'b' }),
     'fail',
-    /this host uses "a", but the cluster uses "b"/,
+    /this host uses the cluster token "a", but the cluster uses "b"/,
     'JOIN_CLUSTER_TOKEN_MISMATCH',
   ],
   ['a request that was slow to reach the cluster', evaluateClockOfRequest({ sentMs: 0, nowMs: 1_300 }), 'pass', /clocks differ by at most 1300 ms/],

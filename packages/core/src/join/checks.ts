@@ -29,10 +29,10 @@ export type TakenMember = { readonly id: string; readonly name: string; readonly
 
 export const evaluateClusterToken = ({ joiner, cluster }: { readonly joiner: string; readonly cluster: string }): JoinCheck => {
   const common = { id: 'cluster-token', side: 'cluster' } as const;
-  if (joiner === cluster) return passCheck({ ...common, detail: `this host and the cluster both use "${cluster}"` });
+  if (joiner === cluster) return passCheck({ ...common, detail: `this host and the cluster both use the cluster token "${cluster}"` });
   return failCheck({
     ...common,
-    detail: `this host uses "${joiner}", but the cluster uses "${cluster}"`,
+    detail: `this host uses the cluster token "${joiner}", but the cluster uses "${cluster}"`,
     fix: `Set etcd.cluster_token: ${cluster} on this host.`,
     code: 'JOIN_CLUSTER_TOKEN_MISMATCH',
   });
@@ -138,7 +138,7 @@ export const evaluateRoundTrip = ({ rttMs, timers }: { readonly rttMs: number; r
   const detail = `the round-trip time to the cluster is ${figure(rttMs)} (heartbeat interval ${timers.heartbeatMs} ms, election timeout ${timers.electionMs} ms)`;
   if (rttMs <= timers.heartbeatMs * ROUND_TRIP_PER_HEARTBEAT) return passCheck({ ...common, detail });
   if (rttMs <= limitMs) return warnCheck({ ...common, detail, fix: 'Use a slower etcd.timer_profile on all replicas, or reduce the network latency.' });
-  const fix = `These timers allow a round-trip time of at most ${figure(limitMs)}. Increase etcd.heartbeat_interval and etcd.election_timeout on all replicas, or reduce the network latency.`;
+  const fix = `The configured election timeout allows a round-trip time of at most ${figure(limitMs)}. Increase etcd.heartbeat_interval and etcd.election_timeout on all replicas, or reduce the network latency.`;
   return failCheck({ ...common, detail, fix, code: 'JOIN_CHECK_FAILED' });
 };
 

@@ -258,7 +258,7 @@ export class Machine {
   private async diskTrouble(qmp: Qmp): Promise<Seen> {
     const { index, isFull } = await failedDisk(qmp);
     const volume = this.live?.run.spec.disks[index]?.volume;
-    if (volume === undefined) return { state: 'io-error', detail: 'a file of the VM cannot be read', isNews: true };
+    if (volume === undefined) return { state: 'io-error', detail: "one of the VM's files cannot be read", isNews: true };
     if (isFull) return { state: 'out-of-space', detail: `storage pool ${volume.pool.name} is full`, isNews: true };
     return { state: 'io-error', detail: `I/O error on volume ${volume.name} in storage pool ${volume.pool.name}`, isNews: true };
   }

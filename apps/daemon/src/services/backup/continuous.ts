@@ -130,7 +130,7 @@ const ship = async (turn: Turn): Promise<never> => {
       if (!isEtcdFailure(error, 'compacted')) throw error;
     });
     const now = String((await store.newest(pass)).revision);
-    logger.warn({ upTo: row.upTo, now }, 'etcd history was compacted before it was backed up; restarting continuous backup from a new snapshot');
+    logger.warn({ upTo: row.upTo, now }, 'etcd history was compacted before it was backed up; restarting continuous backup from a new base backup');
     Object.assign(row, { after: now, upTo: now, base: null });
   }
 };
@@ -230,7 +230,7 @@ const tell = async (turn: Turn): Promise<void> => {
     // Beside the copy: one that fails, or takes long, does not hold that up.
     void turn.takeSnapshot(pass).catch((error: unknown) => {
       if (isOfElection(error)) taken = { after: '', at: 0 };
-      else if (!pass.aborted) turn.logger.warn({ err: error }, 'failed to create a new base snapshot for continuous backup');
+      else if (!pass.aborted) turn.logger.warn({ err: error }, 'failed to create a new base backup for continuous backup');
     });
     return true;
   };

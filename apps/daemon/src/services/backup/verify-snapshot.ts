@@ -52,7 +52,7 @@ type VerifyHooks = {
 /** Throws NOT_FOUND, CLUSTER_KEY_MISSING, NO_SPACE, ETCD_NOT_FOUND, ETCD_START_FAILED, FILE_PERMISSION_DENIED, TIMEOUT, or the signal's reason. */
 export const verifySnapshot = async (deps: VerifyDeps, file: string, options: VerifyHooks & { readonly signal: AbortSignal }): Promise<Verification> => {
   const run = startRun(deps, options);
-  options.onProgress?.({ percent: 0, words: 'reading and test-restoring the snapshot' });
+  options.onProgress?.({ percent: 0, words: 'reading and test-restoring the backup' });
   // Both at once: either takes one processor, and nearly every file is whole.
   const opening = startOpening(deps, file, options.signal);
   const end = (found: Verification['found'], restoreMs: number | null): Verification => {
@@ -65,7 +65,7 @@ export const verifySnapshot = async (deps: VerifyDeps, file: string, options: Ve
     if (isSigned) run.add('signature', signature);
     // What is not whole, or is another file, need not be restored.
     if (run.hasFailed()) return end(null, null);
-    options.onProgress?.({ percent: 40, words: 'test-restoring the snapshot' });
+    options.onProgress?.({ percent: 40, words: 'test-restoring the backup' });
     const opened = await run.measure('restore', () => openOrTell(opening.opened));
     // The data say which key it was signed with: another one proves nothing against it.
     if (!isSigned) run.add('signature', (opened && (await otherKeyFinding(deps, opened, options.signal))) ?? signature);

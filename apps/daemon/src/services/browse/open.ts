@@ -25,7 +25,7 @@ export const openBrowseRoom = (here: BrowseHere) => {
     { open: snapshots.open, clock, logger: here.logger.child({ component: 'backup-browser' }) },
     { idleMs: IDLE_MS, max: OPEN_MAX },
   );
-  closer.push('opened snapshots', opened.close);
+  closer.push('backup browser', opened.close);
   const own = here.self().name;
   const find: FindSnapshot = async (name, signal) => {
     const file = join(here.snapshotDir(), name);

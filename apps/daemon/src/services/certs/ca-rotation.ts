@@ -189,7 +189,7 @@ const requireStartable = (
     });
   if (ca().keyPem === null) throw new AppError('CA_KEY_MISSING', { message: 'this replica does not have the CA private key' });
   if (isRotating(present))
-    throw new AppError('CONFLICT', { message: `a CA rotation has already been in progress since ${formatTime(present?.startedAtMs ?? 0)}` });
+    throw new AppError('CONFLICT', { message: `a CA rotation is already in progress (started ${formatTime(present?.startedAtMs ?? 0)})` });
   if (isRestoring()) throw new AppError('CONFLICT', { message: 'cannot rotate the CA while a restore is in progress' });
   if (isUpgrading)
     throw new AppError('CONFLICT', {

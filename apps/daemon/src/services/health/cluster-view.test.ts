@@ -126,8 +126,8 @@ describe('the quorum', () => {
     const status = draw({ ...alone, etcd: null });
     expect(status.quorum.words).toBe('cannot write: the etcd process of this replica does not respond');
     expect(status.conditions.map(({ title }) => title)).toEqual([
-      'The cluster cannot accept writes because etcd does not respond.',
-      'etcd on n-a does not respond.',
+      'The cluster cannot accept writes because etcd is not responding.',
+      'etcd on n-a is not responding.',
     ]);
   });
 });

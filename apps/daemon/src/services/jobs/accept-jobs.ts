@@ -90,7 +90,7 @@ const acceptPart = async (deps: AcceptDeps, { part, at, inputs }: Part, asking: 
     if (problem !== null) throw problem;
     if (known.isForgotten) throw new AppError('NOT_FOUND', { message: 'the jobs created with this idempotency key have already been deleted' });
   }
-  throw new AppError('CONFLICT', { message: 'could not enqueue the job, because other jobs with the same unique key kept being created and finished' });
+  throw new AppError('CONFLICT', { message: 'could not enqueue the job because of repeated concurrent changes to jobs with the same unique key' });
 };
 
 /** The jobs that a key stands for already; null for none. Throws IDEMPOTENCY_MISMATCH. */

@@ -104,7 +104,7 @@ export const createChangeJobs = ({ etcd, clock, engine, replica, buckets }: Chan
 const requireRetryable = ({ id, record: { kind } }: FoundJob): void => {
   if (canRetryKind(kind)) return;
   throw new AppError('JOB_NOT_ALLOWED', {
-    message: `job ${id} cannot be retried, because ${kind} is destructive`,
+    message: `job ${id} cannot be retried, because ${kind} jobs are destructive`,
     hint: `If you still want this change, run "${builtInRule(kind)?.command}" again.`,
     data: { kind },
   });

@@ -110,7 +110,8 @@ const compact = async ({ etcd, signal }: ReclaimDeps, isFull: boolean): Promise<
   const upTo = isFull ? before.revision : before.revision - KEEP_REVISIONS;
   if (upTo > 0n) await etcd.compact(upTo, { signal, timeoutMs: COMPACT_MS });
   const after = await etcd.status({ signal });
-  const words = upTo > 0n ? `compacted the history before revision ${upTo}; sizes show the space in use` : 'there is not enough history to compact';
+  const words =
+    upTo > 0n ? `compacted the history before revision ${upTo} (sizes refer to the space in use, not the file size)` : 'there is not enough history to compact';
   return { words, bytesBefore: Number(before.dbInUseBytes), bytesAfter: Number(after.dbInUseBytes) };
 };
 

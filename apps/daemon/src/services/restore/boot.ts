@@ -23,7 +23,7 @@ export const settleAtBoot = async (deps: BootDeps): Promise<void> => {
   if (record === null) return;
   if (record.phase === 'committed') return goForward(deps, record);
   if (record.phase === 'returning') return goBack(deps, record);
-  if (record.phase === 'failed') return deps.journal.advance(record.operation.id, 'switched', { text: 'retrying to start etcd with the restored data' });
+  if (record.phase === 'failed') return deps.journal.advance(record.operation.id, 'switched', { text: 'trying again to start etcd with the restored data' });
   if (record.phase !== 'preparing') return;
   const { id } = record.operation;
   await deps.journal.advance(id, 'aborted', {

@@ -83,7 +83,7 @@ const inBucket = ({ clock, gate, policy }: BackupsDeps, place: string): Shelf =>
     if (bucket === null)
       throw new AppError('CONFLICT', {
         message: `the backup location ${place} is not the object store configured on this replica`,
-        hint: 'Check the object store settings with "quorate backup policy".',
+        hint: 'Check the object store settings with "quorate backup policy show".',
       });
     return { ...bucket, objects: await bucket.open() };
   };

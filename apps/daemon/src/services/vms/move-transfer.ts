@@ -25,7 +25,7 @@ type SourceProcess = { readonly status: VmStatus; readonly memoryBytes: number; 
 type MarkingDeps = Pick<VmsDeps, 'generation' | 'links'> & { readonly recordPause: () => Promise<void> };
 
 const BUTTON_MS = 120_000;
-const WHY_PAUSED = 'QEMU can lose memory writes in a live migration of this VM until the VM is stopped and started again';
+const WHY_PAUSED = 'QEMU before 9.0 could lose memory writes in a live migration; stop and start the VM to avoid this pause next time';
 
 /** Everything up to the decision: afterwards the target has all of the machine, and nothing of it runs. */
 export const bring = async (deps: VmsDeps, way: Attempt, at: Working): Promise<Brought> => {

@@ -22,7 +22,7 @@ export const waitForFirstNode = async (
   while ((await deps.nodes(signal)).length === 0) {
     if (clock.monotonic() > deadline)
       throw new AppError('STARTING', {
-        message: 'This replica is configured as a node, but the node has not registered yet.',
+        message: 'this replica is configured as a node, but the node has not registered yet',
         hint: 'Retry when "quorate node list" shows the node. If it does not appear, check the log of this replica.',
       });
     await clock.sleep(POLL_MS, signal);

@@ -160,8 +160,8 @@ const HAPPENINGS: Partial<Record<VmStatus['state'], readonly [type: 'vm.started'
   'powered-off': ['vm.stopped', 'was shut down by the guest'],
   crashed: ['vm.failed', 'crashed'],
   panicked: ['vm.failed', 'had a guest kernel panic'],
-  'out-of-space': ['vm.failed', 'was paused because its storage pool is full'],
-  'io-error': ['vm.failed', 'was paused because of a disk I/O error'],
+  'out-of-space': ['vm.failed', 'was paused automatically'],
+  'io-error': ['vm.failed', 'was paused automatically'],
 };
 
 type Told = { readonly status: VmStatus; readonly node: string; readonly signal: AbortSignal };

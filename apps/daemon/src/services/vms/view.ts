@@ -43,7 +43,7 @@ export const requireStopped = async (deps: VmsDeps, { row, to }: { readonly row:
   const state = vms.find((status) => status.id === id)?.state ?? 'stopped';
   if (hasProcess(state))
     throw new AppError('VM_STATE', {
-      message: `VM ${name} is ${state} and must be stopped before you can ${to}`,
+      message: `VM ${name} must be stopped before you can ${to} (current state: ${state})`,
       hint: `Stop the VM with "quorate vm stop ${name}".`,
     });
 };

@@ -16,7 +16,7 @@ const broken: Verification = { ...passed, checks: [{ check: 'footer', outcome: '
 const run = async (verification: Verification) => {
   const [lines, steps]: [string[], unknown[]] = [[], []];
   const verify: BackupVerifyDeps['verify'] = async (_name, { onCheck, onProgress }) => {
-    onProgress({ percent: 20, words: 'test-restoring the snapshot' });
+    onProgress({ percent: 20, words: 'test-restoring the backup' });
     for (const check of verification.checks) onCheck({ ...check, tookMs: 12.4 });
     return verification;
   };
@@ -36,7 +36,7 @@ describe('backup.verify', () => {
     expect(await run(passed)).toEqual({
       result: { name: NAME, verified: true, failed: null, detail: null, restoreMs: 80 },
       lines: ['note footer check passed in 12 ms: whole'],
-      steps: [{ percent: 20, words: 'test-restoring the snapshot' }],
+      steps: [{ percent: 20, words: 'test-restoring the backup' }],
     });
   });
 
