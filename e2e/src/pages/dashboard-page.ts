@@ -24,7 +24,7 @@ export const createDashboardPage = (page: Page): DashboardPage => {
     open: async (publicUrl, adminToken) => {
       await page.goto(`${publicUrl}/#token=${adminToken}`);
     },
-    tolerance: page.getByRole('region', { name: 'Fault tolerance' }).getByRole('heading', { level: 1 }),
+    tolerance: page.getByRole('region', { name: 'Failure tolerance' }).getByRole('heading', { level: 1 }),
     member: (name) =>
       page
         .getByRole('region', { name: 'Replicas' })

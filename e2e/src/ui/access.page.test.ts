@@ -166,7 +166,7 @@ describe.runIf(hasBrowser)('the access page', () => {
     await other.page.getByLabel('Confirm password').fill('a quite long phrase 7');
     await other.page.getByLabel('Current password').fill(password);
     await other.page.locator('form button[type=submit]').click();
-    await expectPage(other.page.getByRole('region', { name: 'Fault tolerance' })).toBeVisible();
+    await expectPage(other.page.getByRole('region', { name: 'Failure tolerance' })).toBeVisible();
     await other.page.goto(`${played.replica().url}/access`);
     await expectPage(other.page.getByText('Only administrators can view users')).toBeVisible();
     await takePicture(other.page, 'access-viewer-dark');

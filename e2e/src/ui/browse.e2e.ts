@@ -147,7 +147,7 @@ describe.runIf(executablePath !== null)('looking into snapshots in the page', ()
     await page.keyboard.press('Enter');
     await expectPage(page).toHaveURL(/record=schedules%2Fnightly/);
     await expectPage(browse.drawer.getByRole('group', { name: 'Value' })).toContainText('nightly@example.org', shown);
-    await expectPage(browse.drawer).toContainText('Different in the live data', shown);
+    await expectPage(browse.drawer).toContainText('Differs from the live data', shown);
     const row = browse.sideBySide.getByRole('row').filter({ hasText: 'everyMs' });
     await expectPage(row).toContainText('3600000');
     await expectPage(row).toContainText('10800000');

@@ -58,7 +58,7 @@ const ROWS: readonly Row[] = [
   { name: 'backup-policy', path: '/backups?policy=edit', shows: 'No restart is required.' },
   { name: 'restore', path: `/backups?restore=${SNAPSHOT}`, shows: 'same CA, keys and versions' },
   { name: 'browse', path: `/backups?browse=${SNAPSHOT}`, shows: 'schedules/nightly' },
-  { name: 'browse-record', path: `/backups?browse=${SNAPSHOT}&record=schedules%2Fnightly`, shows: 'Different in the live data' },
+  { name: 'browse-record', path: `/backups?browse=${SNAPSHOT}&record=schedules%2Fnightly`, shows: 'Differs from the live data' },
   { name: 'browse-compare', path: `/backups?browse=${SNAPSHOT}&view=compare`, shows: 'schedules/gone' },
   {
     name: 'restore-records',

@@ -148,7 +148,7 @@ describe.runIf(executablePath !== null)('the join page', () => {
     await cluster.mint(cluster.replica(0), { name: 'to be revoked', maxUses: 3 });
     await page.reload();
     await page.getByRole('button', { name: 'Revoke to be revoked…' }).click();
-    await expectPage(page.getByRole('alertdialog')).toContainText('3 remaining uses are revoked');
+    await expectPage(page.getByRole('alertdialog')).toContainText('has 3 remaining uses and will be revoked');
     await page.getByRole('button', { name: 'Revoke token' }).click();
     await expectPage(token('to be revoked')).toContainText('Revoked', { timeout: SHOWN_WITHIN_MS });
   });

@@ -328,10 +328,10 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
     await machines.press('Create and start');
     await sees('Result unknown, checking…');
     await machines.press('Cancel');
-    await sees('Your earlier change (vms.create) is not confirmed yet');
+    await sees('Your earlier change (audit log action vms.create) is not confirmed yet');
     await takePicture(page, 'result-unknown-banner');
     await release();
-    await sees('Your earlier change (vms.create) was applied.');
+    await sees('Your earlier change (audit log action vms.create) was applied.');
     await sees(password);
     await page.getByRole('status').filter({ hasText: 'Change applied' }).getByRole('button', { name: 'Dismiss' }).click();
     await expectPage(page.getByText('Your earlier change')).toHaveCount(0);

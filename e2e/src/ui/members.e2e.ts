@@ -87,7 +87,7 @@ describe.runIf(executablePath !== null)('the members page', () => {
     await expectPage(tolerance).toContainText('Survives 1 more failure', shown);
     await selectAction(page, 'quorate-2', 'Remove…');
     const { dialog } = dashboard;
-    await expectPage(dialog.getByRole('group', { name: 'Fault tolerance after the change' })).toContainText('2 of 2 voters up');
+    await expectPage(dialog.getByRole('group', { name: 'Failure tolerance after the change' })).toContainText('2 of 2 voters up');
     const confirm = dialog.getByRole('button', { name: 'Remove quorate-2' });
     await expectPage(confirm).toHaveAccessibleDescription(/unsafe/);
     await dialog.getByRole('checkbox').check();

@@ -95,7 +95,7 @@ describe.runIf(executablePath !== null)('a restore of the whole cluster from the
     present().replica(1).start(freezeAt('restore:committed'));
     await present().replica(1).waitReady();
     await door.signIn(present().replica(1).publicUrl, administrator());
-    await expectPage(page.getByRole('region', { name: 'Fault tolerance' })).toBeVisible();
+    await expectPage(page.getByRole('region', { name: 'Failure tolerance' })).toBeVisible();
     await backups.goTo('/backups');
     await backups.rows.first().getByRole('button').click();
     await backups.drawer.getByRole('button', { name: 'Restore cluster…' }).click();

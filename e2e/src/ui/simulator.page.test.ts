@@ -37,7 +37,7 @@ describe.runIf(hasBrowser)('the simulator of three replicas', () => {
   });
 
   it('says who goes on when the leader is split off, and shares it by the address', async () => {
-    await page.getByRole('button', { name: 'Partition 2 | 1, leader in minority' }).click();
+    await page.getByRole('button', { name: 'Partition (2 vs. 1), leader in minority' }).click();
     await expectPage(thenOn(page)).toContainText('Writes available');
     await expectPage(replica('quorate-0')).toContainText('Read-only');
     await expectPage(replica('quorate-1')).toContainText('Keeps serving reads and writes, and can become the leader.');

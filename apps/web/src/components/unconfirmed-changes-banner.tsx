@@ -27,7 +27,7 @@ export const UnconfirmedChangesBanner = () => {
 };
 
 const describe = ({ procedure, result }: UnconfirmedChange): { readonly tone: Tone; readonly title: string; readonly text: string } => {
-  const change = `Your earlier change (${procedure})`;
+  const change = `Your earlier change (audit log action ${procedure})`;
   if (result === 'checking')
     return { tone: 'warning', title: 'Result unknown, checking…', text: `${change} is not confirmed yet. Keep this browser tab open to see the result.` };
   if (result === 'applied') {

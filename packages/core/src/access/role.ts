@@ -36,6 +36,6 @@ export const scopeAllows = (scopes: readonly Scope[] | null, scope: Scope): bool
 /** What each role is for, one sentence, for forms and help. */
 export const roleWords = {
   viewer: 'has read-only access to everything except secrets',
-  operator: 'operates the cluster: transfers leadership, removes replicas, and manages jobs and backups',
+  operator: 'operates the cluster: transfers leadership, removes replicas, and manages VMs, jobs and backups',
   admin: 'has full access: also adds replicas, restores backups, and manages users and permissions',
 } as const satisfies Record<Role, string>;

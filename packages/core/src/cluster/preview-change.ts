@@ -59,7 +59,7 @@ const judgeRemoval = (member: QuorumMember, before: QuorumReport, after: QuorumR
     return { verdict: 'refused', why: [why] };
   }
   if (member.role !== 'voter')
-    return { verdict: 'safe', why: [`This member is a ${member.role} and does not vote, so quorum and fault tolerance do not change.`] };
+    return { verdict: 'safe', why: [`This member is a ${member.role} and does not vote, so quorum and failure tolerance do not change.`] };
   const why: string[] = [];
   if (!after.hasQuorum)
     why.push(
@@ -96,7 +96,7 @@ const describeAftermath = (member: QuorumMember, { before, after, verdict }: Aft
 const describeDeadVoter = (member: QuorumMember, before: QuorumReport, after: QuorumReport): string[] => {
   const lines = [`${labelOf(member)} is down, so removing it does not reduce the number of working replicas.`];
   if (after.toleranceNow > before.toleranceNow)
-    lines.push(`Fault tolerance increases from ${before.toleranceNow} to ${after.toleranceNow}, because quorum requires fewer votes.`);
+    lines.push(`Failure tolerance increases from ${before.toleranceNow} to ${after.toleranceNow}, because quorum requires fewer votes.`);
   if (after.toleranceNominal < before.toleranceNominal)
     lines.push(
       `If this replica were repaired instead, the cluster would tolerate ${failures(before.toleranceNominal)}. Without it, the cluster tolerates ${failures(after.toleranceNominal)} until a replacement joins.`,

@@ -112,7 +112,7 @@ describe('previewRemoval', () => {
     ['a living one of three with one down', '*VVv', 'a1', 'unsafe', /Quorum would be lost: 2 of the remaining 2 voters would be required, and only 1 is up/],
     ['the dead one of two', '*Vv', 'a1', 'refused', /without quorum \(1 of 2 voters are down\)/],
     ['one of four healthy voters', '*VVVV', 'a3', 'safe', /voters changes from 4 to 3/],
-    ['the dead one of four', '*VVVv', 'a3', 'safe', /Fault tolerance increases from 0 to 1/],
+    ['the dead one of four', '*VVVv', 'a3', 'safe', /Failure tolerance increases from 0 to 1/],
     ['one of five healthy voters', '*VVVVV', 'a4', 'safe', /4 voters tolerate no more failures than 3/],
     ['a living one of five with one down', '*VVVVv', 'a1', 'unsafe', /tolerates 1 failure, and would tolerate none/],
     ['the leader of five', '*VVVVV', 'a0', 'safe', /leadership is first transferred to another voter/],

@@ -269,7 +269,7 @@ export const clusterRows = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 75,
-    remedy: 'Start the replicas that are down first, or use --force to accept reduced fault tolerance.',
+    remedy: 'Start the replicas that are down first, or use --force to accept reduced failure tolerance.',
   },
   MEMBER_REMOVE_REFUSED: {
     http: 409,

@@ -119,7 +119,7 @@ const aboutQuorum = {
     severity: 'info',
     title: 'The cluster has an even number of voters.',
     why: `${voters} voters tolerate no more failures than ${voters - 1}, but every write needs one more acknowledgment.`,
-    evidence: `${voters} voters, fault tolerance ${toleranceNominal}`,
+    evidence: `${voters} voters, failure tolerance ${toleranceNominal}`,
     remedy: 'Add or remove one replica.',
     subject: null,
   }),
@@ -150,7 +150,7 @@ const aboutMembers = {
       : {
           severity: 'warning',
           title: told === null ? `${name} is unreachable.` : `etcd on ${name} is unavailable.`,
-          why: `${told === null ? 'The replica or its network connection may be down' : 'quorated is running on that host and has reported the cause'}. ${isStandby ? 'The replica is a standby, so quorum is not affected' : 'Fault tolerance is reduced by one until the replica recovers'}.`,
+          why: `${told === null ? 'The replica or its network connection may be down' : 'quorated is running on that host and has reported the cause'}. ${isStandby ? 'The replica is a standby, so quorum is not affected' : 'Failure tolerance is reduced by one until the replica recovers'}.`,
           evidence: told?.reason ?? (lastContactAt === null ? 'no contact since this replica started' : `last seen at ${formatTime(lastContactAt)}`),
           remedy:
             told?.remedy ??
@@ -193,7 +193,7 @@ const aboutMembers = {
   MEMBER_CORRUPT: ({ name, revision, hash, majorityHash, majority }) => ({
     severity: 'critical',
     title: `The data on ${name} is corrupt, and its etcd was stopped.`,
-    why: 'The database of this replica differs from the majority, so etcd would have returned wrong values. The other replicas keep running, with fault tolerance reduced by one.',
+    why: 'The database of this replica differs from the majority, so etcd would have returned wrong values. The other replicas keep running, with failure tolerance reduced by one.',
     evidence: `at revision ${revision}, the hash is ${hash} on ${name} but ${majorityHash} on ${list(majority)}`,
     remedy: `Check the disk and memory of the host. Then run "quorate cluster member rebuild ${name}" on another replica. The command removes the member, moves its data to a backup directory and joins it again.`,
     subject: name,

@@ -108,7 +108,7 @@ describe('evaluateConditions', () => {
 
   it.each<[string, Partial<HealthView>, string[]]>([
     ['a single replica', { members: [member('n0')] }, ['TOLERANCE_ZERO info: 1 voter']],
-    ['two voters', { members: three.slice(0, 2) }, ['TOLERANCE_ZERO warning: 2 of 2 voters are up', 'EVEN_VOTERS info: 2 voters, fault tolerance 0']],
+    ['two voters', { members: three.slice(0, 2) }, ['TOLERANCE_ZERO warning: 2 of 2 voters are up', 'EVEN_VOTERS info: 2 voters, failure tolerance 0']],
     [
       'one of three down',
       { members: replace('n2', { phase: 'unreachable' }) },
@@ -244,7 +244,7 @@ describe('evaluateConditions', () => {
       ['CONTINUOUS_BACKUP_LAGGING warning: the last 45s of changes have not been uploaded: no answer'],
     ],
     ['an election', { hasLeader: false }, ['NO_LEADER critical: 3 of 3 voters are up, but none is the leader']],
-    ['four voters', { members: [...three, member('n3')] }, ['EVEN_VOTERS info: 4 voters, fault tolerance 1']],
+    ['four voters', { members: [...three, member('n3')] }, ['EVEN_VOTERS info: 4 voters, failure tolerance 1']],
     ['a learner that catches up', { members: [...three, member('n3', { role: 'learner', phase: 'catching-up', join })] }, []],
     [
       'a learner that stalls',

@@ -7,7 +7,7 @@ import { AppFrame } from '../app-frame';
 export const RecoveryRoute = () => (
   <AppFrame
     title="Disaster recovery"
-    description="If a majority of voters is permanently lost, recover the cluster from a surviving replica, then add new replicas."
+    description="If half or more of the voters are permanently lost, run a quorum recovery from a surviving replica, then add new replicas."
   >
     {({ reader }) => <RecoveryPanel reader={reader} />}
   </AppFrame>

@@ -22,7 +22,7 @@ export const ApiTokenRow = ({ token, refusal, onRevoke }: ApiTokenRowProps) => {
       <div className="flex min-w-0 flex-col">
         <span className="font-medium wrap-anywhere">{token.name}</span>
         <span className="text-xs wrap-anywhere text-faint">
-          <span className="font-mono">{token.id}</span> by {token.createdBy}
+          <span className="font-mono">{token.id}</span>, created by {token.createdBy}
           {token.parentId !== null && (
             <>
               , parent token <span className="font-mono">{token.parentId}</span>

@@ -39,7 +39,7 @@ export const ResetPasswordDialog = ({ user, refusal, isSelf, onClose }: UserDial
   if (reset.data) return <MadePassword title={`New password for ${user.userName}`} userName={user.userName} password={reset.data.password} onClose={onClose} />;
   return (
     <ConfirmDialog
-      title={`Reset the password of ${user.userName}?`}
+      title={`Reset the password for ${user.userName}?`}
       name={null}
       verb="Reset password"
       icon={KeyRound}
@@ -90,8 +90,8 @@ export const DisableUserDialog = ({ user, refusal, isSelf, onClose }: UserDialog
       onClose={onClose}
     >
       <p>
-        All sessions of <span className="font-semibold wrap-anywhere">{user.displayName}</span> are revoked immediately, and the user's API tokens stop working.
-        The user cannot sign in until the account is enabled again.
+        All sessions of <span className="font-semibold wrap-anywhere">{user.displayName}</span> will be revoked immediately, and the user's API tokens will stop
+        working. The user cannot sign in until the account is enabled again.
       </p>
       <SelfWarning isSelf={isSelf} text="You will be signed out immediately. Only another administrator can enable your account again." />
     </ConfirmDialog>
@@ -147,7 +147,7 @@ export const EndSessionsDialog = ({ userName, sessionIds, refusal, isSelf, onClo
     >
       <p>
         {sessionIds.length === 1 ? 'The only session' : `All ${sessionIds.length} sessions`} of <span className="font-semibold wrap-anywhere">{userName}</span>{' '}
-        {sessionIds.length === 1 ? 'is' : 'are'} revoked immediately on every replica. The user can sign in again. API tokens are not affected.
+        will be revoked immediately on every replica. The user can sign in again. API tokens are not affected.
       </p>
       <SelfWarning isSelf={isSelf} text="You will also be signed out of this browser." />
     </ConfirmDialog>

@@ -41,7 +41,7 @@ export const AuditList = ({ query, isWhole, onChange }: AuditListProps) => {
       {data && entries.length === 0 && !hasNextPage && (
         <div className="p-4">
           <Empty icon={ClipboardList} title={isWhole ? 'The audit log is empty' : 'No matching entries'}>
-            <p>{isWhole ? 'Every request to change something is recorded here, including requests that are denied.' : reach}</p>
+            <p>{isWhole ? 'The audit log records every change request, including requests that are denied.' : reach}</p>
             {!isWhole && (
               <div className="pt-2">
                 <Button onClick={() => onChange(NO_AUDIT_FILTER)}>Clear filters</Button>

@@ -38,7 +38,7 @@ export const PolicyConsequence = ({ preview, typed = '', onTyped }: PolicyConseq
           <p>
             {lost === 0
               ? 'A copy of each backup will remain in another location.'
-              : `No copy will remain of ${lost === removed.length ? 'the backups listed below' : `${lost} of these backups`}.`}
+              : `${lost === removed.length ? 'The backups listed below' : `${lost} of these backups`} will have no remaining copies.`}
           </p>
           <ul aria-label="Backups to be deleted" className="flex flex-col gap-0.5 text-xs">
             {removed.slice(0, SHOWN).map(({ name, from }) => (

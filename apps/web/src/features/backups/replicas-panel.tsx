@@ -104,7 +104,7 @@ const Following = ({ going, never, last }: FollowingProps) => (
 );
 
 const StateMark = ({ replica }: { readonly replica: Replica }) => {
-  if (!replica.enabled) return <ToneMark tone="neutral">Disabled (stores copies)</ToneMark>;
+  if (!replica.enabled) return <ToneMark tone="neutral">Disabled (only stores copies from other replicas)</ToneMark>;
   return replica.lastFailure ? <ToneMark tone="critical">Last backup failed</ToneMark> : <ToneMark tone="ok">Enabled</ToneMark>;
 };
 

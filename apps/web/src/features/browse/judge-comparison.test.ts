@@ -23,9 +23,9 @@ describe('the comparison of one record', () => {
     expect(judgeComparison({ after: live, records: { before: null, after: record }, fields: [field] }).words).toBe('Only in the live data');
     expect(judgeComparison({ after: live, records: { before: record, after: record }, fields: [] })).toEqual({
       tone: 'ok',
-      words: 'Identical in the live data',
+      words: 'Identical to the live data',
     });
-    expect(judgeComparison({ after: { ...live, name: 'b.db' }, records: { before: record, after: record }, fields: [field] }).words).toBe('Different in b.db');
+    expect(judgeComparison({ after: { ...live, name: 'b.db' }, records: { before: record, after: record }, fields: [field] }).words).toBe('Differs from b.db');
   });
 
   it('names the fields whose difference is not shown', () => {

@@ -9,8 +9,8 @@ export const judgeComparison = ({ after, records, fields }: Compared): { readonl
   const other = sideWords(after.name);
   if (records.before === null) return { tone: 'info', words: `Only in ${other}` };
   if (records.after === null) return { tone: 'warning', words: `Not in ${other}` };
-  if (fields.length === 0) return { tone: 'ok', words: `Identical in ${other}` };
-  return { tone: 'info', words: `Different in ${other}` };
+  if (fields.length === 0) return { tone: 'ok', words: `Identical to ${other}` };
+  return { tone: 'info', words: `Differs from ${other}` };
 };
 
 /** Fields that differ although the same is shown of both: they hold secrets. */

@@ -89,7 +89,7 @@ const useRecords = (at: BrowseAddress) => {
 const Footer = ({ list: { records, searched, isOver, error } }: { readonly list: Records }) => {
   if (isOver) return formatPlural(records.length, 'record');
   if (error !== null) return 'Some records could not be loaded.';
-  return `Found ${formatCount(records.length)} of ${formatCount(searched)} searched. Loading…`;
+  return `Searched ${formatPlural(searched, 'record')} and found ${formatCount(records.length)} so far. Loading…`;
 };
 
 const Nothing = ({ at, onChange }: Pick<RecordsPanelProps, 'at' | 'onChange'>) => (

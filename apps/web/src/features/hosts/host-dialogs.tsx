@@ -88,7 +88,7 @@ export const DrainHostDialog = ({ node: { name, used }, onClose }: Props) => {
     >
       <p>
         No new VMs are placed on the node until you uncordon it.
-        {used.vms > 0 && ` The node has ${formatPlural(used.vms, 'VM')}. Each VM is migrated to another node, or shut down if it cannot be migrated.`}
+        {used.vms > 0 && ` The node has ${formatPlural(used.vms, 'VM')}. Each VM will be migrated to another node, or shut down if it cannot be migrated.`}
       </p>
     </ConfirmDialog>
   );
@@ -117,12 +117,12 @@ export const RemoveHostDialog = ({ node: { name, used, isReplica }, onClose }: P
       <p>
         {isReplica
           ? "First set node.enabled to false in the replica's configuration and restart the replica. The replica remains part of the cluster."
-          : "The node's certificate is revoked. To rejoin, the node needs a new join token."}{' '}
+          : "The node's certificate will be revoked. To rejoin, the node needs a new join token."}{' '}
         No data is deleted from the node's disks.
       </p>
       {used.vms > 0 && (
         <Notice tone="warning" title={`The node still has ${formatPlural(used.vms, 'VM')}`}>
-          <p>VMs on this node are unregistered from the cluster, but are not stopped. To keep them, drain the node first.</p>
+          <p>The VMs on this node will be unregistered from the cluster, but will not be stopped. To keep them in the cluster, drain the node first.</p>
         </Notice>
       )}
       {backups.length > 0 && (

@@ -125,7 +125,7 @@ const RulesDialog = ({ network: { name, rules }, onClose }: { readonly network: 
   const save = useComputeChange({ run: (edited: Network['rules'], once) => api.networks.setRules.mutate({ name, ...edited }, once), onSuccess: onClose });
   return (
     <FormDialog
-      title={`Traffic rules of network ${name}`}
+      title={`Traffic rules for network ${name}`}
       description="Enter one destination per line, such as 10.0.0.5, 10.0.0.0/24:443 or 10.0.0.5:8000-8099. The most specific rule applies."
       verb="Save rules"
       icon={Shield}
@@ -205,7 +205,7 @@ const DeleteNetworkDialog = ({ name, onClose }: { readonly name: string; readonl
       onConfirm={() => remove.mutate(undefined)}
       onClose={onClose}
     >
-      <p>The network is removed from the cluster. Linux bridges on the nodes are not changed.</p>
+      <p>The network will be deleted from the cluster. Linux bridges on the nodes are not changed.</p>
     </ConfirmDialog>
   );
 };

@@ -25,7 +25,7 @@ export const PoolDialog = ({ pool, onClose }: { readonly pool: Pool | null; read
   });
   return (
     <FormDialog
-      title={pool ? `Nodes of storage pool ${pool.name}` : 'Create storage pool'}
+      title={pool ? `Select nodes for storage pool ${pool.name}` : 'Create storage pool'}
       description="Quorate checks that each node can write to the directory. For a shared pool, Quorate also checks that all nodes see the same files and that file locking works between them."
       verb={pool ? 'Check and save' : 'Check and create'}
       icon={HardDrive}
@@ -83,7 +83,7 @@ export const DeletePoolDialog = ({ name, onClose }: { readonly name: string; rea
       onConfirm={() => remove.mutate(undefined)}
       onClose={onClose}
     >
-      <p>The storage pool is removed from the cluster. The directory and its files are not deleted.</p>
+      <p>The storage pool will be deleted from the cluster. Its directory and files stay on the nodes.</p>
     </ConfirmDialog>
   );
 };

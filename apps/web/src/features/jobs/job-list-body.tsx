@@ -51,9 +51,9 @@ export const JobListBody = ({
       onTopChange={list.onTopChange}
       footer={
         list.readOn.isHalted ? (
-          <SearchHalted onGoOn={list.readOn.goOn}>{`Found ${formatCount(jobs.length)} so far. Not all jobs have been searched.`}</SearchHalted>
+          <SearchHalted onGoOn={list.readOn.goOn}>{`Jobs found so far: ${formatCount(jobs.length)}. Not all jobs have been searched.`}</SearchHalted>
         ) : query.hasNextPage ? (
-          `Loaded ${formatCount(jobs.length)} so far. Loading…`
+          `Jobs loaded so far: ${formatCount(jobs.length)}. Loading more…`
         ) : (
           footerOf(jobs.length)
         )
@@ -82,7 +82,7 @@ const FirstJob = ({ origin }: { /** Of the replica that serves the page. */ read
   <div className="flex flex-col gap-4 p-4">
     <Empty icon={Inbox} title="No jobs yet">
       <p className="max-w-prose">
-        A job is a background task, such as sending a webhook, running a command or work for a custom worker. Each job is replicated to a majority of the voters
+        A job is a background task, such as a webhook call, a command or a task for an external worker. Each job is replicated to a majority of the voters
         before it is accepted. It runs on any available replica and fails over if that replica goes down.
       </p>
     </Empty>

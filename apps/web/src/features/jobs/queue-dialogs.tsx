@@ -130,7 +130,7 @@ const LimitsDialog = ({ queue, refusal, onClose, onDone }: QueueDialogProps) => 
     <Dialog
       open
       onClose={onClose}
-      title={`Concurrency limits of ${queue.name}`}
+      title={`Concurrency limits for queue ${queue.name}`}
       description="Set how many jobs from this queue can run concurrently. Jobs that are already running are allowed to finish."
       footer={
         <>

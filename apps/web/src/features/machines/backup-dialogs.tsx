@@ -38,7 +38,7 @@ export const CreateBackupDialog = ({ vm, onBegun, onClose }: VmProps & { readonl
   return (
     <FormDialog
       title={`Back up ${vm.name}`}
-      description="A running VM keeps running during the backup. Afterwards, Quorate verifies the backup by booting a temporary copy without network access."
+      description="A running VM keeps running during the backup. Afterward, Quorate verifies the backup by booting a temporary copy without network access."
       verb="Create backup"
       icon={Archive}
       lack={destination.lack}
@@ -119,7 +119,7 @@ export const RestoreBackupDialog = ({ backup: { id, vm, isAuthenticated }, onClo
       </Checkbox>
       {!isAuthenticated && (
         <Checkbox checked={draft.allowUnauthenticated} onChange={(allowUnauthenticated) => set({ allowUnauthenticated })}>
-          Restore this backup although it has no valid signature. Anyone who can write to its storage could have created this backup.
+          Restore this backup even though it has no valid signature. Anyone with write access to the backup storage could have created it.
         </Checkbox>
       )}
     </FormDialog>
@@ -143,7 +143,7 @@ export const DeleteBackupDialog = ({ backup: { id, vm, takenAt }, onBegun, onClo
       onClose={onClose}
     >
       <p>
-        The backup from <TimeText at={takenAt} /> is permanently deleted.
+        The backup from <TimeText at={takenAt} /> will be permanently deleted.
       </p>
     </ConfirmDialog>
   );

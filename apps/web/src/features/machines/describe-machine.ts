@@ -71,7 +71,7 @@ const among =
     states.includes(state) ? null : why;
 
 const BY_STATE: Partial<Record<Deed, (vm: Pick<Vm, 'state'>) => string | null>> = {
-  start: (vm) => (isOff(vm) ? null : 'The VM is already started.'),
+  start: (vm) => (isOff(vm) ? null : 'The VM has already been started.'),
   stop: (vm) => (isOff(vm) ? 'The VM is not running.' : null),
   shutdown: among(['running'], 'The VM is not running.'),
   reboot: among(['running'], 'The VM is not running.'),

@@ -208,7 +208,7 @@ const DeleteImageDialog = ({ name, onClose }: { readonly name: string; readonly 
       onConfirm={() => remove.mutate(undefined)}
       onClose={onClose}
     >
-      <p>The image and its copies in all storage pools are permanently deleted.</p>
+      <p>The image and its copies in all storage pools will be permanently deleted.</p>
     </ConfirmDialog>
   );
 };

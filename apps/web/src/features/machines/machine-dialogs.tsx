@@ -232,12 +232,12 @@ export const MoveDialog = ({ vm, onClose }: Props) => {
       <PlaceFields draft={draft} set={(part) => setDraft({ ...draft, ...part })} from={vm.node} anyPool={`Current pool (${own})`} />
       <p className="text-soft">
         {isAlone && 'No other node is ready to run VMs. '}
-        {staysPut ? "The VM's disks are on shared storage and do not need to be copied." : "The VM's disks are copied to the target node."}
+        {staysPut ? "The VM's disks are on shared storage and do not need to be copied." : "The VM's disks will be copied to the target node."}
       </p>
       {!isOff(vm) && (
         <p className="text-soft">
           {vm.isRestartNeeded || (!staysPut && vm.snapshots.length > 0)
-            ? `The VM is shut down and started on the target node. Live migration is not possible because ${vm.isRestartNeeded ? 'the VM has pending changes' : 'its disks have snapshots'}.`
+            ? `The VM will be shut down and restarted on the target node. Live migration is not possible because ${vm.isRestartNeeded ? 'the VM has pending changes' : 'its disks have snapshots'}.`
             : 'The VM keeps running during live migration, with a brief pause at the end. If the nodes differ in CPU, KVM support or QEMU version, the VM is shut down and started on the target node instead.'}
         </p>
       )}

@@ -93,7 +93,7 @@ export const NicFields = ({ draft: { nics }, set }: Part<'nics'>) => {
                 ? '2222:22 forwards port 2222 on the node to port 22 on the VM.'
                 : 'A VM on a bridge is reachable directly at its own IP address.'
             }
-            error={parseForwards(nic.forwards) === null ? 'Use the format 2222:22, 5353:53/udp.' : null}
+            error={parseForwards(nic.forwards) === null ? 'Enter NODE_PORT:VM_PORT pairs separated by commas, such as 2222:22, 5353:53/udp.' : null}
             value={nic.forwards}
             onValue={(forwards) => change(nic, { forwards })}
           />

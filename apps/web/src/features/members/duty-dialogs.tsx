@@ -48,7 +48,7 @@ const LeadingDialog = ({ member: { id, name, leadership: before }, refusal, onCl
       open
       onClose={onClose}
       title={`Change the role of ${name}`}
-      description="The number of voters and the fault tolerance do not change."
+      description="The number of voters and the failure tolerance do not change."
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
@@ -71,7 +71,7 @@ const LeadingDialog = ({ member: { id, name, leadership: before }, refusal, onCl
         onValue={setLeadership}
       />
       <Consequences
-        lines={why === null ? [`The replica ${roles[leadership].is}.`, ...(former ? [`${former.name} is no longer the preferred leader.`] : [])] : [why]}
+        lines={why === null ? [`The replica ${roles[leadership].is}.`, ...(former ? [`${former.name} will no longer be the preferred leader.`] : [])] : [why]}
       />
       {change.failure && <FailureNotice failure={change.failure} what="Failed to change the role" />}
     </Dialog>

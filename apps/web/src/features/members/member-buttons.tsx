@@ -63,7 +63,7 @@ export const OfferList = ({ offers, label, onAct }: OfferListProps) => (
 const actionMeaning = {
   transfer: 'Transfers leadership to this replica. Writes pause for a few milliseconds but do not fail.',
   set: 'Makes a voter the preferred leader or a witness (a voter that never leads). For a standby, sets whether it replaces a failed voter.',
-  drain: 'Starts or ends maintenance mode. A replica in maintenance mode does not lead, run jobs or trigger warnings.',
+  drain: 'Starts or ends maintenance mode. A replica in maintenance mode gives up leadership, runs no jobs and triggers no warnings.',
   restart: "Restarts the replica's etcd member and listeners, if the cluster keeps quorum without the replica.",
   promote: 'Promotes the replica to voter, if it has caught up with the leader.',
   evict: 'Removes the learner from the cluster and rolls back its join.',

@@ -16,7 +16,7 @@ export const QuorumChange = ({ before, after }: QuorumChangeProps) => (
 const Tolerance = ({ name, report }: { readonly name: string; readonly report: QuorumReport }) => (
   <div
     role="group"
-    aria-label={`Fault tolerance ${name.toLowerCase()} the change`}
+    aria-label={`Failure tolerance ${name.toLowerCase()} the change`}
     className="flex h-full flex-col rounded-lg border border-line bg-raised px-3 py-2.5"
   >
     <span className="text-xs text-faint">{name}</span>

@@ -85,7 +85,7 @@ const RejoinLine = ({ rejoin, refusal }: { readonly rejoin: Rejoin; readonly ref
           )}
         </div>
       </div>
-      {failure && <FailureNotice failure={failure} what="Failed to save the decision" />}
+      {failure && <FailureNotice failure={failure} what="Failed to approve or deny the rejoin request" />}
     </li>
   );
 };

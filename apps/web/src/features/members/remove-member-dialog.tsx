@@ -55,8 +55,8 @@ export const RemoveMemberDialog = ({ member, refusal, onClose, onDone }: MemberD
       title={`${verb} ${label}?`}
       description={
         isLearner
-          ? 'The learner is removed from the cluster immediately and its join is rolled back. The host keeps its data on disk and can join again.'
-          : 'The replica is removed from the cluster immediately. Its data remains on its disk.'
+          ? 'The learner will be removed from the cluster immediately, and its join will be rolled back. The host keeps its data on disk and can join again.'
+          : 'The replica will be removed from the cluster immediately. Its data remains on its disk.'
       }
       footer={
         <>
@@ -73,7 +73,7 @@ export const RemoveMemberDialog = ({ member, refusal, onClose, onDone }: MemberD
       {verdict === 'unsafe' && (
         <Checkbox checked={isForced} onChange={setIsForced}>
           <span className="font-medium">Remove anyway</span>
-          <span className="block text-soft">I accept the reduced fault tolerance described above.</span>
+          <span className="block text-soft">I accept the reduced failure tolerance described above.</span>
         </Checkbox>
       )}
       {(verdict === 'safe' || verdict === 'unsafe') && (

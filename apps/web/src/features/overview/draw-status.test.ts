@@ -27,7 +27,7 @@ describe('drawStatus', () => {
   it('shows how far a learner is, and that it stalls', () => {
     const join = { percent: 41.7 } as NonNullable<(typeof members)[number]['join']>;
     const learner = memberOf('r3', { role: 'learner', phase: 'catching-up', join });
-    expect(drawStatus(clusterOf([learner])).nodes[0]).toMatchObject({ look: 'learner', percent: 41.7, caption: 'Learner, 41 %' });
+    expect(drawStatus(clusterOf([learner])).nodes[0]).toMatchObject({ look: 'learner', percent: 41.7, caption: 'Learner, 41%' });
     expect(drawStatus(clusterOf([{ ...learner, phase: 'stalled' }])).nodes[0]).toMatchObject({ look: 'stalled', caption: 'Stalled' });
     expect(drawStatus(clusterOf([{ ...learner, phase: 'unreachable' }])).nodes[0]).toMatchObject({ look: 'down', caption: 'Unreachable' });
   });

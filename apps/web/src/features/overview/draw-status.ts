@@ -70,6 +70,6 @@ const captionOf = (member: Member): string => {
   const role = member.isLeader ? 'Leader' : capitalise(member.role);
   if (member.phase === 'stalled') return 'Stalled';
   if (member.phase === 'slow') return `${role}, slow`;
-  if (member.join?.percent != null) return `${role}, ${Math.floor(member.join.percent)} %`;
+  if (member.join?.percent != null) return `${role}, ${Math.floor(member.join.percent)}%`;
   return member.isSelf ? `${role}, serving` : role;
 };

@@ -17,7 +17,7 @@ export const TolerancePanel = ({ status, isStale }: { readonly status: ClusterSt
   const cutWords = useLasting(describeCutTolerance(status));
   const verdict = cutWords === null || !quorum.hasQuorum ? judgeTolerance(quorum) : ({ tone: 'warning', words: 'Links down' } as const);
   return (
-    <section aria-label="Fault tolerance" className="flex flex-col gap-5 rounded-xl border border-line bg-surface p-5 shadow-panel">
+    <section aria-label="Failure tolerance" className="flex flex-col gap-5 rounded-xl border border-line bg-surface p-5 shadow-panel">
       <div className="flex flex-col items-start gap-2.5">
         <ToneMark tone={isStale ? 'neutral' : verdict.tone} pill>
           {verdict.words}
@@ -33,7 +33,7 @@ export const TolerancePanel = ({ status, isStale }: { readonly status: ClusterSt
           <p className="flex max-w-prose items-start gap-1.5 font-medium text-critical">
             <Unlink aria-hidden className="mt-0.5 size-4 shrink-0" />
             <span>
-              Some Raft links are down. Current fault tolerance: {cutWords}.{' '}
+              Some Raft links are down. Current failure tolerance: {cutWords}.{' '}
               <PageLink href="/simulator" className="underline underline-offset-4">
                 Open the failure simulator
               </PageLink>

@@ -42,7 +42,7 @@ const linkLook = 'font-medium text-accent underline underline-offset-4';
 const Calm = () => (
   <Panel title="The cluster has quorum">
     <div className="flex max-w-prose flex-col gap-2 text-soft">
-      <p>No recovery is needed. Use this page only if a majority of the voters and their disks are permanently lost.</p>
+      <p>No recovery is needed. Use this page only if half or more of the voters are permanently lost, together with their disks.</p>
       <p>
         To prepare, you can{' '}
         <PageLink href="/simulator" className={linkLook}>

@@ -81,7 +81,7 @@ const PasskeyFacts = ({ passkey: { name, rpId, isVerifying, lastUsedAt } }: { re
     <p className="text-xs text-soft">
       Registered for {rpId}
       {isBelow(location.hostname, rpId) ? '' : ' (not valid for this hostname)'}
-      {isVerifying ? '' : '. Has no PIN, so it can be used only for two-factor authentication'}.{' '}
+      {isVerifying ? '' : '. This passkey has no PIN, so it can be used only for two-factor authentication'}.{' '}
       {lastUsedAt === null ? (
         'Never used.'
       ) : (

@@ -40,7 +40,7 @@ export const PasswordChange = ({ userName }: { readonly userName: string }) => {
     });
   };
   return (
-    <GateScreen title="Change your password" description={`The password of ${userName} is temporary. Choose a new password to continue.`}>
+    <GateScreen title="Change your password" description={`The password for ${userName} is temporary. Choose a new password to continue.`}>
       {form.failure && (
         <FailureNotice
           failure={form.failure}

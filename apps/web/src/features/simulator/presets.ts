@@ -34,7 +34,7 @@ const splits = (members: readonly Member[], voters: readonly Member[], leader: M
   const apart = (part: readonly Member[]): LinkPair[] =>
     part.flatMap((one) => members.filter((other) => !part.includes(other)).map((other): LinkPair => [one.id, other.id]));
   const preset = (part: readonly Member[], what: string): Preset => ({
-    label: `Partition ${voters.length - part.length} | ${part.length}, ${what}`,
+    label: `Partition (${voters.length - part.length} vs. ${part.length}), ${what}`,
     note: `A network partition isolates ${formatList(part.map(memberLabel))} from the other replicas.`,
     scenario: { down: [], cut: apart(part) },
   });

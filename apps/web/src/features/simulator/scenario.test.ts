@@ -44,8 +44,8 @@ describe('presetsOf', () => {
   it('lose the leader, split the cluster both ways, and lose a rack', () => {
     expect(presetsOf(status).map(({ label, scenario }) => [label, formatScenario({ ...scenario, added: 0 })])).toEqual([
       ['Fail the leader', 'down=a1'],
-      ['Partition 2 | 1, leader in minority', 'cut=a1-a2,a1-a3'],
-      ['Partition 2 | 1, leader in majority', 'cut=a3-a1,a3-a2'],
+      ['Partition (2 vs. 1), leader in minority', 'cut=a1-a2,a1-a3'],
+      ['Partition (2 vs. 1), leader in majority', 'cut=a3-a1,a3-a2'],
       ['Fail subnet 10.0.1.x', 'down=a1,a2'],
     ]);
   });

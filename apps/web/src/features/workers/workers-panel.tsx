@@ -125,7 +125,7 @@ const takesWords = ({ type, kinds, commands }: Worker) => {
 };
 
 const OwnWorker = () => (
-  <Panel title="Custom workers">
+  <Panel title="Run an external worker">
     <div className="flex flex-col gap-3">
       <p className="max-w-prose text-soft">
         You can write a worker in any language with the REST API. A worker keeps its claimed jobs as long as it sends heartbeats. If the heartbeats stop, the

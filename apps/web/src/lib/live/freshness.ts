@@ -24,7 +24,7 @@ export const isRestoring = ({ conditions }: Pick<ClusterStatus, 'conditions'>): 
 
 /** When lists that etcd must confirm can be read again; null while nothing stands in the way. */
 export const readObstacle = (status: ClusterStatus): string | null =>
-  status.quorum.hasQuorum ? null : 'This data is available again when quorum is restored.';
+  status.quorum.hasQuorum ? null : 'This data will be available again when quorum is restored.';
 
 /** Why the serving replica would refuse every write now; null when it would not. */
 export const writeRefusal = (status: ClusterStatus): string | null => {

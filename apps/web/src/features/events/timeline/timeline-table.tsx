@@ -74,7 +74,7 @@ export const TimelineTable = ({ leads, changes, range }: TimelineTableProps) => 
                 </tr>
               ))}
             </Table>
-            {changes.length > ROWS && <p className="px-4 py-2 text-xs text-faint">Showing the latest {ROWS}changes. See the event log for older changes.</p>}
+            {changes.length > ROWS && <p className="px-4 py-2 text-xs text-faint">Showing the latest {ROWS} changes. See the event log for older changes.</p>}
           </div>
         </div>
       )}
